@@ -16,9 +16,23 @@ const codes: Readonly<Record<number, string>> = {
   20: "SQLITE_MISMATCH",
 };
 
-/** A database in memory that returns values like `ctx.storage.sql`: blobs as `ArrayBuffer`. */
+/** The limits of SQLite in a Durable Object (Durable Objects docs, "Limits"; workerd's `util/sqlite.c++`, 2026-12). */
+const platformLimits = {
+  /** Of a string, a blob and a row, in bytes. */
+  length: 2_000_000,
+  sqlLength: 100_000,
+  column: 100,
+  exprDepth: 100,
+  compoundSelect: 5,
+  functionArg: 32,
+  likePatternLength: 50,
+  variableNumber: 100,
+  triggerDepth: 10,
+};
+
+/** A database in memory with the limits of `ctx.storage.sql`, which returns values like it: blobs as `ArrayBuffer`. */
 export class NodeSql implements Sql {
-  private readonly database = new DatabaseSync(":memory:");
+  private readonly database = new DatabaseSync(":memory:", { limits: platformLimits });
   private readonly statements = new Map<string, StatementSync>();
 
   exec<Row extends SqlRow>(text: string, ...bindings: (SqlValue | Uint8Array)[]): SqlCursor<Row> {

@@ -24,7 +24,9 @@ const binaryFile = /\.(?:br|gif|ico|jpe?g|png|sqlite|wasm|woff2?)$/;
 export function readTree(folder = projectPath): SourceFile[] {
   return readdirSync(folder, { withFileTypes: true }).flatMap((entry): SourceFile[] => {
     const path = join(folder, entry.name);
-    if (entry.isDirectory()) return skippedFolders.has(entry.name) ? [] : readTree(path);
+    // In a linked worktree, `.git` is a file.
+    if (skippedFolders.has(entry.name)) return [];
+    if (entry.isDirectory()) return readTree(path);
     if (!entry.isFile() || binaryFile.test(entry.name) || statSync(path).size > 4_000_000) return [];
     return [{ path: relative(projectPath, path).replaceAll("\\", "/"), text: readFileSync(path, "utf8") }];
   });
