@@ -6,6 +6,11 @@ import type { Refused, Settle } from "./waiters.ts";
 export interface CommandSequence {
   /** Why one of them was not proposed. No later one is proposed then, so a client can repeat them in their order. */
   refusal: Refused | null;
+  /**
+   * Whether that includes a refusal for lack of room or for load. The log has not decided such a command, so in a
+   * repetition of the sequence it would take effect after the later ones.
+   */
+  readonly stopsAtRefusal?: boolean;
 }
 
 /** A command and its waiting caller. */

@@ -62,7 +62,9 @@ export class Proposals {
     nowMs: number,
     sequence: CommandSequence = { refusal: null },
   ): Promise<readonly CallOutcome[]> {
-    if (this.leads && this.gate.refusesWrite(commands)) return Promise.resolve(commands.map(() => tooManyRequests));
+    if (this.leads && this.gate.refusesWrite(commands)) {
+      return Promise.resolve(commands.map(() => refusedIn(sequence, tooManyRequests)));
+    }
     const outcomes = Promise.all(commands.map((command) => this.enqueue(command, sequence, expiresAtMs, nowMs)));
     this.gate.acceptWrite(outcomes, nowMs);
     this.proposeSoon(nowMs);
@@ -137,7 +139,7 @@ export class Proposals {
       if (work > 0) this.pace.proposed(proposal.index, work);
       this.waiters.addProposal(proposal.index, { term: proposal.term, settle, expiresAtMs, proposedAtMs });
     } else if (proposal.reason === "overloaded") {
-      settle(overloaded);
+      settle(refusedIn(sequence, overloaded));
     } else {
       sequence.refusal = notLeader;
       settle(notLeader);
@@ -178,7 +180,8 @@ export class Proposals {
       return Promise.resolve(notLeader);
     }
     const { maxUncommittedBytes } = this.raft.options;
-    if (this.batcher.isFull(command.length, maxUncommittedBytes)) return Promise.resolve(overloaded);
+    if (this.batcher.isFull(command.length, maxUncommittedBytes))
+      return Promise.resolve(refusedIn(sequence, overloaded));
     return new Promise((settle) => {
       this.batcher.add({ command, sequence, term: this.raft.term, proposedAtMs: nowMs, expiresAtMs, settle });
     });
@@ -198,6 +201,12 @@ export class Proposals {
   private get batchUnderWay(): boolean {
     return this.leads && (this.pace.isBusy || this.raft.log.commitIndex < this.raft.log.lastIndex);
   }
+}
+
+/** Records a refusal after which later commands may continue, unless their sequence stops at it. */
+function refusedIn(sequence: CommandSequence, refusal: Refused): Refused {
+  if (sequence.stopsAtRefusal === true) sequence.refusal ??= refusal;
+  return refusal;
 }
 
 /** Puts commands without much work before the others, but none before an earlier command of its sequence. */

@@ -180,7 +180,7 @@ export const notLeader: Refused = {
   ambiguous: false,
 };
 
-export const overloaded: CallOutcome = {
+export const overloaded: Refused = {
   done: false,
   code: "overloaded",
   message: "too many bytes are waiting to be committed",
