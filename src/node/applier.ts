@@ -5,7 +5,7 @@
 import { equalBytes } from "../bytes/compare.ts";
 import type { CommittedCommand, StateMachine } from "../state-machine.ts";
 import { assert } from "../raft/assert.ts";
-import type { Entry } from "../raft/entry.ts";
+import { type Entry, firstGuardedRules } from "../raft/entry.ts";
 import { defaultOptions, type RaftOptions } from "../raft/options.ts";
 import type { Ready } from "../raft/ready.ts";
 import { ApplyDelays } from "./metrics/apply-delays.ts";
@@ -172,6 +172,8 @@ export class Applier {
     this.predicted = null;
     const commands = committed.filter((entry) => entry.kind === "command").map(commandOf);
     if (commands.length === 0) return new Map();
+    const rules = commands.at(-1)?.rules ?? 0;
+    assert(rules < firstGuardedRules || rules <= (this.machine.rules ?? 0), "the log needs a newer state machine");
     const late = new Map<number, LateResult["steps"]>();
     const results = this.machine.apply(commands, (index, begin) => {
       const term = commands.find((command) => command.index === index)?.term ?? 0;

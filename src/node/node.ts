@@ -52,8 +52,8 @@ export interface NodeEnvironment extends Pick<
   readonly join: AdministrationHost["join"];
   call(to: NodeId, messages: readonly Message[]): Promise<CallAnswer>;
   sendPart(to: NodeId, part: SnapshotPage): Promise<PartOutcome>;
-  /** The newest rules that a peer's state machine knows (`StateMachine.rules`). */
-  rulesOf(peer: NodeId): number;
+  /** The newest rules that a peer's state machine knows (`StateMachine.rules`). Null if it has never responded. */
+  rulesOf(peer: NodeId): number | null;
   /** The size of this node's storage. */
   storeSize(): StoreSize;
   /** The size of a peer's storage. Null if it is unknown. */

@@ -1,7 +1,8 @@
 /** Calls the peers of a node: sends them messages and pages of snapshots, and observes how the calls end. */
 
 import { members } from "../raft/configuration.ts";
-import type { NodeId } from "../raft/entry.ts";
+import { firstGuardedRules, type NodeId } from "../raft/entry.ts";
+import type { Raft } from "../raft/raft.ts";
 import type { Message } from "../raft/message.ts";
 import type { Driver } from "./driver.ts";
 import type { NodeEvents } from "./metrics/node-events.ts";
@@ -79,14 +80,18 @@ export class Peers {
 
   /**
    * Lets the leader write entries by the newest rules that every member knows. Until it has written one, a member that has
-   * returned to an earlier release takes the permission back.
+   * returned to an earlier release takes the permission back. A new group does not wait for a member that has never
+   * responded: if that member runs an earlier release, it refuses the entries until it is upgraded.
    */
   agreeOnRules(): void {
     const rules = this.host.rules();
     if (rules === 0) return;
     const { raft } = this.host.driver();
     const peers = members(raft.configuration).filter((id) => id !== raft.id);
-    raft.commonRules = Math.min(rules, ...peers.map((id) => this.host.environment.rulesOf(id)));
+    const known = peers.map((id) => this.host.environment.rulesOf(id));
+    const common = Math.min(rules, ...known.map((ofPeer) => ofPeer ?? rules));
+    const mayAssume = (): boolean => common >= firstGuardedRules && isNew(raft.log);
+    raft.commonRules = !known.includes(null) || mayAssume() ? common : 0;
   }
 
   private observe(peer: NodeId, answer: { readonly result: "ok" } | CallFailure, messages: readonly Message[]): void {
@@ -96,6 +101,16 @@ export class Peers {
     this.host.answered();
   }
 }
+
+/** Whether a log begins at the first entry of its group, and no command is in it yet. */
+function isNew(log: Raft["log"]): boolean {
+  const { firstIndex, lastIndex } = log;
+  if (firstIndex > 1 || lastIndex > maxFirstEntries) return false;
+  return lastIndex === 0 || log.read(1, lastIndex, Number.POSITIVE_INFINITY).every(({ kind }) => kind !== "command");
+}
+
+/** Each election adds an entry. */
+const maxFirstEntries = 16;
 
 /** A message that can wait does so for this long, and up to twice as long, to travel with later ones. */
 const postponeMs = 5;

@@ -58,3 +58,6 @@ const overheadBytes = 32;
 export function entryBytes(entry: Entry): number {
   return entry.data.length + overheadBytes;
 }
+
+/** From this version on, no node applies an entry whose rules it does not know. */
+export const firstGuardedRules = 6;

@@ -3,12 +3,17 @@
 import { MalformedError, type ByteReader } from "../../bytes/reader.ts";
 import type { ByteWriter } from "../../bytes/writer.ts";
 import { readChange, writeChange } from "./configuration-codec.ts";
-import type { Entry, EntryKind } from "../../raft/entry.ts";
+import { type Entry, type EntryKind, firstGuardedRules } from "../../raft/entry.ts";
 
 // Kinds never change: they are stored in logs.
 const kinds: readonly EntryKind[] = ["noop", "command", "configuration"];
 /** Added to the kind of an entry whose rules follow in a byte. Releases without rules refuse such entries. */
 const hasRules = 16;
+/**
+ * Added instead from `firstGuardedRules` on. Earlier releases do not check whether they know the rules of an entry, and
+ * this code makes them refuse it.
+ */
+const hasGuardedRules = 32;
 const leastEntryBytes = 20;
 const noData = new Uint8Array(0);
 
@@ -17,12 +22,17 @@ export function writeEntries(writer: ByteWriter, entries: readonly Entry[]): voi
   writer.u53(entries[0]?.index ?? 0).u32(entries.length);
   for (const entry of entries) {
     const { rules = 0 } = entry;
-    writer.u8(kinds.indexOf(entry.kind) + (rules > 0 ? hasRules : 0));
+    writer.u8(kinds.indexOf(entry.kind) + formOf(rules));
     if (rules > 0) writer.u8(rules);
     writer.u53(entry.term).u53(entry.timeMs);
     if (entry.change === undefined) writer.bytes(entry.data);
     else writeChange(writer, entry.change);
   }
+}
+
+function formOf(rules: number): number {
+  if (rules === 0) return 0;
+  return rules < firstGuardedRules ? hasRules : hasGuardedRules;
 }
 
 /**
@@ -37,7 +47,7 @@ export function readEntries(reader: ByteReader): Entry[] {
   for (let position = 0; position < count; position += 1) {
     const code = reader.u8();
     const kind = kinds[code % hasRules];
-    if (kind === undefined || code >= 2 * hasRules) throw new MalformedError("unknown kind of entry");
+    if (kind === undefined || code >= hasGuardedRules + hasRules) throw new MalformedError("unknown kind of entry");
     const ruled = code < hasRules ? {} : { rules: reader.u8() };
     if (ruled.rules === 0) throw new MalformedError("rules are counted from 1");
     const term = reader.u53();

@@ -68,9 +68,12 @@ export class PeerCalls {
     this.ended = true;
   }
 
-  /** The newest rules that a peer's state machine knows, as its last response said; 0 if the last call to it failed. */
-  rulesOf(peer: NodeId): number {
-    return this.rules.get(peer) ?? 0;
+  /**
+   * The newest rules that a peer's state machine knows, as its last response said. 0 if a call to it has failed since,
+   * and null if it has never responded.
+   */
+  rulesOf(peer: NodeId): number | null {
+    return this.rules.get(peer) ?? null;
   }
 
   /** Sends messages to a peer, and returns its replies. Never throws. */
@@ -152,14 +155,13 @@ export class PeerCalls {
       const by = headers.get(internalHeader.node);
       this.shortBodyReaders.responded(to, headers);
       // Releases without rules send no such header. Neither does a refusal, which says nothing about rules.
-      if (by !== to) this.rules.delete(to);
+      if (by !== to) this.doubtRules(to);
       else if (status === 200) this.rules.set(to, Number(headers.get(internalHeader.rules) ?? 0));
       if (by !== to) this.sizes.failed(to, Date.now());
       else if (status === 200) this.sizes.heard(to, headers.get(internalHeader.store));
       return { status, by, body: await readBody(response) };
     } catch (error) {
-      // The peer may have restarted with an earlier release.
-      this.rules.delete(to);
+      this.doubtRules(to);
       this.shortBodyReaders.forget(to);
       this.sizes.failed(to, Date.now());
       // The call is not rejected with the reason given to `abort`, nor with an error of its class (seen in workerd,
@@ -169,6 +171,11 @@ export class PeerCalls {
     } finally {
       clearTimeout(timer);
     }
+  }
+
+  /** The peer may have restarted with an earlier release. */
+  private doubtRules(peer: NodeId): void {
+    if (this.rules.has(peer)) this.rules.set(peer, 0);
   }
 
   private async exchange<Answer extends CallAnswer | PartOutcome>(

@@ -206,7 +206,7 @@ describe("an answer", () => {
 test("the rules that a peer knows are those of its last response, and 0 after a failed call", async () => {
   const calls = callsOf(nodeOf("n1"));
   const ruled = new Response(replies(), { headers: { "x-raft-node": "n2", "x-raft-rules": "1" } });
-  const known: number[] = [];
+  const known: (number | null)[] = [];
   const failing = (): never => {
     throw new Error("the object was reset");
   };
