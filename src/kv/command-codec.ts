@@ -35,6 +35,7 @@ type Kind = (typeof kinds)[number];
 const hasIdempotency = 128;
 const hasAnswerLimit = 64;
 const hasOrigin = 32;
+const isLineFlag = 16;
 /** The format's version and the kind, which begin each command. */
 const headBytes = 2;
 const answerLimitBytes = 4;
@@ -66,11 +67,11 @@ export function withOrigin(command: Uint8Array, { author, quota }: Origin): Uint
   return writer.raw(command.subarray(headBytes)).finish();
 }
 
-function encodeUnnamed({ body, idempotency, maxAnswerBytes }: Command): Uint8Array<ArrayBuffer> {
+function encodeUnnamed({ body, idempotency, maxAnswerBytes, isLine }: Command): Uint8Array<ArrayBuffer> {
   const kind = kindOf(body);
   const writer = new ByteWriter(frameBytes + bodyBytes(body) + idempotencyBytes(idempotency));
   const present = (idempotency === null ? 0 : hasIdempotency) | (maxAnswerBytes === undefined ? 0 : hasAnswerLimit);
-  writer.u8(formatVersion).u8(kinds.indexOf(kind) | present);
+  writer.u8(formatVersion).u8(kinds.indexOf(kind) | present | (isLine === true ? isLineFlag : 0));
   if (idempotency !== null) writer.text(idempotency.key).raw(idempotency.fingerprint).text(idempotency.session);
   if (maxAnswerBytes !== undefined) writer.u32(maxAnswerBytes);
   writeBody(writer, body);
@@ -144,12 +145,13 @@ function writeBody(writer: ByteWriter, body: CommandBody): void {
 
 function readCommand(reader: ByteReader): Command {
   const head = reader.u8();
-  const kind = kinds[head & ~(hasIdempotency | hasAnswerLimit | hasOrigin)];
+  const kind = kinds[head & ~(hasIdempotency | hasAnswerLimit | hasOrigin | isLineFlag)];
   validate(kind !== undefined, "unknown command");
   const named = (head & hasOrigin) === 0 ? {} : { origin: readOrigin(reader) };
   const idempotency = (head & hasIdempotency) === 0 ? null : readIdempotency(reader);
   const limited = (head & hasAnswerLimit) === 0 ? {} : { maxAnswerBytes: reader.u32() };
-  return { body: readBody(reader, kind), idempotency, ...named, ...limited };
+  const line = (head & isLineFlag) === 0 ? {} : { isLine: true as const };
+  return { body: readBody(reader, kind), idempotency, ...named, ...limited, ...line };
 }
 
 function readBody(reader: ByteReader, kind: Kind): CommandBody {

@@ -7,6 +7,7 @@ import * as limits from "./limits.ts";
 import { type Command, type CommandBody, type CommandResult, noLease, type StoreRefusal } from "./model.ts";
 import { hasLimits, namedKeys } from "./operations.ts";
 import { encodeResult } from "./result-codec.ts";
+import { exactRules, newestRules, originRules, trimRules } from "./rules.ts";
 import { AutoCompaction, HistoryCompaction, type Retention } from "./store/compaction.ts";
 import { Commands } from "./store/commands.ts";
 import { isUrgentCommand, isUrgentQuery } from "./urgent.ts";
@@ -16,7 +17,7 @@ import { latin1FromBytes } from "./store/key-text.ts";
 import { LateResults, readAll } from "./store/late-results.ts";
 import { Queries } from "./store/queries.ts";
 import { finish, type Steps } from "./store/steps.ts";
-import { Deduplicator, newestRules, originRules, trimRules } from "./store/deduplicator.ts";
+import { Deduplicator } from "./store/deduplicator.ts";
 import { equalMeta, skipNumbers, storeTables, writeMeta } from "./store/schema.ts";
 import { Sessions } from "./store/sessions.ts";
 import { refuseTxn } from "./store/txn-rules.ts";
@@ -280,7 +281,8 @@ export class KeyValueMachine implements StateMachine {
     }
     readAll(unread);
     const encoded = encodeResult(result);
-    if (idempotency !== null && hasEffect) this.deduplicator.insert(idempotency, at, encoded, rules);
+    const isRemembered = idempotency !== null && (hasEffect || command.isLine === true);
+    if (isRemembered) this.deduplicator.insert(idempotency, at, encoded, rules);
     return encoded;
   }
 
@@ -299,13 +301,11 @@ export class KeyValueMachine implements StateMachine {
   }
 }
 
-/**
- * Undefined for an invalid command. By rules before `originRules`, one with an origin or with limits is invalid, and by
- * rules before `trimRules` one that trims the idempotency keys.
- */
+/** Undefined for an invalid command, and for one that needs later rules. */
 function allowedBy(rules: number | undefined, command: Command | undefined): Command | undefined {
-  if (command === undefined || rules === undefined) return command;
-  const { origin, body } = command;
+  if (command === undefined || rules === undefined || rules >= exactRules) return command;
+  const { origin, body, isLine } = command;
+  if (isLine === true) return undefined;
   if (rules < trimRules && body.kind === "trimIdempotency") return undefined;
   if (rules >= originRules) return command;
   return origin !== undefined || (body.kind === "txn" && hasLimits(body)) ? undefined : command;

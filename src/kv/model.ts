@@ -181,6 +181,12 @@ export interface Command {
   readonly origin?: Origin;
   /** The most bytes of keys and values in the result, if less than the limit of the store. */
   readonly maxAnswerBytes?: number;
+  /**
+   * Marks a line of a sequence that may be repeated as a whole. The store remembers its result under its idempotency key
+   * even if it had no effect or was refused, because a second run would come after the later lines. Invalid before
+   * `exactRules`.
+   */
+  readonly isLine?: true;
 }
 
 export type OperationResult =

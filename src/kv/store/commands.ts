@@ -13,11 +13,12 @@ import {
   type TxnOperation,
   type WithoutRevision,
 } from "../model.ts";
+import { boundedRules, limitedReadRules } from "../rules.ts";
 import { sessionId } from "../session-id.ts";
 import { AnswerBudget } from "./answer-budget.ts";
 import { noAuthor } from "./authors.ts";
 import type { HistoryCompaction } from "./compaction.ts";
-import { boundedRules, type Deduplicator, limitedReadRules } from "./deduplicator.ts";
+import type { Deduplicator } from "./deduplicator.ts";
 import { wholeKeyRange } from "./key-text.ts";
 import { type Lease, minTtlMs } from "./leases.ts";
 import { refuseQuota } from "./quota.ts";

@@ -3,28 +3,14 @@
 import type { Sql } from "../../state-machine.ts";
 import { idempotencyRings } from "../limits.ts";
 import type { Idempotency, StoreRefusal } from "../model.ts";
+import { firstRules } from "../rules.ts";
 import type { CommandContext } from "./commands.ts";
 import { type EarlierResult, type IdempotencyLimits, IdempotencyTable } from "./idempotency-table.ts";
 import type { Meta } from "./schema.ts";
 import type { Sessions } from "./sessions.ts";
 
-/** The rules of the first release: a key is deleted with its result, and a repetition then takes effect again. */
-export const firstRules = 0;
-/** By the second rules a key outlives its result. By these, each command also writes a limited number of rows. */
-export const boundedRules = 2;
-/** By these, a transaction with writes also reads a limited number of keys. */
-export const limitedReadRules = 3;
-/**
- * By these, a command may have an origin: the store remembers its author, and enforces its quota. An increment may have
- * limits.
- */
-export const originRules = 4;
-/** By these, a full store deletes its oldest idempotency keys (`trimIdempotency`). */
-export const trimRules = 5;
-export const newestRules = trimRules;
-
-/** The most keys to look up at a time. */
-const maxKeys = 1024;
+/** The most keys to look up at a time. They are one text, which has 2 MB at most. */
+const maxKeys = 512;
 /** Returns the places of those commands in a list whose keys no table has. */
 const unknownStatement = `SELECT json_group_array(e.key) AS found FROM json_each(?) AS e
   WHERE NOT EXISTS (SELECT 1 FROM kv_remembered AS r WHERE r.key = e.value ->> 2)
@@ -73,7 +59,7 @@ export class Deduplicator {
     return earlier.length === 0 ? { reason: "result_forgotten" } : earlier;
   }
 
-  /** Stores a command that took effect. A command without effect may be repeated. */
+  /** Stores a command with its result. */
   insert(idempotency: Idempotency, { index, timeMs }: CommandContext, result: Uint8Array, rules?: number): void {
     const isFirst = rules === firstRules;
     this.unknown.delete(nameOf(idempotency));

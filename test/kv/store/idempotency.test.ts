@@ -3,7 +3,7 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type CommandResult, fingerprintBytes, type Idempotency } from "../../../src/kv/model.ts";
-import { trimRules } from "../../../src/kv/store/deduplicator.ts";
+import { trimRules } from "../../../src/kv/rules.ts";
 import { deletedResult, IdempotencyTable } from "../../../src/kv/store/idempotency-table.ts";
 import { openStore } from "../../../src/kv/store/schema.ts";
 import { NodeSql } from "../../support/node-sql.ts";

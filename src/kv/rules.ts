@@ -1,0 +1,23 @@
+/** The versions of the rules by which the store applies commands, a new one for each change of an outcome. */
+
+/** The rules of the first release: a key is deleted with its result, and a repetition then takes effect again. */
+export const firstRules = 0;
+/** By the second rules a key outlives its result. By these, each command also writes a limited number of rows. */
+export const boundedRules = 2;
+/** A transaction with writes also reads a limited number of keys. */
+export const limitedReadRules = 3;
+/** A command may have an origin: the store remembers its author, and enforces its quota. An increment may have limits. */
+export const originRules = 4;
+/** A full store deletes its oldest idempotency keys (`trimIdempotency`). */
+export const trimRules = 5;
+/**
+ * Limits are measured exactly and in bytes, so no outcome depends on merges of the index. The store remembers each line
+ * of a sequence (`Command.isLine`), and a full one can reclaim the room of deleted keys and of sessions.
+ */
+export const exactRules = 6;
+export const newestRules = exactRules;
+
+/** Whether a command's rules include a version. Undefined stands for the newest ones. */
+export function follows(rules: number | undefined, version: number): boolean {
+  return rules === undefined || rules >= version;
+}
