@@ -4,6 +4,7 @@ import { StreamReader } from "./api/streamed-commands.ts";
 import { readHistoryLimit } from "./env.ts";
 import { KeyValueMachine } from "./kv/machine.ts";
 import type { Retention } from "./kv/store/compaction.ts";
+import { startNumbersAt } from "./kv/store/first-numbers.ts";
 import type { GroupSettings } from "./protocol/membership.ts";
 import type { MessageReader } from "./protocol/stream.ts";
 import type { Sql, StateMachine } from "./state-machine.ts";
@@ -18,7 +19,8 @@ function retentionOf({ keepRevisions, keepMs }: GroupSettings): Retention | null
 export class KeyValueNode extends ReplicatedObject {
   protected override createStateMachine(sql: Sql): StateMachine {
     const ofDeployment = readHistoryLimit(this.env);
-    return new KeyValueMachine(sql, { retentionNow: () => retentionOf(this.groupSettings) ?? ofDeployment });
+    const machine = new KeyValueMachine(sql, { retentionNow: () => retentionOf(this.groupSettings) ?? ofDeployment });
+    return Object.assign(machine, { recreated: (number: number) => startNumbersAt(sql, number) });
   }
 
   protected override createMessageReader(name: string): MessageReader {

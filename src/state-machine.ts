@@ -208,6 +208,13 @@ export interface StateMachine {
    * to be committed. All other nodes receive the state as a snapshot.
    */
   recovered?(): void;
+
+  /**
+   * Called on the empty state of a group that takes the name of a deleted one. Clients may hold numbers of that group, all of
+   * them below `number`. So continue above it. Each of the first members runs this for itself: the result must depend on the
+   * argument alone.
+   */
+  recreated?(number: number): void;
 }
 
 /** The connection that receives the messages of a subscription. */

@@ -108,7 +108,7 @@ function membersIn(
   path: NodeCall["path"],
 ): readonly MemberSpecification[] | undefined {
   if (attempt.kind === "refusal") return attempt.refusal.members;
-  const isStatus = path === internalPath.status || path === internalPath.create;
+  const isStatus = path === internalPath.status || path === internalPath.found;
   return attempt.kind === "answer" && isStatus ? readStatus(attempt.body)?.members : undefined;
 }
 

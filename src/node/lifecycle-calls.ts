@@ -1,6 +1,6 @@
 /** Handles calls that create a node, replace it, recover its group, or delete it. */
 
-import { type Env, identifiersIn, isGroupName, isIdentifier, readMembers } from "../env.ts";
+import { type Env, identifiersIn, isGroupName, isIdentifier } from "../env.ts";
 import { internalHeader, internalPath } from "../protocol/calls.ts";
 import { parseJson } from "../protocol/json.ts";
 import {
@@ -11,9 +11,10 @@ import {
   recoveryConfirmation,
 } from "../protocol/membership.ts";
 import { answer, badRequest, nodeless, refuse, refuseDeleted } from "./answers.ts";
-import { readEpoch, readJoinRequest } from "./membership/administrative-requests.ts";
+import { readEpoch, readFoundRequest, readJoinRequest } from "./membership/administrative-requests.ts";
 import { bootstrap, decideJoin, type ExistingNode, join, joinRefusal, readUntold } from "./membership/bootstrap.ts";
 import { findExistingGroup } from "./membership/existing-group.ts";
+import { found, foundAfterAsking } from "./membership/founding.ts";
 import { isConfirmed, recover, repeatedAnswer, requestedGroup, type SurvivorPosition } from "./membership/recovery.ts";
 import type { Node } from "./node.ts";
 import type { NodeLifecycle, NodeName } from "./node-lifecycle.ts";
@@ -61,6 +62,7 @@ export class LifecycleCalls {
       return refuseDeleted({ group, node }, deletedEpoch);
     }
     if (deletedEpoch !== null) await lifecycle.clear();
+    else if (lifecycle.tables.epoch() < epochOf(request.groupId)) await lifecycle.replaceGroup(() => undefined);
     const before = lifecycle.resume()?.node ?? null;
     const decision = before === null ? "replace" : decideJoin(existingNodeOf(before), request);
     if (decision !== "keep" && decision !== "replace") {
@@ -86,20 +88,24 @@ export class LifecycleCalls {
     return answer(null, nodeless(name.node));
   }
 
-  /** Begins a new group in place of deleted ones, with this node as its only member. */
-  async create(name: NodeName, body: Uint8Array): Promise<Response> {
+  /** Makes this object a founder of a group in place of deleted ones. A late or repeated call changes nothing. */
+  async found(name: NodeName, body: Uint8Array): Promise<Response> {
     const { lifecycle } = this;
-    const epoch = readEpoch(body);
-    if (epoch === null || epoch === 0) return badRequest("The body is not a valid request to create.", null);
-    const present = lifecycle.tables.epoch();
-    if (present > epoch) return refuseDeleted(name, present - 1);
-    // A repeated request finds the group that the first one has created.
-    if (present < epoch || lifecycle.tables.identity() === null) {
-      await lifecycle.clear();
-      const mistake = lifecycle.rewrite(() => this.createAlone(name, epoch));
-      if (mistake !== null) return badRequest(mistake, null);
+    const request = readFoundRequest(body);
+    if (request === null) return badRequest("The body is not a valid request to create.", null);
+    const { epoch, founding: given } = request;
+    const founding =
+      given === undefined && this.isBefore(epoch) ? await foundAfterAsking(this.env, name, epoch) : given;
+    // Another call may have created or deleted the node in the meantime.
+    if (this.isBefore(epoch)) {
+      if (typeof founding === "string") return badRequest(founding, nodeless(name.node));
+      if (!founding || ![...founding.voters, ...founding.learners].includes(name.node)) {
+        return answer("null", nodeless(name.node), "application/json");
+      }
+      await lifecycle.replaceGroup(() => found(lifecycle.openSurvivor(), name, epoch, founding));
     }
-    return this.answerStarted((node) => node.status());
+    const present = lifecycle.tables.epoch();
+    return present > epoch ? refuseDeleted(name, present - 1) : this.answerStarted((node) => node.status());
   }
 
   /** Makes a group of this node alone, because a majority of the voters is gone for good. */
@@ -141,17 +147,10 @@ export class LifecycleCalls {
     return Response.json(before, { headers: { [internalHeader.node]: memberRecord.node } });
   }
 
-  /** The new group begins like a recovered one, so that it uses no number of a deleted group a second time. */
-  private createAlone(name: NodeName, epoch: number): string | null {
-    const { nodes, memberships } = this.lifecycle.tables.open();
-    const mistake = bootstrap(nodes, memberships, this.env, name, null, epoch);
-    const stored = mistake === null ? nodes.open() : null;
-    if (stored === null) return mistake;
-    const { identity, configuration } = stored;
-    const beginning = { term: 0, appliedIndex: 0, lastIndex: 0, timeMs: 0, systemMs: Date.now() };
-    const { locationHint } = readMembers(this.env).find(({ id }) => id === name.node) ?? {};
-    recover(this.lifecycle.openSurvivor(), { identity, configuration, locationHint, ...beginning });
-    return null;
+  /** Whether this object has not yet had a node of this epoch or a later one. */
+  private isBefore(epoch: number): boolean {
+    const { tables } = this.lifecycle;
+    return tables.epoch() < epoch || (tables.epoch() === epoch && tables.identity() === null);
   }
 
   /** Starts the node unless it runs already, and responds with something about it. */

@@ -12,6 +12,7 @@ import { isStorageFull, setbacks } from "./room/setbacks.ts";
 import type { SnapshotStore } from "./snapshot/snapshot-store.ts";
 import { type RunningNode, startNode } from "./start-node.ts";
 import type { Identity, StoredNode } from "./storage/storage.ts";
+import { closeCodes } from "./streams/socket-outlet.ts";
 
 /** A Durable Object, as its node's lifecycle sees it. */
 export interface LifecycleHost {
@@ -97,9 +98,18 @@ export class NodeLifecycle {
 
   /** Deletes the node because its group is deleted. No node of the group begins here again, up to this epoch. */
   async erase({ group, node }: NodeName, epoch: number): Promise<void> {
-    this.stop();
+    this.leaveGroup();
     log({ event: "deleted", group, node });
     await this.tables.erase(epoch);
+  }
+
+  /** Deletes all that is left of a deleted group, and writes the beginning of the next one. */
+  async replaceGroup(write: () => void): Promise<void> {
+    this.leaveGroup();
+    const cleared = this.tables.clear();
+    // The platform commits both together. An empty object would begin the first group of its name again.
+    this.rewrite(write);
+    await cleared;
   }
 
   /** Changes the data of a stopped node. A failed write ends the instance, which undoes all writes, as in a turn. */
@@ -124,6 +134,21 @@ export class NodeLifecycle {
       snapshots: host.createSnapshots(sql),
       machine: host.createStateMachine(sql),
     };
+  }
+
+  /** Drops what an object keeps of its group outside of the storage, so that a later group of the name inherits nothing. */
+  private leaveGroup(): void {
+    this.stop();
+    setbacks.forgetObject(this.name);
+    this.firstSettings = {};
+    // A node that was not in memory has not closed its sockets.
+    for (const socket of this.host.ctx.getWebSockets()) {
+      try {
+        socket.close(closeCodes.elsewhere, "this node no longer serves the stream");
+      } catch {
+        // It is already closed.
+      }
+    }
   }
 
   private start(stored: StoredNode): void {

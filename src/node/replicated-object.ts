@@ -134,7 +134,7 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
     if (addressed.node === memberRecord.node) return await lifecycleCalls.record(request, path, body);
     if (path === internalPath.join) return await lifecycleCalls.join(addressed, body);
     if (path === internalPath.delete) return await lifecycleCalls.delete(addressed, body);
-    if (path === internalPath.create) return await lifecycleCalls.create(addressed, body);
+    if (path === internalPath.found || path === internalPath.create) return await lifecycleCalls.found(addressed, body);
     const { deletedEpoch } = lifecycle.tables;
     if (deletedEpoch !== null) return refuseDeleted(addressed, deletedEpoch);
     const running = lifecycle.resume() ?? (await lifecycleCalls.bootstrap(addressed));

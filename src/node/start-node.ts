@@ -1,11 +1,13 @@
 /** Builds a running node over the storage of its Durable Object. */
 
 import { type Env, readLogLimits, readMembers, readStoreLimit, readTiming } from "../env.ts";
+import { epochOf } from "../protocol/membership.ts";
 import type { Sql, StateMachine } from "../state-machine.ts";
 import { members } from "../raft/configuration.ts";
 import { defaultOptions, type RaftOptions } from "../raft/options.ts";
 import { AlarmTimer } from "./alarm-timer.ts";
 import { MonotonicClock } from "./clock.ts";
+import { callFounder } from "./membership/founding.ts";
 import { GroupMembership } from "./membership/group-membership.ts";
 import { generationOf } from "./membership/identity.ts";
 import { recordMembers } from "./membership/member-record.ts";
@@ -79,6 +81,10 @@ function build(opened: StoredNode, setback: Setback | null, object: NodeObject):
     view: () => node.view(),
     onRetired: (retirement) => node.retired(retirement),
     onDeleted: (epoch) => object.deleted(epoch),
+    invite: (id, founding) => {
+      const { group, groupId } = stored.identity;
+      return callFounder(env, group, id, { epoch: epochOf(groupId), founding });
+    },
     listedHint: (id) => listed.get(id),
   });
   const hintOf = (id: string): string | undefined => membership.hintOf(id);

@@ -49,7 +49,9 @@ export const internalPath = {
   recover: "/recover-alone",
   /** Deletes the data of this node, because its group is deleted: `EpochRequest`. The response is empty. */
   delete: "/delete-group",
-  /** Creates a group anew after its deletion, with this node as its only member: `EpochRequest`, `NodeStatus`. */
+  /** Makes this object a founder of a group that replaces a deleted one: `FoundRequest`, `NodeStatus` or null without a node. */
+  found: "/found-group",
+  /** Like `found` without a `founding`, from a Worker of an earlier release. A node of that release begins alone. */
   create: "/create-group",
 } as const;
 

@@ -99,6 +99,28 @@ export function epochOf(groupId: string): number {
   return Number(groupId.split(".")[2] ?? 0);
 }
 
+/**
+ * The indexes and other numbers of a recovered or founded group begin at this multiple of the milliseconds since 1970. No group
+ * hands out as many in a millisecond.
+ */
+export const numbersPerMs = 1000;
+
+/** How a group begins in place of a deleted one. The directory of groups decides this once, before any node is created. */
+export interface Founding {
+  /** Above the generation of the deleted group. */
+  readonly generation: number;
+  /** The time that gives the first numbers, in milliseconds since 1970. */
+  readonly startMs: number;
+  readonly voters: readonly string[];
+  readonly learners: readonly string[];
+}
+
+/** The body of a `found` call. */
+export interface FoundRequest extends EpochRequest {
+  /** Null only asks for the node of this epoch. Missing if an earlier release has begun the creation. */
+  readonly founding?: Founding | null;
+}
+
 /** The body of a `delete` and a `create` call. Each group of a name has a higher epoch than the deleted ones before it. */
 export interface EpochRequest {
   /** The last epoch to delete, or that of the new group. */

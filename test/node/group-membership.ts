@@ -20,6 +20,7 @@ export function membershipOf(
     view: () => ({ term: 0, leads: false, leader: null, appliedIndex: 0 }),
     onRetired: (retirement) => void retirements.push(retirement),
     onDeleted: () => {},
+    invite: () => Promise.resolve(),
     listedHint: () => undefined,
     ...more,
   });

@@ -34,6 +34,7 @@ beforeEach(() => {
     view: () => ({ term: 0, leads: false, leader: null, appliedIndex: 0 }),
     onRetired: () => {},
     onDeleted: () => {},
+    invite: () => Promise.resolve(),
     listedHint: () => undefined,
   });
   calls = new PeerCalls(namespace, stored, () => undefined, gatekeeper, 1000);

@@ -36,6 +36,7 @@ export class PlaceInGroup {
         return { term, leads: role === "leader", leader, appliedIndex: log.appliedIndex };
       },
       onDeleted: () => {},
+      invite: () => Promise.resolve(),
       onRetired: ({ standing, reason }) => {
         node.note(() => `is ${standing}: ${reason}`);
         node.setup.world.count(`node ${standing}`);

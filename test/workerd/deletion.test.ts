@@ -16,8 +16,14 @@ function remove(group: TestGroup, id: string, epoch = 0): Promise<Answer> {
   return group.call(id, internalPath.delete, bytes(JSON.stringify({ epoch })));
 }
 
+const founding = { generation: 1_700_000_000, startMs: 1_700_000_000_500, voters: ["n1", "n2", "n3"], learners: [] };
+
+function found(group: TestGroup, id: string, epoch: number): Promise<Answer> {
+  return group.call(id, internalPath.found, bytes(JSON.stringify({ epoch, founding })));
+}
+
 async function createAnew(group: TestGroup, id: string, epoch: number): Promise<NodeStatus> {
-  return json(await group.call(id, internalPath.create, bytes(JSON.stringify({ epoch })))) as NodeStatus;
+  return json(await found(group, id, epoch)) as NodeStatus;
 }
 
 async function isDeleted(group: TestGroup, id: string): Promise<true | null> {
@@ -152,10 +158,12 @@ describe("a group that is created after a deletion", () => {
     expect(created.generation).toBeGreaterThan(0);
     expect(created.groupId.endsWith(`.${epoch}`)).toBe(true);
     faults.heal();
-    const changes = [leader.id, away].map((id) => ({ action: "add", id, role: "voter", promote: false }));
-    const change = bytes(JSON.stringify({ changes, force: true }));
-    await group.leader([other]);
-    expect((await group.call(other, internalPath.members, change)).status).toBe(200);
+    for (const id of group.ids) {
+      await eventually(`the creation of ${id}`, async () => {
+        const { groupId } = json(await group.call(id, internalPath.status, null)) as Partial<NodeStatus>;
+        return groupId === created.groupId ? true : null;
+      });
+    }
     const { id } = await group.leader();
     expect(await group.get(id, "key")).toMatchObject({ done: null });
     const after = await group.put(id, "key", "new");
@@ -166,14 +174,14 @@ describe("a group that is created after a deletion", () => {
     const group = new TestGroup();
     for (const id of group.ids) await remove(group, id);
     const created = await createAnew(group, "n1", epoch);
-    await group.leader(["n1"]);
-    await group.put("n1", "key", "value");
-    expect((await createAnew(group, "n1", epoch)).groupId).toBe(created.groupId);
-    expect((await remove(group, "n1")).status).toBe(200);
-    expect(await group.get("n1", "key")).toMatchObject({ done: "value" });
-    await remove(group, "n1", epoch);
-    const late = await group.call("n1", internalPath.create, bytes(JSON.stringify({ epoch })));
-    expect(refusalOf(late)).toMatchObject({ code: "deleted" });
+    for (const id of group.ids) await createAnew(group, id, epoch);
+    const { id } = await group.leader();
+    await group.put(id, "key", "value");
+    expect((await createAnew(group, id, epoch)).groupId).toBe(created.groupId);
+    expect((await remove(group, id)).status).toBe(200);
+    expect(await group.get(id, "key")).toMatchObject({ done: "value" });
+    await remove(group, id, epoch);
+    expect(refusalOf(await found(group, id, epoch))).toMatchObject({ code: "deleted" });
   });
 
   test("keeps the record of its members when a deletion of the former one ends late", async () => {

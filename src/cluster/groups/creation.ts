@@ -1,13 +1,20 @@
 /** Creates a group, also anew after its deletion, and moves it to the wanted nodes. */
 
-import { internalPath, type MemberSpecification, type NodeStatus } from "../../protocol/calls.ts";
-import type { ChangeRequest, EpochRequest, RequestedChange } from "../../protocol/membership.ts";
+import { internalPath, type MemberSpecification, type NodeStatus, type Refusal } from "../../protocol/calls.ts";
+import {
+  type ChangeRequest,
+  type Founding,
+  type FoundRequest,
+  numbersPerMs,
+  type RequestedChange,
+} from "../../protocol/membership.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { ApiError, sentenceOf } from "../errors.ts";
 import { failureMessages } from "../leader-search.ts";
+import { readStatus } from "../node-status.ts";
 import { pause } from "../pause.ts";
 import type { Target } from "../target.ts";
-import { GroupDirectory } from "./directory.ts";
+import { type DeletedGroup, GroupDirectory } from "./directory.ts";
 
 /**
  * Creates a group unless it exists. A repeated call continues after the last completed step.
@@ -16,40 +23,120 @@ import { GroupDirectory } from "./directory.ts";
  */
 export async function createGroup(cluster: ClusterClient, target: Target, again: boolean): Promise<void> {
   const { group } = target;
+  const deadlineMs = Date.now() + target.timeoutMs;
+  const timed = (): Target => ({ ...target, timeoutMs: Math.max(1, deadlineMs - Date.now()) });
   const directory = new GroupDirectory(cluster, target);
+  let hasDecided = false;
   for (;;) {
     const entry = await directory.find(group);
     const { present, deleted } = entry;
-    if (deleted !== null && !again) throw new ApiError("group_deleted", failureMessages.group_deleted);
+    const { epoch = 0, founding, creating = false } = present ?? {};
     if (deleted !== null) {
-      // A time, so that no epoch is used twice even if the directory was lost.
-      const epoch = Math.max(deleted.epoch + 1, Math.floor(Date.now() / 1000));
-      await directory.replace(group, entry, { ...entry, present: { epoch, creating: true }, deleted: null });
-    } else if (present?.creating === true) {
-      const { epoch = 0 } = present;
-      await createFirstNode(cluster, target, epoch);
-      // The other nodes in wrangler.toml must know the group, because isolates ask them for it.
-      await placeGroup(cluster, target, target.members, "add");
+      // A deletion that follows this call's own decision is the later request.
+      if (!again || hasDecided) throw new ApiError("group_deleted", failureMessages.group_deleted);
+      const next = { ...entry, present: successorOf(deleted, target.members), deleted: null };
+      hasDecided = await directory.replace(group, entry, next);
+    } else if (founding !== undefined || creating) {
+      if (founding === undefined) await continueEarlierCreation(cluster, timed, epoch);
+      else await foundGroup(cluster, timed, { epoch, founding }, hasDecided);
       await directory.replace(group, entry, { ...entry, present: { epoch } });
     } else {
       // The nodes of a new group create themselves.
-      await cluster.leaderStatus(target);
+      await cluster.leaderStatus(timed());
       return await directory.register([group]);
     }
   }
 }
 
-/** Of two nodes that were created because a response was lost, the later one continues, as after two recoveries. */
-async function createFirstNode(cluster: ClusterClient, target: Target, epoch: number): Promise<void> {
-  const request: EpochRequest = { epoch };
-  let reason = failureMessages.unavailable as string;
-  for (const { id, role } of target.members) {
-    if (role !== "voter") continue;
-    const attempt = await cluster.askNode(target, id, internalPath.create, request);
-    if (attempt.kind === "answer") return;
-    if (attempt.kind === "refusal") reason = sentenceOf(attempt.refusal.message);
+/** How far the numbers of a group skip beyond those of the deleted one, for a clock that is behind them. */
+const skippedMs = 60_000;
+
+/** Returns a group whose epoch, generation and numbers are above those of the deleted one. */
+function successorOf(
+  { epoch: lastEpoch, generation = 0, lastIndex = 0 }: DeletedGroup,
+  members: readonly MemberSpecification[],
+): { readonly epoch: number; readonly founding: Founding } {
+  // Times, so that nothing is used twice even if the directory was lost, or no node reported its numbers.
+  const nowMs = Date.now();
+  const epoch = Math.max(lastEpoch + 1, Math.floor(nowMs / 1000));
+  const reachedMs = Math.floor(lastIndex / numbersPerMs);
+  const ids = (role: MemberSpecification["role"]): string[] =>
+    members.filter((member) => member.role === role).map(({ id }) => id);
+  const founding = {
+    generation: Math.max(generation + 1, epoch),
+    startMs: nowMs > reachedMs ? nowMs : reachedMs + skippedMs,
+    voters: ids("voter"),
+    learners: ids("learner"),
+  };
+  return { epoch, founding };
+}
+
+/** How long the creation waits for a founder that does not respond. */
+const founderMs = 3000;
+
+/**
+ * Creates the founders, and waits until a majority of them has a leader. The group itself creates a founder that was away.
+ *
+ * @param awaitsAll whether to wait for every founder, so that the group tolerates a fault from its first write
+ */
+async function foundGroup(
+  cluster: ClusterClient,
+  timed: () => Target,
+  request: FoundRequest & { readonly founding: Founding },
+  awaitsAll: boolean,
+): Promise<void> {
+  const { voters, learners } = request.founding;
+  const target = { ...timed(), timeoutMs: Math.min(timed().timeoutMs, founderMs) };
+  const isEnough = (founded: readonly string[]): boolean =>
+    !awaitsAll && voters.filter((id) => founded.includes(id)).length * 2 > voters.length;
+  const { reason } = await callFounders(cluster, target, [...voters, ...learners], request, isEnough);
+  try {
+    await cluster.leaderStatus(timed());
+  } catch (error) {
+    // A node that the call has not reached still reports the deletion of the former group.
+    throw error instanceof ApiError && error.code === "group_deleted" ? new ApiError("unavailable", reason) : error;
   }
-  throw new ApiError("unavailable", reason);
+}
+
+/** An earlier release may have begun the group on one node alone. The nodes find out, and that group then gets the others. */
+async function continueEarlierCreation(cluster: ClusterClient, timed: () => Target, epoch: number): Promise<void> {
+  const { members } = timed();
+  const voters = members.filter(({ role }) => role === "voter").map(({ id }) => id);
+  const { founded, reason } = await callFounders(cluster, timed(), voters, { epoch }, () => true);
+  if (founded.length === 0) throw new ApiError("unavailable", reason);
+  await placeGroup(cluster, timed(), members, "add");
+}
+
+/**
+ * Calls the nodes at the same time, until enough of them have the group or all calls have ended. `reason` says why others do not.
+ *
+ * @param isEnough is called each time another node has the group
+ */
+async function callFounders(
+  cluster: ClusterClient,
+  target: Target,
+  ids: readonly string[],
+  request: FoundRequest,
+  isEnough: (founded: readonly string[]) => boolean,
+): Promise<{ readonly founded: readonly string[]; readonly reason: string }> {
+  const founded: string[] = [];
+  let reason: string = failureMessages.unavailable;
+  await new Promise((resolve, reject) => {
+    const calls = ids.map(async (id) => {
+      const attempt = await cluster.askNode(target, id, internalPath.found, request);
+      if (attempt.kind === "refusal") reason = reasonOf(attempt.refusal);
+      if (attempt.kind !== "answer" || readStatus(attempt.body) === undefined) return;
+      founded.push(id);
+      if (isEnough(founded)) resolve(null);
+    });
+    Promise.all(calls).then(resolve, reject);
+  });
+  return { founded, reason };
+}
+
+function reasonOf({ code, message }: Refusal): string {
+  if (code !== "deleted") return sentenceOf(message);
+  return "The group was deleted again, or its nodes still run an earlier release. Repeat the request.";
 }
 
 /** How often the leader is asked whether new voters have caught up. */

@@ -3,12 +3,12 @@
 import { type Env, identifiersIn } from "../../env.ts";
 import { internalPath } from "../../protocol/calls.ts";
 import { parseJson } from "../../protocol/json.ts";
-import { epochOf, type EpochRequest, memberRecord } from "../../protocol/membership.ts";
+import { epochOf, type EpochRequest, memberRecord, numbersPerMs } from "../../protocol/membership.ts";
 import { ClusterClient } from "../cluster-client.ts";
 import { ApiError } from "../errors.ts";
 import { reportGroup } from "../node-status.ts";
 import { systemTarget, type Target } from "../target.ts";
-import { GroupDirectory, type GroupEntry } from "./directory.ts";
+import { type DeletedGroup, GroupDirectory, type GroupEntry } from "./directory.ts";
 
 /**
  * Returns the nodes whose data may still exist. A repeated call, and `finishDeletions`, continue with them. If this isolate
@@ -21,8 +21,14 @@ export async function deleteGroup(cluster: ClusterClient, target: Target): Promi
     if (entry.deleted !== null) return await finish(cluster, target, directory, entry);
     const found = await findNodes(cluster, target);
     const epoch = Math.max(entry.present?.epoch ?? 0, found.epoch);
-    const nodes = [...new Set([...found.nodes, ...(entry.unfinished?.nodes ?? [])])];
-    const next: GroupEntry = { present: null, deleted: { epoch }, unfinished: { epoch, nodes } };
+    const { voters = [], learners = [], generation = 0, startMs = 0 } = entry.present?.founding ?? {};
+    const nodes = [...new Set([...found.nodes, ...voters, ...learners, ...(entry.unfinished?.nodes ?? [])])];
+    const deleted = {
+      epoch,
+      generation: Math.max(generation, found.generation),
+      lastIndex: Math.max(startMs * numbersPerMs, found.lastIndex),
+    };
+    const next: GroupEntry = { present: null, deleted, unfinished: { epoch, nodes } };
     if (await directory.replace(target.group, entry, next)) return await finish(cluster, target, directory, next);
   }
 }
@@ -71,7 +77,7 @@ async function finish(
 async function findNodes(
   cluster: ClusterClient,
   target: Target,
-): Promise<{ readonly epoch: number; readonly nodes: readonly string[] }> {
+): Promise<Required<DeletedGroup> & { readonly nodes: readonly string[] }> {
   const [record, reports] = await Promise.all([
     cluster.askNode(target, memberRecord.node, memberRecord.path, []),
     reportGroup(cluster, target).then(({ nodes }) => nodes, ignoreDeletion),
@@ -81,6 +87,8 @@ async function findNodes(
   const members = [...target.members, ...cluster.members(target), ...statuses.flatMap((status) => status.members)];
   return {
     epoch: Math.max(0, ...statuses.map(({ groupId }) => epochOf(groupId))),
+    generation: Math.max(0, ...statuses.map(({ generation }) => generation)),
+    lastIndex: Math.max(0, ...statuses.map(({ log }) => log.lastIndex)),
     nodes: [...new Set([...members.map(({ id }) => id), ...recorded])],
   };
 }

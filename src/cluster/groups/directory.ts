@@ -3,6 +3,7 @@
 import type { Compare, Operation, Query } from "../../kv/model.ts";
 import { deleteOperation, oneKey, putOperation } from "../../kv/operations.ts";
 import { parseJson } from "../../protocol/json.ts";
+import type { Founding } from "../../protocol/membership.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { StoreClient } from "../store.ts";
 import { defaultGroup, systemTarget, type Target } from "../target.ts";
@@ -15,12 +16,20 @@ export interface GroupEntry {
     /** Missing: 0. */
     readonly epoch?: number;
     /** While the group is created anew after a deletion. */
+    readonly founding?: Founding;
+    /** In place of `founding`, if an earlier release has begun that creation. */
     readonly creating?: true;
   } | null;
-  /** A deleted group, with its last epoch. */
-  readonly deleted: { readonly epoch: number } | null;
+  readonly deleted: DeletedGroup | null;
   /** A deletion that has not reached all of these nodes. A new group of the same name may exist by now. */
   readonly unfinished: { readonly epoch: number; readonly nodes: readonly string[] } | null;
+}
+
+/** The last epoch of a deleted group, and the highest numbers that its nodes reported. An earlier release stored no numbers. */
+export interface DeletedGroup {
+  readonly epoch: number;
+  readonly generation?: number;
+  readonly lastIndex?: number;
 }
 
 type Folder = keyof GroupEntry;

@@ -2,12 +2,14 @@
 
 import { isIdentifier } from "../../env.ts";
 import { isObject, parseJson } from "../../protocol/json.ts";
-import type {
-  ChangeRequest,
-  GroupSettings,
-  JoinRequest,
-  RequestedChange,
-  TransferRequest,
+import {
+  type ChangeRequest,
+  type FoundRequest,
+  type GroupSettings,
+  type JoinRequest,
+  numbersPerMs,
+  type RequestedChange,
+  type TransferRequest,
 } from "../../protocol/membership.ts";
 
 type Json = Readonly<Record<string, unknown>>;
@@ -34,7 +36,18 @@ export function readJoinRequest(body: Uint8Array): JoinRequest | null {
   return { groupId, first: { voters, learners }, storageIds, appliedIndex, force };
 }
 
-/** Reads the epoch that a `delete` or `create` call names. */
+export function readFoundRequest(body: Uint8Array): FoundRequest | null {
+  const { epoch, founding } = objectIn(body);
+  if (!isIndex(epoch) || epoch === 0) return null;
+  if (founding === undefined) return { epoch };
+  if (!isObject(founding)) return founding === null ? { epoch, founding } : null;
+  const { generation, startMs, voters, learners } = founding;
+  if (!isIndex(generation) || !isIndex(startMs) || !isIndex(startMs * numbersPerMs)) return null;
+  if (!isListOfIds(voters) || voters.length === 0 || !isListOfIds(learners)) return null;
+  return { epoch, founding: { generation, startMs, voters, learners } };
+}
+
+/** Reads the epoch that a `delete` call names. */
 export function readEpoch(body: Uint8Array): number | null {
   const { epoch } = objectIn(body);
   return isIndex(epoch) ? epoch : null;

@@ -13,7 +13,6 @@ import type { SqlNodeStorage } from "../storage/sql-storage.ts";
  * If the group already exists, the node has lost its storage: it does not participate, and refers to the members.
  *
  * @param existing the status of a member that has the group's log; null for a new group
- * @param epoch 0 for the first group of this name
  */
 export function bootstrap(
   storage: SqlNodeStorage,
@@ -21,14 +20,13 @@ export function bootstrap(
   env: Env,
   { group, node }: { readonly group: string; readonly node: string },
   existing: NodeStatus | null,
-  epoch = 0,
 ): string | null {
   const configuration = firstConfiguration(readMembers(env));
   if (![...configuration.voters, ...configuration.learners].includes(node)) {
     return "RAFT_MEMBERS does not list this node.";
   }
   storage.transaction(() => {
-    storage.create(newIdentity(group, node, configuration, Math.random, epoch), configuration);
+    storage.create(newIdentity(group, node, configuration, Math.random), configuration);
     membership.create(false, configuration);
     if (existing !== null) membership.saveRetirement(fencedBy(existing));
   });

@@ -21,28 +21,35 @@ export interface NodeView {
   members(): readonly MemberStatus[];
 }
 
+/** Learns what the refusals of peers say about other groups of this name. */
+export interface EpochObserver {
+  /** Called when a peer reports that this group was deleted, up to an epoch. */
+  readonly onDeleted: (epoch: number) => void;
+  /** Called when a peer's object has only heard of the groups before this one. */
+  readonly onEarlierEpoch: (peer: NodeId) => void;
+}
+
 export class FrameValidator {
   private readonly identity: Identity;
   private readonly membership: MembershipState;
   private readonly peers: PeerIdentities;
   private readonly view: () => NodeView;
-  private readonly onDeleted: (epoch: number) => void;
+  private readonly host: EpochObserver;
   /** The storages of peers that are ahead of this node's configuration, until this node has caught up. */
   private readonly ahead = new Map<NodeId, string>();
 
-  /** @param onDeleted is called when a peer reports that this group was deleted, up to an epoch */
   constructor(
     identity: Identity,
     membership: MembershipState,
     peers: PeerIdentities,
     view: () => NodeView,
-    onDeleted: (epoch: number) => void,
+    host: EpochObserver,
   ) {
     this.identity = identity;
     this.membership = membership;
     this.peers = peers;
     this.view = view;
-    this.onDeleted = onDeleted;
+    this.host = host;
   }
 
   /**
@@ -92,6 +99,7 @@ export class FrameValidator {
     switch (refusal.code) {
       case "other_group":
         this.considerGroup(refusal.groupId, peer);
+        if (epochOf(refusal.groupId) < epochOf(this.identity.groupId)) this.host.onEarlierEpoch(peer);
         break;
       case "stranger":
         this.membership.replaced(peer);
@@ -101,6 +109,7 @@ export class FrameValidator {
         break;
       case "deleted":
         this.considerDeletion(refusal.epoch);
+        if (refusal.epoch < epochOf(this.identity.groupId)) this.host.onEarlierEpoch(peer);
         break;
       case "bad_request":
       case "joining":
@@ -184,7 +193,7 @@ export class FrameValidator {
 
   /** The deletion of one node is final for all nodes that hear of it. */
   private considerDeletion(epoch: unknown): void {
-    if (typeof epoch === "number" && epoch >= epochOf(this.identity.groupId)) this.onDeleted(epoch);
+    if (typeof epoch === "number" && epoch >= epochOf(this.identity.groupId)) this.host.onDeleted(epoch);
   }
 
   /**

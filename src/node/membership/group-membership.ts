@@ -1,12 +1,13 @@
 /** A node's membership in its group: its own state, its peers' identities, and the validation of their frames. */
 
 import type { MemberStatus } from "../../protocol/calls.ts";
-import type { GroupSettings, JoinRequest } from "../../protocol/membership.ts";
+import type { Founding, GroupSettings, JoinRequest } from "../../protocol/membership.ts";
 import type { Configuration } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import { settingsOf } from "./attributes.ts";
 import { MembershipState } from "./membership-state.ts";
 import { FrameValidator, type NodeView } from "./frame-validator.ts";
+import { foundingOf } from "./identity.ts";
 import { type HintOf, locationHintOf, memberStatuses } from "./member-status.ts";
 import type { MembershipStorage, Retirement } from "./membership-storage.ts";
 import { PeerIdentities } from "./peer-identities.ts";
@@ -18,6 +19,8 @@ export interface GroupMembershipHost {
   readonly onRetired: (retirement: Retirement) => void;
   /** Called when a peer reports that the group was deleted, up to an epoch. */
   readonly onDeleted: (epoch: number) => void;
+  /** Creates a founder that has missed the beginning of the group. Does not throw. */
+  readonly invite: (founder: NodeId, founding: Founding) => Promise<unknown>;
   /** The location hint of a node in wrangler.toml. */
   readonly listedHint: HintOf;
 }
@@ -25,6 +28,10 @@ export interface GroupMembershipHost {
 export class GroupMembership {
   readonly state: MembershipState;
   readonly frameValidator: FrameValidator;
+  /** Null unless this group has begun in place of a deleted one. */
+  readonly founding: Founding | null;
+  /** The founders to which an invitation is on its way. */
+  private readonly invited = new Set<NodeId>();
   private readonly self: NodeId;
   private readonly peers: PeerIdentities;
   private readonly host: GroupMembershipHost;
@@ -42,7 +49,11 @@ export class GroupMembership {
     this.state = new MembershipState(storage, identity, configuration, (retirement) => host.onRetired(retirement));
     this.peers = new PeerIdentities(storage, () => this.configuration);
     const within = (): NodeView => ({ ...host.view(), members: () => this.members });
-    this.frameValidator = new FrameValidator(identity, this.state, this.peers, within, host.onDeleted);
+    this.founding = foundingOf(identity, this.state.first);
+    this.frameValidator = new FrameValidator(identity, this.state, this.peers, within, {
+      onDeleted: host.onDeleted,
+      onEarlierEpoch: (peer) => void this.invite(peer),
+    });
   }
 
   /** The members of the group, as far as this node knows. */
@@ -74,5 +85,13 @@ export class GroupMembership {
     const { voters, learners } = this.state.first;
     const { groupId } = this;
     return { groupId, first: { voters, learners }, storageIds: this.peers.known(), appliedIndex, force };
+  }
+
+  /** A member with a known storage has taken part before. It has lost that storage, and must not begin again. */
+  private async invite(peer: NodeId): Promise<void> {
+    if (this.founding === null || this.invited.has(peer) || !this.peersWithUnknownStorage.includes(peer)) return;
+    this.invited.add(peer);
+    await this.host.invite(peer, this.founding);
+    this.invited.delete(peer);
   }
 }

@@ -1,7 +1,7 @@
 /** Identities of nodes and groups. */
 
 import type { MemberSpecification } from "../../protocol/calls.ts";
-import { epochOf } from "../../protocol/membership.ts";
+import { epochOf, type Founding } from "../../protocol/membership.ts";
 import { type Configuration, simpleConfiguration } from "../../raft/configuration.ts";
 import type { Identity } from "../storage/storage.ts";
 
@@ -12,17 +12,26 @@ export function firstConfiguration(members: readonly MemberSpecification[]): Con
   return simpleConfiguration(ids("voter"), ids("learner"));
 }
 
-/** Returns the identity of a node in a new group. A group in whose place another one was deleted has an epoch. */
-export function newIdentity(
-  group: string,
-  node: string,
-  configuration: Configuration,
-  random: () => number,
-  epoch = 0,
-): Identity {
-  const id = groupId(group, configuration);
-  return { group, node, groupId: epoch === 0 ? id : `${id}.0.${epoch}`, storageId: drawId(random) };
+/** Returns the identity of a node in a new group. */
+export function newIdentity(group: string, node: string, configuration: Configuration, random: () => number): Identity {
+  return { group, node, groupId: groupId(group, configuration), storageId: drawId(random) };
 }
+
+/** Returns the id of a group that replaces a deleted one. With the first configuration it contains the whole founding. */
+export function foundedGroupId(group: string, epoch: number, founding: Founding): string {
+  const start = founding.startMs.toString(16).padStart(startDigits, "0");
+  return `${start}${groupId(group, founding).slice(startDigits)}.${founding.generation}.${epoch}`;
+}
+
+/** Returns the founding of a group. Null for the first group of a name, and for a recovered one. */
+export function foundingOf({ group, groupId: id }: Identity, { voters, learners }: Configuration): Founding | null {
+  const startMs = Number.parseInt(id.slice(0, startDigits), 16);
+  const founding = { generation: generationOf(id), startMs, voters, learners };
+  return foundedGroupId(group, epochOf(id), founding) === id ? founding : null;
+}
+
+/** Enough for the milliseconds until the year 2527. */
+const startDigits = 11;
 
 /** Returns the identity of a node that joins an existing group. */
 export function joiningIdentity(group: string, node: string, joinedId: string, random: () => number): Identity {
@@ -65,7 +74,7 @@ export function drawId(random: () => number): string {
 }
 
 /** Nodes that were configured with different members get different group ids, so that they do not form one group. */
-function groupId(group: string, { voters, learners }: Configuration): string {
+function groupId(group: string, { voters, learners }: Pick<Configuration, "voters" | "learners">): string {
   const text = JSON.stringify([group, voters.toSorted(), learners.toSorted()]);
   return fnv1a(text, 0x811c_9dc5) + fnv1a(text, 0x01b3_5d2f);
 }

@@ -77,6 +77,11 @@ export class Setbacks {
     return configured;
   }
 
+  forgetObject(object: string): void {
+    this.setbacks.delete(object);
+    this.caps.delete(object);
+  }
+
   forget(): void {
     this.setbacks.clear();
     this.caps.clear();

@@ -72,6 +72,7 @@ class Subject {
         view: () => this.within,
         onRetired: ({ standing }) => void this.told.push(standing),
         onDeleted: (epoch) => void this.told.push(`deleted up to ${epoch}`),
+        invite: () => Promise.resolve(),
         listedHint: (id) => `near ${id}`,
       },
     );

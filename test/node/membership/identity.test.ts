@@ -4,6 +4,8 @@ import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   firstConfiguration,
+  foundedGroupId,
+  foundingOf,
   newIdentity,
   recoveredGroupId,
   supersedes,
@@ -17,6 +19,12 @@ const members: readonly MemberSpecification[] = [
   { id: "n3", role: "learner" },
   { id: "n4", role: "voter" },
 ];
+const founding = {
+  generation: 1_700_000_000,
+  startMs: 1_700_000_000_123,
+  voters: ["n1", "n2", "n4"],
+  learners: ["n3"],
+};
 
 function groupId(group: string, list: readonly MemberSpecification[], node = "n1", chance = 0.5): string {
   return newIdentity(group, node, firstConfiguration(list), () => chance).groupId;
@@ -62,12 +70,20 @@ describe("the identity of a group", () => {
   });
 
   test("keeps its epoch in a recovery, and gives way to any later epoch", () => {
-    const { groupId: created } = newIdentity("g", "n1", firstConfiguration(members), Math.random, 1_700_000_000);
+    const created = foundedGroupId("g", 1_700_000_000, founding);
     const recovered = recoveredGroupId(created, Math.random, 1_800_000_000_000);
     const formerRecovered = recoveredGroupId(groupId("g", members), Math.random, 1_900_000_000_000);
     expect([created, recovered, formerRecovered].map(epochOf)).toEqual([1_700_000_000, 1_700_000_000, 0]);
     expect([supersedes(recovered, created), supersedes(created, formerRecovered)]).toEqual([true, true]);
     expect(supersedes(formerRecovered, created)).toBe(false);
+  });
+
+  test("contains the founding of a group that replaces a deleted one, until a recovery", () => {
+    const created = foundedGroupId("g", 1_700_000_000, founding);
+    const read = (id: string): unknown =>
+      foundingOf({ group: "g", node: "n1", groupId: id, storageId: "" }, firstConfiguration(members));
+    expect(read(created)).toEqual(founding);
+    expect([groupId("g", members), recoveredGroupId(created, () => 0.5, 0)].map(read)).toEqual([null, null]);
   });
 
   test("is what it was for groups that exist", () => {

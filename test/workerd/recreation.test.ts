@@ -1,0 +1,78 @@
+/** Tests a group that takes the name of a deleted one: it keeps what it acknowledges, and inherits nothing. */
+
+import { reset } from "cloudflare:test";
+import { env } from "cloudflare:workers";
+import { afterEach, expect, test } from "vitest";
+import { createApp } from "../../src/app.ts";
+import type { Env } from "../../src/env.ts";
+import { setbacks } from "../../src/node/room/setbacks.ts";
+import { ApiClient } from "./api-client.ts";
+import { faults } from "./faults.ts";
+import { TestGroup } from "./test-group.ts";
+
+afterEach(async () => {
+  faults.clear();
+  await reset();
+});
+
+/** Each call is made by a new isolate. */
+async function administer(group: TestGroup, method: string, query: string, body?: object): Promise<number> {
+  const init = { method, body: body === undefined ? null : JSON.stringify(body) };
+  const request = new Request(`http://localhost/v1/groups/${group.name}?${query}`, init);
+  return (await createApp().fetch(request, { ...(env as unknown as Env), RAFT_OPEN: "loopback" })).status;
+}
+
+const remove = (group: TestGroup): Promise<number> => administer(group, "DELETE", `confirm=${group.name}`);
+
+async function read(client: ApiClient, key: string): Promise<string> {
+  const response = await client.fetch("GET", `kv/${key}`);
+  return `${response.status} ${await response.text()}`;
+}
+
+test.each(["n1", "n2"])(
+  "a write stays if %s takes the first call late, and another node the repetition",
+  async (first) => {
+    const group = new TestGroup();
+    await new ApiClient(group).put("old", "1");
+    expect(await remove(group)).toBe(200);
+    faults.silent.add(group.object(first));
+    expect(await administer(group, "PUT", "recreate=true&timeout=1s")).toBe(503);
+    expect(await new ApiClient(group).put("order", "paid")).toBe(201);
+    const { id: leader } = await group.leader(group.ids.filter((id) => id !== first));
+    faults.silent.clear();
+    // A silent leader would keep its followers, and serve no request.
+    for (const id of group.ids) if (id !== first && id !== leader) faults.silent.add(group.object(id));
+    expect(await administer(group, "PUT", "recreate=true&timeout=20s")).toBe(200);
+    faults.silent.clear();
+    expect(await read(new ApiClient(group), "order")).toBe("200 paid");
+  },
+);
+
+test("an isolate that knew a moved group finds the new group of the same name", async () => {
+  const group = new TestGroup();
+  const client = new ApiClient(group);
+  await client.put("old", "1");
+  expect(await administer(group, "PUT", "timeout=20s", { nodes: ["n4", "n5", "n6"].map((id) => ({ id })) })).toBe(200);
+  expect(await read(client, "old")).toBe("200 1");
+  expect([await remove(group), await administer(group, "PUT", "recreate=true&timeout=20s")]).toEqual([200, 200]);
+  expect([await client.put("new", "1"), await read(client, "new")]).toEqual([201, "200 1"]);
+});
+
+test("the nodes of a new group do not inherit the pauses of the deleted one", async () => {
+  const group = new TestGroup();
+  const client = new ApiClient(group);
+  const pausedMs = async (): Promise<number> => {
+    const { nodes } = (await client.call("GET", "cluster")).body as { nodes: { paused?: { remaining_ms: number } }[] };
+    return Math.max(0, ...nodes.map(({ paused }) => paused?.remaining_ms ?? 0));
+  };
+  await client.put("first", "1");
+  // As with an entry that no node can apply.
+  for (const id of group.ids) faults.broken.add(group.object(id));
+  while ((await pausedMs()) === 0) await client.call("PUT", "kv/poison?timeout=500ms", "1");
+  faults.broken.clear();
+  const names = group.ids.map((id) => group.object(id));
+  const remembered = (): unknown[] => names.flatMap((name) => setbacks.of(name, Date.now()) ?? []);
+  expect(remembered()).not.toEqual([]);
+  expect([await remove(group), await administer(group, "PUT", "recreate=true&timeout=20s")]).toEqual([200, 200]);
+  expect([await pausedMs(), remembered()]).toEqual([0, []]);
+});
