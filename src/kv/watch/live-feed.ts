@@ -28,11 +28,13 @@ export function sendLive(
   extent: Extent,
   host: LiveFeedHost,
 ): void {
-  let { lastPosition } = before;
+  let { lastPosition, revision } = before;
   while (lastPosition < extent.lastPosition && !groups.isEmpty) {
     const read = history.changes(lastPosition, extent.lastPosition, host.limits.windowRows);
+    // A revision without changes takes one position, and has no row.
+    if (read.length === 0 && extent.lastPosition - lastPosition === extent.revision - revision) return;
     const start = startOf(read);
-    const changes = wholeRevisions(read, extent);
+    const changes = read.length < host.limits.windowRows ? read : wholeRevisions(read, extent);
     const last = changes.at(-1);
     if (last === undefined) {
       for (const watcher of groups.watchers()) host.fallBehind(watcher, start);
@@ -41,7 +43,7 @@ export function sendLive(
     for (const [group, matching] of changesByGroup(groups, changes)) {
       sendToGroup(history, group, matching, { start, extent }, host);
     }
-    lastPosition = last.state.position;
+    ({ position: lastPosition, modRevision: revision } = last.state);
   }
 }
 

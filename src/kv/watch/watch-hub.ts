@@ -78,7 +78,7 @@ export class WatchHub {
     for (const watcher of this.waiting) {
       const { progress } = watcher;
       if (progress.kind !== "waiting" || progress.revision > this.published.revision) continue;
-      this.fallBehind(watcher, positionOf(this.parts.history, progress.revision, progress.rows, this.published));
+      this.continueAt(watcher, progress.revision, progress.rows);
     }
     this.catchUpAll();
   }
@@ -113,9 +113,15 @@ export class WatchHub {
       watcher.progress = { kind: "waiting", revision: startRevision, rows };
       this.waiting.add(watcher);
     } else {
-      this.fallBehind(watcher, positionOf(this.parts.history, startRevision, rows, published));
+      this.continueAt(watcher, startRevision, rows);
       this.catchUp(watcher, this.newBudget());
     }
+  }
+
+  /** The only way from a revision to a position. After a compaction the search would find a later row, and skip changes. */
+  private continueAt(watcher: Watcher, revision: number, rows: number): void {
+    if (revision < this.parts.meta.compactRevision) this.cancel(watcher, "compacted", revision);
+    else this.fallBehind(watcher, positionOf(this.parts.history, revision, rows, this.published));
   }
 
   /** Answers an invalid request. */

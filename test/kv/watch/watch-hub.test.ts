@@ -219,3 +219,24 @@ test("the last text of a watch has its reason as the type, after the form that o
     { type: "compacted", ...facts },
   ]);
 });
+
+describe("a watch from a revision that its node has not reached", () => {
+  /** Applies changes and a compaction in one turn, as a follower does that catches up. */
+  function linesAfter(startRevision: number, compactRevision: number): string[] {
+    const store = new TestStore();
+    const reader = new Reader().begin(store.machine, watchOf("k", null, { startRevision }));
+    const changes = [put("other", "2"), put("k", "3"), remove("k"), put("k", "5")].map((change) => txn([change]));
+    const bodies = [...changes, { kind: "compact", revision: compactRevision } as const];
+    store.apply(bodies.map((body) => ({ command: { body, idempotency: null }, timeMs: store.nowMs })));
+    expect(reader.ended).toBe(reader.last.type === "canceled");
+    return reader.lines.slice(1);
+  }
+
+  test.each([3, 4])("ends if its revision %i is compacted before it is published", (startRevision) => {
+    expect(linesAfter(startRevision, 5)).toEqual(["canceled 5"]);
+  });
+
+  test("receives all changes from the compacted revision on", () => {
+    expect(linesAfter(4, 4)).toEqual(["delete k@4", "put k=5@5"]);
+  });
+});
