@@ -62,8 +62,6 @@ const watchParameters = [
   lastEventIdParameter,
 ] as const;
 
-/** Ids of events have 15 digits. */
-const maxFrom = 999_999_999_999_999;
 const minProgressMs = 1000;
 const maxProgressMs = 60 * 60 * 1000;
 
@@ -117,7 +115,7 @@ function progressMsOf(text: string | undefined): number {
 /** `Last-Event-ID` takes precedence over `from`: after a reconnect, it is the newer position. */
 function startOf(parameters: Parameters, lastEventId: string | undefined): WatchPoint | undefined {
   const from = parameters.count("from");
-  if (from !== undefined && (from < 1 || from > maxFrom)) {
+  if (from !== undefined && from < 1) {
     throw new ApiError("invalid_parameter", "from must be a revision, a positive integer.");
   }
   if (lastEventId === undefined || lastEventId === "") {

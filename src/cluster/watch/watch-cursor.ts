@@ -18,12 +18,12 @@ export type SeenMessage =
   | Exclude<WatchMessage, { readonly type: "events" }>
   | { readonly type: "events"; readonly revision: number; readonly events: readonly SeenEvent[] };
 
-const idPattern = /^(\d{1,15})(?:\.(\d{1,9}))?$/;
+const idPattern = /^(\d{1,16})(?:\.(\d{1,9}))?$/;
 
 /** Parses the id of an event. Undefined if it is invalid. */
 export function parsePoint(id: string): WatchPoint | undefined {
   const [matched, revision, events] = idPattern.exec(id) ?? [];
-  if (matched === undefined) return undefined;
+  if (matched === undefined || !Number.isSafeInteger(Number(revision) + 1)) return undefined;
   if (events === undefined) return { revision: Number(revision) + 1, events: 0 };
   return { revision: Number(revision), events: Number(events) };
 }
