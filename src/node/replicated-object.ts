@@ -43,8 +43,10 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
   private readonly subscribers: Subscribers;
   private readonly commands: CommandSockets;
 
-  constructor(ctx: DurableObjectState, env: Env) {
-    super(ctx, env);
+  /** @param ctx the context that the node uses, if that is not the platform's `given` */
+  constructor(given: DurableObjectState, env: Env, ctx = given) {
+    super(given, env);
+    this.ctx = ctx;
     this.lifecycle = new NodeLifecycle({
       ctx,
       env,

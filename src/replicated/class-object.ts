@@ -9,8 +9,9 @@ import type { Sql, StateMachine } from "../state-machine.ts";
 export class ClassObject extends ReplicatedObject {
   readonly #create: (sql: Sql) => StateMachine;
 
-  constructor(ctx: DurableObjectState, env: Env, create: (sql: Sql) => StateMachine) {
-    super(ctx, env);
+  /** @param own the context with the real storage, which the platform's `ctx` no longer reaches */
+  constructor(ctx: DurableObjectState, env: Env, own: DurableObjectState, create: (sql: Sql) => StateMachine) {
+    super(ctx, env, own);
     this.#create = create;
   }
 

@@ -1,23 +1,53 @@
-/** The `ctx` of a replicated object, through which no method can write past the log. */
+/** Takes from the `ctx` of a replicated object every way past the log. */
 
-type Guarded = Pick<DurableObjectStorage, "transactionSync"> & { readonly sql: Pick<SqlStorage, "exec"> };
+/** What a class can use of the storage. */
+export type GuardedStorage = Partial<Omit<DurableObjectStorage, "sql">> & { readonly sql: Pick<SqlStorage, "exec"> };
 
-/** @param guarded what methods can use of the storage */
-export function guardedContext(ctx: DurableObjectState, guarded: Guarded): DurableObjectState {
+const useConnections = "Use connect(), onMessage() and this.send().";
+/** The node's own, and what a class uses in their place. */
+const refused = {
+  acceptWebSocket: useConnections,
+  getWebSockets: useConnections,
+  setWebSocketAutoResponse: useConnections,
+  setHibernatableWebSocketEventTimeout: useConnections,
+  facets: "Call other objects with this.after().",
+} as const;
+
+/**
+ * Changes the context itself, because a constructor receives it from the platform and can keep any part of it. Returns the
+ * context as it was, for the node.
+ */
+export function guardContext(ctx: DurableObjectState, guarded: GuardedStorage): DurableObjectState {
+  const before = new Map(["storage", ...Object.keys(refused)].map((name) => [name, Reflect.get(ctx, name) as unknown]));
   const storage = new Proxy(guarded, {
     get: (own, name) => {
-      if (typeof name === "symbol" || name in own) return Reflect.get(own, name) as unknown;
-      throw new Error(
-        `ctx.storage.${name} can't be used in a replicated object, because other nodes would not have it. ` +
-          "Keep values in tables with this.sql, and use this.schedule() in place of alarms.",
-      );
+      if (typeof name === "symbol" || name in own || !(name in (before.get("storage") as object))) {
+        return Reflect.get(own, name) as unknown;
+      }
+      throw refusal(`storage.${name}`, "Keep values in tables with this.sql.");
     },
   });
-  return new Proxy(ctx, {
-    get: (real, name) => {
-      if (name === "storage") return storage;
-      const value: unknown = Reflect.get(real, name, real);
-      return typeof value === "function" ? (value.bind(real) as unknown) : value;
+  Object.defineProperty(ctx, "storage", { get: () => storage, configurable: true });
+  for (const [name, advice] of Object.entries(refused)) {
+    const refuse = (): never => {
+      throw refusal(name, advice);
+    };
+    // Libraries bind these methods without ever calling them.
+    Object.defineProperty(ctx, name, {
+      value: new Proxy(refuse, name === "facets" ? { get: refuse } : {}),
+      configurable: true,
+    });
+  }
+  return new Proxy({} as DurableObjectState, {
+    get: (_, name: string) => {
+      const value: unknown = before.get(name) ?? Reflect.get(ctx, name);
+      return typeof value === "function" ? (value.bind(ctx) as unknown) : value;
     },
   });
+}
+
+function refusal(name: string, advice: string): Error {
+  return new Error(
+    `ctx.${name} can't be used in a replicated object, because other nodes would not have it. ${advice}`,
+  );
 }

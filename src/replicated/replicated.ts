@@ -11,7 +11,7 @@ import type { Effect } from "./effect.ts";
 import { effectHost } from "./effect-host.ts";
 import { EffectRunner } from "./effect-runner.ts";
 import { forwardedHeader } from "./forward.ts";
-import { guardedContext } from "./guarded-context.ts";
+import { guardContext } from "./guarded-context.ts";
 import { liveClients } from "./live-host.ts";
 import type { CommandContext } from "./parts.ts";
 import type { Connection } from "./presence.ts";
@@ -67,12 +67,21 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   readonly #node: ClassObject;
   readonly #effects: EffectRunner;
   readonly #clients: Clients;
-  readonly #ctx: DurableObjectState;
-  readonly #guarded: DurableObjectState;
-  /** A method can keep it: it always reaches the tables of the present call. */
+  /** The real storage. */
+  readonly #storage: DurableObjectStorage;
+  /** A class can keep it: it always reaches the tables of the present call. */
   readonly #sql: Pick<SqlStorage, "exec"> = {
-    exec: (statement, ...bindings) => execute(this.#present(), statement, bindings as SqlValue[]),
+    exec: (statement, ...bindings) => {
+      // Tests and inspections read the copy of one node.
+      if (this.#access === null && this.#isBuilt && this.ctx.id.name?.includes("/") === true) {
+        const { writes, changesTables } = readStatement(statement);
+        if (!writes && !changesTables) return this.#storage.sql.exec(statement, ...bindings);
+      }
+      return execute(this.#present(), statement, bindings as SqlValue[]);
+    },
   };
+  /** Whether the constructor of the class has returned. */
+  #isBuilt = false;
 
   constructor(ctx: DurableObjectState, env: Environment) {
     super(ctx, env);
@@ -82,16 +91,11 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
         `Leave out ${name}() in ${this.constructor.name}, because the node needs it. Use ${instead}.`,
       );
     }
-    this.#ctx = ctx;
-    const guarded = {
-      sql: this.#sql,
-      transactionSync: <Result>(work: () => Result) => this.#present().attempt(work),
-    };
-    this.#guarded = guardedContext(ctx, guarded);
-    // Constructors of plain objects often set it again.
-    Object.defineProperty(this, "ctx", { get: () => this.#guarded, set: () => {}, configurable: true });
+    const own = guardContext(ctx, { sql: this.#sql, transactionSync: (work) => this.#present().attempt(work) });
+    this.#storage = own.storage;
+    void Promise.resolve().then(() => (this.#isBuilt = true));
     this.#nodeEnv = nodeEnvironment(ctx.id, env as object);
-    this.#node = new ClassObject(ctx, this.#nodeEnv, (sql) => {
+    this.#node = new ClassObject(ctx, this.#nodeEnv, own, (sql) => {
       createImports(sql);
       return new ClassMachine(sql, this.#asReplicatedClass());
     });
@@ -122,7 +126,6 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
 
   /** Nodes, and this library's Worker, call it. */
   override async fetch(request: Request): Promise<Response> {
-    this.#requireGuarded();
     if (!request.headers.has(forwardedHeader)) return await this.#node.fetch(request);
     if (this.onRequest === undefined) return new Response("This class has no method onRequest().", { status: 501 });
     const [group = ""] = (this.ctx.id.name ?? "").split("/");
@@ -211,15 +214,6 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     return tableVersionIn(access);
   }
 
-  /** A field of the class can hide them. Then each node would write past the log. */
-  #requireGuarded(): void {
-    const hasOwnSql = Object.hasOwn(this, "sql") && this.sql !== this.#sql;
-    if (this.ctx === this.#guarded && !hasOwnSql) return;
-    throw new TypeError(
-      `Leave out the fields ctx and sql in ${this.constructor.name}: every replicated object has them.`,
-    );
-  }
-
   #present(): Access {
     if (this.#access !== null) return this.#access;
     throw new Error(
@@ -270,7 +264,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       },
       checksMethods: checksMethods(this.#nodeEnv),
       clients: this.#clients,
-      attempt: (work) => this.#ctx.storage.transactionSync(work),
+      attempt: (work) => this.#storage.transactionSync(work),
       circumstances: () => circumstances(this.#nodeEnv),
       failed: (method, error) => this.#report("method_failed", { method, reason: String(error) }),
       effectGivenUp: (effect, reason) => this.#report("effect_failed", { effect, reason }),

@@ -47,17 +47,6 @@ test("a class says at once that it has left a method in the way of its node", as
   });
 });
 
-test("a class says that a field hides the tables of its calls", async () => {
-  class Hidden extends Replicated {
-    protected override onCreate(): void {}
-  }
-  await runInDurableObject(GATE.getByName("hidden"), async (_, state) => {
-    const hidden = Object.defineProperty(new Hidden(state, env), "sql", { value: state.storage.sql });
-    const answer = hidden.fetch(new Request("https://node/"));
-    await expect(answer).rejects.toThrow("Leave out the fields ctx and sql in Hidden");
-  });
-});
-
 test("no method writes past the log", async () => {
   const replicated = replicas(HABITS, { ...env, RAFT_PROFILE: "laptop" }).get("h2");
   await expect(replicated.put()).rejects.toThrow("ctx.storage.put can't be used in a replicated object");
