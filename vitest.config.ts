@@ -56,6 +56,7 @@ export default defineConfig({
                 CARTS: { className: "ShoppingCart", useSQLite: true },
                 COUNTERS: { className: "Counter", useSQLite: true },
                 HABITS: { className: "Habits", useSQLite: true },
+                LAB: { className: "Lab", useSQLite: true },
                 LIMITS: { className: "Limit", useSQLite: true },
                 ROOMS: { className: "ChatRoom", useSQLite: true },
                 ROOM: { className: "Room", useSQLite: true },

@@ -48,8 +48,11 @@ const commandKinds = ["timer", "call", "part"] as const;
 export type CallResult =
   | { readonly kind: "returned"; readonly value: unknown }
   | { readonly kind: "threw"; readonly error: unknown }
-  /** A query named a method that is not among the class's `reads`. */
-  | { readonly kind: "notARead" };
+  /**
+   * A query named a method that is not among the class's `reads`. With `needsLog` it is, but only a command can run it at present.
+   * Earlier releases ignore the difference.
+   */
+  | { readonly kind: "notARead"; readonly needsLog?: true };
 
 const kinds = ["returned", "threw", "notARead"] as const;
 
@@ -110,6 +113,7 @@ export function decodeCommand(bytes: Uint8Array): Command | undefined {
 /** Throws a `TypeError` for a value that can't be copied. */
 export function encodeResult(result: CallResult, method: string): Uint8Array<ArrayBuffer> {
   const writer = new ByteWriter().u8(formatVersion).u8(kinds.indexOf(result.kind));
+  if (result.kind === "notARead" && result.needsLog === true) writer.flag(true);
   if (result.kind === "returned") writer.raw(encodeValue(result.value, `${method}() returned`));
   if (result.kind === "threw") writer.raw(encodeValue(result.error, `${method}() threw`));
   return writer.finish();
@@ -120,7 +124,7 @@ export function decodeResult(bytes: Uint8Array): CallResult {
   const reader = new ByteReader(bytes);
   if (reader.u8() !== formatVersion) throw new MalformedError("unknown version");
   const kind = reader.choice(kinds);
-  if (kind === "notARead") return { kind };
+  if (kind === "notARead") return reader.remaining > 0 ? { kind, needsLog: true } : { kind };
   const value = decodeValue(reader.raw(reader.remaining));
   return kind === "returned" ? { kind, value } : { kind, error: value };
 }

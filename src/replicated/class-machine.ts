@@ -3,7 +3,7 @@
 import { MalformedError } from "../bytes/reader.ts";
 import { machineTables } from "../node/snapshot/defined-snapshots.ts";
 import type { CommittedCommand, NextEntry, Sink, Sql, StateMachine, Subscription } from "../state-machine.ts";
-import { decodeCall, decodeCommand, decodeResult, encodeCall, encodeResult, encodeTimer } from "./call-codec.ts";
+import { decodeCall, decodeCommand, decodeResult, encodeResult, encodeTimer } from "./call-codec.ts";
 import { ClassState } from "./class-state.ts";
 import { CommandRunner } from "./command-runner.ts";
 import { Effects } from "./effects.ts";
@@ -72,6 +72,7 @@ export class ClassMachine implements StateMachine {
     this.live = new Live(messages, presence, {
       ...object.clients,
       appliedIndex: () => this.appliedIndex,
+      isBehind: () => this.state.isBehind,
       resultOf: (call) => this.results.find(call),
       read: (method) => this.readJson(method),
     });
@@ -115,24 +116,20 @@ export class ClassMachine implements StateMachine {
     });
   }
 
-  query(query: Uint8Array, timeMs: number): Uint8Array {
+  query(query: Uint8Array): Uint8Array {
     const call = decodeCall(query);
     if (call === undefined) return encodeResult({ kind: "threw", error: unknownCall() }, "");
     const { method, args } = call;
     if (!this.object.isRead(method)) return encodeResult({ kind: "notARead" }, method);
-    const { methods, state } = this;
-    const read = (): Uint8Array => methods.read(method, args, Math.max(Math.trunc(timeMs), state.timeMs));
-    if (state.version > 0) return read();
-    return this.undone(() => {
-      state.create();
-      return state.failure === null ? read() : encodeResult({ kind: "threw", error: state.failure }, method);
-    });
+    if (this.state.isBehind) return encodeResult({ kind: "notARead", needsLog: true }, method);
+    return this.methods.read(method, args, this.state.now());
   }
 
   /** Timers, results of effects, and connections that end must go on, or nothing would ever make room again. */
   grows(bytes: Uint8Array): boolean {
     const command = decodeCommand(bytes);
-    return command?.kind === "call" && !this.object.makesRoom(command.call.method);
+    if (command?.kind !== "call") return false;
+    return !this.object.makesRoom(command.call.method) && !this.object.isRead(command.call.method);
   }
 
   /** Calls delete old results and messages, and a full object refuses calls. */
@@ -172,9 +169,11 @@ export class ClassMachine implements StateMachine {
   }
 
   private readJson(method: string): string {
-    const result = decodeResult(this.query(encodeCall({ method, args: [] }), 0));
-    if (result.kind === "threw") throw result.error;
-    if (result.kind === "notARead") throw new TypeError(`${method}() is not among the class's reads.`);
+    const { object, methods, state } = this;
+    if (!object.isRead(method)) throw new TypeError(`${method}() is not among the class's reads.`);
+    if (state.version === 0) throw state.failure ?? new Error("onCreate() failed. A call of the object says why.");
+    const result = decodeResult(methods.read(method, [], state.now()));
+    if (result.kind !== "returned") throw result.kind === "threw" ? result.error : unknownCall();
     return JSON.stringify(result.value ?? null);
   }
 

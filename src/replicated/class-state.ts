@@ -1,13 +1,12 @@
 /** The version of a class's tables, which all nodes change at one place of the log, and the object's time. */
 
-import { seedBytes } from "./call-codec.ts";
 import { machineTables } from "../node/snapshot/defined-snapshots.ts";
 import type { NextEntry, Sql } from "../state-machine.ts";
 import type { MigrationRecord } from "./log-record.ts";
 import { maxChangeBytes } from "./methods.ts";
 import { type Recorder, repeat } from "./recorder.ts";
 import { isStorageFailure, type Parts, type ReplicatedClass, type Scope } from "./replicated-class.ts";
-import { inSameWorld } from "./same-world.ts";
+import { inSameWorld, type Moment } from "./same-world.ts";
 import { requireCopies, withOrderedTables } from "./table-rules.ts";
 
 /** Each entry of the log names the version in one byte. */
@@ -51,6 +50,20 @@ export class ClassState {
     if (row === undefined) sql.exec("INSERT INTO replicated_state VALUES (1, 0, 0)");
     else [this.version, this.timeMs] = [row.version, row.time_ms];
     this.nextMigrationMs = this.isOld ? 0 : Number.POSITIVE_INFINITY;
+  }
+
+  /** The time and fresh random numbers, for code that runs outside of a command. */
+  now(): Moment {
+    const { timeMs, seed } = this.object.circumstances();
+    return { timeMs: Math.max(timeMs, this.timeMs), seed };
+  }
+
+  /**
+   * Whether the next command may create or migrate the tables. A read has to follow that command: values that `onCreate` draws
+   * exist only once they are in the log.
+   */
+  get isBehind(): boolean {
+    return this.version === 0 || (this.isOld && this.failure === null);
   }
 
   /** Creates the first tables of the object, in the version of its class. Returns null if it has them, or if the class can't. */
@@ -117,11 +130,11 @@ export class ClassState {
   }
 
   private change(from: number): void {
-    const { sql, parts, timeMs, object, recorder } = this;
+    const { sql, parts, object, recorder } = this;
     const attempt = recorder.watchAttempt((work) => object.attempt(work));
     const scope: Scope = { sql: withOrderedTables(sql, attempt), parts, changes: "tables", attempt };
     const change = (): void => (from === 0 ? object.create() : object.migrate(from));
-    inSameWorld({ timeMs, seed: new Uint8Array(seedBytes) }, () => object.use(scope, change));
+    inSameWorld(this.now(), () => object.use(scope, change));
     requireCopies(
       sql,
       machineTables(sql).filter((table) => !table.startsWith(ownPrefix)),

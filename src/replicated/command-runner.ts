@@ -37,6 +37,10 @@ export class CommandRunner {
     const command = decodeCommand(bytes);
     const unchanged = { kind: "command", timeMs: objectMs, kept: null, changes: [] } as const;
     if (command === undefined) return { ...unchanged, result: unknownCommand() };
+    if (command.kind === "call" && this.host.object.isRead(command.call.method)) {
+      const { method, args } = command.call;
+      return { ...unchanged, result: this.host.methods.read(method, args, this.contextAt(place, objectMs).moment) };
+    }
     // A repeated call gets the result of the first one.
     const known = command.kind === "call" ? this.host.results.find(nameOfCall(command.call.id)) : undefined;
     if (known !== undefined) return { ...unchanged, result: known };

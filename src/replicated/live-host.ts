@@ -4,7 +4,7 @@ import { ApiError } from "../cluster/errors.ts";
 import { groupTarget, type Target } from "../cluster/target.ts";
 import type { Env } from "../env.ts";
 import { Attendant } from "./attendant.ts";
-import { encodePartCommand, encodeWrite, type WriteCall } from "./call-codec.ts";
+import { encodePartCommand, encodeTimer, encodeWrite, type WriteCall } from "./call-codec.ts";
 import { partNumbers } from "./class-machine.ts";
 import { ClientCalls } from "./client-calls.ts";
 import { clientOf } from "./object-calls.ts";
@@ -16,20 +16,21 @@ export function liveClients(env: Env, object: string): Clients {
   const [group = "", node = ""] = object.split("/");
   const target = (): Target => groupTarget(env, group);
   const calls = new ClientCalls({ callAll: (made) => callAll(target(), made) });
+  const propose = async (command: Uint8Array): Promise<number | null> => {
+    try {
+      return indexOf(await clientOf(target()).propose(target(), command, true));
+    } catch {
+      return null;
+    }
+  };
   const attendant = new Attendant({
     node,
-    report: async (attendance) => {
-      const command = encodePartCommand(partNumbers.presence, encodeAttendance(attendance));
-      try {
-        return indexOf(await clientOf(target()).propose(target(), command, true));
-      } catch {
-        return null;
-      }
-    },
+    report: (attendance) => propose(encodePartCommand(partNumbers.presence, encodeAttendance(attendance))),
     schedule: (work, afterMs) => void setTimeout(work, afterMs),
     nowMs: () => Date.now(),
   });
   return {
+    updateTables: async (done) => done(await propose(encodeTimer())),
     changed: (live, hasEnded) => attendant.changed(live, hasEnded),
     receive: (live, viewer, message) => calls.receive(live, viewer, message),
   };

@@ -6,6 +6,10 @@ import type { Messages, SentMessage } from "./messages.ts";
 import type { PresentConnections } from "./presence.ts";
 
 export interface LiveHost {
+  /** Whether the tables have to be created or migrated before they are read. */
+  isBehind(): boolean;
+  /** Replicates a command that does so. `done` gets its index in the log, or null if it has failed. */
+  updateTables(done: (index: number | null) => void): Promise<void>;
   /** Returns the result of a read method as JSON. Throws what the method throws. */
   read(method: string): string;
   /** The result of a call that has taken effect here, as it is stored. */
@@ -30,6 +34,8 @@ export class Live {
   private readonly viewers = new Set<Viewer>();
   /** Those that get nothing before they have read what they have. */
   private readonly waiting = new Set<Viewer>();
+  /** Those that wait for the tables, with the index of the command that updates them. */
+  private readonly early = new Map<Viewer, number>();
   /** The number of the newest message, as it was looked up last. */
   private last = 0;
   /** The messages that were read last: most connections need the same ones. */
@@ -45,18 +51,10 @@ export class Live {
     const request = decodeLiveRequest(bytes);
     const viewer = new Viewer(request, sink);
     sink.onMessage?.((message) => this.host.receive(this, viewer, message));
-    try {
-      this.begin(viewer);
-    } catch (error) {
-      this.fail(sink, String(error));
-      return { resumption: () => bytes, close: () => undefined };
-    }
-    this.viewers.add(viewer);
-    this.look();
-    this.proceed(viewer);
-    if (request.isPresent) this.host.changed(this, false);
+    if (request.state !== null && this.host.isBehind()) this.awaitTables(viewer);
+    else this.open(viewer);
     return {
-      resumption: () => encodeLiveRequest({ ...request, after: viewer.position }),
+      resumption: () => (this.viewers.has(viewer) ? encodeLiveRequest({ ...request, after: viewer.position }) : bytes),
       close: () => this.remove(viewer),
     };
   }
@@ -65,6 +63,9 @@ export class Live {
   publish(): void {
     this.look();
     for (const viewer of this.viewers) this.proceed(viewer);
+    for (const [viewer, index] of this.early) {
+      if (!this.host.isBehind() || this.host.appliedIndex() >= index) this.open(viewer);
+    }
   }
 
   /** The last entry of the log that this node has applied. */
@@ -86,14 +87,14 @@ export class Live {
 
   /** Ends a connection. Its client opens another one, and sends again what has no answer. */
   end(viewer: Viewer): void {
-    if (!this.viewers.has(viewer)) return;
+    if (!this.viewers.has(viewer) && !this.early.has(viewer)) return;
     this.remove(viewer);
     viewer.sink.end();
   }
 
   /** Ends a connection whose client must not go on as it does. */
   refuse(viewer: Viewer, reason: string): void {
-    if (!this.viewers.has(viewer)) return;
+    if (!this.viewers.has(viewer) && !this.early.has(viewer)) return;
     this.remove(viewer);
     this.fail(viewer.sink, reason);
   }
@@ -101,6 +102,30 @@ export class Live {
   /** The requests of the connections that others see. */
   present(): LiveRequest[] {
     return Array.from(this.viewers, ({ request }) => request).filter(({ isPresent }) => isPresent);
+  }
+
+  private awaitTables(viewer: Viewer): void {
+    this.early.set(viewer, Number.POSITIVE_INFINITY);
+    void this.host.updateTables((index) => {
+      if (!this.early.has(viewer)) return;
+      if (index === null) this.end(viewer);
+      else if (this.host.appliedIndex() >= index) this.open(viewer);
+      else this.early.set(viewer, index);
+    });
+  }
+
+  private open(viewer: Viewer): void {
+    this.early.delete(viewer);
+    try {
+      this.begin(viewer);
+    } catch (error) {
+      this.fail(viewer.sink, String(error));
+      return;
+    }
+    this.viewers.add(viewer);
+    this.look();
+    this.proceed(viewer);
+    if (viewer.request.isPresent) this.host.changed(this, false);
   }
 
   private look(): void {
@@ -115,9 +140,9 @@ export class Live {
   }
 
   private remove(viewer: Viewer): void {
-    this.viewers.delete(viewer);
+    this.early.delete(viewer);
     this.waiting.delete(viewer);
-    if (viewer.request.isPresent) this.host.changed(this, true);
+    if (this.viewers.delete(viewer) && viewer.request.isPresent) this.host.changed(this, true);
   }
 
   /** Sends the state, unless the client goes on from one that it has. */

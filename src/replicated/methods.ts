@@ -1,7 +1,7 @@
 /** Runs the methods of a class, completely or not at all. */
 
 import type { Sql } from "../state-machine.ts";
-import { type CallResult, encodeResult, seedBytes } from "./call-codec.ts";
+import { type CallResult, encodeResult } from "./call-codec.ts";
 import type { CommandContext } from "./parts.ts";
 import type { Recorder } from "./recorder.ts";
 import { differenceOf, type Run } from "./rehearsal.ts";
@@ -34,9 +34,8 @@ export class Methods {
   }
 
   /** Runs a method that only reads. Returns its encoded result. */
-  read(method: string, args: readonly unknown[], timeMs: number): Uint8Array {
+  read(method: string, args: readonly unknown[], moment: Moment): Uint8Array {
     const { sql, parts, attempt } = this;
-    const moment = { timeMs, seed: new Uint8Array(seedBytes) };
     return this.undone(() => this.outcome(method, args, moment, { sql, parts, attempt, changes: "nothing" }));
   }
 

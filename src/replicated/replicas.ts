@@ -66,7 +66,7 @@ export function replicas<Class extends Replicated>(
         if (!known.has(method)) {
           const found = await read(target, { method, args }, consistency);
           if (found.kind !== "notARead") return valueOf(found);
-          known.add(method);
+          if (found.needsLog !== true) known.add(method);
         }
         const id = crypto.getRandomValues(new Uint8Array(callIdBytes));
         const keptMs = Math.ceil(Math.min(timeoutMs, longestKeptMs)) + keptLongerMs;

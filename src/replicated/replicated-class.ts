@@ -50,7 +50,7 @@ export interface ReplicatedClass {
   readonly clients: Clients;
 }
 
-export type Clients = Pick<LiveHost, "changed" | "receive">;
+export type Clients = Pick<LiveHost, "changed" | "receive" | "updateTables">;
 
 /** What the object has beside the tables of its class. */
 export interface Parts {

@@ -78,7 +78,7 @@ export class ClassNode {
       attempt: (work) => this.attempt(work),
       circumstances: () => ({ timeMs: this.nowMs, seed: new Uint8Array(seedBytes).fill(this.index % 256), hosts: [] }),
       makeEffects: () => {},
-      clients: { changed: () => {}, receive: async () => {} },
+      clients: { changed: () => {}, receive: async () => {}, updateTables: async () => {} },
       effectGivenUp: (id, reason) => this.failures.push(`${id}: ${reason}`),
       failed: (method, error) => this.failures.push(`${method}: ${String(error)}`),
     };
@@ -119,7 +119,8 @@ export class ClassNode {
   }
 
   read(method: string, ...args: readonly unknown[]): CallResult {
-    return decodeResult(this.machine.query(encodeCall({ method, args }), 0));
+    const result = decodeResult(this.machine.query(encodeCall({ method, args })));
+    return result.kind === "notARead" && result.needsLog === true ? this.apply(write(method, ...args)) : result;
   }
 
   get effects(): Effects {

@@ -113,10 +113,10 @@ test("an object that begins during a deploy has the same tables on all nodes", (
   expect(renewed.state).toEqual(old.state);
 });
 
-test("an object without any call answers reads, and has no tables after them", () => {
+test("the first read of an object creates its tables", () => {
   const node = new ClassNode(new Notes(), { reads: ["count"], isEmpty: true });
   expect(node.read("count")).toEqual({ kind: "returned", value: 0 });
-  expect(node.machine.tables).not.toContain("notes");
+  expect(node.machine.tables).toContain("notes");
   node.apply(write("add", "a"));
   expect(node.read("count")).toEqual({ kind: "returned", value: 1 });
 });

@@ -5,6 +5,7 @@ export { Cart as ShoppingCart, ChatRoom, Counter, Limit } from "../../docs/examp
 export { Gate, Sink } from "./gate-objects.ts";
 export { Habits } from "./habits.ts";
 export { KeyValueNode } from "./faulty-node.ts";
+export { Lab } from "./lab.ts";
 export { NumberNode } from "./number-node.ts";
 export { Room } from "./room.ts";
 export { Shop } from "./shop.ts";

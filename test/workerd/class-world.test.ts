@@ -1,0 +1,27 @@
+/** Tests what the code of a replicated class can reach: chance, time, the storage and the outside. */
+
+import { reset } from "cloudflare:test";
+import { afterEach, expect, test } from "vitest";
+import { type Kept, lab } from "./lab.ts";
+
+afterEach(() => reset());
+
+test("onCreate and reads draw real random values, and see the real time", async () => {
+  const beganMs = Date.now();
+  const create = ({ sql }: Kept): void => {
+    sql.exec("CREATE TABLE meta (id INTEGER PRIMARY KEY, secret TEXT, created INTEGER)");
+    sql.exec("INSERT INTO meta VALUES (1, ?, ?)", crypto.randomUUID(), Date.now());
+  };
+  const look = ({ sql }: Kept): unknown => ({
+    ...sql.exec("SELECT secret, created FROM meta").one(),
+    drawn: crypto.randomUUID(),
+    now: Date.now(),
+  });
+  const [one, other] = [lab("chance1", create), lab("chance2", create)];
+  type Seen = { secret: string; created: number; drawn: string; now: number };
+  const seen = [await one.read(look), await one.read(look), await one.run(look), await other.read(look)] as Seen[];
+  // The secret that the first read has seen is the one that is stored.
+  expect(seen.map(({ secret }) => secret === seen[0]?.secret)).toEqual([true, true, true, false]);
+  expect(new Set(seen.map(({ drawn }) => drawn)).size).toBe(4);
+  expect(Math.min(...seen.flatMap(({ created, now }) => [created, now]))).toBeGreaterThanOrEqual(beganMs);
+});

@@ -1,0 +1,70 @@
+/** A replicated class whose tables and methods each test provides. */
+
+import { env as bindings } from "cloudflare:workers";
+import { type Replica, replicas } from "../../src/replicated/replicas.ts";
+import { Replicated } from "../../src/replicated/replicated.ts";
+
+/** What the class has kept from its constructor. */
+export interface Kept {
+  readonly ctx: DurableObjectState;
+  readonly storage: DurableObjectStorage;
+  readonly sql: SqlStorage;
+  readonly env: Readonly<Record<string, unknown>>;
+}
+
+type Work<Result = unknown> = (kept: Kept) => Result;
+
+/** Tests and objects share an isolate, so a call can name its code by a number. */
+const works: Work[] = [];
+const creations = new Map<string, Work>();
+
+export class Lab extends Replicated {
+  static override readonly reads = ["read"];
+  readonly #kept: Kept;
+
+  constructor(ctx: DurableObjectState, env: Kept["env"]) {
+    super(ctx, env);
+    this.#kept = { ctx, storage: ctx.storage, sql: ctx.storage.sql, env };
+  }
+
+  protected override onCreate(): void {
+    return creations.get(this.ctx.id.name?.split("/")[0] ?? "")?.(this.#kept) as undefined;
+  }
+
+  run(work: number): unknown {
+    return works[work]?.(this.#kept);
+  }
+
+  read(work: number): unknown {
+    return this.run(work);
+  }
+
+  later(work: number): void {
+    this.schedule(0, "run", work);
+  }
+}
+
+export const { LAB } = bindings as unknown as { readonly LAB: DurableObjectNamespace<Lab> };
+
+export interface LabObject {
+  readonly stub: Replica<Lab>;
+  run(work: Work): Promise<unknown>;
+  read(work: Work): Promise<unknown>;
+  later(work: Work): Promise<void>;
+  /** Runs SQL as a call, and returns its rows as lists. */
+  exec(statement: string, ...values: unknown[]): Promise<unknown>;
+}
+
+/** @param create the code of `onCreate`, or its SQL */
+export function lab(name: string, create: string | Work): LabObject {
+  creations.set(name, typeof create === "string" ? ({ sql }) => void sql.exec(create) : create);
+  const stub = replicas(LAB, { ...bindings, RAFT_PROFILE: "laptop" }).get(name);
+  const run = (work: Work): Promise<unknown> => stub.run(works.push(work) - 1);
+  return {
+    stub,
+    run,
+    read: (work) => stub.read(works.push(work) - 1),
+    later: (work) => stub.later(works.push(work) - 1),
+    exec: (statement, ...values) => run(({ sql }) => [...sql.exec(statement, ...values).raw()]),
+  };
+}
