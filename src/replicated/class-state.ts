@@ -3,7 +3,7 @@
 import { machineTables } from "../node/snapshot/defined-snapshots.ts";
 import type { NextEntry, Sql } from "../state-machine.ts";
 import type { MigrationRecord } from "./log-record.ts";
-import { maxChangeBytes } from "./methods.ts";
+import { isPromise, maxChangeBytes } from "./methods.ts";
 import { type Recorder, repeat } from "./recorder.ts";
 import { isStorageFailure, type Parts, type ReplicatedClass, type Scope } from "./replicated-class.ts";
 import { inSameWorld, type Moment } from "./same-world.ts";
@@ -133,7 +133,12 @@ export class ClassState {
     const { sql, parts, object, recorder } = this;
     const attempt = recorder.watchAttempt((work) => object.attempt(work));
     const scope: Scope = { sql: withOrderedTables(sql, attempt), parts, changes: "tables", attempt };
-    const change = (): void => (from === 0 ? object.create() : object.migrate(from));
+    const change = (): void => {
+      const value = from === 0 ? object.create() : object.migrate(from);
+      if (!isPromise(value)) return;
+      value.then(undefined, () => undefined);
+      throw new TypeError("It is async, and what follows its first await would be lost.");
+    };
     inSameWorld(this.now(), () => object.use(scope, change));
     requireCopies(
       sql,

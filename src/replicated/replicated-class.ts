@@ -29,9 +29,9 @@ export interface ReplicatedClass {
   isRead(name: string): boolean;
   /** Whether a method may run while the storage is nearly full. */
   makesRoom(name: string): boolean;
-  create(): void;
+  create(): unknown;
   /** Brings the tables from this version to the next one. */
-  migrate(from: number): void;
+  migrate(from: number): unknown;
   /** Runs `work` with access to what is in `scope`. */
   use<Result>(scope: Scope, work: () => Result): Result;
   /** Whether each method runs twice, and one that differs is refused. */

@@ -1,6 +1,6 @@
 /** Tests what the code of a replicated class can reach: chance, time, the storage and the outside. */
 
-import { reset } from "cloudflare:test";
+import { abortAllDurableObjects, reset } from "cloudflare:test";
 import { afterEach, expect, test } from "vitest";
 import { type Kept, lab } from "./lab.ts";
 
@@ -24,4 +24,14 @@ test("onCreate and reads draw real random values, and see the real time", async 
   expect(seen.map(({ secret }) => secret === seen[0]?.secret)).toEqual([true, true, true, false]);
   expect(new Set(seen.map(({ drawn }) => drawn)).size).toBe(4);
   expect(Math.min(...seen.flatMap(({ created, now }) => [created, now]))).toBeGreaterThanOrEqual(beganMs);
+});
+
+test("an onCreate whose promise fails stores no version, so mended code creates the tables", async () => {
+  const wrong = lab("rejected", async ({ sql }) => {
+    sql.exec("CREATE TABLE a (id INTEGER PRIMARY KEY)");
+    await Promise.reject(new Error("no such migration"));
+  });
+  await expect(wrong.exec("SELECT * FROM a")).rejects.toThrow("onCreate() failed");
+  await abortAllDurableObjects();
+  expect(await lab("rejected", "CREATE TABLE a (id INTEGER PRIMARY KEY)").exec("SELECT * FROM a")).toEqual([]);
 });
