@@ -68,7 +68,7 @@ export class StorageFailure extends Error {
 /** The text before it can have words of the class or its callers. */
 const code = /: (SQLITE_[A-Z]+)(?: \(extended: \w+\))?$/;
 /** They depend on the statement and the tables alone. All others, such as a full disk or a lock, can be this node's own. */
-const sameOnAllNodes = ["SQLITE_ERROR", "SQLITE_CONSTRAINT", "SQLITE_MISMATCH", "SQLITE_TOOBIG", "SQLITE_RANGE"];
+const sameOnAllNodes = ["ERROR", "AUTH", "CONSTRAINT", "MISMATCH", "TOOBIG", "RANGE"].map((name) => `SQLITE_${name}`);
 
 /** How a statement has failed: SQLite's code, or the text of an error that the platform has made itself. */
 export function failureOf(error: unknown): string {

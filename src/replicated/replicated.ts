@@ -2,6 +2,7 @@
 
 import { DurableObject } from "cloudflare:workers";
 import type { Env } from "../env.ts";
+import { tokensOf } from "../sql/tokens.ts";
 import type { SqlRow, SqlValue } from "../state-machine.ts";
 import { log } from "../node/metrics/log-lines.ts";
 import { ClassMachine } from "./class-machine.ts";
@@ -10,6 +11,7 @@ import { checksMethods, circumstances, nodeEnvironment } from "./deployment.ts";
 import type { Effect } from "./effect.ts";
 import { effectHost } from "./effect-host.ts";
 import { EffectRunner } from "./effect-runner.ts";
+import { requireClassNames } from "./fence.ts";
 import { forwardedHeader } from "./forward.ts";
 import { guardContext } from "./guarded-context.ts";
 import { liveClients } from "./live-host.ts";
@@ -294,7 +296,8 @@ function execute<Row extends SqlRow>(
   bindings: (SqlValue | Uint8Array)[],
 ): SqlStorageCursor<Row> {
   const { sql, changes } = access;
-  const { changesTables, returnsRows, undoesAll } = readStatement(statement);
+  const { writes, changesTables, returnsRows, undoesAll } = readStatement(statement);
+  if (writes) requireClassNames(tokensOf(statement));
   if (changes !== "tables" && changesTables) {
     throw new Error("Tables can be changed in onCreate() and onMigrate() only, so that all nodes have the same ones.");
   }

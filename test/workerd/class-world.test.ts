@@ -35,3 +35,26 @@ test("an onCreate whose promise fails stores no version, so mended code creates 
   await abortAllDurableObjects();
   expect(await lab("rejected", "CREATE TABLE a (id INTEGER PRIMARY KEY)").exec("SELECT * FROM a")).toEqual([]);
 });
+
+test("SQL that the platform refuses is an error of its call, also in a scheduled method", async () => {
+  const object = lab("denied", "CREATE TABLE t (id INTEGER PRIMARY KEY)");
+  for (const statement of ["SELECT * FROM pragma_page_count", "SELECT sqlite_version()"]) {
+    await expect(object.exec(statement)).rejects.toThrow("not authorized");
+  }
+  await object.later(({ sql }) => sql.exec("SELECT * FROM pragma_page_count").toArray());
+  await object.later(({ sql }) => void sql.exec("INSERT INTO t VALUES (1)"));
+  await expect.poll(() => object.exec("SELECT * FROM t"), { timeout: 10_000 }).toEqual([[1]]);
+});
+
+test("a class can't change the tables of its node, however it spells them", async () => {
+  const object = lab("fence", "CREATE TABLE t (id INTEGER PRIMARY KEY, text TEXT)");
+  for (const statement of [
+    "DELETE FROM raft_log",
+    'delete from main."RAFT_STATE"',
+    "UPDATE OR IGNORE 'replicated_state' SET version = 0",
+    "SELECT 1; WITH x AS (SELECT 1) REPLACE INTO/**/[replicated_calls] VALUES (1, 1, '', '')",
+  ]) {
+    await expect(object.exec(statement)).rejects.toThrow("belongs to the node");
+  }
+  expect(await object.exec("INSERT INTO t VALUES (1, 'raft_log') RETURNING text")).toEqual([["raft_log"]]);
+});

@@ -1,0 +1,38 @@
+/** The names in a node's database that belong to this library or to the platform, and not to a class. */
+
+/** The tables that each node has for itself. A test compares them with the source. */
+const nodeTables = ["cut", "log", "member_epochs", "members", "membership", "peers", "recovery", "staging", "state"];
+/** A node derives these tables, views and triggers from those of its state machine. */
+const derived = ["cursor", "cut", "staged", "watch"];
+const local = new RegExp(
+  `^(?:raft_(?:${nodeTables.join("|")})$|raft_(?:${derived.join("|")})_|snapshot_definitions$|_cf_|__cf_|__miniflare_)`,
+  "i",
+);
+/** The tables and indexes in which a replicated object keeps what its methods ask for. */
+const parts = [
+  "attendance",
+  "calls",
+  "effects",
+  "imports",
+  "messages",
+  "pieces",
+  "presence",
+  "presence_node",
+  "schedules",
+  "schedules_due",
+  "state",
+  "targets",
+  "targets_due",
+  "values",
+];
+const ofParts = new RegExp(`^replicated_(?:${parts.join("|")})$`, "i");
+
+/** Whether a name is not part of the replicated state. */
+export function isLocalName(name: string): boolean {
+  return local.test(name);
+}
+
+/** Whether a class must leave the table, index, view or trigger with this name alone. */
+export function isOwnName(name: string): boolean {
+  return local.test(name) || ofParts.test(name);
+}

@@ -1,0 +1,52 @@
+/** Divides the text of SQL into tokens, as SQLite does. */
+
+export interface Token {
+  /** `word`: a keyword or a name without quotes. `other`: a number, a blob, a parameter or a sign. */
+  readonly kind: "word" | "quoted" | "string" | "other";
+  /** Without quotes. ASCII letters are in lower case, because SQLite ignores their case in names. */
+  readonly value: string;
+  /** The keyword or sign that this token can be, in lower case. Empty for quoted names and strings. */
+  readonly key: string;
+  readonly start: number;
+  readonly end: number;
+  /** The number of open parentheses around it. */
+  readonly depth: number;
+}
+
+const token = new RegExp(
+  [
+    String.raw`(?<space>[ \t\n\f\r\uFEFF]+|--[^\n]*|/\*[\s\S]*?(?:\*/|$))`,
+    String.raw`(?<string>'[^']*(?:''[^']*)*')`,
+    String.raw`(?<quoted>"[^"]*(?:""[^"]*)*"|\x60[^\x60]*(?:\x60\x60[^\x60]*)*\x60|\[[^\]]*\])`,
+    String.raw`[xX]'[^']*'|[\d?:@$][\w$\x80-\uFFFF]*`,
+    String.raw`(?<word>[A-Za-z_\x80-\uFFFF][\w$\x80-\uFFFF]*)`,
+    String.raw`[\s\S]`,
+  ].join("|"),
+  "g",
+);
+
+/** Leaves out spaces and comments. */
+export function tokensOf(text: string): readonly Token[] {
+  const tokens: Token[] = [];
+  let depth = 0;
+  for (const { 0: found, index: start, groups = {} } of text.matchAll(token)) {
+    if (groups["space"] !== undefined) continue;
+    const kind = (["word", "quoted", "string"] as const).find((one) => groups[one] !== undefined) ?? "other";
+    const isQuoted = kind === "quoted" || kind === "string";
+    const value = folded(isQuoted ? unquoted(found) : found);
+    if (found === ")") depth -= 1;
+    tokens.push({ kind, value, key: isQuoted ? "" : value, start, end: start + found.length, depth });
+    if (found === "(") depth += 1;
+  }
+  return tokens;
+}
+
+/** The form in which SQLite compares names. */
+export function folded(name: string): string {
+  return name.replaceAll(/[A-Z]+/g, (letters) => letters.toLowerCase());
+}
+
+function unquoted(text: string): string {
+  const quote = text.charAt(0);
+  return quote === "[" ? text.slice(1, -1) : text.slice(1, -1).replaceAll(quote + quote, quote);
+}
