@@ -1,8 +1,8 @@
 /** Tests what the code of a replicated class can reach: chance, time, the storage and the outside. */
 
-import { abortAllDurableObjects, reset } from "cloudflare:test";
+import { abortAllDurableObjects, reset, runInDurableObject } from "cloudflare:test";
 import { afterEach, expect, test } from "vitest";
-import { type Kept, lab } from "./lab.ts";
+import { type Kept, LAB, lab } from "./lab.ts";
 
 afterEach(() => reset());
 
@@ -57,4 +57,22 @@ test("a class can't change the tables of its node, however it spells them", asyn
     await expect(object.exec(statement)).rejects.toThrow("belongs to the node");
   }
   expect(await object.exec("INSERT INTO t VALUES (1, 'raft_log') RETURNING text")).toEqual([["raft_log"]]);
+});
+
+test("what a constructor keeps of its context is replicated or refused", async () => {
+  const object = lab("kept", "CREATE TABLE t (id INTEGER PRIMARY KEY)");
+  for (const id of [1, 2]) expect(await object.exec("INSERT INTO t VALUES (NULL) RETURNING id")).toEqual([[id]]);
+  const ways: ((kept: Kept) => unknown)[] = [
+    ({ storage }) => storage.getCurrentBookmark(),
+    ({ storage }) => storage.onNextSessionRestoreBookmark(""),
+    ({ ctx }) => ctx.getWebSockets(),
+    ({ ctx }) => ctx.facets.delete("a"),
+  ];
+  for (const way of ways) await expect(object.run(way)).rejects.toThrow("can't be used in a replicated object");
+  for (const node of ["n1", "n2", "n3"]) {
+    const onNode = (statement: string): Promise<unknown> =>
+      runInDurableObject(LAB.getByName(`kept/${node}`), (_, { storage }) => [...storage.sql.exec(statement).raw()]);
+    await expect(onNode("DELETE FROM t")).rejects.toThrow("through replicas()");
+    await expect.poll(() => onNode("SELECT id FROM t"), { timeout: 10_000 }).toEqual([[1], [2]]);
+  }
 });
