@@ -46,7 +46,7 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
   /** @param ctx the context that the node uses, if that is not the platform's `given` */
   constructor(given: DurableObjectState, env: Env, ctx = given) {
     super(given, env);
-    this.ctx = ctx;
+    this.ctx = ctx as typeof this.ctx;
     this.lifecycle = new NodeLifecycle({
       ctx,
       env,

@@ -77,7 +77,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       // Tests and inspections read the copy of one node.
       if (this.#access === null && this.#isBuilt && this.ctx.id.name?.includes("/") === true) {
         const { writes, changesTables } = readStatement(statement);
-        if (!writes && !changesTables) return this.#storage.sql.exec(statement, ...bindings);
+        if (!writes && !changesTables) return this.#storage.sql.exec(statement, ...(bindings as SqlValue[]));
       }
       return execute(this.#present(), statement, bindings as SqlValue[]);
     },

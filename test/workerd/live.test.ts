@@ -63,7 +63,12 @@ async function connect(room: string, options = lines, query = ""): Promise<Clien
 async function served(room: string): Promise<string[]> {
   const ids = ["n1", "n2", "n3"];
   const counts = await Promise.all(
-    ids.map((id) => runInDurableObject(ROOM.getByName(`${room}/${id}`), (_, state) => state.getWebSockets().length)),
+    ids.map((id) =>
+      runInDurableObject(
+        ROOM.getByName(`${room}/${id}`),
+        (_, state) => (Object.getPrototypeOf(state) as DurableObjectState).getWebSockets.call(state).length,
+      ),
+    ),
   );
   return ids.filter((_, place) => counts[place] !== 0);
 }
