@@ -46,6 +46,14 @@ export interface NextEntry extends Pick<CommittedCommand, "index" | "timeMs"> {
   readonly rules: number;
 }
 
+/** What the leader knows beside the state when it chooses or judges a command. */
+export interface LeaderView {
+  /** The present cluster time. */
+  readonly timeMs: number;
+  /** The rules by which the next command is applied (`StateMachine.rules`). */
+  readonly rules: number;
+}
+
 /**
  * Takes a result that `apply` does not return, because reading it takes long. If a caller of this node waits for the
  * command at this index, `begin` is called at once. The node then takes all steps, the others of which may come after
@@ -169,18 +177,40 @@ export interface StateMachine {
   grows?(command: Uint8Array, isNearlyFull?: boolean, openBytes?: number): boolean;
 
   /**
+   * Returns the most bytes that `apply` adds to the storage for a command. The leader proposes it only if they fit. Missing:
+   * the length of the command.
+   *
+   * @param isNext whether the command meets the present state. Otherwise any commands may come before it. The leader waits
+   *   for them, and asks again, if that number of bytes does not fit.
+   */
+  addedBytes?(command: Uint8Array, isNext: boolean, view: LeaderView): number;
+
+  /** Returns how many bytes applied commands are still going to add, such as rows that are only in memory. Missing: none. */
+  deferredBytes?(): number;
+
+  /**
+   * Returns whether the leader has to hold a command back, because it would add to a backlog that timer commands are working
+   * off. Other commands pass it. Missing: never.
+   */
+  mustWait?(command: Uint8Array): boolean;
+
+  /**
    * Returns a command that deletes the least needed data, or null if there is none. The leader proposes it, again and
    * again, while a node's storage is short of room.
    *
    * @param isFull whether the leader refuses commands that enlarge the state, so that there is more reason to delete
    */
-  spaceCommand?(isFull?: boolean): Uint8Array | null;
+  spaceCommand?(isFull?: boolean, view?: LeaderView): Uint8Array | null;
 
   /** The cluster time of the next timer, such as the end of a lease. Null when there is none. */
   nextTimerMs?(): number | null;
 
-  /** The command that the leader proposes when that time has come. The leader proposes it once, until it is applied. */
-  timerCommand?(): Uint8Array;
+  /**
+   * The command that the leader proposes when that time has come. The leader proposes it once, until it is applied.
+   *
+   * @param whenFull only given while a storage is full. If the command would enlarge the state, return one that makes room
+   */
+  timerCommand?(whenFull?: LeaderView): Uint8Array;
 
   /**
    * Opens a stream of messages about the state, on the node that the subscriber has reached. Never throws: for an
@@ -204,10 +234,17 @@ export interface StateMachine {
   /**
    * Called when the group is recovered by force from this state. Commands that only lost nodes had are gone, but
    * clients may hold numbers from them. So raise all numbers that the state machine hands out, such as revisions and
-   * tokens. It runs on the surviving node alone, in the transaction of the recovery, after all commands that are known
-   * to be committed. All other nodes receive the state as a snapshot.
+   * tokens. It runs on the surviving node alone, in the transaction of the recovery, after all commands of its log. All
+   * other nodes receive the state as a snapshot.
    */
   recovered?(): void;
+
+  /**
+   * Called in a forced recovery before the commands that are not known to be committed. They are applied as usual, because
+   * they may have been answered. If they were not, lost commands may have had the same numbers, so `recovered` can give
+   * them new ones.
+   */
+  recovering?(): void;
 
   /**
    * Called on the empty state of a group that takes the name of a deleted one. Clients may hold numbers of that group, all of

@@ -27,7 +27,7 @@ import { isPut, operationBytes, readOperation, readTtl, readTxn, writeOperation,
 /** `operation` is a transaction of a single operation. Most commands are, and it is the shortest form. */
 const kinds = [
   ...(["operation", "txn", "compact", "leaseGrant", "leaseRevoke", "leaseKeepAlive"] as const),
-  ...(["timer", "sessionOpen", "trimIdempotency"] as const),
+  ...(["timer", "sessionOpen", "trimIdempotency", "trimSessions", "reclaim"] as const),
 ];
 type Kind = (typeof kinds)[number];
 
@@ -136,6 +136,10 @@ function writeBody(writer: ByteWriter, body: CommandBody): void {
       break;
     case "timer":
     case "trimIdempotency":
+    case "reclaim":
+      break;
+    case "trimSessions":
+      writer.list(body.ids, (to, id) => to.text(id)).flag(body.ends);
       break;
     case "sessionOpen":
       writer.u53(body.ttlMs);
@@ -170,7 +174,10 @@ function readBody(reader: ByteReader, kind: Kind): CommandBody {
       return { kind, ids: reader.list(readLease) };
     case "timer":
     case "trimIdempotency":
+    case "reclaim":
       return { kind };
+    case "trimSessions":
+      return { kind, ids: reader.list(() => reader.text()), ends: reader.flag() };
     case "sessionOpen": {
       const ttlMs = readTtl(reader);
       validate(ttlMs <= maxSessionTtlMs, "time to live");

@@ -1,27 +1,44 @@
 /** The key-value store as a replicated state machine. */
 
-import type { CommittedCommand, FinishLater, Sink, Sql, StateMachine, Subscription } from "../state-machine.ts";
+import type {
+  CommittedCommand,
+  FinishLater,
+  LeaderView,
+  Sink,
+  Sql,
+  StateMachine,
+  Subscription,
+} from "../state-machine.ts";
 import { decodeQuery, encodeAnswer } from "./query-codec.ts";
 import { decodeCommand, encodeCommand, isPlainPut } from "./command-codec.ts";
 import * as limits from "./limits.ts";
-import { type Command, type CommandBody, type CommandResult, noLease, type StoreRefusal } from "./model.ts";
+import {
+  type Command,
+  type CommandBody,
+  type CommandResult,
+  type LeaseId,
+  noLease,
+  type StoreRefusal,
+} from "./model.ts";
 import { hasLimits, namedKeys } from "./operations.ts";
 import { encodeResult } from "./result-codec.ts";
 import { exactRules, newestRules, originRules, trimRules } from "./rules.ts";
 import { AutoCompaction, HistoryCompaction, type Retention } from "./store/compaction.ts";
 import { Commands } from "./store/commands.ts";
 import { isUrgentCommand, isUrgentQuery } from "./urgent.ts";
-import { canTrimIdempotency, growsStore, revisionToSpare } from "./store/growth.ts";
+import { Growth } from "./store/growth.ts";
 import { defaultIndexLimits, type IndexLimits } from "./store/key-index.ts";
 import { latin1FromBytes } from "./store/key-text.ts";
+import { maxPendingDeletions } from "./store/large-deletions.ts";
 import { LateResults, readAll } from "./store/late-results.ts";
 import { Queries } from "./store/queries.ts";
 import { finish, type Steps } from "./store/steps.ts";
 import { Deduplicator } from "./store/deduplicator.ts";
-import { equalMeta, skipNumbers, storeTables, writeMeta } from "./store/schema.ts";
+import { equalMeta, type Meta, skipNumbers, storeTables, writeMeta } from "./store/schema.ts";
 import { Sessions } from "./store/sessions.ts";
 import { refuseTxn } from "./store/txn-rules.ts";
-import { rangeWork } from "./store/txn-work.ts";
+import { SpareData } from "./store/spare-data.ts";
+import { fewKeys, meetsDeletions, rangeWork, scannedPerWrite } from "./store/txn-work.ts";
 import { openParts, type StoreParts } from "./store/store-parts.ts";
 import { WatchHub } from "./watch/watch-hub.ts";
 import { defaultWatchLimits, type WatchLimits } from "./watch/watch-limits.ts";
@@ -30,6 +47,7 @@ import { defaultWatchLimits, type WatchLimits } from "./watch/watch-limits.ts";
 export interface StoreOptions {
   readonly index?: IndexLimits;
   readonly maxAnswerBytes?: number;
+  readonly maxReadKeys?: number;
   readonly idempotencyKeys?: number;
   readonly rememberedBytes?: number;
   readonly sessions?: number;
@@ -65,6 +83,8 @@ export class KeyValueMachine implements StateMachine {
   private readonly compaction: HistoryCompaction;
   private readonly autoCompaction: AutoCompaction;
   private readonly commands: Commands;
+  private readonly growth: Growth;
+  private readonly spareData: SpareData;
   private readonly queries: Queries;
   private readonly lateResults: LateResults;
   private readonly watches: WatchHub;
@@ -72,11 +92,13 @@ export class KeyValueMachine implements StateMachine {
   private readonly decoded = new WeakMap<Uint8Array, Command>();
   /** What `surelyPutKey` has found. */
   private readonly putKeys = new WeakMap<Uint8Array, string | null>();
+  /** During a forced recovery, the end of the history that is known to be committed. */
+  private committed: Pick<Meta, "revision" | "lastPosition"> | null = null;
 
   /** Creates missing tables. Throws if another version of this code wrote them. */
   constructor(sql: Sql, options: StoreOptions = {}) {
     this.sql = sql;
-    this.parts = openParts(sql, options.index ?? defaultIndexLimits);
+    this.parts = openParts(sql, options.index ?? defaultIndexLimits, options.maxReadKeys);
     this.maxAnswerBytes = options.maxAnswerBytes ?? limits.maxAnswerBytes;
     this.sessions = new Sessions(sql, {
       sessions: options.sessions ?? limits.maxSessions,
@@ -97,6 +119,8 @@ export class KeyValueMachine implements StateMachine {
       options.retentionNow ?? options.retention ?? { kind: "forever" },
     );
     this.commands = new Commands(this.parts, this.sessions, this.compaction, this.deduplicator);
+    this.growth = new Growth(this.parts, this.commands);
+    this.spareData = new SpareData(this.parts, this.compaction, this.deduplicator, this.sessions);
     this.queries = new Queries(this.parts, this.maxAnswerBytes, options.stepWork);
     this.watches = new WatchHub(this.parts, options.watch ?? defaultWatchLimits);
   }
@@ -162,7 +186,10 @@ export class KeyValueMachine implements StateMachine {
     return times.length === 0 ? null : Math.min(...times);
   }
 
-  timerCommand(): Uint8Array {
+  timerCommand(whenFull?: LeaderView): Uint8Array {
+    if (whenFull !== undefined && this.spareData.comesBeforeTimer(whenFull)) {
+      return encodeCommand({ body: { kind: "reclaim" }, idempotency: null });
+    }
     // Under load a compaction may be due again at once, and it deletes nothing before the pending deletions are written.
     const compactionMs = this.parts.pending.isEmpty ? this.autoCompaction.dueMs : null;
     const isCompaction = compactionMs !== null && compactionMs <= (this.ownTimerMs ?? compactionMs);
@@ -175,28 +202,40 @@ export class KeyValueMachine implements StateMachine {
   }
 
   workOf(bytes: Uint8Array): number {
-    if (isPlainPut(bytes)) return 0;
     const body = this.decode(bytes)?.body;
+    if (body?.kind === "leaseRevoke") return this.workOfLease(body.id);
     return body?.kind === "txn" ? rangeWork(this.parts.index, body) : 0;
+  }
+
+  mustWait(bytes: Uint8Array): boolean {
+    if (this.parts.pending.count < maxPendingDeletions) return false;
+    const body = this.decode(bytes)?.body;
+    if (body?.kind === "leaseRevoke") return this.workOfLease(body.id) > 0;
+    return body?.kind === "txn" && meetsDeletions(body);
   }
 
   /** A repeated write returns its first result, and changes nothing. */
   grows(bytes: Uint8Array, isNearlyFull = false, openBytes = 0): boolean {
-    const command = decodeCommand(bytes);
-    if (command === undefined) return false;
-    const { body, idempotency } = command;
-    return !this.isKnown(idempotency) && growsStore(this.parts, body, { isNearlyFull, openBytes });
+    const command = this.decode(bytes);
+    if (command === undefined || this.isKnown(command.idempotency)) return false;
+    return this.growth.grows(command, this.maxResultBytes(command), { isNearlyFull, openBytes });
   }
 
-  /** Old revisions matter less than new writes, whatever the retention says. Idempotency keys are next. */
-  spaceCommand(isFull = false): Uint8Array | null {
-    if (this.compaction.isPending) return null;
-    const { meta } = this.parts;
-    if (isFull && canTrimIdempotency(meta, this.deduplicator.trimmableBytes(meta.timeMs))) {
-      return encodeCommand({ body: { kind: "trimIdempotency" }, idempotency: null });
-    }
-    const revision = revisionToSpare(meta);
-    return revision === null ? null : encodeCommand({ body: { kind: "compact", revision }, idempotency: null });
+  addedBytes(bytes: Uint8Array, isNext: boolean, { rules }: LeaderView): number {
+    const command = allowedBy(rules, this.decode(bytes));
+    if (command === undefined) return 0;
+    const maxResultBytes = this.maxResultBytes(command);
+    if (!isNext) return this.growth.mostBytes(command, maxResultBytes, rules);
+    return this.isKnown(command.idempotency) ? 0 : this.growth.nextBytes(command, maxResultBytes, rules);
+  }
+
+  deferredBytes(): number {
+    return this.parts.index.unmergedBytes + (this.parts.pending.isEmpty ? 0 : this.growth.stepBytes);
+  }
+
+  spaceCommand(isFull = false, view?: LeaderView): Uint8Array | null {
+    const body = this.spareData.next(isFull, view ?? { timeMs: this.parts.meta.timeMs, rules: newestRules });
+    return body === null ? null : encodeCommand({ body, idempotency: null });
   }
 
   subscribe(request: Uint8Array, sink: Sink): Subscription {
@@ -211,8 +250,24 @@ export class KeyValueMachine implements StateMachine {
     return this.watches.hasPendingMessages;
   }
 
+  recovering(): void {
+    const { revision, lastPosition } = this.parts.meta;
+    this.committed = { revision, lastPosition };
+  }
+
   recovered(): void {
-    skipNumbers(this.parts.meta);
+    const { meta, index, pending } = this.parts;
+    const { revision, lastPosition } = this.committed ?? meta;
+    const uncertain = meta.revision - revision;
+    this.committed = null;
+    skipNumbers(meta);
+    if (uncertain > 0) {
+      index.shiftRevisions(revision, meta.revision - revision, lastPosition + 1);
+      pending.shiftRevisions(revision, meta.revision - revision);
+      // Their rows keep their positions, so the history can only begin after them.
+      meta.revision += uncertain + 1;
+      meta.lastPosition += uncertain + 1;
+    }
     // Readers may have seen lost events, or other events at the same revisions. So no read or watch may continue from
     // there.
     this.compaction.compact(this.parts.meta.revision);
@@ -244,6 +299,14 @@ export class KeyValueMachine implements StateMachine {
     const command = this.decoded.get(bytes) ?? decodeCommand(bytes);
     if (command !== undefined) this.decoded.set(bytes, command);
     return command;
+  }
+
+  /** The work of deleting the keys of a lease. 0 if they are few. */
+  private workOfLease(id: LeaseId): number {
+    const { leases, deletedRows } = this.parts;
+    const lease = leases.find(id);
+    const keys = lease === undefined ? 0 : leases.countUpTo(lease, deletedRows + 1);
+    return keys > fewKeys ? keys * scannedPerWrite : 0;
   }
 
   private isKnown(idempotency: Command["idempotency"]): boolean {
@@ -305,7 +368,7 @@ export class KeyValueMachine implements StateMachine {
 function allowedBy(rules: number | undefined, command: Command | undefined): Command | undefined {
   if (command === undefined || rules === undefined || rules >= exactRules) return command;
   const { origin, body, isLine } = command;
-  if (isLine === true) return undefined;
+  if (isLine === true || body.kind === "reclaim" || body.kind === "trimSessions") return undefined;
   if (rules < trimRules && body.kind === "trimIdempotency") return undefined;
   if (rules >= originRules) return command;
   return origin !== undefined || (body.kind === "txn" && hasLimits(body)) ? undefined : command;

@@ -156,7 +156,11 @@ export type CommandBody =
   /** Opens a client session. The result contains its id. */
   | { readonly kind: "sessionOpen"; readonly ttlMs: number }
   /** Deletes the oldest idempotency keys with their results. Only leaders propose it, for a full store. */
-  | { readonly kind: "trimIdempotency" };
+  | { readonly kind: "trimIdempotency" }
+  /** Deletes the results of sessions, or ends the sessions. Only leaders propose it, for a full store. */
+  | { readonly kind: "trimSessions"; readonly ids: readonly string[]; readonly ends: boolean }
+  /** Gives up all history, including the events of the newest revision. Only leaders propose it, for a full store. */
+  | { readonly kind: "reclaim" };
 
 /** The most that some keys may take up together. */
 export interface Quota {

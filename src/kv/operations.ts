@@ -94,13 +94,6 @@ export function namedKeys({ compares, success, failure }: TxnOperation): Uint8Ar
   });
 }
 
-/** Whether any part of a transaction may concern more than one key. */
-export function hasRange({ compares, success, failure }: TxnOperation): boolean {
-  const isRange = (part: Compare | Operation): boolean =>
-    "success" in part ? hasRange(part) : "rangeEnd" in part && part.rangeEnd !== null;
-  return compares.some(isRange) || success.some(isRange) || failure.some(isRange);
-}
-
 /** Whether no result of its compares makes a transaction write. */
 export function onlyReads({ success, failure }: TxnOperation): boolean {
   const reads = (operation: Operation): boolean =>

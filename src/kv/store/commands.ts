@@ -13,19 +13,18 @@ import {
   type TxnOperation,
   type WithoutRevision,
 } from "../model.ts";
-import { boundedRules, limitedReadRules } from "../rules.ts";
+import { boundedRules, exactRules, follows } from "../rules.ts";
 import { sessionId } from "../session-id.ts";
-import { AnswerBudget } from "./answer-budget.ts";
 import { noAuthor } from "./authors.ts";
 import type { HistoryCompaction } from "./compaction.ts";
 import type { Deduplicator } from "./deduplicator.ts";
 import { wholeKeyRange } from "./key-text.ts";
+import { deletionLimits, maxDeletedKeyBytes, maxPendingDeletions } from "./large-deletions.ts";
 import { type Lease, minTtlMs } from "./leases.ts";
 import { refuseQuota } from "./quota.ts";
 import type { Sessions } from "./sessions.ts";
 import type { StoreParts } from "./store-parts.ts";
 import { performTxn, planTxn, type TxnPlan } from "./txn.ts";
-import { refuseTxn } from "./txn-rules.ts";
 import type { UnreadItems } from "./unread-items.ts";
 import type { WriteContext } from "./writer.ts";
 
@@ -46,7 +45,7 @@ interface CommandEffect {
   readonly unread?: readonly UnreadItems[];
 }
 
-interface PlannedResult {
+export interface PlannedResult {
   readonly result: WithoutRevision<CommandResult>;
   /** Null for a refused transaction. */
   readonly plan: TxnPlan | null;
@@ -134,6 +133,12 @@ export class Commands {
       case "trimIdempotency":
         this.deduplicator.trim(at.timeMs);
         return { result: { status: "timer" }, hasEffect: true };
+      case "trimSessions":
+        this.sessions.trim(body.ids, body.ends);
+        return { result: { status: "timer" }, hasEffect: true };
+      case "reclaim":
+        this.compaction.reclaim();
+        return { result: { status: "timer" }, hasEffect: true };
     }
   }
 
@@ -146,17 +151,14 @@ export class Commands {
     if (!isWriting(plan)) return { result, hasEffect: false, unread };
     const moment = { revision: meta.revision + 1, timeMs };
     meta.revision = moment.revision;
-    performTxn(this.parts, plan, moment, isBounded(at) ? this.parts.deletedRows : Number.POSITIVE_INFINITY);
+    performTxn(this.parts, plan, moment, deletionLimits(this.parts.deletedRows, at.rules));
     return { result, hasEffect: true, unread };
   }
 
   /** The result of a transaction, and its writes at the next revision. */
-  private plan(txn: TxnOperation, { timeMs, rules, origin }: CommandContext, maxAnswerBytes: number): PlannedResult {
-    const invalid = refuseTxn(txn);
-    if (invalid !== null) return { result: { status: "refused", refusal: invalid }, plan: null };
+  plan(txn: TxnOperation, { timeMs, rules, origin }: CommandContext, maxAnswerBytes: number): PlannedResult {
     const moment = { revision: this.parts.meta.revision + 1, timeMs };
-    const isLimited = rules === undefined || rules >= limitedReadRules;
-    const plan = planTxn(this.parts, txn, moment, new AnswerBudget(maxAnswerBytes), isLimited);
+    const plan = planTxn(this.parts, txn, moment, maxAnswerBytes, rules);
     if ("reason" in plan) return { result: { status: "refused", refusal: plan }, plan: null };
     const quota = origin?.quota ?? null;
     const refusal = quota === null ? null : refuseQuota(this.parts.usages, plan.effects, quota);
@@ -202,12 +204,19 @@ export class Commands {
     const { maxKeys, bytesPerKey, maxBytes } = isBounded(at) ? expiryLimits : formerExpiryLimits;
     let ended = 0;
     const expired = this.parts.leases.expired(timeMs, maxExpiredLeases);
+    const isExact = follows(at.rules, exactRules);
+    let keyBytes = 0;
     for (const lease of expired) {
-      if (ended >= maxKeys) break;
+      if (ended >= maxKeys || keyBytes >= maxDeletedKeyBytes) break;
+      if (isExact) {
+        const bytes = this.keyBytesOf(lease);
+        if (bytes > maxDeletedKeyBytes && this.parts.pending.count >= maxPendingDeletions) continue;
+        keyBytes += bytes;
+      }
       ended += this.end(lease, at) + (lease.ownKey?.length ?? 0) / bytesPerKey;
     }
     const hasExpired = this.sessions.expire(timeMs, maxBytes);
-    const hasDeleted = ended < maxKeys && this.parts.largeDeletions.step() > 0;
+    const hasDeleted = ended < maxKeys && keyBytes < maxDeletedKeyBytes && this.parts.largeDeletions.step(at.rules) > 0;
     const hasCompacted = !hasDeleted && this.compaction.step(isBounded(at));
     return { result: { status: "timer" }, hasEffect: expired.length > 0 || hasExpired || hasDeleted || hasCompacted };
   }
@@ -222,12 +231,25 @@ export class Commands {
   private end(lease: Lease, at: CommandContext): number {
     const { meta, leases } = this.parts;
     const moment = { revision: meta.revision + 1, timeMs: at.timeMs };
-    const isLarge = isBounded(at) && leases.countUpTo(lease, this.parts.deletedRows + 1) > this.parts.deletedRows;
+    const isLarge = follows(at.rules, exactRules)
+      ? this.keyBytesOf(lease) > maxDeletedKeyBytes
+      : isBounded(at) && this.hasManyKeys(lease);
     const rows = isLarge ? this.deleteMany(lease, moment) : this.deleteFew(lease, moment);
     if (rows > 0) meta.revision = moment.revision;
     // The lease of a single key was removed with its key, unless a pending deletion had deleted the key.
     if (lease.ownKey === null || rows === 0) leases.remove(lease);
     return rows;
+  }
+
+  private hasManyKeys(lease: Lease): boolean {
+    const { leases, deletedRows } = this.parts;
+    return leases.countUpTo(lease, deletedRows + 1) > deletedRows;
+  }
+
+  /** The size of the keys of a lease. Infinite if they are more than one command deletes. */
+  private keyBytesOf(lease: Lease): number {
+    if (lease.ownKey !== null) return lease.ownKey.length;
+    return this.hasManyKeys(lease) ? Number.POSITIVE_INFINITY : this.parts.leases.keyBytesOf(lease.id);
   }
 
   private deleteFew(lease: Lease, at: WriteContext): number {
@@ -256,7 +278,7 @@ function isWriting(plan: TxnPlan | null): plan is TxnPlan {
 
 /** True if the rules limit how many rows the command writes. */
 function isBounded({ rules }: CommandContext): boolean {
-  return rules === undefined || rules >= boundedRules;
+  return follows(rules, boundedRules);
 }
 
 /** True for a transaction of a few operations, each on a single key. */

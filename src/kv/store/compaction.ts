@@ -46,7 +46,8 @@ export class HistoryCompaction {
     return !this.parts.pending.isEmpty || this.hasRows;
   }
 
-  private get hasRows(): boolean {
+  /** True if the next step has rows to check. */
+  get hasRows(): boolean {
     return this.parts.meta.forgottenPosition < this.last;
   }
 
@@ -62,6 +63,27 @@ export class HistoryCompaction {
     this.lastCompacted = this.lastPosition();
     this.step(isBounded);
     return null;
+  }
+
+  /** Whether a compaction to a later revision than the newest would delete rows that this one does not. */
+  get canReclaim(): boolean {
+    const { meta, history, pending } = this.parts;
+    if (this.lastCompacted >= meta.lastPosition) return false;
+    if (meta.compactRevision < meta.revision || !pending.isEmpty) return true;
+    return history.replacesRows(this.lastCompacted);
+  }
+
+  /**
+   * Gives up all history, and does a step. The events of the compacted revision stay readable, and with them the values
+   * that it has deleted. So this skips a revision, with a position for it (`History.firstPosition`). A pending deletion then
+   * frees its rows as it writes them.
+   */
+  reclaim(): void {
+    const { meta } = this.parts;
+    if (!this.canReclaim) return void this.step(true);
+    meta.revision += 1;
+    meta.lastPosition += 1;
+    this.compact(meta.revision);
   }
 
   /** Continues the deletion by one step. Returns false if there was nothing to do. */

@@ -5,10 +5,15 @@ import { idempotencyRings } from "../limits.ts";
 import type { Idempotency, StoreRefusal } from "../model.ts";
 import { firstRules } from "../rules.ts";
 import type { CommandContext } from "./commands.ts";
-import { type EarlierResult, type IdempotencyLimits, IdempotencyTable } from "./idempotency-table.ts";
+import { deletedResult, type EarlierResult, type IdempotencyLimits, IdempotencyTable } from "./idempotency-table.ts";
 import type { Meta } from "./schema.ts";
 import type { Sessions } from "./sessions.ts";
 
+/**
+ * A row has 2 MB at most. The limit of a result counts its items, and by earlier rules their characters, so the encoded
+ * result can be larger. Then only its key is kept.
+ */
+const maxRowBytes = 1_990_000;
 /** The most keys to look up at a time. They are one text, which has 2 MB at most. */
 const maxKeys = 512;
 /** Returns the places of those commands in a list whose keys no table has. */
@@ -51,7 +56,7 @@ export class Deduplicator {
    */
   findAnswer(idempotency: Idempotency, { timeMs }: CommandContext, rules?: number): Uint8Array | StoreRefusal | null {
     const { session } = idempotency;
-    if (session !== "" && !this.sessions.use(session, timeMs)) return { reason: "session_expired" };
+    if (session !== "" && !this.sessions.use(session, timeMs, rules)) return { reason: "session_expired" };
     const earlier = this.findEarlier(idempotency, timeMs, rules);
     if (earlier === "reused") return { reason: "idempotency_key_reused" };
     if (rules === firstRules) return earlier ?? null;
@@ -60,7 +65,8 @@ export class Deduplicator {
   }
 
   /** Stores a command with its result. */
-  insert(idempotency: Idempotency, { index, timeMs }: CommandContext, result: Uint8Array, rules?: number): void {
+  insert(idempotency: Idempotency, { index, timeMs }: CommandContext, whole: Uint8Array, rules?: number): void {
+    const result = whole.length > maxRowBytes ? deletedResult : whole;
     const isFirst = rules === firstRules;
     this.unknown.delete(nameOf(idempotency));
     if (idempotency.session === "") {

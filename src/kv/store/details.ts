@@ -1,5 +1,6 @@
 /** Measures the content types and metadata of keys, for quotas. */
 
+import { utf8Bytes } from "../../bytes/utf8.ts";
 import type { Sql } from "../../state-machine.ts";
 import type { Content } from "./key-state.ts";
 
@@ -13,11 +14,9 @@ const areLarge = `${detailBytes} > ${mostFreeBytes}`;
 export const detailsIndex = `CREATE INDEX IF NOT EXISTS kv_large_details ON kv_revisions (key, ${detailBytes})
   WHERE ${areLarge}`;
 
-const encoder = new TextEncoder();
-
 /** What a type and metadata add to the usage of a key. 0 unless they take more than `mostFreeBytes`. */
 export function detailBytesOf({ contentType, metadata }: Pick<Content, "contentType" | "metadata">): number {
-  const bytes = contentType.length + (metadata === "" ? 0 : encoder.encode(metadata).length);
+  const bytes = contentType.length + utf8Bytes(metadata);
   return bytes > mostFreeBytes ? bytes : 0;
 }
 

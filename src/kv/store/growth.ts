@@ -1,124 +1,236 @@
-/** Decides what a store that is short of room accepts, and what it can do without. */
+/** Estimates what a command adds to the storage, for a leader that has to decide whether it fits. */
 
-import type { CommandBody, Operation } from "../model.ts";
-import { DraftView } from "./draft-view.ts";
+import { maxContentTypeLength, maxKeyBytes, maxMetadataBytes, maxValueBytes } from "../limits.ts";
+import {
+  type Command,
+  type CommandBody,
+  type Idempotency,
+  type LeaseId,
+  noLease,
+  type TxnOperation,
+} from "../model.ts";
+import { exactRules, follows } from "../rules.ts";
+import type { Commands } from "./commands.ts";
+import { detailBytesOf } from "./details.ts";
+import { indexRowBytes, tableRowBytes } from "./disk-size.ts";
 import { rowFrameBytes } from "./history.ts";
-import { countSpan } from "./range.ts";
+import { itemFrameBytes } from "./items.ts";
+import { type Content, exists, valueBytesOf } from "./key-state.ts";
+import { maxDeletedKeyBytes } from "./large-deletions.ts";
+import { statesOf } from "./range.ts";
 import type { StoreParts } from "./store-parts.ts";
-import { refuseCompares } from "./txn-work.ts";
-import { choosePath, type Path, type Step } from "./txn-path.ts";
+import type { TxnPlan } from "./txn.ts";
+import { maxNumberBytes, type Step } from "./txn-path.ts";
+import { partsOf } from "./txn-work.ts";
 
-/**
- * Whether a command may enlarge the store: it puts a key, or grants a lease. A deletion adds a row as well, but
- * compaction then frees more than that. A client may need a session to delete safely, but thousands would fill the last
- * tenth of a small store.
- */
-export function growsStore(
-  parts: StoreParts,
-  body: CommandBody,
-  { isNearlyFull, openBytes }: { readonly isNearlyFull: boolean; readonly openBytes: number },
-): boolean {
-  if (body.kind === "leaseGrant") return openBytes + leaseBytes >= reclaimableBytes(parts);
-  if (body.kind === "sessionOpen") return isNearlyFull;
-  if (body.kind !== "txn" || ![...body.success, ...body.failure].some(mayEnlarge)) return false;
-  // The store will refuse it.
-  if (refuseCompares(new DraftView(parts), body) !== null) return false;
-  const path = choosePath(parts, body);
-  if (deletesTooMany(parts, path, isNearlyFull)) return true;
-  const bytes = putBytes(path);
-  return bytes > 0 && openBytes + bytes >= reclaimableBytes(parts);
+/** What a command does if it is the next one. */
+interface Forecast {
+  /** The rows of its puts, leases and sessions. */
+  readonly putBytes: number;
+  /** The rows of its deletions. */
+  readonly deletionBytes: number;
+  /** At least what a compaction frees after its deletions. */
+  readonly freedBytes: number;
+  /** The row of its idempotency key and result. */
+  readonly rememberedBytes: number;
 }
 
-function mayEnlarge(operation: Operation): boolean {
-  if (operation.kind === "txn") return [...operation.success, ...operation.failure].some(mayEnlarge);
-  return operation.kind !== "range";
-}
+const nothing: Forecast = { putBytes: 0, deletionBytes: 0, freedBytes: 0, rememberedBytes: 0 };
 
-/** The rows of so many deletions always fit. */
-const fewDeletions = 1000;
-/** What the rows of deletions may add to the history, in the last tenth of the storage. */
-const deletionShare = 0.08;
-
-/**
- * Whether the rows of a deletion would not fit beside the rows that they delete. That needs many keys with short values.
- * They have to be deleted a part at a time, and near the limit no faster than compaction frees the parts before.
- */
-function deletesTooMany(parts: StoreParts, path: Path, isNearlyFull: boolean): boolean {
-  const { index, meta } = parts;
-  const count = deletedKeys(index, path);
-  if (count > fewDeletions && count * deletionRowBytes > deletionShare * meta.sizeBytes) return true;
-  return isNearlyFull && count > 0 && isCompactable(parts);
-}
-
-/** Whether the leader can compact more without another revision. */
-function isCompactable({ meta, history }: StoreParts): boolean {
-  if (meta.compactRevision < meta.revision) return true;
-  return meta.forgottenPosition < history.firstPosition(meta.compactRevision, meta) - 1;
-}
-
-/** With a key of usual length. */
-const deletionRowBytes = rowFrameBytes + 32;
-
-function deletedKeys(index: StoreParts["index"], { steps }: Path): number {
-  return steps.reduce((sum, step) => {
-    if (step.kind === "path") return sum + deletedKeys(index, step);
-    return step.kind === "delete" ? sum + countSpan(index, step) : sum;
-  }, 0);
-}
-
-/** The size of the rows that the selected operations add. */
-function putBytes({ steps }: Path): number {
-  return steps.reduce((sum, step) => sum + addedBytes(step), 0);
-}
-
-function addedBytes(step: Step | Path): number {
-  switch (step.kind) {
-    case "path":
-      return putBytes(step);
-    case "put":
-      return rowFrameBytes + step.key.length + step.value.length;
-    case "increment":
-      return rowFrameBytes + step.key.length;
-    case "delete":
-    case "range":
-      return 0;
-  }
-}
-
-/** A lease and its entry in the index. */
+/** A lease or a session, and its entry in an index. */
 const leaseBytes = 200;
+/** The result of a command or an operation, without items. */
+const resultBytes = 64;
+const maxTextBytes = maxContentTypeLength + maxMetadataBytes;
+/** A remembered result of this size is not worth a refusal until the store is nearly full. */
+const smallResultBytes = 8192;
+/** So many keys of a deletion are measured. The others count as the same. */
+const sampledKeys = 512;
 /** The most rows to look at. */
 const maxRows = 1024;
 
-/**
- * What the next revision lets a compaction delete. The newest revision stays readable with its events, so the values
- * that it has deleted are free only after another one. In a full store that must be a write which needs less.
- */
-function reclaimableBytes({ meta, history }: StoreParts): number {
-  if (meta.compactRevision < meta.revision) return 0;
-  const replaced = history
-    .changes(meta.forgottenPosition, meta.lastPosition, maxRows)
-    .flatMap(({ previous }) => (previous > 0 ? [previous] : []));
-  const rows = [...history.states(replaced).values()];
-  return rows.reduce((sum, { key, valueBytes }) => sum + rowFrameBytes + key.length + valueBytes, 0);
+/** No outcome of a logged command depends on these numbers. */
+export class Growth {
+  private readonly parts: StoreParts;
+  private readonly commands: Commands;
+  /** The most that the deletions of one command write at once. A full store reclaims that before it writes more. */
+  readonly stepBytes: number;
+
+  constructor(parts: StoreParts, commands: Commands) {
+    this.parts = parts;
+    this.commands = commands;
+    this.stepBytes = 2 * (2 * maxDeletedKeyBytes + parts.deletedRows * rowFrameBytes);
+  }
+
+  /** The most that a command adds, whichever commands come before it. */
+  mostBytes({ body, idempotency, origin }: Command, maxResultBytes: number, rules: number): number {
+    // By earlier rules a deletion writes all its rows before it frees one. They take no more than the rows that it deletes.
+    const deletionBytes = follows(rules, exactRules) ? this.stepBytes : this.stepBytes + 2 * this.parts.meta.sizeBytes;
+    let [bytes, itemBytes, results, deletesMany] = [0, 0, 1, body.kind === "leaseRevoke"];
+    for (const part of body.kind === "txn" ? partsOf(body) : []) {
+      if (!("kind" in part)) continue;
+      bytes += mostWrittenBytes(part);
+      itemBytes += mostItemBytes(part);
+      results += 1;
+      deletesMany ||= part.kind === "delete" && part.rangeEnd !== null;
+    }
+    if (body.kind === "leaseKeepAlive") results += body.ids.length;
+    if (body.kind === "leaseGrant" || body.kind === "sessionOpen") bytes += leaseBytes;
+    if (origin !== undefined) bytes += tableRowBytes(origin.author.length);
+    const result = Math.min(itemBytes, maxResultBytes) + results * resultBytes;
+    return bytes + (deletesMany ? deletionBytes : 0) + rememberedBytes(idempotency, result);
+  }
+
+  /** What a command adds if it is the next one. */
+  nextBytes(command: Command, maxResultBytes: number, rules: number): number {
+    const forecast = this.forecast(command, maxResultBytes, rules);
+    const mostDeletionBytes = follows(rules, exactRules) ? this.stepBytes : Number.POSITIVE_INFINITY;
+    return forecast.putBytes + Math.min(forecast.deletionBytes, mostDeletionBytes) + forecast.rememberedBytes;
+  }
+
+  /**
+   * Whether a full store refuses a command: it puts a key, grants a lease, or has a large result to remember. A deletion
+   * adds a row as well, but compaction then frees more than that. A nearly full store takes only what makes room.
+   */
+  grows(
+    command: Command,
+    maxResultBytes: number,
+    { isNearlyFull, openBytes }: { readonly isNearlyFull: boolean; readonly openBytes: number },
+  ): boolean {
+    // A client may need a session to delete safely, but thousands would fill the last tenth of a small store.
+    if (command.body.kind === "sessionOpen") return isNearlyFull;
+    const forecast = this.forecast(command, maxResultBytes, undefined);
+    if (forecast.putBytes > 0) return openBytes + forecast.putBytes >= this.reclaimableBytes();
+    if (forecast.rememberedBytes > forecast.freedBytes + (isNearlyFull ? 0 : smallResultBytes)) return true;
+    return isNearlyFull && forecast.deletionBytes > 0 && this.isCompactable();
+  }
+
+  private forecast(command: Command, maxResultBytes: number, rules: number | undefined): Forecast {
+    const { body, idempotency, origin, isLine } = command;
+    const at = { index: 0, timeMs: this.parts.meta.timeMs, rules, origin };
+    if (body.kind !== "txn") {
+      const results = body.kind === "leaseKeepAlive" ? 1 + body.ids.length : 1;
+      return { ...this.forecastOther(body), rememberedBytes: rememberedBytes(idempotency, results * resultBytes) };
+    }
+    const { plan } = this.commands.plan(body, at, maxResultBytes);
+    const effects = plan?.effects ?? [];
+    const result = (plan?.itemBytes ?? 0) + resultBytesOf(body);
+    const isRemembered = effects.length > 0 || isLine === true;
+    return {
+      ...this.forecastWrites(effects),
+      rememberedBytes: isRemembered ? rememberedBytes(idempotency, result) : 0,
+    };
+  }
+
+  private forecastOther(body: Exclude<CommandBody, TxnOperation>): Forecast {
+    if (body.kind === "leaseRevoke") return this.forecastRevocation(body.id);
+    return body.kind === "leaseGrant" || body.kind === "sessionOpen" ? { ...nothing, putBytes: leaseBytes } : nothing;
+  }
+
+  private forecastRevocation(id: LeaseId): Forecast {
+    const { leases, index } = this.parts;
+    const lease = leases.find(id);
+    if (lease === undefined) return nothing;
+    const states = function* (): Generator<DeletedKey, void> {
+      for (const key of leases.keysOf(lease)) yield { key, valueBytes: index.get(key)?.valueBytes ?? 0 };
+    };
+    return { ...nothing, ...deletionOf(states(), leases.countUpTo(lease, Number.MAX_SAFE_INTEGER)) };
+  }
+
+  private forecastWrites(effects: TxnPlan["effects"]): Forecast {
+    let { putBytes, deletionBytes, freedBytes } = nothing;
+    for (const effect of effects) {
+      if (effect.kind === "put") {
+        const { key, content, lease, before } = effect.put;
+        const indexes = Number(!exists(before)) + Number(lease.id !== noLease);
+        putBytes += bytesOfPut(key.length, content, indexes);
+        continue;
+      }
+      const deletion = deletionOf(statesOf(this.parts.index, effect.operation), effect.deleted);
+      deletionBytes += deletion.deletionBytes;
+      freedBytes += deletion.freedBytes;
+    }
+    return { ...nothing, putBytes, deletionBytes, freedBytes };
+  }
+
+  /** Whether the leader can compact more without another revision. */
+  private isCompactable(): boolean {
+    const { meta, history } = this.parts;
+    if (meta.compactRevision < meta.revision) return true;
+    return meta.forgottenPosition < history.firstPosition(meta.compactRevision, meta) - 1;
+  }
+
+  /**
+   * What the next revision lets a compaction delete. While a member runs an earlier release, the leader can't skip a
+   * revision for that. In a full store the next one must be a write which needs less.
+   */
+  private reclaimableBytes(): number {
+    const { meta, history } = this.parts;
+    if (meta.compactRevision < meta.revision) return 0;
+    const replaced = history
+      .changes(meta.forgottenPosition, meta.lastPosition, maxRows)
+      .flatMap(({ previous }) => (previous > 0 ? [previous] : []));
+    const rows = [...history.states(replaced).values()];
+    return rows.reduce((sum, { key, valueBytes }) => sum + rowFrameBytes + key.length + valueBytes, 0);
+  }
 }
 
-/** One compaction deletes this part of the history, so that no more is lost than necessary. */
-const share = 1 / 4;
-
-/** The revision up to which to compact a store that is short of room. Null if there is no history. */
-export function revisionToSpare({ revision, compactRevision }: StoreParts["meta"]): number | null {
-  const oldest = Math.max(compactRevision, 1);
-  return revision <= oldest ? null : oldest + Math.ceil((revision - oldest) * share);
+/** @param indexes how many rows it adds for the key and its lease */
+function bytesOfPut(keyBytes: number, content: Content, indexes: number): number {
+  const detailBytes = detailBytesOf(content);
+  const row = tableRowBytes(keyBytes + valueBytesOf(content) + detailBytes);
+  return row + (indexes + Number(detailBytes > 0)) * indexRowBytes(keyBytes);
 }
 
-/** Below this number of old revisions, a full store also gives up idempotency keys. */
-const fewRevisions = 100;
-/** Idempotency keys that take less than this part of the keys and values stay. Only a deletion makes room then. */
-const smallPart = 1 / 8;
+function mostWrittenBytes(step: Step): number {
+  const keyBytes = step.key.length;
+  const ofKept = (valueBytes: number): number =>
+    tableRowBytes(keyBytes + valueBytes + maxTextBytes) + 3 * indexRowBytes(keyBytes);
+  if (step.kind === "increment") return ofKept(maxNumberBytes);
+  if (step.kind === "delete") return tableRowBytes(keyBytes);
+  if (step.kind !== "put") return 0;
+  if (step.ignoreValue) return ofKept(maxValueBytes);
+  return bytesOfPut(keyBytes, step, step.lease === noLease && step.ttlMs === 0 ? 1 : 2);
+}
 
-/** Whether a full store deletes its oldest idempotency keys next, which take so many bytes. */
-export function canTrimIdempotency(meta: StoreParts["meta"], bytes: number): boolean {
-  const { revision, compactRevision, sizeBytes } = meta;
-  return revision - compactRevision < fewRevisions && bytes > smallPart * sizeBytes;
+function mostItemBytes(step: Step): number {
+  const ofItem = (withValue: boolean): number =>
+    itemFrameBytes + maxKeyBytes + maxTextBytes + (withValue ? maxValueBytes : 0);
+  const many = Number.POSITIVE_INFINITY;
+  if (step.kind === "range") {
+    const items = step.rangeEnd === null ? 1 : step.limit > 0 ? step.limit : many;
+    return step.countOnly ? 0 : items * ofItem(!step.keysOnly);
+  }
+  if (!("previous" in step) || step.previous === "none") return 0;
+  return step.kind === "delete" && step.rangeEnd !== null ? many : ofItem(step.previous === "values");
+}
+
+function resultBytesOf(txn: TxnOperation): number {
+  return (1 + [...partsOf(txn)].length) * resultBytes;
+}
+
+/** The key is in the table, and in its index. */
+function rememberedBytes(idempotency: Idempotency | null, result: number): number {
+  if (idempotency === null) return 0;
+  const { key, session, fingerprint } = idempotency;
+  const bytes = key.length + session.length + fingerprint.length + result;
+  return session === "" ? tableRowBytes(bytes) + indexRowBytes(key.length) : indexRowBytes(bytes);
+}
+
+interface DeletedKey {
+  readonly key: string;
+  readonly valueBytes: number;
+}
+
+/** Measures the first keys of a deletion, and takes the others to be like them. Only the first ones count as freed. */
+function deletionOf(states: Iterable<DeletedKey>, count: number): Pick<Forecast, "deletionBytes" | "freedBytes"> {
+  let [sampled, deletionBytes, freedBytes] = [0, 0, 0];
+  for (const { key, valueBytes } of states) {
+    deletionBytes += tableRowBytes(key.length);
+    freedBytes += 2 * (rowFrameBytes + key.length) + valueBytes;
+    sampled += 1;
+    if (sampled === sampledKeys) break;
+  }
+  const scale = sampled < sampledKeys ? 1 : count / sampled;
+  return { deletionBytes: deletionBytes * scale, freedBytes };
 }

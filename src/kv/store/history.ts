@@ -101,6 +101,8 @@ export type RowFacts = [number, number, number, LeaseId, number, number, string,
 const sizeColumns = "octet_length(key) + octet_length(content_type) + octet_length(metadata) + length(value)";
 /** The approximate size of a row without its texts, key and value. */
 export const rowFrameBytes = 48;
+/** Keys are not empty. */
+export const leastRowBytes = rowFrameBytes + 1;
 
 /** Readers see the rows of a pending deletion as if they were written. */
 export class History {
@@ -159,6 +161,21 @@ export class History {
     return { facts, bytes: new Uint8Array(row?.bytes ?? new ArrayBuffer(0)) };
   }
 
+  /** The content of a key without its value in memory, because one command can copy more values than fit there. */
+  unreadContent({ position, valueBytes }: KeyState): Content {
+    const [row] = this.contents([position], false);
+    if (row === undefined) throw new Error("the row of a key is missing in the history");
+    const read = (): Uint8Array => this.content(position).value;
+    return {
+      contentType: row.content_type,
+      metadata: row.metadata,
+      valueBytes,
+      get value(): Uint8Array {
+        return read();
+      },
+    };
+  }
+
   /** The content of one row. */
   content(position: number): Content {
     const [row] = this.contents([position], true);
@@ -197,6 +214,12 @@ export class History {
       position = block.lastPosition;
     }
     return found;
+  }
+
+  /** Whether a written row after a position follows an earlier row of its key. */
+  replacesRows(after: number): boolean {
+    const statement = "SELECT 1 FROM kv_revisions WHERE position > ? AND previous > 0 LIMIT 1";
+    return this.sql.exec(statement, after).toArray().length > 0;
   }
 
   /** The states that these rows contain, by position. Deleted rows are left out. */

@@ -56,7 +56,7 @@ export function* itemSteps(
     for (const state of chunk) {
       const content = contents.get(state.position) ?? state.content;
       if (content === undefined) throw new Error("the row of a key is missing in the history");
-      textBytes += content.contentType.length + content.metadata.length;
+      textBytes += budget.sizeOf(content);
       const update = updates?.get(state.position);
       const item = itemOf(state, content, withValues);
       items.push(update === undefined ? item : { ...item, update });
@@ -94,7 +94,8 @@ function contentOf({ content_type: contentType, metadata, value }: ContentRow): 
   return { contentType, metadata, value: value === undefined ? noContent.value : new Uint8Array(value) };
 }
 
-export function itemOf(state: KeyState, { contentType, metadata, value }: Content, withValue: boolean): Item {
+export function itemOf(state: KeyState, content: Content, withValue: boolean): Item {
+  const { contentType, metadata } = content;
   const { createRevision, modRevision, version, lease, valueBytes } = state;
   return {
     key: bytesFromLatin1(state.key),
@@ -105,6 +106,6 @@ export function itemOf(state: KeyState, { contentType, metadata, value }: Conten
     contentType,
     metadata,
     valueBytes,
-    value: withValue ? value : null,
+    value: withValue ? content.value : null,
   };
 }

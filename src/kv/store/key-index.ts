@@ -15,7 +15,7 @@ import {
 } from "./key-text.ts";
 import { exists, type KeyState, keyStateOf, type KeyStateRow, type KeyView, type ScanOptions } from "./key-state.ts";
 import type { RecentKey } from "./memtable.ts";
-import type { PendingDeletions } from "./pending-deletions.ts";
+import type { ExistingPart, PendingDeletions } from "./pending-deletions.ts";
 import { type LeavingKey, RecentKeys } from "./recent-keys.ts";
 import type { Meta } from "./schema.ts";
 import { hexList, KeyTable } from "./selection.ts";
@@ -175,12 +175,33 @@ export class KeyIndex implements KeyView {
   countOfLease(lease: LeaseId): number {
     this.mergeAll();
     // Without pending deletions, all keys of the lease exist.
-    const existing = this.pending.isEmpty
-      ? "kv_lease_keys WHERE lease = ?"
-      : `kv_lease_keys AS l CROSS JOIN kv_keys AS k ON k.key = l.key
-          WHERE l.lease = ? AND k.lease = l.lease AND ${this.pending.existingIn(wholeKeyRange)}`;
-    const rows = this.sql.exec<{ count: number }>(`SELECT count(*) AS count FROM ${existing}`, lease);
-    return rows.toArray()[0]?.count ?? 0;
+    if (this.pending.isEmpty) return this.countNow("kv_lease_keys WHERE lease = ?", lease);
+    let count = 0;
+    for (const { range, existing } of this.pending.partsOf(wholeKeyRange)) {
+      const rows = `kv_lease_keys AS l CROSS JOIN kv_keys AS k ON k.key = l.key
+        WHERE l.lease = ? AND l.key >= ? AND l.key < ? AND k.lease = l.lease AND ${existing}`;
+      count += this.countNow(rows, lease, ...bounds(range));
+    }
+    return count;
+  }
+
+  /** About how much the table grows on the disk when the keys in memory are merged. */
+  get unmergedBytes(): number {
+    return this.recent.rowBytes;
+  }
+
+  /** Adds to the revisions after one, in all rows from a position on. */
+  shiftRevisions(after: number, by: number, position: number): void {
+    this.mergeAll();
+    this.found.clear();
+    this.counts.clear();
+    const created = "create_revision = create_revision + iif(create_revision > ?1, ?2, 0)";
+    const changed = "SELECT key FROM kv_revisions WHERE position >= ?3";
+    const statements = [
+      `UPDATE kv_keys SET mod_revision = mod_revision + ?2, ${created} WHERE key IN (${changed}) AND mod_revision > ?1`,
+      `UPDATE kv_revisions SET revision = revision + ?2, ${created} WHERE position >= ?3 AND revision > ?1`,
+    ];
+    for (const statement of statements) this.sql.exec(statement, after, by, position);
   }
 
   /** Writes the states in these rows of the history to the table. None of their keys may be in memory. */
@@ -238,8 +259,26 @@ export class KeyIndex implements KeyView {
     return partOf(part, this.recent.placedRange(part));
   }
 
-  /** Divides a range into parts. */
-  *partsInMemory(range: KeyRange): Generator<IndexPart, void> {
+  /** Divides a range into parts with few keys in memory, in each of which one condition finds the existing keys. */
+  *presentParts(range: KeyRange): Generator<IndexPart & Pick<ExistingPart, "existing">, void> {
+    for (const { range: within, existing } of this.pending.partsOf(range)) {
+      for (const part of this.partsInMemory(within)) yield { ...part, existing };
+    }
+  }
+
+  /** How many keys a range has, at most `most`. Includes deleted keys until the compaction removes them. */
+  countKnown(range: KeyRange, most: number): number {
+    const rows = `(SELECT 1 FROM kv_keys WHERE key >= ? AND key < ?
+      AND position NOT IN (SELECT value FROM json_each(?)) LIMIT ?)`;
+    let count = 0;
+    for (const { range: part, recent, replaced } of this.partsInMemory(range)) {
+      count += recent.length + this.countRows(rows, ...bounds(part), JSON.stringify(replaced), most - count);
+      if (count >= most) return most;
+    }
+    return count;
+  }
+
+  private *partsInMemory(range: KeyRange): Generator<IndexPart, void> {
     const keys = this.recent.placedRange(range);
     for (let [{ from }, at] = [range, 0]; from < range.to;) {
       const part = partOf({ from, to: range.to }, keys, at);
@@ -269,20 +308,18 @@ export class KeyIndex implements KeyView {
   }
 
   private countWithin(range: KeyRange): number {
-    const inTable = this.pending.partsOf(range).reduce((sum, part) => sum + this.countInTable(part), 0);
+    let inTable = 0;
+    for (const { range: part, existing } of this.pending.partsOf(range)) {
+      inTable += this.countRows(`kv_keys AS k WHERE key >= ? AND key < ? AND ${existing}`, ...bounds(part));
+    }
     return this.recent
       .placedRange(range)
       .reduce((sum, { state, isIndexed }) => sum + Number(exists(state)) - Number(isIndexed), inTable);
   }
 
-  /** About how many keys a range has, at most `most`. Includes deleted keys, and lacks the newest ones. */
+  /** An estimate of `countKnown` that lacks the keys in memory, so it differs between nodes. */
   countUpTo(range: KeyRange, most: number): number {
     return this.countRows("(SELECT 1 FROM kv_keys WHERE key >= ? AND key < ? LIMIT ?)", ...bounds(range), most);
-  }
-
-  private countInTable(range: KeyRange): number {
-    const existing = `kv_keys AS k WHERE key >= ? AND key < ? AND ${this.pending.existingIn(range)}`;
-    return this.countRows(existing, ...bounds(range));
   }
 
   /**
@@ -290,8 +327,7 @@ export class KeyIndex implements KeyView {
    * arrive together often count or compare the same keys.
    */
   countRows(rows: string, ...bindings: (Uint8Array | string | number)[]): number {
-    const count = (): number =>
-      this.sql.exec<{ count: number }>(`SELECT count(*) AS count FROM ${rows}`, ...bindings).toArray()[0]?.count ?? 0;
+    const count = (): number => this.countNow(rows, ...bindings);
     const length = bindings.reduce<number>((sum, value) => sum + (typeof value === "number" ? 1 : value.length), 0);
     // A pending deletion changes the number of existing keys without a change of the table.
     if (!this.pending.isEmpty || length > maxNameLength) return count();
@@ -303,13 +339,20 @@ export class KeyIndex implements KeyView {
     return known;
   }
 
+  private countNow(rows: string, ...bindings: (Uint8Array | string | number)[]): number {
+    const [row] = this.sql.exec<{ count: number }>(`SELECT count(*) AS count FROM ${rows}`, ...bindings).toArray();
+    return row?.count ?? 0;
+  }
+
   /** The first states of a range, in the direction of the scan, and the part of the range that they cover. */
   private slice(
-    range: KeyRange,
+    rest: KeyRange,
     { reverse = false, withDeleted = false }: ScanOptions,
     limit: number,
   ): { states: KeyState[]; covered: KeyRange } {
-    const condition = withDeleted ? "" : `AND ${this.pending.existingIn(range)}`;
+    const [part] = withDeleted ? [] : reverse ? [this.pending.lastPartOf(rest)] : this.pending.partsOf(rest);
+    const range = part?.range ?? rest;
+    const condition = part === undefined ? "" : `AND ${part.existing}`;
     const statement = `SELECT ${columns} FROM kv_keys AS k WHERE key >= ? AND key < ? ${condition}
       ORDER BY key ${reverse ? "DESC" : "ASC"} LIMIT ?`;
     const rows = this.sql

@@ -30,6 +30,12 @@ export interface Content {
   readonly value: Uint8Array;
   readonly contentType: string;
   readonly metadata: string;
+  /** Only present if each use of `value` reads it from the history. */
+  readonly valueBytes?: number;
+}
+
+export function valueBytesOf(content: Content): number {
+  return content.valueBytes ?? content.value.length;
 }
 
 export const noContent: Content = { value: new Uint8Array(0), contentType: "", metadata: "" };

@@ -1,6 +1,8 @@
 /** Deletes many keys at one revision, and writes their rows in steps. */
 
+import { maxKeyBytes } from "../limits.ts";
 import { noLease } from "../model.ts";
+import { boundedRules, exactRules, follows } from "../rules.ts";
 import { type History, rowFrameBytes } from "./history.ts";
 import type { IndexLimits, KeyIndex } from "./key-index.ts";
 import { jumpTarget, type KeyState, noContent } from "./key-state.ts";
@@ -11,8 +13,29 @@ import type { Meta } from "./schema.ts";
 import type { Usages } from "./usage.ts";
 import type { WriteContext } from "./writer.ts";
 
-/** The most bytes of keys whose rows are written in one step. It exceeds the longest key. */
-const maxStepBytes = 128 * 1024;
+/** How much one command deletes at once. */
+export interface DeletionLimits {
+  readonly rows: number;
+  readonly keyBytes: number;
+}
+
+/** The most bytes of keys whose rows one command writes. A small store needs room for them. It exceeds the longest key. */
+export const maxDeletedKeyBytes = 32 * 1024;
+/** Before `exactRules`, only steps had a limit. */
+const formerStepBytes = 128 * 1024;
+
+/** To finish a deletion takes about as long as to write so many rows. */
+const rowsPerDeletion = 8;
+
+/** While so many deletions are pending, the leader proposes no command that can begin more, and no large lease expires. */
+export const maxPendingDeletions = 64;
+
+export function deletionLimits(deletedRows: number, rules: number | undefined): DeletionLimits {
+  return {
+    rows: follows(rules, boundedRules) ? deletedRows : Number.POSITIVE_INFINITY,
+    keyBytes: follows(rules, exactRules) ? maxDeletedKeyBytes : Number.POSITIVE_INFINITY,
+  };
+}
 
 /**
  * A large deletion takes effect at once: it reserves a position for the row of each key. From then on the index shows
@@ -75,18 +98,31 @@ export class LargeDeletions {
   }
 
   /** Writes the next rows, fewer if their keys are long. Returns their number. */
-  step(): number {
+  step(rules: number | undefined): number {
+    if (!follows(rules, exactRules)) return this.stepFirst({ rows: this.stepRows, keyBytes: formerStepBytes }).rows;
+    let [rows, keyBytes] = [0, 0];
+    for (let work = 0; work < this.stepRows && keyBytes <= maxDeletedKeyBytes - maxKeyBytes && !this.pending.isEmpty;) {
+      const written = this.stepFirst({ rows: this.stepRows - work, keyBytes: maxDeletedKeyBytes - keyBytes });
+      rows += written.rows;
+      keyBytes += written.keyBytes;
+      work += written.rows + rowsPerDeletion;
+    }
+    return rows;
+  }
+
+  /** Writes rows of the first deletion. */
+  private stepFirst(most: DeletionLimits): DeletionLimits {
     const { first } = this.pending;
-    if (first === undefined) return 0;
-    const rows = this.pending.nextRows(this.stepRows);
+    if (first === undefined) return { rows: 0, keyBytes: 0 };
+    const rows = this.pending.nextRows(most.rows);
     let bytes = 0;
-    const end = rows.findIndex(({ before }) => (bytes += before.key.length) > maxStepBytes);
+    const end = rows.findIndex(({ before }) => (bytes += before.key.length) > most.keyBytes);
     const written = end < 0 ? rows : rows.slice(0, end);
     this.write(first, written);
     const last = written.at(-1);
     if (last === undefined || last.position === first.lastPosition) this.pending.removeFirst();
     else this.pending.advance(last);
-    return written.length;
+    return { rows: written.length, keyBytes: written.reduce((sum, { before }) => sum + before.key.length, 0) };
   }
 
   private write({ revision, timeMs }: PendingDeletion, rows: readonly UnwrittenRow[]): void {

@@ -143,6 +143,12 @@ export class Leases {
     return this.sql.exec<{ count: number }>(statement, id, limit).toArray()[0]?.count ?? 0;
   }
 
+  /** At least the size of the keys of a granted lease. */
+  keyBytesOf(id: LeaseId): number {
+    const statement = "SELECT ifnull(sum(length(key)), 0) AS bytes FROM kv_lease_keys WHERE lease = ?";
+    return this.sql.exec<{ bytes: number }>(statement, id).toArray()[0]?.bytes ?? 0;
+  }
+
   /** The keys of a lease in order. They may be deleted during the iteration. */
   *keysOf({ id, ownKey }: Lease, range = wholeKeyRange, slice = keySlice): Generator<KeyText, void> {
     if (ownKey !== null) {

@@ -2,6 +2,7 @@
 
 import type { Sql, SqlRow } from "../../state-machine.ts";
 import { type LeaseId, noLease } from "../model.ts";
+import { type DeletedRange, DeletedRanges } from "./deleted-ranges.ts";
 import { exists, type KeyState, keyStateOf, type KeyStateRow } from "./key-state.ts";
 import { bytesFromLatin1, isWithin, type KeyRange, type KeyText, latin1FromBytes, successor } from "./key-text.ts";
 
@@ -59,39 +60,57 @@ interface DeletionRow extends SqlRow {
   end_key: ArrayBuffer;
 }
 
-/** True for a row `k` of `kv_keys` that a pending deletion `d` deletes. */
-const isDeleted = `d.first_position > k.position
-  AND (k.lease = d.lease OR (d.lease IS NULL AND k.key >= d.first_key AND k.key < d.end_key))`;
+/** A part of a range, and an SQL condition for the rows `k` of `kv_keys` in it whose keys exist. */
+export interface ExistingPart {
+  readonly range: KeyRange;
+  readonly existing: string;
+}
+
 const columns = `k.key AS key, k.position AS position, k.jump AS jump, k.create_revision AS create_revision,
   k.mod_revision AS mod_revision, k.version AS version, k.lease AS lease, k.value_bytes AS value_bytes`;
-/** If several deletions match a key, the first one has deleted it. */
-const isUnwritten = `k.version > 0 AND k.position < ?1
-  AND NOT EXISTS (SELECT 1 FROM kv_deletions AS d WHERE d.first_position < ?1 AND ${isDeleted})`;
+/** A row `k` of `kv_keys` whose lease no pending deletion `d` has ended since the row was written. */
+const keepsLease = (condition: string): string => `(k.lease = '${noLease}' OR NOT EXISTS (
+  SELECT 1 FROM kv_deletions AS d WHERE d.lease = k.lease AND d.first_position > k.position ${condition}))`;
+/** If several deletions match a key, the first one has deleted it. Earlier ranges have deleted the rows before ?4. */
+const isUnwritten = `k.version > 0 AND k.position < ?1 AND k.position >= ?4 AND ${keepsLease("AND d.first_position < ?1")}`;
 const ofRange = `FROM kv_keys AS k WHERE k.key >= ?2 AND k.key < ?3 AND ${isUnwritten}`;
 /** With the cross join, SQLite reads the keys of the lease first, in their order. */
 const ofLease = `FROM kv_lease_keys AS l CROSS JOIN kv_keys AS k ON k.key = l.key
-  WHERE l.lease = ?4 AND l.key >= ?2 AND l.key < ?3 AND k.lease = l.lease AND ${isUnwritten}`;
+  WHERE l.lease = ?5 AND l.key >= ?2 AND l.key < ?3 AND k.lease = l.lease AND ${isUnwritten}`;
+
+export const leaseDeletionsIndex =
+  "CREATE INDEX IF NOT EXISTS kv_deletions_by_lease ON kv_deletions (lease) WHERE lease IS NOT NULL";
 
 const wrongNumber = "a pending deletion has another number of keys than of reserved positions";
 
 /** Added to the version of the tables while deletions are pending (`schemaVersion`). */
 export const pendingVersion = 1;
 
+/** Neither the length of a statement nor its work for a key depends on the number of deletions. */
 export class PendingDeletions {
   private readonly sql: Sql;
   private readonly blockRows: number;
   /** In the order of their positions. */
-  private pending: readonly PendingDeletion[];
+  private readonly pending: PendingDeletion[] = [];
+  private readonly ranges = new DeletedRanges();
+  /** How many of the deletions are those of leases. */
+  private ofLeases = 0;
+  /** For a deletion, the earlier ones that overlap it. */
+  private readonly earlier = new WeakMap<PendingDeletion, DeletedRanges>();
 
   /** @param blockRows how many unwritten rows readers find at a time */
   constructor(sql: Sql, blockRows: number) {
     this.sql = sql;
     this.blockRows = blockRows;
-    this.pending = this.read();
+    for (const deletion of this.read()) this.keep(deletion);
   }
 
   get isEmpty(): boolean {
     return this.pending.length === 0;
+  }
+
+  get count(): number {
+    return this.pending.length;
   }
 
   /** The first deletion with unwritten rows. */
@@ -104,28 +123,22 @@ export class PendingDeletions {
     return this.first?.firstPosition ?? Number.POSITIVE_INFINITY;
   }
 
-  /**
-   * An SQL condition for the rows `k` of `kv_keys` whose keys exist, within a range. It only names the deletions of these
-   * keys, because there may be many others.
-   */
-  existingIn(range: KeyRange): string {
-    const condition = "k.version > 0";
-    const positions = this.pending
-      .filter((deletion) => !isDisjoint(deletion.range, range))
-      .map(({ firstPosition }) => firstPosition);
-    if (positions.length === 0) return condition;
-    const isNamed = positions.length < this.pending.length ? `d.first_position IN (${positions.join()}) AND` : "";
-    return `${condition} AND NOT EXISTS (SELECT 1 FROM kv_deletions AS d WHERE ${isNamed} ${isDeleted})`;
+  /** Adds to the revisions of the deletions after one. */
+  shiftRevisions(after: number, by: number): void {
+    this.sql.exec("UPDATE kv_deletions SET revision = revision + ?2 WHERE revision > ?1", after, by);
+    for (const [at, deletion] of this.pending.entries()) {
+      if (deletion.revision > after) this.pending[at] = { ...deletion, revision: deletion.revision + by };
+    }
   }
 
-  /** Divides a range where deletions begin and end, so that each part has few of them. */
-  partsOf({ from, to }: KeyRange): KeyRange[] {
-    const bounds = new Set([from]);
-    for (const { range } of this.pending) {
-      for (const bound of [range.from, range.to]) if (isWithin(bound, { from, to })) bounds.add(bound);
-    }
-    const starts = [...bounds].sort();
-    return starts.map((start, at) => ({ from: start, to: starts[at + 1] ?? to }));
+  /** Divides a range where deletions begin and end. */
+  *partsOf(range: KeyRange): Generator<ExistingPart, void> {
+    for (const part of this.ranges.partsOf(range)) yield this.existingIn(part);
+  }
+
+  /** The last of the parts of a range that is not empty. */
+  lastPartOf(range: KeyRange): ExistingPart {
+    return this.existingIn(this.ranges.lastPartOf(range));
   }
 
   /** The state of a key, given its newest row. */
@@ -138,6 +151,8 @@ export class PendingDeletions {
   /** The pending deletion that has deleted a key, given the key's newest row. */
   find(state: KeyState): PendingDeletion | undefined {
     if (this.isEmpty || !exists(state)) return undefined;
+    const mayHaveEnded = this.ofLeases > 0 && state.lease !== noLease;
+    if (!mayHaveEnded && state.position >= this.ranges.positionAt(state.key)) return undefined;
     return this.pending.find(
       ({ firstPosition, lease, range }) =>
         state.position < firstPosition && (lease === null ? isWithin(state.key, range) : state.lease === lease),
@@ -157,7 +172,7 @@ export class PendingDeletions {
 
   /** The unwritten rows of a block, in order. */
   rowsOf({ deletion, firstPosition, lastPosition, keys }: DeletionBlock): UnwrittenRow[] {
-    const rows = this.numbered(firstPosition, this.statesOf(deletion, keys, ""));
+    const rows = this.numbered(firstPosition, this.statesOf(deletion, keys));
     if ((rows.at(-1)?.position ?? 0) > lastPosition) throw new Error(wrongNumber);
     return rows;
   }
@@ -166,21 +181,21 @@ export class PendingDeletions {
   nextRows(most: number): UnwrittenRow[] {
     const { first: deletion } = this;
     if (deletion === undefined) return [];
-    return this.numbered(deletion.firstPosition, this.statesOf(deletion, deletion.range, `LIMIT ${most}`));
+    return this.numbered(deletion.firstPosition, this.statesOf(deletion, deletion.range, most));
   }
 
   /** The reserved position of a key, given its newest row. */
   positionOf(deletion: PendingDeletion, { key }: KeyState): number {
     const { firstPosition, keys } = this.blockOf(deletion, (start) => start.key <= key);
-    const before = { from: keys.from, to: key };
-    const [unwritten] = this.select<{ count: number }>("SELECT count(*) AS count", deletion, before, "");
-    return this.unwrittenFrom(firstPosition, (unwritten?.count ?? 0) + 1).at(-1) ?? firstPosition;
+    let before = 0;
+    for (const part of this.partsBefore(deletion, { from: keys.from, to: key })) before += this.countIn(deletion, part);
+    return this.unwrittenFrom(firstPosition, before + 1).at(-1) ?? firstPosition;
   }
 
   add(deletion: Omit<PendingDeletion, "starts">): void {
     const { sql } = this;
     if (this.isEmpty) sql.exec("UPDATE kv_meta SET schema_version = schema_version + ?", pendingVersion);
-    this.pending = [...this.pending, { ...deletion, starts: [startOf(deletion)] }];
+    this.keep(deletion);
     const { firstPosition, lastPosition, revision, timeMs, lease, range } = deletion;
     sql.exec(
       `INSERT INTO kv_deletions (first_position, last_position, revision, time_ms, lease, first_key, end_key)
@@ -197,7 +212,7 @@ export class PendingDeletions {
 
   /** Records that the first deletion has no unwritten rows up to this one. */
   advance({ position, before }: UnwrittenRow): void {
-    const [deletion, ...later] = this.pending;
+    const { first: deletion } = this;
     if (deletion === undefined) return;
     const [firstPosition, from] = [position + 1, successor(before.key)];
     this.sql.exec(
@@ -208,20 +223,35 @@ export class PendingDeletions {
     );
     const starts = deletion.starts.filter((start) => start.position > firstPosition);
     const advanced = { ...deletion, firstPosition, range: { from, to: deletion.range.to } };
-    this.pending = [{ ...advanced, starts: [startOf(advanced), ...starts] }, ...later];
+    this.pending[0] = { ...advanced, starts: [startOf(advanced), ...starts] };
   }
 
   /** Removes the first deletion, whose rows are all written now. */
   removeFirst(): void {
-    const [deletion, ...later] = this.pending;
+    const { first: deletion } = this;
     if (deletion === undefined) return;
     const { firstPosition, lastPosition } = deletion;
     const statement = "SELECT count(*) AS count FROM kv_revisions WHERE position >= ? AND position <= ?";
     const [written] = this.sql.exec<{ count: number }>(statement, firstPosition, lastPosition).toArray();
     if (written?.count !== lastPosition - firstPosition + 1) throw new Error(wrongNumber);
-    this.pending = later;
+    this.pending.shift();
+    if (deletion.lease === null) this.ranges.removeUpTo(lastPosition);
+    else this.ofLeases -= 1;
     this.sql.exec("DELETE FROM kv_deletions WHERE first_position = ?", firstPosition);
     if (this.isEmpty) this.sql.exec("UPDATE kv_meta SET schema_version = schema_version - ?", pendingVersion);
+  }
+
+  private keep(deletion: Omit<PendingDeletion, "starts">): void {
+    this.pending.push({ ...deletion, starts: [startOf(deletion)] });
+    if (deletion.lease === null) this.ranges.add(deletion.range, deletion.firstPosition);
+    else this.ofLeases += 1;
+  }
+
+  private existingIn({ from, to, position }: DeletedRange): ExistingPart {
+    const conditions = ["k.version > 0"];
+    if (position > 0) conditions.push(`k.position >= ${position}`);
+    if (this.ofLeases > 0) conditions.push(keepsLease(""));
+    return { range: { from, to }, existing: conditions.join(" AND ") };
   }
 
   /** The last block whose start satisfies `isFound`. All blocks before it must satisfy it too. */
@@ -241,17 +271,50 @@ export class PendingDeletions {
 
   private startAfter(deletion: PendingDeletion, { position, key }: BlockStart): BlockStart | undefined {
     const { blockRows } = this;
-    const rest = { from: key, to: deletion.range.to };
-    const end = `ORDER BY ${keyColumn(deletion)} LIMIT 1 OFFSET ${blockRows}`;
-    const [row] = this.select<{ key: ArrayBuffer }>("SELECT k.key AS key", deletion, rest, end);
-    if (row === undefined) return undefined;
-    return { position: this.unwrittenFrom(position, blockRows + 1).at(-1) ?? position, key: latin1FromBytes(row.key) };
+    let skipped = blockRows;
+    for (const part of this.partsBefore(deletion, { from: key, to: deletion.range.to })) {
+      const end = `ORDER BY ${keyColumn(deletion)} LIMIT 1 OFFSET ${skipped}`;
+      const [row] = this.select<{ key: ArrayBuffer }>("SELECT k.key AS key", deletion, part, end);
+      if (row !== undefined) {
+        return {
+          position: this.unwrittenFrom(position, blockRows + 1).at(-1) ?? position,
+          key: latin1FromBytes(row.key),
+        };
+      }
+      skipped -= this.countIn(deletion, part);
+    }
+    return undefined;
   }
 
-  /** The newest rows of the keys in a range that have no row of the deletion. */
-  private statesOf(deletion: PendingDeletion, keys: KeyRange, limit: string): KeyState[] {
-    const end = `ORDER BY ${keyColumn(deletion)} ${limit}`;
-    return this.select<KeyStateRow>(`SELECT ${columns}`, deletion, keys, end).map(keyStateOf);
+  /** The newest rows of the first keys in a range that have no row of the deletion. */
+  private statesOf(deletion: PendingDeletion, keys: KeyRange, most = Number.MAX_SAFE_INTEGER): KeyState[] {
+    const states: KeyState[] = [];
+    for (const part of this.partsBefore(deletion, keys)) {
+      const end = `ORDER BY ${keyColumn(deletion)} LIMIT ${most - states.length}`;
+      for (const row of this.select<KeyStateRow>(`SELECT ${columns}`, deletion, part, end)) {
+        states.push(keyStateOf(row));
+      }
+      if (states.length === most) break;
+    }
+    return states;
+  }
+
+  private countIn(deletion: PendingDeletion, part: DeletedRange): number {
+    return this.select<{ count: number }>("SELECT count(*) AS count", deletion, part, "")[0]?.count ?? 0;
+  }
+
+  /** Divides a range where deletions before this one begin and end. Those that have finished since do no harm. */
+  private partsBefore(deletion: PendingDeletion, keys: KeyRange): Iterable<DeletedRange> {
+    let earlier = this.earlier.get(deletion);
+    if (earlier === undefined) {
+      earlier = new DeletedRanges();
+      for (const { firstPosition, lease, range } of this.pending) {
+        if (firstPosition >= deletion.firstPosition) break;
+        if (lease === null && !isDisjoint(range, deletion.range)) earlier.add(range, firstPosition);
+      }
+      this.earlier.set(deletion, earlier);
+    }
+    return earlier.partsOf(keys);
   }
 
   /** Gives the keys their reserved positions, from this one on. */
@@ -277,29 +340,26 @@ export class PendingDeletions {
   private select<Row extends SqlRow>(
     selection: string,
     { firstPosition, lease }: PendingDeletion,
-    { from, to }: KeyRange,
+    { from, to, position }: DeletedRange,
     order: string,
   ): Row[] {
-    const bounds = [firstPosition, bytesFromLatin1(from), bytesFromLatin1(to)];
+    const bounds = [firstPosition, bytesFromLatin1(from), bytesFromLatin1(to), position];
     const source = lease === null ? ofRange : ofLease;
     return this.sql
       .exec<Row>(`${selection} ${source} ${order}`, ...bounds, ...(lease === null ? [] : [lease]))
       .toArray();
   }
 
-  private read(): readonly PendingDeletion[] {
+  private read(): Omit<PendingDeletion, "starts">[] {
     const rows = this.sql.exec<DeletionRow>("SELECT * FROM kv_deletions ORDER BY first_position").toArray();
-    return rows.map((row) => {
-      const deletion = {
-        revision: row.revision,
-        timeMs: row.time_ms,
-        firstPosition: row.first_position,
-        lastPosition: row.last_position,
-        range: { from: latin1FromBytes(row.first_key), to: latin1FromBytes(row.end_key) },
-        lease: row.lease,
-      };
-      return { ...deletion, starts: [startOf(deletion)] };
-    });
+    return rows.map((row) => ({
+      revision: row.revision,
+      timeMs: row.time_ms,
+      firstPosition: row.first_position,
+      lastPosition: row.last_position,
+      range: { from: latin1FromBytes(row.first_key), to: latin1FromBytes(row.end_key) },
+      lease: row.lease,
+    }));
   }
 }
 

@@ -1,10 +1,9 @@
 /** Selects and compares present keys in SQL, for commands, which read a whole range in one turn. */
 
 import type { Sql } from "../../state-machine.ts";
-import type { IndexPart, KeyIndex } from "./key-index.ts";
+import type { KeyIndex } from "./key-index.ts";
 import { bytesFromLatin1, isWithin, type KeyRange, latin1FromBytes, successor } from "./key-text.ts";
 import { exists, type KeyState, keyStateOf, type KeyStateRow } from "./key-state.ts";
-import type { PendingDeletions } from "./pending-deletions.ts";
 import { columnOf, compareStates, type Filters, orderBy, passes, type Selector, type StoredRow } from "./selection.ts";
 
 /** A condition for a key, as SQL that ends with a parameter, and for a state in memory. */
@@ -15,6 +14,13 @@ export interface Condition {
   readonly operand: number | string | Uint8Array;
   /** Not used with values. */
   readonly isMet: (state: KeyState) => boolean;
+}
+
+/** How the sizes of rows are measured. */
+interface RowSizes {
+  readonly withValues: boolean;
+  /** False to count the characters of texts. */
+  readonly inBytes: boolean;
 }
 
 const columns = `k.key AS key, k.position AS position, k.jump AS jump, k.create_revision AS create_revision,
@@ -35,12 +41,10 @@ const maxFoundRows = 16_384;
 export class PresentKeys {
   private readonly sql: Sql;
   private readonly index: KeyIndex;
-  private readonly pending: PendingDeletions;
 
-  constructor(sql: Sql, index: KeyIndex, pending: PendingDeletions) {
+  constructor(sql: Sql, index: KeyIndex) {
     this.sql = sql;
     this.index = index;
-    this.pending = pending;
   }
 
   /**
@@ -50,40 +54,38 @@ export class PresentKeys {
   *select(range: KeyRange, selector: Selector, drafts: readonly KeyState[]): Generator<readonly KeyState[], void> {
     const drafted = new Set(drafts.map(({ key }) => key));
     const { most } = selector;
-    for (const { range: part, recent, replaced } of this.partsOf(range)) {
-      const without = [...replaced, ...drafts.flatMap(({ key }) => this.index.newest(key)?.position ?? [])];
-      const limit = this.limitOf(part, selector, without.length);
+    for (const { range: part, recent, replaced, existing } of this.index.presentParts(range)) {
+      const draftsOfPart = drafts.filter(({ key }) => isWithin(key, part));
+      const without = [...replaced, ...draftsOfPart.flatMap(({ key }) => this.index.newest(key)?.position ?? [])];
+      const limit = this.limitOf(part, existing, selector, without.length);
       const rows = this.sql.exec<KeyStateRow>(
-        statementOf(this.pending.existingIn(part), selector, limit.length > 0),
+        statementOf(existing, selector, limit.length > 0),
         ...boundsOf(part),
         ...boundsIn(selector),
         ...limit,
         JSON.stringify(without),
         most === 0 ? -1 : most,
       );
-      const inMemory = [
-        ...recent.filter((state) => exists(state) && !drafted.has(state.key)),
-        ...drafts.filter(({ key }) => isWithin(key, part)),
-      ];
+      const inMemory = [...recent.filter((state) => exists(state) && !drafted.has(state.key)), ...draftsOfPart];
       yield [...rows.toArray().map(keyStateOf), ...inMemory.filter((state) => passes(state, selector))];
     }
   }
 
   /**
    * The newest rows of the existing keys of a range in their order, `most` or fewer, with the sizes of their keys, texts
-   * and, `withValues`, values. Clients send texts in ASCII, which SQLite measures as JavaScript does.
+   * and values.
    *
    * @param filter null for all keys
    */
   *rows(
     range: KeyRange,
-    withValues: boolean,
+    sizes: RowSizes,
     most: number,
     filter: Filters | null = null,
   ): Generator<readonly StoredRow[], void> {
     const filterBindings = filter === null ? [] : boundsIn(filter);
     let left = most;
-    for (const { range: part, recent, replaced } of this.partsOf(range)) {
+    for (const { range: part, recent, replaced, existing } of this.index.presentParts(range)) {
       const without = JSON.stringify(replaced);
       const selected = recent.filter((state) => exists(state) && (filter === null || passes(state, filter)));
       const inMemory = JSON.stringify(selected.map(({ position }) => position));
@@ -91,7 +93,7 @@ export class PresentKeys {
         const limit = Math.min(left, maxFoundRows);
         const [row] = this.sql
           .exec<{ found: string; last: ArrayBuffer | null }>(
-            rowsStatement(this.pending.existingIn(part), withValues, filter !== null),
+            rowsStatement(existing, sizes, filter !== null),
             ...boundsOf({ from, to: part.to }),
             without,
             inMemory,
@@ -112,8 +114,8 @@ export class PresentKeys {
   /** The newest keys up to a revision of creation, two or fewer, and the number of keys before that revision. */
   rank(range: KeyRange, createRevision: number): { newest: readonly KeyState[]; earlier: number } {
     let [newest, earlier]: [KeyState[], number] = [[], 0];
-    for (const { range: part, recent, replaced } of this.partsOf(range)) {
-      const statement = rankStatement(this.pending.existingIn(part));
+    for (const { range: part, recent, replaced, existing } of this.index.presentParts(range)) {
+      const statement = rankStatement(existing);
       const bindings = [...boundsOf(part), createRevision, JSON.stringify(replaced)];
       const rows = this.sql.exec<KeyStateRow & { earlier: number }>(statement, ...bindings).toArray();
       const created = recent.filter((state) => exists(state) && state.createRevision <= createRevision);
@@ -127,19 +129,14 @@ export class PresentKeys {
   /** True if all keys of a range meet a condition. */
   allMeet(range: KeyRange, condition: Condition): boolean {
     const rows = condition.withValues ? "CROSS JOIN kv_revisions AS r ON r.position = k.position" : "";
-    for (const { range: part, recent, replaced } of this.partsOf(range)) {
+    for (const { range: part, recent, replaced, existing } of this.index.presentParts(range)) {
       if (!this.allInMemoryMeet(recent.filter(exists), condition)) return false;
-      const failing = `(SELECT 1 FROM kv_keys AS k ${rows} WHERE ${within} AND ${this.pending.existingIn(part)}
+      const failing = `(SELECT 1 FROM kv_keys AS k ${rows} WHERE ${within} AND ${existing}
         AND NOT (${condition.sql}) AND ${isIncluded} LIMIT 1)`;
       const bindings = [...boundsOf(part), condition.operand, JSON.stringify(replaced)];
       if (this.index.countRows(failing, ...bindings) > 0) return false;
     }
     return true;
-  }
-
-  /** Divides a range into parts with few keys in memory and few pending deletions each. */
-  private *partsOf(range: KeyRange): Generator<IndexPart, void> {
-    for (const part of this.pending.partsOf(range)) yield* this.index.partsInMemory(part);
   }
 
   /**
@@ -148,11 +145,11 @@ export class PresentKeys {
    *
    * @param ignored how many rows of the part may not count
    */
-  private limitOf(part: KeyRange, selector: Selector, ignored: number): number[] {
+  private limitOf(part: KeyRange, existing: string, selector: Selector, ignored: number): number[] {
     const { field, descending, most } = selector;
     if (most === 0 || field === "key") return [];
     const column = columnOf[field];
-    const statement = `SELECT ${column} AS value FROM kv_keys AS k WHERE ${within} AND ${this.pending.existingIn(part)}
+    const statement = `SELECT ${column} AS value FROM kv_keys AS k WHERE ${within} AND ${existing}
       AND ${filters} ORDER BY ${column} ${descending ? "DESC" : "ASC"} LIMIT 1 OFFSET ?`;
     const bindings = [...boundsOf(part), ...boundsIn(selector), most + ignored - 1];
     const [row] = this.sql.exec<{ value: number }>(statement, ...bindings).toArray();
@@ -176,9 +173,10 @@ function rankStatement(existing: string): string {
     ${counted} AND k.create_revision <= ?3 ORDER BY create_revision DESC, key LIMIT ${rankedKeys}`;
 }
 
-function rowsStatement(existing: string, withValues: boolean, isFiltered: boolean): string {
+function rowsStatement(existing: string, { withValues, inBytes }: RowSizes, isFiltered: boolean): string {
+  const metadata = inBytes ? "octet_length(r.metadata)" : "length(r.metadata)";
   return `SELECT json_group_array(json_array(r.position, length(r.key) + length(r.content_type)
-      + length(r.metadata) + ${withValues ? "length(r.value)" : "0"})) AS found, max(e.key) AS last FROM (
+      + ${metadata} + ${withValues ? "length(r.value)" : "0"})) AS found, max(e.key) AS last FROM (
       SELECT k.key AS key, k.position AS position FROM kv_keys AS k
         WHERE k.key >= ?1 AND k.key < ?2 AND ${existing} ${isFiltered ? `AND ${numberedFilters}` : ""}
           AND k.position NOT IN (SELECT value FROM json_each(?3))

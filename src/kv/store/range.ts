@@ -4,7 +4,7 @@ import type { Item, KeySpan, RangeOperation, RangeResult } from "../model.ts";
 import type { History } from "./history.ts";
 import type { AnswerBudget } from "./answer-budget.ts";
 import { compareBytes } from "../../bytes/compare.ts";
-import { itemSteps, knownBytes } from "./items.ts";
+import { itemFrameBytes, itemSteps, knownBytes } from "./items.ts";
 import { keyRange, type KeyRange, latin1FromBytes } from "./key-text.ts";
 import type { KeyState, KeyView } from "./key-state.ts";
 import { PastView, type SelectedPart } from "./past-view.ts";
@@ -34,6 +34,8 @@ export interface Source {
   readonly pace: Pace;
   /** Counts the keys of a range and selects the first ones by a selector, in SQL. Without it each key is read. */
   readonly parts?: (range: KeyRange, selector: Selector | null) => Iterable<SelectedPart>;
+  /** Whether the budget may only be exceeded by a result that does not fit, wherever the parts end. */
+  readonly isExact?: boolean;
 }
 
 /** Evaluates a range at once. If the budget is exceeded afterwards, the result is invalid. */
@@ -163,10 +165,13 @@ function* selectSteps(
   for (const part of source.parts(keyRange(operation), selector)) {
     count += part.count;
     matching += part.states.length;
-    states.push(...part.states);
+    for (const state of part.states) states.push(state);
     if (part.states.length > 0) states.sort(compare);
     if (limit > 0) states.splice(limit);
-    if (!budget.allows(states.reduce((sum, state) => sum + knownBytes(state, false), 0) / 2)) return exceeded(budget);
+    // With a limit, later keys can replace these by shorter ones. Only their number is certain then.
+    const sizeOf = (state: KeyState): number =>
+      source.isExact === true && limit > 0 ? itemFrameBytes : knownBytes(state, false) / 2;
+    if (!budget.allows(states.reduce((sum, state) => sum + sizeOf(state), 0))) return exceeded(budget);
     // Later keys do not come before these.
     const isComplete = selector.field === "key" && !selector.descending && limit > 0 && matching > limit;
     if (isComplete) return { states, count: yield* countSteps(source, operation), matching };

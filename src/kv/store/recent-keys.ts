@@ -1,6 +1,7 @@
 /** Knows the keys whose latest changes are not in the table of keys yet. */
 
 import type { AppendedRows } from "./appended-rows.ts";
+import { indexRowBytes } from "./disk-size.ts";
 import { stateColumns } from "./history.ts";
 import { type KeyRange, type KeyText, latin1FromBytes } from "./key-text.ts";
 import type { LeaseId } from "../model.ts";
@@ -43,6 +44,8 @@ export class RecentKeys {
   private readonly unplaced = new Set<KeyText>();
   /** The sum of the lengths of the keys. */
   private length = 0;
+  /** The size on the disk of the rows that the table lacks, or may lack. */
+  private newRowBytes = 0;
 
   constructor(sql: AppendedRows, meta: Meta) {
     this.sql = sql;
@@ -56,6 +59,12 @@ export class RecentKeys {
   get bytes(): number {
     this.read();
     return this.length;
+  }
+
+  /** At most what a merge of all keys adds to the table. */
+  get rowBytes(): number {
+    this.read();
+    return this.newRowBytes;
   }
 
   /** The lowest of the keys' newest positions. Undefined if there are no keys. */
@@ -78,6 +87,7 @@ export class RecentKeys {
     for (const key of this.keys.names) {
       this.unplaced.add(key);
       this.length += key.length;
+      this.newRowBytes += indexRowBytes(key.length);
     }
   }
 
@@ -103,7 +113,9 @@ export class RecentKeys {
     const { memory } = this;
     const known = memory.get(state.key);
     memory.set({ isIndexed, rowPosition, ...known, state });
-    if (known === undefined) this.length += state.key.length;
+    if (known !== undefined) return;
+    this.length += state.key.length;
+    if (rowPosition === 0) this.newRowBytes += indexRowBytes(state.key.length);
   }
 
   /** See `Memtable.takeUpTo`. */
@@ -131,6 +143,7 @@ export class RecentKeys {
   private leave(taken: readonly RecentKey[]): LeavingKey[] {
     return taken.map(({ state, rowPosition }) => {
       this.length -= state.key.length;
+      if (rowPosition === 0) this.newRowBytes -= indexRowBytes(state.key.length);
       const isUnplaced = this.unplaced.delete(state.key);
       return { state, isNew: rowPosition === 0 && !isUnplaced };
     });
@@ -144,7 +157,9 @@ export class RecentKeys {
   private place(): void {
     for (const row of this.sql.exec<TableRow>(tableRowsStatement, this.meta.mergedPosition)) {
       const key = latin1FromBytes(row.key);
-      if (this.unplaced.delete(key)) this.keys.place(key, row.version > 0, row.position);
+      if (!this.unplaced.delete(key)) continue;
+      this.keys.place(key, row.version > 0, row.position);
+      this.newRowBytes -= indexRowBytes(key.length);
     }
     // The table lacks the others.
     this.unplaced.clear();

@@ -3,7 +3,7 @@
 import type { Sql, SqlRow } from "../../state-machine.ts";
 import { authorsVersion } from "./authors.ts";
 import { detailsIndex } from "./details.ts";
-import { pendingVersion } from "./pending-deletions.ts";
+import { leaseDeletionsIndex, pendingVersion } from "./pending-deletions.ts";
 
 /** The counters of the store. Changes are written at the end of each batch. */
 export interface Meta {
@@ -102,6 +102,7 @@ const statements = [
     first_key BLOB NOT NULL,
     end_key BLOB NOT NULL
   )`,
+  leaseDeletionsIndex,
   "CREATE TABLE IF NOT EXISTS kv_authors (position INTEGER PRIMARY KEY, author TEXT NOT NULL)",
   `CREATE TABLE IF NOT EXISTS kv_leases (
     id TEXT PRIMARY KEY,

@@ -1,10 +1,12 @@
 /** Stores client sessions and the results of their commands. */
 
 import type { Sql, SqlRow } from "../../state-machine.ts";
+import { repetitionWindowMs } from "../limits.ts";
 import type { Idempotency } from "../model.ts";
+import { exactRules, follows } from "../rules.ts";
 import { equalBytes } from "../../bytes/compare.ts";
 import { AppendedRows } from "./appended-rows.ts";
-import type { EarlierResult } from "./idempotency-table.ts";
+import { deletedResult, type EarlierResult } from "./idempotency-table.ts";
 
 export interface SessionLimits {
   readonly sessions: number;
@@ -20,6 +22,13 @@ interface Session {
   usedMs: number;
   /** Null until the session is used on this node. */
   stored: { commands: number; bytes: number } | null;
+}
+
+/** The number of commands that a session keeps, and the bytes of their results. */
+export interface SessionSize {
+  readonly id: string;
+  readonly commands: number;
+  readonly bytes: number;
 }
 
 interface SessionRow extends SqlRow {
@@ -42,6 +51,8 @@ interface OldRow extends SqlRow {
 
 /** A use is written only if it is later than the stored one by this fraction of the time to live. */
 const usePart = 8;
+/** Or by this time, so that a full store can tell which sessions have no request under way. */
+const maxUnwrittenMs = 30_000;
 /** How many commands are deleted at a time, because finding the oldest reads all of them. */
 const deletedAtOnce = 64;
 /** The most sessions that end in one timer command. */
@@ -78,10 +89,11 @@ export class Sessions {
   }
 
   /** Renews a session. Returns false if it does not exist or has expired. */
-  use(id: string, nowMs: number): boolean {
+  use(id: string, nowMs: number, rules: number | undefined): boolean {
     const session = this.sessions.get(id);
     if (session === undefined || nowMs >= expiryOf(session)) return false;
-    if (nowMs - session.usedMs <= session.ttlMs / usePart) return true;
+    const unwrittenMs = Math.min(session.ttlMs / usePart, follows(rules, exactRules) ? maxUnwrittenMs : Infinity);
+    if (nowMs - session.usedMs <= unwrittenMs) return true;
     if (expiryOf(session) === this.earliest) this.earliest = undefined;
     session.usedMs = nowMs;
     this.sql.exec("UPDATE kv_sessions SET used_ms = ? WHERE id = ?", nowMs, id);
@@ -130,12 +142,24 @@ export class Sessions {
     for (const { id } of expired.slice(0, expiredAtOnce)) {
       if (bytes >= maxBytes) break;
       bytes += this.storedCommands(id).bytes;
-      this.sql.exec("DELETE FROM kv_session_commands WHERE session = ?", id);
-      this.sql.exec("DELETE FROM kv_sessions WHERE id = ?", id);
-      this.sessions.delete(id);
+      this.end(id);
     }
-    if (expired.length > 0) this.earliest = undefined;
     return expired.length > 0;
+  }
+
+  /** The sessions in which no command can be repeated by the Worker any more, the longest unused first. */
+  *idle(nowMs: number): Generator<SessionSize, void> {
+    const idle = [...this.sessions.values()].filter(({ usedMs }) => nowMs - usedMs >= repetitionWindowMs);
+    for (const { id } of idle.sort((one, other) => one.usedMs - other.usedMs)) yield { id, ...this.storedCommands(id) };
+  }
+
+  /** Deletes the results of sessions and keeps their keys, or ends the sessions. Either way no command runs twice. */
+  trim(ids: readonly string[], ends: boolean): void {
+    for (const id of ids) {
+      if (!this.sessions.has(id)) continue;
+      if (ends) this.end(id);
+      else this.deleteResults(id);
+    }
   }
 
   /** When the first session expires. Null if there are none. */
@@ -147,6 +171,23 @@ export class Sessions {
       }
     }
     return this.earliest;
+  }
+
+  private end(id: string): void {
+    this.sql.exec("DELETE FROM kv_session_commands WHERE session = ?", id);
+    this.sql.exec("DELETE FROM kv_sessions WHERE id = ?", id);
+    this.sessions.delete(id);
+    this.earliest = undefined;
+  }
+
+  /** Writes the rows again, because SQLite frees no page for rows that only shrink. */
+  private deleteResults(id: string): void {
+    const stored = this.storedCommands(id);
+    const statement = "SELECT key, fingerprint, sequence FROM kv_session_commands WHERE session = ? ORDER BY key";
+    const rows = this.sql.exec<Pick<OldRow, "key" | "fingerprint" | "sequence">>(statement, id).toArray();
+    this.sql.exec("DELETE FROM kv_session_commands WHERE session = ?", id);
+    for (const { key, sequence, fingerprint } of rows) this.sql.append([id, key, sequence, fingerprint, deletedResult]);
+    stored.bytes = 0;
   }
 
   /** Keeps the latest commands within the limits. */

@@ -1,6 +1,7 @@
 /** Opens the components of a store, which commands and queries share. */
 
 import type { Sql } from "../../state-machine.ts";
+import { maxReadKeys as defaultReadKeys } from "../limits.ts";
 import { AppendedRows } from "./appended-rows.ts";
 import { Authors } from "./authors.ts";
 import { History, historyColumns } from "./history.ts";
@@ -30,17 +31,19 @@ export interface StoreParts {
   readonly keyHistory: KeyHistory;
   /** The most rows that one command deletes (`IndexLimits`). */
   readonly deletedRows: number;
+  /** The most keys that one command reads (`txn-work.ts`). */
+  readonly maxReadKeys: number;
 }
 
-export function openParts(sql: Sql, limits: IndexLimits): StoreParts {
+export function openParts(sql: Sql, limits: IndexLimits, maxReadKeys = defaultReadKeys): StoreParts {
   const meta = openStore(sql);
   const rows = new AppendedRows(sql, "kv_revisions", historyColumns);
   const pending = new PendingDeletions(rows, limits.deletedRows);
   const history = new History(rows, pending);
   const index = new KeyIndex(rows, meta, limits, pending);
-  const present = new PresentKeys(rows, index, pending);
+  const present = new PresentKeys(rows, index);
   const leases = new Leases(sql, meta, index);
-  const usages = new Usages(sql, index, pending);
+  const usages = new Usages(sql, index);
   const authors = new Authors(sql, rows, meta, history, pending);
   const keyHistory = new KeyHistory(rows, { index, history, pending, authors });
   const { eraRows, deletedRows } = limits;
@@ -60,5 +63,6 @@ export function openParts(sql: Sql, limits: IndexLimits): StoreParts {
     authors,
     keyHistory,
     deletedRows,
+    maxReadKeys,
   };
 }

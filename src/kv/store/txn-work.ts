@@ -1,11 +1,13 @@
 /** Limits how many keys a command reads, because it is applied in one turn, and no node may skip it. */
 
-import { maxReadKeys } from "../limits.ts";
-import type { Compare, StoreRefusal, TxnOperation } from "../model.ts";
+import { maxValueBytes } from "../limits.ts";
+import type { Compare, RangeOperation, StoreRefusal, TxnOperation } from "../model.ts";
+import { exactRules, follows, limitedReadRules } from "../rules.ts";
 import type { DraftView } from "./draft-view.ts";
 import type { KeyIndex } from "./key-index.ts";
-import { keyRange } from "./key-text.ts";
+import { keyRange, latin1FromBytes } from "./key-text.ts";
 import { countSpan, isArrangedLater, isSelective } from "./range.ts";
+import { leastRowBytes } from "./history.ts";
 import type { StoreParts } from "./store-parts.ts";
 import { flatten, type Path, type Step } from "./txn-path.ts";
 
@@ -16,31 +18,130 @@ const workOfValue = 4;
 const workOfSelected = 5;
 /** To find the state of a key at an old revision. */
 const workOfPast = 24;
+/** The same for a single key, which may have changed very often since. */
+const workOfPastKey = 128;
 /** To read an item at once, and not after the transaction. */
 const workOfItem = 48;
+/** So many bytes of a stored value take as long to compare or to copy as a key. */
+const valueBytesPerKey = 256;
+
+const tooMany: StoreRefusal = { reason: "too_many_operations" };
 
 /**
- * A refusal if the compares of a transaction read too many keys, whichever branches they select.
- *
- * @param draft remembers the numbers of keys, which the operations need as well
+ * Refuses a transaction whose operations take too long whatever the state is. Each range and each deletion is checked
+ * against all other operations, and nested transactions can have tens of thousands.
  */
-export function refuseCompares(draft: DraftView, txn: TxnOperation): StoreRefusal | null {
-  return refuse(workOfCompares(draft, txn));
+export function refuseShape(txn: TxnOperation, maxReadKeys: number): StoreRefusal | null {
+  let [parts, ranges] = [0, 0];
+  for (const part of partsOf(txn)) {
+    parts += 1;
+    if (isRange(part)) ranges += 1;
+    else if (isDeletion(part)) ranges += 1 / countedPerKey;
+  }
+  return parts * ranges > maxReadKeys ? tooMany : null;
 }
 
-/** The same for all compares and the selected operations. */
-export function refuseOperations(
-  parts: StoreParts,
-  draft: DraftView,
-  txn: TxnOperation,
-  path: Path,
-): StoreRefusal | null {
-  return refuse([...workOfCompares(draft, txn), ...flatten(path).map((step) => workOf(parts, draft, step))]);
-}
+/**
+ * The checks of one transaction. From `exactRules` on they use only numbers that follow from the log: the keys of the
+ * index are counted in the table and in memory together.
+ */
+export class TxnWork {
+  private readonly parts: StoreParts;
+  private readonly draft: DraftView;
+  private readonly txn: TxnOperation;
+  private readonly isLimited: boolean;
+  private readonly isExact: boolean;
 
-function* workOfCompares(draft: DraftView, txn: TxnOperation): Generator<number, void> {
-  for (const compare of comparesOf(txn)) {
-    if (compare.rangeEnd !== null) yield countSpan(draft, compare) * (compare.target === "value" ? workOfValue : 1);
+  /** @param draft remembers the numbers of keys, which the operations need as well */
+  constructor(parts: StoreParts, draft: DraftView, txn: TxnOperation, rules: number | undefined) {
+    this.parts = parts;
+    this.draft = draft;
+    this.txn = txn;
+    this.isLimited = follows(rules, limitedReadRules);
+    this.isExact = follows(rules, exactRules);
+  }
+
+  /** A refusal if the transaction reads too much, whichever branches its compares select. */
+  refuseAnyPath(): StoreRefusal | null {
+    if (!this.isLimited) return null;
+    const refusal = this.isExact ? (this.refuse(this.ofScans()) ?? this.refuse(this.ofValues())) : null;
+    return refusal ?? this.refuse(this.ofCompares());
+  }
+
+  /** The same for all compares and the selected operations. */
+  refusePath(path: Path): StoreRefusal | null {
+    return this.isLimited ? this.refuse(this.ofPath(path)) : null;
+  }
+
+  /** Stops at the limit, because to measure the work is work too. */
+  private refuse(works: Iterable<number>): StoreRefusal | null {
+    let sum = 0;
+    for (const work of works) {
+      sum += work;
+      if (sum > this.parts.maxReadKeys) return tooMany;
+    }
+    return null;
+  }
+
+  /** Each range passes over its deleted keys too, until a compaction removes them. */
+  private *ofScans(): Generator<number, void> {
+    const { index, meta, maxReadKeys } = this.parts;
+    const ranges = [...partsOf(this.txn)].filter(isRange);
+    const most = maxReadKeys * countedPerKey;
+    if ((ranges.length * meta.sizeBytes) / leastRowBytes <= most) return;
+    for (const range of ranges) yield index.countKnown(keyRange(range), most + 1) / countedPerKey;
+  }
+
+  /** Stored values that are compared or copied. */
+  private *ofValues(): Generator<number, void> {
+    const { index, meta, usages, maxReadKeys } = this.parts;
+    const readers = [...partsOf(this.txn)].filter(readsValues);
+    const mostBytes = readers.reduce((sum, part) => sum + (isRange(part) ? meta.sizeBytes : maxValueBytes), 0);
+    if (mostBytes / valueBytesPerKey <= maxReadKeys) return;
+    for (const part of readers) {
+      const bytes = isRange(part) ? usages.ofRange(keyRange(part)).bytes : valueBytesOf(index, part.key);
+      yield bytes / valueBytesPerKey;
+    }
+  }
+
+  private *ofCompares(): Generator<number, void> {
+    for (const part of partsOf(this.txn)) {
+      if (!("target" in part) || part.rangeEnd === null) continue;
+      yield countSpan(this.draft, part) * (part.target === "value" ? workOfValue : 1);
+    }
+  }
+
+  private *ofPath(path: Path): Generator<number, void> {
+    yield* this.ofCompares();
+    for (const step of flatten(path)) {
+      if (step.kind === "range") yield this.ofRange(step);
+      else if (isRange(step)) yield countSpan(this.draft, step) / countedPerKey;
+    }
+  }
+
+  private ofRange(step: RangeOperation): number {
+    const { revision, limit, sortTarget, countOnly } = step;
+    const isPast = revision > 0 && revision < this.parts.meta.revision;
+    if (step.rangeEnd === null) return isPast && this.isExact ? workOfPastKey : 0;
+    const present = countSpan(this.draft, step);
+    const returned = limit > 0 && sortTarget !== "value" ? Math.min(limit, present) : present;
+    const isReadAtOnce = !countOnly && (isPast || !isArrangedLater(step));
+    return (
+      (isPast ? this.ofPast(step, present) : 0) +
+      present * (isSelective(step) ? workOfSelected : 1 / countedPerKey) +
+      (isReadAtOnce ? returned * workOfItem : 0)
+    );
+  }
+
+  private ofPast(step: RangeOperation, present: number): number {
+    const { history, index, meta, pending, maxReadKeys } = this.parts;
+    // Each key that has changed since has a row after the revision.
+    const laterRows = meta.lastPosition + 1 - history.firstPosition(step.revision + 1, meta);
+    // Logged commands keep their meaning, although this estimate depends on the merges.
+    if (!this.isExact) return index.countUpTo(keyRange(step), laterRows) * workOfPast;
+    const known = index.countKnown(keyRange(step), present + maxReadKeys + 1);
+    // Deleted keys are read one by one, and while deletions are pending all keys are.
+    return Math.min(known, laterRows) * workOfPast + (pending.isEmpty ? known - present : known);
   }
 }
 
@@ -48,26 +149,42 @@ function* workOfCompares(draft: DraftView, txn: TxnOperation): Generator<number,
 const maxCounted = 8192;
 
 /** Most transactions read and write no more single keys than this. */
-const fewKeys = 4;
+export const fewKeys = 4;
 /** To write a key takes as long as to scan so many. */
-const scannedPerWrite = 4;
+export const scannedPerWrite = 4;
+/** Each further range can begin a pending deletion, and has to pass over the others. */
+const workOfFurtherRange = 16;
+/** The value that a put keeps may be written just before it. */
+const leastWorkOfValue = 64;
 
-/** About how many keys a transaction could scan while it is applied. 0 without ranges and with few keys. */
+/**
+ * About how many keys a transaction could scan while it is applied. 0 without ranges and with few keys. Only the pace of
+ * a node may depend on this estimate, never an outcome.
+ */
 export function rangeWork(index: KeyIndex, txn: TxnOperation): number {
-  let [work, keys] = [0, 0];
+  let [work, keys, ranges] = [0, 0, 0];
   for (const part of partsOf(txn)) {
-    if (!("rangeEnd" in part) || part.rangeEnd === null) keys += 1;
-    else work += 1 + index.countUpTo(keyRange(part), maxCounted) / (isCount(part) ? countedPerKey : 1);
+    if (isRange(part)) {
+      work += ranges === 0 ? 1 : workOfFurtherRange;
+      work += index.countUpTo(keyRange(part), maxCounted) / (isCount(part) ? countedPerKey : 1);
+      ranges += 1;
+    } else keys += 1;
+    if (keepsValue(part)) work += Math.max(leastWorkOfValue, valueBytesOf(index, part.key) / valueBytesPerKey);
     if (work >= maxCounted) break;
   }
   return keys > fewKeys ? work + keys * scannedPerWrite : work;
 }
 
-function isCount(part: Compare | Step): boolean {
-  return "countOnly" in part && part.countOnly;
+/** Whether a transaction can begin pending deletions, or has to pass over them many times. */
+export function meetsDeletions(txn: TxnOperation): boolean {
+  const ranges = [...partsOf(txn)].filter(isRange);
+  return ranges.length > fewKeys || ranges.some(isDeletion);
 }
 
-function* partsOf({ compares, success, failure }: TxnOperation): Generator<Compare | Step, void> {
+type Part = Compare | Step;
+
+/** The compares and operations of all branches. */
+export function* partsOf({ compares, success, failure }: TxnOperation): Generator<Part, void> {
   yield* compares;
   for (const operation of [...success, ...failure]) {
     if (operation.kind === "txn") yield* partsOf(operation);
@@ -75,34 +192,26 @@ function* partsOf({ compares, success, failure }: TxnOperation): Generator<Compa
   }
 }
 
-function refuse(works: Iterable<number>): StoreRefusal | null {
-  let sum = 0;
-  for (const work of works) {
-    sum += work;
-    if (sum > maxReadKeys) return { reason: "too_many_operations" };
-  }
-  return null;
+function isRange(part: Part): part is Part & { readonly rangeEnd: Uint8Array } {
+  return "rangeEnd" in part && part.rangeEnd !== null;
 }
 
-function workOf({ history, index, meta }: StoreParts, draft: DraftView, step: Step): number {
-  if (!("rangeEnd" in step) || step.rangeEnd === null) return 0;
-  const present = countSpan(draft, step);
-  if (step.kind === "delete") return present / countedPerKey;
-  const { revision, limit, sortTarget, countOnly } = step;
-  const isPast = revision > 0 && revision < meta.revision;
-  // Each key that has changed since has a row after the revision.
-  const laterRows = isPast ? meta.lastPosition + 1 - history.firstPosition(revision + 1, meta) : 0;
-  const changed = laterRows === 0 ? 0 : index.countUpTo(keyRange(step), laterRows);
-  const returned = limit > 0 && sortTarget !== "value" ? Math.min(limit, present) : present;
-  const isReadAtOnce = !countOnly && (isPast || !isArrangedLater(step));
-  return (
-    changed * workOfPast +
-    present * (isSelective(step) ? workOfSelected : 1 / countedPerKey) +
-    (isReadAtOnce ? returned * workOfItem : 0)
-  );
+function isDeletion(part: Part): boolean {
+  return "kind" in part && part.kind === "delete";
 }
 
-function* comparesOf({ compares, success, failure }: TxnOperation): Generator<Compare, void> {
-  yield* compares;
-  for (const operation of [...success, ...failure]) if (operation.kind === "txn") yield* comparesOf(operation);
+function isCount(part: Part): boolean {
+  return "countOnly" in part && part.countOnly;
+}
+
+function keepsValue(part: Part): boolean {
+  return "ignoreValue" in part && part.ignoreValue;
+}
+
+function readsValues(part: Part): boolean {
+  return keepsValue(part) || ("target" in part && part.target === "value");
+}
+
+function valueBytesOf(index: KeyIndex, key: Uint8Array): number {
+  return index.get(latin1FromBytes(key))?.valueBytes ?? 0;
 }

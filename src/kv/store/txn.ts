@@ -16,19 +16,21 @@ import {
   type TxnOperation,
   type TxnResult,
 } from "../model.ts";
-import { hasRange } from "../operations.ts";
-import type { AnswerBudget } from "./answer-budget.ts";
+import { exactRules, follows, limitedReadRules } from "../rules.ts";
+import { AnswerBudget } from "./answer-budget.ts";
 import { DraftView } from "./draft-view.ts";
 import { itemFrameBytes, itemOf, readItems } from "./items.ts";
-import { type Content, exists, type KeyState, noContent } from "./key-state.ts";
+import { type Content, exists, type KeyState, noContent, valueBytesOf } from "./key-state.ts";
 import { keyRange, latin1FromBytes } from "./key-text.ts";
+import type { DeletionLimits } from "./large-deletions.ts";
 import { minTtlMs } from "./leases.ts";
 import { PastView } from "./past-view.ts";
 import { arrange, countSpan, evaluateRange, isArrangedLater, isFiltered, type Source, statesOf } from "./range.ts";
 import { passes, type StoredRow } from "./selection.ts";
 import type { StoreParts } from "./store-parts.ts";
 import { choosePath, type Path, refusePath, type Step, sumOf } from "./txn-path.ts";
-import { refuseCompares, refuseOperations } from "./txn-work.ts";
+import { refuseTxn } from "./txn-rules.ts";
+import { refuseShape, TxnWork } from "./txn-work.ts";
 import { UnreadItems } from "./unread-items.ts";
 import { type Put, type PutLease, revisionsAfterPut, type WriteContext } from "./writer.ts";
 
@@ -42,55 +44,70 @@ export interface TxnPlan {
   readonly result: TxnResult;
   /** The items of ranges, which the result lacks until they are read. Their rows outlive the transaction. */
   readonly unread: readonly UnreadItems[];
+  /** The size of the items in the result. */
+  readonly itemBytes: number;
   /** The writes in order. Empty if the transaction changes nothing. */
   readonly effects: readonly Effect[];
   /** The next position in the sequence of lease ids. */
   readonly leaseSequence: number;
 }
 
-/**
- * Returns the result and writes of a transaction that `refuseTxn` accepts, or a refusal.
- *
- * @param isLimited whether the rules limit how many keys it reads
- */
+/** Returns the result and writes of a transaction, or a refusal. */
 export function planTxn(
   parts: StoreParts,
   txn: TxnOperation,
   at: WriteContext,
-  budget: AnswerBudget,
-  isLimited: boolean,
+  maxAnswerBytes: number,
+  rules: number | undefined,
 ): TxnPlan | StoreRefusal {
+  const isExact = follows(rules, exactRules);
+  const isPlain = isOneKey(txn);
+  const invalid = (isExact && !isPlain ? refuseShape(txn, parts.maxReadKeys) : null) ?? refuseTxn(txn);
+  if (invalid !== null) return invalid;
   const draft = new DraftView(parts);
-  const mayReadMany = isLimited && hasRange(txn);
-  const tooMany = mayReadMany ? refuseCompares(draft, txn) : null;
+  const work = isPlain ? null : new TxnWork(parts, draft, txn, rules);
+  const tooMany = work?.refuseAnyPath() ?? null;
   if (tooMany !== null) return tooMany;
   const path = choosePath(parts, txn);
-  const refusal = refusePath(parts, path) ?? (mayReadMany ? refuseOperations(parts, draft, txn, path) : null);
+  const refusal = refusePath(parts, path) ?? work?.refusePath(path) ?? null;
   if (refusal !== null) return refusal;
-  const planner = new Planner(parts, draft, at, budget, isLimited);
+  const budget = new AnswerBudget(maxAnswerBytes, isExact);
+  const planner = new Planner(parts, draft, at, budget, rules);
   const result = planner.run(path);
-  return budget.isExceeded ? { reason: "answer_too_large" } : { result, ...planner.plan };
+  if (budget.isExceeded) return { reason: "answer_too_large" };
+  return { result, ...planner.plan, itemBytes: maxAnswerBytes - budget.remaining };
 }
 
-/** @param deletedRows how many rows the transaction may delete at once. The rest follows in later commands. */
+/** Most transactions are a single operation on one key, which is never too much work. */
+function isOneKey({ compares, success, failure }: TxnOperation): boolean {
+  const [only] = success;
+  if (only === undefined || success.length > 1 || compares.length > 0 || failure.length > 0) return false;
+  return only.kind !== "txn" && !("rangeEnd" in only && only.rangeEnd !== null);
+}
+
+/** @param most how much the transaction may delete at once. The rest follows in later commands. */
 export function performTxn(
   parts: StoreParts,
   { effects, leaseSequence }: TxnPlan,
   at: WriteContext,
-  deletedRows: number,
+  most: DeletionLimits,
 ): void {
   parts.meta.leaseSequence = leaseSequence;
-  let left = deletedRows;
+  let { rows, keyBytes } = most;
   for (const effect of effects) {
     if (effect.kind === "put") {
       parts.writer.put(effect.put, at);
       continue;
     }
     const { operation, deleted } = effect;
-    if (deleted > Math.max(left, 1)) {
-      parts.largeDeletions.begin({ range: keyRange(operation), lease: null }, deleted, at);
-    } else for (const state of statesOf(parts.index, operation)) parts.writer.delete(state, at);
-    left = Math.max(left - deleted, 0);
+    const hasRows = deleted <= Math.max(rows, 1);
+    if (hasRows && keyBytes !== Number.POSITIVE_INFINITY && deleted > 1) {
+      for (const { key } of statesOf(parts.index, operation)) keyBytes -= key.length;
+    }
+    if (hasRows && (keyBytes >= 0 || deleted === 1)) {
+      for (const state of statesOf(parts.index, operation)) parts.writer.delete(state, at);
+    } else parts.largeDeletions.begin({ range: keyRange(operation), lease: null }, deleted, at);
+    rows = Math.max(rows - deleted, 0);
   }
 }
 
@@ -101,19 +118,19 @@ class Planner {
   private readonly draft: DraftView;
   private readonly effects: Effect[] = [];
   private readonly unread: UnreadItems[] = [];
-  private readonly isLimited: boolean;
+  private readonly rules: number | undefined;
   private leaseSequence: number;
 
-  constructor(parts: StoreParts, draft: DraftView, at: WriteContext, budget: AnswerBudget, isLimited: boolean) {
+  constructor(parts: StoreParts, draft: DraftView, at: WriteContext, budget: AnswerBudget, rules: number | undefined) {
     this.parts = parts;
     this.at = at;
     this.budget = budget;
-    this.isLimited = isLimited;
+    this.rules = rules;
     this.draft = draft;
     this.leaseSequence = parts.meta.leaseSequence;
   }
 
-  get plan(): Omit<TxnPlan, "result"> {
+  get plan(): Omit<TxnPlan, "result" | "itemBytes"> {
     return { effects: this.effects, unread: this.unread, leaseSequence: this.leaseSequence };
   }
 
@@ -150,7 +167,8 @@ class Planner {
     }
     const parts: Source["parts"] = (range, selector) =>
       view instanceof PastView ? view.parts(range, selector) : view.parts(present, range, selector);
-    return evaluateRange({ history, view, ...(this.isLimited ? { parts } : {}) }, operation, this.budget);
+    const selection = follows(this.rules, limitedReadRules) ? { parts, isExact: follows(this.rules, exactRules) } : {};
+    return evaluateRange({ history, view, ...selection }, operation, this.budget);
   }
 
   private lateRange(view: DraftView, operation: RangeOperation): RangeResult {
@@ -174,7 +192,10 @@ class Planner {
     const key = latin1FromBytes(operation.key);
     const before = this.parts.index.newest(key);
     const { value, contentType, metadata } = operation;
-    const content = operation.ignoreValue ? this.contentOf(before) : { value, contentType, metadata };
+    const content =
+      operation.ignoreValue && exists(before)
+        ? this.parts.history.unreadContent(before)
+        : { value, contentType, metadata };
     const lease = this.leaseOf(operation, before);
     const { createRevision, modRevision, version } = this.write({ key, content, lease, before });
     const previous = (exists(before) ? this.previous([before], operation.previous)[0] : undefined) ?? null;
@@ -242,12 +263,14 @@ class Planner {
       if ("key" in piece) {
         if (filter !== null && !passes(piece, filter)) continue;
         const item = itemOf(piece, piece.content ?? noContent, withValues);
-        add(item, item.key.length + item.contentType.length + item.metadata.length + (item.value?.length ?? 0));
+        add(item, item.key.length + budget.sizeOf(item) + (item.value?.length ?? 0));
         continue;
       }
       // One more than fits exceeds the budget.
       const most = Math.min(left, Math.floor(budget.remaining / itemFrameBytes) + 1);
-      for (const rows of present.rows(piece, withValues, most, filter)) for (const row of rows) add(row, row[1]);
+      for (const rows of present.rows(piece, { withValues, inBytes: budget.inBytes }, most, filter)) {
+        for (const row of rows) add(row, row[1]);
+      }
     }
     const arranged = operation === null ? undefined : (items: Item[]) => arrange(items, operation);
     const unread = new UnreadItems(history, found, withValues, arranged);
@@ -261,7 +284,7 @@ class Planner {
     const { createRevision, version } = revisionsAfterPut(before, modRevision);
     this.effects.push({ kind: "put", put });
     const revisions = { createRevision, modRevision, version };
-    const valueBytes = content.value.length;
+    const valueBytes = valueBytesOf(content);
     this.draft.put({ ...revisions, key, position: 0, jump: 0, lease: lease.id, valueBytes, content });
     return revisions;
   }

@@ -2,10 +2,10 @@
 
 import type { Sql } from "../../state-machine.ts";
 import { detailBytesAt, detailBytesIn, detailBytesOf } from "./details.ts";
-import { type Content, exists, type KeyState } from "./key-state.ts";
+import { type Content, exists, type KeyState, valueBytesOf } from "./key-state.ts";
 import type { KeyIndex } from "./key-index.ts";
 import { bytesFromLatin1, firstKey, type KeyRange, type KeyText, prefixEnd } from "./key-text.ts";
-import { isDisjoint, type PendingDeletions } from "./pending-deletions.ts";
+import { isDisjoint } from "./pending-deletions.ts";
 
 export interface Usage {
   readonly keys: number;
@@ -27,16 +27,14 @@ const maxKnown = 16_384;
 export class Usages {
   private readonly sql: Sql;
   private readonly index: KeyIndex;
-  private readonly pending: PendingDeletions;
   /** In the order of their use, the latest last. */
   private readonly known = new Map<KeyText, Usage>();
   /** How many known prefixes have each length. */
   private readonly lengths = new Map<number, number>();
 
-  constructor(sql: Sql, index: KeyIndex, pending: PendingDeletions) {
+  constructor(sql: Sql, index: KeyIndex) {
     this.sql = sql;
     this.index = index;
-    this.pending = pending;
   }
 
   /** The usage of all keys that begin with `prefix`. */
@@ -61,8 +59,8 @@ export class Usages {
   /** Counts the keys of a range, without a look at the memory. */
   ofRange(range: KeyRange): Usage {
     let usage = noUsage;
-    for (const { range: part, recent, replaced } of this.index.partsInMemory(range)) {
-      usage = sum(usage, this.inTable(part, replaced));
+    for (const { range: part, recent, replaced, existing } of this.index.presentParts(range)) {
+      usage = sum(usage, this.inTable(part, existing, replaced));
       for (const state of recent) if (exists(state)) usage = sum(usage, this.ofKey(state));
     }
     return usage;
@@ -105,8 +103,8 @@ export class Usages {
   }
 
   /** @param without the positions in rows that are out of date */
-  private inTable(range: KeyRange, without: readonly number[]): Usage {
-    const isCounted = `${this.pending.existingIn(range)} AND k.position NOT IN (SELECT value FROM json_each(?))`;
+  private inTable(range: KeyRange, existing: string, without: readonly number[]): Usage {
+    const isCounted = `${existing} AND k.position NOT IN (SELECT value FROM json_each(?))`;
     const statement = `SELECT count(*) AS keys, ifnull(sum(length(k.key) + k.value_bytes), 0) AS bytes
       FROM kv_keys AS k WHERE k.key >= ? AND k.key < ? AND ${isCounted}`;
     const bindings = [bytesFromLatin1(range.from), bytesFromLatin1(range.to), JSON.stringify(without)] as const;
@@ -123,7 +121,7 @@ function rangeOf(prefix: KeyText): KeyRange {
 
 /** The usage of a key after a put. */
 export function usageOfPut(key: KeyText, content: Content): Usage {
-  return { keys: 1, bytes: key.length + content.value.length + detailBytesOf(content) };
+  return { keys: 1, bytes: key.length + valueBytesOf(content) + detailBytesOf(content) };
 }
 
 /** Adds a usage, or subtracts it with the factor -1. */

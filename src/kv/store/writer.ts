@@ -1,5 +1,6 @@
 /** Writes puts and deletes to the history, the index, the leases and the counters. */
 
+import { utf8Bytes } from "../../bytes/utf8.ts";
 import { type LeaseId, noLease } from "../model.ts";
 import { detailBytesOf } from "./details.ts";
 import { type History, rowFrameBytes } from "./history.ts";
@@ -31,8 +32,6 @@ export interface Put {
   /** The newest state of the key, which may be deleted. */
   readonly before: KeyState | undefined;
 }
-
-const encoder = new TextEncoder();
 
 export class StoreWriter {
   private readonly meta: Meta;
@@ -105,7 +104,7 @@ export class StoreWriter {
       metadata,
       value,
     });
-    this.meta.sizeBytes += rowFrameBytes + keyBytes.length + contentBytes(content);
+    this.meta.sizeBytes += rowFrameBytes + keyBytes.length + value.length + contentType.length + utf8Bytes(metadata);
     const sizes = { valueBytes: value.length, detailBytes: detailBytesOf(content) };
     this.index.set({ key, position, jump, createRevision, modRevision: revision, version, lease, ...sizes }, before);
   }
@@ -126,8 +125,4 @@ export function revisionsAfterPut(
   return exists(before)
     ? { createRevision: before.createRevision, version: before.version + 1 }
     : { createRevision: revision, version: 1 };
-}
-
-function contentBytes({ value, contentType, metadata }: Content): number {
-  return value.length + contentType.length + (metadata === "" ? 0 : encoder.encode(metadata).length);
 }

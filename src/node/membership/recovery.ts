@@ -69,8 +69,9 @@ export function recover(survivor: Survivor, now: SurvivorPosition): RecoverAnswe
   const { node, storageId } = identity;
   const groupId = recoveredGroupId(identity.groupId, Math.random, now.systemMs);
   const answer = { node, groupId, lastIndex, newlyCommitted: lastIndex - appliedIndex };
-  machine.recovered?.();
+  machine.recovering?.();
   applyUncommitted(storage, machine, now);
+  machine.recovered?.();
   // Both belong to the former log.
   snapshots.closeCut();
   snapshots.discardStaging();
@@ -117,9 +118,8 @@ export function requestedGroup(request: unknown): string | null {
 }
 
 /**
- * Applies the commands that were not known to be committed. Other commands may have been committed at the same indexes,
- * and clients may hold their numbers, so these commands get new numbers, too. A command rarely depends on the result of
- * another uncommitted one: the append that brings it usually also says that the other one is committed.
+ * Applies the commands that were not known to be committed. They may have been answered, and later ones may depend on
+ * these answers. So each meets the same state, by the same rules, as at any other node.
  */
 function applyUncommitted(
   storage: SqlNodeStorage,
@@ -134,8 +134,8 @@ function applyUncommitted(
   }
 }
 
-function commandOf({ index, term, timeMs, data }: Entry): Parameters<StateMachine["apply"]>[0][number] {
-  return { index, term, timeMs, command: data };
+function commandOf({ index, term, timeMs, data, rules = 0 }: Entry): Parameters<StateMachine["apply"]>[0][number] {
+  return { index, term, timeMs, command: data, rules };
 }
 
 /** Whether the request confirms the recovery of this node. */

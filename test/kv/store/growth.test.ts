@@ -12,6 +12,7 @@ import {
   putOperation,
   rangeOperation,
 } from "../../../src/kv/operations.ts";
+import { newestRules, trimRules } from "../../../src/kv/rules.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
@@ -138,22 +139,17 @@ test("after a deletion of everything at once, a write passes that lets compactio
   expect(store.grows(txn(large("e")))).toBe(true);
 });
 
-test("many keys with short values are deleted a part at a time, and keys with long values at once", () => {
-  const fill = (size: number): Store => {
-    const store = new Store();
-    for (let at = 0; at < 2000; at += 100) {
-      const puts = Array.from({ length: 100 }, (_, more) =>
-        putOperation({ key: bytes(`k${at + more}`), value: new Uint8Array(size) }),
-      );
-      store.run(txn(...puts));
-    }
-    store.makeRoom();
-    return store;
-  };
-  expect(fill(10).grows(txn(deleteOperation(allKeys)))).toBe(true);
-  expect(fill(10).grows(txn(deleteOperation(keysWithPrefix(bytes("k1")))))).toBe(true);
-  expect(fill(10).grows(txn(deleteOperation(keysWithPrefix(bytes("k11")))))).toBe(false);
-  expect(fill(2000).grows(txn(deleteOperation(allKeys)))).toBe(false);
+test("a deletion of many keys needs room for a step, and by earlier rules for all its rows", () => {
+  const store = new Store();
+  for (let at = 0; at < 2000; at += 100) {
+    store.run(txn(...Array.from({ length: 100 }, (_, more) => put(`${at + more}`.padEnd(500, "k")))));
+  }
+  const deletion = encodeCommand({ body: txn(deleteOperation(allKeys)), idempotency: null });
+  expect(store.machine.grows(deletion)).toBe(false);
+  for (const isNext of [false, true]) {
+    expect(store.machine.addedBytes(deletion, isNext, { timeMs: 0, rules: newestRules })).toBeLessThan(200_000);
+    expect(store.machine.addedBytes(deletion, isNext, { timeMs: 0, rules: trimRules })).toBeGreaterThan(1_000_000);
+  }
 });
 
 test("near the limit, deletions wait for the compaction of those before, and never for good", () => {

@@ -138,7 +138,8 @@ export class ReferenceStore {
     const session = this.sessions.get(idempotency.session);
     if (idempotency.session !== "") {
       if (session === undefined || timeMs >= expiry(session)) return this.refuse("session_expired");
-      if (timeMs - session.usedMs > session.ttlMs / 8) session.usedMs = timeMs;
+      const unwrittenMs = Math.min(session.ttlMs / 8, refusesOrigins === true ? Infinity : 30_000);
+      if (timeMs - session.usedMs > unwrittenMs) session.usedMs = timeMs;
     }
     const first =
       session === undefined
@@ -376,6 +377,9 @@ export class ReferenceStore {
         this.sessions.set(id, { ttlMs: body.ttlMs, usedMs: timeMs, commands: new Map() });
         return { result: { status: "session", revision: this.revision, id }, changed: true };
       }
+      case "trimSessions":
+      case "reclaim":
+        throw new Error("the reference has no limit of room");
       case "trimIdempotency": {
         const firstKept = this.remembered.findIndex((entry) => timeMs - entry.timeMs < 2 * 60_000);
         this.remembered.splice(0, Math.min(1024, firstKept < 0 ? this.remembered.length : firstKept));

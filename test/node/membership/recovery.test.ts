@@ -71,10 +71,10 @@ describe("a recovery", () => {
     expect(parts.recoveries.read()).toEqual({ made: { formerId: "f00d", answer }, untold: ["n2", "n3"] });
   });
 
-  test("raises the numbers before it applies what may not have been committed, without the changes of members", () => {
+  test("applies what may not have been committed before it raises the numbers, without the changes of members", () => {
     const { disk, recovered } = survivor(word(1, "a"), removal(2, "n1"), word(3, "c"), removal(4, "n2"));
     recovered();
-    expect(disk.words()).toEqual(["a", "recovered", "c"]);
+    expect(disk.words()).toEqual(["a", "c", "recovered"]);
   });
 
   test("leaves no log by which another node could come to another state, nor an index to use again", () => {

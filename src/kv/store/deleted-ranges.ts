@@ -1,0 +1,69 @@
+/** Finds the newest of any number of overlapping deletions that covers a key. */
+
+import type { KeyRange, KeyText } from "./key-text.ts";
+
+/** Keys that are deleted if their newest rows are before a position. 0 for keys that no deletion covers. */
+export interface DeletedRange extends KeyRange {
+  readonly position: number;
+}
+
+/** A later deletion deletes all that an earlier one has left of its range, so only the newest one matters for a key. */
+export class DeletedRanges {
+  /** In the order of the keys, without overlaps. */
+  private ranges: DeletedRange[] = [];
+
+  /** The position must be greater than all earlier ones. */
+  add({ from, to }: KeyRange, position: number): void {
+    const { ranges } = this;
+    const first = this.placeOf(from);
+    let end = first;
+    while ((ranges[end]?.from ?? to) < to) end += 1;
+    const [head, tail] = end > first ? [ranges[first], ranges[end - 1]] : [];
+    const before = head !== undefined && head.from < from ? [{ ...head, to: from }] : [];
+    const after = tail !== undefined && tail.to > to ? [{ ...tail, from: to }] : [];
+    ranges.splice(first, end - first, ...before, { from, to, position }, ...after);
+  }
+
+  /** Removes the deletions up to a position. */
+  removeUpTo(position: number): void {
+    this.ranges = this.ranges.filter((range) => range.position > position);
+  }
+
+  positionAt(key: KeyText): number {
+    const range = this.ranges[this.placeOf(key)];
+    return range !== undefined && range.from <= key ? range.position : 0;
+  }
+
+  /** Divides a range where deletions begin and end. */
+  *partsOf({ from, to }: KeyRange): Generator<DeletedRange, void> {
+    for (let start = from; start < to;) {
+      const next = this.ranges[this.placeOf(start)];
+      const isCovered = next !== undefined && next.from <= start;
+      const bound = (isCovered ? next.to : next?.from) ?? to;
+      const end = bound < to ? bound : to;
+      yield { from: start, to: end, position: isCovered ? next.position : 0 };
+      start = end;
+    }
+  }
+
+  /** The last of the parts of a range that is not empty. */
+  lastPartOf({ from, to }: KeyRange): DeletedRange {
+    const place = this.placeOf(to);
+    const across = this.ranges[place];
+    const last = across !== undefined && across.from < to ? across : this.ranges[place - 1];
+    const isCovered = last !== undefined && last.to >= to;
+    const bound = (isCovered ? last.from : last?.to) ?? from;
+    return { from: bound > from ? bound : from, to, position: isCovered ? last.position : 0 };
+  }
+
+  /** The place of the first range that ends after a key. */
+  private placeOf(key: KeyText): number {
+    let [low, high] = [0, this.ranges.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((this.ranges[middle]?.to ?? key) > key) high = middle;
+      else low = middle + 1;
+    }
+    return low;
+  }
+}

@@ -1,0 +1,87 @@
+/** Chooses what a store that is short of room gives up next. */
+
+import type { LeaderView } from "../../state-machine.ts";
+import type { CommandBody } from "../model.ts";
+import { exactRules, trimRules } from "../rules.ts";
+import type { HistoryCompaction } from "./compaction.ts";
+import type { Deduplicator } from "./deduplicator.ts";
+import type { Sessions, SessionSize } from "./sessions.ts";
+import type { StoreParts } from "./store-parts.ts";
+
+/** One compaction deletes this part of the history, so that no more is lost than necessary. */
+const share = 1 / 4;
+/** Below this number of old revisions, a full store also gives up what it remembers of commands. */
+const fewRevisions = 100;
+/** If that takes less than this part of the keys and values, it stays. Only a deletion makes room then. */
+const smallPart = 1 / 8;
+
+/** The approximate size of a session, and of one of its commands without the result. */
+const sessionRowBytes = 150;
+/** How much of sessions one command trims, so that no turn takes long. */
+const trimLimits = { sessions: 256, commands: 2048, bytes: 4 * 1024 * 1024 } as const;
+/** The ends of leases with fewer keys always fit. */
+const fewKeys = 32;
+
+export class SpareData {
+  private readonly parts: StoreParts;
+  private readonly compaction: HistoryCompaction;
+  private readonly deduplicator: Deduplicator;
+  private readonly sessions: Sessions;
+
+  constructor(parts: StoreParts, compaction: HistoryCompaction, deduplicator: Deduplicator, sessions: Sessions) {
+    this.parts = parts;
+    this.compaction = compaction;
+    this.deduplicator = deduplicator;
+    this.sessions = sessions;
+  }
+
+  /** Old revisions matter less than new writes, whatever the retention says. Idempotency keys and sessions are next. */
+  next(isFull: boolean, { timeMs, rules }: LeaderView): CommandBody | null {
+    if (this.compaction.isPending) return null;
+    const { revision, compactRevision, sizeBytes } = this.parts.meta;
+    const isLastResort = isFull && revision - compactRevision < fewRevisions;
+    if (isLastResort && rules >= trimRules && this.deduplicator.trimmableBytes(timeMs) > smallPart * sizeBytes) {
+      return { kind: "trimIdempotency" };
+    }
+    const oldest = Math.max(compactRevision, 1);
+    if (revision > oldest) return { kind: "compact", revision: oldest + Math.ceil((revision - oldest) * share) };
+    if (!isFull || rules < exactRules) return null;
+    return this.compaction.canReclaim ? { kind: "reclaim" } : this.ofSessions(timeMs);
+  }
+
+  /** Whether a full store has to free rows before a timer command writes those of many deletions. */
+  comesBeforeTimer({ timeMs, rules }: LeaderView): boolean {
+    const { compaction } = this;
+    const { pending, leases } = this.parts;
+    if (rules < exactRules || !(compaction.hasRows || compaction.canReclaim)) return false;
+    const keysOfEnded = (): number =>
+      leases.expired(timeMs, fewKeys).reduce((sum, lease) => sum + leases.countUpTo(lease, fewKeys), 0);
+    return !pending.isEmpty || keysOfEnded() >= fewKeys;
+  }
+
+  /** Results go first. Sessions end only if their keys alone take much room. */
+  private ofSessions(nowMs: number): CommandBody | null {
+    const idle = [...this.sessions.idle(nowMs)];
+    const bytes = idle.reduce((sum, session) => sum + rowBytesOf(session) + session.bytes, 0);
+    if (bytes <= smallPart * this.parts.meta.sizeBytes) return null;
+    const withResults = idle.filter((session) => session.bytes > rowBytesOf(session));
+    const ends = withResults.length === 0;
+    return { kind: "trimSessions", ids: firstOf(ends ? idle : withResults), ends };
+  }
+}
+
+function rowBytesOf({ commands }: SessionSize): number {
+  return (1 + commands) * sessionRowBytes;
+}
+
+function firstOf(sessions: readonly SessionSize[]): string[] {
+  const ids: string[] = [];
+  let [commands, bytes] = [0, 0];
+  for (const session of sessions) {
+    if (ids.length >= trimLimits.sessions || commands >= trimLimits.commands || bytes >= trimLimits.bytes) break;
+    ids.push(session.id);
+    commands += session.commands;
+    bytes += session.bytes;
+  }
+  return ids;
+}
