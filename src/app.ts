@@ -5,7 +5,7 @@ import { TrieRouter } from "hono/router/trie-router";
 import { type ApiContext, type ApiEnvironment, keepAliveOf, rawPath, splitPath } from "./api/group-request.ts";
 import { bearerOf } from "./api/auth.ts";
 import { Authorizer } from "./api/authorizer.ts";
-import { mayUseGroup, setCaller } from "./api/caller.ts";
+import { mayUseGroup, setCaller, writesOf } from "./api/caller.ts";
 import { discardBody } from "./api/body.ts";
 import { keepBookmark } from "./api/bookmark.ts";
 import { ClusterClient } from "./cluster/cluster-client.ts";
@@ -131,5 +131,5 @@ function isOfKeys(path: string): boolean {
 function respondTo(error: ApiError, c: ApiContext, cluster: ClusterClient): Response {
   const { group } = splitPath(c.req.path);
   const isShown = error.code !== "forbidden" && mayUseGroup(c.req.raw, group);
-  return errorResponse(error, isShown ? cluster.lastPosition(group) : undefined);
+  return errorResponse(writesOf(c.req.raw).qualify(error), isShown ? cluster.lastPosition(group) : undefined);
 }

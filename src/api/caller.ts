@@ -1,7 +1,8 @@
-/** What the sender of each request may do, as it was found out before the request reached its route. */
+/** Facts that each request carries from the middleware to its route and to its error: its access and its writes. */
 
 import { type Access, hasGroup } from "../cluster/access.ts";
 import { ApiError } from "../cluster/errors.ts";
+import { SentWrites } from "../cluster/sent-writes.ts";
 
 /** Null for a caller who may do everything. */
 const callers = new WeakMap<Request, Access | null>();
@@ -21,4 +22,13 @@ export function callerOf(request: Request): Access | undefined {
 export function mayUseGroup(request: Request, group: string): boolean {
   const access = callers.get(request);
   return access === null || (access !== undefined && hasGroup(access, group));
+}
+
+const writes = new WeakMap<Request, SentWrites>();
+
+/** The writes that were sent for a request. */
+export function writesOf(request: Request): SentWrites {
+  const sent = writes.get(request) ?? new SentWrites();
+  writes.set(request, sent);
+  return sent;
 }

@@ -1,6 +1,7 @@
 /** Requests for places in the queue of a lock or an election. */
 
 import { readBody, refuseCompression } from "./body.ts";
+import { writesOf } from "./caller.ts";
 import { type EventBatches, eventStreamResponse } from "./event-stream.ts";
 import { type ApiContext, groupRequest, keepAliveOf } from "./group-request.ts";
 import type { Parameters } from "./parameters.ts";
@@ -16,8 +17,9 @@ import {
   renew,
 } from "../cluster/coordination/acquire.ts";
 import { checkedName, type QueuePlace, storedName, WaitQueue } from "../cluster/coordination/wait-queue.ts";
-import { ApiError } from "../cluster/errors.ts";
+import { ApiError, internalError } from "../cluster/errors.ts";
 import { parseLeaseId } from "../cluster/lease-id.ts";
+import type { SentWrites } from "../cluster/sent-writes.ts";
 import { StoreClient } from "../cluster/store.ts";
 import { keyJson, valueJson } from "../kv/item-json.ts";
 import { maxTtlMs } from "../kv/limits.ts";
@@ -166,7 +168,7 @@ export function placeBehind(kind: QueueKind, { place, ahead, position }: Omit<No
   const [code, sentence] = kind.behind;
   const message = ahead === 1 ? sentence : `${ahead} clients are ahead in the queue.`;
   const kept = place === undefined ? {} : { place: placeJson(place) };
-  return new ApiError(code, message, { position, facts: { ahead, ...kept } });
+  return new ApiError(code, message, { position, facts: { ahead, ...kept }, isConclusive: true });
 }
 
 type NotAcquired = Acquired & { readonly held: false };
@@ -196,7 +198,7 @@ export async function takePlace(cluster: ClusterClient, c: ApiContext, kind: Que
     const { body, position } = await acquiring();
     return jsonResponse(201, body, position);
   }
-  return eventStreamResponse(eventsOf(acquiring), end, undefined, keepAliveMs);
+  return eventStreamResponse(eventsOf(acquiring, writesOf(c.req.raw)), end, undefined, keepAliveMs);
 }
 
 interface Held {
@@ -211,6 +213,11 @@ function heldBy({ kind, name }: PlaceContext, { lease }: AcquireRequest, acquire
   return { body: { name, ...placeJson(place), ...ttl, revision }, position };
 }
 
-async function* eventsOf(acquiring: () => Promise<Held>): EventBatches {
-  yield [{ event: "held", data: (await acquiring()).body }];
+async function* eventsOf(acquiring: () => Promise<Held>, writes: SentWrites): EventBatches {
+  try {
+    yield [{ event: "held", data: (await acquiring()).body }];
+  } catch (error) {
+    // The response has begun, so this error does not pass the app's handler.
+    throw writes.qualify(error instanceof ApiError ? error : internalError("POST"));
+  }
 }

@@ -62,7 +62,8 @@ async function restore(cluster: ClusterClient, registrar: GroupRegistrar, c: Api
   const name = once === null || dryRun ? undefined : await nameOfWrite({ ...once, key: `${request}\n${once.key}` });
   const begun = name === undefined ? null : await archive.restored(name);
   const moment = momentOf(await archive.list(), parameters, begun);
-  const importer = new Importer(cluster, groupTarget(c.env, into, target.timeoutMs, keepAliveOf(c), target.access), {
+  const written = groupTarget(c.env, into, target.timeoutMs, keepAliveOf(c), target.access, target.writes);
+  const importer = new Importer(cluster, written, {
     prefix: checkedBound("prefix", parameters.unambiguousBytes("prefix")),
     ifAbsent,
     dryRun,

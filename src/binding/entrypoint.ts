@@ -172,6 +172,6 @@ export class Raft extends WorkerEntrypoint<Env, BindingProps> {
   }
 
   private call<Value>(work: (store: StoreClient) => Promise<Value>): Promise<Value> {
-    return withPublicErrors(() => work(openStore(this.env, this.ctx)));
+    return withPublicErrors((writes) => work(openStore(this.env, this.ctx, writes)));
   }
 }

@@ -1,6 +1,7 @@
 /** Errors of the binding, which reach other Workers without their class. */
 
 import { ApiError, type ErrorCode, internalError } from "../cluster/errors.ts";
+import { SentWrites } from "../cluster/sent-writes.ts";
 import { toCallerNames } from "./rest-names.ts";
 
 /**
@@ -39,14 +40,15 @@ const urlAdvice = / (?:In a URL, .*|GET .* shows what you may do\.)$/;
 
 /** Runs `work` and replaces its errors with public ones. No other detail of an error may leave this Worker. */
 export async function withPublicErrors<Value>(
-  work: () => Promise<Value>,
+  work: (writes: SentWrites) => Promise<Value>,
   toError: (error: ApiError) => Error = raftErrorOf,
 ): Promise<Value> {
+  const writes = new SentWrites();
   try {
-    return await work();
+    return await work(writes);
   } catch (error) {
     if (error instanceof KvError) throw error.cause;
-    throw toError(error instanceof ApiError ? error : internalError("POST"));
+    throw toError(error instanceof ApiError ? writes.qualify(error) : internalError("POST"));
   }
 }
 

@@ -3,6 +3,7 @@
 import { WorkerEntrypoint } from "cloudflare:workers";
 import { decodeCursor, encodeCursor } from "../api/cursor.ts";
 import { type ApiError, statusOfCode } from "../cluster/errors.ts";
+import type { SentWrites } from "../cluster/sent-writes.ts";
 import type { StoreClient } from "../cluster/store.ts";
 import type { Env } from "../env.ts";
 import type { Item, Operation } from "../kv/model.ts";
@@ -72,7 +73,7 @@ export class KvNamespace extends WorkerEntrypoint<Env, KvNamespaceProps> {
   }
 
   put(name: string, value: unknown, options: PutOptions | null = {}): Promise<void> {
-    return call("PUT", async () => {
+    return call("PUT", async (writes) => {
       const key = this.keyOf(nameBytes("PUT", textIn(given("put", 1, name))));
       given("put", 2, value);
       const nowMs = Date.now();
@@ -80,14 +81,14 @@ export class KvNamespace extends WorkerEntrypoint<Env, KvNamespaceProps> {
       const metadata = metadataText(options ?? {});
       const contentType = expiringType(expiration);
       const ttlMs = expiration === undefined ? 0 : expiration * 1000 - nowMs;
-      await this.change(putOperation({ key, metadata, contentType, ttlMs, value: await valueBytes(value) }));
+      await this.change(writes, putOperation({ key, metadata, contentType, ttlMs, value: await valueBytes(value) }));
     });
   }
 
   delete(name: string): Promise<void> {
-    return call("DELETE", async () => {
+    return call("DELETE", async (writes) => {
       const key = this.keyOf(nameBytes("DELETE", textIn(given("delete", 1, name))));
-      await this.change(deleteOperation(oneKey(key)));
+      await this.change(writes, deleteOperation(oneKey(key)));
     });
   }
 
@@ -139,8 +140,8 @@ export class KvNamespace extends WorkerEntrypoint<Env, KvNamespaceProps> {
     );
   }
 
-  private async change(operation: Operation): Promise<void> {
-    await this.store().txn(single(operation));
+  private async change(writes: SentWrites, operation: Operation): Promise<void> {
+    await openStore(this.env, this.ctx, writes).txn(single(operation));
   }
 
   private store(): StoreClient {
@@ -163,7 +164,7 @@ export class KvNamespace extends WorkerEntrypoint<Env, KvNamespaceProps> {
 }
 
 /** Throws errors in the words of Workers KV, with `code` and `ambiguous` of this store. */
-function call<Value>(method: string, work: () => Promise<Value>): Promise<Value> {
+function call<Value>(method: string, work: (writes: SentWrites) => Promise<Value>): Promise<Value> {
   return withPublicErrors(work, (error: ApiError) => {
     return new RaftError(error, `KV ${method} failed: ${statusOfCode(error.code)} ${error.message}`);
   });

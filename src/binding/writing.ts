@@ -159,12 +159,9 @@ function idempotencyIn(fields: Fields): IdempotencyKey | null {
   return fields.refuse("idempotency_key", `must have 1 to ${maxIdempotencyKeyLength} ASCII characters`);
 }
 
-function preconditionFailed(
-  result: OperationResult | undefined,
-  { position, ambiguous }: StoreOutcome<"txn">,
-): ApiError {
+function preconditionFailed(result: OperationResult | undefined, { position }: StoreOutcome<"txn">): ApiError {
   const [item] = result?.kind === "range" ? result.items : [];
   const message = item === undefined ? "There is no such key." : `The key's revision is ${item.modRevision}.`;
   const facts = { mod_revision: item?.modRevision ?? null };
-  return new ApiError("precondition_failed", message, { position, ambiguous, facts });
+  return new ApiError("precondition_failed", message, { position, facts });
 }

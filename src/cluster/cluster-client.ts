@@ -95,7 +95,8 @@ export class ClusterClient {
     const member = this.members(target).find(({ id }) => id === node) ?? { id: node, role: "voter" };
     return judged(target, (access) => {
       requireRole(access, "admin", "administer groups");
-      return this.nodes.call(member, nodeCall(target, path, body, "stale", target.timeoutMs));
+      const sent = this.nodes.call(member, nodeCall(target, path, body, "stale", target.timeoutMs));
+      return target.writes?.track(path, sent) ?? sent;
     });
   }
 

@@ -111,6 +111,8 @@ export function statusOfCode(code: ErrorCode): number {
 interface ErrorDetails {
   /** True when the request may still take effect. */
   readonly ambiguous?: boolean;
+  /** True when the error itself reports what became of the writes of its request, such as a place in a queue. */
+  readonly isConclusive?: boolean;
   readonly headers?: Readonly<Record<string, string>>;
   /** The position of the node that responded. */
   readonly position?: Position;
@@ -123,6 +125,7 @@ export class ApiError extends Error {
   override readonly name = "ApiError";
   readonly code: ErrorCode;
   readonly ambiguous: boolean;
+  readonly isConclusive: boolean;
   readonly headers: Readonly<Record<string, string>>;
   readonly position: Position | undefined;
   readonly facts: Readonly<Record<string, unknown>>;
@@ -131,27 +134,19 @@ export class ApiError extends Error {
     super(message);
     this.code = code;
     this.ambiguous = details.ambiguous ?? false;
+    this.isConclusive = details.isConclusive ?? false;
     this.headers = details.headers ?? {};
     this.position = details.position;
     this.facts = details.facts ?? {};
   }
 }
 
-/** Marks an error as ambiguous, because an earlier step of the same request may have taken effect. */
-export function inDoubt(error: unknown): unknown {
-  if (!(error instanceof ApiError) || error.ambiguous) return error;
+/** Marks an error as ambiguous. `SentWrites` does this for all writes of the same request. */
+export function inDoubt(error: ApiError): ApiError {
+  if (error.ambiguous) return error;
   const { code, message, headers, position, facts } = error;
   const details = { ambiguous: true, headers, facts, ...(position !== undefined && { position }) };
   return new ApiError(code, `${message} The request may have taken effect, fully or in part.`, details);
-}
-
-/** Runs a step that follows a write of the same request. Its errors are ambiguous, because the write took effect. */
-export async function afterWrite<Value>(step: Promise<Value>): Promise<Value> {
-  try {
-    return await step;
-  } catch (error) {
-    throw inDoubt(error);
-  }
 }
 
 /** Refusals that do not exclude that an earlier attempt, such as one of the client, took effect. */

@@ -168,7 +168,8 @@ export class LeaderCalls {
     if (timeoutMs <= 0) throw search.exhausted();
     const asked = nodeCall(target, call.path, call.body, "linearizable", timeoutMs);
     const which = search.nextAttempt(this.nodes.lastPosition(target.group) ?? { term: "0", index: "0" });
-    const attempt = await send(leader, { ...asked, ...(which && { which }), bounds: call.bounds ?? {} });
+    const sent = send(leader, { ...asked, ...(which && { which }), bounds: call.bounds ?? {} });
+    const attempt = await (target.writes?.track(call.path, sent) ?? sent);
     switch (attempt.kind) {
       case "answer":
         return { body: attempt.body, position: attempt.position, ambiguous: search.ambiguous };

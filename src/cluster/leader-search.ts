@@ -161,8 +161,9 @@ export class LeaderSearch {
     const { path } = this.call;
     if (path === internalPath.query && failure === "timeout") this.longestAttemptMs *= patienceFactor;
     if (!ambiguous || harmlessPaths.has(path)) {
-      // After an attempt that may take effect, the request must not be refused for its rate.
-      if (!this.anyAmbiguous) this.target.rate?.giveBack();
+      // After a write that may take effect, the request must not be refused for its rate.
+      const { rate, writes } = this.target;
+      if (rate !== undefined && writes?.mayHaveEffect !== true) rate.giveBack();
       return;
     }
     this.anyAmbiguous = true;

@@ -16,7 +16,7 @@ import type {
 import { onlyReads, returnsMany } from "../kv/operations.ts";
 import { decodeResult } from "../kv/result-codec.ts";
 import type { ClusterClient, NodeAnswer } from "./cluster-client.ts";
-import { afterWrite, ApiError, notUnderstood, storeRefusal } from "./errors.ts";
+import { ApiError, notUnderstood, storeRefusal } from "./errors.ts";
 import { drawLeaseId } from "./lease-id.ts";
 import { askNodes, type ReadOptions } from "./node-query.ts";
 import type { Position } from "./position.ts";
@@ -85,7 +85,7 @@ export class StoreClient {
     } catch (error) {
       const isGranted = error instanceof ApiError && error.code === "lease_exists" && error.ambiguous;
       if (!isGranted) throw error;
-      const { ttlsMs, ...kept } = await afterWrite(this.keepAlive([id]));
+      const { ttlsMs, ...kept } = await this.keepAlive([id]);
       // A short lease may have expired before its result arrived.
       if (ttlsMs[0] === null) return await this.grantNewLease(ttlMs);
       return { ...kept, status: "lease", id, ttlMs };

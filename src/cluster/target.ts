@@ -5,6 +5,7 @@ import type { MemberSpecification } from "../protocol/calls.ts";
 import { type Access, requireGroup } from "./access.ts";
 import { ApiError } from "./errors.ts";
 import { rateOf, RequestRate } from "./request-rate.ts";
+import type { SentWrites } from "./sent-writes.ts";
 
 /** Keeps work alive that the platform would end with the request which has begun it. */
 export type KeepAlive = (work: Promise<unknown>) => void;
@@ -21,6 +22,8 @@ export interface Target {
   readonly access?: Access | undefined;
   /** Missing: the caller may send any number of requests. */
   readonly rate?: RequestRate | undefined;
+  /** The writes of the client's request so far. Missing: an error speaks of its own call only. */
+  readonly writes?: SentWrites | undefined;
 }
 
 export const defaultGroup = "default";
@@ -33,6 +36,7 @@ export function groupTarget(
   timeoutMs = defaultTimeoutMs,
   keepAlive?: KeepAlive,
   access?: Access,
+  writes?: SentWrites,
 ): Target {
   if (!isIdentifier(group)) {
     throw new ApiError(
@@ -43,12 +47,17 @@ export function groupTarget(
   if (access !== undefined) requireGroup(access, group);
   const rate = access && rateOf(access);
   const counted = rate === undefined ? undefined : new RequestRate(rate);
-  return { env, group, members: membersOf(env), timeoutMs, keepAlive, access, rate: counted };
+  return { env, group, members: membersOf(env), timeoutMs, keepAlive, access, rate: counted, writes };
 }
 
 /** The group with the deployment's own data. */
-export function systemTarget(env: Env, timeoutMs = defaultTimeoutMs, keepAlive?: KeepAlive): Target {
-  return { env, group: systemGroup, members: membersOf(env), timeoutMs, keepAlive };
+export function systemTarget(
+  env: Env,
+  timeoutMs = defaultTimeoutMs,
+  keepAlive?: KeepAlive,
+  writes?: SentWrites,
+): Target {
+  return { env, group: systemGroup, members: membersOf(env), timeoutMs, keepAlive, writes };
 }
 
 /** The parsed configuration. An isolate receives the same object with each request. */

@@ -3,9 +3,11 @@
 import { Hono } from "hono";
 import { type ApiContext, type ApiEnvironment, keepAliveOf } from "../api/group-request.ts";
 import type { Authorizer } from "../api/authorizer.ts";
+import { writesOf } from "../api/caller.ts";
 import { jsonBody } from "../api/long-json.ts";
 import { requireRole } from "../cluster/access.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
+import { ApiError } from "../cluster/errors.ts";
 import { respond, uncached } from "../api/respond.ts";
 import { StoreClient } from "../cluster/store.ts";
 import { defaultGroup, groupTarget, type Target } from "../cluster/target.ts";
@@ -65,7 +67,7 @@ async function answer(cluster: ClusterClient, authorizer: Authorizer, c: ApiCont
     if (allowed.kind === "unary") return json(await allowed.answer(call, await readDocument(c.req.raw)));
     return isSocket ? overSocket(allowed, call, c.req.raw) : await overHttp(allowed, call, c.req.raw);
   } catch (error) {
-    return failure(error, called.kind !== "unary");
+    return failure(error instanceof ApiError ? writesOf(c.req.raw).qualify(error) : error, called.kind !== "unary");
   }
 }
 
@@ -114,7 +116,7 @@ function callOf(
   { start, group, keepAlive }: Place,
   { access }: Caller,
 ): Call {
-  const target = groupTarget(c.env, group, undefined, keepAlive, access);
+  const target = groupTarget(c.env, group, undefined, keepAlive, access, writesOf(c.req.raw));
   const store = new StoreClient(cluster, target);
   return {
     cluster,

@@ -119,11 +119,14 @@ const ownTextCodes: Partial<Record<ErrorCode, StatusCode>> = {
 /** For requests that may have taken effect. After this text, clients read back what they wrote. */
 const inDoubt: Row = ["unavailable", "etcdserver: request timed out, possibly due to previous leader failure"];
 
+/** Errors whose texts leave the outcome open. Clients take any other one for a refusal. */
+const uncertain: ReadonlySet<ErrorCode> = new Set(["timeout", "unavailable", "transfer_failed"]);
+
 export function statusOf(error: unknown): StatusError {
   if (error instanceof StatusError) return error;
   // A bug in this code. Its message is not for clients.
   if (!(error instanceof ApiError)) return new StatusError("unknown", "etcdserver: internal error");
-  const text = error.ambiguous && error.code === "no_leader" ? inDoubt : etcdTexts[error.code];
+  const text = error.ambiguous && !uncertain.has(error.code) ? inDoubt : etcdTexts[error.code];
   if (text !== undefined) return new StatusError(...text);
   return new StatusError(ownTextCodes[error.code] ?? "unknown", `etcdserver: ${error.message}`);
 }

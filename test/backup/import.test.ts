@@ -103,7 +103,7 @@ describe("an import", () => {
     const cut = text.slice(0, text.length / 2);
     const response = await client.import(cut, "", { "idempotency-key": "once" });
     const { error } = await response.json<{ error: Json }>();
-    expect(error).toMatchObject({ code: "invalid_body", ambiguous: false, imported: 1000 });
+    expect(error).toMatchObject({ code: "invalid_body", ambiguous: true, imported: 1000 });
     expect(error["message"]).toContain("with the same Idempotency-Key to continue");
   });
 

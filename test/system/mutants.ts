@@ -5,6 +5,7 @@ import { ClusterClient } from "../../src/cluster/cluster-client.ts";
 import { reportGroup } from "../../src/cluster/node-status.ts";
 import { WaitQueue } from "../../src/cluster/coordination/wait-queue.ts";
 import { ApiError } from "../../src/cluster/errors.ts";
+import { SentWrites } from "../../src/cluster/sent-writes.ts";
 import { StoreClient } from "../../src/cluster/store.ts";
 import type { Target } from "../../src/cluster/target.ts";
 import { KeyValueMachine } from "../../src/kv/machine.ts";
@@ -146,7 +147,7 @@ export const mutants: readonly Mutant[] = [
     shape: "grant grant first-acquire ambush acquire ambush acquire",
     withinSeeds: 100,
     breaks: "a definite answer stays true",
-    install: () => patchMethod(WaitQueue.prototype, "read", readWithoutDoubt),
+    install: () => patchMethod(SentWrites.prototype, "qualify", (_, [error]) => error),
   },
   {
     name: "a candidate is told that it leads though its place has gone",
@@ -279,26 +280,6 @@ async function joinAny(
   const groupIdHere = lifecycle.running?.node.stored.identity.groupId;
   if (groupIdHere !== undefined && force && supersedes(groupIdHere, groupId)) await lifecycle.clear();
   return await original(request, body);
-}
-
-/** The first look at `ambiguous` is that of `inDoubt`, which would mark the error. */
-async function readWithoutDoubt(
-  _: Insides,
-  inputs: readonly unknown[],
-  original: (...inputs: readonly unknown[]) => unknown,
-): Promise<unknown> {
-  try {
-    return await original(...inputs);
-  } catch (error) {
-    let isSeen = false;
-    throw Object.defineProperty(error as ApiError, "ambiguous", {
-      get: () => {
-        const isFirst = !isSeen;
-        isSeen = true;
-        return isFirst;
-      },
-    });
-  }
 }
 
 async function revokeAndLook(self: Insides, [id]: readonly unknown[]): Promise<unknown> {

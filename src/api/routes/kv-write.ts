@@ -78,9 +78,9 @@ export async function deleteKey(cluster: ClusterClient, c: ApiContext): Promise<
   const withValue = request.parameters.firmFlag("previous");
   const deletion = deleteOperation(oneKey(key), withValue ? "values" : "keys");
   const operation = conditional(deletion, writeCompares(request.headers, key), key);
-  const { result, revision, position, ambiguous } = await send(cluster, request, "delete", operation);
+  const { result, revision, position } = await send(cluster, request, "delete", operation);
   const [item] = result.previous;
-  if (item === undefined) throw new ApiError("key_not_found", "There is no such key.", { position, ambiguous });
+  if (item === undefined) throw new ApiError("key_not_found", "There is no such key.", { position });
   const previous = withValue ? { previous: itemJson(item) } : {};
   const body = { ...keyJson(key), revision, ...revisionsJson(item), ...previous, ...slashWarning(request.rest) };
   return jsonResponse(200, body, position);
@@ -125,16 +125,11 @@ async function send<Wanted extends Kind>(
   return { ...written, result: result as ResultOf<Wanted> };
 }
 
-export function preconditionFailed(
-  result: OperationResult | undefined,
-  { position, ambiguous }: StoreOutcome<"txn">,
-): ApiError {
+export function preconditionFailed(result: OperationResult | undefined, { position }: StoreOutcome<"txn">): ApiError {
   const [item] = result?.kind === "range" ? result.items : [];
-  if (item === undefined) {
-    return new ApiError("precondition_failed", "There is no such key.", { position, ambiguous });
-  }
+  if (item === undefined) return new ApiError("precondition_failed", "There is no such key.", { position });
   const etag = entityTag(item.modRevision);
-  return new ApiError("precondition_failed", `The key's ETag is ${etag}.`, { position, ambiguous, headers: { etag } });
+  return new ApiError("precondition_failed", `The key's ETag is ${etag}.`, { position, headers: { etag } });
 }
 
 export async function deleteKeys(cluster: ClusterClient, c: ApiContext): Promise<Response> {

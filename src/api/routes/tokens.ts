@@ -11,7 +11,7 @@ import { digestOf, drawId, drawSecret, isTokenId, writeToken } from "../../clust
 import type { TokenDirectory } from "../../cluster/tokens/token-directory.ts";
 import { TokenStore, unknownToken } from "../../cluster/tokens/token-store.ts";
 import { maxPageItems } from "../../kv/limits.ts";
-import { callerOf } from "../caller.ts";
+import { callerOf, writesOf } from "../caller.ts";
 import { decodeCursor, encodeCursor } from "../cursor.ts";
 import { type ApiContext, type ApiEnvironment, keepAliveOf, timeoutMsOf } from "../group-request.ts";
 import { refuseIdempotency } from "../idempotency.ts";
@@ -170,7 +170,7 @@ function administration(cluster: ClusterClient, c: ApiContext, known: readonly s
   const access = callerOf(c.req.raw);
   requireWholeDeployment(access);
   const parameters = new Parameters(c.req.raw.url, ["timeout", ...known]);
-  const target = systemTarget(c.env, timeoutMsOf(parameters.text("timeout")), keepAliveOf(c));
+  const target = systemTarget(c.env, timeoutMsOf(parameters.text("timeout")), keepAliveOf(c), writesOf(c.req.raw));
   return { store: new TokenStore(cluster, target), parameters, by: access?.name ?? "" };
 }
 

@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 import { statSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Command, Option } from "commander";
+import { mayPass } from "../../client/errors.ts";
 import { RaftError } from "../../client/index.ts";
 import { type Context, contextOf, parseCount, parseDuration } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
@@ -135,13 +136,17 @@ async function restoreFromFile(path: string, flags: RestoreFlags, context: Conte
   return flags.dryRun === true ? async () => plan : (id) => send(path, flags, "restored", {}, context, id);
 }
 
+function mayContinue(error: RaftError): boolean {
+  return error.code === "no_leader" || (error.ambiguous && (mayPass(error) || error.code === "internal"));
+}
+
 async function untilComplete(sendOnce: Send, id: string, { output }: Context): Promise<ImportResponse> {
   for (let attempt = 1; ; attempt += 1) {
     try {
       return await sendOnce(id);
     } catch (error) {
-      // What is refused as a whole stays refused.
-      if (!(error instanceof RaftError) || !(error.ambiguous || error.code === "no_leader")) throw error;
+      // A refusal, as by a quota, stays one, even if a part was written before it.
+      if (!(error instanceof RaftError) || !mayContinue(error)) throw error;
       if (attempt === maxAttempts) {
         output.note(`The restore is not complete. To go on, repeat it with --continue ${id}`, "red");
         throw error;

@@ -1,7 +1,7 @@
 /** Takes and renews places in the queue of a lock or an election. */
 
 import type { LeaseId } from "../../kv/model.ts";
-import { afterWrite, ApiError, inDoubt, storeRefusal } from "../errors.ts";
+import { ApiError, storeRefusal } from "../errors.ts";
 import type { Position } from "../position.ts";
 import type { Repetition, StoreClient } from "../store.ts";
 import type { Contender, EnterResult, QueuePlace, WaitQueue } from "./wait-queue.ts";
@@ -69,7 +69,7 @@ async function tryOrWait(store: StoreClient, places: WaitQueue, request: Acquire
       await checkLease(store, request.lease);
       return { held: false, place, ahead: count, position };
     }
-    const acquired = await settle(store, places, { ...entered, place }, request).catch(rethrowAsAmbiguous);
+    const acquired = await settle(store, places, { ...entered, place }, request);
     if (acquired !== undefined) return acquired;
   }
 }
@@ -84,11 +84,6 @@ async function checkLease(store: StoreClient, id: PlaceLease): Promise<void> {
     () => false,
   );
   if (isGone) throw leaseEnded();
-}
-
-/** The place exists, so an error is ambiguous unless the place is gone. */
-function rethrowAsAmbiguous(error: unknown): never {
-  throw error instanceof ApiError && error.code === "lease_not_found" ? error : inDoubt(error);
 }
 
 /** Returns the outcome for an existing place. Undefined if the place is gone, so that it can be taken again. */
@@ -202,8 +197,9 @@ async function isRenewed(store: StoreClient, { lease }: QueuePlace): Promise<boo
   return ttlsMs[0] !== null;
 }
 
+/** The place has ended with its lease, so nothing is left of the request. */
 function leaseEnded(): ApiError {
-  return storeRefusal({ reason: "lease_not_found" });
+  return storeRefusal({ reason: "lease_not_found" }, { isConclusive: true });
 }
 
 export interface Renewed {
@@ -226,6 +222,6 @@ export async function renew(
   const [ttlMs] = (await store.keepAlive([found.lease])).ttlsMs;
   if (ttlMs === undefined || ttlMs === null) return undefined;
   // If the place exists after the renewal, it existed throughout.
-  const { place, ahead, position } = await afterWrite(places.rank(found.token));
+  const { place, ahead, position } = await places.rank(found.token);
   return place && { place, ttlMs, ahead, position };
 }

@@ -83,7 +83,7 @@ async function change({ cluster, target }: Call, requested: RequestedChange): Pr
   const answer = await cluster.administer(target, internalPath.members, request);
   const status = readStatus(answer.body);
   if (status !== undefined) return { status, position: answer.position };
-  throw notUnderstood({ position: answer.position, ambiguous: true });
+  throw notUnderstood({ position: answer.position });
 }
 
 function membersOf(call: Call, { status, position }: GroupStatus): MembersResponse {

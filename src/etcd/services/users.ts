@@ -36,11 +36,11 @@ export async function changeUsers(
   name: string,
   edit: (before: GroupUsers) => GroupUsers,
 ): Promise<HeaderResponse> {
-  const { env, group, timeoutMs, keepAlive, access } = call.target;
+  const { env, group, timeoutMs, keepAlive, access, writes } = call.target;
   // First, so that a group exists before it has users.
   const response = await onlyHeader(call);
   try {
-    await new UserStore(call.cluster, systemTarget(env, timeoutMs, keepAlive)).change(group, (before) => {
+    await new UserStore(call.cluster, systemTarget(env, timeoutMs, keepAlive, writes)).change(group, (before) => {
       const after = edit(before);
       if (encodeUsers(after).length <= maxUsersBytes || after === before) return after;
       throw new StatusError("resourceExhausted", "etcdserver: the group has too many users and roles");
