@@ -173,6 +173,9 @@ function readRangeFields(value: unknown, place: string): RangeOperation {
 
 const kinds = ["put", "get", "delete", "increment", "txn"] as const;
 
+/** Matches all JSON whose operations depend on the time. A name can have escapes. */
+export const mayHaveExpiry = /expires_at|\\u/;
+
 /** Reads the operations of one command. Moments of expiry become durations from `nowMs` on. */
 export class OperationReader {
   private readonly nowMs: number;

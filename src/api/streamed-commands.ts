@@ -2,24 +2,28 @@
 
 import type { Access } from "../cluster/access.ts";
 import { decodeLimitedStream } from "../cluster/access-codec.ts";
+import { isCompacted } from "../cluster/batch.ts";
 import { ApiError, errorJson, notUnderstood, rateExceeded, storeRefusal } from "../cluster/errors.ts";
 import { type HasLeaseKeys, leaseKeysQuery, permitCommand, permitReads } from "../cluster/guard.ts";
+import { encodeKeyCheck, encodeProbe, type IdempotencyKey, isProbeResult, keyOfRead } from "../cluster/idempotency.ts";
 import { failureMessages, failureOf } from "../cluster/leader-search.ts";
 import { finalRefusal } from "../cluster/proposals.ts";
 import { rateOf } from "../cluster/request-rate.ts";
-import { encodeWrite } from "../cluster/store.ts";
+import { buildAt, encodeWrite } from "../cluster/store.ts";
 import { isHeaderText, maxIdempotencyKeyLength, maxResponseBytes } from "../kv/limits.ts";
 import { withOrigin } from "../kv/command-codec.ts";
 import type { CommandResult, Operation, ReadsQuery, TxnOperation } from "../kv/model.ts";
 import { onlyReads } from "../kv/operations.ts";
 import { decodeAnswer, encodeQuery } from "../kv/query-codec.ts";
 import { decodeResult } from "../kv/result-codec.ts";
+import { exactRules } from "../kv/rules.ts";
 import { maxBatchAnswerBytes } from "../protocol/batch.ts";
 import type { CallOutcome } from "../protocol/calls.ts";
 import type { MessageReader, StreamedAnswers, StreamedCommands, StreamNode } from "../protocol/stream.ts";
 import { parseJsonText } from "./json-fields.ts";
 import { resultJson } from "./operation-results.ts";
-import { OperationReader } from "./operations.ts";
+import { mayHaveExpiry, OperationReader } from "./operations.ts";
+import { limitOf, type Outcome, StreamOrder, type Written } from "./stream-order.ts";
 
 /** JSON can be six times as long as the text in it, and an isolate holds a message of a WebSocket several times. */
 const maxAnswerLength = 24 * 1024 * 1024;
@@ -32,30 +36,48 @@ type Id = string | number | undefined;
 interface Command {
   readonly kind: "write" | "read";
   readonly id: Id;
-  /** The encoded write, if its client is limited and may do it. */
-  readonly permitted?: Uint8Array;
   /** In which points in time are durations from `nowMs` on. */
   readonly build: (nowMs: number) => TxnOperation;
   readonly txn: TxnOperation;
+  /** Why a write of a session can no longer be executed. An earlier attempt may have come in time. */
+  readonly expired?: ApiError;
 }
 
 interface Mistake {
   readonly kind: "mistake";
   readonly id: Id;
   readonly error: ApiError;
+  /** True for a write that a repetition may get through. */
+  readonly mayPass?: boolean;
 }
 
 type Line = Command | Mistake;
 
+/** A line as it is proposed. */
+interface Step {
+  readonly line: Line;
+  /** For a write, and for a read of a session: the remembered result of that command has the revision to read. */
+  readonly command?: Uint8Array;
+  /** Whether that result may be the one of an earlier attempt of the same read. */
+  readonly isPinned?: boolean;
+}
+
+/** A step with the outcome of its command. */
+interface Settled extends Step, Outcome {
+  readonly lost?: StreamedAnswers["lost"];
+}
+
 export class StreamReader implements MessageReader {
   readonly name: string;
-  readonly endsAtMs: number;
+  endsAtMs: number;
   readonly session: string;
   /** What a limited client may do. */
   readonly access: Access | null;
-  readonly seen: Seen = { revision: 0 };
+  readonly order = new StreamOrder();
+  /** Why this connection takes no more writes. */
+  refusal: ApiError | null = null;
 
-  /** @param opening a session, which makes the ids of writes idempotency keys, or empty; or a `LimitedStream` */
+  /** @param opening a session, which makes the ids of commands idempotency keys, or empty; or a `LimitedStream` */
   constructor(opening: string) {
     const limited = decodeLimitedStream(opening);
     this.session = limited?.session ?? opening;
@@ -65,48 +87,55 @@ export class StreamReader implements MessageReader {
     this.name = this.session === "" ? "" : `${limited?.access.scope ?? ""}\n${this.session}`;
   }
 
+  get isRepeatable(): boolean {
+    return this.session !== "";
+  }
+
+  resumed(): void {
+    this.order.endRepetitions();
+  }
+
   read(text: string): StreamedCommands {
     const lines: Line[] = [];
+    const nowMs = Date.now();
     for (const [at, line] of text.split("\n").entries()) {
-      if (line.trim() !== "") lines.push(readLine(line, `Line ${at + 1}`, this.session !== ""));
+      if (line.trim() !== "") lines.push(readLine(line, `Line ${at + 1}`, this.isRepeatable, nowMs));
     }
-    return new Commands(lines, this);
+    return new Commands(lines, nowMs, this);
+  }
+
+  /**
+   * Refuses all further writes after one that a repetition may get through, and ends the connection at the next message. The
+   * next one begins with what the client repeats. To cancel the write instead would cost the entry that a rate is to prevent.
+   */
+  stop(refusal: ApiError): void {
+    this.refusal ??= refusal;
+    this.endsAtMs = 0;
   }
 }
 
-/** The store's revision after the last answered write of a stream. */
-interface Seen {
-  revision: number;
-}
-
-/** A read of a message, and the revision after the last write before it. */
+/** A read of a message, and the revisions between which it belongs. */
 interface Read {
   readonly at: number;
   readonly txn: TxnOperation;
-  readonly revision: number;
-}
-
-/** What the reads of a message wait for. */
-interface Reading {
-  readonly node: StreamNode;
-  /** The store's revision at their arrival. */
-  readonly present: number | ApiError;
-  readonly confirmed: Promise<CallOutcome>;
+  readonly earliest: number;
+  /** Whether the log has decided that it reads `earliest`. */
+  readonly isDecided: boolean;
 }
 
 class Commands implements StreamedCommands {
-  private lines: readonly Line[];
-  private readonly session: string;
-  private readonly access: Access | null;
-  private readonly seen: Seen;
-  private outcomes: Promise<readonly CallOutcome[]> = Promise.resolve([]);
-  private reading: Reading | null = null;
+  private readonly lines: readonly Line[];
+  private readonly nowMs: number;
+  private readonly stream: StreamReader;
+  private node: StreamNode | null = null;
+  private settled: Promise<readonly Settled[]> = Promise.resolve([]);
+  /** See `confirmedRevision`. Null until a read needs it. */
+  private confirmed: Promise<number | ApiError> | null = null;
 
-  constructor(lines: readonly Line[], { session, access, seen }: Pick<StreamReader, "session" | "access" | "seen">) {
+  constructor(lines: readonly Line[], nowMs: number, stream: StreamReader) {
     this.lines = lines;
-    this.session = session;
-    this.access = access;
-    this.seen = seen;
+    this.nowMs = nowMs;
+    this.stream = stream;
   }
 
   get count(): number {
@@ -114,36 +143,44 @@ class Commands implements StreamedCommands {
   }
 
   async start(node: StreamNode): Promise<void> {
-    const { access } = this;
-    if (access !== null) this.lines = await Promise.all(this.lines.map((line) => this.permit(line, access, node)));
-    const writes = await Promise.all(this.lines.flatMap((line) => (line.kind === "write" ? this.encode(line) : [])));
-    if (this.lines.some(({ kind }) => kind === "read")) {
-      // The state at the arrival of the reads, before any later write is proposed.
-      const present = revisionIn(await node.query(encodeQuery({ kind: "status" })));
-      this.reading = { node, present, confirmed: node.confirm() };
+    this.node = node;
+    const { order } = this.stream;
+    // Until every member knows lines, the store remembers writes with an effect only.
+    const areLines = this.stream.isRepeatable && node.rules >= exactRules;
+    const prepared = await Promise.all(this.lines.map((line) => this.prepare(line, node, areLines)));
+    const steps = prepared.map((step) => this.keepOrder(step));
+    if (steps.some(({ line, isPinned }) => line.kind === "read" && isPinned !== true)) {
+      this.confirmed = confirmedRevision(node);
     }
-    if (writes.length > 0) this.outcomes = node.propose(writes);
+    const commands = steps.flatMap(({ command }) => command ?? []);
+    const cancellations = commands.length === 0 ? [] : await order.proceed(node);
+    const all = [...cancellations, ...commands];
+    const outcomes = all.length === 0 ? Promise.resolve([]) : node.propose(all);
+    const settled = outcomes.then((ended) => this.settle(steps, cancellations, ended, areLines));
+    const hasWrites = steps.some(({ line }) => line.kind === "write");
+    order.proposed({ settled, hasWrites });
+    this.settled = settled;
   }
 
   async answer(): Promise<StreamedAnswers> {
-    const outcomes = (await this.outcomes).values();
+    const { order } = this.stream;
+    const steps = await this.settled;
     const answers: (CommandResult | ApiError)[] = [];
     const reads: Read[] = [];
     let lost: StreamedAnswers["lost"] = null;
-    for (const line of this.lines) {
-      if (line.kind === "mistake") answers.push(line.error);
-      else if (line.kind === "read") {
-        reads.push({ at: answers.length, txn: line.txn, revision: this.seen.revision });
-        answers.push(notUnderstood());
-      } else {
-        // There is one outcome for each write.
-        const outcome = outcomes.next().value as CallOutcome;
-        lost = lossIn(outcome);
-        if (lost !== null) break;
-        answers.push(this.see(outcome));
+    for (const [at, { line, result, isPinned, ...step }] of steps.entries()) {
+      lost = step.lost ?? null;
+      if (lost !== null) break;
+      const isDone = result !== undefined && !(result instanceof ApiError) && result.status === "txn";
+      // A repeated command has its first result.
+      if (isDone) order.revision = Math.max(order.revision, result.revision);
+      if (line.kind === "read") {
+        reads.push({ at, txn: line.txn, earliest: order.revision, isDecided: isDone && isPinned === true });
       }
+      answers.push(line.kind === "mistake" ? line.error : (result ?? notUnderstood()));
     }
-    for (const [at, result] of await this.read(reads)) answers[at] = result;
+    for (const [at, result] of await this.read(reads, steps)) answers[at] = result;
+    order.answered();
     return { text: this.textOf(answers), count: answers.length, lost };
   }
 
@@ -159,56 +196,143 @@ class Commands implements StreamedCommands {
     return texts.join("\n");
   }
 
-  /** Replaces a command that the client may not send by its error. */
-  private async permit(line: Line, access: Access, node: StreamNode): Promise<Line> {
-    if (line.kind === "mistake") return line;
+  /** Encodes the command of a line. Replaces a line that the client may not send by its error. */
+  private async prepare(line: Line, node: StreamNode, areLines: boolean): Promise<Step> {
+    const { access, order } = this.stream;
+    const pinId = areLines && line.kind === "read" && line.id !== undefined ? String(line.id) : undefined;
+    const isPinned = order.mayBeRepeatedRead(pinId);
+    if (line.kind === "mistake") return { line };
     try {
-      const rate = rateOf(access);
-      if (rate !== undefined && !node.takeRequest(rate)) throw rateExceeded(access.quotas);
-      if (line.kind === "write") {
-        const permitted = await permitCommand(access, await this.encode(line), hasLeaseKeysAt(node));
-        return { ...line, permitted: withOrigin(permitted, access.origin) };
-      }
-      permitReads(access, line.txn);
-      return line;
+      const rate = access === null ? undefined : rateOf(access);
+      if (access !== null && rate !== undefined && !node.takeRequest(rate)) throw rateExceeded(access.quotas);
+      if (access !== null && (line.kind === "read" || line.expired !== undefined)) permitReads(access, line.txn);
+      if (line.kind === "write") return { line, command: await this.permit(await this.encode(line, areLines), node) };
+      if (pinId === undefined) return { line };
+      const check = await encodeKeyCheck(line.txn, await keyOfRead(this.keyOf(line)), { isLine: true });
+      // A client that may not store keys may still read.
+      return await this.permit(check, node).then(
+        (command) => ({ line, command, isPinned }),
+        () => ({ line }),
+      );
     } catch (error) {
-      if (error instanceof ApiError) return { kind: "mistake", id: line.id, error };
-      throw error;
+      if (!(error instanceof ApiError)) throw error;
+      const mayPass = line.kind === "write" && !lasting.has(error.code);
+      return { line: { kind: "mistake", id: line.id, error, mayPass } };
     }
   }
 
-  private async encode({ id, build, permitted }: Command): Promise<Uint8Array> {
-    if (permitted !== undefined) return permitted;
-    const once = this.session === "" ? null : { key: String(id), session: this.session };
-    return await encodeWrite(build, once, { maxAnswerBytes: Math.floor(maxBatchAnswerBytes / this.lines.length) });
+  /** Call it for one step after the other. */
+  private keepOrder(step: Step): Step {
+    const { line } = step;
+    const { stream } = this;
+    if (stream.isRepeatable && line.kind === "mistake" && line.mayPass === true) stream.stop(line.error);
+    if (line.kind !== "write" || stream.refusal === null) return step;
+    return { line: { kind: "mistake", id: line.id, error: stream.refusal } };
   }
 
-  private see(outcome: CallOutcome): CommandResult | ApiError {
-    if (!outcome.done) return errorOf(outcome);
-    const result = decodeResult(outcome.result);
-    if (result === undefined) return notUnderstood({ ambiguous: true });
-    // A repeated write has its first result.
-    this.seen.revision = Math.max(this.seen.revision, result.revision);
-    return result;
+  private encode(line: Command, isLine: boolean): Promise<Uint8Array> {
+    const once = this.stream.isRepeatable ? this.keyOf(line) : null;
+    if (once !== null && line.expired !== undefined) return encodeProbe(line.build(0), once, isLine ? { isLine } : {});
+    const maxAnswerBytes = Math.floor(maxBatchAnswerBytes / this.lines.length);
+    return encodeWrite(line.build, once, { maxAnswerBytes, ...(isLine && { isLine }) }, this.nowMs);
+  }
+
+  /** Returns the command as a limited client may propose it. */
+  private async permit(command: Uint8Array, node: StreamNode): Promise<Uint8Array> {
+    const { access } = this.stream;
+    if (access === null) return command;
+    return withOrigin(await permitCommand(access, command, hasLeaseKeysAt(node)), access.origin);
+  }
+
+  private keyOf({ id }: Command): IdempotencyKey {
+    return { key: String(id), session: this.stream.session };
+  }
+
+  /** @param outcomes those of the cancellations, and then one for each step with a command */
+  private settle(
+    steps: readonly Step[],
+    cancellations: readonly Uint8Array[],
+    outcomes: readonly CallOutcome[],
+    areLines: boolean,
+  ): Settled[] {
+    const { order } = this.stream;
+    const inOrder = outcomes.values();
+    const next = (command: Uint8Array, mustCancel: boolean): CallOutcome => {
+      const outcome = inOrder.next().value as CallOutcome;
+      if (lossIn(outcome) !== null) order.lost();
+      else if (!outcome.done && mustCancel) order.refused(command);
+      return outcome;
+    };
+    for (const cancellation of cancellations) next(cancellation, true);
+    return steps.map((step) => {
+      const { line, command } = step;
+      if (command === undefined || line.kind === "mistake") return step;
+      const outcome = next(command, areLines && line.kind === "write");
+      return { ...step, isWrite: line.kind === "write", result: resultIn(outcome, line), lost: lossIn(outcome) };
+    });
   }
 
   /**
-   * Each read sees the writes before it, and none of the stream's after it. The state at its arrival has all writes that
-   * other clients knew of when it was sent, because this node led at that time.
+   * Each read sees the writes before it, and none of the stream's after it. Both the confirmed revision and the one before a
+   * later write include all that was committed when the read arrived, so the earlier of them does.
    */
-  private async read(reads: readonly Read[]): Promise<readonly (readonly [number, CommandResult | ApiError])[]> {
-    if (this.reading === null || reads.length === 0) return [];
-    const { node, present, confirmed } = this.reading;
-    const refused = present instanceof ApiError ? present : errorIn(await confirmed);
-    if (refused !== undefined || present instanceof ApiError) {
-      return reads.map(({ at }) => [at, refused ?? notUnderstood()]);
-    }
-    const results = await readAt(
+  private async read(reads: readonly Read[], steps: readonly Settled[]): Promise<ReadonlyMap<number, Written>> {
+    const { node } = this;
+    const answers = new Map<number, Written>();
+    if (node === null || reads.length === 0) return answers;
+    const latest = reads.every(({ isDecided }) => isDecided) ? [] : await this.latestRevisions(node, steps);
+    const placed = reads.flatMap((read) => {
+      const revision = read.isDecided ? read.earliest : (latest[read.at] ?? notUnderstood());
+      if (!(revision instanceof ApiError)) return { ...read, revision: Math.max(read.earliest, revision) };
+      answers.set(read.at, revision);
+      return [];
+    });
+    for (const [at, result] of await readAt(node, placed)) answers.set(at, result);
+    // If a compaction has passed its revision, the present serves a read that no write of the stream follows.
+    const lastWrite = steps.findLastIndex(({ line }) => line.kind === "write");
+    const late = placed.filter(({ at, isDecided }) => {
+      const answer = answers.get(at);
+      return !isDecided && at > lastWrite && !(answer instanceof ApiError) && isCompacted(answer);
+    });
+    const present = await readAt(
       node,
-      reads.map(({ txn, revision }) => ({ txn, revision: Math.max(revision, present) })),
+      late.map((read) => ({ ...read, revision: 0 })),
     );
-    return reads.map(({ at }, place) => [at, results[place] ?? notUnderstood()]);
+    if (!this.stream.order.hasLaterWrites) for (const [at, result] of present) answers.set(at, result);
+    return answers;
   }
+
+  /** For each step, the revision that a read in its place is to see. */
+  private async latestRevisions(node: StreamNode, steps: readonly Settled[]): Promise<readonly (number | ApiError)[]> {
+    const confirmed = await (this.confirmed ?? confirmedRevision(node));
+    if (confirmed instanceof ApiError) return steps.map(() => confirmed);
+    // A write that is proposed after this line is not part of the confirmed revision.
+    let limit = await this.stream.order.laterLimit();
+    const latest = steps.toReversed().map((step) => {
+      limit = limitOf(step) ?? limit;
+      return limit instanceof ApiError ? limit : Math.min(limit, confirmed);
+    });
+    return latest.reverse();
+  }
+}
+
+/** Errors that a repetition gets again. */
+const lasting: ReadonlySet<string> = new Set(["forbidden", "session_expired"]);
+
+/**
+ * A revision with all writes that were committed at the time of the call. The one that the leader has applied at that time may
+ * lack some, which a follower has already shown to other clients.
+ */
+async function confirmedRevision(node: StreamNode): Promise<number | ApiError> {
+  return errorIn(await node.confirm()) ?? revisionIn(await node.query(encodeQuery({ kind: "status" })));
+}
+
+function resultIn(outcome: CallOutcome, { expired }: Command): Written {
+  if (!outcome.done) return errorOf(outcome);
+  const result = decodeResult(outcome.result);
+  if (!isProbeResult(result)) return result ?? notUnderstood({ ambiguous: true });
+  const message = "This command was refused before, and later ones have followed it. Send it with a new id.";
+  return expired ?? new ApiError("idempotency_key_reused", message);
 }
 
 function hasLeaseKeysAt(node: StreamNode): HasLeaseKeys {
@@ -220,33 +344,29 @@ function hasLeaseKeysAt(node: StreamNode): HasLeaseKeys {
   };
 }
 
-/** Reads each transaction at its revision. */
-async function readAt(node: StreamNode, reads: ReadsQuery["reads"]): Promise<readonly (CommandResult | ApiError)[]> {
+/** Reads each transaction at its revision. Returns the results by `at`. */
+async function readAt(
+  node: StreamNode,
+  reads: readonly (ReadsQuery["reads"][number] & Pick<Read, "at">)[],
+): Promise<ReadonlyMap<number, Written>> {
+  if (reads.length === 0) return new Map();
   const outcome = await node.query(encodeQuery({ kind: "reads", reads, maxAnswerBytes: maxResponseBytes }));
-  if (!outcome.done) return reads.map(() => errorOf(outcome));
-  const answer = decodeAnswer(outcome.result);
-  if (answer?.status !== "reads") return reads.map(() => notUnderstood());
-  return await Promise.all(
-    answer.results.map(async (result, place) => {
-      const { txn, revision } = reads[place] as ReadsQuery["reads"][number];
-      const isCompacted = result.status === "refused" && result.refusal.reason === "compacted";
-      // Then the read sees the present state.
-      return isCompacted && revision > 0 ? ((await readAt(node, [{ txn, revision: 0 }]))[0] ?? result) : result;
-    }),
-  );
+  const answer = outcome.done ? decodeAnswer(outcome.result) : undefined;
+  const results = answer?.status === "reads" ? answer.results : [];
+  return new Map(reads.map(({ at }, place) => [at, results[place] ?? errorIn(outcome) ?? notUnderstood()]));
 }
 
-function readLine(text: string, place: string, needsId: boolean): Line {
+function readLine(text: string, place: string, isOfSession: boolean, nowMs: number): Line {
   let id: Id;
   try {
     const { id: given, ...operation } = parseObject(text, place);
     id = readId(given, place);
-    const read = (nowMs: number): TxnOperation => single(new OperationReader(nowMs).operation(operation, place));
-    const txn = read(Date.now());
-    const build = text.includes("expires_at") ? read : (): TxnOperation => txn;
-    if (onlyReads(txn)) return { kind: "read", id, build, txn };
-    if (needsId && id === undefined) throw new ApiError("invalid_body", `${place}.id is required in a session.`);
-    return { kind: "write", id, build, txn };
+    const read = (fromMs: number): TxnOperation => single(new OperationReader(fromMs).operation(operation, place));
+    const txn = isOfSession ? buildAt(read, nowMs) : read(nowMs);
+    if (!(txn instanceof ApiError) && onlyReads(txn)) return { kind: "read", id, build: () => txn, txn };
+    if (isOfSession && id === undefined) throw new ApiError("invalid_body", `${place}.id is required in a session.`);
+    if (txn instanceof ApiError) return { kind: "write", id, build: read, txn: read(0), expired: txn };
+    return { kind: "write", id, build: mayHaveExpiry.test(text) ? read : () => txn, txn };
   } catch (error) {
     if (error instanceof ApiError) return { kind: "mistake", id, error };
     throw error;

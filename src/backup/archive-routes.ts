@@ -14,7 +14,7 @@ import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
 import type { GroupRegistrar } from "../cluster/groups/registrar.ts";
 import { permitWhole } from "../cluster/guard.ts";
-import { nameOfWrite } from "../cluster/store.ts";
+import { nameOfWrite } from "../cluster/idempotency.ts";
 import { groupTarget, type Target } from "../cluster/target.ts";
 import { Archive, type Backup, lastOf, type Moment, type Restored } from "./archive.ts";
 import { Importer, maxImportKeyLength } from "./import.ts";

@@ -4,14 +4,15 @@ import { concatenate } from "../api/body.ts";
 import { ByteWriter } from "../bytes/writer.ts";
 import type { ClusterClient, NodeAnswer } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
+import { emptyTxn, type IdempotencyKey, nameOfWrite } from "../cluster/idempotency.ts";
 import { pause } from "../cluster/pause.ts";
 import type { Position } from "../cluster/position.ts";
-import { type IdempotencyKey, nameOfWrite, outcomeIn, StoreClient } from "../cluster/store.ts";
+import { outcomeIn, StoreClient } from "../cluster/store.ts";
 import type { Target } from "../cluster/target.ts";
 import { encodeCommand } from "../kv/command-codec.ts";
 import { maxGetKeys, maxIdempotencyKeyLength, maxKeyBytes } from "../kv/limits.ts";
-import type { Operation, OperationResult, TxnOperation } from "../kv/model.ts";
-import { deleteOperation, oneKey, putOperation, single } from "../kv/operations.ts";
+import type { CommandResult, Operation, OperationResult } from "../kv/model.ts";
+import { deleteOperation, hasWritten, oneKey, putOperation, single } from "../kv/operations.ts";
 import { decodeResult } from "../kv/result-codec.ts";
 import type { DumpedEntry } from "./dump.ts";
 import { type Entry, hasEnded } from "./entry.ts";
@@ -145,17 +146,47 @@ export class Importer {
       await this.leases.grant(open, retries);
       const commands = await Promise.all(open.map((chunk) => this.commandOf(chunk)));
       const answers = await this.propose(open, commands);
+      const results = answers.map((answer) => (answer instanceof ApiError ? undefined : decodeResult(answer.body)));
+      const sealed = await this.seal(open, results);
       const rest: Chunk[] = [];
-      // If one was refused, as by a full store, the written ones count all the same.
-      const isRefused = (at: number): number => Number(answers[at] instanceof ApiError);
-      const answeredFirst = [...open.entries()].sort(([one], [other]) => isRefused(one) - isRefused(other));
-      for (const [at, chunk] of answeredFirst) {
-        const answer = retries.answered(answers[at]);
-        const retry = answer === null ? chunk : await this.settle(chunk, answer);
-        if (retry !== null) rest.push(retry);
+      const refusals: unknown[] = [];
+      for (const [at, chunk] of open.entries()) {
+        try {
+          const answer = retries.answered(sealed.get(chunk) ?? answers[at]);
+          const retry = answer === null ? chunk : await this.settle(chunk, answer);
+          if (retry !== null) rest.push(retry);
+        } catch (error) {
+          // If one was refused, as by a quota, the written ones count all the same.
+          refusals.push(error);
+        }
       }
+      if (refusals.length > 0) throw refusals[0];
       return rest;
     });
+  }
+
+  /**
+   * Makes the store remember the chunks whose keys `ifAbsent` has all skipped, before any later chunk is sent. Returns the
+   * answers that take the place of the first ones.
+   */
+  private async seal(
+    chunks: readonly Chunk[],
+    results: readonly (CommandResult | undefined)[],
+  ): Promise<ReadonlyMap<Chunk, NodeAnswer | ApiError | undefined>> {
+    const skipped = chunks.filter((chunk, at) => {
+      const result = results[at];
+      return result?.status === "txn" && !hasWritten(result.txn) && this.wantedOf(chunk).some(isPut);
+    });
+    if (skipped.length === 0) return new Map();
+    const seals = skipped.map((chunk) =>
+      this.encode(
+        chunk,
+        this.wantedOf(chunk).map(() => emptyTxn),
+        true,
+      ),
+    );
+    const answers = await this.propose(skipped, await Promise.all(seals));
+    return new Map(skipped.map((chunk, at) => [chunk, answers[at]]));
   }
 
   /**
@@ -163,8 +194,7 @@ export class Importer {
    * others.
    */
   private async settleWritten(chunks: readonly Chunk[]): Promise<readonly Chunk[]> {
-    const nothing: TxnOperation = { kind: "txn", compares: [], success: [], failure: [] };
-    const checks = await Promise.all(chunks.map((chunk) => this.encode(chunk, nothing)));
+    const checks = await Promise.all(chunks.map((chunk) => this.encode(chunk, [], false)));
     const answers = await this.propose(chunks, checks);
     const open = chunks.filter((chunk, at) => {
       const answer = answers[at];
@@ -183,7 +213,7 @@ export class Importer {
   ): Promise<readonly (NodeAnswer | ApiError)[]> {
     const { key, session } = this.options.once;
     const name = await nameOfWrite({ key: `${key}/${chunks[0]?.first ?? 0}`, session });
-    return (await this.cluster.proposeAll(this.target, commands, true, name)).answers;
+    return (await this.cluster.proposeLines(this.target, commands, name)).answers;
   }
 
   /** Counts the keys of a written chunk. Returns the chunk if it has to be sent again. */
@@ -217,18 +247,29 @@ export class Importer {
     this.counts.replaced += alive;
   }
 
+  /**
+   * A chunk with puts is not a line, because the store would remember its refusal: a repeated import could not continue after
+   * room was made. Its second attempt overtakes nothing, because no other chunk of its call has its keys, and the next call
+   * waits for it.
+   */
   private commandOf(chunk: Chunk): Promise<Uint8Array> {
-    const { ifAbsent } = this.options;
-    const isWanted = (entry: Entry): boolean => !hasEnded(entry) && !(ifAbsent && entry.value === null);
-    const operations = chunk.entries.filter(isWanted).map((entry) => this.operationOf(entry));
-    return this.encode(chunk, { kind: "txn", compares: [], success: operations, failure: [] });
+    const wanted = this.wantedOf(chunk);
+    return this.encode(
+      chunk,
+      wanted.map((entry) => this.operationOf(entry)),
+      !wanted.some(isPut),
+    );
   }
 
-  private async encode(chunk: Chunk, body: TxnOperation): Promise<Uint8Array> {
+  private wantedOf({ entries }: Chunk): readonly Entry[] {
+    return entries.filter((entry) => !hasEnded(entry) && (isPut(entry) || !this.options.ifAbsent));
+  }
+
+  private async encode(chunk: Chunk, operations: readonly Operation[], isLine: boolean): Promise<Uint8Array> {
     const { once, ifAbsent } = this.options;
     const fingerprint = await fingerprintOf(chunk, ifAbsent);
-    const key = `${once.key}/${chunk.first}`;
-    return encodeCommand({ body, idempotency: { key, session: once.session, fingerprint } });
+    const idempotency = { key: `${once.key}/${chunk.first}`, session: once.session, fingerprint };
+    return encodeCommand({ body: { ...emptyTxn, success: operations }, idempotency, ...(isLine && { isLine }) });
   }
 
   private operationOf({ key, value, contentType, metadata, lifetime }: Entry): Operation {
@@ -240,6 +281,10 @@ export class Importer {
     if (!this.options.ifAbsent) return put;
     return { ...single(put), compares: [{ ...oneKey(key), target: "create", result: "equal", operand: 0 }] };
   }
+}
+
+function isPut({ value }: Entry): boolean {
+  return value !== null;
 }
 
 /** The size of an entry without its key, value and metadata, with a usual content type. */

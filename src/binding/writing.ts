@@ -1,11 +1,12 @@
 /** Writes for other Workers. */
 
 import { ApiError } from "../cluster/errors.ts";
-import { revertResult, revertTxn } from "../cluster/revert.ts";
+import { revertKeyTo, revertResult } from "../cluster/revert.ts";
 import { Fields } from "../api/json-fields.ts";
 import { lifetimeNames } from "../api/lifetime.ts";
 import { OperationReader } from "../api/operations.ts";
-import type { IdempotencyKey, StoreClient, StoreOutcome } from "../cluster/store.ts";
+import type { IdempotencyKey } from "../cluster/idempotency.ts";
+import type { StoreClient, StoreOutcome } from "../cluster/store.ts";
 import { isHeaderText, maxIdempotencyKeyLength } from "../kv/limits.ts";
 import type { CommandBody, Compare, OperationResult } from "../kv/model.ts";
 import { conditional, oneKey, single } from "../kv/operations.ts";
@@ -47,8 +48,8 @@ export async function revert(
   const keyBytes = keyOf(key);
   const asked = new Fields({ revision }, "", ["revision"]);
   const at = asked.number("revision") || asked.refuse("revision", "must be a positive integer");
-  const txn = await revertTxn(store, keyBytes, at, comparesIn(own, keyBytes));
-  const written = await store.txn(txn, { idempotencyKey: idempotencyIn(own) });
+  const [compares, idempotencyKey] = [comparesIn(own, keyBytes), idempotencyIn(own)];
+  const written = await revertKeyTo(store, { key: keyBytes, revision: at, compares, idempotencyKey });
   if (!written.txn.succeeded) throw preconditionFailed(written.txn.results[0], written);
   return putResultOf(revertResult(written.txn), written.revision);
 }

@@ -39,7 +39,9 @@ export async function keepAlive(api: Api, lease: string, options: CallOptions): 
 }
 
 export async function revokeLease(api: Api, lease: string, options: CallOptions): Promise<void> {
-  await api.call({ method: "DELETE", path: `/leases/${encodeURIComponent(lease)}` }, options);
+  // Another client may grant the id between two attempts.
+  const headers = { "idempotency-key": api.nextKey() };
+  await api.call({ method: "DELETE", path: `/leases/${encodeURIComponent(lease)}`, headers }, options);
 }
 
 export async function hold(

@@ -6,8 +6,10 @@ import { decodeAnswer, encodeQuery } from "../kv/query-codec.ts";
 import { decodeResult } from "../kv/result-codec.ts";
 import { maxBatchAnswerBytes } from "../protocol/batch.ts";
 import type { ClusterClient, NodeAnswer } from "./cluster-client.ts";
-import { ApiError, notUnderstood } from "./errors.ts";
-import { encodeKeyCheck, encodeWrite, type IdempotencyKey, outcomeIn, type StoreOutcome } from "./store.ts";
+import { ApiError, type ErrorCode, notUnderstood } from "./errors.ts";
+import { permitReads } from "./guard.ts";
+import { encodeKeyCheck, encodeProbe, type IdempotencyKey, isProbeResult } from "./idempotency.ts";
+import { buildAt, encodeWrite, outcomeIn, type StoreOutcome } from "./store.ts";
 import { Breaks, pause } from "./pause.ts";
 import type { Target } from "./target.ts";
 
@@ -31,8 +33,8 @@ export async function runBatch(
   lines: readonly BatchLine[],
   name: string | undefined,
 ): Promise<readonly (StoreOutcome<"txn"> | ApiError)[]> {
-  const batch = new Batch(cluster, target, lines);
-  await batch.run(name);
+  const batch = new Batch(cluster, target, lines, name);
+  await batch.run();
   return lines.map((_, at) => batch.outcome(at));
 }
 
@@ -40,33 +42,46 @@ class Batch {
   private readonly cluster: ClusterClient;
   private readonly target: Target;
   private readonly lines: readonly BatchLine[];
-  private readonly txns: readonly TxnOperation[];
-  private readonly deadlineMs: number;
+  /** Undefined for a batch without an idempotency key, which is never repeated. */
+  private readonly name: string | undefined;
+  private readonly startMs = Date.now();
+  /** An error for a line whose moment of expiry has passed. */
+  private readonly txns: readonly (TxnOperation | ApiError)[];
+  private readonly isRead: readonly boolean[];
   private readonly results = new Map<number, LineResult | ApiError>();
 
-  constructor(cluster: ClusterClient, target: Target, lines: readonly BatchLine[]) {
+  constructor(cluster: ClusterClient, target: Target, lines: readonly BatchLine[], name: string | undefined) {
     this.cluster = cluster;
     this.target = target;
     this.lines = lines;
-    this.txns = lines.map(({ build }) => build(Date.now()));
-    this.deadlineMs = Date.now() + target.timeoutMs;
+    this.name = name;
+    this.txns = lines.map(({ build }) => buildAt(build, this.startMs));
+    this.isRead = this.txns.map((txn) => !(txn instanceof ApiError) && onlyReads(txn));
   }
 
-  async run(name: string | undefined): Promise<void> {
+  async run(): Promise<void> {
+    const expired = this.txns.find((txn) => txn instanceof ApiError);
+    if (expired !== undefined && !(await this.hasBegun())) throw expired;
     const places = [...this.lines.keys()];
-    const isRead = this.txns.map(onlyReads);
-    // A read with an idempotency key has a command that does nothing, which checks the key.
-    const proposed = places.filter((at) => isRead[at] === false || this.lines[at]?.idempotencyKey !== null);
-    const reads = places.filter((at) => isRead[at] === true);
+    // A read with an idempotency key has a command that does nothing. Its remembered result has the revision to read.
+    const proposed = places.filter((at) => this.isRead[at] === false || this.name !== undefined);
+    const reads = places.filter((at) => this.isRead[at] === true);
     const [first = Number.POSITIVE_INFINITY] = proposed;
     await this.read(reads.filter((at) => at < first));
-    await this.propose(proposed, isRead, name);
+    await this.propose(proposed);
     await this.read(reads.filter((at) => at >= first && !this.isRefused(at)));
   }
 
   outcome(at: number): StoreOutcome<"txn"> | ApiError {
     const found = this.results.get(at) ?? notUnderstood({ ambiguous: true });
     if (found instanceof ApiError) return found;
+    if (isProbeResult(found.result)) {
+      const txn = this.txns[at];
+      // The clock of another Worker may be ahead.
+      return txn instanceof ApiError
+        ? txn
+        : new ApiError("invalid_body", "expires_at had passed at an earlier attempt.");
+    }
     try {
       return outcomeIn("txn", found.result, found);
     } catch (error) {
@@ -75,24 +90,50 @@ class Batch {
     }
   }
 
-  private async propose(places: readonly number[], isRead: readonly boolean[], name?: string): Promise<void> {
+  /** Whether an earlier request with the same idempotency key has come as far as the log. */
+  private async hasBegun(): Promise<boolean> {
+    const { name } = this;
+    if (name === undefined) return false;
+    const probes = this.lines.flatMap(({ build, idempotencyKey: once }) =>
+      once === null ? [] : encodeProbe(build(0), once),
+    );
+    const { answers } = await this.cluster.proposeLines(this.remainingTarget, await Promise.all(probes), name);
+    return answers.some((answer) => {
+      if (answer instanceof ApiError) throw answer;
+      const result = decodeResult(answer.body);
+      return result?.status === "refused" ? !refusalsOfKeys.has(result.refusal.reason) : !isProbeResult(result);
+    });
+  }
+
+  private async propose(places: readonly number[]): Promise<void> {
     if (places.length === 0) return;
-    const maxAnswerBytes = Math.floor(maxBatchAnswerBytes / this.lines.length);
     const breaks = new Breaks();
     const commands: Promise<Uint8Array>[] = [];
     for (const at of places) {
-      const { length, build, idempotencyKey } = this.lines[at] as BatchLine;
-      const isCheck = isRead[at] === true && idempotencyKey !== null;
-      commands.push(
-        isCheck ? encodeKeyCheck(build(0), idempotencyKey) : encodeWrite(build, idempotencyKey, { maxAnswerBytes }),
-      );
-      if (breaks.areDueAfter(length)) await pause(0);
+      commands.push(this.encode(at));
+      if (breaks.areDueAfter((this.lines[at] as BatchLine).length)) await pause(0);
     }
-    await this.send(places, await Promise.all(commands), name);
+    await this.send(places, await Promise.all(commands), this.name);
+  }
+
+  private encode(at: number): Promise<Uint8Array> {
+    const { build, idempotencyKey: once } = this.lines[at] as BatchLine;
+    const maxAnswerBytes = Math.floor(maxBatchAnswerBytes / this.lines.length);
+    if (once === null) return encodeWrite(build, null, { maxAnswerBytes }, this.startMs);
+    const line = { isLine: true } as const;
+    if (this.isRead[at] === true) return encodeKeyCheck(build(0), once, line);
+    const isExpired = this.txns[at] instanceof ApiError;
+    if (!isExpired) return encodeWrite(build, once, { maxAnswerBytes, ...line }, this.startMs);
+    // The probe does not show which keys the result has.
+    if (this.target.access !== undefined) permitReads(this.target.access, build(0));
+    return encodeProbe(build(0), once, line);
   }
 
   private async send(places: readonly number[], commands: readonly Uint8Array[], name?: string): Promise<void> {
-    const { answers } = await this.cluster.proposeAll(this.remainingTarget, commands, name !== undefined, name);
+    const { cluster, remainingTarget: target } = this;
+    const { answers } = await (name === undefined
+      ? cluster.proposeAll(target, commands, false)
+      : cluster.proposeLines(target, commands, name));
     const breaks = new Breaks();
     for (const [position, at] of places.entries()) {
       const answer = answers[position];
@@ -106,17 +147,25 @@ class Batch {
   /** Each read sees the writes before it, and none of those after it. */
   private async read(places: readonly number[]): Promise<void> {
     if (places.length === 0) return;
-    await this.readAt(places, (at) => this.revisionBefore(at));
-    // The revision between two writes may be compacted already.
-    const compacted = places.filter((at) => {
-      const result = this.resultAt(at);
-      return result?.status === "refused" && result.refusal.reason === "compacted";
-    });
-    if (compacted.length > 0) await this.readAt(compacted, () => 0);
+    const revisions = new Map<number, number>();
+    for (const at of places) {
+      const revision = this.revisionBefore(at);
+      if (revision instanceof ApiError) this.results.set(at, revision);
+      else revisions.set(at, revision);
+    }
+    await this.readAt(revisions);
+    // A compaction may have passed the last write. The present serves as well, unless an earlier request has decided the read.
+    if (this.name !== undefined) return;
+    const lastWrite = this.isRead.lastIndexOf(false);
+    const late = places.filter((at) => at > lastWrite && revisions.get(at) !== 0 && isCompacted(this.resultAt(at)));
+    await this.readAt(new Map(late.map((at) => [at, 0])));
   }
 
-  private async readAt(places: readonly number[], revisionOf: (at: number) => number): Promise<void> {
-    const reads = places.map((at) => ({ txn: this.txns[at] as TxnOperation, revision: revisionOf(at) }));
+  /** @param revisions by the places of the reads */
+  private async readAt(revisions: ReadonlyMap<number, number>): Promise<void> {
+    if (revisions.size === 0) return;
+    const places = [...revisions.keys()];
+    const reads = Array.from(revisions, ([at, revision]) => ({ txn: this.txns[at] as TxnOperation, revision }));
     try {
       const query = encodeQuery({ kind: "reads", reads, maxAnswerBytes: maxBatchAnswerBytes });
       const { body, position } = await this.cluster.query(this.remainingTarget, query);
@@ -135,13 +184,15 @@ class Batch {
   }
 
   /** The revision after the last command before a read, or after its own one. 0 for the present revision. */
-  private revisionBefore(at: number): number {
+  private revisionBefore(at: number): number | ApiError {
     for (let before = at; before >= 0; before -= 1) {
       const result = this.resultAt(before);
       if (result !== undefined) return result.revision;
     }
     // All commands before the read were refused, but it must not see those after it.
     for (let after = at + 1; after < this.lines.length; after += 1) {
+      const found = this.results.get(after);
+      if (found instanceof ApiError && found.ambiguous) return unplacedRead(found.code);
       const result = this.resultAt(after);
       if (result?.status === "txn") return hasWritten(result.txn) ? result.revision - 1 : result.revision;
     }
@@ -159,8 +210,20 @@ class Batch {
   }
 
   private get remainingTarget(): Target {
-    return { ...this.target, timeoutMs: Math.max(1, this.deadlineMs - Date.now()) };
+    return { ...this.target, timeoutMs: Math.max(1, this.startMs + this.target.timeoutMs - Date.now()) };
   }
+}
+
+/** Refusals that do not come from an earlier request. */
+const refusalsOfKeys: ReadonlySet<string> = new Set(["idempotency_key_reused", "too_many_keys", "malformed"]);
+
+/** The error for a read that could see a later write of its own sequence. */
+export function unplacedRead(code: ErrorCode): ApiError {
+  return new ApiError(code, "This read must not see a later write, and the revision of that write is unknown.");
+}
+
+export function isCompacted(result: CommandResult | undefined): boolean {
+  return result?.status === "refused" && result.refusal.reason === "compacted";
 }
 
 /** The command for a read, for nodes that do not know the query. */

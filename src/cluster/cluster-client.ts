@@ -22,9 +22,10 @@ import { JudgedStream } from "./judged-stream.ts";
 import { LeaderCalls, type NodeAnswer } from "./leader-calls.ts";
 import { Attempts, firstDiscoveryMs } from "./leader-search.ts";
 import { type GroupStatus, readLeaderStatus } from "./leader-status.ts";
+import { sendLines } from "./lines.ts";
 import type { CallResult, NodeCall } from "./node-call.ts";
 import { type NodeQuery, queryNodes } from "./node-query.ts";
-import { sendOneWithOrigin, sendWithOrigin } from "./origin.ts";
+import { type Send, sendOneWithOrigin, sendWithOrigin } from "./origin.ts";
 import type { Position } from "./position.ts";
 import { type BatchAnswer, proposeAll } from "./proposals.ts";
 import { type Open, openAtNode, type SubscribeRequest } from "./open-stream.ts";
@@ -129,17 +130,41 @@ export class ClusterClient {
     repeatable: boolean,
     name?: string,
   ): Promise<BatchAnswer> {
-    const { timeoutMs } = target;
-    const send = (bodies: readonly Uint8Array[], write: string | undefined, leftMs: number): Promise<BatchAnswer> => {
-      const attempts = new Attempts(write);
-      return proposeAll(this.nodes, this.leaders, { ...target, timeoutMs: leftMs }, bodies, { repeatable, attempts });
+    return this.proposeEach(target, commands, { repeatable, areLines: false }, name);
+  }
+
+  /**
+   * The same for a sequence of the key-value store that may be repeated as a whole. All commands have idempotency keys. After
+   * one that is refused before the log has decided it, the later ones are refused too: a repetition would put it behind them.
+   */
+  proposeLines(target: Target, commands: readonly Uint8Array[], name: string): Promise<BatchAnswer> {
+    return this.proposeEach(target, commands, { repeatable: true, areLines: true }, name);
+  }
+
+  private proposeEach(
+    target: Target,
+    commands: readonly Uint8Array[],
+    kind: { readonly repeatable: boolean; readonly areLines: boolean },
+    name: string | undefined,
+  ): Promise<BatchAnswer> {
+    const sender = (write: string | undefined): Send => {
+      const send: Send = (bodies, timeoutMs) => {
+        const repetition = { ...kind, attempts: new Attempts(write) };
+        return proposeAll(this.nodes, this.leaders, { ...target, timeoutMs }, bodies, repetition);
+      };
+      return kind.areLines ? (bodies, timeoutMs) => sendLines(bodies, timeoutMs, send) : send;
     };
     return judged(target, (access) => {
-      if (access === undefined) return send(commands, name, timeoutMs);
-      return proposePermitted(access, commands, this.hasLeaseKeys(target), async (bodies) => {
-        const write = await scopedName(access, name);
-        return await sendWithOrigin(access.origin, bodies, timeoutMs, (named, leftMs) => send(named, write, leftMs));
-      });
+      if (access === undefined) return sender(name)(commands, target.timeoutMs);
+      return proposePermitted(
+        access,
+        commands,
+        this.hasLeaseKeys(target),
+        async (bodies) => {
+          return await sendWithOrigin(access.origin, bodies, target.timeoutMs, sender(await scopedName(access, name)));
+        },
+        kind.areLines,
+      );
     });
   }
 

@@ -40,16 +40,23 @@ export async function permitCommand(
   return command.idempotency === null ? bytes : encodeCommand(await scoped(access, command));
 }
 
-/** Proposes those of several commands that the caller may propose. The others get an error. */
+/**
+ * Proposes those of several commands that the caller may propose. The others get an error.
+ *
+ * @param areLines whether a command that could not be judged stops the later ones, because a repetition may propose it
+ */
 export async function proposePermitted(
   access: Access,
   commands: readonly Uint8Array[],
   hasLeaseKeys: HasLeaseKeys,
   propose: (permitted: readonly Uint8Array[]) => Promise<BatchAnswer>,
+  areLines = false,
 ): Promise<BatchAnswer> {
   const judgements = await Promise.all(
     commands.map((command) => permitCommand(access, command, hasLeaseKeys).catch(refusalIn)),
   );
+  const unjudged = judgements.find((judgement) => judgement instanceof ApiError && judgement.code !== "forbidden");
+  if (areLines && unjudged !== undefined) judgements.fill(unjudged, judgements.indexOf(unjudged));
   const permitted = judgements.filter((judgement) => judgement instanceof Uint8Array);
   const proposed = permitted.length === 0 ? [] : (await propose(permitted)).answers;
   // There is one answer for each permitted command.

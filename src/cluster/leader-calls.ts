@@ -168,7 +168,8 @@ export class LeaderCalls {
     if (timeoutMs <= 0) throw search.exhausted();
     const asked = nodeCall(target, call.path, call.body, "linearizable", timeoutMs);
     const which = search.nextAttempt(this.nodes.lastPosition(target.group) ?? { term: "0", index: "0" });
-    const sent = send(leader, { ...asked, ...(which && { which }), bounds: call.bounds ?? {} });
+    const { areLines = false, bounds = {} } = call;
+    const sent = send(leader, { ...asked, ...(which && { which }), areLines, bounds });
     const attempt = await (target.writes?.track(call.path, sent) ?? sent);
     switch (attempt.kind) {
       case "answer":

@@ -22,6 +22,8 @@ export interface LeaderCall {
   readonly body: Uint8Array | null;
   /** Whether the call may be sent again after an attempt whose outcome is unknown. */
   readonly repeatable: boolean;
+  /** See `linesHeader`. */
+  readonly areLines?: boolean;
   readonly bounds?: ReadBounds;
   /** Numbers the attempts, if earlier calls belong to the same request. */
   readonly attempts?: Attempts;

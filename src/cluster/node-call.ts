@@ -2,6 +2,7 @@
 
 import type { Env } from "../env.ts";
 import { type Attempt, encodeAttempt } from "../protocol/attempt.ts";
+import { linesHeader } from "../protocol/batch.ts";
 import {
   type Consistency,
   internalHeader,
@@ -39,6 +40,8 @@ export interface NodeCall {
   readonly suspect?: string;
   /** Only for `propose` and `proposeAll`: the number of this attempt. */
   readonly which?: Attempt;
+  /** Only for `proposeAll`, see `linesHeader`. */
+  readonly areLines?: boolean;
   /** Only for `query` and `subscribe`, as the bounds are. */
   readonly consistency: Consistency;
   readonly bounds?: ReadBounds;
@@ -115,6 +118,7 @@ export function callHeaders(member: MemberSpecification, call: NodeCall): Record
     [internalHeader.timeoutMs]: String(patienceMs(call.timeoutMs)),
     [internalHeader.consistency]: call.consistency,
     ...(call.which !== undefined && { [internalHeader.attempt]: encodeAttempt(call.which) }),
+    ...(call.areLines === true && { [linesHeader]: "1" }),
     ...(call.rate !== undefined && { [internalHeader.rate]: call.rate }),
     ...(call.suspect !== undefined && { [internalHeader.suspect]: call.suspect }),
     ...boundHeaders(call.bounds),

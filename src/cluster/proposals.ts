@@ -17,6 +17,8 @@ export interface BatchAnswer {
   readonly answers: readonly (NodeAnswer | ApiError)[];
 }
 
+type Repetition = Pick<LeaderCall, "repeatable" | "areLines" | "attempts">;
+
 const firstPauseMs = 10;
 const maxPauseMs = 250;
 
@@ -25,7 +27,7 @@ export async function proposeAll(
   leaders: LeaderCalls,
   target: Target,
   commands: readonly Uint8Array[],
-  repetition: Pick<LeaderCall, "repeatable" | "attempts">,
+  repetition: Repetition,
 ): Promise<BatchAnswer> {
   refuseTooLarge(commands);
   const batch = new Batch(commands, repetition);
@@ -64,14 +66,14 @@ class Batch {
   private readonly commands: readonly Uint8Array[];
   private readonly repeatable: boolean;
   /** Each call is an attempt of the same request, even if it carries only the open commands. */
-  private readonly repetition: Pick<LeaderCall, "repeatable" | "attempts">;
+  private readonly repetition: Repetition;
   /** The commands of which an earlier attempt may still take effect. */
   private readonly doubtful = new Set<number>();
   private readonly settled = new Map<number, NodeAnswer | ApiError>();
   private failure: Failure = "unavailable";
   private position: Position | undefined;
 
-  constructor(commands: readonly Uint8Array[], repetition: Pick<LeaderCall, "repeatable" | "attempts">) {
+  constructor(commands: readonly Uint8Array[], repetition: Repetition) {
     this.commands = commands;
     this.repeatable = repetition.repeatable;
     this.repetition = repetition;

@@ -17,6 +17,15 @@ import { onlyReads, returnsMany } from "../kv/operations.ts";
 import { decodeResult } from "../kv/result-codec.ts";
 import type { ClusterClient, NodeAnswer } from "./cluster-client.ts";
 import { ApiError, notUnderstood, storeRefusal } from "./errors.ts";
+import { permitReads } from "./guard.ts";
+import {
+  encodeKeyCheck,
+  encodeProbe,
+  fingerprintOf,
+  type IdempotencyKey,
+  isProbeResult,
+  nameOfWrite,
+} from "./idempotency.ts";
 import { drawLeaseId } from "./lease-id.ts";
 import { askNodes, type ReadOptions } from "./node-query.ts";
 import type { Position } from "./position.ts";
@@ -36,19 +45,20 @@ export type Found<Status extends QueryAnswer["status"]> = Extract<QueryAnswer, {
   readonly position: Position;
 };
 
-/** A command with this key takes effect once, however often it is sent. */
-export interface IdempotencyKey {
-  readonly key: string;
-  /** The session that the key belongs to. Empty for none. */
-  readonly session: string;
-}
-
 /** Makes a command safe to send again after its result was lost. Without either option it is sent once. */
 export interface Repetition {
   /** A string is a key without a session. */
   readonly idempotencyKey?: IdempotencyKey | string | null;
-  /** The command may take effect several times, in any order with others. */
+  /**
+   * The command may take effect several times, in any order with others. That excludes one that ends or creates something by
+   * a name which can be used again in between: see `exactlyOnce`.
+   */
   readonly harmless?: boolean;
+}
+
+/** For a command that the Worker repeats by itself, although its client has sent no idempotency key. */
+export function exactlyOnce(): Repetition {
+  return { idempotencyKey: crypto.randomUUID() };
 }
 
 /** Builds a command in which points in time are durations from `nowMs` on. Throws an `ApiError` for invalid input. */
@@ -92,14 +102,10 @@ export class StoreClient {
     }
   }
 
-  /** Also deletes the lease's keys. */
-  async revokeLease(id: LeaseId): Promise<Pick<StoreOutcome<"revoked">, "revision" | "position">> {
-    const answer = await this.propose({ kind: "leaseRevoke", id }, { harmless: true });
-    const result = decodeResult(answer.body);
-    const isGone = result?.status === "refused" && result.refusal.reason === "lease_not_found";
-    // The first attempt may have revoked the lease. A further request to find out could fail.
-    if (isGone && answer.ambiguous) return { revision: result.revision, position: answer.position };
-    return outcomeOf("revoked", answer);
+  /** Also deletes the lease's keys. Another client may then grant the id, so a repetition must not be executed. */
+  revokeLease(id: LeaseId, idempotencyKey: IdempotencyKey | null = null): Promise<StoreOutcome<"revoked">> {
+    const repetition = idempotencyKey === null ? exactlyOnce() : { idempotencyKey };
+    return this.command("revoked", { kind: "leaseRevoke", id }, repetition);
   }
 
   /** Returns the new time to live of each lease in the order of the ids, null for an unknown lease. */
@@ -117,9 +123,34 @@ export class StoreClient {
     command: CommandBody | BuildCommand,
     repetition: Repetition = {},
   ): Promise<StoreOutcome<Status>> {
-    const body = typeof command === "function" ? command(Date.now()) : command;
+    const build = typeof command === "function" ? command : () => command;
+    const nowMs = Date.now();
+    const body = buildAt(build, nowMs);
+    if (body instanceof ApiError) return await this.recall(status, build(0), repetition, body);
     if (body.kind === "txn" && onlyReads(body)) return await this.read(status, body, repetition);
-    return outcomeOf(status, await this.propose(command, repetition));
+    return outcomeOf(status, await this.propose(command, repetition, nowMs));
+  }
+
+  /**
+   * Returns the result that an earlier request with the same idempotency key got, for a command that can no longer be
+   * executed. Throws `reason` if there is none.
+   *
+   * @param command with points in time that count from 1970
+   */
+  async recall<Status extends CommandResult["status"]>(
+    status: Status,
+    command: CommandBody,
+    repetition: Repetition,
+    reason: ApiError,
+  ): Promise<StoreOutcome<Status>> {
+    const once = keyOf(repetition);
+    if (once === null) throw reason;
+    const { cluster, target } = this;
+    // The probe does not show which keys the result has.
+    if (target.access !== undefined && command.kind === "txn") permitReads(target.access, command);
+    const answer = await cluster.propose(target, await encodeProbe(command, once), true, await nameOfWrite(once));
+    if (isProbeResult(decodeResult(answer.body))) throw reason;
+    return outcomeOf(status, answer);
   }
 
   /** Reads with the given consistency, linearizable by default. */
@@ -154,10 +185,14 @@ export class StoreClient {
     return outcomeIn(status, answer.results[0], { position, ambiguous: false });
   }
 
-  private async propose(command: CommandBody | BuildCommand, repetition: Repetition): Promise<NodeAnswer> {
+  private async propose(
+    command: CommandBody | BuildCommand,
+    repetition: Repetition,
+    nowMs?: number,
+  ): Promise<NodeAnswer> {
     const once = keyOf(repetition);
     const harmless = repetition.harmless === true;
-    const bytes = await encodeWrite(command, once);
+    const bytes = await encodeWrite(command, once, {}, nowMs);
     return await this.cluster.propose(this.target, bytes, harmless || once !== null, await nameOfWrite(once));
   }
 }
@@ -197,18 +232,21 @@ export function foundIn<Status extends QueryAnswer["status"]>(
   return { ...(answer as Extract<QueryAnswer, { readonly status: Status }>), position };
 }
 
-const encoder = new TextEncoder();
-
-/** Encodes a command, with an idempotency key if it has one. */
+/**
+ * Encodes a command, with an idempotency key if it has one.
+ *
+ * @param nowMs the time from which its durations count
+ */
 export async function encodeWrite(
   command: CommandBody | BuildCommand,
   once: IdempotencyKey | null,
-  limits: Pick<Command, "maxAnswerBytes"> = {},
+  options: Pick<Command, "maxAnswerBytes" | "isLine"> = {},
+  nowMs = Date.now(),
 ): Promise<Uint8Array<ArrayBuffer>> {
   const build = typeof command === "function" ? command : () => command;
-  const body = build(Date.now());
+  const body = build(nowMs);
   const isLarge = body.kind === "txn" && returnsMany(body);
-  const all = { ...(isLarge && { maxAnswerBytes: maxResponseBytes }), ...limits };
+  const all = { ...(isLarge && { maxAnswerBytes: maxResponseBytes }), ...options };
   if (once === null) return encodeCommand({ body, idempotency: null, ...all });
   // The fingerprint must be the same for each attempt, so points in time count from 1970.
   const idempotency = { ...once, fingerprint: await fingerprintOf(build(0)) };
@@ -216,22 +254,15 @@ export async function encodeWrite(
 }
 
 /**
- * Encodes a command that does nothing, under the idempotency key of a transaction that only reads. It is refused if
- * another request has used the key, and renews the session of the key.
+ * Builds a command for the present time. Returns the error if only the time is against it, such as an `expires_at` that has
+ * passed: an earlier attempt may have come in time. Throws all other errors.
  */
-export async function encodeKeyCheck(txn: TxnOperation, once: IdempotencyKey): Promise<Uint8Array<ArrayBuffer>> {
-  const idempotency = { ...once, fingerprint: await fingerprintOf(txn) };
-  return encodeCommand({ body: { kind: "txn", compares: [], success: [], failure: [] }, idempotency });
-}
-
-/** Identifies a request among those with the same idempotency key. */
-async function fingerprintOf(body: CommandBody): Promise<Uint8Array> {
-  return new Uint8Array(await crypto.subtle.digest("SHA-256", encodeCommand({ body, idempotency: null })));
-}
-
-/** A name that all requests with this key share. Undefined without a key. */
-export async function nameOfWrite(once: IdempotencyKey | null): Promise<string | undefined> {
-  if (once === null) return undefined;
-  const digest = await crypto.subtle.digest("SHA-256", encoder.encode(`${once.session}\n${once.key}`));
-  return Array.from(new Uint8Array(digest, 0, 16), (byte) => byte.toString(16).padStart(2, "0")).join("");
+export function buildAt<Body>(build: (nowMs: number) => Body, nowMs: number): Body | ApiError {
+  try {
+    return build(nowMs);
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+    build(0);
+    return error;
+  }
 }

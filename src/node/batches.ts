@@ -7,14 +7,23 @@ import { decodeParts } from "../bytes/parts.ts";
 import { answerMemory } from "./answer-memory.ts";
 import { answer, badRequest, refuse } from "./answers.ts";
 import type { Node } from "./node.ts";
-import type { CommandSequence } from "./proposal-batcher.ts";
-import { notLeader } from "./waiters.ts";
+import { type CommandSequence, refuseRest } from "./proposal-batcher.ts";
+import { notLeader, type Refused } from "./waiters.ts";
 
 /** The most bytes of a command. A SQLite row holds 2 MB on Cloudflare, and an entry is stored in one row. */
 export const maxCommandBytes = 1_800_000;
 
-/** Replicates the commands in the body of a call. */
-export async function takeBatch(body: Uint8Array, node: Node, timeoutMs: number): Promise<Response> {
+/**
+ * Replicates the commands in the body of a call.
+ *
+ * @param stopsAtRefusal see `CommandSequence`
+ */
+export async function takeBatch(
+  body: Uint8Array,
+  node: Node,
+  timeoutMs: number,
+  stopsAtRefusal: boolean,
+): Promise<Response> {
   const commands = readCommands(body);
   if (commands === null) return badRequest("The body is not a valid batch of commands.", node.answeredBy());
   const size = commands.reduce((sum, command) => sum + command.length, 0);
@@ -22,7 +31,7 @@ export async function takeBatch(body: Uint8Array, node: Node, timeoutMs: number)
   // A node that is not the leader refuses the whole batch, as it would refuse a single command.
   if (node.driver.raft.role !== "leader") node.driver.wakeGroup(null, node.nowMs());
   if (node.driver.raft.role !== "leader") return refuse(notLeading, node.answeredBy());
-  const outcomes = await proposeFitting(commands, node, timeoutMs);
+  const outcomes = await proposeFitting(commands, node, timeoutMs, { refusal: null, stopsAtRefusal });
   return answer(answerMemory.bodyOf(encodeOutcomes(outcomes), node.object), node.answeredBy());
 }
 
@@ -35,17 +44,27 @@ export async function proposeFitting(
   commands: readonly Uint8Array[],
   node: Pick<Node, "requests">,
   timeoutMs: number,
-  sequence?: CommandSequence,
+  sequence: CommandSequence,
 ): Promise<readonly CallOutcome[]> {
-  const accepted = commands.filter(({ length }) => length <= maxCommandBytes);
-  const outcomes = (await node.requests.proposeAll(accepted, timeoutMs, sequence)).values();
-  return commands.map(({ length }): CallOutcome => {
-    const message = `A command can have at most ${maxCommandBytes} bytes.`;
-    if (length > maxCommandBytes) return { done: false, code: "too_large", message, ambiguous: false };
-    // `outcomes` has one item for each accepted command.
-    return outcomes.next().value ?? notLeader;
-  });
+  const fits = ({ length }: Uint8Array): boolean => length <= maxCommandBytes;
+  const stop = sequence.stopsAtRefusal === true ? commands.findIndex((command) => !fits(command)) : -1;
+  const offered = stop < 0 ? commands : commands.slice(0, stop);
+  const proposed = node.requests.proposeAll(offered.filter(fits), timeoutMs, sequence);
+  if (stop >= 0) refuseRest(sequence, commandTooLarge);
+  const { stoppedBy } = sequence;
+  const outcomes = (await proposed).values();
+  // `outcomes` has one item for each proposed command.
+  return commands.map((command) =>
+    fits(command) ? (outcomes.next().value ?? stoppedBy ?? notLeader) : commandTooLarge,
+  );
 }
+
+const commandTooLarge: Refused = {
+  done: false,
+  code: "too_large",
+  message: `A command can have at most ${maxCommandBytes} bytes.`,
+  ambiguous: false,
+};
 
 /** Returns null for bytes that are not a batch. */
 function readCommands(body: Uint8Array): Uint8Array[] | null {

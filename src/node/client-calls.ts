@@ -1,6 +1,7 @@
 /** Handles the Worker's calls to a node. */
 
 import { type Attempt, decodeAttempt } from "../protocol/attempt.ts";
+import { linesHeader } from "../protocol/batch.ts";
 import type { BundledCall } from "../protocol/bundle.ts";
 import { internalHeader, internalPath, type Refusal, refusalStatus, type CallOutcome } from "../protocol/calls.ts";
 import { responseParts } from "../protocol/short-body.ts";
@@ -64,7 +65,7 @@ async function serve({ request, path, body }: ClientCall, node: Node, sockets: C
     case internalPath.bundle:
       return answerBundle(body, node, (one) => answerBundled(one, node));
     case internalPath.proposeAll:
-      return await takeBatch(body, node, timeoutMsOf(headers));
+      return await takeBatch(body, node, timeoutMsOf(headers), headers.has(linesHeader));
     case internalPath.subscribe:
       return await sockets.subscribers.open(request, body, node, freshnessOf(headers));
     case internalPath.stream:

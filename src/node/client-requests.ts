@@ -5,7 +5,7 @@ import type { Freshness } from "./call-headers.ts";
 import type { Driver } from "./driver.ts";
 import type { GroupMembership } from "./membership/group-membership.ts";
 import type { NodeMetrics } from "./metrics/node-metrics.ts";
-import type { CommandSequence } from "./proposal-batcher.ts";
+import { type CommandSequence, refuseRest } from "./proposal-batcher.ts";
 import { RequestRates } from "./request-rates.ts";
 import type { RoomKeeper } from "./room/room-keeper.ts";
 import type { Connection } from "./streams/subscriptions.ts";
@@ -88,18 +88,22 @@ export class ClientRequests {
   private async proposeEach(
     commands: readonly Uint8Array[],
     timeoutMs: number,
-    sequence?: CommandSequence,
+    sequence: CommandSequence = { refusal: null },
   ): Promise<readonly CallOutcome[]> {
     const acceptsAll = this.host.room.accepts(commands.reduce((sum, { length }) => sum + length, 0));
     let bytes = 0;
-    const refusals = commands.map((command) => {
-      const refused = acceptsAll ? null : this.host.room.refusal(command, bytes);
+    let stop: Refused | null = null;
+    const refusals: (Refused | null)[] = [];
+    for (const command of commands) {
+      const refused: Refused | null = stop ?? (acceptsAll ? null : this.host.room.refusal(command, bytes));
       if (refused === null) bytes += command.length;
-      return refused;
-    });
+      else if (sequence.stopsAtRefusal === true) stop = refused;
+      refusals.push(refused);
+    }
     const accepted = commands.filter((_, position) => refusals[position] === null);
     const nowMs = this.host.nowMs();
     const proposed = this.host.driver.proposeAll(accepted, nowMs + timeoutMs, nowMs, sequence);
+    if (stop !== null) refuseRest(sequence, stop);
     const outcomes = await this.host.room.track(bytes, proposed);
     // There is one outcome for each accepted command.
     const inOrder = outcomes.values();

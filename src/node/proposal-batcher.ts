@@ -11,6 +11,15 @@ export interface CommandSequence {
    * repetition of the sequence it would take effect after the later ones.
    */
   readonly stopsAtRefusal?: boolean;
+  /** Refuses the commands that are offered from now on. Those that already wait come before the refused one, and go on. */
+  stoppedBy?: Refused;
+}
+
+/** Records the refusal of a command that has just been offered, and returns it. */
+export function refuseRest(sequence: CommandSequence, refusal: Refused): Refused {
+  if (sequence.stopsAtRefusal !== true) return refusal;
+  sequence.stoppedBy ??= { ...refusal, message: `An earlier command of the sequence was refused: ${refusal.message}` };
+  return refusal;
 }
 
 /** A command and its waiting caller. */

@@ -5,7 +5,7 @@ import type { Proposal } from "../raft/leader.ts";
 import type { Raft } from "../raft/raft.ts";
 import { CommandPace } from "./command-pace.ts";
 import { type Preparation, proposeEntries } from "./preparation.ts";
-import { type CommandSequence, ProposalBatcher, type QueuedProposal } from "./proposal-batcher.ts";
+import { type CommandSequence, ProposalBatcher, type QueuedProposal, refuseRest } from "./proposal-batcher.ts";
 import { type RequestGate, tooManyRequests } from "./request-gate.ts";
 import type { Turns } from "./turns.ts";
 import { changeRefused, notLeader, notProposed, overloaded, type Refused, type Waiters } from "./waiters.ts";
@@ -63,7 +63,7 @@ export class Proposals {
     sequence: CommandSequence = { refusal: null },
   ): Promise<readonly CallOutcome[]> {
     if (this.leads && this.gate.refusesWrite(commands)) {
-      return Promise.resolve(commands.map(() => refusedIn(sequence, tooManyRequests)));
+      return Promise.resolve(commands.map(() => refuseRest(sequence, tooManyRequests)));
     }
     const outcomes = Promise.all(commands.map((command) => this.enqueue(command, sequence, expiresAtMs, nowMs)));
     this.gate.acceptWrite(outcomes, nowMs);
@@ -139,7 +139,9 @@ export class Proposals {
       if (work > 0) this.pace.proposed(proposal.index, work);
       this.waiters.addProposal(proposal.index, { term: proposal.term, settle, expiresAtMs, proposedAtMs });
     } else if (proposal.reason === "overloaded") {
-      settle(refusedIn(sequence, overloaded));
+      // The later commands of the sequence may be waiting already.
+      if (sequence.stopsAtRefusal === true) sequence.refusal = overloaded;
+      settle(refuseRest(sequence, overloaded));
     } else {
       sequence.refusal = notLeader;
       settle(notLeader);
@@ -180,8 +182,10 @@ export class Proposals {
       return Promise.resolve(notLeader);
     }
     const { maxUncommittedBytes } = this.raft.options;
-    if (this.batcher.isFull(command.length, maxUncommittedBytes))
-      return Promise.resolve(refusedIn(sequence, overloaded));
+    if (sequence.stoppedBy !== undefined) return Promise.resolve(sequence.stoppedBy);
+    if (this.batcher.isFull(command.length, maxUncommittedBytes)) {
+      return Promise.resolve(refuseRest(sequence, overloaded));
+    }
     return new Promise((settle) => {
       this.batcher.add({ command, sequence, term: this.raft.term, proposedAtMs: nowMs, expiresAtMs, settle });
     });
@@ -201,12 +205,6 @@ export class Proposals {
   private get batchUnderWay(): boolean {
     return this.leads && (this.pace.isBusy || this.raft.log.commitIndex < this.raft.log.lastIndex);
   }
-}
-
-/** Records a refusal after which later commands may continue, unless their sequence stops at it. */
-function refusedIn(sequence: CommandSequence, refusal: Refused): Refused {
-  if (sequence.stopsAtRefusal === true) sequence.refusal ??= refusal;
-  return refusal;
 }
 
 /** Puts commands without much work before the others, but none before an earlier command of its sequence. */

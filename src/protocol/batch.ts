@@ -15,6 +15,12 @@ export const maxBatchBytes = 8 * 1024 * 1024;
  */
 export const maxBatchAnswerBytes = 16 * 1024 * 1024;
 
+/**
+ * Request: the commands are lines that the caller may repeat as a whole, so the leader proposes none after one that it has
+ * refused. Nodes of an earlier release ignore it.
+ */
+export const linesHeader = "x-raft-lines";
+
 const [doneMark, refusedMark] = [1, 0];
 
 /** In the order of the commands. */

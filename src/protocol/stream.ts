@@ -60,6 +60,12 @@ export const endsAtHeader = "x-raft-ends-at-ms";
 
 /** What a node does for a stream. */
 export interface StreamNode {
+  /** The rules by which the state machine will apply the next commands (`StateMachine.rules`). */
+  readonly rules: number;
+  /** Whether the node has refused a command of a repeatable stream, and therefore refuses all later ones. */
+  readonly isStopped: boolean;
+  /** Lets a stopped stream propose commands again. All earlier ones must have their outcome. */
+  proceed(): void;
   /** Proposes commands, in their order and after those of earlier calls. */
   propose(commands: readonly Uint8Array[]): Promise<readonly CallOutcome[]>;
   /** Resolves when a majority has confirmed that this node still leads. */
@@ -76,6 +82,10 @@ export interface MessageReader {
   readonly name?: string;
   /** When the stream takes no more messages, in milliseconds since 1970. Missing: never. */
   readonly endsAtMs?: number;
+  /** Whether the client may send commands again over its next stream. Missing: it does not. */
+  readonly isRepeatable?: boolean;
+  /** Called if an earlier reader has answered messages of the same connection, before its node left memory. */
+  resumed?(): void;
   read(text: string): StreamedCommands;
 }
 

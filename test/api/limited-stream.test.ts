@@ -7,6 +7,7 @@ import { decodeLimitedStream, encodeLimitedStream } from "../../src/cluster/acce
 import { ClusterClient, type NodeAnswer } from "../../src/cluster/cluster-client.ts";
 import { RequestRates } from "../../src/node/request-rates.ts";
 import type { CallOutcome } from "../../src/protocol/calls.ts";
+import { newestRules } from "../../src/kv/rules.ts";
 import type { StreamNode } from "../../src/protocol/stream.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
 
@@ -18,6 +19,11 @@ class Leader implements StreamNode {
   private readonly cluster = new ClusterClient();
   private readonly rates = new RequestRates();
   private readonly target = new FakeNamespace().target(2000);
+
+  readonly rules = newestRules;
+  readonly isStopped = false;
+
+  proceed(): void {}
 
   async propose(commands: readonly Uint8Array[]): Promise<readonly CallOutcome[]> {
     const { answers } = await this.cluster.proposeAll(this.target, commands, false);

@@ -23,6 +23,9 @@ test("a message of a WebSocket stays short, however long the JSON of its results
   const result = found(new Uint8Array(3 * 1024 * 1024).fill(1));
   const results = [result, found(new Uint8Array([49])), result];
   const node: StreamNode = {
+    rules: 0,
+    isStopped: false,
+    proceed: () => undefined,
     propose: async (commands) => commands.map(() => done(encodeResult(result))),
     confirm: async () => done(new Uint8Array(0)),
     takeRequest: () => true,

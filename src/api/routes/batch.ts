@@ -9,12 +9,13 @@ import { type ApiContext, type ApiEnvironment, groupRequest } from "../group-req
 import { readText } from "../body-text.ts";
 import { runBatch } from "../../cluster/batch.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
-import { type IdempotencyKey, nameOfWrite, type StoreOutcome } from "../../cluster/store.ts";
+import { type IdempotencyKey, nameOfWrite } from "../../cluster/idempotency.ts";
+import type { StoreOutcome } from "../../cluster/store.ts";
 import { ApiError, errorJson } from "../../cluster/errors.ts";
 import { parseJsonText } from "../json-fields.ts";
 import { Breaks, pause } from "../../cluster/pause.ts";
 import { onlyMethods } from "../method.ts";
-import { OperationReader } from "../operations.ts";
+import { mayHaveExpiry, OperationReader } from "../operations.ts";
 import { resultJson } from "../operation-results.ts";
 import { headersWith, uncached } from "../respond.ts";
 import { idempotencyOf } from "../idempotency.ts";
@@ -91,9 +92,6 @@ async function readLines(request: Request): Promise<readonly Line[]> {
   }
   return read;
 }
-
-/** A name in JSON can have escapes. */
-const mayHaveExpiry = /expires_at|\\u/;
 
 function readLine(line: string, number: number): Line {
   const value = parseLine(line, number);

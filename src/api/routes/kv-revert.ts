@@ -1,7 +1,7 @@
 /** `POST /kv/{key}?revert=REVISION`: puts back the value that a key had. */
 
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
-import { revertResult, revertTxn } from "../../cluster/revert.ts";
+import { revertKeyTo, revertResult } from "../../cluster/revert.ts";
 import { StoreClient } from "../../cluster/store.ts";
 import { refuseBody } from "../body.ts";
 import { writeCompares } from "../conditions.ts";
@@ -20,11 +20,7 @@ export async function revertKey(cluster: ClusterClient, c: ApiContext): Promise<
   const compares = writeCompares(headers, key);
   const idempotencyKey = idempotencyOf(headers);
   await refuseBody(request.request, "A revert takes no body: the value comes from the history.");
-  const startMs = Date.now();
-  const store = new StoreClient(cluster, target);
-  const txn = await revertTxn(store, key, revision, compares);
-  const leftMs = Math.max(1, target.timeoutMs - (Date.now() - startMs));
-  const written = await store.withTimeout(leftMs).txn(txn, { idempotencyKey });
+  const written = await revertKeyTo(new StoreClient(cluster, target), { key, revision, compares, idempotencyKey });
   if (!written.txn.succeeded) throw preconditionFailed(written.txn.results[0], written);
   return putResponse(request, key, { ...written, result: revertResult(written.txn) });
 }

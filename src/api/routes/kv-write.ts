@@ -50,7 +50,8 @@ async function readPut({ request, headers, parameters }: GroupRequest, key: Uint
     keep_lease: parameters.firmFlag("keep_lease"),
   };
   const refuse = refuseWith("invalid_parameter");
-  lifetimeOf(words, Date.now(), refuse);
+  // A repeated request gets its first result, even if its moment of expiry has passed.
+  lifetimeOf(words, headers.has("idempotency-key") ? 0 : Date.now(), refuse);
   const value = await readBody(request);
   return (nowMs) => {
     const put = putOperation({ key, value, contentType, metadata, ...lifetimeOf(words, nowMs, refuse) });

@@ -14,7 +14,7 @@ import type { Parameters } from "../parameters.ts";
 import { parseInt64 } from "../parse.ts";
 import { jsonResponse } from "../respond.ts";
 import { StoreClient } from "../../cluster/store.ts";
-import { idempotencyKeyOf } from "../idempotency.ts";
+import { idempotencyKeyOf, idempotencyOf } from "../idempotency.ts";
 
 export function leaseRoutes(cluster: ClusterClient): Hono<ApiEnvironment> {
   const routes = new Hono<ApiEnvironment>();
@@ -76,7 +76,7 @@ async function keepAlive(cluster: ClusterClient, c: ApiContext): Promise<Respons
 /** Deletes the lease's keys, too. */
 async function revokeLease(cluster: ClusterClient, c: ApiContext): Promise<Response> {
   const { store, id } = leaseOf(cluster, c, []);
-  const { revision, position } = await store.revokeLease(id);
+  const { revision, position } = await store.revokeLease(id, idempotencyOf(c.req.raw.headers));
   return jsonResponse(200, { id, revision }, position);
 }
 

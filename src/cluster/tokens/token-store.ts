@@ -3,7 +3,7 @@
 import type { ClusterClient } from "../cluster-client.ts";
 import { ApiError, notUnderstood } from "../errors.ts";
 import type { Position } from "../position.ts";
-import { StoreClient } from "../store.ts";
+import { exactlyOnce, StoreClient } from "../store.ts";
 import type { Target } from "../target.ts";
 import type { Compare } from "../../kv/model.ts";
 import { conditional, deleteOperation, oneKey, putOperation } from "../../kv/operations.ts";
@@ -71,11 +71,11 @@ export class TokenStore {
     return { tokens, next, position };
   }
 
-  /** Does nothing if the id exists, which only an earlier attempt can have caused. */
+  /** A repetition must not bring back a token that was deleted in between. */
   async create(id: string, record: TokenRecord): Promise<Position> {
     const put = putOperation({ key: keyOf(id), value: encodeRecord(record) });
     const txn = conditional(put, [{ ...oneKey(keyOf(id)), target: "create", result: "equal", operand: 0 }], keyOf(id));
-    return (await this.store.txn(txn, { harmless: true })).position;
+    return (await this.store.txn(txn, exactlyOnce())).position;
   }
 
   /** Throws `not_found` for an unknown id. */
@@ -93,13 +93,12 @@ export class TokenStore {
 
   /** Throws `not_found` for an unknown id. */
   async delete(id: string): Promise<Position> {
-    const { txn, position, ambiguous } = await this.store.txn(
+    const { txn, position } = await this.store.txn(
       { kind: "txn", compares: [], success: [deleteOperation(oneKey(keyOf(id)))], failure: [] },
-      { harmless: true },
+      exactlyOnce(),
     );
     const [result] = txn.results;
-    // An earlier attempt may have deleted it.
-    if (result?.kind === "delete" && result.deleted === 0 && !ambiguous) throw unknownToken();
+    if (result?.kind === "delete" && result.deleted === 0) throw unknownToken();
     return position;
   }
 }

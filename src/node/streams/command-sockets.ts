@@ -95,6 +95,7 @@ export class CommandSockets {
     if (request === null) return;
     const kept = JSON.parse(decoder.decode(request)) as KeptStream;
     const reader = this.host.createReader(kept.name);
+    if (kept.answered !== 0) reader?.resumed?.();
     if (kept.answered !== null && reader !== null) this.serve(socket, kept, reader);
     else endRestarted(socket);
   }

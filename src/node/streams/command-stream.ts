@@ -59,7 +59,7 @@ export class CommandStream implements StreamNode {
   private open = { commands: 0, length: 0 };
   /** The messages whose commands are proposed and not answered. */
   private inFlight = 0;
-  private readonly sequence: CommandSequence = { refusal: null };
+  private sequence: CommandSequence;
   private started: Promise<unknown> = Promise.resolve();
   private answering: Promise<unknown> = Promise.resolve();
   /** Why the stream takes no more commands. */
@@ -71,6 +71,7 @@ export class CommandStream implements StreamNode {
     this.term = term;
     this.answered = answered ?? 0;
     this.host = host;
+    this.sequence = { refusal: null, stopsAtRefusal: host.reader.isRepeatable === true };
   }
 
   /** A new stream replaces an earlier one with this name. */
@@ -106,6 +107,19 @@ export class CommandStream implements StreamNode {
     const { opening: name, term, open } = this;
     const kept: KeptStream = { name, term, answered: open.commands === 0 ? this.answered : null };
     this.host.outlet.keep(encoder.encode(JSON.stringify(kept)));
+  }
+
+  get rules(): number {
+    const raft = this.host.running()?.driver.raft;
+    return raft === undefined ? 0 : Math.max(raft.log.lastRules, raft.commonRules);
+  }
+
+  get isStopped(): boolean {
+    return this.sequence.stoppedBy !== undefined;
+  }
+
+  proceed(): void {
+    this.sequence = { refusal: null, stopsAtRefusal: true };
   }
 
   async propose(commands: readonly Uint8Array[]): Promise<readonly CallOutcome[]> {
