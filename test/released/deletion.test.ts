@@ -7,19 +7,19 @@ import { SimulatedSystem } from "../system/simulated-system.ts";
 import { begin } from "../system/steps/step-kind.ts";
 import { TraceHash } from "../system/trace-hash.ts";
 import type { Reply } from "../system/record.ts";
-import { loadReleasedNode } from "./nodes.ts";
+import { loadRelease } from "./nodes.ts";
 
 vi.mock("cloudflare:workers", async () => await import("../fuzz/durable-object.ts"));
 
 const ids = ["n1", "n2", "n3"];
 
 test("a group of released nodes is deleted when they have been replaced, and stays deleted with them", async () => {
-  const released = await loadReleasedNode("1d6e049");
+  const { KeyValueNode: released } = await loadRelease("1d6e049");
   const members = ids.map((id) => ({ id, role: "voter" }) as const);
   const system = new SimulatedSystem({ ...drawSettings(1), members }, new TraceHash());
   const deploy = (release: typeof KeyValueNode): void => {
     for (const id of ids) {
-      const object = system.deployment["objectNamed"](`tenant/${id}`);
+      const object = system.deployment.objectNamed(`tenant/${id}`);
       object.nodeClass = release;
       object.crash();
     }

@@ -17,7 +17,7 @@ const ids = ["n1", "n2", "n3"];
 const logLimits = { keepEntries: 2, maxEntries: 4 };
 const plainFaults: ReadonlySet<string> = new Set(["crash", "cut-off", "cut-line", "take-down", "heal"]);
 const stepKinds = [...keySteps, ...faultSteps.filter(({ name }) => plainFaults.has(name)), ...timeSteps].filter(
-  // In the release, a batch in a session may take effect twice.
+  // In the first release, a batch in a session may take effect twice.
   ({ name }) => name !== "count-in-session",
 );
 

@@ -1,7 +1,7 @@
-/** Deploys in which nodes of the first release and of today form one group, node by node and back, in virtual time. */
+/** Deploys in which nodes of a release and of today form one group, node by node and back, in virtual time. */
 
 import { expect, test, vi } from "vitest";
-import { loadReleasedNode } from "./nodes.ts";
+import { loadRelease, releases } from "./nodes.ts";
 import { upgrade } from "./upgrade-run.ts";
 
 vi.mock("cloudflare:workers", async () => await import("../fuzz/durable-object.ts"));
@@ -9,14 +9,18 @@ vi.mock("cloudflare:workers", async () => await import("../fuzz/durable-object.t
 /** A bound for what hangs, not for what is slow on a busy machine. */
 const timeout = 240_000;
 
-test("clients are told the committed, and all nodes end with the same state", { timeout }, async () => {
-  const released = await loadReleasedNode("1d6e049");
-  let snapshots = 0;
-  for (let seed = 1; seed <= 2; seed += 1) {
-    const result = await upgrade(seed, released, { manyKeys: 40 });
-    expect([seed, result.failure]).toEqual([seed, null]);
-    snapshots += result.snapshots;
-  }
-  // Nodes have taken them from nodes of the other release.
-  expect(snapshots).toBeGreaterThan(0);
-});
+test.each(releases)(
+  "from %s on, clients are told the committed, and all nodes end with the same state",
+  { timeout },
+  async (commit) => {
+    const { KeyValueNode: released } = await loadRelease(commit);
+    let snapshots = 0;
+    for (let seed = 1; seed <= 2; seed += 1) {
+      const result = await upgrade(seed, released, { manyKeys: 40 });
+      expect([seed, result.failure]).toEqual([seed, null]);
+      snapshots += result.snapshots;
+    }
+    // Nodes have taken them from nodes of the other release.
+    expect(snapshots).toBeGreaterThan(0);
+  },
+);

@@ -1,6 +1,7 @@
 /** The deployed product: isolates of the Worker, and the objects of the nodes. */
 
 import type { Env, Timing } from "../../src/env.ts";
+import { KeyValueNode } from "../../src/kv-node.ts";
 import { internalOrigin, type MemberSpecification } from "../../src/protocol/calls.ts";
 import { Breach } from "./breach.ts";
 import { exchange, type Runtime } from "./exchange.ts";
@@ -18,6 +19,8 @@ type FetchOptions = Parameters<typeof exchange>[1]["init"];
 export class Deployment {
   readonly objects = new Map<string, StoredObject>();
   readonly isolates: Isolate[] = [];
+  /** The class of objects that are created from now on. */
+  nodeClass = KeyValueNode;
   private readonly runtime: Runtime;
   private readonly settings: DeploymentSettings;
 
@@ -43,18 +46,20 @@ export class Deployment {
     for (const object of this.objects.values()) object.close();
   }
 
-  private objectNamed(name: string): StoredObject {
+  /** The object `group/node`, created on first use. */
+  objectNamed(name: string): StoredObject {
     const known = this.objects.get(name);
     if (known !== undefined) return known;
     const object = new StoredObject(name, this.runtime, this.envOf(name), (reason) => {
       this.runtime.timeline.fail(new Breach("a node stays whole", `${name} ended itself: ${reason}`));
     });
+    object.nodeClass = this.nodeClass;
     this.objects.set(name, object);
     return object;
   }
 
   /** The environment of an isolate or object with this name. */
-  private envOf(from: string): Env {
+  envOf(from: string): Env {
     const { members, timing } = this.settings;
     const getByName = (name: string): { fetch: (url: string, init: FetchOptions) => Promise<VirtualResponse> } => ({
       fetch: (url, init) => {

@@ -1,0 +1,106 @@
+/** Creates a deleted group again during a deploy, and after a Worker of the former release has begun that. */
+
+import { afterEach, beforeAll, beforeEach, expect, test, vi } from "vitest";
+import { KeyValueNode } from "../../src/kv-node.ts";
+import { internalPath } from "../../src/protocol/calls.ts";
+import { drawSettings } from "../system/settings.ts";
+import { SimulatedSystem } from "../system/simulated-system.ts";
+import { begin } from "../system/steps/step-kind.ts";
+import { TraceHash } from "../system/trace-hash.ts";
+import { loadRelease, type Release } from "./nodes.ts";
+
+vi.mock("cloudflare:workers", async () => await import("../fuzz/durable-object.ts"));
+
+const ids = ["n1", "n2", "n3"];
+/** The positions of the isolates. */
+const [former, present] = [0, 1];
+const recreate = "?recreate=true&timeout=5s";
+
+let release: Release;
+let system: SimulatedSystem;
+
+beforeAll(async () => {
+  release = await loadRelease("75fb1e0");
+});
+
+beforeEach(async () => {
+  const members = ids.map((id) => ({ id, role: "voter" }) as const);
+  system = new SimulatedSystem({ ...drawSettings(1), members }, new TraceHash());
+  Object.assign(system.deployment.isolates[former]!, { app: release.default });
+  deploy(release.KeyValueNode, ...ids);
+  expect([await ask(present, "PUT", "/kv/old"), await ask(present, "DELETE", "?confirm=tenant")]).toEqual([201, 200]);
+});
+
+afterEach(() => system.close());
+
+function deploy(nodeClass: typeof KeyValueNode, ...nodes: readonly string[]): void {
+  for (const id of nodes) Object.assign(system.deployment.objectNamed(`tenant/${id}`), { nodeClass }).crash();
+}
+
+function takeDown(id: string): void {
+  Object.assign(system.deployment.objectNamed(`tenant/${id}`), { isDown: true }).crash();
+}
+
+async function ask(isolate: number, method: string, path: string): Promise<number | undefined> {
+  const asked = system.clientOf(isolate).ask({ kind: "other" }, method, `groups/tenant${path}`);
+  await system.until(begin(asked), 60_000);
+  return (await asked)?.status;
+}
+
+/** Expects a new group with the key, which survives the loss of any one node. */
+async function expectWhole(key: string): Promise<void> {
+  for (const id of ids) {
+    takeDown(id);
+    expect([await ask(present, "GET", `/kv/${key}`), await ask(present, "GET", "/kv/old")]).toEqual([200, 404]);
+    system.heal();
+    await ask(present, "PUT", "/kv/other");
+    await system.pass(2000);
+  }
+}
+
+test("a majority of new nodes begins the group, and the last node joins after its upgrade", async () => {
+  deploy(KeyValueNode, "n1");
+  expect(await ask(present, "PUT", recreate)).toBe(503);
+  expect(await ask(present, "PUT", "/kv/early?timeout=2s")).toBeOneOf([410, 503]);
+  deploy(KeyValueNode, "n2");
+  expect(await ask(present, "PUT", recreate)).toBe(200);
+  expect(await ask(present, "PUT", "/kv/order")).toBe(201);
+  expect(await ask(former, "PUT", recreate)).toBe(200);
+  deploy(KeyValueNode, "n3");
+  await ask(present, "PUT", "/kv/other");
+  await system.pass(2000);
+  await expectWhole("order");
+});
+
+test("the former Worker creates one group on new nodes", async () => {
+  deploy(KeyValueNode, ...ids);
+  takeDown("n1");
+  expect(await ask(former, "PUT", recreate)).toBe(503);
+  system.heal();
+  expect([await ask(former, "PUT", recreate), await ask(former, "PUT", "/kv/order")]).toEqual([200, 201]);
+  await expectWhole("order");
+});
+
+test("a group that the former release has begun on one node keeps its writes, also while that node is away", async () => {
+  takeDown("n2");
+  expect(await ask(former, "PUT", recreate)).toBe(503);
+  expect(await ask(former, "PUT", "/kv/order")).toBe(201);
+  system.heal();
+  deploy(KeyValueNode, ...ids);
+  takeDown("n1");
+  expect([await ask(present, "PUT", recreate), await ask(former, "PUT", recreate)]).toEqual([503, 503]);
+  system.heal();
+  expect(await ask(present, "PUT", recreate)).toBe(200);
+  await expectWhole("order");
+});
+
+test("a creation that reached no node is completed, or deleted if a node is gone for good", async () => {
+  system.network.rules.add(({ what }) => (what === internalPath.create ? { kind: "lost", noticedAfterMs: 1 } : null));
+  expect(await ask(former, "PUT", recreate)).toBe(503);
+  deploy(KeyValueNode, ...ids);
+  expect([await ask(present, "PUT", recreate), await ask(present, "DELETE", "?confirm=tenant")]).toEqual([200, 200]);
+  expect(await ask(former, "PUT", recreate)).toBe(503);
+  takeDown("n1");
+  expect([await ask(present, "PUT", recreate), await ask(present, "DELETE", "?confirm=tenant")]).toEqual([503, 202]);
+  expect([await ask(present, "PUT", recreate), await ask(present, "PUT", "/kv/order")]).toEqual([200, 201]);
+});
