@@ -1,6 +1,7 @@
 /** All deliberate bugs that the search must notice. */
 
 import { type Mutant, mutants } from "./mutants.ts";
+import { storeMutants } from "./store-mutants.ts";
 import { streamMutants } from "./stream-mutants.ts";
 
-export const allMutants: readonly Mutant[] = [...mutants, ...streamMutants];
+export const allMutants: readonly Mutant[] = [...mutants, ...streamMutants, ...storeMutants];

@@ -16,6 +16,7 @@ export type Promised =
   | "one group of one name"
   | "a deleted group stays deleted"
   | "a group recovers from faults"
+  | "replicas are equal"
   | "a node stays whole";
 
 export class Breach extends Error {

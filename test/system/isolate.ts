@@ -2,7 +2,7 @@
 
 import { createApp } from "../../src/app.ts";
 import type { Env } from "../../src/env.ts";
-import type { Callee, Server } from "./exchange.ts";
+import { type Callee, connectionLost, type Server } from "./exchange.ts";
 import type { VirtualRequest, VirtualResponse } from "./http.ts";
 import { Actor } from "./timeline.ts";
 
@@ -20,6 +20,7 @@ export class Isolate implements Callee, Server {
   }
 
   receive(): Server {
+    if (!this.actor.alive) throw connectionLost();
     return this;
   }
 

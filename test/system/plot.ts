@@ -2,12 +2,15 @@
 
 import { Random } from "../sim/random.ts";
 import type { SimulatedSystem } from "./simulated-system.ts";
+import { compactionSteps } from "./steps/compaction.ts";
 import { diskSteps } from "./steps/disks.ts";
 import { faultSteps } from "./steps/faults.ts";
 import { groupSteps } from "./steps/groups.ts";
 import { keySteps } from "./steps/keys.ts";
+import { limitSteps } from "./steps/limits.ts";
 import { memberSteps } from "./steps/members.ts";
 import { placeSteps } from "./steps/places.ts";
+import { recreationSteps } from "./steps/recreation.ts";
 import { streamSteps } from "./steps/streams.ts";
 import { timeSteps } from "./steps/time.ts";
 import type { Phase, StepKind } from "./steps/step-kind.ts";
@@ -28,6 +31,9 @@ const stepKinds: readonly StepKind[] = [
   ...diskSteps,
   ...streamSteps,
   ...groupSteps,
+  ...recreationSteps,
+  ...limitSteps,
+  ...compactionSteps,
 ];
 const choices = 10_000;
 
@@ -75,6 +81,34 @@ export function drawGroupPlot(random: Random): Plot {
   return ["tenant-put", ...names].map((name) => stepOf(name, random.below(choices)));
 }
 
+/** Draws steps that create a deleted group again, while nodes, calls and isolates fail and clients write. */
+export function drawRecreationPlot(random: Random): Plot {
+  const faults = ["tenant-late", "tenant-late", "tenant-cut", "tenant-down", "tenant-crash", "end-isolate", "heal"];
+  const requests = ["tenant-keep", "tenant-keep", "tenant-keep", "tenant-recreate", "tenant-delete", "pause"];
+  const some = (names: readonly string[]): string[] =>
+    Array.from({ length: random.below(3) }, () => random.pick(names));
+  const attempts = Array.from({ length: 1 + random.below(3) }, () => [
+    ...some(faults),
+    "tenant-recreate",
+    ...some(requests),
+  ]);
+  const names = ["tenant-put", ...(random.chance(0.2) ? some(faults) : []), "tenant-delete", ...attempts.flat()];
+  return names.map((name) => stepOf(name, random.below(choices)));
+}
+
+/** Draws steps that meet lowered limits of the store, on nodes that restart and so merge their keys at different times. */
+export function drawLimitPlot(random: Random): Plot {
+  const steps = ["put-many", "put-many", "read-past", "read-sorted", "delete-many", "watch", "overtake-watch"];
+  const faults = ["crash", "crash", "replace", "cut-off", "ambush", "heal", "rest"];
+  const names = Array.from({ length: 4 + random.below(6) }, () => random.pick(random.chance(0.7) ? steps : faults));
+  return ["low-limits", "put-many", ...names].map((name) => stepOf(name, random.below(choices)));
+}
+
+/** Lets the same steps happen to a group whose numbers have 16 digits. */
+export function withLargeNumbers(plot: Plot): Plot {
+  return [...plot, stepOf("large-numbers", 0)];
+}
+
 /** Empty if no kind of this phase was chosen. */
 function drawStep(random: Random, chosen: readonly StepKind[], phase: Phase): Step[] {
   const candidates = chosen.filter((kind) => kind.phase === phase);
@@ -102,6 +136,11 @@ function stepOf(name: string, choice: number): Step {
   const kind = stepKinds.find((known) => known.name === name);
   if (kind === undefined) throw new Error(`there is no step ${name}`);
   return { kind, choice };
+}
+
+/** Sets up the deployment that the steps ask for. */
+export async function prepare(plot: Plot, system: SimulatedSystem): Promise<void> {
+  for (const { kind, choice } of plot) await kind.prepare?.(system, new Random(choice, kind.name));
 }
 
 /** Runs the steps in order. Some begin before the previous ones have ended. */

@@ -22,11 +22,11 @@ export type Intent =
   | { readonly kind: "members" }
   | { readonly kind: "change"; readonly action: string; readonly id: string }
   | { readonly kind: "recover"; readonly node: string }
-  /** A request for the second group. */
-  | { readonly kind: "tenant"; readonly action: TenantAction }
+  /** A request for another group than the default one. `key` is one that no other request writes. */
+  | { readonly kind: "tenant"; readonly action: TenantAction; readonly key?: string }
   | { readonly kind: "other" };
 
-export type TenantAction = "put" | "delete" | "recreate" | "recover";
+export type TenantAction = "put" | "delete" | "recreate" | "recover" | "other";
 
 export type Json = Readonly<Record<string, unknown>>;
 

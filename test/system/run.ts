@@ -3,7 +3,17 @@
 import { Random } from "../sim/random.ts";
 import { begin } from "./steps/step-kind.ts";
 import { checkPromises } from "./checks/check-promises.ts";
-import { drawDiskPlot, drawGroupPlot, drawPlot, type Plot, play } from "./plot.ts";
+import {
+  drawDiskPlot,
+  drawGroupPlot,
+  drawLimitPlot,
+  drawPlot,
+  drawRecreationPlot,
+  type Plot,
+  play,
+  prepare,
+  withLargeNumbers,
+} from "./plot.ts";
 import { drawSettings } from "./settings.ts";
 import { SimulatedSystem } from "./simulated-system.ts";
 import { type Listener, TraceHash } from "./trace-hash.ts";
@@ -43,16 +53,26 @@ export async function run(seed: number, { plot = drawPlotOf(seed), listener }: R
   return { seed, plot, failure, events, simulatedMs, requests: record.length, hash: trace.value };
 }
 
-/** One in ten seeds has small disks, and one in ten a second group. */
+/** Each of these has about one seed in ten. */
+const specialPlots = {
+  disks: drawDiskPlot,
+  groups: drawGroupPlot,
+  recreation: drawRecreationPlot,
+  limits: drawLimitPlot,
+};
+
 function drawPlotOf(seed: number): Plot {
-  const disks = new Random(seed, "disks");
-  if (disks.chance(0.1)) return drawDiskPlot(disks);
-  const groups = new Random(seed, "groups");
-  return groups.chance(0.1) ? drawGroupPlot(groups) : drawPlot(new Random(seed, "plot"));
+  const special = Object.entries(specialPlots).flatMap(([name, draw]) => {
+    const random = new Random(seed, name);
+    return random.chance(0.1) ? [draw(random)] : [];
+  });
+  const plot = special[0] ?? drawPlot(new Random(seed, "plot"));
+  return new Random(seed, "numbers").chance(0.2) ? withLargeNumbers(plot) : plot;
 }
 
 async function runSteps(system: SimulatedSystem, plot: Plot): Promise<Error | null> {
   try {
+    await prepare(plot, system);
     await bootstrap(system);
     await play(plot, system);
     system.runtime.note("plot", "heals and ends");

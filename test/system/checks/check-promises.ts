@@ -13,6 +13,7 @@ import { historyOf } from "./store-changes.ts";
 import { checkMembers } from "./members.ts";
 import { checkOrder } from "./order.ts";
 import { checkPlaces, checkRevocations } from "./places.ts";
+import { checkRecreation } from "./recreation.ts";
 import { checkRoom } from "./room.ts";
 import { CommittedHistory } from "./committed-history.ts";
 import { checkStream } from "./streams.ts";
@@ -32,6 +33,7 @@ export async function checkPromises(system: SimulatedSystem): Promise<void> {
     demand(!isLate, "every request is answered", () => describe(asked));
   }
   await checkGroups(system);
+  await checkRecreation(system);
   if (!isViable(system)) return;
   checkPromotions(system);
   const leases = await wake(system);

@@ -22,6 +22,8 @@ export interface StepKind {
   readonly phase: Phase;
   /** The relative frequency within its phase. */
   readonly weight: number;
+  /** Changes the deployment before its first request, wherever the step is in its plot. */
+  prepare?(system: SimulatedSystem, random: Random): Promise<void> | void;
   /** Begins a step, whose details are drawn from `random`. */
   act(system: SimulatedSystem, random: Random): Done;
 }

@@ -1,0 +1,43 @@
+/** Deliberate bugs that only the limits of the store, or the creation of a group after its deletion, bring to light. */
+
+import { positionOf } from "../../src/kv/watch/history-position.ts";
+import { WatchHub } from "../../src/kv/watch/watch-hub.ts";
+import { LifecycleCalls } from "../../src/node/lifecycle-calls.ts";
+import type { NodeName } from "../../src/node/node-lifecycle.ts";
+import { parseJson } from "../../src/protocol/json.ts";
+import type { FoundRequest } from "../../src/protocol/membership.ts";
+import { patchMethod } from "../sim/patch.ts";
+import type { Mutant } from "./mutants.ts";
+
+export const storeMutants: readonly Mutant[] = [
+  {
+    name: "each founder begins a group alone, and the later one replaces the other",
+    shape: "tenant-put tenant-delete tenant-late tenant-recreate tenant-keep pause tenant-recreate tenant-keep",
+    withinSeeds: 10,
+    breaks: "what was acknowledged is there",
+    install: () =>
+      patchMethod(LifecycleCalls.prototype, "found", (_, [name, body], original) => {
+        const { epoch } = parseJson(body as Uint8Array) as FoundRequest;
+        const startMs = Date.now();
+        const founding = {
+          generation: Math.floor(startMs / 1000),
+          startMs,
+          voters: [(name as NodeName).node],
+          learners: [],
+        };
+        return original(name, new TextEncoder().encode(JSON.stringify({ epoch, founding })));
+      }),
+  },
+  {
+    name: "a watch looks up its position after a compaction, and skips changes",
+    shape: "overtake-watch overtake-watch",
+    withinSeeds: 10,
+    breaks: "a watch misses nothing",
+    install: () =>
+      patchMethod(WatchHub.prototype, "continueAt", (self, [watcher, revision, rows]) => {
+        const hub = self as unknown as WatchHub;
+        const position = positionOf(hub["parts"].history, Number(revision), Number(rows), hub["published"]);
+        hub["fallBehind"](watcher as Parameters<WatchHub["fallBehind"]>[0], position);
+      }),
+  },
+];
