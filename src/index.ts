@@ -8,6 +8,7 @@
 
 export type {
   CommittedCommand,
+  DigestPart,
   Sink,
   Sql,
   SqlCursor,
@@ -16,6 +17,7 @@ export type {
   StateMachine,
   Subscription,
 } from "./state-machine.ts";
+export { digestTables } from "./sql/digest-tables.ts";
 export { maxCommandBytes } from "./node/batches.ts";
 export { ReplicatedObject } from "./node/replicated-object.ts";
 
@@ -66,6 +68,7 @@ export {
   type SubscribeRequest,
 } from "./cluster/cluster-client.ts";
 export { maxBatchBytes, maxBatchCommands } from "./protocol/batch.ts";
+export { failingEntries, type FailingEntry, skipEntry, type SkippedEntry } from "./cluster/skip-entry.ts";
 export type { Target } from "./cluster/target.ts";
 export { KeyValueNode } from "./kv-node.ts";
 export { KeyValueMachine } from "./kv/machine.ts";

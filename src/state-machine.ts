@@ -70,6 +70,17 @@ export interface LateSteps extends Iterator<unknown, Uint8Array, void> {
   readonly heldBytes?: number;
 }
 
+/** The digest of one part of a state (`StateMachine.digest`). The texts travel in a header, so keep them short. */
+export interface DigestPart {
+  /** Only digests of the same version are compared. Change it when equal states get other digests. */
+  readonly version: string;
+  readonly value: string;
+  /** Where the next part begins. Empty after the last one. */
+  readonly next: string;
+  /** About how many short rows could have been read in the same time. */
+  readonly work: number;
+}
+
 /**
  * A deterministic state machine over SQL (Raft paper, section 2). Every node applies the same commands in the same
  * order and must reach the same state. So `apply` may use the command, its time and the tables, but no other clock, no
@@ -148,6 +159,17 @@ export interface StateMachine {
    * ends what a client holds, such as a lock. Missing: no request is urgent.
    */
   isUrgent?(request: Uint8Array, kind: "command" | "query"): boolean;
+
+  /**
+   * Returns the digest of one part of the present state, without writing anything. The nodes of an active group compare one
+   * part after another, each after the same entry. A node whose digest differs from the majority's stops serving and voting,
+   * and is rebuilt from a snapshot. So the result must follow from the log alone, and not from restarts, snapshots or the
+   * sizes of batches. `digestTables` computes it for tables that are equal on all nodes. Missing: states are not compared.
+   *
+   * @param from the `next` of an earlier part, of any node and any earlier state. Empty for the first part
+   * @param work about how many short rows to read
+   */
+  digest?(from: string, work: number): DigestPart;
 
   /** @deprecated Use `predictResult`. */
   foresee?(command: CommittedCommand): Uint8Array | null;

@@ -85,6 +85,8 @@ const statusOf = {
   group_alive: 409,
   /** Another reachable node has a newer log than the chosen survivor. */
   newer_survivor: 409,
+  /** No node has failed at this entry, or a node has applied it. */
+  not_skippable: 409,
   overloaded: 429,
   /** The storage of a node is nearly full. Only writes that enlarge the store are refused. */
   store_full: 507,

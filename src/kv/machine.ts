@@ -2,6 +2,7 @@
 
 import type {
   CommittedCommand,
+  DigestPart,
   FinishLater,
   LeaderView,
   Sink,
@@ -25,6 +26,7 @@ import { encodeResult } from "./result-codec.ts";
 import { exactRules, newestRules, originRules, trimRules } from "./rules.ts";
 import { AutoCompaction, HistoryCompaction, type Retention } from "./store/compaction.ts";
 import { Commands } from "./store/commands.ts";
+import { digestStore } from "./store/digest.ts";
 import { isUrgentCommand, isUrgentQuery } from "./urgent.ts";
 import { Growth } from "./store/growth.ts";
 import { defaultIndexLimits, type IndexLimits } from "./store/key-index.ts";
@@ -179,6 +181,10 @@ export class KeyValueMachine implements StateMachine {
     if (decoded === undefined) return encodeAnswer(this.refused({ reason: "malformed" }));
     const answer = yield* this.queries.steps(decoded, timeMs);
     return answer && encodeAnswer(answer);
+  }
+
+  digest(from: string, work: number): DigestPart {
+    return digestStore(this.sql, this.parts, from, work);
   }
 
   nextTimerMs(): number | null {

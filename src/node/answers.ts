@@ -31,12 +31,13 @@ export function answerParts({ body, headers }: ResponseParts, by: AnsweredBy): R
 }
 
 /** Builds the response to a peer, whose frame carries everything else. */
-export function answerPeer(frame: ResponseParts, node: string, rules: number, store: string): Response {
+export function answerPeer(frame: ResponseParts, node: string, rules: number, store: string, note: string): Response {
   const headers = {
     ...frame.headers,
     [internalHeader.node]: node,
     [internalHeader.rules]: String(rules),
     [internalHeader.store]: store,
+    [internalHeader.note]: note,
   };
   return new Response(frame.body, { headers });
 }

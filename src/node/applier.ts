@@ -20,8 +20,17 @@ export type Results = ReadonlyMap<number, Uint8Array | LateResult["steps"]>;
 
 const noResult = new Uint8Array(0);
 
+/** Identifies an entry of the log. */
+export type EntryId = Pick<Entry, "index" | "term">;
+
 export class Applier {
   machine: StateMachine;
+  /** The last entry that the state includes. The core also counts the commands that wait as applied. */
+  stateIndex = 0;
+  /** Entries that have no effect. */
+  skips: readonly EntryId[] = [];
+  /** The entry that the state machine is applying, if that is a single one. An exception leaves it here. */
+  applying: EntryId | null = null;
   /** Whether commands were applied, or a snapshot was installed, since subscribers were last notified. */
   hasUnpublished = false;
   private readonly host: DriverHost;
@@ -36,6 +45,8 @@ export class Applier {
     readonly entries: readonly Entry[];
     readonly results: readonly Uint8Array[] | null;
   } | null = null;
+  /** See `lookAt`. */
+  private waitingLook: { readonly index: number; readonly look: (isThere: boolean) => void } | null = null;
   /** When the scheduled call of `flush` comes. */
   private flushAtMs = 0;
 
@@ -164,29 +175,70 @@ export class Applier {
   /** Whether these entries will change the definitions of tables. */
   changesTables(committed: readonly Entry[]): boolean {
     const { machine } = this;
-    return machine.changesTables?.(committed.filter((entry) => entry.kind === "command").map(commandOf)) === true;
+    return machine.changesTables?.(this.commandsIn(committed)) === true;
+  }
+
+  /**
+   * Calls `look` when the state is that after an entry, even in the middle of a batch, or with false if it has passed that
+   * entry. Replaces an earlier request.
+   */
+  lookAt(index: number, look: (isThere: boolean) => void): void {
+    this.waitingLook = { index, look };
+    this.reached(this.stateIndex);
+  }
+
+  /** Called when a snapshot has replaced the state. */
+  replace(machine: StateMachine, index: number): void {
+    this.machine = machine;
+    this.stateIndex = index;
+    this.waitingLook = null;
   }
 
   /** Applies committed commands to the state machine. Must run in the transaction that also saves the applied index. */
   apply(committed: readonly Entry[]): Results {
     this.predicted = null;
-    const commands = committed.filter((entry) => entry.kind === "command").map(commandOf);
+    const count = committed.findIndex(({ index }) => index === this.waitingLook?.index) + 1;
+    if (count > 0 && count < committed.length) {
+      return new Map([...this.apply(committed.slice(0, count)), ...this.apply(committed.slice(count))]);
+    }
+    const results = this.applyCommands(this.commandsIn(committed));
+    this.reached(committed.at(-1)?.index ?? this.stateIndex);
+    return results;
+  }
+
+  private reached(index: number): void {
+    this.stateIndex = index;
+    const waiting = this.waitingLook;
+    if (waiting === null || waiting.index > index) return;
+    this.waitingLook = null;
+    waiting.look(waiting.index === index);
+  }
+
+  private commandsIn(entries: readonly Entry[]): readonly CommittedCommand[] {
+    return entries.filter((entry) => entry.kind === "command" && !isAmong(entry, this.skips)).map(commandOf);
+  }
+
+  private applyCommands(commands: readonly CommittedCommand[]): Results {
     if (commands.length === 0) return new Map();
     const rules = commands.at(-1)?.rules ?? 0;
     assert(rules < firstGuardedRules || rules <= (this.machine.rules ?? 0), "the log needs a newer state machine");
     const late = new Map<number, LateResult["steps"]>();
+    this.applying = commands.length === 1 ? (commands[0] ?? null) : null;
     const results = this.machine.apply(commands, (index, begin) => {
       const term = commands.find((command) => command.index === index)?.term ?? 0;
       if (this.waiters.awaits(index, term)) late.set(index, begin());
     });
     assert(results.length === commands.length, "the state machine must return one result for each command");
+    this.applying = null;
     return new Map(commands.map(({ index }, position) => [index, late.get(index) ?? results[position] ?? noResult]));
   }
 
   /** Returns the results of applied commands to their callers. */
   applied(committed: readonly Entry[], results: Results, nowMs: number): void {
     for (const entry of committed) {
-      this.settle(entry, results.get(entry.index) ?? noResult, nowMs);
+      // To its caller, a skipped command is like one that another leader's entry has replaced. No entry has term 0.
+      const settled = isAmong(entry, this.skips) ? { ...entry, term: 0 } : entry;
+      this.settle(settled, results.get(entry.index) ?? noResult, nowMs);
       this.observe(entry, nowMs);
     }
   }
@@ -223,7 +275,7 @@ export class Applier {
     const earlier = held.entries.map(commandOf);
     const results: Uint8Array[] = [];
     for (const entry of entries) {
-      if (entry.kind !== "command") return null;
+      if (entry.kind !== "command" || isAmong(entry, this.skips)) return null;
       const command = commandOf(entry);
       try {
         const result =
@@ -263,6 +315,10 @@ export function onlySendsMessages(ready: Ready): boolean {
 /** Whether a turn at most stores entries and sends messages, apart from the entries that it applies. */
 function onlyStoresEntries(ready: Ready): boolean {
   return onlySendsMessages({ ...ready, entries: [], committed: [] });
+}
+
+export function isAmong({ index, term }: EntryId, entries: readonly EntryId[]): boolean {
+  return entries.some((entry) => entry.index === index && entry.term === term);
 }
 
 function commandOf({ index, term, timeMs, data, rules = 0 }: Entry): CommittedCommand {

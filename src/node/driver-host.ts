@@ -5,6 +5,8 @@ import type { Configuration } from "../raft/configuration.ts";
 import type { NodeId } from "../raft/entry.ts";
 import type { Message } from "../raft/message.ts";
 import type { RoleName } from "../raft/role.ts";
+import type { ReplicaStorage } from "./replica/replica-record.ts";
+import type { ReplicaObserver } from "./replica/replica.ts";
 import type { SnapshotObserver, SnapshotsHost } from "./snapshot/snapshots.ts";
 import type { NodeStorage } from "./storage/storage.ts";
 
@@ -43,6 +45,9 @@ export interface DriverHost extends SnapshotsHost {
   /** Returns evenly distributed numbers from 0 (included) to 1 (excluded). */
   random(): number;
   readonly observer: DriverObserver;
+  /** Missing: what the node knows about its state's comparison with others is lost at a restart. */
+  readonly replicaStorage?: ReplicaStorage | undefined;
+  readonly replicaObserver?: ReplicaObserver;
 }
 
 /** Observes events. An observer must not change anything. */

@@ -12,13 +12,15 @@ import type { RaftOptions } from "../raft/options.ts";
 import { Raft } from "../raft/raft.ts";
 import type { TransferOutcome } from "../raft/transfer.ts";
 import { ApplyPace } from "./apply-pace.ts";
-import { Applier } from "./applier.ts";
+import { Applier, type EntryId } from "./applier.ts";
 import type { DriverHost } from "./driver-host.ts";
 import type { CommandSequence } from "./proposal-batcher.ts";
 import { Preparation } from "./preparation.ts";
 import { Proposals } from "./proposals.ts";
 import { ReadyHandler } from "./ready-handler.ts";
 import { ReadRequests } from "./read-requests.ts";
+import { decodeNote, emptyNote, type Skip } from "./replica/note.ts";
+import { Replica } from "./replica/replica.ts";
 import { RequestGate } from "./request-gate.ts";
 import { Outbox } from "./transport/outbox.ts";
 import { Reads } from "./reads.ts";
@@ -33,8 +35,15 @@ import { ConditionWaiters } from "./condition-waiters.ts";
 
 export type { DriverHost, DriverObserver } from "./driver-host.ts";
 
+/** The caller asks another node, as it does after any refusal with this code. */
+const divergent: Refused = {
+  ...notLeader,
+  message: "this node's state differs from the majority's, and is being rebuilt",
+};
+
 export class Driver {
   readonly raft: Raft;
+  readonly replica: Replica;
   private readonly host: DriverHost;
   private readonly snapshots: Snapshots;
   private readonly applier: Applier;
@@ -55,6 +64,8 @@ export class Driver {
   private readonly outbox: Outbox;
   private lastChange = "";
   private configuration: Configuration;
+  /** Whether elections were last forbidden because of this node's state. */
+  private wasDivergent = false;
 
   constructor(options: RaftOptions, stored: StoredNode, host: DriverHost, nowMs: number) {
     this.host = host;
@@ -98,7 +109,23 @@ export class Driver {
     );
     this.readRequests = new ReadRequests(this.raft, this.applier, this.reads, this.waiters, this.gate, turns);
     const { raft, applier, snapshots, readRequests, subscriptions, outbox } = this;
-    this.readyHandler = new ReadyHandler({ host, raft, applier, snapshots, readRequests, subscriptions, outbox });
+    applier.stateIndex = stored.log.appliedIndex;
+    const replica = new Replica({
+      raft,
+      applier,
+      storage: host.replicaStorage,
+      observer: host.replicaObserver,
+      transaction: (work) => host.storage.transaction(work),
+      diverged: (atMs) => this.diverged(atMs),
+      peerIs: (peer, isDivergent, atMs) => {
+        if (!snapshots.peerIs(peer, isDivergent, atMs)) return;
+        applier.applyDeferred(atMs);
+        snapshots.rebuild(peer, applier.machine.tables);
+      },
+    });
+    this.replica = replica;
+    const parts = { host, raft, applier, snapshots, replica, readRequests, subscriptions, outbox };
+    this.readyHandler = new ReadyHandler(parts);
     this.timer.tell(host.machine);
     this.configuration = stored.configuration;
     this.turn(nowMs, () => this.configurationChanged(nowMs));
@@ -126,6 +153,34 @@ export class Driver {
       },
       answering,
     );
+  }
+
+  /**
+   * Receives the note that came with a peer's call or response (`Replica.noteFor`), before its messages.
+   *
+   * @param note null if there was none
+   */
+  receiveNote(peer: NodeId, note: string | null, nowMs: number): void {
+    if (this.isInactive) return;
+    // Nearly every call brings one of these, which give the core nothing to do.
+    if (note === null || note === emptyNote) this.replica.heard(peer, note === null ? null : {}, nowMs);
+    else this.turn(nowMs, () => this.replica.heard(peer, decodeNote(note), nowMs));
+  }
+
+  /** Records that an entry is not to be applied, even while this node is paused. */
+  skip(skip: Skip, nowMs: number): void {
+    this.guard(() => this.replica.skip(skip, nowMs));
+    this.turn(nowMs, () => {});
+  }
+
+  /** The entry at which the state machine has thrown, if it has and the entry is known. */
+  get failedEntry(): EntryId | null {
+    return this.applier.applying;
+  }
+
+  /** Whether a peer has told this leader that it waits to be rebuilt. */
+  isDivergent(peer: NodeId): boolean {
+    return this.snapshots.isDivergent(peer);
   }
 
   /** Receives a page of a snapshot. */
@@ -243,6 +298,7 @@ export class Driver {
 
   /** Returns why this node cannot serve a subscriber now, or null if it can. */
   mayServe(): Refused | null {
+    if (this.replica.isDivergent) return divergent;
     return this.isInactive ? notLeader : this.subscriptions.refusal;
   }
 
@@ -327,6 +383,7 @@ export class Driver {
     bounds: ReadBounds = {},
   ): Promise<CallOutcome> {
     if (this.stopped) return Promise.resolve(notLeader);
+    if (this.replica.isDivergent) return Promise.resolve(divergent);
     if (consistency === "stale") this.applyWaiting(nowMs);
     return this.readRequests.answer({ query, expiresAtMs }, consistency, nowMs, bounds);
   }
@@ -336,15 +393,17 @@ export class Driver {
     this.gate.passed(nowMs);
     return this.guard(() => {
       input();
+      this.replica.turn(nowMs);
       if (this.raft.timerIsDue(nowMs)) this.applyBeforeTimer(nowMs);
       this.timer.propose(this.applier.machine, this.preparation, nowMs);
       this.proposals.proposeDue(nowMs);
       const countOf: ApplyLimit = (entries) => this.applyPace.countOf(entries);
       for (let ready = this.raft.ready(nowMs, countOf); ready !== null; ready = this.raft.ready(nowMs, countOf)) {
         this.readyHandler.perform(ready, nowMs);
-        if (this.configuration !== this.raft.configuration) this.configurationChanged(nowMs);
+        const isRebuilt = this.wasDivergent && !this.replica.isDivergent;
+        if (this.configuration !== this.raft.configuration || isRebuilt) this.configurationChanged(nowMs);
       }
-      this.applyPace.turnEnded(this.raft.log.appliedIndex < this.raft.log.commitIndex);
+      this.applyPace.turnEnded(this.raft.log.hasWork);
       this.notifySubscribers(nowMs);
       this.timer.tell(this.applier.machine);
       // Compaction must not delete an entry that is not applied yet.
@@ -381,9 +440,21 @@ export class Driver {
   private configurationChanged(nowMs: number): void {
     this.configuration = this.raft.configuration;
     const belongs = this.host.configured(this.configuration);
-    this.raft.forbidElections(!belongs, nowMs);
+    this.wasDivergent = this.replica.isDivergent;
+    this.raft.forbidElections(!belongs || this.wasDivergent, nowMs);
     // From now on this node no longer learns what its group does.
     if (!belongs) this.subscriptions.breakOff();
+  }
+
+  /** Nothing of this node's state may reach a caller or a peer any more. */
+  private diverged(nowMs: number): void {
+    this.configurationChanged(nowMs);
+    this.snapshots.endSending();
+    this.subscriptions.breakOff();
+    this.waiters.refuseReads();
+    for (const context of this.waiters.expire(Number.POSITIVE_INFINITY)) this.raft.cancelRead(context);
+    this.reads.stop(divergent);
+    this.proposals.stop();
   }
 
   private notifySubscribers(nowMs: number): void {

@@ -1,7 +1,7 @@
-/** Handles calls that create a node, replace it, recover its group, or delete it. */
+/** Handles calls that create a node, replace it, take it past an entry, recover its group, or delete it. */
 
 import { type Env, identifiersIn, isGroupName, isIdentifier } from "../env.ts";
-import { internalHeader, internalPath } from "../protocol/calls.ts";
+import { internalHeader, internalPath, type SkipAnswer } from "../protocol/calls.ts";
 import { parseJson } from "../protocol/json.ts";
 import {
   epochOf,
@@ -18,6 +18,8 @@ import { found, foundAfterAsking } from "./membership/founding.ts";
 import { isConfirmed, recover, repeatedAnswer, requestedGroup, type SurvivorPosition } from "./membership/recovery.ts";
 import type { Node } from "./node.ts";
 import type { NodeLifecycle, NodeName } from "./node-lifecycle.ts";
+import { readSkipRequest } from "./replica/skip-request.ts";
+import { setbacks } from "./room/setbacks.ts";
 import type { RunningNode } from "./start-node.ts";
 
 export class LifecycleCalls {
@@ -131,6 +133,21 @@ export class LifecycleCalls {
     node.recovered(recovered);
     const running = lifecycle.resume()?.node ?? node;
     return answer(JSON.stringify(recovered), running.answeredBy(), "application/json");
+  }
+
+  /** Lets this node skip an entry. If it has failed there, it takes part again at once. */
+  skip(body: Uint8Array, node: Node): Response {
+    const { lifecycle } = this;
+    const request = readSkipRequest(body);
+    if (request === null) return badRequest("The body is not a valid request to skip an entry.", node.answeredBy());
+    const { index, term, step } = request;
+    const answered: SkipAnswer = { hasApplied: node.driver.replica.hasApplied(request) };
+    if (step !== "ask") node.driver.skip({ index, term, isDecided: step === "decide" }, node.nowMs());
+    if (step !== "ask" && setbacks.of(lifecycle.name, Date.now())?.entry?.index === index) {
+      setbacks.forgetObject(lifecycle.name);
+      if (node.isPaused) lifecycle.stop();
+    }
+    return answer(JSON.stringify(answered), (lifecycle.resume()?.node ?? node).answeredBy(), "application/json");
   }
 
   /** Handles a call to the record of members: adds nodes and returns the earlier ones, or deletes the record. */

@@ -3,6 +3,7 @@
 import type { Env } from "../env.ts";
 import type { GroupSettings } from "../protocol/membership.ts";
 import type { Sql, StateMachine } from "../state-machine.ts";
+import type { EntryId } from "./applier.ts";
 import { settingsOf } from "./membership/attributes.ts";
 import type { Survivor } from "./membership/recovery.ts";
 import { log } from "./metrics/log-lines.ts";
@@ -34,6 +35,8 @@ export class NodeLifecycle {
   private firstSettings: GroupSettings = {};
   private whyNotStarted: string | null = null;
   private ended = false;
+  /** The entry that a recovery is applying. */
+  private applying: EntryId | null = null;
 
   constructor(host: LifecycleHost) {
     this.host = host;
@@ -117,7 +120,9 @@ export class NodeLifecycle {
     try {
       return write();
     } catch (error) {
-      this.host.ctx.abort(error instanceof Error ? `${error.name}: ${error.message}` : String(error));
+      const reason = error instanceof Error ? `${error.name}: ${error.message}` : String(error);
+      if (this.applying !== null) setbacks.record(this.name, reason, Date.now(), this.applying);
+      this.host.ctx.abort(reason);
       throw error;
     }
   }
@@ -133,6 +138,7 @@ export class NodeLifecycle {
       recoveries,
       snapshots: host.createSnapshots(sql),
       machine: host.createStateMachine(sql),
+      applying: (entry) => (this.applying = entry),
     };
   }
 

@@ -1,9 +1,9 @@
 /** Describes a node for operators: its role, log, timing, members, storage and, at the leader, its peers. */
 
-import type { NodeStatus, StoreStatus } from "../protocol/calls.ts";
+import type { FailedEntry, NodeStatus, StoreStatus } from "../protocol/calls.ts";
 import { isJoint } from "../raft/configuration.ts";
-import type { NodeId } from "../raft/entry.ts";
 import type { Raft } from "../raft/raft.ts";
+import type { Driver } from "./driver.ts";
 import type { GroupMembership } from "./membership/group-membership.ts";
 import { generationOf } from "./membership/identity.ts";
 import type { Pause } from "./node.ts";
@@ -11,16 +11,17 @@ import type { StoredNode } from "./storage/storage.ts";
 
 export interface DescribedNode {
   readonly stored: StoredNode;
-  readonly raft: Raft;
+  readonly driver: Driver;
   readonly membership: GroupMembership;
   readonly store: StoreStatus;
   readonly pause: Pause | null;
-  /** Returns why a peer cannot receive a snapshot, or null if it can. */
-  readonly snapshotRefusal: (peer: NodeId) => string | null;
+  readonly failed: FailedEntry | null;
 }
 
 export function nodeStatus(node: DescribedNode, nowMs: number): NodeStatus {
-  const { raft, membership, store, pause } = node;
+  const { driver, membership, store, pause, failed } = node;
+  const { raft } = driver;
+  const { divergence, skips } = driver.replica;
   const { group, groupId, storageId } = node.stored.identity;
   const { firstIndex, lastIndex, lastTerm, commitIndex, appliedIndex } = raft.log;
   const { heartbeatMs, electionMinMs, electionMaxMs } = raft.timing;
@@ -47,6 +48,9 @@ export function nodeStatus(node: DescribedNode, nowMs: number): NodeStatus {
     ...(pause !== null && {
       paused: { reason: pause.reason, entry: pause.entry, remainingMs: Math.max(0, pause.endsAtMs - nowMs) },
     }),
+    ...(failed !== null && { failed }),
+    ...(skips.length > 0 && { skipped: skips.map(({ index, term }) => ({ index, term })) }),
+    ...(divergence !== null && { divergence }),
     ...peerStatus(node, nowMs),
   };
 }
@@ -58,7 +62,8 @@ function leaseStatus({ options, leadership }: Raft, nowMs: number): Pick<NodeSta
 }
 
 /** Only the leader knows how far its peers are. */
-function peerStatus({ raft, snapshotRefusal }: DescribedNode, nowMs: number): Pick<NodeStatus, "peers"> {
+function peerStatus({ driver }: DescribedNode, nowMs: number): Pick<NodeStatus, "peers"> {
+  const { raft } = driver;
   const { leadership } = raft;
   if (leadership === null) return {};
   const { firstIndex, lastIndex } = raft.log;
@@ -69,8 +74,8 @@ function peerStatus({ raft, snapshotRefusal }: DescribedNode, nowMs: number): Pi
     lagEntries: lastIndex - matchIndex,
     lastContactMs: passedMs(lastContactMs, nowMs),
     roundTripMs: roundTrips.p99Ms,
-    // The next entry for the peer is no longer in the log.
-    ...(matchIndex + 1 < firstIndex && problemOf(snapshotRefusal(id))),
+    // The next entry for the peer is no longer in the log, or the peer waits to be rebuilt.
+    ...((matchIndex + 1 < firstIndex || driver.isDivergent(id)) && problemOf(driver.snapshotRefusal(id))),
   }));
   return { peers };
 }

@@ -1,6 +1,6 @@
 /** A running node: connects the driver with its storage, clock, alarm, peers, metrics and log. */
 
-import { type NodeStatus, objectName } from "../protocol/calls.ts";
+import { type FailedEntry, type NodeStatus, objectName } from "../protocol/calls.ts";
 import type { ChangeRequest, RecoverAnswer, TransferAnswer } from "../protocol/membership.ts";
 import { type Configuration, members } from "../raft/configuration.ts";
 import type { NodeId } from "../raft/entry.ts";
@@ -18,6 +18,8 @@ import { generationOf } from "./membership/identity.ts";
 import { PeerProbes } from "./membership/peer-probes.ts";
 import { NodeEvents } from "./metrics/node-events.ts";
 import { NodeMetrics } from "./metrics/node-metrics.ts";
+import { ReplicaEvents } from "./metrics/replica-events.ts";
+import type { EntryId } from "./applier.ts";
 import { answerMemory } from "./answer-memory.ts";
 import type { AnsweredBy } from "./answers.ts";
 import type { Retirement } from "./membership/membership-storage.ts";
@@ -34,7 +36,7 @@ import type { CallAnswer } from "./transport/transport.ts";
 /** Why a node takes no part in its group, and until when. */
 export interface Pause {
   readonly reason: string;
-  /** The first log entry that is not applied. */
+  /** The entry at which it has failed if that is known, or else the first one that is not applied. */
   readonly entry: number;
   /** How many instances have failed in a row. */
   readonly count: number;
@@ -44,7 +46,7 @@ export interface Pause {
 /** The services that a node gets from its Durable Object. */
 export interface NodeEnvironment extends Pick<
   DriverHost,
-  "storage" | "snapshots" | "limits" | "machine" | "renewMachine" | "random"
+  "storage" | "snapshots" | "limits" | "machine" | "renewMachine" | "random" | "replicaStorage"
 > {
   readonly clock: MonotonicClock;
   readonly timer: AlarmTimer;
@@ -62,7 +64,10 @@ export interface NodeEnvironment extends Pick<
    * Called when the node has stopped. Later answers to its calls are ignored: another node may be using this storage.
    */
   endCalls(): void;
-  abort(reason: string): void;
+  /** @param entry at which the state machine has thrown, if that is known */
+  abort(reason: string, entry: EntryId | null): void;
+  /** The entry at which an earlier instance has failed a short time ago. Missing or null: none. */
+  failure?(): FailedEntry | null;
   /** The number of rows that the node has written to its storage. */
   rowsWritten(): number;
 }
@@ -254,9 +259,15 @@ export class Node {
   status(): NodeStatus {
     const { stored, membership, pause } = this;
     const nowMs = this.nowMs();
-    const snapshotRefusal = (peer: NodeId): string | null => this.driver.snapshotRefusal(peer);
     const store = this.store.status(nowMs);
-    return nodeStatus({ stored, raft: this.driver.raft, membership, store, pause, snapshotRefusal }, nowMs);
+    return nodeStatus({ stored, driver: this.driver, membership, store, pause, failed: this.failedEntry }, nowMs);
+  }
+
+  /** The entry at which the state machine has thrown, as long as it is still ahead of this node. */
+  private get failedEntry(): FailedEntry | null {
+    const failed = this.environment.failure?.() ?? null;
+    const { log } = this.driver.raft;
+    return failed !== null && failed.index > log.appliedIndex && log.term(failed.index) === failed.term ? failed : null;
   }
 
   private roomHost(): RoomHost {
@@ -297,6 +308,8 @@ export class Node {
       configured: (configuration) => this.configured(configuration),
       abort: (error) => this.abort(error),
       random: () => environment.random(),
+      replicaStorage: environment.replicaStorage,
+      replicaObserver: new ReplicaEvents(this.events, this.metrics),
       observer: {
         roleChanged: (change) => {
           this.events.log("role", change);
@@ -322,8 +335,11 @@ export class Node {
 
   private abort(error: unknown): void {
     const reason = error instanceof Error ? `${error.name}: ${error.message}` : String(error);
+    // The driver's first turn runs before the driver is known here.
+    const failed = (this.driver as Driver | undefined)?.failedEntry ?? null;
+    const entry = failed && { index: failed.index, term: failed.term };
     this.events.log("abort", { reason });
-    this.environment.abort(reason);
+    this.environment.abort(reason, entry);
   }
 }
 

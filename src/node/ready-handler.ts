@@ -6,6 +6,7 @@ import type { Ready } from "../raft/ready.ts";
 import type { Applier, Results } from "./applier.ts";
 import type { DriverHost } from "./driver-host.ts";
 import type { ReadRequests } from "./read-requests.ts";
+import type { Replica } from "./replica/replica.ts";
 import type { Snapshots } from "./snapshot/snapshots.ts";
 import type { Subscriptions } from "./streams/subscriptions.ts";
 import type { Outbox } from "./transport/outbox.ts";
@@ -15,6 +16,7 @@ interface Parts {
   readonly raft: Raft;
   readonly applier: Applier;
   readonly snapshots: Snapshots;
+  readonly replica: Replica;
   readonly readRequests: ReadRequests;
   readonly subscriptions: Subscriptions;
   readonly outbox: Outbox;
@@ -54,8 +56,8 @@ export class ReadyHandler {
   }
 
   /** Stores everything in one transaction, and returns the results of the applied commands. */
-  private write({ hardState, entries, committed, configuration, snapshot, quiescent }: Ready): Results {
-    const { host, applier, snapshots } = this.parts;
+  private write({ hardState, entries, committed, configuration, snapshot, keepsLog, quiescent }: Ready): Results {
+    const { host, applier, snapshots, replica } = this.parts;
     const lastCommitted = committed.at(-1);
     const state = hardState ?? snapshot ?? quiescent ?? lastCommitted ?? null;
     if (state === null && entries.length === 0) return new Map();
@@ -65,7 +67,10 @@ export class ReadyHandler {
     return storage.transaction(() => {
       if (hardState !== null) storage.saveHardState(hardState);
       if (quiescent !== null) storage.saveQuiescent(this.bySystemTime(quiescent));
-      if (snapshot !== null) applier.machine = snapshots.install(snapshot);
+      if (snapshot !== null) {
+        applier.replace(snapshots.install(snapshot, keepsLog === true), snapshot.index);
+        replica.replaced();
+      }
       storage.saveEntries(entries);
       if (lastCommitted === undefined) return new Map();
       const results = applier.apply(committed);

@@ -149,6 +149,8 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
         ? this.exchange(body, node, calls, request.headers)
         : this.takePart(body, node, calls, request.headers);
     }
+    // Before any other work, which may reach the entry.
+    if (path === internalPath.skip) return lifecycleCalls.skip(body, node);
     node.catchUp();
     notices.send(node.nowMs());
     if (path === internalPath.recover) return lifecycleCalls.recover(parseJson(body), node);
@@ -159,17 +161,20 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
     return answerFrame(node, headers, () => {
       const { from, messages } = calls.read(body);
       calls.sizes.heard(from, headers.get(internalHeader.store));
+      node.driver.receiveNote(from, headers.get(internalHeader.note), node.nowMs());
       const replies = node.driver.receive(messages, from, node.nowMs());
-      return encodeFrame(calls.frame(from, replies));
+      return { to: from, frame: encodeFrame(calls.frame(from, replies)) };
     });
   }
 
   private takePart(body: Uint8Array, node: Node, calls: PeerCalls, headers: Headers): Response {
     return answerFrame(node, headers, () => {
       const part = calls.readPart(body);
-      calls.sizes.heard(part.message.from, headers.get(internalHeader.store));
+      const { from } = part.message;
+      calls.sizes.heard(from, headers.get(internalHeader.store));
+      node.driver.receiveNote(from, headers.get(internalHeader.note), node.nowMs());
       const answered = node.receivePart(part);
-      return encodePageAnswer(calls.frame(part.message.from, answered.messages), answered);
+      return { to: from, frame: encodePageAnswer(calls.frame(from, answered.messages), answered) };
     });
   }
 
@@ -207,12 +212,17 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
 }
 
 /** Answers a peer's frame, or refuses it. */
-function answerFrame(node: Node, request: Headers, take: () => Uint8Array<ArrayBuffer>): Response {
+function answerFrame(
+  node: Node,
+  request: Headers,
+  take: () => { readonly to: string; readonly frame: Uint8Array<ArrayBuffer> },
+): Response {
   try {
-    const frame = take();
+    const { to, frame } = take();
     // After the frame, because contact with the leader moves the deadline.
     node.catchUp();
-    return answerPeer(responseParts(frame, request), node.stored.identity.node, node.rules, node.storeHeader);
+    const note = node.driver.replica.noteFor(to);
+    return answerPeer(responseParts(frame, request), node.stored.identity.node, node.rules, node.storeHeader, note);
   } catch (error) {
     if (!(error instanceof FrameRefusedError)) throw error;
     node.refusedFrame(error.refusal);

@@ -59,7 +59,7 @@ export function startNode(opened: StoredNode, object: NodeObject): RunningNode {
   }
   const { node } = running;
   const { reason, count } = setback;
-  const entry = node.stored.log.appliedIndex + 1;
+  const entry = setback.entry?.index ?? node.stored.log.appliedIndex + 1;
   node.rest({ reason, count, entry, endsAtMs: node.nowMs() + pauseMs });
   return running;
 }
@@ -93,6 +93,7 @@ function build(opened: StoredNode, setback: Setback | null, object: NodeObject):
   const createMachine = (): StateMachine => object.createStateMachine(sql);
   const node = new Node(stored, optionsOf(name, timing), {
     storage: sqlStorage,
+    replicaStorage: sqlStorage,
     snapshots,
     limits: fitLogLimits({ ...defaultSnapshotLimits, ...readLogLimits(env) }, size().limit),
     machine: createMachine(),
@@ -119,12 +120,20 @@ function build(opened: StoredNode, setback: Setback | null, object: NodeObject):
     storeSize: size,
     sizeOf: (peer) => calls.sizes.of(peer, Date.now()),
     endCalls: () => calls.end(),
-    abort: (reason) => {
-      setbacks.record(name, reason, Date.now());
+    abort: (reason, entry) => {
+      setbacks.record(name, reason, Date.now(), entry);
       object.abort(reason);
+    },
+    failure: () => {
+      const { entry, reason = "" } = setbacks.of(name, Date.now()) ?? {};
+      return entry === undefined ? null : { ...entry, reason };
     },
     rowsWritten: () => sqlStorage.rowsWritten,
   });
+  calls.notes = {
+    noteFor: (peer) => node.driver.replica.noteFor(peer),
+    heard: (peer, note) => node.driver.receiveNote(peer, note, node.nowMs()),
+  };
   if (generationOf(stored.identity.groupId) > 0) {
     recoveryStorage.saveMissing(members(membership.state.first).filter((id) => id !== stored.identity.node));
   }

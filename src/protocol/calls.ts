@@ -47,6 +47,8 @@ export const internalPath = {
   join: "/join",
   /** Makes this node the only member of a new group: `RecoverRequest`, `RecoverAnswer`. */
   recover: "/recover-alone",
+  /** Lets this node skip an entry at which the state machine throws: `SkipRequest`, `SkipAnswer`. */
+  skip: "/skip-entry",
   /** Deletes the data of this node, because its group is deleted: `EpochRequest`. The response is empty. */
   delete: "/delete-group",
   /** Makes this object a founder of a group that replaces a deleted one: `FoundRequest`, `NodeStatus` or null without a node. */
@@ -102,6 +104,8 @@ export const internalHeader = {
   rules: "x-raft-rules",
   /** Request and response between peers: the size of the sender's storage and its limit, as `bytes/limit`. */
   store: "x-raft-store",
+  /** Request and response between peers: digests of the state, and skipped entries (`node/replica/note.ts`). */
+  note: "x-raft-note",
   /** Request to the member record: the epoch of the group that records its nodes. Missing: 0. */
   epoch: "x-raft-epoch",
 } as const;
@@ -221,6 +225,33 @@ export interface StoreStatus {
   readonly fullInMs: number | null;
 }
 
+/** A difference between the states of nodes. */
+export type Divergence =
+  /** This node's state after the entry differed from the majority's. It is out of service until it is `rebuilt`. */
+  | { readonly state: "rebuilding" | "rebuilt"; readonly entry: number }
+  /** This leader finds different states on these nodes, and none has a majority. All nodes stay in service. */
+  | { readonly state: "disputed"; readonly entry: number; readonly nodes: readonly string[] };
+
+/** An entry at which a node's state machine has thrown. */
+export interface FailedEntry {
+  readonly index: number;
+  readonly term: number;
+  readonly reason: string;
+}
+
+/** The body of a `skip` call. */
+export interface SkipRequest {
+  readonly index: number;
+  readonly term: number;
+  /** `ask` changes nothing. After `mark` the node skips the entry. `decide` says that a majority of the voters does. */
+  readonly step: "ask" | "mark" | "decide";
+}
+
+export interface SkipAnswer {
+  /** Whether it was too late: the node's state includes the entry. */
+  readonly hasApplied: boolean;
+}
+
 /** The response to `status`: a node as it sees itself. */
 export interface NodeStatus {
   readonly id: string;
@@ -279,6 +310,12 @@ export interface NodeStatus {
     /** How long it waits until the next attempt, in milliseconds. */
     readonly remainingMs: number;
   };
+  /** Present for some time after this node has failed at an entry that it still has to apply. */
+  readonly failed?: FailedEntry;
+  /** The entries that this node skips, as long as they are in its log. Missing: none. */
+  readonly skipped?: readonly { readonly index: number; readonly term: number }[];
+  /** Missing if this node has never seen states differ. */
+  readonly divergence?: Divergence;
   /** Present while this node leads. */
   readonly peers?: readonly PeerStatus[];
 }

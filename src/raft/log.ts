@@ -39,6 +39,8 @@ const all: ApplyLimit = ({ length }) => length;
 const scanBytes = 1024 * 1024;
 
 export class RaftLog {
+  /** While true, committed entries are not applied, except up to a change of the configuration (`Raft.suspend`). */
+  isSuspended = false;
   private first: number;
   private previousTerm: number;
   private previousTimeMs: number;
@@ -210,13 +212,18 @@ export class RaftLog {
    * @param countOf returns how many of these entries can be applied now, from the first one on
    */
   takeCommitted(maxBytes: number, countOf: ApplyLimit = all): readonly Entry[] {
-    if (this.applied === this.commit) return [];
+    if (!this.hasWork) return [];
     const read = this.read(this.applied + 1, this.commit, maxBytes);
     const change = read.findIndex((entry) => entry.kind === "configuration");
     const ready = change < 0 ? read : read.slice(0, change + 1);
     const committed = this.hasUnappliedChange ? ready : ready.slice(0, countOf(ready));
     this.applied += committed.length;
     return committed;
+  }
+
+  /** Whether there are committed entries to apply. */
+  get hasWork(): boolean {
+    return this.isSuspended ? this.hasUnappliedChange : this.applied < this.commit;
   }
 
   /** Whether a committed configuration change is not applied yet. */
@@ -261,6 +268,13 @@ export class RaftLog {
     this.applied = index;
   }
 
+  /** Counts the entries up to `index` as applied, because the state of a snapshot includes them. Deletes none. */
+  appliedBySnapshot(index: number): void {
+    assert(index >= this.applied, `a snapshot at ${index} would undo applied entries`);
+    this.commitTo(index);
+    this.applied = index;
+  }
+
   private truncateFrom(index: number): void {
     if (index > this.lastIndex) return;
     const kept = Math.max(0, index - this.tailFirst);
@@ -273,7 +287,7 @@ export class RaftLog {
   /** Removes saved entries from memory, down to half of the limit, so that this is rarely needed. */
   private evict(): void {
     if (this.tailBytes <= this.maxCachedBytes) return;
-    const evictable = Math.min(this.savedUpTo, this.applied) - this.tailFirst + 1;
+    const evictable = Math.min(this.savedUpTo, this.isSuspended ? this.commit : this.applied) - this.tailFirst + 1;
     let count = 0;
     for (; count < evictable && this.tailBytes > this.maxCachedBytes / 2; count += 1) {
       const entry = this.tail[count];

@@ -68,6 +68,7 @@ export class Raft {
   private readonly hardState: HardStateTracker;
   private readonly membership: Membership;
   private restoredSnapshot: Snapshot | null = null;
+  private keepsLog = false;
   private outbox: Message[] = [];
   private confirmedReads: ConfirmedRead[] = [];
 
@@ -279,6 +280,30 @@ export class Raft {
     this.elections.postpone(postponed, nowMs);
   }
 
+  /**
+   * Takes this node's state out of use because it is wrong, or ends that. Meanwhile the node grants no vote and applies no
+   * commands, and it installs any snapshot that is not behind its state. It keeps its term, its vote and its log, and goes on
+   * storing entries, so it breaks no promise that it has made. The host has to forbid its elections.
+   */
+  suspend(isSuspended: boolean): void {
+    this.log.isSuspended = isSuspended;
+  }
+
+  /** A snapshot with a lower index is of no use to this node. */
+  get leastSnapshotIndex(): number {
+    return this.log.isSuspended ? this.log.appliedIndex : this.log.commitIndex + 1;
+  }
+
+  /** Steps down at once, and tells the voter with the longest log, except the given ones, to start an election. */
+  handOver(except: readonly NodeId[], nowMs: number): void {
+    const { id: from, term, configuration } = this;
+    const [best] = [...(this.leadership?.peers ?? [])]
+      .filter(([id]) => isVoter(configuration, id) && !except.includes(id))
+      .sort(([, one], [, other]) => other.matchIndex - one.matchIndex);
+    this.becomeFollower(term, null, nowMs);
+    if (best !== undefined) this.send({ type: "timeoutNow", from, to: best[0], term });
+  }
+
   /** Reports that messages to a peer were lost. */
   reportUnreachable(peer: NodeId): void {
     this.leadership?.reportUnreachable(peer);
@@ -324,7 +349,8 @@ export class Raft {
     const hasWork = outbox.length + entries.length + committed.length + reads.length > 0;
     const state = hardState ?? snapshot ?? configuration ?? quiescent;
     if (!hasWork && state === null) return null;
-    return { early, hardState, snapshot, entries, committed, configuration, quiescent, messages, reads };
+    const ready = { early, hardState, snapshot, entries, committed, configuration, quiescent, messages, reads };
+    return snapshot !== null && this.keepsLog ? { ...ready, keepsLog: true } : ready;
   }
 
   /**
@@ -383,15 +409,19 @@ export class Raft {
   /** Installs a leader's snapshot, unless the log already has everything in it (Raft paper, figure 13). */
   restore(snapshot: Snapshot): void {
     const { index, term, configuration } = snapshot;
-    if (index <= this.log.commitIndex) return;
+    if (index < this.leastSnapshotIndex) return;
     // A snapshot whose configuration does not include this node was not meant for it.
     if (!isMember(configuration, this.id)) return;
-    if (this.log.term(index) === term) {
+    const hasEntries = this.log.term(index) === term;
+    if (hasEntries && !this.log.isSuspended) {
       // The log has every entry of the snapshot (figure 13, rule 6). Only the commit index was behind.
       this.log.commitTo(index);
       return;
     }
-    this.log.restore(snapshot);
+    // The leader may count on later entries of this log for a commit.
+    if (hasEntries) this.log.appliedBySnapshot(index);
+    else this.log.restore(snapshot);
+    this.keepsLog = hasEntries;
     this.restoredSnapshot = snapshot;
     this.membership.restore(configuration);
   }

@@ -43,6 +43,8 @@ export interface Ready {
   readonly hardState: HardState | null;
   /** Replaces the whole log and state before `entries` are saved; null when there is none. */
   readonly snapshot: Snapshot | null;
+  /** Present if the snapshot replaces only the state, because the log has its last entry (`Raft.suspend`). */
+  readonly keepsLog?: true;
   /** The entries to save. They replace all stored entries from the first one's index on. */
   readonly entries: readonly Entry[];
   /** The committed entries to apply, in order. */

@@ -2,7 +2,16 @@
 
 import { MalformedError } from "../bytes/reader.ts";
 import { machineTables } from "../node/snapshot/defined-snapshots.ts";
-import type { CommittedCommand, NextEntry, Sink, Sql, StateMachine, Subscription } from "../state-machine.ts";
+import { digestTables } from "../sql/digest-tables.ts";
+import type {
+  CommittedCommand,
+  DigestPart,
+  NextEntry,
+  Sink,
+  Sql,
+  StateMachine,
+  Subscription,
+} from "../state-machine.ts";
 import { decodeCall, decodeCommand, decodeResult, encodeResult, encodeTimer } from "./call-codec.ts";
 import { ClassState } from "./class-state.ts";
 import { CommandRunner } from "./command-runner.ts";
@@ -123,6 +132,10 @@ export class ClassMachine implements StateMachine {
     if (!this.object.isRead(method)) return encodeResult({ kind: "notARead" }, method);
     if (this.state.isBehind) return encodeResult({ kind: "notARead", needsLog: true }, method);
     return this.methods.read(method, args, this.state.now());
+  }
+
+  digest(from: string, work: number): DigestPart {
+    return digestTables(this.sql, this.tables, from, work);
   }
 
   /** Timers, results of effects, and connections that end must go on, or nothing would ever make room again. */

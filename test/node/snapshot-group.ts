@@ -4,11 +4,13 @@ import { Driver, type DriverHost } from "../../src/node/driver.ts";
 import type { PageAnswer, SnapshotPage } from "../../src/node/snapshot/snapshot-page.ts";
 import type { SnapshotLimits } from "../../src/node/snapshot/snapshots.ts";
 import { SqlSnapshots } from "../../src/node/snapshot/sql-snapshots.ts";
+import type { Comparison } from "../../src/node/replica/check-rounds.ts";
 import { SqlNodeStorage } from "../../src/node/storage/sql-storage.ts";
 import { simpleConfiguration } from "../../src/raft/configuration.ts";
 import type { NodeId } from "../../src/raft/entry.ts";
 import type { Message } from "../../src/raft/message.ts";
 import { defaultOptions } from "../../src/raft/options.ts";
+import type { Sql, StateMachine } from "../../src/state-machine.ts";
 import { NodeSql } from "../support/node-sql.ts";
 import { encode, WordList } from "./word-list.ts";
 
@@ -24,12 +26,22 @@ const timing = { heartbeatMs: 50, electionMinMs: 150, electionMaxMs: 300 };
 
 /** A message of the network. */
 export type Event =
-  | { readonly type: "messages"; readonly to: NodeId; readonly messages: readonly Message[] }
+  | {
+      readonly type: "messages";
+      readonly to: NodeId;
+      readonly messages: readonly Message[];
+      readonly note: string | null;
+    }
   | { readonly type: "part"; readonly from: NodeId; readonly to: NodeId; readonly part: SnapshotPage }
   | { readonly type: "answer"; readonly to: NodeId; readonly part: SnapshotPage; readonly answer: PageAnswer };
 
 /** How a message is delivered. Undefined: once. The sender notices the loss of a page or of its answer. */
 export type Delivery = "lost" | "twice" | undefined;
+
+export interface GroupOptions {
+  readonly learners?: readonly NodeId[];
+  readonly createMachine?: (sql: Sql) => StateMachine;
+}
 
 /** A node of the group, with all of its starts. */
 export class Member {
@@ -41,13 +53,22 @@ export class Member {
   readonly installed: number[] = [];
   readonly sent: boolean[] = [];
   compacted = 0;
+  /** The checks that it has made as leader. */
+  readonly compared: Comparison[] = [];
+  /** How often it has found its state to differ. */
+  diverged = 0;
+  /** Whether it neither sends nor reads notes, like an earlier release. */
+  isOld = false;
   private readonly group: SnapshotGroup;
 
   constructor(id: NodeId, group: SnapshotGroup) {
     this.id = id;
     this.group = group;
     this.sql = new NodeSql();
-    const configuration = simpleConfiguration(group.ids);
+    const configuration = simpleConfiguration(
+      group.ids.filter((node) => !group.learners.includes(node)),
+      group.learners,
+    );
     this.storage().create({ group: "g", node: id, groupId: "f00d", storageId: id }, configuration);
   }
 
@@ -81,12 +102,15 @@ export class Member {
       storage,
       snapshots: new SqlSnapshots(this.sql),
       limits: this.group.limits,
-      machine: new WordList(this.sql),
+      machine: this.group.createMachine(this.sql),
       toSystemMs: (timeMs) => timeMs,
       configured: () => true,
-      renewMachine: () => new WordList(this.sql),
+      renewMachine: () => this.group.createMachine(this.sql),
       snapshotRefusal: (peer) => (this.group.hasRoom(this.group.node(peer)) ? null : "no room"),
-      send: (to, messages) => this.group.put({ type: "messages", to, messages }),
+      send: (to, messages) => {
+        const note = this.isOld ? null : (this.driver?.replica.noteFor(to) ?? null);
+        this.group.put({ type: "messages", to, messages, note });
+      },
       sendPart: (to, part) => this.group.put({ type: "part", from: this.id, to, part }),
       arm: (deadlineMs) => void (this.deadlineMs = deadlineMs),
       scheduleFlush: (afterMs) => void (this.flushAtMs = this.group.nowMs + afterMs),
@@ -96,6 +120,14 @@ export class Member {
         throw error;
       },
       random: () => this.group.random(),
+      replicaStorage: storage,
+      replicaObserver: {
+        compared: (comparison) => void this.compared.push(comparison),
+        diverged: () => void (this.diverged += 1),
+        rebuilt: () => {},
+        digestFailed: () => {},
+        skips: () => {},
+      },
       observer: {
         roleChanged: () => {},
         saved: () => {},
@@ -111,6 +143,8 @@ export class Member {
 
 export class SnapshotGroup {
   readonly ids: readonly NodeId[];
+  readonly learners: readonly NodeId[];
+  readonly createMachine: (sql: Sql) => StateMachine;
   readonly limits: SnapshotLimits;
   readonly members: ReadonlyMap<NodeId, Member>;
   nowMs = 1000;
@@ -123,7 +157,13 @@ export class SnapshotGroup {
   private readonly queue: Event[] = [];
   private seed = 1;
 
-  constructor(ids: readonly NodeId[] = ["n1", "n2", "n3"], more: Partial<SnapshotLimits> = {}) {
+  constructor(
+    ids: readonly NodeId[] = ["n1", "n2", "n3"],
+    more: Partial<SnapshotLimits> = {},
+    options: GroupOptions = {},
+  ) {
+    this.learners = options.learners ?? [];
+    this.createMachine = options.createMachine ?? ((sql) => new WordList(sql));
     this.ids = ids;
     this.limits = { ...limits, ...more };
     this.members = new Map(ids.map((id) => [id, new Member(id, this)]));
@@ -189,9 +229,10 @@ export class SnapshotGroup {
   }
 
   private arrive(event: Event): void {
-    const { driver } = this.node(event.to);
+    const { driver, isOld } = this.node(event.to);
     if (driver === null) return this.lose(event);
     if (event.type === "messages") {
+      if (!isOld) driver.receiveNote(event.messages[0]?.from ?? "", event.note, this.nowMs);
       driver.receive(event.messages, null, this.nowMs);
     } else if (event.type === "part") {
       this.arrived.push(event.part);

@@ -26,6 +26,9 @@ import { describeMessages } from "./trace.ts";
 /** The position of a frame's version, after its magic number. */
 const versionAt = 2;
 
+/** The header that travels with the bytes of a frame. */
+const notes = new WeakMap<Uint8Array, string>();
+
 export class Correspondence {
   private readonly instance: Instance;
   private readonly node: SimulatedNode;
@@ -46,7 +49,7 @@ export class Correspondence {
   call(to: NodeId, messages: readonly Message[]): Promise<CallAnswer> {
     return new Promise((resolve) => {
       if (!this.instance.alive) return;
-      const frame = this.spoken(encodeFrame(this.frame(to, messages)));
+      const frame = this.withNote(to, this.spoken(encodeFrame(this.frame(to, messages))));
       const begin = (): void => {
         this.node.note(() => `to ${to}: ${describeMessages(messages)}`);
         this.node.setup.checks.left(this.instance.watched, messages);
@@ -64,6 +67,7 @@ export class Correspondence {
       this.answerFrame(answer, () => {
         const { from, messages } = this.read(bytes, decodeFrame);
         this.node.note(() => `from ${from}: ${describeMessages(messages)}`);
+        driver.receiveNote(from, notes.get(bytes) ?? null, this.instance.nowMs);
         const replies = driver.receive(messages, from, this.instance.nowMs);
         return { from, replies, bytes: encodeFrame(this.frame(from, replies)) };
       });
@@ -161,7 +165,7 @@ export class Correspondence {
     try {
       const { from, replies, bytes } = take();
       this.instance.catchUp();
-      const spoken = this.spoken(bytes);
+      const spoken = this.withNote(from, this.spoken(bytes));
       gate.output(() => {
         this.node.note(() => `answers ${from}: ${describeMessages(replies)}`);
         this.node.setup.checks.left(watched, replies);
@@ -179,6 +183,7 @@ export class Correspondence {
     try {
       const { messages } = this.read(bytes, decodeFrame);
       this.node.note(() => `answer of ${from}: ${describeMessages(messages)}`);
+      this.instance.driver?.receiveNote(from, notes.get(bytes) ?? null, this.instance.nowMs);
       return { result: "ok", messages };
     } catch (error) {
       if (error instanceof FrameRefusedError) return { result: "malformed", detail: error.message };
@@ -225,6 +230,12 @@ export class Correspondence {
     const { groupId, storageId, node: from } = identity;
     const toStorageId = this.gatekeeper.storageIdOf(to, messages);
     return { groupId, from, to, storageId, incarnation, toStorageId, messages };
+  }
+
+  private withNote(to: NodeId, bytes: Uint8Array): Uint8Array {
+    const note = this.instance.driver?.replica.noteFor(to);
+    if (note !== undefined) notes.set(bytes, note);
+    return bytes;
   }
 
   /** Encodes a frame in the version of this instance. */

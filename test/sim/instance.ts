@@ -25,6 +25,7 @@ import { DurabilityGate, type OutputGate } from "./output-gate.ts";
 import { PlaceInGroup } from "./place-in-group.ts";
 import { Punctuality } from "./check/punctuality.ts";
 import type { SimulatedNode } from "./simulated-node.ts";
+import { Violation } from "./check/violation.ts";
 import { DigestMachine } from "./store/digest-machine.ts";
 
 /** Work that can wait to be combined with other work waits for at most this long. */
@@ -253,6 +254,22 @@ export class Instance {
       },
       abort: (error) => this.abort(error),
       random: () => random.nodes.next(),
+      replicaObserver: {
+        compared: ({ check, agreed, different }) => {
+          const { world } = this.node.setup;
+          if (agreed !== null) world.count("states compared");
+          if (different.length === 0) return;
+          world.fail(
+            new Violation("equal states", `${different.join(", ")} said to differ after entry ${check.index}`),
+          );
+        },
+        diverged: (index) => {
+          this.node.setup.world.fail(new Violation("equal states", `${this.node.id} gives up its state at ${index}`));
+        },
+        rebuilt: () => {},
+        digestFailed: (error) => this.caught(error),
+        skips: () => {},
+      },
       observer: {
         roleChanged: ({ role, term, leader }) => this.node.note(() => `${role} in term ${term}, leader ${leader}`),
         saved: () => {},

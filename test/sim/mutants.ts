@@ -48,6 +48,13 @@ export const mutants: readonly Mutant[] = [
     })),
   },
   {
+    name: "a node reports the digest of its present state, whichever entry the check names",
+    hazard: null,
+    withinSeeds: 20,
+    install: () =>
+      patchMethod(Applier.prototype, "lookAt", (_, [, look]) => (look as (isThere: boolean) => void)(true)),
+  },
+  {
     name: "a restarted node loses its term",
     hazard: 38,
     withinSeeds: 20,

@@ -3,6 +3,7 @@
 import { jsonBody } from "../../src/api/long-json.ts";
 import { createHash, pbkdf2Sync } from "node:crypto";
 import type { Random } from "../sim/random.ts";
+import { Breach } from "./breach.ts";
 import type { Runtime } from "./exchange.ts";
 import { VirtualHeaders, VirtualRequest, VirtualResponse } from "./http.ts";
 import { VirtualSocketPair } from "./socket.ts";
@@ -31,7 +32,11 @@ export function installPlatform(timeline: Timeline, random: Random, { note }: Pi
   replace(globalThis, "setInterval", (run: () => void, everyMs = 1) => timeline.startTimer(everyMs, run, everyMs));
   replace(globalThis, "clearTimeout", stop);
   replace(globalThis, "clearInterval", stop);
-  replace(console, "log", (line: unknown) => note(timeline.current.name, String(line)));
+  replace(console, "log", (line: unknown) => {
+    note(timeline.current.name, String(line));
+    // No fault of a run changes a node's tables, so any finding is a false alarm or a real difference.
+    if (String(line).includes('"event":"divergence"')) timeline.caught(new Breach("a node stays whole", String(line)));
+  });
   replace(Date, "now", () => timeline.clockMs());
   replace(performance, "now", () => timeline.nowMs);
   replace(Math, "random", () => random.next());

@@ -17,10 +17,14 @@ class Faults {
   readonly starts = new Map<string, number>();
   /** The state machines of these objects always throw after they have written. */
   readonly broken = new Set<string>();
+  /** Every state machine throws at a command that contains this text. */
+  poison: string | null = null;
   private readonly failing = new Set<string>();
   private readonly spoiling = new Set<string>();
   /** Each call in these groups is made twice, the second time after the response to the first. */
   readonly repeatingGroups = new Set<string>();
+  /** Pages of snapshots do not reach these objects. */
+  readonly refusesSnapshots = new Set<string>();
   /** Another Worker responds for these objects. */
   readonly missing = new Set<string>();
 
@@ -65,6 +69,13 @@ class Faults {
     return this.failing.delete(object);
   }
 
+  /** Throws if one of these commands is the one that no state machine can apply. */
+  meetPoison(commands: readonly { readonly command: Uint8Array }[]): void {
+    const { poison } = this;
+    if (poison === null) return;
+    if (commands.some(({ command }) => new TextDecoder().decode(command).includes(poison))) throw new Error("poisoned");
+  }
+
   /** Makes the next write of an object's hard state succeed, but its commit fail. */
   spoilApply(object: string): void {
     this.spoiling.add(object);
@@ -89,6 +100,8 @@ class Faults {
     this.budgets.clear();
     this.starts.clear();
     this.broken.clear();
+    this.refusesSnapshots.clear();
+    this.poison = null;
     this.refusedCalls = 0;
   }
 }

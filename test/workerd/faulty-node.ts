@@ -4,6 +4,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { lostCall, networkOver } from "../../scripts/lib/node-network.ts";
 import type { Env } from "../../src/env.ts";
 import { KeyValueNode as ShippedNode } from "../../src/kv-node.ts";
+import { internalPath } from "../../src/protocol/calls.ts";
 import type { Sql, StateMachine } from "../../src/state-machine.ts";
 import { faults } from "./faults.ts";
 
@@ -20,6 +21,10 @@ export class KeyValueNode extends ShippedNode {
 
   override async fetch(request: Request): Promise<Response> {
     faults.activityOf(this.ctx.id.name ?? "").calls += 1;
+    if (faults.refusesSnapshots.has(this.ctx.id.name ?? "") && request.url.endsWith(internalPath.snapshot)) {
+      await request.arrayBuffer();
+      return new Response(null, { status: 503 });
+    }
     // workerd detects a promise that cannot settle, and cancels the call.
     while (faults.silent.has(this.ctx.id.name ?? "")) await scheduler.wait(100);
     return await invocation.run({ calls: 0 }, () => super.fetch(request));
@@ -35,6 +40,7 @@ export class KeyValueNode extends ShippedNode {
     const apply = machine.apply.bind(machine);
     machine.apply = (commands, finishLater) => {
       const results = apply(commands, finishLater);
+      faults.meetPoison(commands);
       const name = this.ctx.id.name ?? "";
       if (faults.takeFailure(name) || faults.broken.has(name)) throw new Error("the state machine failed");
       return results;

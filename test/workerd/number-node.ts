@@ -29,6 +29,7 @@ export class NumberNode extends ReplicatedObject {
     const apply = machine.apply.bind(machine);
     machine.apply = (commands) => {
       const results = apply(commands);
+      faults.meetPoison(commands);
       if (faults.takeSpoil(this.ctx.id.name ?? "")) sql.exec("INSERT INTO children VALUES (404)");
       return results;
     };

@@ -35,6 +35,7 @@ const clusterSchemas: Readonly<Record<string, Schema>> = {
     description: "Reachable nodes have more fields: see docs/api.md.",
   },
   Leadership: objectOf({ group: text, leader: text, term: whole }),
+  SkippedEntry: objectOf({ group: text, entry: whole, nodes: listOf(text) }),
   Recovery: objectOf({
     group: text,
     node: text,
@@ -76,6 +77,16 @@ export const clusterDescription: ResourceDescription = {
         },
         answers: { 200: { description: "The new leader.", content: json(schemaOf("Leadership")) } },
         errors: ["invalid_body", "unknown_node", "not_a_voter", "change_pending", "transferring", "transfer_failed"],
+      },
+    },
+    "/cluster/skip": {
+      post: {
+        id: "skipEntry",
+        summary: "Skips an entry of the log at which the nodes fail. Its command has no effect.",
+        query: { ...timeParameters, ...forceParameter },
+        body: { required: true, content: json(objectOf({ entry: whole })) },
+        answers: { 200: { description: "All nodes skip the entry.", content: json(schemaOf("SkippedEntry")) } },
+        errors: ["invalid_body", "not_skippable", "node_unreachable"],
       },
     },
     "/cluster/recover": {

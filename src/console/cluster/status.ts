@@ -23,6 +23,7 @@ export interface NodeState {
     readonly full_in_ms: number | null;
   };
   readonly paused?: { readonly reason: string; readonly entry: number; readonly remaining_ms: number };
+  readonly divergence?: { readonly state: "rebuilding" | "rebuilt" | "disputed"; readonly nodes?: readonly string[] };
 }
 
 export interface GroupState {
@@ -85,7 +86,22 @@ export function findingsIn(state: GroupState): Finding[] {
       advice: "The nodes can't reach each other, though clients can. Once they can, it catches up by itself.",
     });
   }
-  for (const { id, lag = 0, store, paused } of nodes) {
+  for (const { id, lag = 0, store, paused, divergence } of nodes) {
+    if (divergence?.state === "rebuilding") {
+      found.push({
+        level: "bad",
+        text: `The data of ${id} differs from the majority's.`,
+        advice: "It serves nothing and does not vote until the leader has sent it a copy, which happens by itself.",
+      });
+    }
+    if (divergence?.state === "disputed") {
+      found.push({
+        level: "bad",
+        text: `The data of ${divergence.nodes?.join(", ")} differs, and no majority has the same.`,
+        advice:
+          "Nothing is replaced by itself. Decide which node is right, then remove each other one and add it again.",
+      });
+    }
     if (paused !== undefined) {
       found.push({
         level: "bad",

@@ -4,6 +4,7 @@ import { recoveryConfirmation, type RecoverAnswer } from "../../protocol/members
 import { type Configuration, members, simpleConfiguration, wholeGroup } from "../../raft/configuration.ts";
 import type { Entry } from "../../raft/entry.ts";
 import type { StateMachine } from "../../state-machine.ts";
+import { type EntryId, isAmong } from "../applier.ts";
 import type { SnapshotStore } from "../snapshot/snapshot-store.ts";
 import type { SqlNodeStorage } from "../storage/sql-storage.ts";
 import type { Identity } from "../storage/storage.ts";
@@ -20,6 +21,8 @@ export interface Survivor {
   readonly snapshots: SnapshotStore;
   /** The state machine, with the state as of the last applied entry. */
   readonly machine: StateMachine;
+  /** Called before the state machine applies an entry, and with null after it. */
+  readonly applying?: (entry: EntryId | null) => void;
 }
 
 /** The position of the surviving node in its log and group. */
@@ -70,7 +73,7 @@ export function recover(survivor: Survivor, now: SurvivorPosition): RecoverAnswe
   const groupId = recoveredGroupId(identity.groupId, Math.random, now.systemMs);
   const answer = { node, groupId, lastIndex, newlyCommitted: lastIndex - appliedIndex };
   machine.recovering?.();
-  applyUncommitted(storage, machine, now);
+  applyUncommitted(survivor, now);
   machine.recovered?.();
   // Both belong to the former log.
   snapshots.closeCut();
@@ -119,17 +122,21 @@ export function requestedGroup(request: unknown): string | null {
 
 /**
  * Applies the commands that were not known to be committed. They may have been answered, and later ones may depend on
- * these answers. So each meets the same state, by the same rules, as at any other node.
+ * these answers. So each meets the same state, by the same rules, as at any other node. They are applied one at a
+ * time, so that an operator can skip one at which the state machine throws.
  */
 function applyUncommitted(
-  storage: SqlNodeStorage,
-  machine: StateMachine,
+  { storage, machine, applying }: Survivor,
   { appliedIndex, lastIndex }: SurvivorPosition,
 ): void {
   for (let first = appliedIndex + 1; first <= lastIndex;) {
     const entries = storage.entries(first, lastIndex, maxApplyBytes);
-    const commands = entries.filter(({ kind }) => kind === "command").map(commandOf);
-    if (commands.length > 0) machine.apply(commands);
+    for (const entry of entries) {
+      if (entry.kind !== "command" || isAmong(entry, storage.replica.skips)) continue;
+      applying?.({ index: entry.index, term: entry.term });
+      machine.apply([commandOf(entry)]);
+      applying?.(null);
+    }
     first += entries.length;
   }
 }

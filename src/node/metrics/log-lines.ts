@@ -13,6 +13,8 @@ export interface LogLine {
     | "recovery"
     | "start_failed"
     | "paused"
+    | "divergence"
+    | "skip"
     | "store"
     | "deleted"
     | "alarm_failed"

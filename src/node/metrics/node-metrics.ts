@@ -30,6 +30,8 @@ export class NodeMetrics {
   readonly snapshotsInstalled: Counter;
   readonly snapshotBytes: Counter;
   readonly compactedEntries: Counter;
+  readonly stateChecks: Counter;
+  readonly rebuilds: Counter;
   readonly commitSeconds: Histogram;
   readonly readSeconds: Histogram;
   readonly applyDelaySeconds: Histogram;
@@ -78,6 +80,14 @@ export class NodeMetrics {
     this.compactedEntries = registry.counter(
       "durable_raft_compacted_entries_total",
       "Log entries that were deleted because the state includes them.",
+    );
+    this.stateChecks = registry.counter(
+      "durable_raft_state_checks_total",
+      "Comparisons of a part of the members' states that this leader has made, by result.",
+    );
+    this.rebuilds = registry.counter(
+      "durable_raft_rebuilds_total",
+      "Snapshots that have replaced a state that differed from the majority's.",
     );
     this.commitSeconds = registry.histogram(
       "durable_raft_commit_seconds",
@@ -142,6 +152,12 @@ function registerRaft(registry: MetricsRegistry, source: () => MetricsSource): v
     },
   );
   gauge("durable_raft_paused", "1 while the node waits after repeated failures.", ({ isPaused }) => Number(isPaused));
+  gauge("durable_raft_divergent", "1 while the node's state differs from the majority's.", ({ driver }) =>
+    Number(driver.replica.isDivergent),
+  );
+  gauge("durable_raft_disputed", "1 while this leader finds different states, and none has a majority.", ({ driver }) =>
+    Number(driver.replica.divergence?.state === "disputed"),
+  );
   gauge(
     "durable_raft_subscribers",
     "Streams and WebSockets that this node serves.",

@@ -9,6 +9,8 @@ export interface Setback {
   readonly reason: string;
   /** Whether SQLite could not allocate another page. */
   readonly isFull: boolean;
+  /** The entry at which the state machine has thrown. Missing: it has not, or the entry was one of several. */
+  readonly entry?: { readonly index: number; readonly term: number };
 }
 
 /** What the storage held when it was full, which is less than its configured limit. */
@@ -36,7 +38,7 @@ export class Setbacks {
   private readonly caps = new Map<string, Cap>();
 
   /** Called when an instance of an object ends itself. */
-  record(object: string, reason: string, nowMs: number): void {
+  record(object: string, reason: string, nowMs: number, entry: Setback["entry"] | null = null): void {
     const before = this.of(object, nowMs);
     if (this.setbacks.size >= maxRemembered) this.forget();
     this.setbacks.set(object, {
@@ -44,6 +46,8 @@ export class Setbacks {
       atMs: nowMs,
       reason,
       isFull: isStorageFull(reason),
+      // A full disk is not the fault of an entry.
+      ...(entry !== null && !isStorageFull(reason) && { entry }),
     });
     if (isStorageFull(reason)) this.caps.set(object, { bytes: null, atMs: nowMs });
   }

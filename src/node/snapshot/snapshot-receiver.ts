@@ -44,7 +44,12 @@ export class SnapshotReceiver {
     this.receivedMs = nowMs;
     // The page itself is valid, but the leader of the present term may be sending pages, too.
     if (message.term < raft.term) return this.answer("refused", cutId, `the sender's term ${message.term} is outdated`);
-    if (message.snapshot.index <= raft.log.commitIndex) return this.answer("installed", cutId);
+    if (message.snapshot.index < raft.leastSnapshotIndex) {
+      // A node that waits to be rebuilt needs a later snapshot.
+      return raft.log.isSuspended
+        ? this.answer("corrupt", cutId, "the snapshot is behind this node's state")
+        : this.answer("installed", cutId);
+    }
     if (this.staging?.cutId !== cutId) {
       // The first pages are missing. The answer says so: `sequence` is 0.
       if (sequence !== 0) return this.answer("staged", cutId);
@@ -64,9 +69,9 @@ export class SnapshotReceiver {
    * Deletes a staged snapshot if this node has reached its state from the log, or if its sender no longer continues it.
    * Otherwise the rest of an interrupted transfer could take the room that the next one needs.
    */
-  discardUnneeded(commitIndex: number, nowMs: number): void {
+  discardUnneeded(leastIndex: number, nowMs: number): void {
     if (this.staging === null) return;
-    if (this.staging.snapshot.index <= commitIndex || nowMs - this.receivedMs >= this.idleMs) this.discard();
+    if (this.staging.snapshot.index < leastIndex || nowMs - this.receivedMs >= this.idleMs) this.discard();
   }
 
   /** Called when the staged snapshot was installed. */

@@ -48,6 +48,11 @@ export class SnapshotSender {
     this.idleSinceMs = nowMs;
   }
 
+  /** Whether a page is under way. */
+  get isSending(): boolean {
+    return this.underWay !== null;
+  }
+
   /** The log must be kept from the entry after this index on. */
   get pinnedIndex(): number {
     return this.cut?.snapshot.index ?? Number.POSITIVE_INFINITY;

@@ -51,6 +51,8 @@ export class Snapshots {
   private readonly raft: Raft;
   private readonly sender: SnapshotSender;
   private readonly receiver: SnapshotReceiver;
+  /** The peers whose states differ from the majority's, each with the time of the last attempt to rebuild it. */
+  private readonly divergent = new Map<NodeId, number>();
 
   constructor(host: SnapshotsHost, raft: Raft, nowMs: number) {
     const { storage, snapshots, limits } = host;
@@ -77,6 +79,33 @@ export class Snapshots {
     if (!hasRoom || !this.sender.begin(message, log.firstIndex, tables)) this.raft.reportSnapshot(message.to, false);
   }
 
+  /** Records whether a peer waits to be rebuilt. Returns whether to call `rebuild` now. */
+  peerIs(peer: NodeId, isDivergent: boolean, nowMs: number): boolean {
+    if (!isDivergent) {
+      this.divergent.delete(peer);
+      return false;
+    }
+    const { leadership, timing } = this.raft;
+    const triedAtMs = this.divergent.get(peer) ?? Number.NEGATIVE_INFINITY;
+    const state = leadership?.peers.get(peer)?.state ?? "snapshot";
+    if (state === "snapshot" || this.sender.isSending || nowMs - triedAtMs < timing.heartbeatMs) return false;
+    this.divergent.set(peer, nowMs);
+    return this.refusal(peer) === null;
+  }
+
+  /** Whether a peer has said that it waits to be rebuilt. */
+  isDivergent(peer: NodeId): boolean {
+    return this.divergent.has(peer);
+  }
+
+  /** Sends the present state to a peer that needs no entries of it. The peer continues to receive new ones. */
+  rebuild(to: NodeId, tables: readonly string[]): void {
+    const { raft } = this;
+    const { id: from, term, log } = raft;
+    const message = { type: "installSnapshot", from, to, term, snapshot: raft.snapshot(), round: 0 } as const;
+    this.sender.begin(message, log.firstIndex, tables);
+  }
+
   /**
    * Returns why a peer has no room for a snapshot, or null if it has. If it has received a part, that part is in its size,
    * and the rest fits: it had room for all when the transfer began.
@@ -95,7 +124,8 @@ export class Snapshots {
   answered(part: SnapshotPage, answer: PageAnswer | null, nowMs: number): void {
     for (const message of answer?.messages ?? []) this.raft.step(message, nowMs);
     const { to } = part.message;
-    const wanted = this.raft.leadership?.peers.get(to)?.state === "snapshot";
+    const state = this.raft.leadership?.peers.get(to)?.state;
+    const wanted = state === "snapshot" || (state !== undefined && this.isDivergent(to));
     const sending = this.sender.answered(part, answer, wanted, nowMs);
     if (sending !== "delivered" && sending !== "failed") return;
     this.raft.reportSnapshot(to, sending === "delivered");
@@ -112,11 +142,18 @@ export class Snapshots {
   /**
    * Replaces this node's state, log and configuration with the received snapshot. Returns the new state machine. Must
    * run in a transaction.
+   *
+   * @param keepsLog see `Ready.keepsLog`
    */
-  install(snapshot: Snapshot): StateMachine {
+  install(snapshot: Snapshot, keepsLog: boolean): StateMachine {
     const { storage, snapshots, observer } = this.host;
     assert(this.receiver.holds(snapshot.index), `no complete snapshot at ${snapshot.index} was received`);
-    storage.restore(snapshot);
+    if (keepsLog) {
+      storage.saveAppliedIndex(snapshot.index);
+      storage.saveConfiguration(snapshot.configuration);
+    } else {
+      storage.restore(snapshot);
+    }
     snapshots.installStaging();
     this.receiver.installed();
     this.sender.replaced();
@@ -128,7 +165,7 @@ export class Snapshots {
   cleanUp(nowMs: number): void {
     const { log } = this.raft;
     const { storage, observer } = this.host;
-    this.receiver.discardUnneeded(log.commitIndex, nowMs);
+    this.receiver.discardUnneeded(this.raft.leastSnapshotIndex, nowMs);
     this.sender.expire(nowMs);
     const index = this.compaction.next(this.raft, this.sender.pinnedIndex, nowMs);
     if (index === null) return;

@@ -10,6 +10,7 @@ import { type Entry, entryBytes, type HardState } from "../../raft/entry.ts";
 import { readEntries, writeEntries } from "./entry-codec.ts";
 import type { SnapshotPoint } from "../../raft/log.ts";
 import type { Snapshot } from "../../raft/message.ts";
+import { firstRecord, type ReplicaRecord, type ReplicaStorage } from "../replica/replica-record.ts";
 import type { Batch, Identity, NodeStorage, StoredNode } from "./storage.ts";
 
 const schemaVersion = 4;
@@ -32,14 +33,19 @@ type StateRow = {
   first_index: number;
   previous_term: number;
   previous_time_ms: number;
+  /** Added when it is first written. Earlier releases ignore it. */
+  replica?: string | null;
 };
 
 type LogRow = { first_index: number; last_index: number; end_bytes: number; entries: ArrayBuffer };
 type BatchRow = Pick<LogRow, "last_index" | "end_bytes">;
 
 /** Cloudflare bills rows written. So a batch of entries is one row, and this class counts the rows. */
-export class SqlNodeStorage implements NodeStorage {
+export class SqlNodeStorage implements NodeStorage, ReplicaStorage {
   rowsWritten = 0;
+  replica = firstRecord;
+  private savedReplica = firstRecord;
+  private hasReplicaColumn = false;
   private readonly sql: Sql;
   private readonly runTransaction: <T>(work: () => T) => T;
   private lastIndex = 0;
@@ -88,6 +94,10 @@ export class SqlNodeStorage implements NodeStorage {
     const state = this.sql.exec<StateRow>("SELECT * FROM raft_state").toArray()[0];
     if (state === undefined) return null;
     assert(state.schema_version === schemaVersion, `storage of schema ${state.schema_version}, not ${schemaVersion}`);
+    this.hasReplicaColumn = state.replica !== undefined;
+    // Only `saveWithReplica` writes this column.
+    this.replica = typeof state.replica === "string" ? (JSON.parse(state.replica) as ReplicaRecord) : firstRecord;
+    this.savedReplica = this.replica;
     const last = this.lastBatch();
     this.lastIndex = last?.last_index ?? state.first_index - 1;
     this.endBytes = last?.end_bytes ?? 0;
@@ -133,20 +143,30 @@ export class SqlNodeStorage implements NodeStorage {
   }
 
   saveAppliedIndex(index: number): void {
-    this.write("UPDATE raft_state SET applied_index = ?", index);
+    this.saveWithReplica("applied_index = ?", index);
   }
 
   saveQuiescent(quiescent: QuiescentState | false): void {
-    this.write("UPDATE raft_state SET quiescent = ?", quiescent === false ? null : JSON.stringify(quiescent));
+    this.saveWithReplica("quiescent = ?", quiescent === false ? null : JSON.stringify(quiescent));
+  }
+
+  saveReplica(record: ReplicaRecord): void {
+    this.replica = record;
+    this.saveWithReplica("id = ?", 0);
+  }
+
+  saveReplicaLater(record: ReplicaRecord): void {
+    this.replica = record;
   }
 
   saveConfiguration(configuration: Configuration): void {
     this.write("UPDATE raft_state SET configuration = ?", JSON.stringify(configuration));
   }
 
-  /** Changes the node's group, after a recovery. */
+  /** Changes the node's group, after a recovery. From then on its state is the one that counts. */
   saveGroupId(groupId: string): void {
-    this.write("UPDATE raft_state SET group_id = ?", groupId);
+    this.replica = firstRecord;
+    this.saveWithReplica("group_id = ?", groupId);
   }
 
   saveEntries(entries: readonly Entry[]): void {
@@ -209,6 +229,16 @@ export class SqlNodeStorage implements NodeStorage {
     }
     assert(found.length > 0, `no stored entries ${first}..${last}`);
     return found;
+  }
+
+  /** Changes a column of the node's row, and saves the replica's record with it if that has changed. */
+  private saveWithReplica(assignment: string, value: string | number | null): void {
+    if (this.replica === this.savedReplica) return this.write(`UPDATE raft_state SET ${assignment}`, value);
+    // Not in `CREATE TABLE`: an earlier release could not create a node in a table with this column.
+    if (!this.hasReplicaColumn) this.write("ALTER TABLE raft_state ADD COLUMN replica TEXT");
+    this.hasReplicaColumn = true;
+    this.write(`UPDATE raft_state SET ${assignment}, replica = ?`, value, JSON.stringify(this.replica));
+    this.savedReplica = this.replica;
   }
 
   private find(index: number): Entry {

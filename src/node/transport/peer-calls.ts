@@ -24,6 +24,13 @@ import type { CallAnswer, CallFailure } from "./transport.ts";
 /** The outcome of a call with a page of a snapshot. */
 export type PartOutcome = { readonly result: "ok"; readonly answer: PageAnswer } | CallFailure;
 
+/** The notes that travel with calls and their responses (`Replica`). */
+export interface PeerNotes {
+  noteFor(peer: NodeId): string;
+  /** @param note null if the response had none */
+  heard(peer: NodeId, note: string | null): void;
+}
+
 /** Thrown when a peer has not responded in time. */
 class CallTimeoutError extends Error {
   override readonly name = "CallTimeoutError";
@@ -38,6 +45,8 @@ export class PeerCalls {
   private readonly storeHeader: () => string | null;
   /** The last known sizes of the peers' storages. */
   readonly sizes = new PeerSizes();
+  /** Null until the node runs. */
+  notes: PeerNotes | null = null;
   private readonly rules = new Map<NodeId, number>();
   private readonly shortBodyReaders = new ShortBodyReaders();
   private ended = false;
@@ -146,6 +155,7 @@ export class PeerCalls {
           [internalHeader.group]: group,
           [internalHeader.node]: to,
           ...(store !== null && { [internalHeader.store]: store }),
+          ...(this.notes !== null && { [internalHeader.note]: this.notes.noteFor(to) }),
           ...parts.headers,
         },
         body: parts.body,
@@ -159,7 +169,7 @@ export class PeerCalls {
       else if (status === 200) this.rules.set(to, Number(headers.get(internalHeader.rules) ?? 0));
       if (by !== to) this.sizes.failed(to, Date.now());
       else if (status === 200) this.sizes.heard(to, headers.get(internalHeader.store));
-      return { status, by, body: await readBody(response) };
+      return { status, by, note: headers.get(internalHeader.note), body: await readBody(response) };
     } catch (error) {
       this.doubtRules(to);
       this.shortBodyReaders.forget(to);
@@ -184,8 +194,9 @@ export class PeerCalls {
     request: BodyInit,
     read: (answer: Uint8Array) => Answer,
   ): Promise<Answer | CallFailure> {
+    let answered: { readonly answer: Answer; readonly note: string | null };
     try {
-      const { status, by, body } = await this.post(to, path, request);
+      const { status, by, note, body } = await this.post(to, path, request);
       if (this.ended) return stopped;
       // A local cluster responds for an object that it can't find, and so may any proxy.
       if (by !== to) return failure("unreachable", `HTTP ${status}`);
@@ -194,10 +205,13 @@ export class PeerCalls {
         this.frameValidator.consider(refusal, to);
         return this.refused(refusal);
       }
-      return read(body);
+      answered = { answer: read(body), note };
     } catch (error) {
       return failureOf(error);
     }
+    // Only now is the response known to come from a member.
+    this.notes?.heard(to, answered.note);
+    return answered.answer;
   }
 
   /** After a refusal because of a deletion, this node has stopped. */
@@ -218,6 +232,7 @@ interface Posted {
   readonly status: number;
   /** The node that responded; null if it was not a node. */
   readonly by: string | null;
+  readonly note: string | null;
   readonly body: Uint8Array;
 }
 

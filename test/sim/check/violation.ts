@@ -8,6 +8,7 @@ export type Rule =
   | "log matching"
   | "leader completeness"
   | "state-machine safety"
+  | "equal states"
   | "possible changes"
   | "answered changes"
   | "commit of the own term"

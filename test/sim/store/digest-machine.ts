@@ -1,6 +1,6 @@
 /** A state machine with a digest of all applied commands, their order and their results. */
 
-import type { CommittedCommand, Sink, StateMachine, Subscription } from "../../../src/state-machine.ts";
+import type { CommittedCommand, DigestPart, Sink, StateMachine, Subscription } from "../../../src/state-machine.ts";
 import type { AppliedCommand } from "../disk/write-record.ts";
 
 export interface MachineListener {
@@ -21,12 +21,12 @@ export class DigestMachine implements StateMachine {
   readonly hasPendingMessages?: () => boolean;
   private readonly inner: StateMachine;
   private readonly listener: MachineListener;
-  private digest: number;
+  private applied: number;
 
   /** @param digest the digest of all commands from before this node's start */
   constructor(inner: StateMachine, digest: number, listener: MachineListener) {
     this.inner = inner;
-    this.digest = digest;
+    this.applied = digest;
     this.listener = listener;
     // Optional methods that the machine does not have must be missing here, too.
     if (inner.predictResult !== undefined) {
@@ -48,15 +48,28 @@ export class DigestMachine implements StateMachine {
     return this.inner.tables;
   }
 
+  get rules(): number {
+    return this.inner.rules ?? 0;
+  }
+
   apply(commands: readonly CommittedCommand[]): Uint8Array[] {
     const results = this.inner.apply(commands);
     for (const [position, { index, timeMs, command }] of commands.entries()) {
-      this.digest = addNumber(addNumber(this.digest, index), timeMs);
+      this.applied = addNumber(addNumber(this.applied, index), timeMs);
       const result = results[position] ?? new Uint8Array(0);
-      this.digest = addBytes(addBytes(this.digest, command), result);
-      this.listener.applied({ index, digest: this.digest, result });
+      this.applied = addBytes(addBytes(this.applied, command), result);
+      this.listener.applied({ index, digest: this.applied, result });
     }
     return results;
+  }
+
+  /** Nodes compare the store's own digests. For a store without any, they compare what they have applied. */
+  digest(from: string, work: number): DigestPart {
+    this.listener.queried();
+    // Short parts, so that a pass over a small store has several.
+    return (
+      this.inner.digest?.(from, Math.min(work, 16)) ?? { version: "", value: `${this.applied}`, next: "", work: 1 }
+    );
   }
 
   /** After the storage was replaced, reads of the tables find none. */

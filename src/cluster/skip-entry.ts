@@ -1,0 +1,131 @@
+/** Takes a group past an entry of its log at which the state machine throws on every node. */
+
+import { internalPath, type NodeStatus, type SkipAnswer, type SkipRequest } from "../protocol/calls.ts";
+import { parseJson } from "../protocol/json.ts";
+import { judged, requireRole } from "./access.ts";
+import type { ClusterClient } from "./cluster-client.ts";
+import { ApiError } from "./errors.ts";
+import { reportGroup } from "./node-status.ts";
+import type { Target } from "./target.ts";
+
+/** An entry at which a node has failed. */
+export interface FailingEntry {
+  readonly node: string;
+  readonly entry: number;
+  /** What the state machine has thrown. */
+  readonly reason: string;
+}
+
+export interface SkippedEntry {
+  readonly entry: number;
+  /** The nodes that have stored the decision. The others learn it from them, before they reach the entry. */
+  readonly nodes: readonly string[];
+}
+
+/** Limits how long one silent node delays a step. */
+const maxStepMs = 2000;
+
+/** Returns the entries at which nodes of a group have failed in the last minutes, and which they still have to apply. */
+export async function failingEntries(cluster: ClusterClient, target: Target): Promise<readonly FailingEntry[]> {
+  const { statuses } = await membersOf(cluster, target);
+  return statuses.flatMap(({ id, failed }) =>
+    failed ? [{ node: id, entry: failed.index, reason: failed.reason }] : [],
+  );
+}
+
+/**
+ * Lets all nodes skip one entry, so that its command has no effect. All other entries are applied. A repeated call does no
+ * harm. Throws an `ApiError`: `not_skippable` unless a node has failed at this entry and none is known to have applied it,
+ * and `node_unreachable` without a majority of the voters.
+ *
+ * @param force do without a majority, before a forced recovery
+ */
+export async function skipEntry(
+  cluster: ClusterClient,
+  target: Target,
+  entry: number,
+  { force = false }: { readonly force?: boolean } = {},
+): Promise<SkippedEntry> {
+  await judged(target, (access) => Promise.resolve(requireRole(access, "admin", "administer groups")));
+  const { statuses, voters } = await membersOf(cluster, target);
+  const skipped = statuses.flatMap((status) => status.skipped ?? []).find(({ index }) => index === entry);
+  const { term } = skipped ?? failureAt(entry, statuses);
+  const step = (name: SkipRequest["step"]): Promise<Answers> =>
+    askAll(cluster, target, statuses, { index: entry, term, step: name });
+  const isMajority = ({ willing }: Answers): boolean =>
+    2 * voters.filter((id) => willing.includes(id)).length > voters.length;
+  if (skipped === undefined) {
+    const asked = await step("ask");
+    if (asked.applied.length > 0) throw wasApplied(entry, asked);
+    if (!force && !isMajority(asked)) throw new ApiError("node_unreachable", noMajority);
+  }
+  const marked = await step("mark");
+  if (isMajority(marked)) {
+    // A node that has applied the entry all the same may only give up its state once a majority has another.
+    if ((await step("decide")).willing.length > 0) return { entry, nodes: marked.willing };
+  } else if (marked.applied.length > 0) {
+    throw wasApplied(entry, marked);
+  } else if (force && marked.willing.length > 0) {
+    return { entry, nodes: marked.willing };
+  }
+  throw new ApiError("node_unreachable", "Not all nodes have responded. Repeat the request.", { ambiguous: true });
+}
+
+const noMajority =
+  "Fewer than a majority of the voters respond. Repeat the request. If they are gone for good, use force=true, and then " +
+  "recover the group.";
+
+/** The nodes that have responded to a step. */
+interface Answers {
+  readonly willing: readonly string[];
+  readonly applied: readonly string[];
+}
+
+async function membersOf(
+  cluster: ClusterClient,
+  target: Target,
+): Promise<{ readonly statuses: readonly NodeStatus[]; readonly voters: readonly string[] }> {
+  const { nodes, newest } = await reportGroup(cluster, target);
+  if (newest === undefined) throw new ApiError("node_unreachable", "No node of the group responds.");
+  const { groupId, members } = newest.status;
+  const statuses = nodes.flatMap(({ report }) => ("status" in report ? [report.status] : []));
+  return {
+    statuses: statuses.filter((status) => status.groupId === groupId && status.standing === "member"),
+    voters: members.filter(({ role }) => role === "voter").map(({ id }) => id),
+  };
+}
+
+function failureAt(entry: number, statuses: readonly NodeStatus[]): { readonly term: number } {
+  const failures = statuses.flatMap(({ failed }) => failed ?? []);
+  const failure = failures.find(({ index }) => index === entry);
+  if (failure !== undefined) return failure;
+  const others = [...new Set(failures.map(({ index }) => index))];
+  const advice = others.length === 0 ? "" : ` Nodes have failed at entry ${others.join(" and ")}.`;
+  throw new ApiError("not_skippable", `No node has failed at entry ${entry}.${advice}`);
+}
+
+function wasApplied(entry: number, { applied }: Answers): ApiError {
+  const advice = "Replace the nodes that fail at it: remove each one, and add it again.";
+  return new ApiError("not_skippable", `Entry ${entry} was applied by ${applied.join(", ")}. ${advice}`);
+}
+
+async function askAll(
+  cluster: ClusterClient,
+  target: Target,
+  statuses: readonly NodeStatus[],
+  request: SkipRequest,
+): Promise<Answers> {
+  const timeoutMs = Math.min(target.timeoutMs, maxStepMs);
+  // A question is no write, so an error after it is not ambiguous.
+  const limited = { ...target, timeoutMs, ...(request.step === "ask" && { writes: undefined }) };
+  const answers = await Promise.all(
+    statuses.map(async ({ id }) => {
+      const attempt = await cluster.askNode(limited, id, internalPath.skip, request);
+      const answer = attempt.kind === "answer" ? parseJson(attempt.body) : null;
+      return { id, hasApplied: (answer as Partial<SkipAnswer> | null | undefined)?.hasApplied };
+    }),
+  );
+  const nodesWith = (hasApplied: boolean): string[] =>
+    answers.filter((answer) => answer.hasApplied === hasApplied).map(({ id }) => id);
+  return { willing: nodesWith(false), applied: nodesWith(true) };
+}

@@ -1,0 +1,50 @@
+/** Computes the digests by which the nodes of a group compare their stores. */
+
+import { digestRows } from "../../sql/digest-tables.ts";
+import { RowHash } from "../../sql/row-hash.ts";
+import type { DigestPart, Sql, SqlRow } from "../../state-machine.ts";
+import { historyColumns } from "./history.ts";
+import { latin1FromBytes } from "./key-text.ts";
+import { storeTables } from "./schema.ts";
+import type { StoreParts } from "./store-parts.ts";
+
+/** Nodes merge the index at different times, so these tables and this counter differ between equal stores. */
+const unequalTables: readonly string[] = ["kv_meta", "kv_keys"];
+const unequalCounter = "merged_position";
+const equalTables = storeTables.filter((table) => !unequalTables.includes(table));
+
+/** Long values count with their length here, and in full when the parts reach them. */
+const newestRows = `SELECT ${historyColumns.filter((column) => column !== "value").join(", ")},
+    iif(length(value) > 256, length(value), value) AS value
+  FROM kv_revisions ORDER BY position DESC LIMIT 32`;
+
+/**
+ * Each part includes the counters, which sum up all commands that were ever applied, and the newest changes. So a command
+ * with another effect shows in the next digest, wherever its rows are.
+ */
+export function digestStore(sql: Sql, parts: StoreParts, from: string, work: number): DigestPart {
+  const part = digestRows(sql, equalTables, from, work, (hash, table, rows) => {
+    if (table === "kv_revisions") addIndexed(hash, parts, rows);
+  });
+  const hash = new RowHash();
+  hash.add(part.value);
+  for (const row of [...sql.exec("SELECT * FROM kv_meta"), ...sql.exec(newestRows)]) {
+    for (const [column, value] of Object.entries(row)) if (column !== unequalCounter) hash.add(value);
+  }
+  return { ...part, value: hash.value };
+}
+
+/** Adds what the index shows for the keys of these rows, which does not depend on its merges. */
+function addIndexed(hash: RowHash, { index }: StoreParts, rows: readonly SqlRow[]): void {
+  const keys = rows.flatMap(({ key }) => (key instanceof ArrayBuffer ? [new Uint8Array(key)] : []));
+  index.readMany(keys);
+  for (const key of keys) {
+    const state = index.get(latin1FromBytes(key));
+    if (state === undefined) {
+      hash.add(null);
+      continue;
+    }
+    const { position, createRevision, modRevision, version, lease, valueBytes } = state;
+    for (const value of [position, createRevision, modRevision, version, lease, valueBytes]) hash.add(value);
+  }
+}

@@ -1,0 +1,142 @@
+/** The leader's part in comparing states: it asks all members for one digest at a time, and finds the majority's. */
+
+import type { NodeId } from "../../raft/entry.ts";
+import type { Leader } from "../../raft/leader.ts";
+import { voteResult } from "../../raft/quorum.ts";
+import type { Raft } from "../../raft/raft.ts";
+import type { DigestPart } from "../../state-machine.ts";
+import type { Check, Digest, Report } from "./note.ts";
+import type { ReplicaRecord } from "./replica-record.ts";
+
+/** How a check has ended. */
+export interface Comparison {
+  readonly check: Check;
+  /** The digest of a majority of the voters. Null if there is none. */
+  readonly agreed: Digest | null;
+  /** The nodes with another digest than the majority's. Without a majority, all nodes with a digest if any two differ. */
+  readonly different: readonly NodeId[];
+}
+
+interface Pace {
+  readonly work: number;
+  readonly pauseMs: number;
+}
+
+/** A part takes a millisecond or two, so a node spends less on checks than on its heartbeats. */
+const steady: Pace = { work: 256, pauseMs: 1000 };
+/** While a node has a state that was never compared. */
+const firstPass: Pace = { work: 2048, pauseMs: 50 };
+/** How long a check waits for a node that responds, but has not applied its entry yet. */
+const patienceMs = 10_000;
+
+export class CheckRounds {
+  readonly leader: Leader;
+  /** The check that waits for reports. */
+  open: Check | null = null;
+  /** The last check, as long as nodes differ in it and no digest has a majority. */
+  dispute: Comparison | null = null;
+  private readonly raft: Raft;
+  /** Null for a node that will not report. */
+  private readonly reports = new Map<NodeId, Report | null>();
+  private readonly sinceMs: number;
+  private count = 0;
+  private openedAtMs = 0;
+  private nextAtMs: number;
+  private from: string;
+  private pace: Pace;
+  private agreed: Check["agreed"];
+
+  constructor(raft: Raft, leader: Leader, { next, unchecked }: ReplicaRecord, nowMs: number) {
+    this.raft = raft;
+    this.leader = leader;
+    this.sinceMs = nowMs;
+    this.from = unchecked ?? next;
+    this.pace = unchecked === null ? steady : firstPass;
+    // The request that has woken the group comes first.
+    this.nextAtMs = nowMs + this.pace.pauseMs;
+  }
+
+  /**
+   * Opens a check if one is due. No node has applied more than this leader's log, and each call with later entries carries
+   * the check. So all nodes learn of it in time.
+   */
+  begin(nowMs: number): Check | null {
+    const { leader, raft, from, agreed } = this;
+    if (this.open !== null || nowMs < this.nextAtMs || leader.quiescent || leader.peers.size === 0) return null;
+    this.count += 1;
+    this.openedAtMs = nowMs;
+    this.reports.clear();
+    const check = { id: this.count, term: raft.term, index: raft.log.lastIndex, from, work: this.pace.work };
+    this.open = { ...check, ...(agreed !== undefined && { agreed }) };
+    return this.open;
+  }
+
+  /** Whether the open check waits for this node. */
+  awaits(node: NodeId): boolean {
+    return this.open !== null && !this.reports.has(node);
+  }
+
+  /** @param report null from a node that takes no part in checks */
+  reported(node: NodeId, report: Report | null): void {
+    if (report === null) this.reports.set(node, null);
+    else if (report.id === this.open?.id && report.term === this.open.term) this.reports.set(node, report);
+  }
+
+  /**
+   * Ends the open check if no further report is to be expected.
+   *
+   * @param own this node's digest. Null if it has none
+   */
+  end(own: DigestPart | null, nowMs: number): Comparison | null {
+    const { open: check } = this;
+    if (check === null || !this.isComplete(nowMs)) return null;
+    this.open = null;
+    const version = this.reports.get(this.raft.id)?.version ?? "";
+    const reports = new Map<NodeId, Report>();
+    for (const [node, report] of this.reports) {
+      if (version !== "" && report?.version === version) reports.set(node, report);
+    }
+    const comparison = this.compare(check, version, reports);
+    this.plan(comparison, [...reports.values()], own, nowMs);
+    return comparison;
+  }
+
+  private isComplete(nowMs: number): boolean {
+    if (this.awaits(this.raft.id)) return false;
+    if (nowMs - this.openedAtMs >= patienceMs) return true;
+    const heardSinceMs = nowMs - this.raft.timing.electionMaxMs;
+    const { peers } = this.leader;
+    return [...peers].every(([id, peer]) => !this.awaits(id) || (peer.lastContactMs ?? this.sinceMs) < heardSinceMs);
+  }
+
+  /** Learners are compared with the voters' majority, and do not count towards it. */
+  private compare(check: Check, version: string, reports: ReadonlyMap<NodeId, Report>): Comparison {
+    const values = [...new Set([...reports.values()].map(({ value }) => value))];
+    const hasMajority = (value: string): boolean =>
+      voteResult(this.raft.configuration, (voter) => reports.get(voter)?.value === value) === "won";
+    const agreed = values.find(hasMajority);
+    const different = [...reports].filter(([, { value }]) => values.length > 1 && value !== agreed);
+    const nodes = different.map(([node]) => node).toSorted();
+    return { check, agreed: agreed === undefined ? null : { version, value: agreed }, different: nodes };
+  }
+
+  /** A part is compared again until a majority agrees on it and no other node differs. */
+  private plan(comparison: Comparison, reports: readonly Report[], own: DigestPart | null, nowMs: number): void {
+    const { check, agreed, different } = comparison;
+    this.agreed = agreed === null ? undefined : { ...agreed, id: check.id };
+    if (agreed !== null || different.length > 0) this.dispute = agreed === null ? comparison : null;
+    const unchecked = reports.flatMap((report) => report.unchecked ?? []);
+    if (own === null) {
+      // An earlier version of the state machine may have chosen the part.
+      this.from = "";
+    } else if (agreed !== null && different.length === 0) {
+      const continues = unchecked.includes(check.from) && own.next !== "";
+      this.from = continues ? own.next : (unchecked.find((from) => from !== check.from) ?? own.next);
+    }
+    // The nodes learn the result with the next check.
+    const isUrgent = agreed !== null && (different.length > 0 || unchecked.length > 0);
+    this.pace = isUrgent ? firstPass : steady;
+    // A single row can be larger than a part.
+    this.nextAtMs = nowMs + this.pace.pauseMs * Math.max(1, (own?.work ?? 0) / check.work);
+  }
+}

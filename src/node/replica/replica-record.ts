@@ -1,0 +1,25 @@
+/** What a node stores about the comparison of its state with those of its peers. */
+
+import type { Skip } from "./note.ts";
+
+export interface ReplicaRecord {
+  /** The part that the next check compares, unless a node's first pass needs another one. */
+  readonly next: string;
+  /** Where the first pass over this state continues. Null when all of it was compared once. */
+  readonly unchecked: string | null;
+  /** The last time that this state differed from the majority's: after which entry, and whether it was replaced since. */
+  readonly divergence: { readonly index: number; readonly isRebuilt: boolean } | null;
+  /** Those whose entries are still in the log. */
+  readonly skips: readonly Skip[];
+}
+
+/** That of a new node, or of one that an earlier release has stored. */
+export const firstRecord: ReplicaRecord = { next: "", unchecked: "", divergence: null, skips: [] };
+
+export interface ReplicaStorage {
+  readonly replica: ReplicaRecord;
+  /** Stores the record now. Must run in a transaction. */
+  saveReplica(record: ReplicaRecord): void;
+  /** Stores the record with the next write of its row, which costs no further row. A crash before that loses it. */
+  saveReplicaLater(record: ReplicaRecord): void;
+}

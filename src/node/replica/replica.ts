@@ -1,0 +1,251 @@
+/** Compares a node's state with those of its peers, and takes it out of service while it differs from the majority's. */
+
+import type { Divergence } from "../../protocol/calls.ts";
+import type { NodeId } from "../../raft/entry.ts";
+import type { Raft } from "../../raft/raft.ts";
+import type { DigestPart } from "../../state-machine.ts";
+import { type Applier, type EntryId, isAmong } from "../applier.ts";
+import { CheckRounds, type Comparison } from "./check-rounds.ts";
+import { type Check, type Digest, emptyNote, encodeNote, type Note, type Report, type Skip } from "./note.ts";
+import { firstRecord, type ReplicaRecord, type ReplicaStorage } from "./replica-record.ts";
+
+/** Observes events. An observer must not change anything. */
+export interface ReplicaObserver {
+  /** Called at the leader when a check has ended. */
+  compared(comparison: Comparison): void;
+  /** Called when this node has found that its state after an entry is not that of the majority. */
+  diverged(index: number): void;
+  /** Called when a snapshot has replaced that state. */
+  rebuilt(): void;
+  /** Called when the state machine has thrown instead of returning a digest. */
+  digestFailed(error: unknown): void;
+  /** Called when this node has learned that an entry is to be skipped. */
+  skips(index: number): void;
+}
+
+export interface ReplicaHost {
+  readonly raft: Raft;
+  readonly applier: Applier;
+  /** Missing: the record is kept in memory. */
+  readonly storage: ReplicaStorage | undefined;
+  readonly observer: ReplicaObserver | undefined;
+  transaction(work: () => void): void;
+  /** Called when this node has to stop serving. */
+  diverged(nowMs: number): void;
+  /** Called at the leader whenever a peer says whether it waits for a snapshot. */
+  peerIs(peer: NodeId, isDivergent: boolean, nowMs: number): void;
+}
+
+/** The newest check that this node knows. */
+interface Asked {
+  readonly check: Check;
+  /** Undefined until its entry is applied. Null if this node has no digest of that state. */
+  part: DigestPart | null | undefined;
+}
+
+/**
+ * A node learns the result of a check with the next one, and only for the last digest that it has reported. So a node that
+ * helps to form a majority can't be found divergent by an earlier check, and a majority of the voters stays in service.
+ */
+export class Replica {
+  private readonly host: ReplicaHost;
+  private record: ReplicaRecord;
+  private asked: Asked | null = null;
+  /** The leader whose latest call has asked for a report. */
+  private askedBy: NodeId | null = null;
+  private rounds: CheckRounds | null = null;
+
+  constructor(host: ReplicaHost) {
+    this.host = host;
+    this.record = host.storage?.replica ?? firstRecord;
+    host.applier.skips = this.record.skips;
+    host.raft.suspend(this.isDivergent);
+  }
+
+  /** Whether this node's state differs from the majority's, and is not replaced yet. */
+  get isDivergent(): boolean {
+    return this.record.divergence?.isRebuilt === false;
+  }
+
+  /** What an operator should know. Null if this node has never seen a difference. */
+  get divergence(): Divergence | null {
+    const dispute = this.leading?.dispute ?? null;
+    if (dispute !== null) return { state: "disputed", entry: dispute.check.index, nodes: dispute.different };
+    const { divergence } = this.record;
+    return divergence && { state: divergence.isRebuilt ? "rebuilt" : "rebuilding", entry: divergence.index };
+  }
+
+  /** The header of a call to a peer, or of the response to its call. */
+  noteFor(peer: NodeId): string {
+    const { isDivergent, leading, asked } = this;
+    const { skips } = this.record;
+    const check = leading?.awaits(peer) === true ? leading.open : null;
+    const report = asked !== null && this.askedBy === peer ? this.reportOn(asked) : null;
+    if (check === null && report === null && !isDivergent && skips.length === 0) return emptyNote;
+    return encodeNote({
+      ...(check !== null && { check }),
+      ...(report !== null && { report }),
+      ...(isDivergent && { isDivergent }),
+      ...(skips.length > 0 && { skips }),
+    });
+  }
+
+  /**
+   * Takes a peer's note, before the messages that came with it.
+   *
+   * @param note null from a node of an earlier release
+   */
+  heard(peer: NodeId, note: Note | null, nowMs: number): void {
+    for (const skip of note?.skips ?? []) this.skip(skip, nowMs);
+    if (note?.check !== undefined) this.take(note.check, nowMs);
+    if (note?.check !== undefined) this.askedBy = peer;
+    else if (this.askedBy === peer) this.askedBy = null;
+    if (this.host.raft.role !== "leader") return;
+    if (note === null || note.isDivergent === true) this.leading?.reported(peer, null);
+    else if (note.report !== undefined) this.leading?.reported(peer, note.report);
+    this.host.peerIs(peer, note?.isDivergent === true, nowMs);
+  }
+
+  /** Called in each turn, before the core's work is done. */
+  turn(nowMs: number): void {
+    const { raft, applier } = this.host;
+    const { skips } = this.record;
+    // A peer that still needs a deleted entry receives a snapshot.
+    if (skips.some(({ index }) => index < raft.log.firstIndex)) {
+      this.remember({ skips: skips.filter(({ index }) => index >= raft.log.firstIndex) });
+    }
+    const { leadership } = raft;
+    if (leadership === null || applier.machine.digest === undefined) return;
+    if (this.rounds?.leader !== leadership) this.rounds = new CheckRounds(raft, leadership, this.record, nowMs);
+    const check = this.rounds.begin(nowMs);
+    if (check !== null) this.take(check, nowMs);
+    this.conclude(this.rounds, nowMs);
+  }
+
+  /** Whether this node has applied an entry itself, or has a state that includes it. */
+  hasApplied(entry: EntryId): boolean {
+    return !isAmong(entry, this.record.skips) && entry.index <= this.host.applier.stateIndex;
+  }
+
+  /** The entries that this node skips. */
+  get skips(): readonly Skip[] {
+    return this.record.skips;
+  }
+
+  /** Records that an entry is not to be applied. If this node has applied it and the majority does not, it differs. */
+  skip(skip: Skip, nowMs: number): void {
+    const { index, term, isDecided } = skip;
+    const { raft, observer } = this.host;
+    const known = this.record.skips.find((other) => other.index === index && other.term === term);
+    if (index < raft.log.firstIndex || (known !== undefined && (known.isDecided || !isDecided))) return;
+    const hasApplied = this.hasApplied(skip);
+    if (hasApplied && (!isDecided || raft.log.term(index) !== term)) return;
+    this.save({ skips: [...this.record.skips.filter((other) => other !== known), skip] });
+    if (known === undefined) observer?.skips(index);
+    if (hasApplied && !this.isDivergent) this.diverge(index, nowMs);
+  }
+
+  /** Called in the transaction in which a snapshot replaces the state. */
+  replaced(): void {
+    const { raft, observer } = this.host;
+    // The result of that check says nothing about the new state.
+    if (this.asked !== null) this.asked.part = null;
+    const { divergence } = this.record;
+    if (divergence?.isRebuilt !== false) return;
+    this.record = { ...this.record, divergence: { ...divergence, isRebuilt: true }, unchecked: "" };
+    this.host.storage?.saveReplica(this.record);
+    raft.suspend(false);
+    observer?.rebuilt();
+  }
+
+  private get leading(): CheckRounds | null {
+    return this.rounds?.leader === this.host.raft.leadership ? this.rounds : null;
+  }
+
+  private take(check: Check, nowMs: number): void {
+    const { raft, applier } = this.host;
+    const before = this.asked?.check;
+    const isKnown = before !== undefined && (check.term - before.term || check.id - before.id) <= 0;
+    if (isKnown || check.term < raft.term) return;
+    if (before?.term === check.term && before.id === check.agreed?.id) this.learn(check.agreed, nowMs);
+    const asked: Asked = { check, part: undefined };
+    this.asked = asked;
+    if (this.isDivergent) asked.part = null;
+    else applier.lookAt(check.index, (isThere) => (asked.part = isThere ? this.digest(check) : null));
+  }
+
+  /** A digest that fails is none: it must not stop a node that can apply its log. */
+  private digest({ from, work }: Check): DigestPart | null {
+    const { machine } = this.host.applier;
+    try {
+      const part = machine.digest?.(from, work);
+      return part === undefined ? null : { ...part, version: `${machine.rules ?? 0} ${part.version}` };
+    } catch (error) {
+      this.host.observer?.digestFailed(error);
+      // Another version of the state machine may have left the pass there.
+      if (from === this.record.unchecked) this.remember({ unchecked: "" });
+      return null;
+    }
+  }
+
+  private reportOn({ check: { id, term }, part }: Asked): Report | null {
+    if (part === undefined) return null;
+    const { unchecked } = this.record;
+    return {
+      id,
+      term,
+      version: part?.version ?? "",
+      value: part?.value ?? "",
+      ...(unchecked !== null && { unchecked }),
+    };
+  }
+
+  private conclude(rounds: CheckRounds, nowMs: number): void {
+    const { raft, observer } = this.host;
+    const { asked } = this;
+    const report = rounds.open === null || asked === null ? null : this.reportOn(asked);
+    if (report === null) return;
+    rounds.reported(raft.id, report);
+    const comparison = rounds.end(asked?.part ?? null, nowMs);
+    if (comparison === null) return;
+    observer?.compared(comparison);
+    const { agreed, different } = comparison;
+    if (agreed === null || different.length === 0) return;
+    // A quiescent group would not tell the nodes.
+    rounds.leader.wake(nowMs);
+    if (!different.includes(raft.id)) return;
+    raft.handOver(different, nowMs);
+    this.learn(agreed, nowMs);
+  }
+
+  /** Takes the majority's digest for the check that this node has answered last. */
+  private learn({ version, value }: Digest, nowMs: number): void {
+    const { check, part } = this.asked ?? {};
+    if (check === undefined || part?.version !== version || this.isDivergent) return;
+    if (part.value !== value) return this.diverge(check.index, nowMs);
+    const { next } = part;
+    const continues = this.record.unchecked === check.from;
+    this.remember({ next, ...(continues && { unchecked: next === "" ? null : next }) });
+  }
+
+  private diverge(index: number, nowMs: number): void {
+    const { raft, applier, observer } = this.host;
+    // The core counts them as applied.
+    applier.applyDeferred(nowMs);
+    this.save({ divergence: { index, isRebuilt: false } });
+    raft.suspend(true);
+    observer?.diverged(index);
+    this.host.diverged(nowMs);
+  }
+
+  private save(change: Partial<ReplicaRecord>): void {
+    this.remember(change);
+    this.host.transaction(() => this.host.storage?.saveReplica(this.record));
+  }
+
+  private remember(change: Partial<ReplicaRecord>): void {
+    this.record = { ...this.record, ...change };
+    this.host.applier.skips = this.record.skips;
+    this.host.storage?.saveReplicaLater(this.record);
+  }
+}

@@ -1,0 +1,147 @@
+/** Computes the digest of a state machine's tables, a part at a time. */
+
+import type { DigestPart, Sql, SqlRow, SqlValue } from "../state-machine.ts";
+import { RowHash } from "./row-hash.ts";
+
+/** Adds what else belongs to some rows of a table. */
+export type AddRelated = (hash: RowHash, table: string, rows: readonly SqlRow[]) => void;
+
+/**
+ * Where a part begins. Without `skipped`, after the row with this key. Otherwise `key` is only the beginning of a long
+ * key, and the part begins after so many rows from there.
+ */
+interface Position {
+  readonly table: string;
+  readonly key: readonly SqlValue[];
+  readonly skipped: number;
+}
+
+interface Shape {
+  readonly table: string;
+  readonly key: readonly string[];
+  readonly columns: readonly string[];
+}
+
+/** So many bytes take as long as a short row. */
+const bytesPerRow = 512;
+/** A position travels in a header, so it has only so many characters or bytes of a key. */
+const maxKeyLength = 128;
+
+/**
+ * Implements `StateMachine.digest` for tables whose rows are equal on all nodes. Its version follows from their columns, so
+ * nodes are not compared while a deploy changes those.
+ */
+export function digestTables(sql: Sql, tables: readonly string[], from: string, work: number): DigestPart {
+  return digestRows(sql, tables, from, work, () => {});
+}
+
+/** The same with further values for the rows. */
+export function digestRows(
+  sql: Sql,
+  tables: readonly string[],
+  from: string,
+  maxWork: number,
+  addRelated: AddRelated,
+): DigestPart {
+  const shapes = readShapes(sql, tables);
+  const version = new RowHash();
+  version.add(JSON.stringify(shapes));
+  const hash = new RowHash();
+  const start = decodePosition(from);
+  const end = (next: string): DigestPart => ({ version: version.value, value: hash.value, next, work });
+  let work = 0;
+  for (const shape of shapes.filter(({ table }) => table >= start.table)) {
+    const { table } = shape;
+    const position = table === start.table ? start : { table, key: [], skipped: 0 };
+    if (work >= maxWork) return end(encodePosition(position));
+    const read = readRows(sql, shape, position, maxWork - work);
+    hash.add(table);
+    for (const row of read.rows) for (const column of shape.columns) hash.add(row[column] ?? null);
+    addRelated(hash, table, read.rows);
+    work += read.work;
+    const last = read.rows.at(-1);
+    if (last !== undefined && !read.isLast) return end(encodePosition(positionAfter(sql, shape, last)));
+  }
+  return end("");
+}
+
+/** In the order of their names. A table without a primary key has no order that all nodes share, and is left out. */
+function readShapes(sql: Sql, tables: readonly string[]): readonly Shape[] {
+  const statement = "SELECT name, pk FROM pragma_table_xinfo(?) WHERE hidden = 0 ORDER BY pk, name";
+  const shapes = tables.toSorted().map((table) => {
+    const found = sql.exec<{ name: string; pk: number }>(statement, table).toArray();
+    const key = found.filter(({ pk }) => pk > 0).map(({ name }) => name);
+    return { table, key, columns: found.map(({ name }) => name) };
+  });
+  return shapes.filter(({ key }) => key.length > 0);
+}
+
+/** Reads at least one row. The sizes come first, because a cursor that is not read to its end keeps the table locked. */
+function readRows(
+  sql: Sql,
+  { table, key, columns }: Shape,
+  { key: values, skipped }: Position,
+  maxWork: number,
+): { readonly rows: readonly SqlRow[]; readonly work: number; readonly isLast: boolean } {
+  const begins = values.length === 0 ? "1" : compared(key, skipped === 0 ? ">" : ">=", values);
+  const source = `FROM ${quoted(table)} WHERE ${begins} ORDER BY ${listed(key)} LIMIT ? OFFSET ?`;
+  const limit = Math.ceil(maxWork);
+  const measure = `SELECT json_group_array(size) AS sizes FROM (SELECT ${columns.map(sizeOf).join(" + ")} AS size ${source})`;
+  const [measured] = sql.exec<{ sizes: string }>(measure, ...values, limit, skipped).toArray();
+  const sizes = JSON.parse(measured?.sizes ?? "[]") as readonly number[];
+  let [count, work] = [0, 0];
+  for (; count < sizes.length && work < maxWork; count += 1) work += 1 + (sizes[count] ?? 0) / bytesPerRow;
+  const rows = count === 0 ? [] : sql.exec(`SELECT ${listed(columns)} ${source}`, ...values, count, skipped).toArray();
+  return { rows, work, isLast: count === sizes.length && count < limit };
+}
+
+/** A number has no size here: a snapshot may turn 1 into 1.0, and all nodes must end a part at the same row. */
+function sizeOf(column: string): string {
+  return `iif(typeof(${quoted(column)}) IN ('text', 'blob'), octet_length(${quoted(column)}), 0)`;
+}
+
+function positionAfter(sql: Sql, { table, key }: Shape, row: SqlRow): Position {
+  const values = key.map((column) => row[column] ?? null);
+  const beginning = beginningOf(values);
+  if (beginning === null) return { table, key: values, skipped: 0 };
+  const between = `${compared(key, ">=", beginning)} AND ${compared(key, "<=", values)}`;
+  const statement = `SELECT count(*) AS count FROM ${quoted(table)} WHERE ${between}`;
+  const [counted] = sql.exec<{ count: number }>(statement, ...beginning, ...values).toArray();
+  return { table, key: beginning, skipped: counted?.count ?? 0 };
+}
+
+/** The beginning of a long key. Null for a short one. */
+function beginningOf(values: readonly SqlValue[]): readonly SqlValue[] | null {
+  let left = maxKeyLength;
+  for (const [at, value] of values.entries()) {
+    if (value === null || typeof value === "number") continue;
+    const length = typeof value === "string" ? value.length : value.byteLength;
+    if (length > left) return [...values.slice(0, at), value.slice(0, left)];
+    left -= length;
+  }
+  return null;
+}
+
+/** Compares the first columns of a key with as many parameters. */
+function compared(key: readonly string[], operator: string, { length }: readonly SqlValue[]): string {
+  return `(${listed(key.slice(0, length))}) ${operator} (${Array.from({ length }, () => "?").join(", ")})`;
+}
+
+function listed(columns: readonly string[]): string {
+  return columns.map(quoted).join(", ");
+}
+
+function quoted(name: string): string {
+  return `"${name.replaceAll('"', '""')}"`;
+}
+
+function encodePosition({ table, key, skipped }: Position): string {
+  const values = key.map((value) => (value instanceof ArrayBuffer ? [...new Uint8Array(value)] : value));
+  return JSON.stringify([table, values, skipped]);
+}
+
+function decodePosition(text: string): Position {
+  if (text === "") return { table: "", key: [], skipped: 0 };
+  const [table, values, skipped] = JSON.parse(text) as [string, (number[] | number | string | null)[], number];
+  return { table, key: values.map((value) => (Array.isArray(value) ? new Uint8Array(value).buffer : value)), skipped };
+}

@@ -1,0 +1,62 @@
+/** Tests that the parts of a digest cover every row, and depend on nothing but the rows. */
+
+import { expect, test } from "vitest";
+import { digestTables } from "../../src/sql/digest-tables.ts";
+import type { DigestPart } from "../../src/state-machine.ts";
+import { NodeSql } from "../support/node-sql.ts";
+
+const tables = ["pairs", "empty", "files"];
+const long = "é".repeat(500);
+
+function filled(): NodeSql {
+  const sql = new NodeSql();
+  sql.exec("CREATE TABLE empty (id INTEGER PRIMARY KEY)");
+  sql.exec("CREATE TABLE files (name BLOB PRIMARY KEY, value, id) WITHOUT ROWID");
+  sql.exec("CREATE TABLE pairs (one TEXT, two INTEGER, value, id, PRIMARY KEY (two, one))");
+  for (let id = 0; id < 12; id += 1) {
+    const name = new TextEncoder().encode(id % 3 === 0 ? `${id}` : `${long}${id}`);
+    sql.exec("INSERT INTO files VALUES (?, ?, ?)", name, new Uint8Array(id * 301), id);
+    sql.exec("INSERT INTO pairs VALUES (?, ?, 1, ?)", `${long}${id}`, id % 2, id);
+  }
+  return sql;
+}
+
+function pass(sql: NodeSql, work = 4): DigestPart[] {
+  const parts = [digestTables(sql, tables, "", work)];
+  for (let from = parts[0]!.next; from !== ""; from = parts.at(-1)!.next) {
+    parts.push(digestTables(sql, tables, from, work));
+  }
+  return parts;
+}
+
+test.each([1, 4, 1000])("a change of any row shows in one part with work %d, also among long keys", (work) => {
+  const before = pass(filled(), work);
+  expect(Math.max(...before.map(({ next }) => next.length))).toBeLessThan(600);
+  for (const table of ["files", "pairs"]) {
+    for (let id = 0; id < 12; id += 1) {
+      const sql = filled();
+      sql.exec(`UPDATE ${table} SET id = -1 WHERE id = ?`, id);
+      expect(pass(sql, work).filter(({ value }, at) => value !== before[at]?.value)).toHaveLength(1);
+    }
+  }
+});
+
+test("a number counts by its value, as it does in a snapshot", () => {
+  const sql = filled();
+  sql.exec("UPDATE pairs SET value = 1.0");
+  expect(pass(sql)).toEqual(pass(filled()));
+  sql.exec("UPDATE pairs SET value = '1'");
+  expect(pass(sql)).not.toEqual(pass(filled()));
+});
+
+test("a part ends after a large row", () => {
+  const sql = filled();
+  sql.exec("UPDATE files SET value = zeroblob(1000000)");
+  expect(digestTables(sql, tables, "", 256).work).toBeLessThan(2000);
+});
+
+test("other columns give another version", () => {
+  const sql = filled();
+  sql.exec("ALTER TABLE pairs ADD COLUMN more");
+  expect(pass(sql)[0]!.version).not.toBe(pass(filled())[0]!.version);
+});
