@@ -104,8 +104,11 @@ export const internalHeader = {
   rules: "x-raft-rules",
   /** Request and response between peers: the size of the sender's storage and its limit, as `bytes/limit`. */
   store: "x-raft-store",
-  /** Request and response between peers: digests of the state, and skipped entries (`node/replica/note.ts`). */
-  note: "x-raft-note",
+  /**
+   * Request and response between peers: digests of the state, and skipped entries (`node/replica/note.ts`). A position in the
+   * state can hold a user's key, so the name keeps it out of the platform's logs, like that of `shortBody`.
+   */
+  note: "x-raft-secret-note",
   /** Request to the member record: the epoch of the group that records its nodes. Missing: 0. */
   epoch: "x-raft-epoch",
 } as const;
