@@ -2,6 +2,7 @@
 
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import type { CommandBody } from "../../../src/kv/model.ts";
 import type { SqlCursor, SqlRow } from "../../../src/state-machine.ts";
 import { defaultWatchLimits } from "../../../src/kv/watch/watch-limits.ts";
 import { TestStore } from "../store/harness.ts";
@@ -238,5 +239,52 @@ describe("a watch from a revision that its node has not reached", () => {
 
   test("receives all changes from the compacted revision on", () => {
     expect(linesAfter(4, 4)).toEqual(["delete k@4", "put k=5@5"]);
+  });
+});
+
+describe("a revision without changes, to which a full store compacts", () => {
+  const reclaim = { kind: "reclaim" } as const;
+  const write = (value: string): CommandBody => txn([put("k", value)]);
+
+  test.each([1, 2, 5])("does not disturb a live watch, with %i commands in a turn", (count) => {
+    const store = new TestStore({ watch: { ...defaultWatchLimits, windowRows: 2 } });
+    const reader = new Reader().begin(store.machine, watchOf("k", null, { progressMs: 1000 }));
+    const bodies = [write("2"), reclaim, write("4"), txn([remove("k")]), reclaim];
+    for (let at = 0; at < bodies.length; at += count) {
+      store.apply(
+        bodies.slice(at, at + count).map((body) => ({ command: { body, idempotency: null }, timeMs: store.nowMs })),
+      );
+    }
+    for (const nowMs of [0, 1000]) reader.tick(nowMs);
+    store.restart();
+    reader.goOn(store.machine);
+    store.run(write("7"));
+    expect(reader.lines.slice(1)).toEqual(["put k=2@2", "put k=4@4", "delete k@5", "progress 6", "put k=7@7"]);
+  });
+
+  test("is a start for a watch, before and after it, and an earlier revision is not", () => {
+    const store = new TestStore();
+    const from = (startRevision: number): Reader =>
+      new Reader().begin(store.machine, watchOf("k", null, { startRevision }));
+    const waiting = from(3);
+    for (const body of [write("2"), reclaim]) store.run(body);
+    const atOnce = from(3);
+    store.run(write("4"));
+    const lines = [waiting, atOnce, from(3), from(2)].map((reader) => reader.lines.at(-1));
+    expect(lines).toEqual(["put k=4@4", "put k=4@4", "put k=4@4", "canceled 4"]);
+  });
+
+  test("ends a watch that is behind, unless it is only behind later changes", () => {
+    const store = new TestStore({ watch: small });
+    const [early, late] = [0, 1].map(() => new PacedReader(0).begin(store.machine, watchOf("k", null))) as [
+      PacedReader,
+      PacedReader,
+    ];
+    early.pendingBytes = 1000;
+    for (const body of [write("2"), reclaim]) store.run(body);
+    late.pendingBytes = 1000;
+    store.run(write("4"));
+    for (const reader of [early, late]) reader.step(Number.POSITIVE_INFINITY);
+    expect([early.lines.slice(1), late.lines.slice(1)]).toEqual([["canceled 4"], ["put k=2@2", "put k=4@4"]]);
   });
 });
