@@ -13,7 +13,7 @@ import { SparePeers } from "./transport/spare-peers.ts";
 import { type CallAnswer, type CallFailure, Transport } from "./transport/transport.ts";
 
 export interface PeersHost {
-  readonly environment: Pick<NodeEnvironment, "call" | "sendPart" | "rulesOf">;
+  readonly environment: Pick<NodeEnvironment, "call" | "sendPart" | "rulesOf" | "membership">;
   readonly events: NodeEvents;
   readonly metrics: NodeMetrics;
   driver(): Driver;
@@ -90,7 +90,8 @@ export class Peers {
     const peers = members(raft.configuration).filter((id) => id !== raft.id);
     const known = peers.map((id) => this.host.environment.rulesOf(id));
     const common = Math.min(rules, ...known.map((ofPeer) => ofPeer ?? rules));
-    const mayAssume = (): boolean => common >= firstGuardedRules && isNew(raft.log);
+    const mayAssume = (): boolean =>
+      common >= firstGuardedRules && isNew(raft.log, this.host.environment.membership.startIndex);
     raft.commonRules = !known.includes(null) || mayAssume() ? common : 0;
   }
 
@@ -103,10 +104,13 @@ export class Peers {
 }
 
 /** Whether a log begins at the first entry of its group, and no command is in it yet. */
-function isNew(log: Raft["log"]): boolean {
+function isNew(log: Raft["log"], startIndex: number): boolean {
   const { firstIndex, lastIndex } = log;
-  if (firstIndex > 1 || lastIndex > maxFirstEntries) return false;
-  return lastIndex === 0 || log.read(1, lastIndex, Number.POSITIVE_INFINITY).every(({ kind }) => kind !== "command");
+  if (firstIndex > startIndex + 1 || lastIndex > startIndex + maxFirstEntries) return false;
+  return (
+    lastIndex === startIndex ||
+    log.read(firstIndex, lastIndex, Number.POSITIVE_INFINITY).every(({ kind }) => kind !== "command")
+  );
 }
 
 /** Each election adds an entry. */

@@ -38,6 +38,8 @@ test.each(["n1", "n2"])(
     faults.silent.add(group.object(first));
     expect(await administer(group, "PUT", "recreate=true&timeout=1s")).toBe(503);
     expect(await new ApiClient(group).put("order", "paid")).toBe(201);
+    // This needs the newest rules.
+    expect(await new ApiClient(group).call("POST", "kv/hits/increment?ttl=1m&max=100")).toMatchObject({ status: 201 });
     const { id: leader } = await group.leader(group.ids.filter((id) => id !== first));
     faults.silent.clear();
     // A silent leader would keep its followers, and serve no request.

@@ -2,17 +2,12 @@
 
 import { type Env, readMembers } from "../../env.ts";
 import { internalHeader, internalOrigin, internalPath, objectName } from "../../protocol/calls.ts";
-import { type Founding, type FoundRequest, numbersPerMs } from "../../protocol/membership.ts";
+import type { Founding, FoundRequest } from "../../protocol/membership.ts";
 import { members, simpleConfiguration } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Identity } from "../storage/storage.ts";
-import { firstConfiguration, foundedGroupId, joiningIdentity } from "./identity.ts";
+import { firstConfiguration, foundedGroupId, joiningIdentity, startIndexOf } from "./identity.ts";
 import type { Survivor } from "./recovery.ts";
-
-/** The index after which the log of the group begins. */
-export function startIndexOf({ startMs }: Founding): number {
-  return startMs * numbersPerMs;
-}
 
 /**
  * Creates a founder in an empty storage. All but the id of the storage follows from the arguments, so the group needs a

@@ -7,7 +7,7 @@ import type { NodeId } from "../../raft/entry.ts";
 import { settingsOf } from "./attributes.ts";
 import { MembershipState } from "./membership-state.ts";
 import { FrameValidator, type NodeView } from "./frame-validator.ts";
-import { foundingOf } from "./identity.ts";
+import { foundingOf, startIndexOf } from "./identity.ts";
 import { type HintOf, locationHintOf, memberStatuses } from "./member-status.ts";
 import type { MembershipStorage, Retirement } from "./membership-storage.ts";
 import { PeerIdentities } from "./peer-identities.ts";
@@ -29,7 +29,7 @@ export class GroupMembership {
   readonly state: MembershipState;
   readonly frameValidator: FrameValidator;
   /** Null unless this group has begun in place of a deleted one. */
-  readonly founding: Founding | null;
+  private readonly founding: Founding | null;
   /** The founders to which an invitation is on its way. */
   private readonly invited = new Set<NodeId>();
   private readonly self: NodeId;
@@ -60,6 +60,11 @@ export class GroupMembership {
   get members(): readonly MemberStatus[] {
     const told = this.state.retirement?.members ?? [];
     return told.length > 0 ? told : memberStatuses(this.configuration, this.host.listedHint);
+  }
+
+  /** The index after which the group's first log began. */
+  get startIndex(): number {
+    return this.founding === null ? 0 : startIndexOf(this.founding);
   }
 
   /** The members whose storages this node does not know yet. */

@@ -1,7 +1,7 @@
 /** Identities of nodes and groups. */
 
 import type { MemberSpecification } from "../../protocol/calls.ts";
-import { epochOf, type Founding } from "../../protocol/membership.ts";
+import { epochOf, type Founding, numbersPerMs } from "../../protocol/membership.ts";
 import { type Configuration, simpleConfiguration } from "../../raft/configuration.ts";
 import type { Identity } from "../storage/storage.ts";
 
@@ -28,6 +28,11 @@ export function foundingOf({ group, groupId: id }: Identity, { voters, learners 
   const startMs = Number.parseInt(id.slice(0, startDigits), 16);
   const founding = { generation: generationOf(id), startMs, voters, learners };
   return foundedGroupId(group, epochOf(id), founding) === id ? founding : null;
+}
+
+/** The index after which the log of a founded group begins. */
+export function startIndexOf({ startMs }: Founding): number {
+  return startMs * numbersPerMs;
 }
 
 /** Enough for the milliseconds until the year 2527. */

@@ -3,7 +3,6 @@
 import type { NodeId } from "../../raft/entry.ts";
 import type { Driver } from "../driver.ts";
 import type { CallAnswer } from "../transport/transport.ts";
-import { startIndexOf } from "./founding.ts";
 import type { GroupMembership } from "./group-membership.ts";
 import { RemovalCheck } from "./removal-check.ts";
 
@@ -41,9 +40,9 @@ export class PeerProbes {
    */
   async learnStoragesBeforeElections(): Promise<void> {
     const { driver, membership } = this.host;
-    const { state, peersWithUnknownStorage, founding } = membership;
-    const hasEntries = driver.raft.log.lastIndex > (founding === null ? 0 : startIndexOf(founding));
-    if (hasEntries || state.status !== "member" || peersWithUnknownStorage.length === 0) return;
+    const { state, peersWithUnknownStorage, startIndex } = membership;
+    if (driver.raft.log.lastIndex > startIndex || state.status !== "member" || peersWithUnknownStorage.length === 0)
+      return;
     driver.postponeElections(true, this.host.nowMs());
     await Promise.all(peersWithUnknownStorage.map((id) => this.askForStorage(id)));
     driver.postponeElections(false, this.host.nowMs());
