@@ -1,7 +1,7 @@
-/** Upgrades a group from the first release node by node, with a rollback in between, while clients use it. */
+/** Upgrades a group from a release node by node, with a rollback in between, while clients use it. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { clusterTimeoutMs } from "../chaos/client-api.ts";
 import { etcdApi } from "../chaos/etcd-api.ts";
 import { heldLocks, readEverything, watchersBehind } from "../chaos/final-state.ts";
@@ -13,6 +13,7 @@ import { restApi } from "../chaos/rest-api.ts";
 import { restWatch } from "../chaos/rest-watch.ts";
 import { checkRun, checkLocks, checkWatchers } from "../chaos/verdict.ts";
 import { Watcher } from "../chaos/watchers.ts";
+import { releases } from "../released/nodes.ts";
 import { Random } from "../sim/random.ts";
 import { isLong } from "../support/extent.ts";
 import { CountingClient } from "./counting-client.ts";
@@ -27,16 +28,7 @@ const timeoutMs = 240_000;
 
 let cluster: MixedCluster;
 
-beforeAll(async () => {
-  cluster = await MixedCluster.make("1d6e049");
-  await cluster.deploy("released", ...all);
-  await cluster.untilReady(...all);
-}, timeoutMs);
-
-afterAll(async () => {
-  await cluster.stop();
-  await closeConnections();
-});
+afterAll(closeConnections);
 
 interface GroupView {
   readonly nodes: readonly { readonly quiescent?: boolean }[];
@@ -54,44 +46,6 @@ async function expectEqualTables(): Promise<void> {
   for (const rows of others) expect(rows).toEqual(first);
 }
 
-test("clients see one consistent store throughout the upgrade", { timeout: timeoutMs }, async () => {
-  const record = new Record();
-  const urls = (): readonly string[] => cluster.urls();
-  const load = new Load({ record, apis: [restApi, etcdApi], nodeIds: all, urls }, seed);
-  const locks = ["l1", "l2"].map((id) => new LockClient(id, new Random(seed, id), urls));
-  const watchers = ["w1", "w2"].map((id) => new Watcher(id, restWatch, new Random(seed, id), urls));
-  const counting = [1, 5, 25].map((lines) => new CountingClient(`counter-${lines}`, lines, urls));
-  const writers = [load, ...locks, ...counting];
-  const clients = Promise.all([load.run(3), ...[...locks, ...watchers, ...counting].map((client) => client.run())]);
-  const deploy = async (release: Release, ...ids: readonly string[]): Promise<void> => {
-    await cluster.deploy(release, ...ids);
-    await cluster.untilReady(...all);
-    await sleep(phaseMs);
-  };
-  await sleep(phaseMs);
-  await deploy("present", "n1");
-  await deploy("present", "n2");
-  for (const client of writers) client.hush(true);
-  await expectEqualTables();
-  for (const client of writers) client.hush(false);
-  await deploy("released", "n1");
-  await deploy("present", "n1", "n3");
-  for (const client of writers) client.stop();
-  await readEverything(cluster, load.rounds, record);
-  const behind = await watchersBehind(cluster, watchers);
-  for (const watcher of watchers) watcher.stop();
-  await clients;
-  const verdicts = [
-    ...checkRun(record, cluster.leaderships),
-    checkWatchers(watchers, record, behind),
-    checkLocks(locks, await heldLocks(cluster)),
-  ];
-  expect(verdicts.flatMap(({ findings }) => findings)).toEqual([]);
-  expect(counting.flatMap(({ findings }) => findings)).toEqual([]);
-  expect(counting.map(({ count }) => count)).not.toContain(0);
-  await expectEqualTables();
-});
-
 /** Sends a request to the Worker in front of a node. Returns the status, 0 without a response, and the text. */
 async function ask(
   node: string,
@@ -107,52 +61,103 @@ async function ask(
   return typeof outcome === "object" ? outcome : { status: 0, text: outcome };
 }
 
-test("after the upgrade a repeated batch takes effect once", { timeout: timeoutMs }, async () => {
-  const opened = async (): Promise<string> => (await ask("n2", "POST", "sessions", "{}")).text;
-  await expect.poll(opened, { timeout: 60_000 }).toContain('"id"');
-  const { id } = JSON.parse(await opened()) as { readonly id: string };
-  const add = async (lines: number, key: string): Promise<void> => {
-    const headers = { "idempotency-key": key, "idempotency-session": id };
-    const body = '{"increment":{"key":"mended"}}\n'.repeat(lines);
-    const codes = async (): Promise<unknown> => {
-      const { status, text } = await ask("n2", "POST", "batch", body, headers);
-      return [status, ...new Set(text.match(/"code":"(?!result_forgotten)\w+"/g))];
-    };
-    // A busy machine may need several attempts for all lines.
-    await expect.poll(codes, { timeout: 60_000 }).toEqual([200]);
-  };
-  // These are more lines than a session remembers with their results. The first release applies the forgotten ones again.
-  await add(1000, "lost");
-  await add(200, "later");
-  await add(1000, "lost");
-  const count = async (): Promise<string> => (await ask("n2", "GET", "kv/mended")).text;
-  await expect.poll(count, { timeout: 60_000 }).toBe("1200");
-});
+// The deploys in virtual time cover every release in each run.
+describe.each(isLong ? releases : releases.slice(-1))("from %s", (commit) => {
+  beforeAll(async () => {
+    cluster = await MixedCluster.make(commit);
+    await cluster.deploy("released", ...all);
+    await cluster.untilReady(...all);
+  }, timeoutMs);
 
-test.runIf(isLong)("nodes that go back afterwards lose nothing", { timeout: timeoutMs }, async () => {
-  const write = async (node: string, value: string): Promise<number> =>
-    (await ask(node, "PUT", "kv/value", value)).status;
-  const untilWritten = async (node: string, value: string): Promise<void> => {
-    await expect.poll(() => write(node, value), { timeout: 60_000 }).toBeOneOf([200, 201]);
-  };
-  await untilWritten("n3", "1");
-  await cluster.deploy("released", "n1");
-  await untilWritten("n3", "2");
-  const expectRead = async (node: string, value: string): Promise<void> => {
-    const read = await ask(node, "GET", "kv/value");
-    expect(read.status === 200 ? read.text : value).toBe(value);
-  };
-  await expectRead("n1", "2");
-  await cluster.deploy("released", "n2");
-  for (const node of all) {
-    expect(await write(node, "3")).toBeOneOf([0, 503]);
-    // A leader may still answer for the rest of its lease.
-    await expectRead(node, "2");
-  }
-  await cluster.deploy("present", "n1", "n2");
-  await cluster.untilReady(...all);
-  await untilWritten("n1", "4");
-  const count = async (): Promise<string> => (await ask("n1", "GET", "kv/mended")).text;
-  await expect.poll(count, { timeout: 60_000 }).toBe("1200");
-  await expectEqualTables();
+  afterAll(async () => {
+    await cluster.stop();
+  });
+
+  test("clients see one consistent store throughout the upgrade", { timeout: timeoutMs }, async () => {
+    const record = new Record();
+    const urls = (): readonly string[] => cluster.urls();
+    const load = new Load({ record, apis: [restApi, etcdApi], nodeIds: all, urls }, seed);
+    const locks = ["l1", "l2"].map((id) => new LockClient(id, new Random(seed, id), urls));
+    const watchers = ["w1", "w2"].map((id) => new Watcher(id, restWatch, new Random(seed, id), urls));
+    const counting = [1, 5, 25].map((lines) => new CountingClient(`counter-${lines}`, lines, urls));
+    const writers = [load, ...locks, ...counting];
+    const clients = Promise.all([load.run(3), ...[...locks, ...watchers, ...counting].map((client) => client.run())]);
+    const deploy = async (release: Release, ...ids: readonly string[]): Promise<void> => {
+      await cluster.deploy(release, ...ids);
+      await cluster.untilReady(...all);
+      await sleep(phaseMs);
+    };
+    await sleep(phaseMs);
+    await deploy("present", "n1");
+    await deploy("present", "n2");
+    for (const client of writers) client.hush(true);
+    await expectEqualTables();
+    for (const client of writers) client.hush(false);
+    await deploy("released", "n1");
+    await deploy("present", "n1", "n3");
+    for (const client of writers) client.stop();
+    await readEverything(cluster, load.rounds, record);
+    const behind = await watchersBehind(cluster, watchers);
+    for (const watcher of watchers) watcher.stop();
+    await clients;
+    const verdicts = [
+      ...checkRun(record, cluster.leaderships),
+      checkWatchers(watchers, record, behind),
+      checkLocks(locks, await heldLocks(cluster)),
+    ];
+    expect(verdicts.flatMap(({ findings }) => findings)).toEqual([]);
+    expect(counting.flatMap(({ findings }) => findings)).toEqual([]);
+    expect(counting.map(({ count }) => count)).not.toContain(0);
+    await expectEqualTables();
+  });
+
+  test("after the upgrade a repeated batch takes effect once", { timeout: timeoutMs }, async () => {
+    const opened = async (): Promise<string> => (await ask("n2", "POST", "sessions", "{}")).text;
+    await expect.poll(opened, { timeout: 60_000 }).toContain('"id"');
+    const { id } = JSON.parse(await opened()) as { readonly id: string };
+    const add = async (lines: number, key: string): Promise<void> => {
+      const headers = { "idempotency-key": key, "idempotency-session": id };
+      const body = '{"increment":{"key":"mended"}}\n'.repeat(lines);
+      const codes = async (): Promise<unknown> => {
+        const { status, text } = await ask("n2", "POST", "batch", body, headers);
+        return [status, ...new Set(text.match(/"code":"(?!result_forgotten)\w+"/g))];
+      };
+      // A busy machine may need several attempts for all lines.
+      await expect.poll(codes, { timeout: 60_000 }).toEqual([200]);
+    };
+    // These are more lines than a session remembers with their results. The first release applies the forgotten ones again.
+    await add(1000, "lost");
+    await add(200, "later");
+    await add(1000, "lost");
+    const count = async (): Promise<string> => (await ask("n2", "GET", "kv/mended")).text;
+    await expect.poll(count, { timeout: 60_000 }).toBe("1200");
+  });
+
+  test.runIf(isLong)("nodes that go back afterwards lose nothing", { timeout: timeoutMs }, async () => {
+    const write = async (node: string, value: string): Promise<number> =>
+      (await ask(node, "PUT", "kv/value", value)).status;
+    const untilWritten = async (node: string, value: string): Promise<void> => {
+      await expect.poll(() => write(node, value), { timeout: 60_000 }).toBeOneOf([200, 201]);
+    };
+    await untilWritten("n3", "1");
+    await cluster.deploy("released", "n1");
+    await untilWritten("n3", "2");
+    const expectRead = async (node: string, value: string): Promise<void> => {
+      const read = await ask(node, "GET", "kv/value");
+      expect(read.status === 200 ? read.text : value).toBe(value);
+    };
+    await expectRead("n1", "2");
+    await cluster.deploy("released", "n2");
+    for (const node of all) {
+      expect(await write(node, "3")).toBeOneOf([0, 503]);
+      // A leader may still answer for the rest of its lease.
+      await expectRead(node, "2");
+    }
+    await cluster.deploy("present", "n1", "n2");
+    await cluster.untilReady(...all);
+    await untilWritten("n1", "4");
+    const count = async (): Promise<string> => (await ask("n1", "GET", "kv/mended")).text;
+    await expect.poll(count, { timeout: 60_000 }).toBe("1200");
+    await expectEqualTables();
+  });
 });
