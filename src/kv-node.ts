@@ -4,7 +4,6 @@ import { StreamReader } from "./api/streamed-commands.ts";
 import { readHistoryLimit } from "./env.ts";
 import { KeyValueMachine } from "./kv/machine.ts";
 import type { Retention } from "./kv/store/compaction.ts";
-import { startNumbersAt } from "./kv/store/first-numbers.ts";
 import type { GroupSettings } from "./protocol/membership.ts";
 import type { MessageReader } from "./protocol/stream.ts";
 import type { Sql, StateMachine } from "./state-machine.ts";
@@ -19,8 +18,7 @@ function retentionOf({ keepRevisions, keepMs }: GroupSettings): Retention | null
 export class KeyValueNode extends ReplicatedObject {
   protected override createStateMachine(sql: Sql): StateMachine {
     const ofDeployment = readHistoryLimit(this.env);
-    const machine = new KeyValueMachine(sql, { retentionNow: () => retentionOf(this.groupSettings) ?? ofDeployment });
-    return Object.assign(machine, { recreated: (number: number) => startNumbersAt(sql, number) });
+    return new KeyValueMachine(sql, { retentionNow: () => retentionOf(this.groupSettings) ?? ofDeployment });
   }
 
   protected override createMessageReader(name: string): MessageReader {

@@ -280,6 +280,17 @@ export class KeyValueMachine implements StateMachine {
     writeMeta(this.sql, this.parts.meta);
   }
 
+  recreated(number: number): void {
+    const { meta } = this.parts;
+    // Positions rise as far as revisions, as in `skipNumbers`.
+    meta.lastPosition += number - meta.revision;
+    meta.revision = number;
+    meta.leaseSequence = number;
+    // No watch of the deleted group may continue here.
+    this.compaction.compact(number);
+    writeMeta(this.sql, meta);
+  }
+
   /** @deprecated Use `predictResult`. */
   foresee(command: CommittedCommand): Uint8Array | null {
     return this.predictResult(command);

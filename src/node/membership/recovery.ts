@@ -1,6 +1,6 @@
 /** Makes a group of one surviving node when a majority of the voters is gone for good. */
 
-import { recoveryConfirmation, type RecoverAnswer } from "../../protocol/membership.ts";
+import { numbersPerMs, recoveryConfirmation, type RecoverAnswer } from "../../protocol/membership.ts";
 import { type Configuration, members, simpleConfiguration, wholeGroup } from "../../raft/configuration.ts";
 import type { Entry } from "../../raft/entry.ts";
 import type { StateMachine } from "../../state-machine.ts";
@@ -40,12 +40,6 @@ export interface SurvivorPosition {
   readonly systemMs: number;
 }
 
-/**
- * The recovered log continues at the index that the time of the recovery gives. Clients hold indexes, and session ids
- * contain them. So neither the index of a lost entry may come again, nor one of a group that was recovered from another
- * survivor before. No group writes as many entries in a millisecond.
- */
-const indexesPerMs = 1000;
 /** For a clock that is far behind. */
 const skippedIndexes = 100_000_000_000;
 /** How much of the log is applied at a time. */
@@ -86,7 +80,9 @@ export function recover(survivor: Survivor, now: SurvivorPosition): RecoverAnswe
     [node]: encodeAttributes({ storageId, ...(locationHint !== undefined && { locationHint }) }),
   };
   const configuration = { ...simpleConfiguration([node]), attributes };
-  const present = now.systemMs * indexesPerMs;
+  // Clients hold indexes, and session ids contain them. So neither the index of a lost entry may come again, nor one of a
+  // group that was recovered from another survivor before.
+  const present = now.systemMs * numbersPerMs;
   const index = present > lastIndex ? present : lastIndex + skippedIndexes;
   storage.restore({ index, term, timeMs, configuration });
   storage.saveHardState({ term, vote: null });
