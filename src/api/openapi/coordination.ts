@@ -162,6 +162,8 @@ const oneLease = (id: string, summary: string, schema: string, description: stri
   errors: ["lease_not_found"],
 });
 
+const revokeLease = oneLease("revokeLease", "Revokes a lease and deletes its keys.", "LeaseRevoked", "Revoked.");
+
 export const leasesDescription: ResourceDescription = {
   name: "leases",
   description: "Leases are times to live that several keys share. Keys are deleted when their lease ends.",
@@ -215,7 +217,11 @@ export const leasesDescription: ResourceDescription = {
         ...oneLease("showLease", "Shows a lease and its remaining time.", "LeaseStatus", "The lease."),
         query: { ...timeParameters, keys: { description: "`true` adds the lease's keys.", schema: truth } },
       },
-      delete: oneLease("revokeLease", "Revokes a lease and deletes its keys.", "LeaseRevoked", "Revoked."),
+      delete: {
+        ...revokeLease,
+        headers: idempotencyHeaders,
+        errors: [...(revokeLease.errors ?? []), "invalid_header", ...idempotencyErrors],
+      },
     },
     "/leases/{lease}/keepalive": {
       post: oneLease("keepLeaseAlive", "Renews a lease.", "Lease", "Renewed."),

@@ -17,7 +17,9 @@ import {
   valuedPlaceJson,
 } from "../coordination.ts";
 import { observe, type Observed } from "../../cluster/coordination/observe.ts";
+import type { QueuePlace } from "../../cluster/coordination/wait-queue.ts";
 import { inDoubt } from "../../cluster/errors.ts";
+import type { StoreOutcome } from "../../cluster/store.ts";
 import {
   begun,
   type EventBatches,
@@ -58,16 +60,23 @@ async function proclaim(cluster: ClusterClient, c: ApiContext): Promise<Response
   const idempotencyKey = idempotencyKeyOf(c.req.raw.headers);
   refuseCompression(c.req.raw.headers);
   const value = await readBody(c.req.raw);
-  const place = await places.find(placeNamed(parameters));
-  // An earlier attempt with the same key may have succeeded before the place was deleted.
-  if (place === undefined) throw idempotencyKey === null ? missingPlace(elections) : inDoubt(missingPlace(elections));
+  const named = placeNamed(parameters);
+  const respond = (place: QueuePlace, { txn, revision, position }: StoreOutcome<"txn">): Response => {
+    if (!txn.succeeded) throw missingPlace(elections);
+    return jsonResponse(200, { name, ...valuedPlaceJson({ ...place, value, modRevision: revision }) }, position);
+  };
+  const place = await places.find(named);
+  if (place === undefined) {
+    if (idempotencyKey === null) throw missingPlace(elections);
+    // An earlier request with the same key may have succeeded before the place was deleted. Only its token finds it again.
+    if (!("token" in named)) throw inDoubt(missingPlace(elections));
+    const earlier = await places.recallChange(named.token, value, { idempotencyKey }, missingPlace(elections));
+    return respond(earlier.place, earlier.answer);
+  }
   // A leader keeps its place until it is deleted: no candidate can get ahead of it.
   const { ahead, position } = await places.rank(place.token);
   if (ahead > 0) throw placeBehind(elections, { place, ahead, position });
-  const answer = await places.change(place, value, { idempotencyKey });
-  if (!answer.txn.succeeded) throw missingPlace(elections);
-  const { revision } = answer;
-  return jsonResponse(200, { name, ...valuedPlaceJson({ ...place, value, modRevision: revision }) }, answer.position);
+  return respond(place, await places.change(place, value, { idempotencyKey }));
 }
 
 async function showElection(cluster: ClusterClient, c: ApiContext): Promise<Response> {

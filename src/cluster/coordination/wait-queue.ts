@@ -1,8 +1,17 @@
 /** The queue behind a lock or an election: one key a place, under a common prefix, in the order of creation. */
 
-import { ApiError } from "../errors.ts";
+import { ApiError, inDoubt } from "../errors.ts";
 import { encodeQuery, isUnknownQuery } from "../../kv/query-codec.ts";
-import type { Compare, Item, KeySpan, LeaseId, Operation, RangeOperation, RangeResult } from "../../kv/model.ts";
+import type {
+  Compare,
+  Item,
+  KeySpan,
+  LeaseId,
+  Operation,
+  RangeOperation,
+  RangeResult,
+  TxnOperation,
+} from "../../kv/model.ts";
 import { deleteOperation, oneKey, putOperation, rangeOperation } from "../../kv/operations.ts";
 import type { Position } from "../position.ts";
 import { type Found, foundIn, type StoreOutcome, type Repetition, type StoreClient } from "../store.ts";
@@ -153,29 +162,38 @@ export class WaitQueue {
 
   /** Changes the value of a place. If the place is gone, the transaction has not `succeeded`. */
   change(
-    { key, token, metadata }: Pick<QueuePlace, "key" | "token" | "metadata">,
+    place: Pick<QueuePlace, "key" | "token" | "metadata">,
     value: Uint8Array,
     repetition: Repetition,
   ): Promise<StoreOutcome<"txn">> {
-    return this.ifExists({ key, token }, putOperation({ key, value, metadata, ignoreLease: true }), repetition);
+    return this.store.txn(changeOf(place, value), repetition);
+  }
+
+  /** Returns a place that is gone, and the result of an earlier `change` with the same idempotency key. Otherwise throws `reason`. */
+  async recallChange(
+    token: number,
+    value: Uint8Array,
+    repetition: Repetition,
+    reason: ApiError,
+  ): Promise<{ readonly place: QueuePlace; readonly answer: StoreOutcome<"txn"> }> {
+    const taken = rangeOperation({ ...this.span, revision: token, minCreateRevision: token, keysOnly: true });
+    const { places } = await this.read(taken).catch((error: unknown) => {
+      if (!(error instanceof ApiError)) throw error;
+      // Without the place there is no fingerprint to ask for.
+      if (error.code === "compacted") throw inDoubt(reason);
+      throw error.code === "future_revision" ? reason : error;
+    });
+    const [place] = places;
+    if (place === undefined) throw reason;
+    return { place, answer: await this.store.recall("txn", changeOf(place, value), repetition, reason) };
   }
 
   /** Deletes a place. A lease of its own ends with it. */
   async leave(place: Pick<QueuePlace, "key" | "token">): Promise<LeaveResult> {
     // Tokens are unique, so a retry is harmless. An earlier attempt may have deleted the place.
-    const { txn, ambiguous, revision, position } = await this.ifExists(place, deleteOperation(oneKey(place.key)), {
-      harmless: true,
-    });
+    const deletion = ifExists(place, deleteOperation(oneKey(place.key)));
+    const { txn, ambiguous, revision, position } = await this.store.txn(deletion, { harmless: true });
     return { existed: txn.succeeded || ambiguous, revision, position };
-  }
-
-  private ifExists(
-    { key, token }: Pick<QueuePlace, "key" | "token">,
-    operation: Operation,
-    repetition: Repetition,
-  ): Promise<StoreOutcome<"txn">> {
-    const exists: Compare = { ...oneKey(key), target: "create", result: "equal", operand: token };
-    return this.store.txn({ kind: "txn", compares: [exists], success: [operation], failure: [] }, repetition);
   }
 
   /**
@@ -198,6 +216,18 @@ export class WaitQueue {
     const { range, revision, position } = await this.store.range(operation);
     return { places: range.items.map(placeOf), count: range.count, revision, position };
   }
+}
+
+function changeOf(
+  { key, token, metadata }: Pick<QueuePlace, "key" | "token" | "metadata">,
+  value: Uint8Array,
+): TxnOperation {
+  return ifExists({ key, token }, putOperation({ key, value, metadata, ignoreLease: true }));
+}
+
+function ifExists({ key, token }: Pick<QueuePlace, "key" | "token">, operation: Operation): TxnOperation {
+  const exists: Compare = { ...oneKey(key), target: "create", result: "equal", operand: token };
+  return { kind: "txn", compares: [exists], success: [operation], failure: [] };
 }
 
 function firstOf(range: RangeResult | undefined): QueuePlace | undefined {

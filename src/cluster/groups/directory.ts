@@ -5,7 +5,7 @@ import { deleteOperation, oneKey, putOperation } from "../../kv/operations.ts";
 import { parseJson } from "../../protocol/json.ts";
 import type { Founding } from "../../protocol/membership.ts";
 import type { ClusterClient } from "../cluster-client.ts";
-import { StoreClient } from "../store.ts";
+import { exactlyOnce, StoreClient } from "../store.ts";
 import { defaultGroup, systemTarget, type Target } from "../target.ts";
 import { usersKey } from "../users/record.ts";
 
@@ -49,8 +49,9 @@ const folders = ["present", "deleted", "unfinished"] as const satisfies readonly
 export class GroupDirectory {
   private readonly store: StoreClient;
 
-  constructor(cluster: ClusterClient, { env, timeoutMs, keepAlive }: Pick<Target, "env" | "timeoutMs" | "keepAlive">) {
-    this.store = new StoreClient(cluster, systemTarget(env, timeoutMs, keepAlive));
+  constructor(cluster: ClusterClient, target: Pick<Target, "env" | "timeoutMs" | "keepAlive" | "writes">) {
+    const { env, timeoutMs, keepAlive, writes } = target;
+    this.store = new StoreClient(cluster, systemTarget(env, timeoutMs, keepAlive, writes));
   }
 
   /** The groups with an entry of this kind. The default group is always present, even if nothing is stored about it. */
@@ -84,8 +85,8 @@ export class GroupDirectory {
     });
     // A new group of the same name must not have the users of the deleted one.
     if (after.present === null) success.push(deleteOperation(oneKey(usersKey(group))));
-    // A repeated attempt returns false. The caller then reads what the first one has written.
-    const { txn } = await this.store.txn({ kind: "txn", compares, success, failure: [] }, { harmless: true });
+    // If a repeated attempt returned false, the caller would begin again, and might delete a new group of the same name.
+    const { txn } = await this.store.txn({ kind: "txn", compares, success, failure: [] }, exactlyOnce());
     return txn.succeeded;
   }
 
