@@ -263,12 +263,20 @@ class Commands implements StreamedCommands {
       else if (!outcome.done && mustCancel) order.refused(command);
       return outcome;
     };
-    for (const cancellation of cancellations) next(cancellation, true);
+    const refusals = cancellations.map((cancellation) => next(cancellation, false)).filter(({ done }) => !done);
+    // A store that is nearly full takes no cancellations, and the client must still get its deletion through.
+    const isStuck = refusals.some((outcome) => lossIn(outcome) === null);
+    if (isStuck) order.lost();
     return steps.map((step) => {
       const { line, command } = step;
       if (command === undefined || line.kind === "mistake") return step;
       const outcome = next(command, areLines && line.kind === "write");
-      return { ...step, isWrite: line.kind === "write", result: resultIn(outcome, line), lost: lossIn(outcome) };
+      return {
+        ...step,
+        isWrite: line.kind === "write",
+        result: resultIn(outcome, line),
+        lost: isStuck ? stopped : lossIn(outcome),
+      };
     });
   }
 
@@ -315,6 +323,8 @@ class Commands implements StreamedCommands {
     return latest.reverse();
   }
 }
+
+const stopped = { code: "stopped", ambiguous: false } as const;
 
 /** Errors that a repetition gets again. */
 const lasting: ReadonlySet<string> = new Set(["forbidden", "session_expired"]);

@@ -206,7 +206,10 @@ class Batch {
 
   private isRefused(at: number): boolean {
     const found = this.results.get(at);
-    return found instanceof ApiError || found?.result?.status === "refused";
+    // A full store serves reads. No later line was proposed, so the read needs no command.
+    return found instanceof ApiError
+      ? found.code !== "store_full" || found.ambiguous
+      : found?.result?.status === "refused";
   }
 
   private get remainingTarget(): Target {

@@ -30,7 +30,7 @@ export async function sendLines(commands: readonly Uint8Array[], timeoutMs: numb
 }
 
 /** Undefined for a command that is not a valid line. */
-function withoutLine(bytes: Uint8Array): Uint8Array | undefined {
+export function withoutLine(bytes: Uint8Array): Uint8Array | undefined {
   const decoded = decodeCommand(bytes);
   if (decoded?.isLine !== true) return undefined;
   const { isLine: _, ...command } = decoded;

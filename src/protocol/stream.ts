@@ -25,6 +25,8 @@ export const streamEnds = {
   restarted: 1012,
   /** The client does not read its answers. */
   slow: 1013,
+  /** The node has refused a write, and cannot record that either. So later commands must come after what the client repeats. */
+  stopped: 1013,
   /** The client's access has to be judged again, by the Worker that opens its next stream. */
   expired: 1012,
   /** Another stream with the same session has begun. */
@@ -103,5 +105,5 @@ export interface StreamedAnswers {
   readonly text: string;
   readonly count: number;
   /** Why the other commands have no answer. Later commands of the stream have none either. Null if all have one. */
-  readonly lost: (Pick<StreamEnd, "ambiguous"> & { readonly code: "moved" | "timeout" }) | null;
+  readonly lost: (Pick<StreamEnd, "ambiguous"> & { readonly code: "moved" | "timeout" | "stopped" }) | null;
 }
