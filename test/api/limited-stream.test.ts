@@ -105,3 +105,14 @@ test("a session of a client without limits is never taken for limits", () => {
   expect(decodeLimitedStream("")).toBeUndefined();
   expect(decodeLimitedStream('{"session":"","grant":{}}')).toBeUndefined();
 });
+
+test("a write of a session beyond the rate ends the connection, so that no later one overtakes its repetition", async () => {
+  vi.useFakeTimers({ toFake: ["Date"] });
+  const reader = readerOf({ quotas: { keys: 0, bytes: 0, requestsPerSecond: 1 }, scope: "slow" }, "1-1-ann");
+  const add = (id: number): object => ({ id, increment: { key: "a/n" } });
+  const leader = new Leader();
+  expect((await leader.answer(reader, add(1), add(2)))[1]).toBe("quota_exceeded");
+  vi.setSystemTime(Date.now() + 1000);
+  expect(await leader.answer(reader, add(3))).toEqual(["quota_exceeded"]);
+  expect(reader.endsAtMs).toBe(0);
+});

@@ -1,70 +1,34 @@
-/** Lost responses: each call to a node fails in turn, and the error must be true. */
+/** Lost responses: each call of each writing route fails in turn, and the state must be what the client is told. */
 
 import { expect, test } from "vitest";
-import { exceptStatus, type Fault, faults } from "../cluster/faults.ts";
+import { systemGroup } from "../../src/env.ts";
+import { internalPath, type SkipRequest } from "../../src/protocol/calls.ts";
+import { parseJson } from "../../src/protocol/json.ts";
+import { fakeBucket } from "../backup/fake-bucket.ts";
+import type { FakeGroup } from "../cluster/fake-group.ts";
+import { FakeNamespace } from "../cluster/fake-namespace.ts";
+import { type Call, faults } from "../cluster/faults.ts";
 import { TestWorker } from "../cluster/test-worker.ts";
 import { elapse, useVirtualTime } from "../cluster/virtual-time.ts";
 import { isLong } from "../support/extent.ts";
+import { commonState, type Operation, operations, unsampled } from "./writing-routes.ts";
 
 useVirtualTime();
 
-interface Operation {
-  readonly method: string;
-  /** Without `http://localhost/`. */
-  readonly path: string;
-  readonly body?: string;
-  readonly headers?: Readonly<Record<string, string>>;
-}
-
-const encode = (text: string): string => btoa(text);
-const once = { "idempotency-key": "once" };
-const leader = { name: encode("e"), key: encode("e/7"), rev: "3", lease: "7" };
-
-/** Each starts from the state that `prepare` creates. */
-const operations: readonly Operation[] = [
-  { method: "PUT", path: "v1/kv/a", body: "new" },
-  { method: "PUT", path: "v1/kv/a", body: "new", headers: once },
-  { method: "DELETE", path: "v1/kv/a", headers: once },
-  { method: "DELETE", path: "v1/kv?prefix=a", headers: once },
-  { method: "POST", path: "v1/kv/n/increment", headers: once },
-  { method: "POST", path: "v1/txn", body: '{"then":[{"put":{"key":"a","value":"b"}}]}', headers: once },
-  { method: "POST", path: "v1/batch", body: '{"increment":{"key":"n"}}\n{"delete":{"key":"a"}}', headers: once },
-  { method: "POST", path: "v1/sessions" },
-  { method: "POST", path: "v1/leases?ttl=60s" },
-  { method: "POST", path: "v1/leases?ttl=60s&id=99" },
-  { method: "POST", path: "v1/leases/7/keepalive" },
-  { method: "DELETE", path: "v1/leases/7" },
-  { method: "POST", path: "v1/locks/free?ttl=60s" },
-  { method: "POST", path: "v1/locks/free?lease=8" },
-  { method: "POST", path: "v1/locks/held?lease=7", body: "another value" },
-  { method: "POST", path: "v1/locks/held?lease=8" },
-  { method: "POST", path: "v1/locks/held?lease=8&wait=20ms" },
-  { method: "POST", path: "v1/locks/held?ttl=60s&wait=20ms" },
-  { method: "POST", path: "v1/locks/held/renew?lease=7" },
-  { method: "DELETE", path: "v1/locks/held?lease=7" },
-  { method: "POST", path: "v1/elections/e/campaign?lease=7", body: "another value" },
-  { method: "POST", path: "v1/elections/e/campaign?lease=8&wait=20ms", body: "second" },
-  { method: "POST", path: "v1/elections/e/proclaim?lease=7", body: "another value" },
-  { method: "POST", path: "v1/elections/e/renew?lease=7" },
-  { method: "POST", path: "v1/elections/e/resign?lease=7" },
-  { method: "POST", path: "v3/kv/put", body: JSON.stringify({ key: encode("a"), value: encode("b") }) },
-  { method: "POST", path: "v3/lease/grant", body: '{"TTL":"60"}' },
-  { method: "POST", path: "v3/lease/revoke", body: '{"ID":"7"}' },
-  { method: "POST", path: "v3/lock/lock", body: JSON.stringify({ name: encode("free"), lease: "7" }) },
-  { method: "POST", path: "v3/lock/unlock", body: JSON.stringify({ key: encode("locks/held/7") }) },
-  { method: "POST", path: "v3/election/campaign", body: JSON.stringify({ name: encode("free"), lease: "7" }) },
-  { method: "POST", path: "v3/election/proclaim", body: JSON.stringify({ leader, value: encode("b") }) },
-  { method: "POST", path: "v3/election/resign", body: JSON.stringify({ leader }) },
-];
-
-/** The state after the failing call: all nodes are unreachable, all nodes serve, or there is no leader. */
-const sequels = ["silence", "service", "no leader"] as const;
+/** The state after the failing call: all nodes are unreachable, all nodes serve, there is no leader, or it has no room. */
+const sequels = ["silence", "service", "no leader", "refusal"] as const;
 type Sequel = (typeof sequels)[number];
 
-/** A short run has one sequel for each operation. */
+/** A short run has `service` and one other sequel for each operation. */
 function sequelsOf(operation: Operation): readonly Sequel[] {
-  const position = operations.indexOf(operation) % sequels.length;
-  return isLong ? sequels : sequels.slice(position, position + 1);
+  const others = sequels.filter((sequel) => sequel !== "service");
+  const position = operations.indexOf(operation) % others.length;
+  return isLong ? sequels : ["service", ...others.slice(position, position + 1)];
+}
+
+/** A short run leaves out the call that neither arrives nor is followed by a fault. */
+function arrivalsOf(sequel: Sequel): readonly boolean[] {
+  return isLong || sequel !== "service" ? [true, false] : [true];
 }
 
 interface Failing {
@@ -75,83 +39,168 @@ interface Failing {
   readonly sequel: Sequel;
 }
 
+/** Calls that change a group outside of its store. */
+const administration: ReadonlySet<string> = new Set([
+  internalPath.members,
+  internalPath.transfer,
+  internalPath.recover,
+  internalPath.delete,
+]);
+
 class Trial {
-  private readonly worker = new TestWorker();
-  readonly group = this.worker.group;
   calls = 0;
-  private failing: Failing | null = null;
+  failing: Failing | null = null;
+  private readonly nodes = new FakeNamespace(["n1"]);
+  private readonly worker = new TestWorker(this.nodes, { RAFT_BACKUPS: fakeBucket() });
+  private readonly groups = new Set<FakeGroup>();
+  private readonly administered = new Set<string>();
+  private token = "";
 
+  /** A group is made when it is first called, because that takes most of the time. */
   constructor() {
-    const failOnce: Fault = (_, proceed) => {
-      this.calls += 1;
-      if (this.calls !== this.failing?.call) return proceed();
-      if (this.failing.arrives) proceed();
-      if (this.failing.sequel === "silence") this.group.fail(faults.throwing);
-      if (this.failing.sequel === "no leader") this.group.leader = null;
-      return faults.throwing();
+    const groupOf = this.nodes.group.bind(this.nodes);
+    this.nodes.group = (name) => {
+      const group = groupOf(name);
+      if (!this.groups.has(group)) this.adopt(group);
+      return group;
     };
-    this.group.fail(exceptStatus(failOnce));
   }
 
-  send({ method, path, body, headers = {} }: Operation): Promise<Response> {
-    return this.worker.send(method, `/${path}`, { headers, ...(body !== undefined && { body }) });
+  send({ method, path, body, headers = {} }: Operation, timeout = ""): Promise<Response> {
+    const query = timeout === "" || path.startsWith("v3") ? "" : `${path.includes("?") ? "&" : "?"}timeout=${timeout}`;
+    const address = `/${path.replace("{token}", this.token)}${query}`;
+    return this.worker.send(method, address, { headers, ...(body !== undefined && { body }) });
   }
 
-  async prepare(): Promise<void> {
-    await this.send({ method: "POST", path: "v1/leases?ttl=600s&id=7" });
-    await this.send({ method: "POST", path: "v1/leases?ttl=600s&id=8" });
-    await this.send({ method: "PUT", path: "v1/kv/a", body: "old" });
-    await this.send({ method: "POST", path: "v1/elections/e/campaign?lease=7", body: "value" });
-    await this.send({ method: "POST", path: "v1/locks/held?lease=7", body: "value" });
-    const campaign = JSON.stringify({ name: encode("e"), lease: "7", value: encode("a") });
-    await this.send({ method: "POST", path: "v3/election/campaign", body: campaign });
+  async prepare({ before = [], isLeaderless, isStuck }: Operation): Promise<void> {
+    for (const operation of [...commonState, ...before]) {
+      const response = await this.send(operation);
+      if (!response.ok) throw new Error(`${operation.path}: ${await response.text()}`);
+      if (operation.path === "v1/tokens") this.token = (await response.json<{ id: string }>()).id;
+    }
     // So that a renewal changes the state.
-    this.group.timeMs += 1000;
+    this.worker.group.timeMs += 1000;
+    if (isStuck === true) this.worker.group.failed = { index: 9, term: 1, reason: "It throws." };
+    if (isLeaderless === true) this.worker.group.leader = null;
     this.calls = 0;
   }
 
-  fail(failing: Failing): void {
-    this.failing = failing;
+  heal(): void {
+    this.failing = null;
+    for (const group of this.groups) group.leader = "n1";
+  }
+
+  /** All that clients can find. Remembered results are left out: one may be that of a line without an effect. */
+  state(): string {
+    const rows = [...this.groups].flatMap((group) => group.content().split("\n"));
+    const kept = rows.filter((row) => !/^\["kv_(?:meta|remembered|session_commands)"/.test(row));
+    return [...kept, ...this.administered, this.worker.group.compactRevision].join("\n");
+  }
+
+  /** How often each store has changed, which does not depend on random names. */
+  revisions(): string {
+    return ["default", "copy", systemGroup]
+      .map((name) => [...this.groups].find((group) => group.name === name)?.revision ?? 1)
+      .join();
+  }
+
+  private adopt(group: FakeGroup): void {
+    this.groups.add(group);
+    group.members = group.ids.map((id) => ({ id, role: "voter", promoting: false }));
+    const handle = group.handle.bind(group);
+    const proceed = (call: Call): Response | Promise<Response> => {
+      if (call.path === internalPath.skip) {
+        if ((parseJson(call.body) as SkipRequest).step !== "ask") this.administered.add(call.path);
+        return group.respond(call.node, '{"hasApplied":false}');
+      }
+      if (!administration.has(call.path)) return handle(call);
+      const isOfNode = call.path === internalPath.delete || call.path === internalPath.recover;
+      if (isOfNode || call.node === group.leader) this.administered.add(`${call.group}/${call.node} ${call.path}`);
+      return isOfNode ? group.respond(call.node, '{"groupId":"f00d"}') : handle(call);
+    };
+    group.handle = (call) => this.handle(group, call, () => proceed(call));
+  }
+
+  private async handle(group: FakeGroup, call: Call, proceed: () => Response | Promise<Response>): Promise<Response> {
+    const { failing } = this;
+    const isStatus = call.path === internalPath.status;
+    if (!isStatus) this.calls += 1;
+    if (failing === null || this.calls < failing.call) return await proceed();
+    if (!isStatus && this.calls === failing.call) {
+      if (failing.arrives) await proceed();
+      return faults.throwing();
+    }
+    if (failing.sequel === "silence") return faults.throwing();
+    if (failing.sequel === "no leader") group.leader = null;
+    return failing.sequel === "refusal" && !isStatus ? group.refuse(call.node, "store_full") : await proceed();
   }
 }
 
 /** Refusals that keep a place in the queue. */
 const refusalsOfPlaces = ["lock_held", "not_elected"];
 
-/** Whether the response says that the request did not take effect and will not. */
-async function deniesEffect(response: Response, isOfEtcd: boolean): Promise<boolean> {
-  const [line = ""] = (await response.text()).split("\n");
-  const { error, message } = JSON.parse(line) as {
-    readonly error?: { readonly code?: string; readonly ambiguous?: boolean };
-    readonly message?: string;
+interface Told {
+  readonly error?: { readonly code?: string; readonly ambiguous?: boolean; readonly message?: string };
+  readonly message?: string;
+}
+
+/** Whether the response says that the request took effect, that it did not and will not, or neither. */
+async function verdictOf(response: Response, { path }: Operation): Promise<"done" | "denied" | "open"> {
+  const lines = (await response.text())
+    .trim()
+    .split("\n")
+    .map((line) => JSON.parse(line) as Told);
+  if (lines.every(({ error }) => error === undefined)) return response.status === 202 ? "open" : "done";
+  const denies = ({ error, message = error?.message }: Told): boolean => {
+    if (!path.startsWith("v3")) return error?.ambiguous === false && !refusalsOfPlaces.includes(error.code ?? "");
+    // etcd's clients repeat a write after the other errors.
+    return message?.includes("timed out") === false;
   };
-  if (error === undefined) return false;
-  if (!isOfEtcd) return error.ambiguous === false && !refusalsOfPlaces.includes(error.code ?? "");
-  // etcd's clients repeat a write after these errors.
-  return response.status < 500 || message === "etcdserver: no leader";
+  return lines.every(denies) ? "denied" : "open";
 }
 
-async function tell(operation: Operation, failing: Failing): Promise<string | null> {
+/** Returns what is wrong. */
+async function tell(operation: Operation, failing: Failing, revisions: string): Promise<readonly string[]> {
   const trial = new Trial();
-  await trial.prepare();
-  const before = trial.group.content();
-  trial.fail(failing);
-  const isOfEtcd = operation.path.startsWith("v3");
-  const timeout = isOfEtcd ? "" : `${operation.path.includes("?") ? "&" : "?"}timeout=400ms`;
-  const response = await trial.send({ ...operation, path: operation.path + timeout });
-  const denies = await deniesEffect(response, isOfEtcd);
-  const after = trial.group.content();
-  return denies && after !== before ? `${response.status} after ${JSON.stringify(failing)}` : null;
+  await trial.prepare(operation);
+  const before = trial.state();
+  trial.failing = failing;
+  const response = await trial.send(operation, "400ms");
+  const verdict = await verdictOf(response, operation);
+  const wrong: string[] = [];
+  if (verdict === "denied" && trial.state() !== before) wrong.push("denies an effect");
+  const isComplete = verdict === "done" && operation.endsLater !== true;
+  if (isComplete && trial.revisions() !== revisions) wrong.push(`reaches ${trial.revisions()}`);
+  if (operation.headers?.["idempotency-key"] !== undefined) {
+    trial.heal();
+    const again = await verdictOf(await trial.send(operation), operation);
+    if (again !== "done" || trial.revisions() !== revisions)
+      wrong.push(`is ${again} at ${trial.revisions()} if repeated`);
+  }
+  return wrong.map((what) => `${response.status} ${what} after ${JSON.stringify(failing)}`);
 }
 
-test.each(operations)("$method $path never denies what it did", { timeout: 120_000 }, async (operation) => {
-  const whole = new Trial();
-  await whole.prepare();
-  await elapse(whole.send(operation));
-  const cases = Array.from({ length: whole.calls }, (_, at) =>
-    sequelsOf(operation).flatMap((sequel) => [true, false].map((arrives) => ({ call: at + 1, arrives, sequel }))),
-  ).flat();
-  expect(cases.length).toBeGreaterThan(0);
-  const { value: wrong } = await elapse(Promise.all(cases.map((failing) => tell(operation, failing))));
-  expect(wrong.filter((line) => line !== null)).toEqual([]);
+test("each route that can write has a sample", () => {
+  expect(unsampled).toEqual([]);
 });
+
+test.each(operations)(
+  "$method $path takes effect once, and never denies it",
+  { timeout: 120_000 },
+  async (operation) => {
+    const whole = new Trial();
+    await elapse(whole.prepare(operation));
+    const { value: response } = await elapse(whole.send(operation, "400ms"));
+    expect(await verdictOf(response, operation)).not.toBe("denied");
+    const cases = Array.from({ length: whole.calls }, (_, at) =>
+      sequelsOf(operation).flatMap((sequel) =>
+        arrivalsOf(sequel).map((arrives) => ({ call: at + 1, arrives, sequel })),
+      ),
+    ).flat();
+    expect(cases.length).toBeGreaterThan(0);
+    const { value: wrong } = await elapse(
+      Promise.all(cases.map((failing) => tell(operation, failing, whole.revisions()))),
+    );
+    expect(wrong.flat()).toEqual([]);
+  },
+);

@@ -13,7 +13,7 @@ import { Pacer } from "../../src/node/streams/pacer.ts";
 import { StreamOutlet } from "../../src/node/streams/stream-outlet.ts";
 import { Subscriptions } from "../../src/node/streams/subscriptions.ts";
 import { decodeAttempt } from "../../src/protocol/attempt.ts";
-import { encodeOutcomes } from "../../src/protocol/batch.ts";
+import { encodeOutcomes, linesHeader } from "../../src/protocol/batch.ts";
 import {
   type CallOutcome,
   internalHeader,
@@ -58,6 +58,10 @@ export class FakeGroup {
   refusals = 0;
   /** The number of commands whose responses are still to be lost after they took effect. */
   losses = 0;
+  /** The rules of the entries. Undefined for the newest ones. */
+  rules: number | undefined;
+  /** The entry at which the nodes report to have failed. */
+  failed: NodeStatus["failed"];
   /** The members that the nodes report. */
   members: readonly MemberStatus[] = [];
   private readonly nodes = new Map<string, FakeNode>();
@@ -115,6 +119,15 @@ export class FakeGroup {
     return [...content(this.node(this.ids[0]!).sql)].join("\n");
   }
 
+  /** The revision of the store. */
+  get revision(): number {
+    return this.meta("revision");
+  }
+
+  get compactRevision(): number {
+    return this.meta("compact_revision");
+  }
+
   /** The number of open streams. */
   get streams(): number {
     return [...this.nodes.values()].reduce((sum, { subscriptions }) => sum + subscriptions.count, 0);
@@ -140,9 +153,15 @@ export class FakeGroup {
     return node;
   }
 
+  private meta(column: string): number {
+    const [row] = this.node(this.ids[0]!).sql.exec(`SELECT ${column} FROM kv_meta`).toArray();
+    return Number(row?.[column]);
+  }
+
   private apply(command: Uint8Array): Uint8Array {
     this.index += 1;
-    const committed = { index: this.index, term: this.term, timeMs: this.timeMs, command };
+    const { index, term, timeMs, rules } = this;
+    const committed = { index, term, timeMs, command, ...(rules !== undefined && { rules }) };
     const results = this.ids.flatMap((id) => {
       if (this.lagging.has(id)) return [];
       const { machine, subscriptions } = this.node(id);
@@ -208,7 +227,7 @@ export class FakeGroup {
     if (refusal !== null) {
       return Response.json(refusal, { status: refusalStatus, headers: positionHeaders(node, this) });
     }
-    const result = path === internalPath.proposeAll ? this.applyAll(body) : this.apply(body);
+    const result = path === internalPath.proposeAll ? this.applyAll(body, headers.has(linesHeader)) : this.apply(body);
     if (this.losses === 0) return this.respond(node, result as Uint8Array<ArrayBuffer>);
     this.losses -= 1;
     return faults.throwing();
@@ -220,14 +239,20 @@ export class FakeGroup {
     if (attempt === null) return null;
     if (attempt.term !== this.term) return { code: "superseded", message: "another term", ambiguous: false };
     if (this.attempts.term !== this.term) this.attempts = { term: this.term, late: new LateAttempts() };
-    return this.attempts.late.take(attempt, { lastIndex: this.index, appliedIndex: this.index });
+    const refusal = this.attempts.late.take(attempt, { lastIndex: this.index, appliedIndex: this.index });
+    // A leader commits an empty entry if the last attempt has left none.
+    if (refusal?.code === "timeout") this.index += 1;
+    return refusal;
   }
 
-  private applyAll(body: Uint8Array): Uint8Array {
+  private applyAll(body: Uint8Array, areLines: boolean): Uint8Array {
     const full: CallOutcome = { done: false, code: "store_full", message: "A node says so.", ambiguous: false };
+    let isStopped = false;
     const outcomes = decodeParts(body).map((command): CallOutcome => {
+      if (isStopped) return full;
       if (this.refusals === 0) return { done: true, result: this.apply(command), index: this.index };
       this.refusals -= 1;
+      isStopped = areLines;
       return full;
     });
     return encodeOutcomes(outcomes);
@@ -262,6 +287,7 @@ export class FakeGroup {
       groupId: "f00d",
       generation: 0,
       storageId: `storage of ${id}`,
+      ...(this.failed !== undefined && { failed: this.failed }),
     };
     if (!isLeader) return status;
     const progress = {
