@@ -74,6 +74,9 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   /** A class can keep it: it always reaches the tables of the present call. */
   readonly #sql: Pick<SqlStorage, "exec"> = {
     exec: (statement, ...bindings) => {
+      if (this.#access === null && localName.test(statement)) {
+        return this.#storage.sql.exec(statement, ...(bindings as SqlValue[]));
+      }
       // Tests and inspections read the copy of one node.
       if (this.#access === null && this.#isBuilt && this.ctx.id.name?.includes("/") === true) {
         const { writes, changesTables } = readStatement(statement);
@@ -320,3 +323,6 @@ function orFail<Result>(access: Access, work: () => Result): Result {
     throw error;
   }
 }
+
+/** Under `wrangler dev` a subclass stores the object's name through its context, at each start (Miniflare 5, 2026-12). */
+const localName = /^(?:CREATE TABLE IF NOT EXISTS|INSERT OR REPLACE INTO) __miniflare_do_name [^;]*$/;
