@@ -20,12 +20,14 @@ export interface Comparison {
 interface Pace {
   readonly work: number;
   readonly pauseMs: number;
+  /** The pause if the log has grown since the last check. */
+  readonly busyPauseMs: number;
 }
 
-/** A part takes a millisecond or two, so a node spends less on checks than on its heartbeats. */
-const steady: Pace = { work: 256, pauseMs: 1000 };
-/** While a node has a state that was never compared. */
-const firstPass: Pace = { work: 2048, pauseMs: 50 };
+/** A part takes about 3 ms, whatever the load is. */
+const steady: Pace = { work: 256, pauseMs: 1000, busyPauseMs: 1000 };
+/** While a node has a state that was never compared. A part takes about 15 ms. */
+const firstPass: Pace = { work: 2048, pauseMs: 50, busyPauseMs: 250 };
 /** How long a check waits for a node that responds, but has not applied its entry yet. */
 const patienceMs = 10_000;
 
@@ -41,7 +43,8 @@ export class CheckRounds {
   private readonly sinceMs: number;
   private count = 0;
   private openedAtMs = 0;
-  private nextAtMs: number;
+  /** When the pause has begun, the end of the log at the last check, and how many pauses that check has earned. */
+  private last: { readonly endedAtMs: number; readonly index: number; readonly pauses: number };
   private from: string;
   private pace: Pace;
   private agreed: Check["agreed"];
@@ -53,7 +56,7 @@ export class CheckRounds {
     this.from = unchecked ?? next;
     this.pace = unchecked === null ? steady : firstPass;
     // The request that has woken the group comes first.
-    this.nextAtMs = nowMs + this.pace.pauseMs;
+    this.last = { endedAtMs: nowMs, index: raft.log.lastIndex, pauses: 1 };
   }
 
   /**
@@ -101,6 +104,11 @@ export class CheckRounds {
     return comparison;
   }
 
+  private get nextAtMs(): number {
+    const { endedAtMs, index, pauses } = this.last;
+    return endedAtMs + pauses * (index === this.raft.log.lastIndex ? this.pace.pauseMs : this.pace.busyPauseMs);
+  }
+
   private isComplete(nowMs: number): boolean {
     if (this.awaits(this.raft.id)) return false;
     if (nowMs - this.openedAtMs >= patienceMs) return true;
@@ -137,6 +145,6 @@ export class CheckRounds {
     const isUrgent = agreed !== null && (different.length > 0 || unchecked.length > 0);
     this.pace = isUrgent ? firstPass : steady;
     // A single row can be larger than a part.
-    this.nextAtMs = nowMs + this.pace.pauseMs * Math.max(1, (own?.work ?? 0) / check.work);
+    this.last = { endedAtMs: nowMs, index: check.index, pauses: Math.max(1, (own?.work ?? 0) / check.work) };
   }
 }
