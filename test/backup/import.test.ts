@@ -140,8 +140,12 @@ describe("an import", () => {
     client.nodes.group("full").refusals = 1;
     const response = await client.import(text, "", {}, "full");
     expect(response.status).toBe(507);
-    // The first hundred were refused, the others of the same call were not.
-    expect((await response.json<{ error: Json }>()).error).toMatchObject({ code: "store_full", imported: 152 });
+    // The first hundred were refused, and that stops the others of the same call.
+    expect((await response.json<{ error: Json }>()).error).toMatchObject({
+      code: "store_full",
+      ambiguous: false,
+      imported: 0,
+    });
   });
 
   test("leaves existing keys as they are if asked", async () => {
