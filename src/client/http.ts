@@ -44,6 +44,8 @@ export interface ApiRequest {
 export interface ApiResponse {
   readonly text: string;
   readonly headers: Headers;
+  /** Whether an earlier attempt may have taken effect. */
+  readonly isRepeated?: boolean;
 }
 
 const firstPauseMs = 50;
@@ -57,7 +59,7 @@ export async function request(server: Server, wanted: ApiRequest, options: CallO
   let doubtful = false;
   for (let attempt = 1, pauseMs = firstPauseMs; ; attempt += 1, pauseMs = Math.min(maxPauseMs, pauseMs * 2)) {
     const outcome = await send(server, wanted, deadline);
-    if (!("error" in outcome)) return outcome;
+    if (!("error" in outcome)) return { ...outcome, isRepeated: doubtful };
     const { error, retryMs } = outcome;
     const mayRepeat = mayPass(error) && (wanted.repeatable || !error.ambiguous) && attempt < server.attempts;
     const restMs = Math.max(pauseMs, retryMs) * (0.5 + Math.random() / 2);
@@ -74,6 +76,13 @@ export function withDoubt(error: RaftError, doubtful: boolean): RaftError {
   if (!doubtful || error.ambiguous) return error;
   const { code, facts, cause } = error;
   return new RaftError(code, sentenceOf(error), { ambiguous: true, facts, cause });
+}
+
+/** The error of a line of a batch or a stream. One that comes before the log says nothing about an earlier attempt. */
+export function lineError(json: JsonObject, isRepeated: boolean): RaftError {
+  const error = errorOf(json);
+  const isOfToken = error.code === "forbidden" || error.facts["unit"] === "requests_per_second";
+  return withDoubt(error, isRepeated && (isOfToken || mayPass(error)));
 }
 
 interface Failed {

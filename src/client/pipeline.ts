@@ -1,7 +1,7 @@
 /** Sends commands over one WebSocket, without waiting for the answers to earlier ones. */
 
 import { endedError, errorOf, type RaftError } from "./errors.ts";
-import { type CallOptions, type Server, withDoubt } from "./http.ts";
+import { type CallOptions, lineError, type Server, withDoubt } from "./http.ts";
 import { type JsonObject, jsonText } from "./json.ts";
 import { ended, Limit, pause } from "./limit.ts";
 import { openSocket, type Socket } from "./socket.ts";
@@ -135,7 +135,7 @@ export class Pipeline {
     this.sent -= 1;
     this.sentChars -= command.text.length;
     if (error === undefined) command.resolve(answer);
-    else command.reject(errorOf(error));
+    else command.reject(lineError(error, command.writes && command.wasSent));
     return true;
   }
 

@@ -1,8 +1,8 @@
 /** Writes: each takes effect once, even if the client sends it again. */
 
 import type { Api } from "./api.ts";
-import { errorOf, RaftError, sentenceOf } from "./errors.ts";
-import type { CallOptions } from "./http.ts";
+import { RaftError, sentenceOf } from "./errors.ts";
+import { type CallOptions, lineError } from "./http.ts";
 import { isObject, type JsonObject, jsonText, resultOf, toApi, type TxnJson, txnResultOf } from "./json.ts";
 import type { Bytes, Compare, Conditions, Operation, OperationResult, Txn, TxnResult, WriteOptions } from "./types.ts";
 
@@ -82,8 +82,15 @@ export async function batch(
     return await Promise.all(operations.map((operation) => streamOne(api, operation, options)));
   }
   const body = operations.map((operation) => jsonText(toApi(operation))).join("\n");
-  const { text } = await api.write({ method: "POST", path: "/batch", body }, options, idempotencyKey);
-  return text.trimEnd().split("\n").map(batchResultOf);
+  const { text, isRepeated = false } = await api.write(
+    { method: "POST", path: "/batch", body },
+    options,
+    idempotencyKey,
+  );
+  return text
+    .trimEnd()
+    .split("\n")
+    .map((line) => batchResultOf(line, isRepeated));
 }
 
 async function streamOne(api: Api, operation: Operation, options: CallOptions): Promise<BatchResult> {
@@ -96,9 +103,9 @@ async function streamOne(api: Api, operation: Operation, options: CallOptions): 
   }
 }
 
-function batchResultOf(line: string): BatchResult {
+function batchResultOf(line: string, isRepeated: boolean): BatchResult {
   const json = JSON.parse(line) as JsonObject;
-  if (isObject(json["error"])) return errorOf(json["error"] as JsonObject);
+  if (isObject(json["error"])) return lineError(json["error"] as JsonObject, isRepeated);
   return { ...resultOf(json), revision: Number(json["revision"]) };
 }
 

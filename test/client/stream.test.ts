@@ -117,3 +117,21 @@ test("the time in which no WebSocket opens counts for the call", async () => {
   // The server gets nine tenths of the first attempt, which has half of the time.
   expect(Number.parseInt(asked[0]?.searchParams.get("timeout") ?? "", 10)).toBeLessThan(27_000);
 });
+
+test("a repeated write that the node refuses for its load may have taken effect before", async () => {
+  stubFetch(() => new Response(null, { status: 500 }));
+  const overloaded = { error: { code: "overloaded", message: "Try again later.", ambiguous: false } };
+  const answers = [overloaded, null, overloaded];
+  stubSocket(() => answers.shift() ?? null);
+  const raft = connect({ stream: true });
+  await expect(raft.put("a", "1")).rejects.toMatchObject({ code: "overloaded", ambiguous: false });
+  await expect(raft.put("a", "2")).rejects.toMatchObject({ code: "overloaded", ambiguous: true });
+  raft.close();
+});
+
+test("so may a line of a repeated batch", async () => {
+  const line = { error: { code: "no_leader", message: "There is none.", ambiguous: false } };
+  const responses = [new Response(null, { status: 502 }), Response.json(line)];
+  stubFetch(() => responses.shift() ?? new Response(null, { status: 500 }));
+  expect(await connect().batch([{ put: { key: "a", value: "1" } }])).toMatchObject([{ ambiguous: true }]);
+});
