@@ -347,7 +347,9 @@ function resultIn(outcome: CallOutcome, { expired }: Command): Written {
 
 function hasLeaseKeysAt(node: StreamNode): HasLeaseKeys {
   return async (id, ranges) => {
-    const outcome = await node.query(leaseKeysQuery(id, ranges));
+    // The applied state may lack a key that is committed.
+    const confirmed = await node.confirm();
+    const outcome = confirmed.done ? await node.query(leaseKeysQuery(id, ranges)) : confirmed;
     const answer = outcome.done ? decodeAnswer(outcome.result) : undefined;
     if (answer?.status === "leaseKeys") return answer.found;
     throw errorIn(outcome) ?? notUnderstood();

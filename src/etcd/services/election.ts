@@ -76,13 +76,15 @@ export async function observeLeaders(
   }
 }
 
-/** The leader's key as it was at `revision`; its current state if that revision was compacted. */
+/** The leader's key as it was at `revision`. Undefined if that was compacted and the key has changed: a later event reports it. */
 async function itemOf(call: Call, places: WaitQueue, place: QueuePlace, revision: number): Promise<Item | undefined> {
   const found = await findLeader(call, places, revision).catch(async (error: unknown) => {
     if (!(error instanceof ApiError) || error.code !== "compacted") throw error;
     return await findLeader(call, places, 0);
   });
-  return found.range.items.find(({ createRevision }) => createRevision === place.token);
+  return found.range.items.find(
+    ({ createRevision, modRevision }) => createRevision === place.token && modRevision === place.modRevision,
+  );
 }
 
 /** The leader holds the oldest key of the election. */
