@@ -28,7 +28,8 @@ beforeEach(async () => {
   system = new SimulatedSystem({ ...drawSettings(1), members }, new TraceHash());
   Object.assign(system.deployment.isolates[former]!, { app: release.default });
   deploy(release.KeyValueNode, ...ids);
-  expect([await ask(present, "PUT", "/kv/old"), await ask(present, "DELETE", "?confirm=tenant")]).toEqual([201, 200]);
+  const statuses = [await ask(present, "PUT", "/kv/old"), await ask(present, "DELETE", "?confirm=tenant")];
+  if (statuses.join() !== "201,200") throw new Error(`no deleted group: ${statuses.join()}`);
 });
 
 afterEach(() => system.close());

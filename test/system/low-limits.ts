@@ -13,6 +13,7 @@ import type { Timeline } from "./timeline.ts";
 export function nodeWithLowLimits(random: Random, timeline: Timeline): typeof KeyValueNode {
   const rules = {
     maxAnswerBytes: random.pick([3000, 20_000]),
+    maxReadKeys: random.pick([2000, 10_000]),
   } satisfies StoreOptions;
   const deletedRows = random.pick([2, 16]);
   /** The first outcome of each entry. A repair of a replica would hide a difference before the end of the run. */

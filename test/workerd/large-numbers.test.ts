@@ -61,11 +61,11 @@ describe.each(["recreated", "recovered"])("in a %s group", (past) => {
     const get = { prefix: "past", revision: first, min_mod_revision: first };
     expect(
       await call("POST", "/txn", {
-        if: [{ key: "past", target: "create_revision", op: "=", to: first }],
-        then: [{ get }],
+        if: [{ key: "past", target: "create_revision", op: "!=", to: first }],
+        else: [{ get }],
       }),
     ).toMatchObject({
-      succeeded: true,
+      succeeded: false,
       results: [{ get: { items: [{ value: "1" }] } }],
     });
     const { cursor } = await call("GET", "/kv/past?history=true&limit=2");
@@ -116,8 +116,9 @@ describe.each(["recreated", "recovered"])("in a %s group", (past) => {
   test("etcd's API reads, compares and watches at a revision", async () => {
     const [key, first] = [btoa("etcd"), await putTwice("etcd")];
     const found = { kvs: [{ value: btoa("1"), mod_revision: `${first}` }] };
-    for (const revision of [first, `${first}`])
+    for (const revision of [first, `${first}`]) {
       expect(await call("POST", "/v3/kv/range", { key, revision })).toMatchObject(found);
+    }
     const compare = [{ key, target: "MOD", mod_revision: `${first + 1}` }];
     expect(await call("POST", "/v3/kv/txn", { compare })).toMatchObject({ succeeded: true });
     const { body } = await send("POST", "/v3/watch", { create_request: { key, start_revision: `${first + 1}` } });

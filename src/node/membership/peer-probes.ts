@@ -41,8 +41,9 @@ export class PeerProbes {
   async learnStoragesBeforeElections(): Promise<void> {
     const { driver, membership } = this.host;
     const { state, peersWithUnknownStorage, startIndex } = membership;
-    if (driver.raft.log.lastIndex > startIndex || state.status !== "member" || peersWithUnknownStorage.length === 0)
+    if (driver.raft.log.lastIndex > startIndex || state.status !== "member" || peersWithUnknownStorage.length === 0) {
       return;
+    }
     driver.postponeElections(true, this.host.nowMs());
     await Promise.all(peersWithUnknownStorage.map((id) => this.askForStorage(id)));
     driver.postponeElections(false, this.host.nowMs());

@@ -6,7 +6,7 @@ import type { Random } from "../../sim/random.ts";
 import { nodeWithLowLimits } from "../low-limits.ts";
 import type { SimulatedSystem } from "../simulated-system.ts";
 import { epochMs } from "../timeline.ts";
-import { ask, atOnce, begin, type Done, send, type StepKind } from "./step-kind.ts";
+import { ask, atOnce, begin, type Done, send, type StepKind, txnJson } from "./step-kind.ts";
 
 const folders = ["many/a/", "many/b/", "many/c/"];
 
@@ -17,7 +17,7 @@ function putMany(system: SimulatedSystem, random: Random): Done {
     return { put: { key, value: "v" } };
   });
   const [path, body] = random.chance(0.5)
-    ? ["txn", JSON.stringify({ then: puts })]
+    ? ["txn", txnJson(puts)]
     : ["batch", puts.map((put) => `${JSON.stringify(put)}\n`).join("")];
   return send(system, random, { kind: "other" }, "POST", path, { body });
 }
@@ -27,7 +27,7 @@ async function readAndPut(system: SimulatedSystem, random: Random, readsOf: (siz
   const client = system.newClient(random);
   for (let size = 1; size <= 64; size = Math.ceil(size * random.between(1.2, 2))) {
     const [key, marker] = [random.pick(system.settings.keys), system.mark()];
-    const body = JSON.stringify({ then: [...readsOf(size), { put: { key, value: marker } }] });
+    const body = txnJson([...readsOf(size), { put: { key, value: marker } }]);
     await ask(client, random, { kind: "put", key, marker }, "POST", "txn", { body });
   }
 }
@@ -46,7 +46,7 @@ function readSorted(system: SimulatedSystem, random: Random): Done {
 function deleteMany(system: SimulatedSystem, random: Random): Done {
   const narrow = folders.flatMap((folder) => [0, 1, 2].map((number) => `${folder}${number}-`));
   const prefixes = random.chance(0.5) ? narrow.filter(() => random.chance(0.6)) : [random.pick(["many/", ...folders])];
-  const body = JSON.stringify({ then: prefixes.map((prefix) => ({ delete: { prefix } })) });
+  const body = txnJson(prefixes.map((prefix) => ({ delete: { prefix } })));
   return send(system, random, { kind: "other" }, "POST", "txn", { body });
 }
 

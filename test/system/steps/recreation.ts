@@ -24,8 +24,9 @@ function disturbNode(system: SimulatedSystem, random: Random): void {
   const paths: readonly string[] = [internalPath.found, internalPath.delete];
   let left = 1 + random.below(3);
   const rule: Rule = (passage) => {
-    if (passage.way !== way || ![passage.from, passage.to].includes(object) || !paths.includes(passage.what))
+    if (passage.way !== way || ![passage.from, passage.to].includes(object) || !paths.includes(passage.what)) {
       return null;
+    }
     left -= 1;
     if (left === 0) system.network.rules.delete(rule);
     return delivery;

@@ -38,6 +38,11 @@ export function begin(work: Promise<unknown>): Done {
   return () => over;
 }
 
+/** A transaction without compares, as JSON. */
+export function txnJson(operations: readonly object[]): string {
+  return `{"then":${JSON.stringify(operations)}}`;
+}
+
 /** Sends one request of a new client. */
 export function send(
   system: SimulatedSystem,
