@@ -53,8 +53,8 @@ const lastSlice = 512;
 /** The most keys that are read by one statement. A longer key takes less time alone. */
 const maxNamedKeys = 256;
 const maxNamedLength = 256;
-/** The most keys in memory that are read together. */
-const maxKeysTogether = 1024;
+/** A quarter of the most keys in memory are read together. */
+const partsOfMemory = 4;
 /** If nearly all keys are in a range, the others are counted. */
 const shortRange = 8192;
 /** The most counts that are remembered, and the most characters of their parameters. */
@@ -256,7 +256,7 @@ export class KeyIndex implements KeyView {
   /** The first part of a range, with at most `rows` rows of the table. */
   firstPart(range: KeyRange, rows: number): IndexPart {
     const part = this.table.firstPart(range, rows);
-    return partOf(part, this.recent.placedRange(part));
+    return this.partOf(part, this.recent.placedRange(part));
   }
 
   /** Divides a range into parts with few keys in memory, in each of which one condition finds the existing keys. */
@@ -278,10 +278,18 @@ export class KeyIndex implements KeyView {
     return count;
   }
 
+  /** The first part of a range, given its keys in memory from `first` on. */
+  private partOf({ from, to }: KeyRange, keys: readonly RecentKey[], first = 0): IndexPart {
+    const next = first + Math.ceil(this.limits.maxRecentKeys / partsOfMemory);
+    const within = keys.slice(first, next);
+    const replaced = within.map(({ rowPosition }) => rowPosition).filter((position) => position > 0);
+    return { range: { from, to: keys[next]?.state.key ?? to }, recent: within.map(({ state }) => state), replaced };
+  }
+
   private *partsInMemory(range: KeyRange): Generator<IndexPart, void> {
     const keys = this.recent.placedRange(range);
     for (let [{ from }, at] = [range, 0]; from < range.to;) {
-      const part = partOf({ from, to: range.to }, keys, at);
+      const part = this.partOf({ from, to: range.to }, keys, at);
       yield part;
       at += part.recent.length;
       from = part.range.to;
@@ -393,14 +401,6 @@ export class KeyIndex implements KeyView {
   private mark(): void {
     this.meta.mergedPosition = (this.recent.oldestPosition ?? this.meta.lastPosition + 1) - 1;
   }
-}
-
-/** The first part of a range, given its keys in memory from `first` on. */
-function partOf({ from, to }: KeyRange, keys: readonly RecentKey[], first = 0): IndexPart {
-  const within = keys.slice(first, first + maxKeysTogether);
-  const replaced = within.map(({ rowPosition }) => rowPosition).filter((position) => position > 0);
-  const end = keys[first + maxKeysTogether];
-  return { range: { from, to: end?.state.key ?? to }, recent: within.map(({ state }) => state), replaced };
 }
 
 function bounds({ from, to }: KeyRange): [Uint8Array, Uint8Array] {

@@ -18,6 +18,9 @@ const workOfValue = 4;
 const workOfSelected = 5;
 /** To find the state of a key at an old revision. */
 const workOfPast = 24;
+/** The first keys of a range count less. Earlier rules did not count those in memory, and took such transactions. */
+const firstPastKeys = 1024;
+const workOfFirstPast = 4;
 /** The same for a single key, which may have changed very often since. */
 const workOfPastKey = 128;
 /** To read an item at once, and not after the transaction. */
@@ -29,7 +32,7 @@ const tooMany: StoreRefusal = { reason: "too_many_operations" };
 
 /**
  * Refuses a transaction whose operations take too long whatever the state is. Each range and each deletion is checked
- * against all other operations, and nested transactions can have tens of thousands.
+ * against all other operations, and nested transactions can have thousands.
  */
 export function refuseShape(txn: TxnOperation, maxReadKeys: number): StoreRefusal | null {
   let [parts, ranges] = [0, 0];
@@ -140,8 +143,10 @@ export class TxnWork {
     // Logged commands keep their meaning, although this estimate depends on the merges.
     if (!this.isExact) return index.countUpTo(keyRange(step), laterRows) * workOfPast;
     const known = index.countKnown(keyRange(step), present + maxReadKeys + 1);
+    const changed = Math.min(known, laterRows);
+    const first = Math.min(changed, firstPastKeys);
     // Deleted keys are read one by one, and while deletions are pending all keys are.
-    return Math.min(known, laterRows) * workOfPast + (pending.isEmpty ? known - present : known);
+    return first * workOfFirstPast + (changed - first) * workOfPast + (pending.isEmpty ? known - present : known);
   }
 }
 

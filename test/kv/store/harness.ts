@@ -10,9 +10,13 @@ export const tinyIndex = { maxRecentKeys: 3, mergedKeys: 2, maxRecentRows: 6, er
 export class TestStore extends StoreOver {
   readonly sql: NodeSql;
 
-  constructor(options: StoreOptions = {}) {
-    const sql = new NodeSql();
+  constructor(options: StoreOptions = {}, sql = new NodeSql()) {
     super({ sql, transaction: (body) => sql.transaction(body) }, options);
     this.sql = sql;
+  }
+
+  /** A store with other options over the same tables. */
+  reopened(options: StoreOptions): TestStore {
+    return Object.assign(new TestStore(options, this.sql), { rules: this.rules });
   }
 }

@@ -3,7 +3,7 @@
 import { afterEach, describe, expect, test, vi } from "vitest";
 import type { LeaseId } from "../../../src/kv/model.ts";
 import { TestStore, tinyIndex } from "./harness.ts";
-import { put, range, txn, watchOf } from "./requests.ts";
+import { bytes, put, range, remove, txn, watchOf } from "./requests.ts";
 import { Reader } from "./watching.ts";
 
 /** More than any lost majority can have written. */
@@ -60,6 +60,30 @@ describe("a recovered store", () => {
     store.restart();
     const past = store.query(range("a", null, { revision }));
     expect(past).toMatchObject({ range: { items: [{ modRevision: revision, version: 6 }] } });
+  });
+
+  test("keeps commands that depend on uncertain ones, and gives their changes new revisions in the same order", () => {
+    const store = new TestStore({ index: tinyIndex });
+    const known = store.run(txn(["old", "x/1", "x/2", "x/3", "x/4"].map((key) => put(key, "0")))).revision;
+    store.machine.recovering();
+    let { revision } = store.run(txn([put("balance", "1", { lease: grant(store) }), put("old", "1")]));
+    for (const value of ["2", "3"]) {
+      const isUnchanged = { key: bytes("balance"), rangeEnd: null, target: "mod", result: "equal" } as const;
+      const update = txn([put("balance", value, { ignoreLease: true })], [{ ...isUnchanged, operand: revision }]);
+      ({ revision } = store.run(update));
+    }
+    store.run(txn([remove("x/", "x0")]));
+    recover(store);
+    const answer = store.query(range("", "\0"));
+    const [balance, old, ...others] = answer.status === "range" ? answer.range.items : [];
+    expect(others).toEqual([]);
+    expect(balance).toMatchObject({ value: bytes("3"), version: 3, createRevision: old!.modRevision });
+    expect(balance!.modRevision).toBe(old!.modRevision + 2);
+    expect([old!.createRevision, old!.modRevision > many]).toEqual([known, true]);
+    expect(answer.revision).toBeGreaterThan(balance!.modRevision);
+    while (store.machine.nextTimerMs() === store.nowMs) store.run({ kind: "timer" });
+    expect(store.query(range("", "\0"))).toEqual(answer);
+    expect(store.rows("kv_revisions")).toBe(2);
   });
 
   test("cancels every earlier watch as compacted, wherever it stopped", () => {

@@ -1,0 +1,145 @@
+/** No command meets a limit of the platform, however much the state has accumulated. */
+
+import { expect, test } from "vitest";
+import { decodeCommand, encodeCommand } from "../../../src/kv/command-codec.ts";
+import { type CommandBody, type Compare, fingerprintBytes, type Operation } from "../../../src/kv/model.ts";
+import { trimRules } from "../../../src/kv/rules.ts";
+import { defaultIndexLimits } from "../../../src/kv/store/key-index.ts";
+import { maxPendingDeletions } from "../../../src/kv/store/large-deletions.ts";
+import { TestStore } from "./harness.ts";
+import { bytes, put, range, remove, txn } from "./requests.ts";
+
+const times = <Item>(count: number, make: (at: number) => Item): Item[] =>
+  Array.from({ length: count }, (_, at) => make(at));
+const once = { key: "once", session: "", fingerprint: new Uint8Array(fingerprintBytes) };
+const tooMuch = { refusal: { reason: "too_many_operations" } };
+const encode = (body: CommandBody): Uint8Array => encodeCommand({ body, idempotency: null });
+
+function runAll(store: TestStore, operations: readonly Operation[]): void {
+  for (let at = 0; at < operations.length; at += 128) store.run(txn(operations.slice(at, at + 128)));
+}
+
+/** Runs the timer commands that are due. Returns their number. */
+function settle(store: TestStore): number {
+  let count = 0;
+  for (; (store.machine.nextTimerMs() ?? Infinity) <= store.nowMs; count += 1) {
+    store.run(decodeCommand(store.machine.timerCommand())!.body);
+  }
+  return count;
+}
+
+/** Each deletion of two keys is left to timer commands. */
+const deferring = { index: { ...defaultIndexLimits, deletedRows: 1 } };
+
+test("a log of the previous release continues after thousands of pending deletions", { timeout: 120_000 }, () => {
+  const first = new TestStore(deferring);
+  // Positions have 16 digits from here on.
+  first.machine.recovered();
+  first.rules = trimRules;
+  const folders = times(6200, (at) => `${at === 0 ? "teams" : "users"}/${at}/`);
+  runAll(first, [
+    put("users/last", ""),
+    ...folders.flatMap((folder) => [put(`${folder}a`, ""), put(`${folder}b`, "")]),
+  ]);
+  runAll(
+    first,
+    folders.map((folder) => remove(folder, `${folder}z`)),
+  );
+  expect(first.rows("kv_deletions")).toBe(folders.length);
+  const store = first.reopened({});
+  const read = range("users/", "users0", { limit: 2, sortOrder: "descend" });
+  expect(store.query({ kind: "usage", prefixes: [bytes("users/")] })).toMatchObject({ keys: 1 });
+  const results = [{ count: 1 }, { deleted: 1 }];
+  expect(store.run(txn([read, remove("users/", "users0")]))).toMatchObject({ txn: { results } });
+  store.rules = undefined;
+  expect(settle(store)).toBeLessThan(folders.length / 20);
+  expect([store.rows("kv_deletions"), store.query({ kind: "status" })]).toMatchObject([0, { keys: 0 }]);
+});
+
+test("while many deletions are pending, the leader holds back what could begin more", () => {
+  const store = new TestStore(deferring);
+  store.run({ kind: "leaseGrant", id: "7", ttlMs: 1000 });
+  runAll(
+    store,
+    times(8, (at) => put(`leased/${at}`, "", { lease: "7" })),
+  );
+  const waiting = [txn([remove("a", "b")]), { kind: "leaseRevoke", id: "7" } as const].map(encode);
+  const passing = [txn([put("a", ""), remove("b")]), txn([put("a", ""), range("a", "b")])].map(encode);
+  // They overlap, and each has its own keys.
+  for (let count = 0; count < maxPendingDeletions; count += 1) {
+    expect(store.machine.mustWait(waiting[0]!)).toBe(false);
+    store.run(txn([put(`a/${count}`, ""), put(`a/${count}/`, "")]));
+    store.run(txn([remove("a/", "a0")]));
+  }
+  const reopened = store.reopened({ index: { ...defaultIndexLimits, deletedRows: 6 } });
+  expect([...waiting, ...passing].map((command) => reopened.machine.mustWait(command))).toEqual([
+    true,
+    true,
+    false,
+    false,
+  ]);
+  reopened.run({ kind: "timer" }, 2000);
+  expect(reopened.rows("kv_deletions")).toBeLessThan(maxPendingDeletions);
+  settle(reopened);
+  expect(reopened.query({ kind: "status" })).toMatchObject({ keys: 0, leases: 0 });
+});
+
+test("a remembered result is measured in bytes, and one that earlier rules let pass is forgotten", () => {
+  const store = new TestStore();
+  const metadata = JSON.stringify("日".repeat(330));
+  runAll(
+    store,
+    times(2400, (at) => put(`posts/${at}`, "", { metadata })),
+  );
+  const takeAll = txn([remove("posts/", "posts0", { previous: "keys" })]);
+  expect(store.run(takeAll, 0, once)).toMatchObject({ refusal: { reason: "answer_too_large" } });
+  store.rules = trimRules;
+  expect(store.run(takeAll, 0, once)).toMatchObject({ txn: { results: [{ deleted: 2400 }] } });
+  expect(store.run(takeAll, 0, once)).toMatchObject({ refusal: { reason: "result_forgotten" } });
+});
+
+test("puts that keep their values hold one of them at a time, and there is a limit to them", () => {
+  const store = new TestStore({ maxReadKeys: 40_000 });
+  const keys = times(16, (at) => `k${at}`);
+  for (const key of keys) store.run(txn([put(key, "", { value: new Uint8Array(1024 * 1024).fill(1) })]));
+  const exec = store.sql.exec.bind(store.sql);
+  let [held, mostHeld] = [0, 0];
+  store.sql.exec = (statement: string, ...bindings: Uint8Array[]) => {
+    if (/^SELECT .*value FROM kv_revisions/.test(statement)) mostHeld = Math.max(mostHeld, (held += 1));
+    if (statement.startsWith("INSERT INTO kv_revisions")) held = 0;
+    return exec(statement, ...bindings);
+  };
+  const touches = keys.map((key) => put(key, "", { ignoreValue: true, ttlMs: 60_000 }));
+  expect(store.run(txn(touches.slice(0, 8)))).toMatchObject({ status: "txn" });
+  expect(mostHeld).toBe(1);
+  expect(store.run(txn(touches))).toMatchObject(tooMuch);
+  const isOther: Compare = {
+    key: bytes("k"),
+    rangeEnd: bytes("l"),
+    target: "value",
+    result: "less",
+    operand: bytes("x"),
+  };
+  expect(store.run(txn([put("a", "")], [isOther]))).toMatchObject(tooMuch);
+});
+
+test("deleted keys count as work until they are compacted", () => {
+  const store = new TestStore({ maxReadKeys: 1000 });
+  runAll(
+    store,
+    times(1000, (at) => put(`k${at}`, "")),
+  );
+  store.run(txn([remove("k", "l")]));
+  const scans = txn([put("a", ""), ...times(20, () => range("k", "l"))]);
+  expect(store.run(scans)).toMatchObject(tooMuch);
+  store.run({ kind: "reclaim" });
+  settle(store);
+  expect(store.run(scans)).toMatchObject({ status: "txn" });
+});
+
+test("a nested transaction with thousands of ranges is refused before they are compared with each other", () => {
+  const nested = (depth: number, path: string): Operation =>
+    depth === 0 ? remove(path, `${path}z`) : txn(times(12, (at) => nested(depth - 1, `${path}/${at}`)));
+  expect(new TestStore().run(txn([nested(3, "")]))).toMatchObject(tooMuch);
+  expect(new TestStore().run(txn([nested(2, "")]))).toMatchObject({ status: "txn" });
+});
