@@ -1,15 +1,15 @@
-/** Passes the requests of clients to a node's driver, refuses those that have no room, and counts them. */
+/** Passes the requests of clients to a node's driver, and counts them. */
 
 import type { CallOutcome, Refusal } from "../protocol/calls.ts";
 import type { Freshness } from "./call-headers.ts";
 import type { Driver } from "./driver.ts";
 import type { GroupMembership } from "./membership/group-membership.ts";
 import type { NodeMetrics } from "./metrics/node-metrics.ts";
-import { type CommandSequence, refuseRest } from "./proposal-batcher.ts";
+import type { CommandSequence } from "./proposal-batcher.ts";
 import { RequestRates } from "./request-rates.ts";
 import type { RoomKeeper } from "./room/room-keeper.ts";
 import type { Connection } from "./streams/subscriptions.ts";
-import { notLeader, type Refused } from "./waiters.ts";
+import type { Refused } from "./waiters.ts";
 
 export interface ClientRequestsHost {
   readonly driver: Driver;
@@ -29,13 +29,8 @@ export class ClientRequests {
   }
 
   propose(command: Uint8Array, timeoutMs: number): Promise<CallOutcome> {
-    const refused = this.host.room.refusal(command);
     const nowMs = this.host.nowMs();
-    return this.observeOutcome(
-      refused === null
-        ? this.host.room.track(command.length, this.host.driver.propose(command, nowMs + timeoutMs, nowMs))
-        : Promise.resolve(refused),
-    );
+    return this.observeWrite(this.host.driver.propose(command, nowMs + timeoutMs, nowMs));
   }
 
   /** @param sequence has earlier commands that must come first */
@@ -44,7 +39,8 @@ export class ClientRequests {
     timeoutMs: number,
     sequence?: CommandSequence,
   ): Promise<readonly CallOutcome[]> {
-    return this.observeOutcome(this.proposeEach(commands, timeoutMs, sequence));
+    const nowMs = this.host.nowMs();
+    return this.observeWrite(this.host.driver.proposeAll(commands, nowMs + timeoutMs, nowMs, sequence));
   }
 
   query(query: Uint8Array, { consistency, timeoutMs, bounds }: Freshness): Promise<CallOutcome> {
@@ -85,29 +81,15 @@ export class ClientRequests {
     return { code, message: reason ?? standing, ambiguous: false, members: this.host.membership.members };
   }
 
-  private async proposeEach(
-    commands: readonly Uint8Array[],
-    timeoutMs: number,
-    sequence: CommandSequence = { refusal: null },
-  ): Promise<readonly CallOutcome[]> {
-    const acceptsAll = this.host.room.accepts(commands.reduce((sum, { length }) => sum + length, 0));
-    let bytes = 0;
-    let stop: Refused | null = null;
-    const refusals: (Refused | null)[] = [];
-    for (const command of commands) {
-      const refused: Refused | null = stop ?? (acceptsAll ? null : this.host.room.refusal(command, bytes));
-      if (refused === null) bytes += command.length;
-      else if (sequence.stopsAtRefusal === true) stop = refused;
-      refusals.push(refused);
-    }
-    const accepted = commands.filter((_, position) => refusals[position] === null);
-    const nowMs = this.host.nowMs();
-    const proposed = this.host.driver.proposeAll(accepted, nowMs + timeoutMs, nowMs, sequence);
-    if (stop !== null) refuseRest(sequence, stop);
-    const outcomes = await this.host.room.track(bytes, proposed);
-    // There is one outcome for each accepted command.
-    const inOrder = outcomes.values();
-    return refusals.map((refused) => refused ?? inOrder.next().value ?? notLeader);
+  /** A write may have left a storage short of room. */
+  private observeWrite<Outcome extends CallOutcome | readonly CallOutcome[]>(
+    outcome: Promise<Outcome>,
+  ): Promise<Outcome> {
+    outcome.then(
+      () => this.host.room.look(),
+      () => {},
+    );
+    return this.observeOutcome(outcome);
   }
 
   /** Counts the requests that get no answer for lack of time or room. */

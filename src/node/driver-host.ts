@@ -7,6 +7,7 @@ import type { Message } from "../raft/message.ts";
 import type { RoleName } from "../raft/role.ts";
 import type { ReplicaStorage } from "./replica/replica-record.ts";
 import type { ReplicaObserver } from "./replica/replica.ts";
+import type { ProposalGate } from "./room/proposal-gate.ts";
 import type { SnapshotObserver, SnapshotsHost } from "./snapshot/snapshots.ts";
 import type { NodeStorage } from "./storage/storage.ts";
 
@@ -45,6 +46,8 @@ export interface DriverHost extends SnapshotsHost {
   /** Returns evenly distributed numbers from 0 (included) to 1 (excluded). */
   random(): number;
   readonly observer: DriverObserver;
+  /** Decides which commands a leader has room for. Missing: all. */
+  readonly room?: ProposalGate;
   /** Missing: what the node knows about its state's comparison with others is lost at a restart. */
   readonly replicaStorage?: ReplicaStorage | undefined;
   readonly replicaObserver?: ReplicaObserver;

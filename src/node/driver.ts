@@ -96,17 +96,13 @@ export class Driver {
     const workOf = (command: Uint8Array): number => this.machine.workOf?.(command) ?? 0;
     this.applyPace = new ApplyPace(options.maxApplyWork, workOf, () => host.scheduleApply());
     this.preparation = new Preparation(this.raft, this.applier);
-    const mustHold = (): boolean => this.reads.holdMuch;
-    this.proposals = new Proposals(
-      this.raft,
-      this.waiters,
-      this.gate,
-      turns,
-      this.preparation,
+    const limits = {
       workOf,
-      mustHold,
-      scheduleFlush,
-    );
+      mustWait: (command: Uint8Array): boolean => this.machine.mustWait?.(command) ?? false,
+      mustHold: (): boolean => this.reads.holdMuch,
+      room: host.room,
+    };
+    this.proposals = new Proposals(this.raft, this.waiters, this.gate, turns, this.preparation, limits, scheduleFlush);
     this.readRequests = new ReadRequests(this.raft, this.applier, this.reads, this.waiters, this.gate, turns);
     const { raft, applier, snapshots, readRequests, subscriptions, outbox } = this;
     applier.stateIndex = stored.log.appliedIndex;
@@ -395,7 +391,7 @@ export class Driver {
       input();
       this.replica.turn(nowMs);
       if (this.raft.timerIsDue(nowMs)) this.applyBeforeTimer(nowMs);
-      this.timer.propose(this.applier.machine, this.preparation, nowMs);
+      this.timer.propose(this.applier.machine, this.preparation, nowMs, this.host.room);
       this.proposals.proposeDue(nowMs);
       const countOf: ApplyLimit = (entries) => this.applyPace.countOf(entries);
       for (let ready = this.raft.ready(nowMs, countOf); ready !== null; ready = this.raft.ready(nowMs, countOf)) {

@@ -282,7 +282,22 @@ export class Node {
       ask: (peer) => void this.probe(peer),
       leads: () => this.driver.raft.role === "leader",
       machine: () => this.driver.machine,
-      applyWaiting: () => this.driver.applyWaiting(this.nowMs()),
+      measure: () => {
+        this.driver.applyWaiting(this.nowMs());
+        this.store.expire();
+      },
+      view: () => {
+        const { clusterTime, commonRules, leadership } = this.driver.raft;
+        return { timeMs: clusterTime.read(this.nowMs()), rules: Math.max(commonRules, leadership?.rules ?? 0) };
+      },
+      position: () => {
+        const { term, log } = this.driver.raft;
+        return { term, appliedIndex: log.appliedIndex, lastIndex: log.lastIndex };
+      },
+      unapplied: () => {
+        const { log } = this.driver.raft;
+        return log.appliedIndex < log.lastIndex ? log.read(log.appliedIndex + 1, log.lastIndex, countedBytes) : [];
+      },
       propose: (command) => this.driver.propose(command, this.nowMs() + spaceTimeoutMs, this.nowMs()),
     };
   }
@@ -295,6 +310,7 @@ export class Node {
       limits: environment.limits,
       machine: environment.machine,
       renewMachine: () => environment.renewMachine(),
+      room: this.room,
       stagingRefusal: (sender) => this.room.stagingRefusal(sender),
       snapshotRefusal: (peer) => this.room.snapshotRefusal(peer),
       sendPart: (to, part) => void this.peers.sendPart(to, part),
@@ -345,3 +361,5 @@ export class Node {
 
 /** How long the leader waits for a command that makes room, before it proposes another one. */
 const spaceTimeoutMs = 10_000;
+/** How much of the log a new leader reads to count what its predecessors have proposed. */
+const countedBytes = 1024 * 1024;

@@ -28,6 +28,8 @@ export interface QueuedProposal {
   readonly sequence: CommandSequence;
   /** Its work (`StateMachine.workOf`). Missing until it is needed. */
   work?: number;
+  /** What it may add to the storage, or why it does not fit. Missing until it is taken. */
+  room?: number | Refused;
   /** The term in which the leader accepted the command. It is not proposed in any other term. */
   readonly term: number;
   readonly proposedAtMs: number;

@@ -7,8 +7,24 @@ import { CommandPace } from "./command-pace.ts";
 import { type Preparation, proposeEntries } from "./preparation.ts";
 import { type CommandSequence, ProposalBatcher, type QueuedProposal, refuseRest } from "./proposal-batcher.ts";
 import { type RequestGate, tooManyRequests } from "./request-gate.ts";
+import type { ProposalGate } from "./room/proposal-gate.ts";
 import type { Turns } from "./turns.ts";
 import { changeRefused, notLeader, notProposed, overloaded, type Refused, type Waiters } from "./waiters.ts";
+
+/** Decides when a command can be proposed. */
+export interface ProposalLimits {
+  /** See `StateMachine.workOf`. */
+  workOf(command: Uint8Array): number;
+  /** See `StateMachine.mustWait`. */
+  mustWait(command: Uint8Array): boolean;
+  /** Whether all commands with much work have to wait. */
+  mustHold(): boolean;
+  /** Undefined if every command fits. */
+  readonly room: ProposalGate | undefined;
+}
+
+/** How long a command waits at most for the state machine to make room, and for no more than half of its time. */
+const maxRoomWaitMs = 2000;
 
 export class Proposals {
   private readonly raft: Raft;
@@ -16,24 +32,20 @@ export class Proposals {
   private readonly gate: RequestGate;
   private readonly turns: Turns;
   private readonly preparation: Preparation;
-  private readonly workOf: (command: Uint8Array) => number;
-  private readonly mustHold: () => boolean;
+  private readonly limits: ProposalLimits;
   private readonly batcher: ProposalBatcher;
   private readonly pace = new CommandPace();
+  /** Whether a command had to wait for room or for a backlog when commands were last proposed. */
+  private isHeldUp = false;
 
-  /**
-   * @param workOf see `StateMachine.workOf`
-   * @param mustHold returns whether commands with much work have to wait
-   * @param schedule schedules a call of `waited` (see `ProposalBatcher`)
-   */
+  /** @param schedule schedules a call of `waited` (see `ProposalBatcher`) */
   constructor(
     raft: Raft,
     waiters: Waiters,
     gate: RequestGate,
     turns: Turns,
     preparation: Preparation,
-    workOf: (command: Uint8Array) => number,
-    mustHold: () => boolean,
+    limits: ProposalLimits,
     schedule: (afterMs: number) => void,
   ) {
     this.raft = raft;
@@ -41,8 +53,7 @@ export class Proposals {
     this.gate = gate;
     this.turns = turns;
     this.preparation = preparation;
-    this.workOf = workOf;
-    this.mustHold = mustHold;
+    this.limits = limits;
     this.batcher = new ProposalBatcher(schedule);
   }
 
@@ -97,11 +108,16 @@ export class Proposals {
   /** Proposes the collected commands. Must run in a turn. */
   private proposeBatch(nowMs: number): void {
     const { raft, pace, preparation } = this;
-    pace.begin(raft.term, raft.log.appliedIndex, this.mustHold());
+    pace.begin(raft.term, raft.log.appliedIndex, this.limits.mustHold());
+    if (this.leads) this.limits.room?.begin();
+    this.isHeldUp = false;
     const isRefused = (queued: QueuedProposal): boolean => this.refusalOf(queued, nowMs) !== null;
     const mustWait = preparation.mustWait(nowMs);
     const mayTake = (queued: QueuedProposal): boolean =>
-      !mustWait && pace.take(this.workIn(queued), queued.command.length);
+      !mustWait &&
+      !this.meetsBacklog(queued) &&
+      pace.take(this.workIn(queued), queued.command.length) &&
+      this.judge(queued, nowMs);
     const taken = lightFirst(this.batcher.take((queued) => isRefused(queued) || mayTake(queued)));
     if (preparation.isNeeded) this.proposePrepared(taken, nowMs);
     else for (const queued of taken) this.proposeNext(queued, [queued.command], nowMs);
@@ -137,11 +153,10 @@ export class Proposals {
     if (proposal.accepted) {
       const work = this.workIn(queued);
       if (work > 0) this.pace.proposed(proposal.index, work);
+      if (typeof queued.room === "number") this.limits.room?.proposed(proposal.index, queued.room);
       this.waiters.addProposal(proposal.index, { term: proposal.term, settle, expiresAtMs, proposedAtMs });
     } else if (proposal.reason === "overloaded") {
-      // The later commands of the sequence may be waiting already.
-      if (sequence.stopsAtRefusal === true) sequence.refusal = overloaded;
-      settle(refuseRest(sequence, overloaded));
+      settle(refuseQueued(sequence, overloaded));
     } else {
       sequence.refusal = notLeader;
       settle(notLeader);
@@ -151,10 +166,28 @@ export class Proposals {
 
   /** Refuses a command that must not be proposed any more. */
   private refuse(queued: QueuedProposal, nowMs: number): boolean {
+    const { sequence, room, settle } = queued;
     const refusal = this.refusalOf(queued, nowMs);
-    queued.sequence.refusal = refusal;
-    if (refusal !== null) queued.settle(refusal);
-    return refusal !== null;
+    sequence.refusal = refusal;
+    if (refusal !== null) settle(refusal);
+    else if (typeof room === "object") settle(refuseQueued(sequence, room));
+    return refusal !== null || typeof room === "object";
+  }
+
+  private meetsBacklog({ command }: QueuedProposal): boolean {
+    const mustWait = this.limits.mustWait(command);
+    this.isHeldUp ||= mustWait;
+    return mustWait;
+  }
+
+  /** Returns false if it is not known yet whether the command fits. */
+  private judge(queued: QueuedProposal, nowMs: number): boolean {
+    const { command, proposedAtMs, expiresAtMs } = queued;
+    const mayWait = nowMs - proposedAtMs < Math.min(maxRoomWaitMs, (expiresAtMs - proposedAtMs) / 2);
+    const verdict = this.limits.room?.judge(command, mayWait) ?? 0;
+    if (verdict === "later") this.isHeldUp = true;
+    else queued.room = verdict;
+    return verdict !== "later";
   }
 
   /** Why a command that has waited must not be proposed any more. */
@@ -167,7 +200,7 @@ export class Proposals {
 
   /** Looks at each command once. */
   private workIn(proposal: QueuedProposal): number {
-    proposal.work ??= this.workOf(proposal.command);
+    proposal.work ??= this.limits.workOf(proposal.command);
     return proposal.work;
   }
 
@@ -203,8 +236,15 @@ export class Proposals {
 
   /** After commands with much work, others get a few milliseconds before the next ones. */
   private get batchUnderWay(): boolean {
-    return this.leads && (this.pace.isBusy || this.raft.log.commitIndex < this.raft.log.lastIndex);
+    return this.leads && (this.pace.isBusy || this.isHeldUp || this.raft.log.commitIndex < this.raft.log.lastIndex);
   }
+}
+
+/** Records the refusal of a command behind which later ones of its sequence may be waiting, and returns it. */
+function refuseQueued(sequence: CommandSequence, refusal: Refused): Refused {
+  refuseRest(sequence, refusal);
+  sequence.refusal ??= sequence.stoppedBy ?? null;
+  return refusal;
 }
 
 /** Puts commands without much work before the others, but none before an earlier command of its sequence. */

@@ -6,6 +6,7 @@
 import type { StateMachine } from "../state-machine.ts";
 import type { Raft } from "../raft/raft.ts";
 import { type Preparation, proposeEntries } from "./preparation.ts";
+import type { ProposalGate } from "./room/proposal-gate.ts";
 
 /**
  * Long work is divided into many timer commands, and requests are served in between. A workerd process that runs all
@@ -63,7 +64,7 @@ export class StateMachineTimerSource {
   }
 
   /** Called at the beginning of a turn. Proposes the timer command if it is due and this node is the leader. */
-  propose(machine: StateMachine, preparation: Preparation, nowMs: number): void {
+  propose(machine: StateMachine, preparation: Preparation, nowMs: number, room?: ProposalGate): void {
     this.nowMs = nowMs;
     if (!this.raft.timerIsDue(nowMs)) return;
     if (preparation.isBehind) {
@@ -77,7 +78,7 @@ export class StateMachineTimerSource {
       this.tell(machine);
       return;
     }
-    const command = machine.timerCommand?.();
+    const command = machine.timerCommand?.(room?.whenFull());
     if (command === undefined) return;
     const [entries = []] = preparation.entriesFor([command], nowMs);
     const proposal = proposeEntries(entries, (entry) => this.raft.proposeTimer(entry, nowMs));

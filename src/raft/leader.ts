@@ -51,7 +51,7 @@ export class Leader implements Role {
   private readonly uncommitted = new Uncommitted();
   private readonly changes = new PendingChanges();
   /** The version of the state machine's rules that new entries name. */
-  private rules: number;
+  rules: number;
   /** Whether a peer has received a snapshot, after which its log may hold no entry that names the rules. */
   private rulesMissing = false;
 

@@ -45,8 +45,7 @@ beforeEach(() => {
     gate,
     turns,
     new Preparation(core, { machine: {} } as Applier),
-    workOf,
-    () => isHeld,
+    { workOf, mustWait: () => false, mustHold: () => isHeld, room: undefined },
     (afterMs) => void waits.push(afterMs),
   );
 });

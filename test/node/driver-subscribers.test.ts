@@ -31,7 +31,7 @@ beforeEach(() => {
   driver = start(new NumberMachine(disk.sql));
 });
 
-function start(machine: StateMachine): Driver {
+function start(machine: StateMachine, more: Partial<typeof options> = {}): Driver {
   const storage = disk.storage();
   const transaction = storage.transaction.bind(storage);
   storage.transaction = (work) => {
@@ -41,7 +41,7 @@ function start(machine: StateMachine): Driver {
   };
   const nothing = (): void => undefined;
   return new Driver(
-    options,
+    { ...options, ...more },
     storage.open()!,
     {
       storage,
@@ -132,9 +132,9 @@ describe("a batch", () => {
   });
 
   test("that holds more than may wait is refused from there on, and what was taken takes effect", async () => {
+    driver = start(new NumberMachine(disk.sql), { maxUncommittedBytes: 1000 });
     lead();
-    const large = "7".repeat(options.maxUncommittedBytes - 10);
-    expect(await propose(large, "x".repeat(100), "5")).toEqual(["1 at 2", "overloaded", "2 at 3"]);
+    expect(await propose("7".repeat(990), "x".repeat(100), "5")).toEqual(["1 at 2", "overloaded", "2 at 3"]);
   });
 });
 

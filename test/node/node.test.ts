@@ -15,6 +15,7 @@ import type { Message } from "../../src/raft/message.ts";
 import type { CommittedCommand } from "../../src/state-machine.ts";
 import { membershipOf } from "./group-membership.ts";
 import { options, threeVoters } from "./host.ts";
+import { obeys } from "./obedient-peer.ts";
 import { decode, Disk, encode, WordList } from "./word-list.ts";
 
 let alarms: number[];
@@ -72,33 +73,6 @@ afterEach(() => {
   vi.restoreAllMocks();
   vi.useRealTimers();
 });
-
-/** A peer that grants all votes and stores all entries. */
-function obeys(messages: readonly Message[]): CallAnswer {
-  const replies = messages.flatMap((message): Message[] => {
-    const envelope = { from: message.to, to: message.from, term: message.term };
-    if (message.type === "requestVote") {
-      return [
-        {
-          type: "voteReply",
-          requestId: 0,
-          commitIndex: 0,
-          commitTerm: 0,
-          ...envelope,
-          preVote: message.preVote,
-          granted: true,
-        },
-      ];
-    }
-    if (message.type === "heartbeat") {
-      return [{ type: "heartbeatReply", ...envelope, round: message.round, quiesced: false }];
-    }
-    if (message.type !== "appendEntries") return [];
-    const index = message.prevLogIndex + message.entries.length;
-    return [{ type: "appendReply", ...envelope, index, rejection: null, round: message.round }];
-  });
-  return { result: "ok", messages: replies };
-}
 
 const gone = (): CallAnswer => ({ result: "unreachable", detail: "HTTP 503" });
 
@@ -212,7 +186,9 @@ describe("the metrics", () => {
     expect([metric(refused, 'reason="overloaded"'), metric(refused, 'reason="store_full"')]).toEqual([3, 0]);
     storeBytes = 1e9;
     await pass(10_000);
-    await node.requests.proposeAll([encode("a"), encode("b")], 1000);
+    const batch = node.requests.proposeAll([encode("a"), encode("b")], 1000);
+    await pass(20);
+    await batch;
     expect([metric(refused, 'reason="overloaded"'), metric(refused, 'reason="store_full"')]).toEqual([3, 2]);
   });
 

@@ -54,8 +54,8 @@ beforeEach(() => {
   const gate = { refusesWrite: () => false, acceptWrite: () => {} } as unknown as RequestGate;
   const turns = { areTaken: () => true, take: (_: number, event: () => void) => event(), wakeGroup: () => {} };
   const preparation = new Preparation(raft, { machine, applyDeferred: () => {} } as unknown as Applier);
-  const [noWork, never] = [() => 0, () => false];
-  proposals = new Proposals(raft, new Waiters(1), gate, turns, preparation, noWork, never, () => {});
+  const limits = { workOf: () => 0, mustWait: () => false, mustHold: () => false, room: undefined };
+  proposals = new Proposals(raft, new Waiters(1), gate, turns, preparation, limits, () => {});
 });
 
 function call(...commands: readonly string[]): void {

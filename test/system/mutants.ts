@@ -17,7 +17,7 @@ import { FrameValidator } from "../../src/node/membership/frame-validator.ts";
 import { supersedes } from "../../src/node/membership/identity.ts";
 import { RecoveryNotices } from "../../src/node/membership/recovery-notices.ts";
 import { LifecycleCalls } from "../../src/node/lifecycle-calls.ts";
-import { ClientRequests, type ClientRequestsHost } from "../../src/node/client-requests.ts";
+import { ClientRequests } from "../../src/node/client-requests.ts";
 import type { NodeLifecycle } from "../../src/node/node-lifecycle.ts";
 import { RoomKeeper } from "../../src/node/room/room-keeper.ts";
 import { Outbox } from "../../src/node/transport/outbox.ts";
@@ -170,7 +170,7 @@ export const mutants: readonly Mutant[] = [
     shape: "first-put small-disks fill fill",
     withinSeeds: 10,
     breaks: "a definite answer stays true",
-    install: () => patchMethod(ClientRequests.prototype, "propose", refuseLate),
+    install: refuseLate,
   },
   {
     name: "a leader looks at its own storage alone",
@@ -257,17 +257,23 @@ function refuseLost({ settle, ...waiting }: WaitingCall): WaitingCall {
 }
 
 /** Refuses a command that it has already proposed. */
-function refuseLate(
-  self: Insides,
-  [command, timeoutMs]: readonly unknown[],
-  original: (...inputs: readonly unknown[]) => unknown,
-): unknown {
-  const { driver, room, nowMs } = self["host"] as ClientRequestsHost;
-  const refused = room.refusal(command as Uint8Array);
-  if (refused === null) return original(command, timeoutMs);
-  const at = nowMs();
-  void driver.propose(command as Uint8Array, at + Number(timeoutMs), at);
-  return Promise.resolve(refused);
+function refuseLate(): () => void {
+  const refusals = new WeakMap<object, unknown>();
+  const undo = [
+    patchMethod(RoomKeeper.prototype, "judge", (_, [command, mayWait], original) => {
+      const verdict = original(command, mayWait);
+      if (typeof verdict !== "object") return verdict;
+      refusals.set(command as Uint8Array, verdict);
+      return 0;
+    }),
+    patchMethod(ClientRequests.prototype, "propose", async (_, [command, timeoutMs], original) => {
+      const outcome = await original(command, timeoutMs);
+      return refusals.get(command as Uint8Array) ?? outcome;
+    }),
+  ];
+  return () => {
+    for (const one of undo) one();
+  };
 }
 
 async function joinAny(

@@ -1,7 +1,9 @@
 /** Records the history of groups before their recovery and before compactions, which their stores no longer have. */
 
+import { decodeCommand } from "../../src/kv/command-codec.ts";
 import { KeyValueMachine } from "../../src/kv/machine.ts";
 import { Node } from "../../src/node/node.ts";
+import type { CommittedCommand } from "../../src/state-machine.ts";
 import { patchMethod } from "../sim/patch.ts";
 import { type Change, historyOf } from "./checks/store-changes.ts";
 
@@ -13,6 +15,10 @@ interface Past {
 
 function nameOf({ revision, key }: Change): string {
   return `${revision} ${key}`;
+}
+
+function reclaims({ command }: CommittedCommand): boolean {
+  return decodeCommand(command)?.body.kind === "reclaim";
 }
 
 export class RecoveredHistories {
@@ -34,11 +40,24 @@ export class RecoveredHistories {
         return original(answer);
       }),
     ];
-    const spare = patchMethod(machine, "spaceCommand", (self, _, original) => {
-      for (const change of historyOf(self as unknown as KeyValueMachine)) this.spared.set(nameOf(change), change);
-      return original();
-    });
-    undo.push(spare);
+    const spare = (self: unknown): void => {
+      for (const change of historyOf(self as KeyValueMachine)) this.spared.set(nameOf(change), change);
+    };
+    undo.push(
+      patchMethod(machine, "spaceCommand", (self, inputs, original) => {
+        spare(self);
+        return original(...inputs);
+      }),
+      // This command also deletes what was written since it was proposed.
+      patchMethod(machine, "apply", (self, [batch, finishLater], original) => {
+        const commands = batch as readonly CommittedCommand[];
+        if (!commands.some(reclaims)) return original(commands, finishLater);
+        return commands.flatMap((command) => {
+          if (reclaims(command)) spare(self);
+          return original([command], finishLater);
+        });
+      }),
+    );
     if ("recovered" in machine) {
       const remember = patchMethod(machine, "recovered", (self, _, original) => {
         this.latest = historyOf(self as unknown as KeyValueMachine);

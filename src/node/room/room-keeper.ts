@@ -1,8 +1,8 @@
 /** Keeps a group from filling its members' storages: refuses what would, and lets the state machine delete old data. */
 
-import type { NodeId } from "../../raft/entry.ts";
-import type { StateMachine } from "../../state-machine.ts";
-import type { Refused } from "../waiters.ts";
+import type { Entry, NodeId } from "../../raft/entry.ts";
+import type { LeaderView, StateMachine } from "../../state-machine.ts";
+import type { ProposalGate, Verdict } from "./proposal-gate.ts";
 import type { StoreSize } from "./store-size.ts";
 
 /** From this share of its limit on, a node's state machine is asked for data that it can do without. */
@@ -13,13 +13,21 @@ export const shortAt = 0.8;
  */
 export const fullAt = 0.9;
 
+/** The same with what the state machine is still going to write (`StateMachine.deferredBytes`). */
+const fullLaterAt = 0.93;
 /** From this share on, only urgent commands may add even a little, until there is room again. */
 const nearlyFullAt = 0.95;
+/** From this share on, urgent commands are judged like all others. */
+const lastResortAt = 0.97;
+/** A command that makes room needs no more. It is proposed at any size, because a limit can be lowered below the size. */
+const small = { commandBytes: 8 * 1024, addedBytes: 256 * 1024 } as const;
 
 export interface RoomHost {
   nowMs(): number;
-  /** The size of this node's storage. */
+  /** The size of this node's storage, a moment ago. */
   ownSize(): StoreSize;
+  /** Applies the committed commands that wait, and measures the storage for `ownSize`. */
+  measure(): void;
   readonly id: NodeId;
   /** The other members, learners included. */
   peers(): readonly NodeId[];
@@ -31,8 +39,10 @@ export interface RoomHost {
   ask(peer: NodeId): void;
   leads(): boolean;
   machine(): StateMachine;
-  /** Applies the committed commands that wait. What a further command enlarges can depend on them. */
-  applyWaiting(): void;
+  view(): LeaderView;
+  position(): { readonly term: number; readonly appliedIndex: number; readonly lastIndex: number };
+  /** The first entries that are not applied yet. */
+  unapplied(): readonly Entry[];
   /** Replicates a command of the leader's own. */
   propose(command: Uint8Array): Promise<unknown>;
 }
@@ -41,12 +51,22 @@ interface MemberSize extends StoreSize {
   readonly node: NodeId;
 }
 
+/** A command in the log that the measured size does not include. */
+interface OpenCommand {
+  readonly index: number;
+  readonly bytes: number;
+}
+
+/** After so many commands the leader measures its storage again. */
+const maxOpenCommands = 4096;
+/** While the state machine makes room, a command that waits for it is judged this often. */
+const judgeEveryMs = 25;
 /** The log and the state each store a command. */
 const copies = 2;
 /** No page of a snapshot is stored above this share of the limit. */
 const stagingStopsAt = 0.97;
 /** Within this time a compaction frees pages on all nodes, and the leader learns of it. */
-const pauseMs = { short: 1000, full: 250, far: 100 } as const;
+const pauseMs = { short: 1000, full: 250, awaited: 60, far: 100 } as const;
 /** Below this share, the next look can wait a little. */
 const farFromShortAt = shortAt / 2;
 /** How long the leader continues to make room after it has refused a command. */
@@ -54,57 +74,72 @@ const refusalCountsMs = 5000;
 /** How often the leader asks a full peer for its size. A quiescent group has no other calls. */
 const askEveryMs = 500;
 
-export class RoomKeeper {
+/**
+ * Each command counts with the most that it can add, whichever commands come before it, until the leader has applied it and
+ * measured its storage. A command that does not fit by that count waits for the others. Then it meets the present state, and
+ * the state machine can tell what it really adds. All this happens before the log, so an estimate changes no outcome.
+ */
+export class RoomKeeper implements ProposalGate {
   private readonly host: RoomHost;
-  /** The bytes of accepted commands that are not applied yet. */
+  private term = 0;
+  private open: OpenCommand[] = [];
+  /** The bytes of the open commands, and of those that were accepted for this batch. */
   private openBytes = 0;
-  private isCompacting = false;
+  private acceptedBytes = 0;
+  /** Commands up to this index may change what a further one adds. Urgent ones only delete or renew. */
+  private unsettledIndex = 0;
+  /** Entries of earlier leaders up to this index were too many to count. */
+  private uncountedIndex = 0;
+  private measured = { appliedIndex: -1, atMs: 0 };
+  /** Whether the rest of this batch has to wait, apart from urgent commands. */
+  private isClosed = false;
+  private isEmptyBatch = true;
+  private nextJudgeMs = Number.NEGATIVE_INFINITY;
+  /** The command that makes room, until its outcome is known. */
+  private spaceCommand: Uint8Array | null = null;
   private nextLookMs = Number.NEGATIVE_INFINITY;
+  /** Until then the sizes of peers may not show the effect of the last such command. */
+  private freeingUntilMs = Number.NEGATIVE_INFINITY;
   private refusedMs = Number.NEGATIVE_INFINITY;
+  private awaitedMs = Number.NEGATIVE_INFINITY;
   private readonly askedMs = new Map<NodeId, number>();
 
   constructor(host: RoomHost) {
     this.host = host;
   }
 
-  /**
-   * Returns why a command must not be proposed, or null if it may. Only a leader knows the other members' storages.
-   *
-   * @param before the bytes of commands that are proposed together with this one
-   */
-  refusal(command: Uint8Array, before = 0): Refused | null {
-    const { host } = this;
-    if (!host.leads()) return null;
-    const bytes = before + command.length;
-    const full = this.filledTo(fullAt, bytes);
-    if (full === undefined) return null;
-    host.applyWaiting();
-    const machine = host.machine();
-    const isUrgent = machine.isUrgent?.(command, "command") ?? false;
-    const isNearlyFull = !isUrgent && this.filledTo(nearlyFullAt, bytes) !== undefined;
-    if (machine.grows?.(command, isNearlyFull, this.openBytes + before) === false) return null;
-    this.askAgain(full.node);
-    // A command of this size may need room that old data takes, although the members are not full without it.
-    if (copies * command.length < fullAt * full.limit) this.refusedMs = host.nowMs();
-    this.look();
-    const advice = isNearlyFull && machine.grows?.(command) === false ? repeatLater : deleteKeys;
-    return { done: false, code: "store_full", message: fullMessage(full, advice), ambiguous: false };
+  begin(): void {
+    const { term } = this.host.position();
+    if (term !== this.term) this.inherit(term);
+    if (this.open.length >= maxOpenCommands) this.measure();
+    this.openBytes -= this.acceptedBytes;
+    this.acceptedBytes = 0;
+    this.isClosed = false;
+    this.isEmptyBatch = true;
   }
 
-  /** Whether `refusal` accepts all commands of this size together. */
-  accepts(bytes: number): boolean {
-    return !this.host.leads() || this.filledTo(fullAt, bytes) === undefined;
+  judge(command: Uint8Array, mayWait: boolean): Verdict {
+    if (command === this.spaceCommand) return 0;
+    const verdict = this.isClosed && !this.isUrgent(command) ? "later" : this.verdictOn(command, mayWait);
+    // No command passes one that waits. It could be a later attempt of it, and the log would never come to rest.
+    if (verdict === "later") this.isClosed = true;
+    if (typeof verdict !== "number") return verdict;
+    this.openBytes += verdict;
+    this.acceptedBytes += verdict;
+    if (!this.isUrgent(command)) this.isEmptyBatch = false;
+    return verdict;
   }
 
-  /** Counts a command until its outcome is known. */
-  async track<Outcome>(bytes: number, outcome: Promise<Outcome>): Promise<Outcome> {
-    this.openBytes += bytes;
-    try {
-      return await outcome;
-    } finally {
-      this.openBytes -= bytes;
-      this.look();
-    }
+  proposed(index: number, bytes: number): void {
+    this.open.push({ index, bytes });
+    this.acceptedBytes -= bytes;
+    if (!this.isEmptyBatch) this.unsettledIndex = index;
+  }
+
+  whenFull(): LeaderView | undefined {
+    if (this.fullMember(small.addedBytes) === undefined) return undefined;
+    this.measure();
+    return this.fullMember(0) === undefined ? undefined : this.host.view();
   }
 
   /**
@@ -114,16 +149,20 @@ export class RoomKeeper {
   look(): void {
     const { host } = this;
     const nowMs = host.nowMs();
-    if (this.isCompacting || nowMs < this.nextLookMs || !host.leads()) return;
+    if (this.spaceCommand !== null || nowMs < this.nextLookMs || !host.leads()) return;
     const used = Math.max(...this.sizes().map(({ bytes, limit }) => bytes / limit));
     const fullest = nowMs - this.refusedMs < refusalCountsMs ? Math.max(used, fullAt) : used;
     if (fullest < farFromShortAt) this.nextLookMs = nowMs + pauseMs.far;
     if (fullest < shortAt) return;
-    const command = host.machine().spaceCommand?.(fullest >= fullAt) ?? null;
+    const command = host.machine().spaceCommand?.(fullest >= fullAt, host.view()) ?? null;
     if (command === null) return;
-    this.isCompacting = true;
-    this.nextLookMs = nowMs + (fullest < fullAt ? pauseMs.short : pauseMs.full);
-    void host.propose(command).finally(() => (this.isCompacting = false));
+    this.spaceCommand = command;
+    const isAwaited = nowMs - this.awaitedMs < pauseMs.full;
+    this.nextLookMs = nowMs + (isAwaited ? pauseMs.awaited : fullest < fullAt ? pauseMs.short : pauseMs.full);
+    void host.propose(command).finally(() => {
+      this.spaceCommand = null;
+      this.freeingUntilMs = host.nowMs() + pauseMs.full;
+    });
   }
 
   /** Returns why a peer has no room for a snapshot of this node's state, or null if it has. */
@@ -143,10 +182,116 @@ export class RoomKeeper {
     return size.bytes < stagingStopsAt * size.limit ? null : stagingRefusal(id, size, size.limit);
   }
 
-  /** A member that commands of this size would fill to a share of its limit. */
-  private filledTo(share: number, commandBytes: number): MemberSize | undefined {
-    const growth = copies * (this.openBytes + commandBytes);
-    return this.sizes().find(({ bytes, limit }) => bytes + growth >= share * limit);
+  private verdictOn(command: Uint8Array, mayWait: boolean): Verdict {
+    const most = this.bytesOf(command, false);
+    const { appliedIndex } = this.host.position();
+    if (appliedIndex < this.uncountedIndex) return "later";
+    if (this.fullMember(most) === undefined) return most;
+    this.measure();
+    if (this.fullMember(most) === undefined) return most;
+    const isUrgent = this.isUrgent(command);
+    if (isUrgent && this.filledTo(lastResortAt, most) === undefined && !this.grows(command, false)) return most;
+    if (!this.isEmptyBatch || appliedIndex < this.unsettledIndex) {
+      return this.filledTo(nearlyFullAt, most) === undefined && !this.grows(command, false) ? most : "later";
+    }
+    if (mayWait && !isUrgent && this.host.nowMs() < this.nextJudgeMs) return "later";
+    const bytes = Math.min(most, this.bytesOf(command, true));
+    const full = this.fullMember(bytes);
+    const verdict = full === undefined ? bytes : this.verdictWhenFull(command, bytes, full, mayWait);
+    // Later commands of this batch could be proposed before it.
+    if (typeof verdict === "number" && bytes < most) this.isClosed = true;
+    return verdict;
+  }
+
+  /** Judges the next command, which leaves a member full. */
+  private verdictWhenFull(command: Uint8Array, bytes: number, full: MemberSize, mayWait: boolean): Verdict {
+    const { host } = this;
+    const grows = this.grows(command, false);
+    const isNearlyFull = this.filledTo(nearlyFullAt, bytes) !== undefined;
+    const fitsAtAll = !isNearlyFull || (command.length <= small.commandBytes && bytes <= small.addedBytes);
+    if (!grows && fitsAtAll && !(isNearlyFull && this.grows(command, true))) return bytes;
+    this.askAgain(full.node);
+    // A command of this size may need room that old data takes, although the members are not full without it.
+    if (bytes < fullAt * full.limit) {
+      this.refusedMs = host.nowMs();
+      // The command that makes room needs a turn of its own.
+      void Promise.resolve().then(() => this.look());
+      if (mayWait && this.isMakingRoom()) return this.awaitRoom();
+    }
+    const advice = grows || !fitsAtAll ? deleteKeys : repeatLater;
+    return { done: false, code: "store_full", message: fullMessage(full, advice), ambiguous: false };
+  }
+
+  private awaitRoom(): Verdict {
+    const nowMs = this.host.nowMs();
+    this.awaitedMs = nowMs;
+    this.nextJudgeMs = nowMs + judgeEveryMs;
+    this.nextLookMs = Math.min(this.nextLookMs, nowMs + pauseMs.awaited);
+    return "later";
+  }
+
+  private isMakingRoom(): boolean {
+    const { host } = this;
+    const [machine, view] = [host.machine(), host.view()];
+    if (machine.spaceCommand === undefined) return false;
+    if (this.spaceCommand !== null || host.nowMs() < this.freeingUntilMs) return true;
+    return (
+      (machine.nextTimerMs?.() ?? Number.POSITIVE_INFINITY) <= view.timeMs || machine.spaceCommand(true, view) !== null
+    );
+  }
+
+  private grows(command: Uint8Array, isNearlyFull: boolean): boolean {
+    return this.host.machine().grows?.(command, isNearlyFull, this.openBytes) ?? true;
+  }
+
+  private isUrgent(command: Uint8Array): boolean {
+    return this.host.machine().isUrgent?.(command, "command") ?? false;
+  }
+
+  /** What a command adds to the log and to the state. */
+  private bytesOf(command: Uint8Array, isNext: boolean): number {
+    const { host } = this;
+    return command.length + (host.machine().addedBytes?.(command, isNext, host.view()) ?? command.length);
+  }
+
+  /** Counts the commands that earlier leaders have proposed. */
+  private inherit(term: number): void {
+    const { appliedIndex, lastIndex } = this.host.position();
+    const entries = this.host.unapplied();
+    this.term = term;
+    this.open = entries
+      .filter(({ kind }) => kind === "command")
+      .map(({ index, data }) => ({ index, bytes: this.bytesOf(data, false) }));
+    this.openBytes = this.open.reduce((sum, { bytes }) => sum + bytes, 0);
+    this.acceptedBytes = 0;
+    this.unsettledIndex = this.open.at(-1)?.index ?? 0;
+    this.uncountedIndex = appliedIndex + entries.length < lastIndex ? lastIndex : 0;
+  }
+
+  /** Replaces the counts of the applied commands by the size that they have led to. */
+  private measure(): void {
+    const { host, measured } = this;
+    const [{ appliedIndex }, nowMs] = [host.position(), host.nowMs()];
+    if (appliedIndex === measured.appliedIndex && nowMs === measured.atMs) return;
+    this.measured = { appliedIndex, atMs: nowMs };
+    host.measure();
+    this.open = this.open.filter(({ index }) => index > appliedIndex);
+    this.openBytes = this.open.reduce((sum, { bytes }) => sum + bytes, this.acceptedBytes);
+  }
+
+  /** A member that would be full with so many more bytes. */
+  private fullMember(bytes: number): MemberSize | undefined {
+    const deferredBytes = this.host.machine().deferredBytes?.() ?? 0;
+    return this.sizes().find(({ bytes: stored, limit }) => {
+      const sum = stored + this.openBytes + bytes;
+      return sum >= fullAt * limit || sum + deferredBytes >= fullLaterAt * limit;
+    });
+  }
+
+  /** A member that so many more bytes would fill to a share of its limit, now or later. */
+  private filledTo(share: number, bytes: number): MemberSize | undefined {
+    const growth = this.openBytes + bytes + (this.host.machine().deferredBytes?.() ?? 0);
+    return this.sizes().find(({ bytes: stored, limit }) => stored + growth >= share * limit);
   }
 
   private sizes(): readonly MemberSize[] {

@@ -30,6 +30,11 @@ export class StoreGauge {
     this.onLevel = onLevel;
   }
 
+  /** Lets the next reading be a new one. */
+  expire(): void {
+    this.measuredAtMs = Number.NEGATIVE_INFINITY;
+  }
+
   read(nowMs: number): StoreSize {
     const { latest } = this;
     const hasMuchRoom = fullAt * latest.limit - latest.bytes > muchRoomBytes;

@@ -2,7 +2,9 @@
 
 import { beforeEach, expect, test } from "vitest";
 import { RoomKeeper } from "../../../src/node/room/room-keeper.ts";
+import type { Verdict } from "../../../src/node/room/proposal-gate.ts";
 import type { StoreSize } from "../../../src/node/room/store-size.ts";
+import type { Entry } from "../../../src/raft/entry.ts";
 import type { StateMachine } from "../../../src/state-machine.ts";
 
 const [put, remove, compact] = [new Uint8Array(10), new Uint8Array(11), new Uint8Array(12)];
@@ -15,6 +17,8 @@ let nowMs: number;
 let asked: string[];
 let proposed: Uint8Array[];
 let machine: Partial<StateMachine>;
+let log: { term: number; appliedIndex: number; lastIndex: number };
+let unapplied: Entry[];
 let keeper: RoomKeeper;
 
 beforeEach(() => {
@@ -25,6 +29,8 @@ beforeEach(() => {
   nowMs = 0;
   asked = [];
   proposed = [];
+  log = { term: 1, appliedIndex: 0, lastIndex: 0 };
+  unapplied = [];
   machine = { grows: (command) => command === put, spaceCommand: () => compact };
   keeper = new RoomKeeper({
     id: "n1",
@@ -36,68 +42,111 @@ beforeEach(() => {
     ask: (peer) => void asked.push(peer),
     leads: () => leads,
     machine: () => machine as StateMachine,
-    applyWaiting: () => {},
+    measure: () => {},
+    view: () => ({ timeMs: nowMs, rules: 0 }),
+    position: () => log,
+    unapplied: () => unapplied,
     propose: (command) => Promise.resolve(proposed.push(command)),
   });
 });
 
+/** Judges the commands of a batch, and proposes those that fit. */
+function judgeAll(commands: readonly Uint8Array[], mayWait = false): Verdict[] {
+  keeper.begin();
+  const verdicts = commands.map((command) => keeper.judge(command, mayWait));
+  for (const verdict of verdicts) if (typeof verdict === "number") keeper.proposed((log.lastIndex += 1), verdict);
+  return verdicts;
+}
+
+/** Judges a command when all earlier ones are applied. */
+function judge(command: Uint8Array, mayWait = false): Verdict | undefined {
+  log.appliedIndex = log.lastIndex;
+  return judgeAll([command], mayWait)[0];
+}
+
+const full = { code: "store_full", ambiguous: false };
+
 test("the fullest member counts, and only growth is refused", () => {
   peers = { n2: { bytes: 100, limit: 100_000 }, n3: { bytes: 900, limit: 1000 } };
-  expect(keeper.refusal(put)).toMatchObject({ code: "store_full", ambiguous: false });
-  expect(keeper.refusal(remove)).toBeNull();
+  expect([judge(put), judge(remove)]).toMatchObject([full, 22]);
   expect(asked).toEqual(["n3"]);
   peers = { n2: { bytes: 100, limit: 100_000 }, n3: { bytes: 500, limit: 1000 } };
-  expect(keeper.refusal(put)).toBeNull();
+  expect(judge(put)).toBe(20);
 });
 
 test("entries on their way to a slow member count, too", () => {
   peers = { n2: { bytes: 800, limit: 1000 } };
-  expect(keeper.refusal(put)).toBeNull();
+  expect(judge(put)).toBe(20);
   sent = { n2: 50 };
-  expect(keeper.refusal(put)).toMatchObject({ code: "store_full" });
+  expect(judge(put)).toMatchObject(full);
+});
+
+test("what the state machine is still going to write counts, too", () => {
+  own = { bytes: 80_000, limit: 100_000 };
+  machine = { deferredBytes: () => 13_000 };
+  expect(judge(put)).toMatchObject(full);
 });
 
 test("from 95% on, the state machine may refuse what adds only a little, unless it is urgent", () => {
   machine = { grows: (_, isNearlyFull) => isNearlyFull === true, isUrgent: (command) => command === remove };
   own = { bytes: 94_000, limit: 100_000 };
-  expect(keeper.refusal(put)).toBeNull();
+  expect(judge(put)).toBe(20);
   own = { bytes: 96_000, limit: 100_000 };
-  expect(keeper.refusal(put)).toMatchObject({ code: "store_full" });
-  expect(keeper.refusal(remove)).toBeNull();
+  expect([judge(put), judge(remove)]).toMatchObject([full, 22]);
+  own = { bytes: 99_000, limit: 100_000 };
+  expect(judge(remove)).toMatchObject(full);
 });
 
 test("a deletion that is refused gets no advice to delete keys", () => {
   machine = { grows: (command, isNearlyFull) => command === put || isNearlyFull === true };
   own = { bytes: 96_000, limit: 100_000 };
-  expect(keeper.refusal(put)?.message).toContain("Delete keys");
-  expect(keeper.refusal(remove)?.message).toMatch(/repeat it after a moment\.$/);
+  expect(judge(put)).toMatchObject({ message: expect.stringContaining("Delete keys") as string });
+  expect(judge(remove)).toMatchObject({ message: expect.stringMatching(/repeat it after a moment\.$/) as string });
 });
 
 test("a state machine that does not say what enlarges it gets no command when a store is full", () => {
   machine = {};
   own = { bytes: 95_000, limit: 100_000 };
-  expect(keeper.refusal(remove)).toMatchObject({ code: "store_full" });
-  leads = false;
-  expect(keeper.refusal(remove)).toBeNull();
+  expect(judge(remove)).toMatchObject(full);
 });
 
-test("commands that are not applied yet take room, too", async () => {
-  own = { bytes: 89_900, limit: 100_000 };
-  expect(keeper.refusal(put)).toBeNull();
-  expect(keeper.refusal(put, 50)).not.toBeNull();
-  let end = (): void => undefined;
-  const outcome = keeper.track(50, new Promise<void>((resolve) => (end = resolve)));
-  expect(keeper.refusal(put)).not.toBeNull();
-  end();
-  await outcome;
-  expect(keeper.refusal(put)).toBeNull();
+test("a command counts with the most that it can add, and waits for the earlier ones if that does not fit", () => {
+  machine = { addedBytes: (_, isNext) => (isNext ? 90 : 39_990), isUrgent: (command) => command === remove };
+  expect(judgeAll([put, put, put, compact])).toEqual([40_000, 40_000, "later", "later"]);
+  expect(judgeAll([put])).toEqual(["later"]);
+  own = { bytes: 80_000, limit: 100_000 };
+  log.appliedIndex = 2;
+  expect(judgeAll([put, put])).toEqual([100, "later"]);
+});
+
+test("a new leader counts the commands that it has inherited, or waits for them if they are many", () => {
+  machine = { addedBytes: () => 49_990 };
+  log.lastIndex = 1;
+  unapplied = [{ index: 1, term: 1, timeMs: 0, kind: "command", data: put }];
+  expect(judgeAll([put])).toEqual(["later"]);
+  machine = {};
+  log = { term: 2, appliedIndex: 0, lastIndex: 2 };
+  expect(judgeAll([put])).toEqual(["later"]);
+  expect(judge(put)).toBe(20);
+});
+
+test("a command waits while the state machine makes room, as long as its caller has time", async () => {
+  own = { bytes: 91_000, limit: 100_000 };
+  expect(judge(put, true)).toBe("later");
+  await Promise.resolve();
+  expect(proposed).toEqual([compact]);
+  expect(judge(put, false)).toMatchObject(full);
+  await Promise.resolve();
+  machine = { spaceCommand: () => null };
+  nowMs = 1000;
+  expect(judge(put, true)).toMatchObject(full);
 });
 
 test("the leader makes room for a large command that does not fit, although there is room for small ones", async () => {
   own = { bytes: 70_000, limit: 100_000 };
-  const large = new Uint8Array(15_000);
   machine = { grows: () => true, spaceCommand: () => compact };
-  expect(keeper.refusal(large)).not.toBeNull();
+  expect(judge(new Uint8Array(15_000))).toMatchObject(full);
+  await Promise.resolve();
   expect(proposed).toEqual([compact]);
   await Promise.resolve();
   nowMs = 250;
@@ -108,20 +157,9 @@ test("the leader makes room for a large command that does not fit, although ther
   keeper.look();
   expect(proposed).toHaveLength(2);
   // No compaction makes room for this one.
-  expect(keeper.refusal(new Uint8Array(50_000))).not.toBeNull();
+  expect(judge(new Uint8Array(50_000))).toMatchObject(full);
+  await Promise.resolve();
   expect(proposed).toHaveLength(2);
-});
-
-test("in a full store, the state machine hears of commands that are accepted and not applied yet", async () => {
-  own = { bytes: 92_000, limit: 100_000 };
-  // There is room for a little more, once.
-  machine = { grows: (command, _, openBytes = 0) => openBytes + command.length > 15 };
-  expect(keeper.refusal(put)).toBeNull();
-  expect(keeper.refusal(put, put.length)).not.toBeNull();
-  const outcome = keeper.track(put.length, Promise.resolve());
-  expect(keeper.refusal(put)).not.toBeNull();
-  await outcome;
-  expect(keeper.refusal(put)).toBeNull();
 });
 
 test("from nine tenths on, the state machine may give up more", async () => {

@@ -1,0 +1,198 @@
+/** Random commands never fill a small disk, and a store takes writes again after a deletion or a pause. */
+
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { encodeCommand } from "../../../src/kv/command-codec.ts";
+import { KeyValueMachine } from "../../../src/kv/machine.ts";
+import { type Command, type CommandBody, type CommandResult, fingerprintBytes } from "../../../src/kv/model.ts";
+import { decodeResult } from "../../../src/kv/result-codec.ts";
+import { newestRules } from "../../../src/kv/rules.ts";
+import { AlarmTimer } from "../../../src/node/alarm-timer.ts";
+import { MonotonicClock } from "../../../src/node/clock.ts";
+import { Node } from "../../../src/node/node.ts";
+import { defaultSnapshotLimits } from "../../../src/node/snapshot/snapshots.ts";
+import { SqlSnapshots } from "../../../src/node/snapshot/sql-snapshots.ts";
+import { fitLogLimits } from "../../../src/node/storage/log-compaction.ts";
+import { RandomLog } from "../../kv/store/random-log.ts";
+import { put, range, remove, txn } from "../../kv/store/requests.ts";
+import { Random } from "../../sim/random.ts";
+import { extent } from "../../support/extent.ts";
+import { membershipOf } from "../group-membership.ts";
+import { options, threeVoters } from "../host.ts";
+import { obeys } from "../obedient-peer.ts";
+import { Disk } from "../word-list.ts";
+
+beforeEach(() => {
+  vi.useFakeTimers({ now: 1_000_000 });
+  vi.spyOn(console, "log").mockImplementation(() => {});
+});
+
+afterEach(() => {
+  vi.restoreAllMocks();
+  vi.useRealTimers();
+});
+
+type Outcome = CommandResult | "store_full";
+
+const plain = (body: CommandBody): Command => ({ body, idempotency: null });
+const times = <Item>(count: number, make: (at: number) => Item): Item[] =>
+  Array.from({ length: count }, (_, at) => make(at));
+
+/** The leader of a key-value store whose disk ends at its limit. Its peers answer after a while. */
+class SmallStore {
+  private readonly node: Node;
+  private readonly aborts: string[] = [];
+  private alarm: ReturnType<typeof setTimeout> | undefined;
+
+  constructor(limit: number) {
+    vi.clearAllTimers();
+    const disk = new Disk(threeVoters);
+    const { sql } = disk;
+    const [storage, machine, clock] = [disk.storage(), new KeyValueMachine(sql), new MonotonicClock()];
+    const setAlarm = (atMs: number): Promise<void> => {
+      clearTimeout(this.alarm);
+      this.alarm = setTimeout(() => this.node.alarm(), atMs - Date.now());
+      return Promise.resolve();
+    };
+    const stored = storage.open()!;
+    this.node = new Node(
+      stored,
+      { ...options, heartbeatMs: 1000, electionMinMs: 4000, electionMaxMs: 8000 },
+      {
+        membership: membershipOf(stored),
+        join: () => Promise.reject(new Error("no node responds")),
+        storage,
+        snapshots: new SqlSnapshots(sql),
+        limits: fitLogLimits(defaultSnapshotLimits, limit),
+        machine,
+        renewMachine: () => machine,
+        sendPart: () => Promise.resolve({ result: "unreachable", detail: "no node responds" }),
+        clock,
+        timer: new AlarmTimer({ setAlarm }, clock),
+        random: () => 0.5,
+        call: (_, messages) => new Promise((resolve) => void setTimeout(() => resolve(obeys(messages)), 3)),
+        abort: (reason) => void this.aborts.push(reason),
+        endCalls: () => {},
+        rowsWritten: () => 0,
+        rulesOf: () => newestRules,
+        storeSize: () => ({ bytes: sql.databaseSize, limit }),
+        sizeOf: () => null,
+      },
+    );
+    sql.maxBytes = limit;
+  }
+
+  static async start(limit: number): Promise<SmallStore> {
+    const store = new SmallStore(limit);
+    await store.pass(10_000);
+    return store;
+  }
+
+  async pass(durationMs: number): Promise<void> {
+    await vi.advanceTimersByTimeAsync(durationMs);
+    if (this.aborts.length > 0) throw new Error(`the node has aborted: ${this.aborts.join()}`);
+  }
+
+  /** Sends the commands at once, as a batch. */
+  async send(commands: readonly Command[]): Promise<Outcome[]> {
+    const sent = this.node.requests.proposeAll(commands.map(encodeCommand), 60_000);
+    const state = { isOpen: true };
+    void sent.finally(() => (state.isOpen = false));
+    while (state.isOpen) await this.pass(20);
+    return (await sent).map((outcome) => {
+      if (outcome.done) return decodeResult(outcome.result)!;
+      if (outcome.code !== "store_full") throw new Error(outcome.message);
+      return outcome.code;
+    });
+  }
+
+  async run(body: CommandBody): Promise<Outcome> {
+    return (await this.send([plain(body)]))[0]!;
+  }
+
+  /** Sends commands until the store has refused several in a row. */
+  async fill(next: (count: number) => Promise<Command> | Command): Promise<void> {
+    for (let [count, refused] = [0, 0]; refused < 3; count += 1) {
+      const [outcome] = await this.send([await next(count)]);
+      refused = outcome === "store_full" ? refused + 1 : 0;
+    }
+  }
+
+  /** Whether the store takes a value of this size. */
+  async takes(valueBytes: number): Promise<boolean> {
+    return (await this.run(txn([put("after", "", { value: new Uint8Array(valueBytes) })]))) !== "store_full";
+  }
+}
+
+test("random batches never fill the disk, and one deletion makes room", { timeout: 300_000 }, async () => {
+  let refusals = 0;
+  const seeds = extent({ share: 4, all: 16 });
+  for (let seed = 1; seed <= seeds; seed += 1) {
+    const random = new Random(seed);
+    const limit = random.pick([1_500_000, 3_000_000]);
+    const store = await SmallStore.start(limit);
+    const log = new RandomLog(random, {
+      keyBytes: random.pick([[0], [0, 400], [800], [1000], [2000]]),
+      valueBytes: random.pick([[0], [0, 2100], [0, 0, 0, 30_000]]),
+      keysPerFolder: random.pick([30, 300, 3000]),
+      clientsOnly: true,
+    });
+    // The random commands do not delete these.
+    const ballastBytes = random.pick([0.3, 0.5, 0.6]) * limit;
+    for (let at = 0; at * 20_000 < ballastBytes; at += 1) {
+      await store.run(txn([put(`z/${at}`, "", { value: new Uint8Array(20_000) })]));
+    }
+    for (let round = 0; round < 15; round += 1) {
+      for (const outcome of await store.send(times(random.pick([1, 10, 60]), () => log.next()))) {
+        if (outcome === "store_full") refusals += 1;
+        else log.answered(outcome);
+      }
+      await store.pass(random.pick([0, 0, 100, 9000]));
+    }
+    await store.pass(10_000);
+    expect(await store.run(txn([remove("", "\0")])), `seed ${seed}`).toMatchObject({ status: "txn" });
+    // Remembered results can take the room for so long.
+    await store.pass(120_000);
+    expect(await store.takes(100_000)).toBe(true);
+  }
+  expect(refusals).toBeGreaterThan(seeds * 10);
+});
+
+test("puts that keep a large value count with it, even if the same batch brings it", async () => {
+  const store = await SmallStore.start(10_000_000);
+  const touch = plain(txn([put("document", "", { ignoreValue: true, ttlMs: 3_600_000 })]));
+  const first = plain(txn([put("document", "", { value: new Uint8Array(1_000_000) })]));
+  const outcomes = await store.send([first, ...times(40, () => touch)]);
+  expect(outcomes.filter((outcome) => outcome !== "store_full").length).toBeGreaterThan(7);
+  expect(await store.takes(100_000)).toBe(true);
+});
+
+test.each([
+  ["a deletion", {}, txn([remove("", "\0")])],
+  ["the revocation of a lease", { lease: "7" }, { kind: "leaseRevoke", id: "7" } as const],
+  ["the end of lifetimes", { ttlMs: 60_000 }, null],
+])("a store that is full of long keys survives %s", { timeout: 60_000 }, async (_, more, end) => {
+  const store = await SmallStore.start(4_000_000);
+  await store.run({ kind: "leaseGrant", id: "7", ttlMs: 3_600_000 });
+  await store.fill((count) => plain(txn(times(20, (at) => put(`${at}/${count}`.padEnd(800, "x"), "", more)))));
+  expect(end && (await store.run(end))).not.toBe("store_full");
+  await store.pass(end === null ? 70_000 : 5000);
+  expect(await store.takes(1_000_000)).toBe(true);
+});
+
+test.each([false, true])("remembered results give way after two minutes (in sessions: %s)", async (inSessions) => {
+  const store = await SmallStore.start(4_000_000);
+  await store.run(txn([put("config", "", { value: new Uint8Array(20_000) })]));
+  const commands: Command[] = [];
+  let session = "";
+  await store.fill(async (count) => {
+    const opened = inSessions && count % 50 === 0 ? await store.run({ kind: "sessionOpen", ttlMs: 86_400_000 }) : null;
+    if (typeof opened === "object" && opened?.status === "session") session = opened.id;
+    const idempotency = { key: String(count), session, fingerprint: new Uint8Array(fingerprintBytes) };
+    commands.push({ body: txn([range("config"), put("count", String(count))]), idempotency });
+    return commands[count]!;
+  });
+  await store.pass(121_000);
+  expect(await store.takes(100_000)).toBe(true);
+  const repeated = inSessions ? { refusal: { reason: "result_forgotten" } } : { status: "txn" };
+  expect(await store.send([commands[0]!])).toMatchObject([repeated]);
+});
