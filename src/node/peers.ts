@@ -106,7 +106,7 @@ export class Peers {
 /** Whether a log begins at the first entry of its group, and no command is in it yet. */
 function isNew(log: Raft["log"], startIndex: number): boolean {
   const { firstIndex, lastIndex } = log;
-  if (firstIndex > startIndex + 1 || lastIndex > startIndex + maxFirstEntries) return false;
+  if (firstIndex !== startIndex + 1 || lastIndex > startIndex + maxFirstEntries) return false;
   return (
     lastIndex === startIndex ||
     log.read(firstIndex, lastIndex, Number.POSITIVE_INFINITY).every(({ kind }) => kind !== "command")
