@@ -66,9 +66,14 @@ export function drawPlot(random: Random): Plot {
  */
 export function drawDiskPlot(random: Random): Plot {
   const steps = ["fill", "fill", "overwrite", "empty", "empty", "put", "claim", "count", "get", "delete"];
+  // Short commands that add much, at once or later.
+  const growing = ["fill-keys", "copy-values", "empty-prefix"];
+  if (random.chance(0.5)) steps.push(...growing, ...growing);
   const faults = ["crash", "cut-off", "lose-answer", "delay-request", "ambush", "replace", "heal", "rest"];
   const names = Array.from({ length: 4 + random.below(6) }, () => random.pick(random.chance(0.7) ? steps : faults));
-  return ["first-put", "small-disks", "fill", ...names].map((name) => stepOf(name, random.below(choices)));
+  return ["first-put", "small-disks", random.pick(["fill", "fill", "fill-keys"]), ...names].map((name) =>
+    stepOf(name, random.below(choices)),
+  );
 }
 
 /** Draws steps that delete a second group, and use, recover or create it at the same time. */

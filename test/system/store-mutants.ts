@@ -1,5 +1,8 @@
 /** Deliberate bugs that only the limits of the store, or the creation of a group after its deletion, bring to light. */
 
+import { KeyValueMachine } from "../../src/kv/machine.ts";
+import { KeyIndex } from "../../src/kv/store/key-index.ts";
+import type { KeyRange } from "../../src/kv/store/key-text.ts";
 import { positionOf } from "../../src/kv/watch/history-position.ts";
 import { WatchHub } from "../../src/kv/watch/watch-hub.ts";
 import { LifecycleCalls } from "../../src/node/lifecycle-calls.ts";
@@ -27,6 +30,24 @@ export const storeMutants: readonly Mutant[] = [
         };
         return original(name, new TextEncoder().encode(JSON.stringify({ epoch, founding })));
       }),
+  },
+  {
+    name: "the work of a command is counted without the keys in memory, so its outcome depends on a merge",
+    shape: "low-limits put-many put-many crash put-many read-past read-past",
+    withinSeeds: 10,
+    breaks: "replicas are equal",
+    install: () =>
+      patchMethod(KeyIndex.prototype, "countKnown", (self, [range, most]) =>
+        (self as unknown as KeyIndex).countUpTo(range as KeyRange, Number(most)),
+      ),
+  },
+  {
+    name: "a command is judged by its length, and outgrows the disk",
+    shape: "first-put small-disks copy-values",
+    withinSeeds: 10,
+    breaks: "a node stays whole",
+    install: () =>
+      patchMethod(KeyValueMachine.prototype, "addedBytes", (_, [command]) => (command as Uint8Array).length),
   },
   {
     name: "a watch looks up its position after a compaction, and skips changes",
