@@ -154,6 +154,8 @@ function permitBody(access: Access, { body, idempotency }: Command, leases: Set<
     case "compact":
     case "timer":
     case "trimIdempotency":
+    case "trimSessions":
+    case "reclaim":
       requireRole(access, "admin", "delete history");
       return permitWhole(access);
   }
