@@ -174,8 +174,9 @@ async function tell(operation: Operation, failing: Failing, revisions: string): 
   if (operation.headers?.["idempotency-key"] !== undefined) {
     trial.heal();
     const again = await verdictOf(await trial.send(operation), operation);
-    if (again !== "done" || trial.revisions() !== revisions)
+    if (again !== "done" || trial.revisions() !== revisions) {
       wrong.push(`is ${again} at ${trial.revisions()} if repeated`);
+    }
   }
   return wrong.map((what) => `${response.status} ${what} after ${JSON.stringify(failing)}`);
 }

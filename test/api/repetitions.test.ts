@@ -100,7 +100,8 @@ describe("a line of a batch with an Idempotency-Key", () => {
     const call = client.nodes.calls.find(({ path }) => path === internalPath.proposeAll);
     const keys = decodeParts(call?.body ?? new Uint8Array(0)).map((command) => {
       const { key, fingerprint = [] } = decodeCommand(command)?.idempotency ?? {};
-      return `${key} ${Buffer.from(fingerprint).toString("hex", 0, 8)}`;
+      const digits = Array.from(fingerprint, (byte) => byte.toString(16).padStart(2, "0"));
+      return `${key} ${digits.slice(0, 8).join("")}`;
     });
     expect(keys).toEqual(["once/1 b8057b2d6c4de34b", "once/2 fcf8e51c46d2af31"]);
   });

@@ -142,11 +142,17 @@ const etcdSamples: readonly Operation[] = [
 
 /** Methods that write nothing, or that write by the same function as a sample and need a slow hash or a login. */
 const otherMethods: readonly string[] = [
-  ...["kv/range", "watch", "election/leader", "election/observe", "cluster/member/list", "cluster/member/update"],
+  "kv/range",
+  "watch",
+  "election/leader",
+  "election/observe",
+  "cluster/member/list",
+  "cluster/member/update",
   ...["timetolive", "leases"].flatMap((name) => [`lease/${name}`, `kv/lease/${name}`]),
   ...["status", "alarm", "defragment", "hash", "hashkv", "snapshot", "downgrade"].map((name) => `maintenance/${name}`),
   ...["authenticate", "status", "user/get", "user/list", "role/get", "role/list"].map((name) => `auth/${name}`),
-  ...["auth/user/changepw", "auth/disable"],
+  "auth/user/changepw",
+  "auth/disable",
 ];
 
 const writingIds = resources.flatMap(({ paths }) =>

@@ -220,7 +220,7 @@ export const leasesDescription: ResourceDescription = {
       delete: {
         ...revokeLease,
         headers: idempotencyHeaders,
-        errors: [...(revokeLease.errors ?? []), "invalid_header", ...idempotencyErrors],
+        errors: [...revokeLease.errors, "invalid_header", ...idempotencyErrors],
       },
     },
     "/leases/{lease}/keepalive": {
