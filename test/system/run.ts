@@ -14,6 +14,7 @@ import {
   prepare,
   withLargeNumbers,
 } from "./plot.ts";
+import { drawRefillPlot } from "./refill-plot.ts";
 import { drawSettings } from "./settings.ts";
 import { SimulatedSystem } from "./simulated-system.ts";
 import { type Listener, TraceHash } from "./trace-hash.ts";
@@ -59,6 +60,7 @@ const specialPlots = {
   groups: drawGroupPlot,
   recreation: drawRecreationPlot,
   limits: drawLimitPlot,
+  refills: drawRefillPlot,
 };
 
 function drawPlotOf(seed: number): Plot {

@@ -1,5 +1,7 @@
-/** Deliberate bugs in streams of commands. */
+/** Deliberate bugs in streams of commands, and in other sequences that clients repeat. */
 
+import { ClusterClient } from "../../src/cluster/cluster-client.ts";
+import { withoutLine } from "../../src/cluster/lines.ts";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import { CommandStream } from "../../src/node/streams/command-stream.ts";
 import type { CallOutcome } from "../../src/protocol/calls.ts";
@@ -25,4 +27,28 @@ export const streamMutants: readonly Mutant[] = [
     breaks: "once means once",
     install: () => patchMethod(KeyValueNode.prototype, "createMessageReader", (_, __, original) => original("")),
   },
+  {
+    name: "a repeated batch runs a line without an effect again",
+    shape: "lose-answer refill-batch",
+    withinSeeds: 10,
+    breaks: "once means once",
+    install: () =>
+      patchMethod(ClusterClient.prototype, "proposeLines", (_, [target, commands, name], original) =>
+        original(target, asSingleCommands(commands), name),
+      ),
+  },
+  {
+    name: "a repeated stream runs a command without an effect again",
+    shape: "refill-stream",
+    withinSeeds: 10,
+    breaks: "once means once",
+    install: () =>
+      patchMethod(CommandStream.prototype, "propose", (_, [commands], original) =>
+        original(asSingleCommands(commands)),
+      ),
+  },
 ];
+
+function asSingleCommands(lines: unknown): readonly Uint8Array[] {
+  return (lines as readonly Uint8Array[]).map((line) => withoutLine(line) ?? line);
+}

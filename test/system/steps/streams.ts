@@ -4,6 +4,7 @@ import type { Random } from "../../sim/random.ts";
 import { UnknownOutcomeError, writeAll } from "../../support/stream-writer.ts";
 import type { Client } from "../client.ts";
 import type { SimulatedSystem } from "../simulated-system.ts";
+import { refillSteps } from "./refills.ts";
 import { ask, begin, type StepKind } from "./step-kind.ts";
 
 /** Puts one value after another to a key that no other request uses. */
@@ -34,6 +35,7 @@ export const streamSteps: readonly StepKind[] = [
       return () => isOver() || system.streams.slice(own).some(isUnderWay);
     },
   },
+  ...refillSteps,
 ];
 
 async function putAll(system: SimulatedSystem, random: Random): Promise<void> {
