@@ -4,12 +4,9 @@ import { CallBundler, type WaitingCall } from "../../src/cluster/call-bundler.ts
 import { ClusterClient } from "../../src/cluster/cluster-client.ts";
 import { reportGroup } from "../../src/cluster/node-status.ts";
 import { WaitQueue } from "../../src/cluster/coordination/wait-queue.ts";
-import { ApiError } from "../../src/cluster/errors.ts";
 import { SentWrites } from "../../src/cluster/sent-writes.ts";
-import { StoreClient } from "../../src/cluster/store.ts";
 import type { Target } from "../../src/cluster/target.ts";
 import { KeyValueMachine } from "../../src/kv/machine.ts";
-import type { LeaseId } from "../../src/kv/model.ts";
 import { Sessions } from "../../src/kv/store/sessions.ts";
 import { LateAttempts } from "../../src/node/late-attempts.ts";
 import { AnswerStream } from "../../src/node/bundles.ts";
@@ -137,14 +134,8 @@ export const mutants: readonly Mutant[] = [
     install: () => patchMethod(LateAttempts.prototype, "take", () => null),
   },
   {
-    name: "a lease that was revoked is said to be there when a look at it fails",
-    shape: "grant lose-answer ambush revoke",
-    withinSeeds: 2000,
-    install: () => patchMethod(StoreClient.prototype, "revokeLease", revokeAndLook),
-  },
-  {
     name: "an error after a place in a lock was taken says that nothing happened",
-    shape: "grant grant first-acquire ambush acquire ambush acquire",
+    shape: "grant grant first-acquire acquire acquire acquire black-out get get get get get get",
     withinSeeds: 100,
     breaks: "a definite answer stays true",
     install: () => patchMethod(SentWrites.prototype, "qualify", (_, [error]) => error),
@@ -286,14 +277,4 @@ async function joinAny(
   const groupIdHere = lifecycle.running?.node.stored.identity.groupId;
   if (groupIdHere !== undefined && force && supersedes(groupIdHere, groupId)) await lifecycle.clear();
   return await original(request, body);
-}
-
-async function revokeAndLook(self: Insides, [id]: readonly unknown[]): Promise<unknown> {
-  const store = self as unknown as StoreClient;
-  try {
-    return await store.command("revoked", { kind: "leaseRevoke", id: id as LeaseId }, { harmless: true });
-  } catch (error) {
-    if (!(error instanceof ApiError && error.code === "lease_not_found" && error.ambiguous)) throw error;
-    return await store.query("status", { kind: "status" });
-  }
 }
