@@ -106,6 +106,12 @@ export interface StateMachine {
   readonly rules?: number;
 
   /**
+   * Whether the leader may use new rules, from version 6 on, as soon as a majority knows them and no member that responds lacks
+   * them. A member that returns with older code must then cope with them. Missing: the leader waits for every member.
+   */
+  readonly needsRules?: boolean;
+
+  /**
    * Applies committed commands in order, and returns the result of each as bytes. It runs in the transaction that
    * stores the applied index, so each command takes effect exactly once. Return a result for an invalid command too,
    * and never throw: an exception means a broken invariant. It undoes the transaction and restarts the node with a new

@@ -113,6 +113,7 @@ export class Node {
       metrics: this.metrics,
       driver: () => this.driver,
       rules: () => this.rules,
+      needsRules: () => this.driver.machine.needsRules === true,
       nowMs: () => this.nowMs(),
       answered: () => this.room.look(),
     });

@@ -1,7 +1,8 @@
 /** Replicates the calls of an ordinary class: the leader runs the methods, and every node repeats what they have changed. */
 
+import { equalBytes } from "../bytes/compare.ts";
 import { MalformedError } from "../bytes/reader.ts";
-import { machineTables } from "../node/snapshot/defined-snapshots.ts";
+import { machineTables } from "../node/snapshot/definitions.ts";
 import { digestTables } from "../sql/digest-tables.ts";
 import type {
   CommittedCommand,
@@ -15,6 +16,7 @@ import type {
 import { decodeCall, decodeCommand, decodeResult, encodeResult, encodeTimer } from "./call-codec.ts";
 import { ClassState } from "./class-state.ts";
 import { CommandRunner } from "./command-runner.ts";
+import type { DeferredCall } from "./deferred-calls.ts";
 import { Effects } from "./effects.ts";
 import { KeptResults } from "./kept-results.ts";
 import { Live } from "./live.ts";
@@ -31,9 +33,12 @@ import { Methods } from "./methods.ts";
 import type { Part } from "./parts.ts";
 import { Pieces } from "./pieces.ts";
 import { PresentConnections } from "./presence.ts";
-import { Recorder, repeat } from "./recorder.ts";
+import { Recorder } from "./recorder.ts";
 import type { Parts, ReplicatedClass } from "./replicated-class.ts";
+import { RowCapture } from "./row-capture.ts";
 import { Schedules } from "./schedules.ts";
+import { MustAwait, Runner, type Steps, undone } from "./steps.ts";
+import { StoredValues } from "./stored-values.ts";
 
 /** The numbers of the parts in commands, which never change. */
 export const partNumbers = { schedules: 0, effects: 1, presence: 2 } as const;
@@ -42,6 +47,19 @@ export const partNumbers = { schedules: 0, effects: 1, presence: 2 } as const;
 const maxBatchBytes = 4_000_000;
 const nothing = encodeResult({ kind: "returned", value: undefined }, "");
 
+/** What the leader proposes for a command, and what it calls when that is applied. */
+interface Prepared {
+  readonly entries: readonly Uint8Array[];
+  readonly deferred: readonly DeferredCall[];
+}
+
+/** Commands whose methods await. They run between two turns of the node, and the next turn finds their outcome. */
+interface Awaited {
+  readonly commands: readonly Uint8Array[];
+  readonly next: NextEntry;
+  outcome: { readonly prepared: readonly Prepared[] } | { readonly error: unknown } | null;
+}
+
 export class ClassMachine implements StateMachine {
   private readonly sql: Sql;
   private readonly object: ReplicatedClass;
@@ -49,13 +67,20 @@ export class ClassMachine implements StateMachine {
   /** By the numbers with which commands name them. */
   private readonly inOrder: readonly Part[];
   private readonly methods: Methods;
-  private readonly runner: CommandRunner;
+  private readonly commands: CommandRunner;
+  private readonly runner: Runner;
+  private readonly capture: RowCapture;
   private readonly results: KeptResults;
   private readonly pieces: Pieces;
   private readonly state: ClassState;
   private readonly live: Live;
   /** The last entry of the log that this instance has applied. */
   private appliedIndex = 0;
+  private awaited: Awaited | null = null;
+  /** The commands that this node has proposed and that call bindings, by the index of their last entry. */
+  private readonly proposed = new Map<number, Prepared>();
+  /** The calls of bindings whose commands are applied. */
+  private readonly due: DeferredCall[] = [];
 
   /** Creates the tables on a new node. */
   constructor(given: Sql, object: ReplicatedClass) {
@@ -70,14 +95,22 @@ export class ClassMachine implements StateMachine {
     );
     const messages = new Messages(sql);
     const presence = new PresentConnections(sql, messages);
-    this.parts = { schedules: new Schedules(sql), effects, messages, presence };
+    this.parts = { schedules: new Schedules(sql), effects, messages, presence, values: new StoredValues(sql) };
     this.inOrder = [this.parts.schedules, effects, presence];
-    this.methods = new Methods(sql, object, this.parts, recorder);
+    this.capture = new RowCapture(given, recorder);
+    this.runner = new Runner(
+      object,
+      () => this.save(),
+      () => this.capture.hasHadSearches,
+    );
+    const { capture, runner } = this;
+    const host = { sql: given, object, parts: this.parts, recorder, capture, runner };
+    this.methods = new Methods(host);
     this.results = new KeptResults(sql);
     this.pieces = new Pieces(sql);
     const { methods, results, inOrder: parts } = this;
-    this.runner = new CommandRunner({ object, methods, recorder, results, messages, parts });
-    this.state = new ClassState(sql, object, this.parts, recorder);
+    this.commands = new CommandRunner({ object, methods, recorder, runner, results, messages, parts });
+    this.state = new ClassState(host, methods);
     this.live = new Live(messages, presence, {
       ...object.clients,
       appliedIndex: () => this.appliedIndex,
@@ -89,7 +122,12 @@ export class ClassMachine implements StateMachine {
 
   /** Calls take effect by the tables of this version as soon as every member has code for it. */
   get rules(): number {
-    return this.object.version;
+    return this.state.rules;
+  }
+
+  /** Calls wait for the tables, so a node that is away must not hold them up. It gets them as rows, whatever its code. */
+  get needsRules(): boolean {
+    return this.state.isBehind;
   }
 
   /** All tables but those of the node. */
@@ -101,25 +139,29 @@ export class ClassMachine implements StateMachine {
     return commands.some(({ command }) => isOfMigration(command));
   }
 
-  /** Runs the commands one after the other, and undoes what they have changed. */
+  /** Runs the commands one after the other, and undoes what they have changed. Returns nothing while their methods await. */
   prepare(commands: readonly Uint8Array[], next: NextEntry): readonly (readonly Uint8Array[])[] {
-    const prepared: (readonly Uint8Array[])[] = [];
-    let [index, bytes] = [next.index, 0];
-    this.undone(() => {
-      for (const command of commands) {
-        const entries = this.prepareNext(command, { ...next, index });
-        prepared.push(entries);
-        index += entries.length;
-        bytes += entries.reduce((sum, { length }) => sum + length, 0);
-        if (bytes >= maxBatchBytes) break;
-      }
-    });
-    return prepared;
+    if (this.awaited?.outcome === null) return [];
+    this.capture.watch();
+    const prepared = this.takeAwaited(commands, next) ?? this.prepareNow(commands, next);
+    let index = next.index - 1;
+    this.proposed.clear();
+    for (const one of prepared) {
+      index += one.entries.length;
+      if (one.deferred.length > 0) this.proposed.set(index, one);
+    }
+    return prepared.map(({ entries }) => entries);
   }
 
   apply(commands: readonly CommittedCommand[]): Uint8Array[] {
     return commands.map((committed) => {
       this.appliedIndex = committed.index;
+      const own = this.proposed.get(committed.index);
+      // Another leader can have replaced the entry.
+      if (own !== undefined && equalBytes(own.entries.at(-1) ?? nothing, committed.command)) {
+        this.due.push(...own.deferred);
+      }
+      this.proposed.delete(committed.index);
       const record = recordIn(committed.command);
       return record === undefined ? nothing : this.applyRecord(record, committed);
     });
@@ -130,8 +172,8 @@ export class ClassMachine implements StateMachine {
     if (call === undefined) return encodeResult({ kind: "threw", error: unknownCall() }, "");
     const { method, args } = call;
     if (!this.object.isRead(method)) return encodeResult({ kind: "notARead" }, method);
-    if (this.state.isBehind) return encodeResult({ kind: "notARead", needsLog: true }, method);
-    return this.methods.read(method, args, this.state.now());
+    const result = this.state.isBehind || this.object.mistake() !== null ? null : this.read(method, args);
+    return result ?? encodeResult({ kind: "notARead", needsLog: true }, method);
   }
 
   digest(from: string, work: number): DigestPart {
@@ -167,6 +209,7 @@ export class ClassMachine implements StateMachine {
   publish(): void {
     for (const part of this.inOrder) part.publish?.();
     this.live.publish();
+    this.make(this.due);
   }
 
   subscribe(request: Uint8Array, sink: Sink): Subscription {
@@ -182,29 +225,105 @@ export class ClassMachine implements StateMachine {
   }
 
   private readJson(method: string): string {
-    const { object, methods, state } = this;
+    const { object, state } = this;
     if (!object.isRead(method)) throw new TypeError(`${method}() is not among the class's reads.`);
     if (state.version === 0) throw state.failure ?? new Error("onCreate() failed. A call of the object says why.");
-    const result = decodeResult(methods.read(method, [], state.now()));
+    const encoded = this.read(method, []);
+    if (encoded === null) throw new TypeError(`${method}() is async, so it can't be the state of a connection.`);
+    const result = decodeResult(encoded);
     if (result.kind !== "returned") throw result.kind === "threw" ? result.error : unknownCall();
     return JSON.stringify(result.value ?? null);
   }
 
-  private prepareNext(command: Uint8Array, place: NextEntry): readonly Uint8Array[] {
+  /** Returns null for a method that awaits, which only a command can run. */
+  private read(method: string, args: readonly unknown[]): Uint8Array | null {
+    try {
+      const result = this.runner.now(this.methods.read(method, args, this.state.now()));
+      this.make(this.methods.deferred);
+      return result;
+    } catch (error) {
+      if (error instanceof MustAwait) return null;
+      throw error;
+    }
+  }
+
+  private make(calls: DeferredCall[]): void {
+    for (const call of calls.splice(0)) {
+      try {
+        call();
+      } catch (error) {
+        this.object.failed("a call of a binding", error);
+      }
+    }
+  }
+
+  private prepareNow(commands: readonly Uint8Array[], next: NextEntry): readonly Prepared[] {
+    try {
+      return this.runner.now(undone(this.prepareAll(commands, next)));
+    } catch (error) {
+      if (!(error instanceof MustAwait)) throw error;
+    }
+    const awaited: Awaited = { commands, next, outcome: null };
+    this.awaited = awaited;
+    void this.prepareLater(awaited);
+    return [];
+  }
+
+  private async prepareLater(awaited: Awaited): Promise<void> {
+    try {
+      // The turn of the node ends first, because all that is written from here on is undone.
+      await Promise.resolve();
+      awaited.outcome = { prepared: await this.runner.later(undone(this.prepareAll(awaited.commands, awaited.next))) };
+    } catch (error) {
+      awaited.outcome = { error };
+    }
+  }
+
+  /** Returns null if the log or the commands are no longer those that the outcome is for. */
+  private takeAwaited(commands: readonly Uint8Array[], next: NextEntry): readonly Prepared[] | null {
+    const { awaited } = this;
+    this.awaited = null;
+    if (awaited?.outcome === null || awaited?.next.index !== next.index || awaited.next.rules > next.rules) return null;
+    if ("error" in awaited.outcome) throw awaited.outcome.error;
+    const other = awaited.commands.findIndex((command, at) => !equalBytes(command, commands[at] ?? nothing));
+    return other === 0 ? null : awaited.outcome.prepared.slice(0, other < 0 ? undefined : other);
+  }
+
+  private *prepareAll(commands: readonly Uint8Array[], next: NextEntry): Steps<readonly Prepared[]> {
+    const prepared: Prepared[] = [];
+    let [index, bytes] = [next.index, 0];
+    try {
+      for (const command of commands) {
+        const entries = yield* this.prepareNext(command, { ...next, index });
+        prepared.push({ entries, deferred: this.methods.deferred.splice(0) });
+        index += entries.length;
+        bytes += entries.reduce((sum, { length }) => sum + length, 0);
+        if (bytes >= maxBatchBytes) break;
+      }
+      return prepared;
+    } finally {
+      this.methods.deferred.length = 0;
+    }
+  }
+
+  /** A command first creates or migrates the tables, so that it meets those that its code expects. */
+  private *prepareNext(command: Uint8Array, place: NextEntry): Steps<readonly Uint8Array[]> {
     const { state } = this;
     const isTimer = decodeCommand(command)?.kind === "timer";
+    const mistake = this.object.mistake();
+    const migration = mistake === null ? yield* state.advance(place.rules) : null;
     if (isTimer && place.timeMs >= state.nextMigrationMs) {
-      const migration = state.prepareMigration(place);
       return migration === null ? [encodeNoMigration()] : encodeRecord(migration);
     }
-    const created = state.create();
-    if (!isTimer && state.failure !== null) {
-      const result = encodeResult({ kind: "threw", error: state.failure }, "");
+    const error = mistake ?? state.refusal;
+    if (!isTimer && error !== null) {
+      const result = encodeResult({ kind: "threw", error }, "");
       return encodeRecord({ kind: "command", timeMs: state.timeMs, kept: null, result, changes: [] });
     }
-    const record = this.runner.run(command, place, state.timeMs);
+    const record = yield* this.commands.run(command, place, state.timeMs);
     this.finish(record, place.index);
-    return [...(created === null ? [] : encodeRecord(created)), ...encodeRecord(record)];
+    state.write();
+    return [...(migration === null ? [] : encodeRecord(migration)), ...encodeRecord(record)];
   }
 
   private applyRecord(record: LogRecord, committed: CommittedCommand): Uint8Array {
@@ -213,33 +332,35 @@ export class ClassMachine implements StateMachine {
         this.state.postponeMigration(committed.timeMs);
         return nothing;
       case "migration":
-        this.state.migrate(record, committed.timeMs);
+        this.object.attempt(() => this.state.migrate(record, committed.timeMs));
         return nothing;
       case "piece": {
         const whole = this.pieces.add(record);
         return whole === null ? nothing : this.applyRecord(whole, committed);
       }
       case "command":
-        repeat(record.changes, this.sql);
+        // SQLite defers the checks of foreign keys only within a transaction, which the platform may not have begun yet.
+        if (this.capture.watch().hasForeignKeys) this.object.attempt(() => this.capture.repeat(record.changes));
+        else this.capture.repeat(record.changes);
         this.finish(record, committed.index);
+        this.state.save();
         return record.result;
     }
   }
 
-  /** Runs `work` without any effect on the tables. */
-  private undone<Result>(work: () => Result): Result {
+  /** Returns the function that takes back what is in memory, for a transaction that is undone. */
+  private save(): () => void {
     const { timeMs, version } = this.state;
-    try {
-      return this.methods.undone(work);
-    } finally {
+    const restore = this.capture.save();
+    return () => {
       Object.assign(this.state, { timeMs, version });
-    }
+      restore();
+    };
   }
 
   private finish({ timeMs, kept, result }: CommandRecord, index: number): void {
     if (kept !== null) this.results.add(kept.call, result, index, kept.untilMs);
     this.state.timeMs = timeMs;
-    this.state.save();
   }
 }
 

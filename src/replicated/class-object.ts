@@ -25,6 +25,6 @@ export class ClassObject extends ReplicatedObject {
 
   /** The class changes its tables from one version to the next. */
   protected override createSnapshots(sql: Sql): SnapshotStore {
-    return new DefinedSnapshots(sql);
+    return new DefinedSnapshots(sql, (work) => this.ctx.storage.transactionSync(work));
   }
 }

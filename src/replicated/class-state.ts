@@ -1,21 +1,25 @@
 /** The version of a class's tables, which all nodes change at one place of the log, and the object's time. */
 
-import { machineTables } from "../node/snapshot/defined-snapshots.ts";
-import type { NextEntry, Sql } from "../state-machine.ts";
+import type { Sql } from "../state-machine.ts";
 import type { MigrationRecord } from "./log-record.ts";
-import { isPromise, maxChangeBytes } from "./methods.ts";
-import { type Recorder, repeat } from "./recorder.ts";
-import { isStorageFailure, type Parts, type ReplicatedClass, type Scope } from "./replicated-class.ts";
-import { inSameWorld, type Moment } from "./same-world.ts";
-import { requireCopies, withOrderedTables } from "./table-rules.ts";
+import type { Methods, MethodsHost } from "./methods.ts";
+import { type Change, maxChangeBytes } from "./recorder.ts";
+import { isStorageFailure } from "./replicated-class.ts";
+import type { Moment } from "./same-world.ts";
+import type { Statement } from "./statement.ts";
+import { MustAwait, type Steps, undone } from "./steps.ts";
+import { requireContent, requireCopies, requirePortable, withoutRowids } from "./table-rules.ts";
 
 /** Each entry of the log names the version in one byte. */
 const maxVersion = 255;
+/**
+ * A node's rules (`StateMachine.rules`) are the version of its class plus this. Earlier releases name the version alone, and refuse
+ * entries whose rules are higher than this. So they never get tables that they can't keep.
+ */
+const rulesBefore = 5;
 /** How long the leader waits until it tries a migration again that not all members can make yet. It doubles each time. */
 const firstPauseMs = 1000;
 const longestPauseMs = 60_000;
-/** The tables of this library. */
-const ownPrefix = "replicated_";
 
 export class ClassState {
   /** The time of the last call. */
@@ -26,23 +30,23 @@ export class ClassState {
   nextMigrationMs: number;
   /** Why this node's class can't bring the tables to its version. */
   failure: Error | null = null;
+  /** Whether nodes of earlier releases were members when that failed. It is tried again without them. */
+  private hasFailedInDeploy = false;
   private pauseMs = firstPauseMs;
   /** The last migration that this node has prepared, until anything else changes the tables. */
   private prepared: MigrationRecord | null = null;
   private readonly sql: Sql;
-  private readonly object: ReplicatedClass;
-  private readonly parts: Parts;
-  private readonly recorder: Recorder;
+  private readonly host: MethodsHost;
+  private readonly methods: Methods;
 
-  /** @param recorder records the changes of `sql` */
-  constructor(sql: Sql, object: ReplicatedClass, parts: Parts, recorder: Recorder) {
+  constructor(host: MethodsHost, methods: Methods) {
+    const { sql, object } = host;
     if (!Number.isInteger(object.version) || object.version < 1 || object.version > maxVersion) {
       throw new RangeError(`The version of a class is a whole number from 1 to ${maxVersion}, not ${object.version}.`);
     }
     this.sql = sql;
-    this.object = object;
-    this.parts = parts;
-    this.recorder = recorder;
+    this.host = host;
+    this.methods = methods;
     sql.exec(`CREATE TABLE IF NOT EXISTS replicated_state
       (id INTEGER PRIMARY KEY CHECK (id = 1), version INTEGER NOT NULL, time_ms INTEGER NOT NULL)`);
     const select = "SELECT version, time_ms FROM replicated_state";
@@ -52,9 +56,13 @@ export class ClassState {
     this.nextMigrationMs = this.isOld ? 0 : Number.POSITIVE_INFINITY;
   }
 
+  get rules(): number {
+    return Math.min(rulesBefore + this.host.object.version, maxVersion);
+  }
+
   /** The time and fresh random numbers, for code that runs outside of a command. */
   now(): Moment {
-    const { timeMs, seed } = this.object.circumstances();
+    const { timeMs, seed } = this.host.object.circumstances();
     return { timeMs: Math.max(timeMs, this.timeMs), seed };
   }
 
@@ -66,32 +74,40 @@ export class ClassState {
     return this.version === 0 || (this.isOld && this.failure === null);
   }
 
-  /** Creates the first tables of the object, in the version of its class. Returns null if it has them, or if the class can't. */
-  create(): MigrationRecord | null {
-    const created = this.version === 0 && this.failure === null ? this.advance(this.object.version) : null;
-    if (created !== null) {
-      this.version = created.version;
-      this.save();
-    }
-    return created;
+  /** The error of each call; null if calls can run. In a deploy they run on the old tables until all nodes can have the new ones. */
+  get refusal(): Error | null {
+    return this.hasFailedInDeploy && this.version > 0 ? null : this.failure;
   }
 
   /**
-   * Brings the tables to the version that every member has code for. Returns null if they have it, or if the class can't.
+   * Creates the first tables in the version of the class, or brings them to the version that the members have code for. Returns
+   * null if they have it, or if the class can't. Call it in a transaction that is undone.
    *
-   * A migration of large tables can take longer than an election. Then this node leads no more, and need not make it
-   * again when it does.
+   * A migration of large tables can take longer than an election. Then this node leads no more, and need not make it again when
+   * it does.
+   *
+   * @param rules the lowest of the members
    */
-  prepareMigration({ rules }: NextEntry): MigrationRecord | null {
-    const to = Math.min(rules, this.object.version);
-    if (to <= this.version) return null;
-    if (this.prepared?.version !== to) this.prepared = this.advance(to);
-    return this.prepared;
+  *advance(rules: number): Steps<MigrationRecord | null> {
+    const { object, capture } = this.host;
+    const isInDeploy = rules <= rulesBefore;
+    const common = isInDeploy || rules === maxVersion ? rules : rules - rulesBefore;
+    const to = this.version === 0 ? object.version : Math.min(common, object.version);
+    if (this.hasFailedInDeploy && !isInDeploy) [this.failure, this.hasFailedInDeploy] = [null, false];
+    if (to <= this.version || this.failure !== null) return null;
+    let record = this.prepared?.version === to ? this.prepared : null;
+    if (record === null) record = yield* this.prepare(to, isInDeploy);
+    else capture.repeatMigration(record.changes);
+    if (record === null) return null;
+    this.version = to;
+    this.write();
+    this.prepared = record;
+    return record;
   }
 
   /** @param clusterMs the time of the migration in the log */
   migrate({ version, changes }: MigrationRecord, clusterMs: number): void {
-    repeat(changes, this.sql);
+    this.host.capture.repeatMigration(changes);
     this.version = version;
     this.failure = null;
     this.postponeMigration(clusterMs);
@@ -99,51 +115,61 @@ export class ClassState {
   }
 
   postponeMigration(clusterMs: number): void {
-    const isPossible = this.isOld && this.failure === null;
+    const isPossible = this.isOld && (this.failure === null || this.hasFailedInDeploy);
     this.nextMigrationMs = isPossible ? clusterMs + this.pauseMs : Number.POSITIVE_INFINITY;
     this.pauseMs = Math.min(2 * this.pauseMs, longestPauseMs);
   }
 
+  /** Stores the state after an entry of the log. */
   save(): void {
     this.prepared = null;
+    this.write();
+  }
+
+  /** Stores it in a transaction that is undone. */
+  write(): void {
     this.sql.exec("UPDATE replicated_state SET version = ?, time_ms = ?", this.version, this.timeMs);
   }
 
   private get isOld(): boolean {
-    return this.version > 0 && this.version < this.object.version;
+    return this.version > 0 && this.version < this.host.object.version;
   }
 
-  private advance(to: number): MigrationRecord | null {
-    const { object, recorder } = this;
-    let from = this.version;
-    const advance = (): void => {
-      for (; from < to; from += 1) this.change(from);
-    };
+  /** Runs the code of the class, undoes it, and repeats its record as the other nodes will. */
+  private *prepare(to: number, isInDeploy: boolean): Steps<MigrationRecord | null> {
+    const { sql, capture, runner } = this.host;
+    const progress = { from: this.version };
     try {
-      const changes = object.attempt(() => recorder.record(advance));
+      const changes = yield* undone(this.change(progress, to, isInDeploy));
+      runner.attempt(() => {
+        capture.repeatMigration(changes);
+        requireCopies(sql, capture, runner);
+        if (isInDeploy) requirePortable(capture.watch());
+      });
       return { kind: "migration", version: to, changes };
     } catch (error) {
-      if (isStorageFailure(error)) throw error;
-      this.failure = new Error(`${from === 0 ? "onCreate()" : `onMigrate(${from})`} failed: ${String(error)}`);
+      if (isStorageFailure(error) || error instanceof MustAwait) throw error;
+      const name = progress.from === 0 ? "onCreate()" : `onMigrate(${progress.from})`;
+      this.failure = new Error(`${name} failed: ${String(error)}`);
+      this.hasFailedInDeploy = isInDeploy;
       return null;
     }
   }
 
-  private change(from: number): void {
-    const { sql, parts, object, recorder } = this;
-    const attempt = recorder.watchAttempt((work) => object.attempt(work));
-    const scope: Scope = { sql: withOrderedTables(sql, attempt), parts, changes: "tables", attempt };
-    const change = (): void => {
-      const value = from === 0 ? object.create() : object.migrate(from);
-      if (!isPromise(value)) return;
-      value.then(undefined, () => undefined);
-      throw new TypeError("It is async, and what follows its first await would be lost.");
-    };
-    inSameWorld(this.now(), () => object.use(scope, change));
-    requireCopies(
-      sql,
-      machineTables(sql).filter((table) => !table.startsWith(ownPrefix)),
-    );
-    if (recorder.bytes > maxChangeBytes) throw new RangeError(`It wrote more than ${maxChangeBytes} bytes.`);
+  private *change(progress: { from: number }, to: number, isInDeploy: boolean): Steps<readonly Change[]> {
+    const { sql, object, recorder, runner } = this.host;
+    const rewrite = isInDeploy ? (statement: Statement): Statement => withoutRowids(statement, sql, runner) : undefined;
+    const changes = recorder.begin();
+    try {
+      for (let { from } = progress; from < to; from += 1) {
+        progress.from = from;
+        yield* this.methods.changeTables(object.migration(from), this.now(), rewrite);
+        if (recorder.bytes > maxChangeBytes) throw new RangeError(`It wrote more than ${maxChangeBytes} bytes.`);
+      }
+      requireContent(this.host.capture.watch());
+      return changes;
+    } finally {
+      recorder.end();
+    }
   }
 }

@@ -3,6 +3,7 @@
 import { type Circumstances, decodeResult } from "./call-codec.ts";
 import type { CommandContext } from "./parts.ts";
 import type { Moment } from "./same-world.ts";
+import type { Runner, Steps } from "./steps.ts";
 import type { NextEntry } from "../state-machine.ts";
 
 /** So many numbers belong to each entry of the log. */
@@ -15,7 +16,8 @@ const maxBytesBefore = 4_000_000;
 export interface ContextHost {
   /** About how many bytes the command has in the log so far. */
   changedBytes(): number;
-  run(method: string, args: readonly unknown[], moment: Moment, command: CommandContext): Uint8Array;
+  readonly runner: Runner;
+  run(method: string, args: readonly unknown[], moment: Moment, command: CommandContext): Steps<Uint8Array>;
   failed(method: string, error: unknown): void;
 }
 
@@ -28,6 +30,8 @@ export class Context implements CommandContext {
   private readonly place: NextEntry;
   private numbers = 0;
   private runs = 0;
+  /** The methods that parts have asked for in a command that may await. Parts can't wait for them. */
+  private readonly postponed: Steps<void>[] = [];
 
   /** @param objectMs the object's time. The leaders' clocks differ, but time never goes back. */
   constructor(host: ContextHost, circumstances: Circumstances, place: NextEntry, objectMs: number) {
@@ -49,7 +53,7 @@ export class Context implements CommandContext {
   }
 
   get hasTime(): boolean {
-    return this.runs < this.place.most;
+    return this.runs < this.place.most && this.postponed.length === 0;
   }
 
   copy(): Context {
@@ -66,9 +70,21 @@ export class Context implements CommandContext {
   }
 
   run(method: string, args: readonly unknown[], atLeastMs = 0): void {
+    const { runner } = this.host;
+    const steps = this.stepsOf(method, args, atLeastMs);
+    if (runner.canAwait) this.postponed.push(steps);
+    else runner.now(steps);
+  }
+
+  /** Call it when the parts have done their work. */
+  *finish(): Steps<void> {
+    for (const steps of this.postponed.splice(0)) yield* steps;
+  }
+
+  private *stepsOf(method: string, args: readonly unknown[], atLeastMs: number): Steps<void> {
     this.timeMs = Math.max(this.timeMs, atLeastMs);
     this.runs += 1;
-    const result = decodeResult(this.host.run(method, args, this.moment, this));
+    const result = decodeResult(yield* this.host.run(method, args, this.moment, this));
     if (result.kind === "threw") this.host.failed(method, result.error);
   }
 }

@@ -11,6 +11,7 @@ import type { Methods } from "./methods.ts";
 import type { Part } from "./parts.ts";
 import type { Recorder } from "./recorder.ts";
 import type { ReplicatedClass } from "./replicated-class.ts";
+import type { Runner, Steps } from "./steps.ts";
 
 /** How long the result of a call is kept at most: an effect of another object can repeat it for a week, and some time more. */
 const longestKeptMs = 8 * 86_400_000;
@@ -19,6 +20,7 @@ export interface RunnerHost {
   readonly object: ReplicatedClass;
   readonly methods: Methods;
   readonly recorder: Recorder;
+  readonly runner: Runner;
   readonly results: KeptResults;
   readonly messages: Messages;
   /** By the numbers with which commands name them. */
@@ -33,30 +35,38 @@ export class CommandRunner {
   }
 
   /** @param objectMs the object's time, which never goes back */
-  run(bytes: Uint8Array, place: NextEntry, objectMs: number): CommandRecord {
+  *run(bytes: Uint8Array, place: NextEntry, objectMs: number): Steps<CommandRecord> {
     const command = decodeCommand(bytes);
     const unchanged = { kind: "command", timeMs: objectMs, kept: null, changes: [] } as const;
     if (command === undefined) return { ...unchanged, result: unknownCommand() };
     if (command.kind === "call" && this.host.object.isRead(command.call.method)) {
       const { method, args } = command.call;
-      return { ...unchanged, result: this.host.methods.read(method, args, this.contextAt(place, objectMs).moment) };
+      return {
+        ...unchanged,
+        result: yield* this.host.methods.read(method, args, this.contextAt(place, objectMs).moment),
+      };
     }
     // A repeated call gets the result of the first one.
     const known = command.kind === "call" ? this.host.results.find(nameOfCall(command.call.id)) : undefined;
     if (known !== undefined) return { ...unchanged, result: known };
     const context = this.contextAt(place, objectMs);
     let result: Uint8Array = encodeResult({ kind: "returned", value: undefined }, "");
-    const changes = this.host.recorder.record(() => {
-      if (command.kind === "call") result = this.call(command.call, context);
+    const changes = this.host.recorder.begin();
+    try {
+      if (command.kind === "call") result = yield* this.call(command.call, context);
       else if (!this.runPart(command, context)) result = unknownCommand();
-    });
+      yield* context.finish();
+    } finally {
+      this.host.recorder.end();
+    }
     const kept = command.kind === "call" ? keepingOf(command.call, context.timeMs) : null;
     return { kind: "command", timeMs: context.timeMs, result, kept, changes };
   }
 
   private contextAt(place: NextEntry, objectMs: number): Context {
-    const { object, methods, recorder } = this.host;
+    const { object, methods, recorder, runner } = this.host;
     const host: ContextHost = {
+      runner,
       changedBytes: () => recorder.bytes,
       run: (method, args, moment, context) => methods.run(method, args, moment, context),
       failed: (method, error) => object.failed(method, error),
@@ -64,8 +74,8 @@ export class CommandRunner {
     return new Context(host, object.circumstances(), place, objectMs);
   }
 
-  private call({ method, args }: WriteCall, context: Context): Uint8Array {
-    const result = this.host.methods.run(method, args, context.moment, context);
+  private *call({ method, args }: WriteCall, context: Context): Steps<Uint8Array> {
+    const result = yield* this.host.methods.run(method, args, context.moment, context);
     this.host.results.deleteOld(context.timeMs, "call");
     return result;
   }

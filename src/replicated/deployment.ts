@@ -41,8 +41,11 @@ export function effectHosts(env: object): readonly string[] {
 /** The environment of a node. It calls its peers through the binding of its own class. */
 export function nodeEnvironment(id: DurableObjectId, env: object): Env {
   const { name } = id;
+  if (name === undefined) {
+    throw new Error("A replicated object has a name, and no id. Call it with replicas(binding).get(name).");
+  }
   const own = Object.values(env).find((binding) => {
-    return isNamespace(binding) && name !== undefined && binding.idFromName(name).equals(id);
+    return isNamespace(binding) && binding.idFromName(name).equals(id);
   }) as DurableObjectNamespace | undefined;
   if (own === undefined) throw new Error("wrangler.toml has no binding for the class of this object.");
   return groupEnvironment(own, env);

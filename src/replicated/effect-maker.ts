@@ -7,6 +7,7 @@ import type { FetchAnswer, FetchEffect, ObjectEffect, QueueEffect, ServiceEffect
 import { hostRefusal } from "./effect-hosts.ts";
 import type { Attempt, DueEffect } from "./effects.ts";
 import { write } from "./object-calls.ts";
+import { groupOf } from "./object-names.ts";
 import { encodeValue } from "./values.ts";
 
 type Outcome = { readonly kind: Attempt["kind"]; readonly value: unknown };
@@ -49,16 +50,14 @@ function outcomeOf({ effect, id, endsMs, tries }: DueEffect, env: object): Promi
 async function request(effect: FetchEffect, id: string, tries: number, env: object): Promise<Outcome> {
   const refusal = hostRefusal(effect.fetch, effectHosts(env));
   if (refusal !== null) return impossible(refusal);
-  const headers = new Headers({ "idempotency-key": id, ...effect.headers });
-  for (const [header, name] of Object.entries(effect.secretHeaders ?? {})) {
-    const secret = bindingOf(env, name);
-    if (typeof secret !== "string") return impossible(`the deployment has no secret ${name}`);
-    headers.set(header, secret);
-  }
-  const { method = "GET", body = null } = effect;
-  // A redirect may lead to any host, so the method gets it as the answer.
-  const signal = AbortSignal.timeout(timeoutMs);
-  const response = await fetch(effect.fetch, { method, headers, body, redirect: "manual", signal });
+  const missingSecret = Object.values(effect.secretHeaders ?? {}).find(
+    (name) => typeof bindingOf(env, name) !== "string",
+  );
+  if (missingSecret !== undefined) return impossible(`the deployment has no secret ${missingSecret}`);
+  const init = initOf(effect, id, env);
+  // The error would show the secret.
+  if (init === null) return impossible("the request has an invalid method, header or body");
+  const response = await fetch(effect.fetch, { ...init, signal: AbortSignal.timeout(timeoutMs) });
   if (isTemporary(response.status, tries)) {
     await response.body?.cancel();
     return { kind: "failed", value: `the server responded with status ${response.status}` };
@@ -67,6 +66,26 @@ async function request(effect: FetchEffect, id: string, tries: number, env: obje
   if (text === null) return { kind: "threw", value: tooLong() };
   const value: FetchAnswer = { status: response.status, headers: Object.fromEntries(response.headers), body: text };
   return { kind: "returned", value };
+}
+
+/** Null for a request that can't be built. */
+function initOf(
+  { fetch: url, method = "GET", body, ...effect }: FetchEffect,
+  id: string,
+  env: object,
+): RequestInit | null {
+  try {
+    const headers = new Headers({ "idempotency-key": id, ...effect.headers });
+    for (const [header, name] of Object.entries(effect.secretHeaders ?? {})) {
+      headers.set(header, String(bindingOf(env, name)));
+    }
+    // A redirect may lead to any host, so the method gets it as the answer.
+    const init = { method, headers, body: body ?? null, redirect: "manual" } as const;
+    void new Request(url, init);
+    return init;
+  } catch {
+    return null;
+  }
 }
 
 /**
@@ -113,7 +132,7 @@ async function callObject(effect: ObjectEffect, id: string, endsMs: number, env:
   if (namespace === undefined) return missing(effect.object);
   // The object may have forgotten an earlier try, and would make the call again.
   if (Date.now() >= endsMs + keptLongerMs / 2) return impossible("there was no answer in time");
-  const target = groupTarget(groupEnvironment(namespace, env), effect.name, timeoutMs);
+  const target = groupTarget(groupEnvironment(namespace, env), await groupOf(effect.name), timeoutMs);
   const keptMs = Math.max(0, endsMs - Date.now()) + keptLongerMs;
   const call = { id: bytesOf(id), keptMs, method: effect.call, args: effect.args ?? [] };
   try {

@@ -1,6 +1,5 @@
 /** The effects that a method can ask for outside of its object. */
 
-import { isIdentifier } from "../env.ts";
 import { hostRefusal } from "./effect-hosts.ts";
 
 export interface EffectOptions {
@@ -70,15 +69,25 @@ export function targetOf(effect: Effect, hosts: readonly string[]): string {
   if ("fetch" in effect) {
     const refusal = hostRefusal(effect.fetch, hosts);
     if (refusal !== null) throw new TypeError(refusal);
+    requireRequest(effect);
     return `fetch ${new URL(effect.fetch).origin}`;
   }
   if ("queue" in effect) return `queue ${effect.queue}`;
   if ("service" in effect) return `service ${effect.service}`;
   if ("object" in effect) {
-    if (!isIdentifier(effect.name)) {
-      throw new TypeError('The name of an object has 1 to 64 letters, digits, "_", "." or "-".');
-    }
+    if (typeof effect.name !== "string") throw new TypeError("The name of an object is a string.");
     return `object ${effect.object}/${effect.name}`;
   }
   throw new TypeError("An effect has one of the fields fetch, queue, service and object.");
+}
+
+/** A request that can never be built would hold up those behind it. */
+function requireRequest({ fetch: url, method = "GET", headers = {}, secretHeaders = {}, body }: FetchEffect): void {
+  try {
+    void new Request(url, { method, headers: { ...headers, ...secretHeaders }, body: body ?? null });
+  } catch (error) {
+    throw new TypeError(`This request can't be sent: ${error instanceof Error ? error.message : String(error)}`, {
+      cause: error,
+    });
+  }
 }

@@ -1,7 +1,9 @@
 /** Takes from the `ctx` of a replicated object every way past the log. */
 
 /** What a class can use of the storage. */
-export type GuardedStorage = Partial<Omit<DurableObjectStorage, "sql">> & { readonly sql: Pick<SqlStorage, "exec"> };
+export type GuardedStorage = Partial<Omit<DurableObjectStorage, "sql">> & {
+  readonly sql: Pick<SqlStorage, "exec" | "databaseSize">;
+};
 
 const useConnections = "Use connect(), onMessage() and this.send().";
 /** The node's own, and what a class uses in their place. */
@@ -13,24 +15,39 @@ const refused = {
   facets: "Call other objects with this.after().",
 } as const;
 
+const advice: Readonly<Record<string, string>> = {
+  deleteAll: "Delete the rows of your tables, or the whole object with $admin.delete() of its stub.",
+  getCurrentBookmark: "Use $admin.export() of its stub.",
+  getBookmarkForTime: "Use $admin.export() of its stub.",
+  onNextSessionRestoreBookmark: "Use $admin.restore() of its stub.",
+};
+
 /**
  * Changes the context itself, because a constructor receives it from the platform and can keep any part of it. Returns the
  * context as it was, for the node.
  */
 export function guardContext(ctx: DurableObjectState, guarded: GuardedStorage): DurableObjectState {
-  const before = new Map(["storage", ...Object.keys(refused)].map((name) => [name, Reflect.get(ctx, name) as unknown]));
+  const before = new Map(
+    ["storage", "blockConcurrencyWhile", ...Object.keys(refused)].map((name) => [
+      name,
+      Reflect.get(ctx, name) as unknown,
+    ]),
+  );
   const storage = new Proxy(guarded, {
     get: (own, name) => {
       if (typeof name === "symbol" || name in own || !(name in (before.get("storage") as object))) {
         return Reflect.get(own, name) as unknown;
       }
-      throw refusal(`storage.${name}`, "Keep values in tables with this.sql.");
+      throw refusal(
+        `storage.${name}`,
+        advice[name] ?? "Each call is a transaction, and transactionSync() undoes a part of it.",
+      );
     },
   });
   Object.defineProperty(ctx, "storage", { get: () => storage, configurable: true });
-  for (const [name, advice] of Object.entries(refused)) {
+  for (const [name, instead] of Object.entries(refused)) {
     const refuse = (): never => {
-      throw refusal(name, advice);
+      throw refusal(name, instead);
     };
     // Libraries bind these methods without ever calling them.
     Object.defineProperty(ctx, name, {
@@ -46,8 +63,8 @@ export function guardContext(ctx: DurableObjectState, guarded: GuardedStorage): 
   });
 }
 
-function refusal(name: string, advice: string): Error {
+function refusal(name: string, instead: string): Error {
   return new Error(
-    `ctx.${name} can't be used in a replicated object, because other nodes would not have it. ${advice}`,
+    `ctx.${name} can't be used in a replicated object, because other nodes would not have it. ${instead}`,
   );
 }

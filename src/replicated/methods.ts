@@ -1,99 +1,143 @@
-/** Runs the methods of a class, completely or not at all. */
+/** Runs the code of a class, completely or not at all. */
 
 import type { Sql } from "../state-machine.ts";
-import { type CallResult, encodeResult } from "./call-codec.ts";
+import { type CallResult, decodeResult, encodeResult } from "./call-codec.ts";
+import { ClassSql } from "./class-sql.ts";
+import type { DeferredCall } from "./deferred-calls.ts";
 import type { CommandContext } from "./parts.ts";
-import type { Recorder } from "./recorder.ts";
+import { maxChangeBytes, type Recorder } from "./recorder.ts";
 import { differenceOf, type Run } from "./rehearsal.ts";
-import { type Parts, type ReplicatedClass, type Scope, StorageFailure } from "./replicated-class.ts";
-import { inSameWorld, type Moment } from "./same-world.ts";
+import { type Code, type Parts, type ReplicatedClass, type Scope, StorageFailure } from "./replicated-class.ts";
+import type { RowCapture } from "./row-capture.ts";
+import { enterSameWorld, type Moment } from "./same-world.ts";
+import type { Statement } from "./statement.ts";
+import { attempt, MustAwait, type Runner, type Steps, undone } from "./steps.ts";
+import { importMethod, importPage, type TablePage } from "./table-import.ts";
 import { decodeValue, encodeValue } from "./values.ts";
 
 /** SQLite's rows have at most 2 MB. */
 const maxResultBytes = 1_500_000;
-/** What a method writes is in the log at once, and in the memory of the nodes. */
-export const maxChangeBytes = 8_000_000;
 
-type WriteScope = Scope & { readonly command: CommandContext };
+export interface MethodsHost {
+  /** Not recorded. */
+  readonly sql: Sql;
+  readonly object: ReplicatedClass;
+  readonly parts: Parts;
+  readonly recorder: Recorder;
+  readonly capture: RowCapture;
+  readonly runner: Runner;
+}
+
+interface Invocation {
+  readonly method: string;
+  readonly args: readonly unknown[];
+  readonly moment: Moment;
+  readonly sql: ClassSql;
+  /** Missing for a read. */
+  readonly command?: CommandContext;
+}
 
 export class Methods {
-  private readonly sql: Sql;
-  private readonly object: ReplicatedClass;
-  private readonly parts: Parts;
-  private readonly recorder: Recorder;
-  /** Undoes all changes of its work, and their record, if that throws. */
-  private readonly attempt: ReplicatedClass["attempt"];
+  /** The calls of bindings by code that has returned. Their taker removes them. */
+  readonly deferred: DeferredCall[] = [];
+  private readonly host: MethodsHost;
+  /** The code that has returned a promise before, by its name. */
+  private readonly awaiting = new Set<string>();
 
-  /** @param recorder records the changes of `sql` */
-  constructor(sql: Sql, object: ReplicatedClass, parts: Parts, recorder: Recorder) {
-    this.sql = sql;
-    this.object = object;
-    this.parts = parts;
-    this.recorder = recorder;
-    this.attempt = recorder.watchAttempt((work) => object.attempt(work));
+  constructor(host: MethodsHost) {
+    this.host = host;
   }
 
   /** Runs a method that only reads. Returns its encoded result. */
-  read(method: string, args: readonly unknown[], moment: Moment): Uint8Array {
-    const { sql, parts, attempt } = this;
-    return this.undone(() => this.outcome(method, args, moment, { sql, parts, attempt, changes: "nothing" }));
+  *read(method: string, args: readonly unknown[], moment: Moment): Steps<Uint8Array> {
+    const sql = this.sqlFor("nothing");
+    return yield* caught(method, this.deferring(sql, undone(this.call({ method, args, moment, sql }))));
   }
 
   /** Returns the encoded result, or the error of a method that threw and therefore has no effect. */
-  run(method: string, args: readonly unknown[], moment: Moment, command: CommandContext): Uint8Array {
-    const { sql, parts, object, attempt } = this;
-    const scope = { sql, parts, attempt, changes: "rows" } as const;
-    return object.checksMethods
-      ? this.runTwice(method, args, moment, { ...scope, command })
-      : this.outcome(method, args, moment, { ...scope, command });
+  *run(method: string, args: readonly unknown[], moment: Moment, command: CommandContext): Steps<Uint8Array> {
+    const invocation = { method, args, moment, command, sql: this.sqlFor("rows") };
+    const steps = this.host.object.checksMethods ? this.runTwice(invocation) : this.write(invocation);
+    return yield* caught(method, this.deferring(invocation.sql, attempt(steps)));
+  }
+
+  /** Runs `onCreate` or `onMigrate`. */
+  *changeTables(code: Code, moment: Moment, rewrite?: (statement: Statement) => Statement): Steps<void> {
+    const sql = new ClassSql(this.host.sql, this.host.capture, "tables", rewrite);
+    const { recorder } = this.host;
+    const { length } = recorder;
+    try {
+      yield* this.invoke(code, { method: "", args: [], moment, sql }, "tables");
+      // An async migrator whose promise was dropped fails without a word, and undoes all its work.
+      if (sql.hasUndoneError && recorder.length === length) throw sql.lastError;
+      this.deferred.push(...sql.deferred);
+    } catch (error) {
+      const isVague = sql.lastError instanceof Error && !String(error).includes(sql.lastError.message);
+      if (error instanceof StorageFailure || error instanceof MustAwait || !isVague) throw error;
+      throw new Error(`${String(error)}, after ${String(sql.lastError)}`, { cause: error });
+    }
+  }
+
+  private *deferring(sql: ClassSql, steps: Steps<Uint8Array>): Steps<Uint8Array> {
+    const result = yield* steps;
+    if (sql.deferred.length > 0 && decodeResult(result).kind === "returned") this.deferred.push(...sql.deferred);
+    return result;
+  }
+
+  private sqlFor(changes: Scope["changes"]): ClassSql {
+    return new ClassSql(this.host.sql, this.host.capture, changes);
   }
 
   /** Refuses a method that does not do the same twice. */
-  private runTwice(method: string, args: readonly unknown[], moment: Moment, scope: WriteScope): Uint8Array {
-    const once = (command: CommandContext): Run => {
-      const { length } = this.recorder;
-      // The method may change its arguments.
-      const copied = decodeValue(encodeValue(args, "")) as readonly unknown[];
-      const result = this.outcome(method, copied, moment, { ...scope, command });
-      return { changes: this.recorder.since(length), result };
-    };
-    const rehearsed = this.undone(() => once(scope.command.copy()));
-    try {
-      return this.attempt(() => {
-        const performed = once(scope.command);
-        const difference = differenceOf(method, rehearsed, performed);
-        if (difference !== null) throw difference;
-        return performed.result;
-      });
-    } catch (error) {
-      if (error instanceof StorageFailure) throw error;
-      return encodeError(error, method);
-    }
+  private *runTwice(invocation: Invocation & { readonly command: CommandContext }): Steps<Uint8Array> {
+    const { method, command, sql } = invocation;
+    const rehearsed = yield* undone(this.observe({ ...invocation, sql: this.sqlFor("rows"), command: command.copy() }));
+    const performed = yield* this.observe(invocation);
+    const difference = differenceOf(method, rehearsed, performed);
+    if (difference !== null && !sql.mayHaveVaried) throw difference;
+    return performed.result;
+  }
+
+  private *observe(invocation: Invocation): Steps<Run> {
+    const { recorder } = this.host;
+    const { length } = recorder;
+    // The method may change its arguments.
+    const args = decodeValue(encodeValue(invocation.args, "")) as readonly unknown[];
+    const result = yield* caught(invocation.method, attempt(this.write({ ...invocation, args })));
+    return { changes: [...invocation.sql.writes, ...recorder.since(length)], result };
+  }
+
+  /**
+   * Where changes cause others, the leader first repeats the record as the other nodes will. So one that they could not repeat
+   * fails its call, and never reaches the log.
+   */
+  private *write(invocation: Invocation): Steps<Uint8Array> {
+    const { capture, recorder } = this.host;
+    if (!capture.watch().hasReactions) return yield* this.call(invocation);
+    const { length } = recorder;
+    const call = this.call(invocation);
+    const { changes, result } = yield* undone(
+      (function* (): Steps<Run> {
+        return { result: yield* call, changes: recorder.since(length) };
+      })(),
+    );
+    capture.repeat(changes);
+    for (const change of changes) recorder.add(change);
+    return result;
   }
 
   /** What can't be encoded counts as an error of the method, which then has no effect. */
-  private outcome(method: string, args: readonly unknown[], moment: Moment, scope: Scope): Uint8Array {
-    try {
-      return this.attempt(() => inSameWorld(moment, () => this.call(method, args, scope)));
-    } catch (error) {
-      if (error instanceof StorageFailure) throw error;
-      return encodeError(error, method);
-    }
-  }
-
-  private call(method: string, args: readonly unknown[], scope: Scope): Uint8Array {
-    const called = this.object.methodOf(method);
-    if (called === undefined) throw new TypeError(`There is no method ${method}() that can be called from elsewhere.`);
-    const { bytes } = this.recorder;
-    const value = this.object.use(scope, () => called(...args));
-    if (isPromise(value)) {
-      // Its later steps would run on their own, and nobody would see how they end.
-      value.then(undefined, () => undefined);
-      throw new TypeError(
-        `${method}() is async. A replicated method can't wait: it ends before anything else happens.`,
-      );
-    }
-    if (this.recorder.bytes - bytes > maxChangeBytes) {
+  private *call(invocation: Invocation): Steps<Uint8Array> {
+    const { object, recorder, capture, sql } = this.host;
+    const { method, command } = invocation;
+    const code: Code | undefined =
+      method === importMethod
+        ? { run: (page) => importPage(recorder.watch(sql), capture, page as TablePage), isAsync: false }
+        : object.methodOf(method);
+    if (code === undefined) throw new TypeError(`There is no method ${method}() that can be called from elsewhere.`);
+    const { bytes } = recorder;
+    const value = yield* this.invoke(code, invocation, command === undefined ? "nothing" : "rows");
+    if (recorder.bytes - bytes > maxChangeBytes) {
       throw new RangeError(`${method}() wrote more than ${maxChangeBytes} bytes. Divide its work into several calls.`);
     }
     const result = encodeResult({ kind: "returned", value }, method);
@@ -101,23 +145,55 @@ export class Methods {
     throw new RangeError(`${method}() returned more than ${maxResultBytes} bytes.`);
   }
 
-  /** Runs `work` without any effect on the tables. */
-  undone<Result>(work: () => Result): Result {
-    const results: Result[] = [];
-    const undo = new Error("undo");
+  private *invoke(
+    code: Code,
+    { method, args, moment, sql, command }: Invocation,
+    changes: Scope["changes"],
+  ): Steps<unknown> {
+    const { object, parts, runner } = this.host;
+    // What follows its first `await` would run outside of the call.
+    if (!runner.canAwait && (code.isAsync || this.awaiting.has(method))) throw new MustAwait();
+    const leaveWorld = enterSameWorld(moment);
+    const leaveScope = object.enter({
+      sql,
+      parts,
+      changes,
+      deferred: sql.deferred,
+      attempt: (work) => sql.attempt(() => runner.attempt(work)),
+      ...(command && { command }),
+    });
     try {
-      return this.attempt(() => {
-        results.push(work());
-        throw undo;
-      });
-    } catch (error) {
-      if (error !== undo) throw error;
-      return results[0] as Result;
+      let value = code.run(...args);
+      if (isPromise(value)) {
+        const promise = Promise.resolve(value);
+        promise.catch(() => undefined);
+        this.awaiting.add(method);
+        value = yield { promise, progress: () => sql.count };
+      }
+      sql.finish();
+      return value;
+    } finally {
+      leaveScope();
+      leaveWorld();
+      // Whatever the method has made of it, the other nodes have another result.
+      // oxlint-disable-next-line eslint/no-unsafe-finally
+      if (sql.failure !== null) throw sql.failure;
+      sql.close();
     }
   }
 }
 
-export function isPromise(value: unknown): value is PromiseLike<unknown> {
+/** Returns the error of the steps as a result. */
+function* caught(method: string, steps: Steps<Uint8Array>): Steps<Uint8Array> {
+  try {
+    return yield* steps;
+  } catch (error) {
+    if (error instanceof StorageFailure || error instanceof MustAwait) throw error;
+    return encodeError(error, method);
+  }
+}
+
+function isPromise(value: unknown): value is PromiseLike<unknown> {
   return typeof value === "object" && value !== null && "then" in value && typeof value.then === "function";
 }
 

@@ -5,6 +5,7 @@ import { groupTarget } from "../cluster/target.ts";
 import { callIdBytes } from "./call-codec.ts";
 import { groupEnvironment } from "./deployment.ts";
 import { write } from "./object-calls.ts";
+import { groupOf } from "./object-names.ts";
 import type { Replicated } from "./replicated.ts";
 import { TableCopy } from "./table-copy.ts";
 import { importMethod, type TablePage } from "./table-import.ts";
@@ -44,7 +45,7 @@ async function move<Class extends Replicated>(
   name: string,
   env: object,
 ): Promise<void> {
-  const target = groupTarget(groupEnvironment(namespace, env), name, timeoutMs);
+  const target = groupTarget(groupEnvironment(namespace, env), await groupOf(name), timeoutMs);
   const send = async (page: TablePage): Promise<void> => {
     const id = crypto.getRandomValues(new Uint8Array(callIdBytes));
     const result = await write(target, { id, keptMs, method: importMethod, args: [page] });

@@ -5,7 +5,7 @@ import type { SqlRow, SqlValue } from "../state-machine.ts";
 export class ReadCursor<Row extends SqlRow> implements SqlStorageCursor<Row> {
   readonly columnNames: string[];
   readonly rowsRead: number;
-  readonly rowsWritten: number;
+  rowsWritten: number;
   private readonly rows: readonly SqlValue[][];
   private position = 0;
 

@@ -1,13 +1,16 @@
 /** Calls replicated objects by their names. */
 
 import { env as workerEnvironment, waitUntil } from "cloudflare:workers";
-import { groupTarget } from "../cluster/target.ts";
+import { groupTarget, type Target } from "../cluster/target.ts";
 import { type CallResult, callIdBytes } from "./call-codec.ts";
 import { type ConnectOptions, connectTo } from "./connect.ts";
+import { afterCall, real } from "./deferred-calls.ts";
 import { groupEnvironment } from "./deployment.ts";
 import { forward } from "./forward.ts";
 import { read, write } from "./object-calls.ts";
+import { groupOf, plainGroupOf } from "./object-names.ts";
 import type { Replicated } from "./replicated.ts";
+import { unlessBroken } from "./start-failure.ts";
 
 /** A replicated object, as its callers see it: with the methods of its class. */
 export type Replica<Class> = ReplicaMethods<Class> & ReplicaConnections;
@@ -25,7 +28,7 @@ export interface ReplicaConnections {
 export type ReplicaMethods<Class> = {
   readonly [
     Name in Exclude<keyof Class, keyof Replicated> as Class[Name] extends (...args: never) => unknown ? Name : never
-  ]: Class[Name] extends (...args: infer Args) => infer Result ? (...args: Args) => Promise<Result> : never;
+  ]: Class[Name] extends (...args: infer Args) => infer Result ? (...args: Args) => Promise<Awaited<Result>> : never;
 };
 
 export interface ReplicaOptions {
@@ -36,7 +39,7 @@ export interface ReplicaOptions {
 }
 
 export interface Replicas<Class> {
-  /** The object of this name, which its first call creates: 1 to 64 letters, digits, `_`, `.` and `-`. */
+  /** The object of this name, which its first call creates. Any text is a name. */
   get(name: string, options?: ReplicaOptions): Replica<Class>;
 }
 
@@ -55,38 +58,54 @@ export function replicas<Class extends Replicated>(
   namespace: DurableObjectNamespace<Class>,
   env: object = workerEnvironment,
 ): Replicas<Class> {
+  return {
+    get: (name, options) => {
+      if (typeof name !== "string") {
+        throw new TypeError("The name of a replicated object is a string. For an id, pass String(id).");
+      }
+      return replicaOf(real(namespace), env, plainGroupOf(name) ?? groupOf(name), options);
+    },
+  };
+}
+
+/** The object that is this group. */
+export function replicaOf<Class extends Replicated>(
+  namespace: DurableObjectNamespace<Class>,
+  env: object,
+  group: string | Promise<string>,
+  { timeoutMs = defaultTimeoutMs, consistency = "linearizable" }: ReplicaOptions = {},
+): Replica<Class> {
   // The types of this package's own binding know no class.
   const plain = namespace as unknown as DurableObjectNamespace;
   const known = writes.get(plain) ?? new Set();
   writes.set(plain, known);
-  return {
-    get: (name, { timeoutMs = defaultTimeoutMs, consistency = "linearizable" } = {}) => {
-      const target = groupTarget(groupEnvironment(plain, env), name, timeoutMs, keepAlive);
-      const call = async (method: string, args: readonly unknown[]): Promise<unknown> => {
-        if (!known.has(method)) {
-          const found = await read(target, { method, args }, consistency);
-          if (found.kind !== "notARead") return valueOf(found);
-          if (found.needsLog !== true) known.add(method);
-        }
-        const id = crypto.getRandomValues(new Uint8Array(callIdBytes));
-        const keptMs = Math.ceil(Math.min(timeoutMs, longestKeptMs)) + keptLongerMs;
-        return valueOf(await write(target, { method, args, id, keptMs }));
-      };
-      const connections: ReplicaConnections = {
-        connect: (request, options) => connectTo(target, request, options),
-        fetch: (request) => forward(target, request),
-      };
-      return new Proxy(connections as Replica<Class>, {
-        get: (own, method) => {
-          // An object with a method `then` would count as a promise.
-          if (typeof method !== "string" || method === "then") return undefined;
-          return Object.hasOwn(own, method)
-            ? own[method as keyof ReplicaConnections]
-            : (...args: unknown[]) => call(method, args);
-        },
-      });
-    },
+  const targetOf = (name: string): Target => groupTarget(groupEnvironment(plain, env), name, timeoutMs, keepAlive);
+  const found = typeof group === "string" ? targetOf(group) : group.then(targetOf);
+  const using = <Result>(work: (target: Target) => Promise<Result>): Promise<Result> =>
+    afterCall(() => (found instanceof Promise ? found.then(work) : work(found)));
+  const call = async (target: Target, method: string, args: readonly unknown[]): Promise<CallResult> => {
+    if (!known.has(method)) {
+      const result = await read(target, { method, args }, consistency);
+      if (result.kind !== "notARead") return result;
+      if (result.needsLog !== true) known.add(method);
+    }
+    const id = crypto.getRandomValues(new Uint8Array(callIdBytes));
+    const keptMs = Math.ceil(Math.min(timeoutMs, longestKeptMs)) + keptLongerMs;
+    return await write(target, { method, args, id, keptMs });
   };
+  const connections: ReplicaConnections = {
+    connect: (request, options) => using((target) => connectTo(target, request, options)),
+    fetch: (request) => using((target) => forward(target, request)),
+  };
+  return new Proxy(connections as Replica<Class>, {
+    get: (own, method) => {
+      // An object with a method `then` would count as a promise.
+      if (typeof method !== "string" || method === "then") return undefined;
+      if (Object.hasOwn(own, method)) return own[method as keyof ReplicaConnections];
+      return (...args: unknown[]) =>
+        using(async (target) => valueOf(await unlessBroken(target, call(target, method, args))));
+    },
+  });
 }
 
 function valueOf(result: CallResult): unknown {

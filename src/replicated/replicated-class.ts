@@ -2,12 +2,15 @@
 
 import type { Sql } from "../state-machine.ts";
 import type { Circumstances } from "./call-codec.ts";
+import type { DeferredCall } from "./deferred-calls.ts";
 import type { EffectQueue, Effects } from "./effects.ts";
 import type { LiveHost } from "./live.ts";
 import type { Messages } from "./messages.ts";
 import type { CommandContext } from "./parts.ts";
 import type { PresentConnections } from "./presence.ts";
 import type { Schedules } from "./schedules.ts";
+import type { Transactions } from "./steps.ts";
+import type { StoredValues } from "./stored-values.ts";
 
 /** What a method can reach while it runs. */
 export interface Scope {
@@ -18,26 +21,34 @@ export interface Scope {
   readonly parts: Parts;
   /** Undoes all that `work` writes if it throws. */
   readonly attempt: ReplicatedClass["attempt"];
+  /** Receives the calls of bindings. */
+  readonly deferred: DeferredCall[];
+}
+
+/** A method of the class. */
+export interface Code {
+  run(...args: readonly unknown[]): unknown;
+  /** Whether it is declared as `async`. Other code can return a promise, too. */
+  readonly isAsync: boolean;
 }
 
 /** The object whose methods are called. */
-export interface ReplicatedClass {
+export interface ReplicatedClass extends Transactions {
   /** The version of its tables. */
   readonly version: number;
   /** Undefined for a name that no caller may use. */
-  methodOf(name: string): ((...args: readonly unknown[]) => unknown) | undefined;
+  methodOf(name: string): Code | undefined;
   isRead(name: string): boolean;
   /** Whether a method may run while the storage is nearly full. */
   makesRoom(name: string): boolean;
-  create(): unknown;
-  /** Brings the tables from this version to the next one. */
-  migrate(from: number): unknown;
-  /** Runs `work` with access to what is in `scope`. */
-  use<Result>(scope: Scope, work: () => Result): Result;
+  /** The code that brings the tables from this version to the next one, and creates them from 0. */
+  migration(from: number): Code;
+  /** A mistake in the class that every call reports; null if none is known. */
+  mistake(): Error | null;
+  /** Gives the code access to what is in `scope`. Returns the function that ends it. */
+  enter(scope: Scope): () => void;
   /** Whether each method runs twice, and one that differs is refused. */
   readonly checksMethods: boolean;
-  /** Undoes all writes of `work` if it throws. */
-  attempt<Result>(work: () => Result): Result;
   /** What differs from node to node, for a command that runs now. */
   circumstances(): Circumstances;
   /** Reports the error of a method that no caller waits for. */
@@ -58,6 +69,7 @@ export interface Parts {
   readonly effects: Effects;
   readonly messages: Messages;
   readonly presence: PresentConnections;
+  readonly values: StoredValues;
 }
 
 /** The storage of this node has failed. Other nodes go on, so this is no result of the call. */
@@ -77,6 +89,8 @@ export function failureOf(error: unknown): string {
 
 export function isStorageFailure(error: unknown): boolean {
   const failure = failureOf(error);
+  // A class can misuse its full-text index.
+  if (String(error).includes("SQLITE_CORRUPT_VTAB")) return false;
   return error instanceof StorageFailure || (failure.startsWith("SQLITE_") && !sameOnAllNodes.includes(failure));
 }
 

@@ -2,34 +2,27 @@
 
 import { DurableObject } from "cloudflare:workers";
 import type { Env } from "../env.ts";
-import { tokensOf } from "../sql/tokens.ts";
-import type { SqlRow, SqlValue } from "../state-machine.ts";
+import type { SqlValue } from "../state-machine.ts";
 import { log } from "../node/metrics/log-lines.ts";
 import { ClassMachine } from "./class-machine.ts";
 import { ClassObject } from "./class-object.ts";
+import { classStorage } from "./class-storage.ts";
+import { ConstructorSetup } from "./constructor-setup.ts";
+import { deferCalls } from "./deferred-calls.ts";
 import { checksMethods, circumstances, nodeEnvironment } from "./deployment.ts";
 import type { Effect } from "./effect.ts";
 import { effectHost } from "./effect-host.ts";
 import { EffectRunner } from "./effect-runner.ts";
-import { requireClassNames } from "./fence.ts";
 import { forwardedHeader } from "./forward.ts";
 import { guardContext } from "./guarded-context.ts";
 import { liveClients } from "./live-host.ts";
 import type { CommandContext } from "./parts.ts";
 import type { Connection } from "./presence.ts";
-import { ReadCursor } from "./read-cursor.ts";
-import { requireRepeatable } from "./repeatable-sql.ts";
-import { replicas } from "./replicas.ts";
-import {
-  type Clients,
-  isStorageFailure,
-  type ReplicatedClass,
-  type Scope,
-  StorageFailure,
-  tableVersionIn,
-} from "./replicated-class.ts";
-import { readStatement } from "./statement.ts";
-import { createImports, importMethod, importPage, type TablePage } from "./table-import.ts";
+import { replicaOf } from "./replicas.ts";
+import { type Clients, type Code, type ReplicatedClass, type Scope, tableVersionIn } from "./replicated-class.ts";
+import { alarmMethod } from "./schedules.ts";
+import { readStatements } from "./statement.ts";
+import { createImports } from "./table-import.ts";
 
 /** What the static members of a subclass say. */
 interface ClassOptions {
@@ -38,15 +31,9 @@ interface ClassOptions {
   readonly deletes?: readonly string[];
 }
 
-interface Access extends Scope {
-  /** Set when the storage has failed, even if the method caught the error. */
-  failure: StorageFailure | null;
-}
-
 /** What the node needs itself, and what takes its place in a class. */
 const taken = {
   fetch: "onRequest()",
-  alarm: "this.schedule()",
   webSocketMessage: "onMessage()",
   webSocketClose: "this.connected()",
   webSocketError: "this.connected()",
@@ -64,7 +51,10 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   /** The methods that delete more than they write. An object whose storage is nearly full still runs them, and no others. */
   static readonly deletes: readonly string[] = [];
 
-  #access: Access | null = null;
+  #access: Scope | null = null;
+  /** What is wrong with the class. If the constructor threw it, callers would only see nodes that do not respond. */
+  #mistake: Error | null = null;
+  readonly #setup = new ConstructorSetup();
   readonly #nodeEnv: Env;
   readonly #node: ClassObject;
   readonly #effects: EffectRunner;
@@ -72,32 +62,26 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   /** The real storage. */
   readonly #storage: DurableObjectStorage;
   /** A class can keep it: it always reaches the tables of the present call. */
-  readonly #sql: Pick<SqlStorage, "exec"> = {
-    exec: (statement, ...bindings) => {
-      if (this.#access === null && localName.test(statement)) {
-        return this.#storage.sql.exec(statement, ...(bindings as SqlValue[]));
-      }
-      // Tests and inspections read the copy of one node.
-      if (this.#access === null && this.#isBuilt && this.ctx.id.name?.includes("/") === true) {
-        const { writes, changesTables } = readStatement(statement);
-        if (!writes && !changesTables) return this.#storage.sql.exec(statement, ...(bindings as SqlValue[]));
-      }
-      return execute(this.#present(), statement, bindings as SqlValue[]);
-    },
-  };
+  readonly #sql: Pick<SqlStorage, "exec" | "databaseSize">;
   /** Whether the constructor of the class has returned. */
   #isBuilt = false;
 
   constructor(ctx: DurableObjectState, env: Environment) {
     super(ctx, env);
-    for (const [name, instead] of Object.entries(taken)) {
-      if (Reflect.get(this, name) === Reflect.get(Replicated.prototype, name)) continue;
-      throw new TypeError(
-        `Leave out ${name}() in ${this.constructor.name}, because the node needs it. Use ${instead}.`,
-      );
-    }
-    const own = guardContext(ctx, { sql: this.#sql, transactionSync: (work) => this.#present().attempt(work) });
+    const exec = (statement: string, ...bindings: SqlValue[]): unknown => this.#exec(statement, bindings);
+    const size = (): number => this.#storage.sql.databaseSize;
+    this.#sql = {
+      exec: exec as SqlStorage["exec"],
+      get databaseSize() {
+        return size();
+      },
+    };
+    const own = guardContext(
+      ctx,
+      classStorage(this.#sql, () => this.#present()),
+    );
     this.#storage = own.storage;
+    this.#takeEvents(own);
     void Promise.resolve().then(() => (this.#isBuilt = true));
     this.#nodeEnv = nodeEnvironment(ctx.id, env as object);
     this.#node = new ClassObject(ctx, this.#nodeEnv, own, (sql) => {
@@ -109,11 +93,21 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     this.#clients = liveClients(this.#nodeEnv, ctx.id.name ?? "");
   }
 
-  /** Creates the tables of version 1. Do not change it later: use `onMigrate`. */
-  protected abstract onCreate(): void;
+  /**
+   * Creates the tables of version 1. Do not change it later: use `onMigrate`. By default it runs what the constructor has passed
+   * to `blockConcurrencyWhile`, such as a migrator.
+   */
+  protected onCreate(): unknown {
+    return this.#setup.awaits ? this.#setup.runCallbacks(this) : undefined;
+  }
 
-  /** Brings the tables from one version to the next. A new node goes through all versions. */
-  protected onMigrate(_from: number): void {}
+  /**
+   * Brings the tables from one version to the next. A new object goes through all versions. By default it runs what the
+   * constructor has passed to `blockConcurrencyWhile` again.
+   */
+  protected onMigrate(_from: number): unknown {
+    return this.#setup.awaits ? this.#setup.runCallbacks(this) : undefined;
+  }
 
   /**
    * Takes a message that a client has sent over its connection, as a call: once, in order, on all nodes. The client gets what it
@@ -135,10 +129,11 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     if (this.onRequest === undefined) return new Response("This class has no method onRequest().", { status: 501 });
     const [group = ""] = (this.ctx.id.name ?? "").split("/");
     const namespace = this.#nodeEnv.RAFT_NODE as unknown as DurableObjectNamespace<Replicated>;
-    return await this.onRequest(request, replicas(namespace, this.#nodeEnv).get(group) as never);
+    return await this.onRequest(request, replicaOf(namespace, this.#nodeEnv, group) as never);
   }
 
-  override async alarm(): Promise<void> {
+  /** Define it to use `ctx.storage.setAlarm`. It then runs as a call, on one node. */
+  override async alarm(_info?: AlarmInvocationInfo): Promise<void> {
     await this.#node.alarm();
   }
 
@@ -155,10 +150,13 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   }
 
   /** The tables, during a call. */
-  protected get sql(): Pick<SqlStorage, "exec"> {
-    this.#present();
+  protected get sql(): Pick<SqlStorage, "exec" | "databaseSize"> {
+    if (this.#isBuilt) this.#present();
     return this.#sql;
   }
+
+  /** Constructors of plain objects often set it to `ctx.storage.sql`, which it is. */
+  protected set sql(_same: Pick<SqlStorage, "exec" | "databaseSize">) {}
 
   /**
    * Runs a method of this object once at a later time, also if the object rests until then. If the method throws, it has no
@@ -219,10 +217,54 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     return tableVersionIn(access);
   }
 
-  #present(): Access {
+  /** The platform's events belong to the node, whatever methods the class has. */
+  #takeEvents(own: DurableObjectState): void {
+    for (const name of ["alarm", ...(Object.keys(taken) as (keyof typeof taken)[])] as const) {
+      if (!this.#defines(name)) continue;
+      Object.defineProperty(this, name, {
+        value: Reflect.get(Replicated.prototype, name),
+        configurable: true,
+        writable: true,
+      });
+      if (name === "alarm") continue;
+      this.#mistake ??= new TypeError(
+        `Leave out ${name}() in ${this.constructor.name}, because the node needs it. Use ${taken[name]}.`,
+      );
+    }
+    const block = <Result>(callback: () => Promise<Result>): Promise<Result | undefined> => {
+      // A call runs alone anyway.
+      if (this.#access !== null) return callback();
+      if (this.#isBuilt || this.#defines("onCreate")) return own.blockConcurrencyWhile(callback);
+      this.#setup.addCallback(callback);
+      return Promise.resolve(undefined);
+    };
+    Object.defineProperty(this.ctx, "blockConcurrencyWhile", { value: block, configurable: true });
+  }
+
+  #defines(name: string): boolean {
+    return Reflect.get(Object.getPrototypeOf(this) as object, name) !== Reflect.get(Replicated.prototype, name);
+  }
+
+  #exec(statement: string, bindings: readonly SqlValue[]): unknown {
+    if (this.#access === null && localName.test(statement)) return this.#storage.sql.exec(statement, ...bindings);
+    if (this.#access === null && !this.#isBuilt && this.#setup.addStatement(statement)) {
+      return this.#storage.sql.exec("SELECT 1 WHERE 0");
+    }
+    // Tests and inspections read the copy of one node.
+    const isNode = this.#access === null && this.#isBuilt && this.ctx.id.name?.includes("/") === true;
+    if (isNode && readStatements(statement).every(({ kind }) => kind === "read")) {
+      return this.#storage.sql.exec(statement, ...bindings);
+    }
+    return this.#present().sql.exec(statement, ...bindings);
+  }
+
+  #present(): Scope {
     if (this.#access !== null) return this.#access;
     throw new Error(
-      "The tables can be used in onCreate(), onMigrate() and replicated calls only: call this method through replicas().",
+      this.#isBuilt
+        ? "The storage can be used in onCreate(), onMigrate() and replicated calls only: call this method through replicas()."
+        : `The constructor of ${this.constructor.name} runs on every node, so it can't use the storage. ` +
+            "Move that to onCreate(), and read values in the methods that need them.",
     );
   }
 
@@ -242,6 +284,17 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     log({ event, group, node, ...details });
   }
 
+  #alarmCode(): Code {
+    const method = Reflect.get(Object.getPrototypeOf(this) as object, "alarm") as (info: unknown) => unknown;
+    const run = (retryCount: unknown): unknown => {
+      const { schedules } = this.#present().parts;
+      if (schedules.alarmMs === null) schedules.deleteAlarm();
+      if (!this.#defines("alarm")) throw new TypeError("setAlarm() needs a method alarm() in the class.");
+      return method.call(this, { retryCount, isRetry: retryCount !== 0, scheduledTime: Date.now() });
+    };
+    return { run, isAsync: isAsync(method) };
+  }
+
   #asReplicatedClass(): ReplicatedClass {
     const { version = 1, reads = [], deletes = [] } = this.constructor as ClassOptions;
     return {
@@ -249,24 +302,28 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       isRead: (name) => reads.includes(name),
       makesRoom: (name) => deletes.includes(name),
       methodOf: (name) => {
-        if (name === importMethod) return (page) => importPage(this.#recording(name).sql, page as TablePage);
-        const method = isCallable(this, name) ? (this as unknown as Record<string, unknown>)[name] : undefined;
-        return typeof method === "function" ? (...args) => method.apply(this, args) as unknown : undefined;
+        if (name === alarmMethod) return this.#alarmCode();
+        const method: unknown = isCallable(this, name) ? Reflect.get(this, name) : undefined;
+        if (typeof method !== "function") return undefined;
+        return { run: (...args) => method.apply(this, args) as unknown, isAsync: isAsync(method) };
       },
-      create: () => this.onCreate(),
-      migrate: (from) => this.onMigrate(from),
-      use: (scope, work) => {
-        const access: Access = { ...scope, failure: null };
-        this.#access = access;
-        try {
-          return work();
-        } finally {
+      migration: (from) => ({
+        run: () => {
+          this.#setup.runStatements(this.#present().sql);
+          return from === 0 ? this.onCreate() : this.onMigrate(from);
+        },
+        isAsync: this.#setup.awaits || isAsync(Reflect.get(this, from === 0 ? "onCreate" : "onMigrate")),
+      }),
+      mistake: () => this.#mistake,
+      enter: (scope) => {
+        this.#access = scope;
+        const stopDeferring = deferCalls(scope.deferred, this.env as object, [this]);
+        return () => {
+          stopDeferring();
           this.#access = null;
-          // Whatever the method has made of it, the other nodes have another result.
-          // oxlint-disable-next-line eslint/no-unsafe-finally
-          if (access.failure !== null) throw access.failure;
-        }
+        };
       },
+      attemptAsync: (work) => this.#storage.transaction(work),
       checksMethods: checksMethods(this.#nodeEnv),
       clients: this.#clients,
       attempt: (work) => this.#storage.transactionSync(work),
@@ -278,7 +335,10 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   }
 }
 
-const hooks: readonly string[] = ["constructor", "onCreate", "onMigrate", "onRequest"];
+/** Under `wrangler dev` a subclass stores the object's name through its context, at each start (Miniflare 5, 2026-12). */
+const localName = /^(?:CREATE TABLE IF NOT EXISTS|INSERT OR REPLACE INTO) __miniflare_do_name [^;]*$/;
+
+const hooks: readonly string[] = ["constructor", "onCreate", "onMigrate", "onRequest", "alarm", ...Object.keys(taken)];
 
 /** Whether a subclass has defined this method, and not one of the object's own classes. */
 function isCallable(object: Replicated, name: string): boolean {
@@ -286,43 +346,12 @@ function isCallable(object: Replicated, name: string): boolean {
   let owner: unknown = Object.getPrototypeOf(object);
   while (owner !== null && owner !== Replicated.prototype) {
     const found = Object.getOwnPropertyDescriptor(owner, name);
-    if (found !== undefined) return typeof found.value === "function" && !(name in Replicated.prototype);
+    if (found !== undefined) return typeof found.value === "function";
     owner = Object.getPrototypeOf(owner);
   }
   return false;
 }
 
-/** Returns the platform's cursor, as the class of a plain object knows it. */
-function execute<Row extends SqlRow>(
-  access: Access,
-  statement: string,
-  bindings: (SqlValue | Uint8Array)[],
-): SqlStorageCursor<Row> {
-  const { sql, changes } = access;
-  const { writes, changesTables, returnsRows, undoesAll } = readStatement(statement);
-  if (writes) requireClassNames(tokensOf(statement));
-  if (changes !== "tables" && changesTables) {
-    throw new Error("Tables can be changed in onCreate() and onMigrate() only, so that all nodes have the same ones.");
-  }
-  if (undoesAll) throw new Error("ROLLBACK would undo other calls, too. Throw an error to undo this one.");
-  requireRepeatable(statement, bindings);
-  const cursor = orFail(access, () => sql.exec<Row>(statement, ...bindings));
-  if (changes === "nothing" && cursor.rowsWritten > 0) {
-    throw new Error("This method is one of the class's reads, so it may not write.");
-  }
-  const found = cursor as SqlStorageCursor<Row>;
-  // SQLite changes no table while rows are still to be read.
-  return returnsRows || changes === "tables" ? new ReadCursor(found) : found;
+function isAsync(method: unknown): boolean {
+  return Object.prototype.toString.call(method) === "[object AsyncFunction]";
 }
-
-function orFail<Result>(access: Access, work: () => Result): Result {
-  try {
-    return work();
-  } catch (error) {
-    if (isStorageFailure(error)) access.failure = new StorageFailure(String(error), { cause: error });
-    throw error;
-  }
-}
-
-/** Under `wrangler dev` a subclass stores the object's name through its context, at each start (Miniflare 5, 2026-12). */
-const localName = /^(?:CREATE TABLE IF NOT EXISTS|INSERT OR REPLACE INTO) __miniflare_do_name [^;]*$/;

@@ -14,14 +14,16 @@ const outside = {
   fetch: "call other services before, and pass what they answered as an argument",
   setTimeout: "a replicated method ends before anything else happens",
   setInterval: "a replicated method ends before anything else happens",
-  queueMicrotask: "a replicated method ends before anything else happens",
+  setImmediate: "a replicated method ends before anything else happens",
+  scheduler: "a replicated method ends before anything else happens",
+  caches: "use it before or after the call",
+  WebSocket: "reach clients with this.send()",
 } as const;
 
 /**
- * Runs `work`, which must end without waiting. The globals are the real ones again before anything else can run, because
- * this function is synchronous.
+ * Returns the function that ends it. Call that before the next event of the isolate, whose other objects need the real globals.
  */
-export function inSameWorld<Result>({ timeMs, seed }: Moment, work: () => Result): Result {
+export function enterSameWorld({ timeMs, seed }: Moment): () => void {
   const chance = new Chance(seed);
   const undo = [
     replace(globalThis, "Date", dateAt(timeMs)),
@@ -31,18 +33,22 @@ export function inSameWorld<Result>({ timeMs, seed }: Moment, work: () => Result
       if (view !== null) chance.draw(new Uint8Array(view.buffer, view.byteOffset, view.byteLength));
       return view;
     }),
-    ...Object.entries(outside).map(([name, advice]) =>
-      replace(globalThis, name, () => {
-        throw new Error(`${name}() can't be used in a replicated method: ${advice}.`);
-      }),
-    ),
+    ...refusals.map(([name, refuse]) => replace(globalThis, name, refuse)),
   ];
-  try {
-    return work();
-  } finally {
+  return () => {
     for (const restore of undo.toReversed()) restore();
-  }
+  };
 }
+
+const refusals = Object.entries(outside).map(([name, advice]) => {
+  const refuse = function (): never {
+    throw new Error(
+      `${name}${["scheduler", "caches"].includes(name) ? "" : "()"} can't be used in a replicated method: ${advice}.`,
+    );
+  };
+  // These are objects with methods.
+  return [name, ["scheduler", "caches"].includes(name) ? new Proxy({}, { get: refuse }) : refuse] as const;
+});
 
 /** Replaces a property, and returns the function that puts it back. */
 function replace(owner: object, name: string, value: unknown): () => void {

@@ -9,6 +9,16 @@ const methodsPerCommand = 20;
 /** SQLite's rows have at most 2 MB. */
 const maxArgumentBytes = 1_500_000;
 
+/** The name by which the alarm runs. No class can have a method of this name. */
+export const alarmMethod = "#alarm";
+/** The ids of schedules are positive. */
+const alarmId = 0;
+const retryId = -1;
+/** As on the platform (Durable Objects docs, "Alarms"). */
+const alarmRetries = 6;
+const firstRetryMs = 2000;
+const yearMs = 365 * 86_400_000;
+
 type ScheduleRow = { id: number; time_ms: number; method: string; args: ArrayBuffer };
 
 export class Schedules implements Part {
@@ -25,27 +35,44 @@ export class Schedules implements Part {
   add(when: Date | number, method: string, args: readonly unknown[], command: CommandContext): number {
     const inMs = typeof when === "number" ? when : when.getTime() - command.timeMs;
     if (!Number.isFinite(inMs)) throw new TypeError("schedule() takes a valid Date, or milliseconds from now.");
+    if (
+      typeof when === "number" &&
+      when > command.timeMs - yearMs &&
+      when < command.timeMs + 10 * yearMs &&
+      when > 30 * yearMs
+    ) {
+      throw new RangeError(
+        "schedule() takes milliseconds from now, and this number looks like a time. Pass new Date(time).",
+      );
+    }
     const encoded = encodeValue(args, `The arguments of ${method}() contain`);
     if (encoded.length > maxArgumentBytes) {
       throw new RangeError(`The arguments of ${method}() have more than ${maxArgumentBytes} bytes.`);
     }
     const id = command.nextNumber();
-    const waitMs = Math.min(Math.max(0, Math.ceil(inMs)), longestWaitMs);
-    // Timers run by the cluster's time, of which a node's clock knows nothing.
-    this.sql.exec(
-      "INSERT INTO replicated_schedules VALUES (?, ?, ?, ?, ?)",
-      id,
-      command.clusterMs + waitMs,
-      command.timeMs + waitMs,
-      method,
-      encoded,
-    );
+    this.insert(id, inMs, method, encoded, command);
     return id;
   }
 
   /** Returns whether the method was still to run. */
   remove(id: number): boolean {
-    return this.sql.exec("DELETE FROM replicated_schedules WHERE id = ?", id).rowsWritten > 0;
+    return id > 0 && this.sql.exec("DELETE FROM replicated_schedules WHERE id = ?", id).rowsWritten > 0;
+  }
+
+  /** The time of the one alarm; null if it is not set. */
+  get alarmMs(): number | null {
+    const select = "SELECT time_ms FROM replicated_schedules WHERE id = ?";
+    return this.sql.exec<{ time_ms: number }>(select, alarmId).toArray()[0]?.time_ms ?? null;
+  }
+
+  setAlarm(atMs: number, command: CommandContext): void {
+    if (!Number.isFinite(atMs)) throw new TypeError("setAlarm() takes a valid Date, or a time in milliseconds.");
+    this.deleteAlarm();
+    this.insert(alarmId, atMs - command.timeMs, alarmMethod, encodeValue([0], ""), command);
+  }
+
+  deleteAlarm(): void {
+    this.sql.exec("DELETE FROM replicated_schedules WHERE id <= ?", alarmId);
   }
 
   nextTimerMs(): number | null {
@@ -75,9 +102,21 @@ export class Schedules implements Part {
       .toArray();
     if (row === undefined) return;
     const args = decodeValue(new Uint8Array(row.args)) as readonly unknown[];
+    const retries = row.method === alarmMethod ? Number(args[0]) : alarmRetries;
+    // The alarm's method deletes this first, which is undone if it throws.
+    if (retries < alarmRetries) {
+      this.insert(retryId, firstRetryMs * 2 ** retries, alarmMethod, encodeValue([retries + 1], ""), command);
+    }
     command.run(row.method, args, row.time_ms);
+  }
+
+  private insert(id: number, inMs: number, method: string, args: Uint8Array, command: CommandContext): void {
+    const waitMs = Math.min(Math.max(0, Math.ceil(inMs)), longestWaitMs);
+    // Timers run by the cluster's time, of which a node's clock knows nothing.
+    const insert = "INSERT INTO replicated_schedules VALUES (?, ?, ?, ?, ?)";
+    this.sql.exec(insert, id, command.clusterMs + waitMs, command.timeMs + waitMs, method, args);
   }
 }
 
 /** A thousand years, far below 2^53 together with any present time. */
-const longestWaitMs = 1000 * 365 * 86_400_000;
+const longestWaitMs = 1000 * yearMs;

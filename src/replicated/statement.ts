@@ -1,83 +1,81 @@
-/** Reads in the text of SQL what decides whether, and how, other nodes can repeat it. */
+/** Divides the SQL of a class into statements, and tells their kinds apart. */
+
+import { type Token, tokensOf } from "../sql/tokens.ts";
 
 export interface Statement {
-  /** The single statements of the text. */
-  readonly parts: readonly string[];
-  /** The text with spaces for comments, and without what is in quoted names and most literals. */
-  readonly code: string;
-  readonly writes: boolean;
-  readonly changesTables: boolean;
-  /** Whether it writes, and returns rows. */
-  readonly returnsRows: boolean;
-  /** Whether a conflict would undo the whole transaction. */
-  readonly undoesAll: boolean;
-  /** Whether it uses `last_insert_rowid()`, `changes()` or `total_changes()`. */
-  readonly looksBack: boolean;
+  readonly text: string;
+  readonly tokens: readonly Token[];
+  /** `upkeep` changes neither rows nor definitions, such as `ANALYZE`. */
+  readonly kind: "read" | "write" | "define" | "pragma" | "upkeep";
 }
 
-const comment = String.raw`--[^\n]*|/\*[\s\S]*?(?:\*/|$)`;
-const literal = String.raw`'(?:[^']|'')*'|"(?:[^"]|"")*"|${"`[^`]*`"}|\[[^\]]*\]`;
-const skipped = new RegExp(`${comment}|${literal}`, "g");
-/** SQLite takes a name in double quotes for a text if there is no such column. */
-const moment = /^(['"])(?:now|subsec(?:ond)?)\1$/i;
-const format = /^'%[^'();]*'$/;
-const lookBack = /\b(last_insert_rowid|changes|total_changes)\s*\(\s*\)/gi;
-const skippedOrEnd = new RegExp(`${skipped.source}|;`, "g");
-const lookBackOrSkipped = new RegExp(`${skipped.source}|${lookBack.source}`, "gi");
-
-const changesTables = /^(?:CREATE|ALTER|DROP|PRAGMA|ATTACH|DETACH|VACUUM|REINDEX|ANALYZE)\b/i;
-const reads = /^(?:SELECT|VALUES|PRAGMA|EXPLAIN)\b/i;
-const writesWithin = /\b(?:INSERT|UPDATE|DELETE|REPLACE)\b(?!\s*\()/i;
+const kinds = new Map<string, Statement["kind"]>([
+  ["select", "read"],
+  ["values", "read"],
+  ...["insert", "replace", "update", "delete"].map((key) => [key, "write"] as const),
+  ...["create", "alter", "drop"].map((key) => [key, "define"] as const),
+  ["pragma", "pragma"],
+  ["analyze", "upkeep"],
+  ["reindex", "upkeep"],
+]);
 
 /** The texts of a class are few, unless it writes values into them. */
-const known = new Map<string, Statement>();
+const known = new Map<string, readonly Statement[]>();
 const mostKnown = 1000;
 const longestKnown = 2000;
 
-export function readStatement(text: string): Statement {
+/** Returns one statement at least. */
+export function readStatements(text: string): readonly Statement[] {
   const before = known.get(text);
   if (before !== undefined) return before;
-  const found = read(text);
+  const found = divide(text);
   if (known.size >= mostKnown) known.clear();
   if (text.length <= longestKnown) known.set(text, found);
   return found;
 }
 
-/** Replaces what a statement says of earlier ones: after a restart, SQLite has forgotten them. */
-export function withEarlier(text: string, valueOf: (name: string) => number): string {
-  return text.replace(lookBackOrSkipped, (found, name?: string) => (name === undefined ? found : `(${valueOf(name)})`));
-}
-
-function read(text: string): Statement {
-  const code = codeOf(text);
-  const codes = code
-    .split(";")
-    .map((part) => part.trim())
-    .filter((part) => part !== "");
-  const writes = codes.some((part) => !reads.test(part) && (!/^WITH\b/i.test(part) || writesWithin.test(part)));
-  return {
-    code,
+function divide(text: string): readonly Statement[] {
+  const lists: Token[][] = [[]];
+  for (const token of tokensOf(text)) {
+    const list = lists.at(-1) ?? [];
     // A trigger has statements of its own.
-    parts: codes.length < 2 || /\bTRIGGER\b/i.test(code) ? [text] : divide(text),
-    writes,
-    changesTables: codes.some((part) => changesTables.test(part)),
-    returnsRows: writes && /\bRETURNING\b/i.test(code),
-    undoesAll: /\b(?:OR|CONFLICT)\s+ROLLBACK\b/i.test(code),
-    looksBack: code.search(lookBack) >= 0,
-  };
-}
-
-function codeOf(text: string): string {
-  return text.replace(skipped, (found) => {
-    if (/^(?:--|\/\*)/.test(found)) return " ";
-    if (format.test(found)) return found;
-    if (moment.test(found)) return `'${found.slice(1, -1)}'`;
-    return found.startsWith("'") ? "''" : '""';
+    const isOver =
+      token.key === ";" && (!createsTrigger(list) || (list.at(-1)?.key === "end" && list.at(-2)?.key === ";"));
+    if (isOver) lists.push([]);
+    else list.push(token);
+  }
+  const texts = lists.filter((list) => list.length > 0).map((list) => text.slice(list[0]?.start, list.at(-1)?.end));
+  return (texts.length === 0 ? [text] : texts).map((one) => {
+    const tokens = tokensOf(one);
+    return { text: one, tokens, kind: kindOf(tokens) };
   });
 }
 
-function divide(text: string): readonly string[] {
-  const ends = [...text.matchAll(skippedOrEnd)].filter(([found]) => found === ";").map(({ index }) => index);
-  const parts = [...ends, text.length].map((end, at) => text.slice(at === 0 ? 0 : (ends[at - 1] ?? 0) + 1, end));
-  return parts.filter((part) => codeOf(part).trim() !== "");
+export function createsTrigger([first, second, third]: readonly Token[]): boolean {
+  const isTemporary = second?.key === "temp" || second?.key === "temporary";
+  return first?.key === "create" && (isTemporary ? third : second)?.key === "trigger";
+}
+
+/** What is not known here, SQLite or the platform refuses. */
+function kindOf(tokens: readonly Token[]): Statement["kind"] {
+  const first = tokens[0]?.key ?? "";
+  // SQLite carries out a pragma while it compiles it.
+  if (first === "explain") return tokens.slice(0, 4).some(({ key }) => key === "pragma") ? "pragma" : "read";
+  if (first !== "with") return kinds.get(first) ?? "read";
+  const main = tokens.find(({ key, depth }, at) => depth === 0 && tokens[at - 1]?.key === ")" && kinds.has(key));
+  return kinds.get(main?.key ?? "") ?? "read";
+}
+
+const functions = new Set(
+  "random randomblob date time datetime julianday unixepoch strftime timediff changes total_changes last_insert_rowid".split(
+    " ",
+  ),
+);
+const sources = /^(?:current_(?:date|time|timestamp)$|sqlite_|pragma_|raft_watch_schema$)/;
+
+/** Whether SQL names anything by which it might do something else on another node: the clock, chance, or the node's past. */
+export function mayVary(tokens: readonly Token[]): boolean {
+  return tokens.some(({ kind, value }, at) => {
+    return kind !== "other" && (sources.test(value) || (functions.has(value) && tokens[at + 1]?.key === "("));
+  });
 }

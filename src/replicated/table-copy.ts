@@ -1,26 +1,27 @@
 /** Copies the tables of a plain object while it serves, range by range, and then again what has changed. */
 
-import type { Sql, SqlValue } from "../state-machine.ts";
-import { quoted, rangeOf, type TablePage } from "./table-import.ts";
-import { encodeValue } from "./values.ts";
+import { countingTables, isVirtual, machineTables, readSequences } from "../node/snapshot/definitions.ts";
+import { encodePage } from "../node/snapshot/page-codec.ts";
+import { quoted, readSchema, readShape, type TableShape, toRead } from "../node/snapshot/table-shape.ts";
+import { type Exact, joined, readExact } from "../sql/exact.ts";
+import type { Sql } from "../state-machine.ts";
+import { orderedBy, rangeOf, type TablePage } from "./table-import.ts";
+import { optionOf } from "./watched-schema.ts";
+
+type Row = readonly Exact[];
 
 /** A part of a table as it was sent. */
 interface Range {
-  readonly table: Table;
-  readonly after: readonly SqlValue[] | null;
-  readonly upTo: readonly SqlValue[] | null;
-  /** Of its rows. Null if it was not sent yet. */
+  readonly table: TableShape;
+  readonly after: Row | null;
+  readonly upTo: Row | null;
+  /** Of its page. Null if it was not sent yet. */
   readonly digest: string | null;
-}
-
-interface Table {
-  readonly name: string;
-  readonly key: readonly string[];
-  readonly columns: readonly string[];
 }
 
 /** A page has one row at least, and a row has 2 MB at most. */
 const pageBytes = 200_000;
+const pageRows = 5000;
 /** Other calls come in between after this much was read. */
 const breakAfterBytes = 2_000_000;
 
@@ -29,6 +30,7 @@ export class TableCopy {
   private readonly copy: number;
   private readonly send: (page: TablePage) => Promise<void>;
   private ranges: readonly Range[];
+  private readonly counting: readonly string[];
 
   /**
    * @param copy a number that is larger than that of all earlier copies
@@ -38,7 +40,8 @@ export class TableCopy {
     this.sql = sql;
     this.copy = copy;
     this.send = send;
-    this.ranges = tablesOf(sql).map((table) => ({ table, after: null, upTo: null, digest: null }));
+    this.ranges = tablesOf(sql).map(whole);
+    this.counting = countingTables(readSchema(sql));
   }
 
   /** Sends what has changed since the last call, and returns the number of pages. The first call sends everything. */
@@ -52,13 +55,15 @@ export class TableCopy {
         const { rows, bytes, last } = this.read(table, after, before.upTo);
         isOver = last === null;
         const upTo = last ?? before.upTo;
-        const digest = digestOf(rows);
+        const page = this.pageOf(table, after, upTo, rows);
+        const digest = digestOf(page);
         const isSame = after === before.after && isOver && digest === before.digest;
         if (!isSame) sent += 1;
-        if (!isSame && !(await this.sendRange(table, after, upTo, rows))) {
+        const again = isSame ? null : await this.sendRange(table, page);
+        if (again !== null) {
           const isOther = (range: Range): boolean => range.table !== table;
           ranges = ranges.filter(isOther);
-          open = [{ table, after: null, upTo: null, digest: null }, ...open.filter(isOther)];
+          open = [whole(again), ...open.filter(isOther)];
           break;
         }
         ranges.push({ table, after, upTo, digest });
@@ -73,77 +78,89 @@ export class TableCopy {
     return sent;
   }
 
-  /**
-   * Returns false if the table has to be sent again from its beginning: a row has a unique value that an old row of a later range
-   * still has there.
-   */
-  private async sendRange(
-    { name, key, columns }: Table,
-    after: Range["after"],
-    upTo: Range["upTo"],
-    rows: readonly (readonly SqlValue[])[],
-  ): Promise<boolean> {
-    const page = { copy: this.copy, table: name, key, columns };
+  /** Returns the table in the form in which it has to be sent again from its beginning, or null. */
+  private async sendRange(table: TableShape, page: TablePage): Promise<TableShape | null> {
     try {
-      await this.send({ ...page, after, upTo, rows });
-      return true;
+      await this.send(page);
+      return null;
     } catch (error) {
+      const hasRowids = table.hasHiddenKey && String(error).includes(`has no column ${table.key[0]}.`);
+      if (hasRowids) return byPrimaryKey(this.sql, table, error);
       if (!String(error).includes("UNIQUE constraint failed")) throw error;
-      await this.send({ ...page, after: null, upTo: null, rows: [] });
-      return false;
+      // A row has a unique value that an old row of a later range still has there.
+      await this.send(this.pageOf(table, null, null, []));
+      return table;
     }
+  }
+
+  private pageOf(
+    { name, key, columns }: TableShape,
+    after: Row | null,
+    upTo: Row | null,
+    rows: readonly Row[],
+  ): TablePage {
+    const bounds = [after, upTo].map((bound) => ({ table: "", columns: key, rows: bound === null ? [] : [bound] }));
+    const exact = encodePage([...bounds, { table: "", columns, rows }], pageBytes);
+    const page = { copy: this.copy, table: name, key, columns, exact };
+    if (upTo !== null || !this.counting.includes(name)) return page;
+    return { ...page, sequence: readSequences(this.sql, [name]).get(name) ?? null };
   }
 
   /** Reads rows in the order of their keys. `last` is the key of the last one if there are more. */
   private read(
-    { name, key, columns }: Table,
-    after: Range["after"],
-    upTo: Range["upTo"],
-  ): { readonly rows: SqlValue[][]; readonly bytes: number; readonly last: readonly SqlValue[] | null } {
-    const { condition, values } = rangeOf(key, after, upTo);
-    const order = key.map(quoted).join(", ");
-    const list = columns.map(quoted).join(", ");
-    const rows: SqlValue[][] = [];
-    let bytes = 0;
-    for (const row of this.sql.exec(`SELECT ${list} FROM ${quoted(name)} ${condition} ORDER BY ${order}`, ...values)) {
-      const last = rows.at(-1);
-      if (bytes >= pageBytes && last !== undefined) {
-        return { rows, bytes, last: key.map((column) => last[columns.indexOf(column)] ?? null) };
-      }
-      const read = columns.map((column) => row[column] ?? null);
-      rows.push(read);
-      bytes += read.reduce<number>((sum, value) => sum + sizeOf(value), 0);
+    table: TableShape,
+    after: Row | null,
+    upTo: Row | null,
+  ): { readonly rows: readonly Row[]; readonly bytes: number; readonly last: Row | null } {
+    const { name, key, collations, columns } = table;
+    const { condition, values } = rangeOf(table, after, upTo);
+    const source = `FROM ${quoted(name)} ${condition} ORDER BY ${key.map((column, at) => quoted(column) + (collations[at] ?? "")).join(", ")} LIMIT ?`;
+    const size = joined(
+      columns.map((column) => `ifnull(octet_length(${quoted(column)}), 0)`),
+      "+",
+    );
+    const sizes = this.sql
+      .exec<{ size: number }>(`SELECT ${size} AS size ${source}`, ...values, pageRows + 1)
+      .toArray();
+    let [count, bytes] = [0, 0];
+    for (; count < Math.min(sizes.length, pageRows) && bytes < pageBytes; count += 1) {
+      bytes += (sizes[count]?.size ?? 0) + 5 * columns.length;
     }
-    return { rows, bytes, last: null };
+    const rows = readExact(this.sql, toRead(table, columns), source, [...values, count]);
+    return { rows, bytes, last: count < sizes.length ? (rows.at(-1)?.slice(0, key.length) ?? null) : null };
   }
 }
 
-/** All tables of the object's own. Throws for one without a primary key, which a replicated object can't have. */
-function tablesOf(sql: Sql): readonly Table[] {
-  const names = sql.exec<{ name: string }>(
-    `SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\'
-      AND name NOT LIKE '\\_cf\\_%' ESCAPE '\\' ORDER BY name`,
-  );
-  return names.toArray().map(({ name }) => {
-    const columns = sql.exec<{ name: string; pk: number }>("SELECT name, pk FROM pragma_table_info(?)", name).toArray();
-    const key = columns.filter(({ pk }) => pk > 0).toSorted((one, other) => one.pk - other.pk);
-    if (key.length === 0) throw new Error(`The table ${name} has no primary key, which replicated objects need.`);
-    return { name, key: key.map((column) => column.name), columns: columns.map((column) => column.name) };
-  });
+function whole(table: TableShape): Range {
+  return { table, after: null, upTo: null, digest: null };
 }
 
-function sizeOf(value: SqlValue): number {
-  if (typeof value === "string") return value.length;
-  return value instanceof ArrayBuffer ? value.byteLength : 8;
+/** All tables of the object's own. A replicated object derives its full-text indexes from them. */
+function tablesOf(sql: Sql): readonly TableShape[] {
+  const virtual = readSchema(sql).find((entry) => isVirtual(entry) && (optionOf(entry, "content") ?? "") === "");
+  if (virtual !== undefined) {
+    throw new Error(`The virtual table ${virtual.name} has rows of its own, which can't be moved.`);
+  }
+  return machineTables(sql).map((name) => readShape(sql, name));
+}
+
+/** For a table that an earlier release has created without rowids. Throws `error` if it has no primary key. */
+function byPrimaryKey(sql: Sql, table: TableShape, error: unknown): TableShape {
+  const select = "SELECT name FROM pragma_table_info(?) WHERE pk > 0 ORDER BY pk";
+  const key = sql
+    .exec<{ name: string }>(select, table.name)
+    .toArray()
+    .map(({ name }) => name);
+  if (key.length === 0) throw error;
+  return { ...orderedBy(table, key), hasHiddenKey: false, columns: [...new Set([...key, ...table.columns.slice(1)])] };
 }
 
 /** Two hashes of 32 bits (FNV-1a), which begin with different numbers. */
-function digestOf(rows: readonly (readonly SqlValue[])[]): string {
-  const bytes = encodeValue(rows, "");
+function digestOf({ exact: bytes = new Uint8Array(0), sequence }: TablePage): string {
   let [one, other] = [0x811c_9dc5, 0x0f1e_2d3c];
   for (const byte of bytes) {
     one = Math.imul(one ^ byte, 0x0100_0193);
     other = Math.imul(other ^ byte, 0x85eb_ca6b) ^ (other >>> 15);
   }
-  return `${bytes.length} ${one >>> 0} ${other >>> 0}`;
+  return `${bytes.length} ${one >>> 0} ${other >>> 0} ${sequence}`;
 }

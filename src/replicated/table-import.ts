@@ -1,27 +1,40 @@
-/** Takes rows of a plain object's tables into a replicated one, a range of keys at a time. */
+/** Takes rows of another object's tables into a replicated one, a range of keys at a time. */
 
-import type { Sql, SqlValue } from "../state-machine.ts";
+import { settingSequence } from "../node/snapshot/definitions.ts";
+import { decodePage } from "../node/snapshot/page-codec.ts";
+import { compareKey, quoted, type TableShape, toRead } from "../node/snapshot/table-shape.ts";
+import { type Exact, readExact } from "../sql/exact.ts";
+import type { Value } from "../sql/insert-rows.ts";
+import type { Sql } from "../state-machine.ts";
+import { changeOf } from "./recorder.ts";
+import type { RowCapture } from "./row-capture.ts";
 
 /** The name by which a copy calls `importPage`. No class can have a method of this name. */
 export const importMethod = "#import";
+
+type Row = readonly Exact[];
 
 /** The present rows of a table, from one key to another. */
 export interface TablePage {
   /** Grows from one copy to the next. */
   readonly copy: number;
   readonly table: string;
-  /** The columns of the primary key. */
+  /** The columns by which the rows are ordered. */
   readonly key: readonly string[];
-  /** The range begins behind this key. Null: at the first one. */
-  readonly after: readonly SqlValue[] | null;
-  /** The range ends with this key. Null: with the last one. */
-  readonly upTo: readonly SqlValue[] | null;
   readonly columns: readonly string[];
-  readonly rows: readonly (readonly SqlValue[])[];
+  /** The range begins behind this key. Null: at the first one. */
+  readonly after?: Row | null;
+  /** The range ends with this key. Null: with the last one. */
+  readonly upTo?: Row | null;
+  readonly rows?: readonly Row[];
+  /**
+   * These three as blocks of a snapshot's page, in their place. Earlier releases send only them, and fail on a page without
+   * them: they would change some values.
+   */
+  readonly exact?: Uint8Array;
+  /** The digits of the last rowid that the table has handed out, if it has `AUTOINCREMENT`. */
+  readonly sequence?: string | null;
 }
-
-/** The most parameters of a statement in a Durable Object (Durable Objects docs, "Limits"). */
-const maxParameters = 100;
 
 /** Every node has this table, because snapshots hold all of them. */
 export function createImports(sql: Sql): void {
@@ -30,22 +43,35 @@ export function createImports(sql: Sql): void {
   );
 }
 
-/** Replaces the rows of the range. */
-export function importPage(sql: Sql, { copy, table, key, after, upTo, columns, rows }: TablePage): void {
+/**
+ * Replaces the rows of the range. The triggers and foreign keys of the class do not see it.
+ *
+ * @param sql is recorded
+ */
+export function importPage(sql: Sql, capture: RowCapture, page: TablePage): void {
+  const { copy, table: name, key, columns, sequence } = page;
   requireLatest(sql, copy);
-  const known = sql.exec<{ name: string }>("SELECT name FROM pragma_table_info(?)", table).toArray();
-  if (known.length === 0) throw new Error(`The replicated class has no table ${table}. Create it in onCreate().`);
-  const missing = columns.find((column) => !known.some(({ name }) => name === column));
-  if (missing !== undefined) throw new Error(`The table ${table} of the replicated class has no column ${missing}.`);
-  const { condition, values } = rangeOf(key, after, upTo);
-  sql.exec(`DELETE FROM ${quoted(table)} ${condition}`, ...values);
-  const insert = `INSERT INTO ${quoted(table)} (${columns.map(quoted).join(", ")}) VALUES `;
-  const row = `(${columns.map(() => "?").join(", ")})`;
-  const perStatement = Math.max(1, Math.floor(maxParameters / columns.length));
-  for (let at = 0; at < rows.length; at += perStatement) {
-    const some = rows.slice(at, at + perStatement);
-    sql.exec(insert + some.map(() => row).join(", "), ...some.flat());
-  }
+  const { tables, counting } = capture.watch();
+  const table = tables.find((one) => one.name === name);
+  if (table === undefined) throw new Error(`The replicated class has no table ${name}. Create it in onCreate().`);
+  const missing = columns.find((column) => !table.columns.includes(column));
+  if (missing !== undefined) throw new Error(`The table ${name} of the replicated class has no column ${missing}.`);
+  const { after, upTo, rows } = contentOf(page);
+  const range = rangeOf(orderedBy(table, key), after, upTo);
+  const deleted = readExact(sql, toRead(table, table.key), `FROM ${quoted(name)} ${range.condition}`, range.values);
+  const counts = sequence !== undefined && counting.includes(name) && /^-?\d+$/.test(sequence ?? "0");
+  const more = counts ? settingSequence(name, sequence).map((statement) => changeOf(statement)) : [];
+  capture.edit({ table, deleted, columns, inserted: [...rows], updated: [] }, more);
+}
+
+function contentOf({ after = null, upTo = null, rows = [], exact }: TablePage): {
+  after: Row | null;
+  upTo: Row | null;
+  rows: readonly Row[];
+} {
+  if (exact === undefined) return { after, upTo, rows };
+  const [first, last, all] = decodePage(exact);
+  return { after: first?.rows[0] ?? null, upTo: last?.rows[0] ?? null, rows: all?.rows ?? [] };
 }
 
 /** A page that was on its way when its copy was given up must not replace a newer one. */
@@ -55,22 +81,21 @@ function requireLatest(sql: Sql, copy: number): void {
   if (latest?.copy !== copy) sql.exec("INSERT OR REPLACE INTO replicated_imports VALUES (1, ?)", copy);
 }
 
-/** The condition for the keys behind `after`, up to `upTo`. */
-export function rangeOf(
-  key: readonly string[],
-  after: readonly SqlValue[] | null,
-  upTo: readonly SqlValue[] | null,
-): { readonly condition: string; readonly values: readonly SqlValue[] } {
-  const columns = `(${key.map(quoted).join(", ")})`;
-  const parameters = `(${key.map(() => "?").join(", ")})`;
-  const conditions = [
-    ...(after === null ? [] : [`${columns} > ${parameters}`]),
-    ...(upTo === null ? [] : [`${columns} <= ${parameters}`]),
-  ];
-  const condition = conditions.length === 0 ? "" : `WHERE ${conditions.join(" AND ")}`;
-  return { condition, values: [...(after ?? []), ...(upTo ?? [])] };
+/** The same table, ordered by these columns. */
+export function orderedBy(shape: TableShape, key: readonly string[]): TableShape {
+  return key.join() === shape.key.join() ? shape : { ...shape, key, collations: key.map(() => "") };
 }
 
-export function quoted(name: string): string {
-  return `"${name.replaceAll('"', '""')}"`;
+/** The condition for the keys behind `after`, up to `upTo`. */
+export function rangeOf(
+  shape: TableShape,
+  after: Row | null,
+  upTo: Row | null,
+): { readonly condition: string; readonly values: readonly Value[] } {
+  const values: Value[] = [];
+  const conditions = [
+    ...(after === null ? [] : [compareKey(shape, ">", after, values)]),
+    ...(upTo === null ? [] : [compareKey(shape, "<=", upTo, values)]),
+  ];
+  return { condition: conditions.length === 0 ? "" : `WHERE ${conditions.join(" AND ")}`, values };
 }

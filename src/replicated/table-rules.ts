@@ -1,104 +1,127 @@
-/** Lets a class create only tables that all nodes can copy, and whose rows all read in the same order. */
+/** Refuses tables that not every node could keep, before they reach the log. */
 
-import { readShape } from "../node/snapshot/table-shape.ts";
-import { unrepeatableIn } from "./repeatable-sql.ts";
+import { DefinedSnapshots } from "../node/snapshot/defined-snapshots.ts";
+import { isVirtual } from "../node/snapshot/definitions.ts";
+import { listed, quoted } from "../node/snapshot/table-shape.ts";
+import { simpleConfiguration } from "../raft/configuration.ts";
+import { folded, tokensOf } from "../sql/tokens.ts";
 import type { Sql } from "../state-machine.ts";
-import type { ReplicatedClass } from "./replicated-class.ts";
-import { readStatement } from "./statement.ts";
+import { isStorageFailure } from "./replicated-class.ts";
+import type { RowCapture } from "./row-capture.ts";
+import type { Statement } from "./statement.ts";
+import type { Runner } from "./steps.ts";
+import { optionOf, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
 
-/**
- * Returns the database for a class that creates its tables.
- *
- * SQLite numbers the rows of most tables by itself, and reads them in this order if a statement asks for no other. A node that
- * got its rows as a snapshot would have other numbers. So each new table is made without these numbers: then the order is that
- * of the primary key.
- */
-export function withOrderedTables(sql: Sql, attempt: ReplicatedClass["attempt"]): Sql {
-  return {
-    exec: (given, ...bindings) => {
-      const { code, parts } = readStatement(given);
-      if (!/\bCREATE\s+TABLE\b/i.test(code)) return sql.exec(given, ...bindings);
-      // Bindings belong to the last one.
-      for (const part of parts.slice(0, -1)) sql.exec(ordered(part, sql, attempt)).toArray();
-      return sql.exec(ordered(parts.at(-1) ?? given, sql, attempt), ...bindings);
-    },
-  };
-}
-
-/** Returns the statement with which the same table gets no numbers. */
-function ordered(statement: string, sql: Sql, attempt: ReplicatedClass["attempt"]): string {
-  if (!/^\s*CREATE\s+TABLE\b/i.test(readStatement(statement).code)) return statement;
-  const known = sql.exec<{ name: string }>(selectTables).toArray();
-  let result = statement;
-  const undo = new Error("undo");
-  try {
-    // SQLite itself says what the text means. Dropping the table would fail while any rows are still to be read.
-    attempt(() => {
-      sql.exec(statement);
-      const tables = sql.exec<{ name: string; wr: number; text: string }>(selectTables).toArray();
-      const created = tables.find(({ name }) => !known.some((table) => table.name === name));
-      if (created?.wr === 0 && hasKeyOfItsOwn(sql, created.name)) {
-        const options = /\bSTRICT\s*$/i.test(created.text) ? "," : "";
-        result = `${created.text}${options} WITHOUT ROWID`;
-      }
-      throw undo;
-    });
-  } catch (error) {
-    if (error !== undo) throw error;
-  }
-  return result;
-}
-
-const selectTables = `SELECT t.name, t.wr, s.sql AS text FROM pragma_table_list AS t JOIN sqlite_schema AS s USING (name)
-  WHERE t.schema = 'main' AND s.type = 'table'`;
-
-/** With an `INTEGER PRIMARY KEY`, the numbers of the rows are the key. */
-function hasKeyOfItsOwn(sql: Sql, table: string): boolean {
-  return sql.exec("SELECT 1 FROM pragma_index_list(?) WHERE origin = 'pk'", table).toArray().length > 0;
-}
+/** All objects of a class have the same definitions, so an isolate rehearses them once. */
+const rehearsed = new Set<string>();
+const mostRehearsed = 100;
+/** Of larger tables only the first rows are copied. */
+const rehearsedBytes = 1_000_000;
 
 /** Call it after the class has created or changed its tables. Throws an error that says what to change. */
-export function requireCopies(sql: Sql, tables: readonly string[]): void {
-  refuseOthers(sql);
-  for (const table of tables) requireCopy(sql, table);
-}
-
-function requireCopy(sql: Sql, table: string): void {
-  const { definition } = shapeOf(sql, table);
-  if (/\bAUTOINCREMENT\b/i.test(definition)) {
-    throw new Error(
-      `Leave out AUTOINCREMENT in the table ${table}: not all nodes remember the numbers of deleted rows.`,
-    );
-  }
-  if (sql.exec("SELECT 1 FROM pragma_foreign_key_list(?)", table).toArray().length > 0) {
-    throw new Error(`Leave out the foreign keys of the table ${table}: rows are copied to other nodes table by table.`);
-  }
-  refuseDefaults(sql, table);
-}
-
-function refuseDefaults(sql: Sql, table: string): void {
-  const select = "SELECT name, dflt_value AS text FROM pragma_table_xinfo(?) WHERE dflt_value IS NOT NULL";
-  for (const { name, text } of sql.exec<{ name: string; text: string }>(select, table).toArray()) {
-    const found = unrepeatableIn(text);
-    if (found === undefined) continue;
-    throw new Error(
-      `Leave out the default of ${name} in the table ${table}: ${found} is something else on each node. ` +
-        "Pass the value, such as new Date().toISOString(), to each INSERT.",
-    );
-  }
-}
-
-function shapeOf(sql: Sql, table: string): ReturnType<typeof readShape> {
+export function requireCopies(sql: Sql, capture: RowCapture, runner: Runner): void {
+  const schema = capture.watch();
+  const definitions = schema.entries.map((entry) => entry.sql).join(";");
+  if (rehearsed.has(definitions)) return;
+  for (const table of schema.tables) refuseVaryingChecks(table);
   try {
-    return readShape(sql, table);
+    runner.undone(() => rehearse(sql, schema));
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
-    throw new Error(`The table ${table} can't be copied to other nodes: ${reason}.`, { cause: error });
+    if (isStorageFailure(error)) throw error;
+    throw new Error(`The tables can't be copied to other nodes: ${String(error)}`, { cause: error });
+  }
+  if (rehearsed.size >= mostRehearsed) rehearsed.clear();
+  rehearsed.add(definitions);
+}
+
+/** Sends a real snapshot from this node to itself. */
+function rehearse(sql: Sql, { tables }: WatchedSchema): void {
+  const store = new DefinedSnapshots(sql);
+  const snapshot = { index: 0, term: 0, timeMs: 0, configuration: simpleConfiguration([]) };
+  store.openCut(
+    "",
+    "",
+    snapshot,
+    tables.map(({ name }) => name),
+  );
+  // SQLite compiles triggers and foreign keys only with a statement that needs them.
+  for (const { name, key, columns } of tables) {
+    const [table, column] = [quoted(name), listed(columns.slice(-1))];
+    sql.exec(`INSERT INTO ${table} (${column}) SELECT NULL WHERE 0`);
+    sql.exec(`UPDATE ${table} SET (${listed(key)}) = (${listed(key)}) WHERE 0`);
+    sql.exec(`DELETE FROM ${table} WHERE 0`);
+  }
+  store.beginStaging("", snapshot);
+  const page = store.readCut(rehearsedBytes);
+  store.stage(page, 0);
+  if (page.done) store.installStaging();
+}
+
+/** Throws an error for a virtual table that a node could not derive from an ordinary one. */
+export function requireContent({ entries, tables }: WatchedSchema): void {
+  for (const entry of entries.filter(isVirtual)) {
+    const isSearch = tokensOf(entry.sql).some(({ value }, at, all) => value === "fts5" && all[at - 1]?.key === "using");
+    if (isSearch && tables.some(({ name }) => folded(name) === optionOf(entry, "content"))) continue;
+    throw new Error(
+      `The virtual table ${entry.name} can't be copied to other nodes. Only FTS5 can, as an index of an ordinary table: ` +
+        "USING fts5(…, content = 'table').",
+    );
   }
 }
 
-function refuseOthers(sql: Sql): void {
-  const others = `SELECT type, name FROM sqlite_schema WHERE type IN ('view', 'trigger') AND name NOT LIKE 'raft\\_%' ESCAPE '\\'`;
-  const [found] = sql.exec<{ type: string; name: string }>(others).toArray();
-  if (found !== undefined) throw new Error(`A ${found.type} such as ${found.name} can't be copied to other nodes.`);
+/** Each node checks a row again when it stores it. SQLite itself refuses `'now'` there. */
+function refuseVaryingChecks({ name, definition }: WatchedTable): void {
+  let checkDepth = Number.POSITIVE_INFINITY;
+  for (const [at, { key, value, depth }] of tokensOf(definition).entries()) {
+    if (key === ")" && depth === checkDepth) checkDepth = Number.POSITIVE_INFINITY;
+    if (key === "check") checkDepth = depth;
+    const isCall =
+      /^(?:random(?:blob)?|(?:total_)?changes|last_insert_rowid)$/.test(value) &&
+      tokensOf(definition)[at + 1]?.key === "(";
+    if (depth > checkDepth && (isCall || /^current_(?:date|time|timestamp)$/.test(key))) {
+      throw new Error(
+        `Leave out ${value} in the check of the table ${name}: it could fail on another node. Use a trigger.`,
+      );
+    }
+  }
+}
+
+/**
+ * Changes a definition for a group in which nodes of earlier releases remain. Their snapshots have no rowids, so a table with a
+ * primary key of its own gets none.
+ */
+export function withoutRowids(statement: Statement, sql: Sql, runner: Runner): Statement {
+  const { text, tokens } = statement;
+  const options = tokens.slice(tokens.findLastIndex(({ key }) => key === ")") + 1);
+  if (tokens[0]?.key !== "create" || tokens[1]?.key !== "table" || options.some(({ key }) => key === "without")) {
+    return statement;
+  }
+  const count = (): number => {
+    const select =
+      "SELECT 1 FROM sqlite_schema AS s, pragma_index_list(s.name) AS i WHERE s.type = 'table' AND i.origin = 'pk'";
+    return sql.exec(select).toArray().length;
+  };
+  const before = count();
+  const hasOwnKey = runner.undone(() => {
+    sql.exec(text);
+    return count() > before;
+  });
+  return hasOwnKey ? { ...statement, text: `${text}${options.length > 0 ? "," : ""} WITHOUT ROWID` } : statement;
+}
+
+/** Throws an error for tables that nodes of earlier releases can't keep. */
+export function requirePortable({ tables, entries, hasReactions, counting }: WatchedSchema): void {
+  const isPortable = (table: WatchedTable): boolean =>
+    !table.hasHiddenKey &&
+    table.varyingDefaults.length === 0 &&
+    table.conflicts.every((conflict) => !/\(SELECT |COLLATE "(?!BINARY)/.test(conflict));
+  if (
+    !hasReactions &&
+    counting.length === 0 &&
+    entries.every(({ type }) => type !== "view") &&
+    tables.every(isPortable)
+  ) {
+    return;
+  }
+  throw new Error("These tables need this release of durable-raft on every node. Call again when the deploy is over.");
 }

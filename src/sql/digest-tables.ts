@@ -1,6 +1,7 @@
 /** Computes the digest of a state machine's tables, a part at a time. */
 
 import type { DigestPart, Sql, SqlRow, SqlValue } from "../state-machine.ts";
+import { joined } from "./exact.ts";
 import { RowHash } from "./row-hash.ts";
 
 /** Adds what else belongs to some rows of a table. */
@@ -86,7 +87,7 @@ function readRows(
   const begins = values.length === 0 ? "1" : compared(key, skipped === 0 ? ">" : ">=", values);
   const source = `FROM ${quoted(table)} WHERE ${begins} ORDER BY ${listed(key)} LIMIT ? OFFSET ?`;
   const limit = Math.ceil(maxWork);
-  const measure = `SELECT json_group_array(size) AS sizes FROM (SELECT ${columns.map(sizeOf).join(" + ")} AS size ${source})`;
+  const measure = `SELECT json_group_array(size) AS sizes FROM (SELECT ${joined(columns.map(sizeOf), "+")} AS size ${source})`;
   const [measured] = sql.exec<{ sizes: string }>(measure, ...values, limit, skipped).toArray();
   const sizes = JSON.parse(measured?.sizes ?? "[]") as readonly number[];
   let [count, work] = [0, 0];

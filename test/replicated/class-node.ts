@@ -22,8 +22,10 @@ export abstract class TestClass {
     return this.scope.sql;
   }
 
-  abstract create(): void;
-  migrate(_from: number): void {}
+  abstract create(): unknown;
+  migrate(_from: number): unknown {
+    return undefined;
+  }
 }
 
 export interface ClassOptions {
@@ -67,14 +69,16 @@ export class ClassNode {
       makesRoom: (name) => deletes.includes(name),
       methodOf: (name) => {
         const method: unknown = Reflect.get(instance, name);
-        return typeof method === "function" ? (...args) => method.apply(instance, args) as unknown : undefined;
+        if (typeof method !== "function") return undefined;
+        return { run: (...args) => method.apply(instance, args) as unknown, isAsync: false };
       },
-      create: () => instance.create(),
-      migrate: (from) => instance.migrate(from),
-      use: (scope, work) => {
+      migration: (from) => ({ run: () => (from === 0 ? instance.create() : instance.migrate(from)), isAsync: false }),
+      mistake: () => null,
+      enter: (scope) => {
         instance.scope = scope;
-        return work();
+        return () => undefined;
       },
+      attemptAsync: () => Promise.reject(new Error("only workerd has such transactions")),
       attempt: (work) => this.attempt(work),
       circumstances: () => ({ timeMs: this.nowMs, seed: new Uint8Array(seedBytes).fill(this.index % 256), hosts: [] }),
       makeEffects: () => {},
@@ -89,7 +93,7 @@ export class ClassNode {
   /** Runs the command as the leader of a group, and applies its effects here and on `others`. */
   apply(
     command: Uint8Array,
-    { timeMs = 0, rules = this.object.version }: Partial<CommittedCommand> = {},
+    { timeMs = 0, rules = this.machine.rules }: Partial<CommittedCommand> = {},
     others: readonly ClassNode[] = [],
   ): CallResult {
     const [entries = []] = this.machine.prepare([command], { index: this.index + 1, timeMs, most: 100, rules });
@@ -129,7 +133,7 @@ export class ClassNode {
 
   /** All rows of all tables. */
   get state(): unknown {
-    return this.machine.tables.map((table) => [table, this.sql.exec(`SELECT * FROM ${table}`).toArray()]);
+    return this.machine.tables.map((table) => [table, this.sql.exec(`SELECT * FROM "${table}"`).toArray()]);
   }
 
   private attempt<Result>(work: () => Result): Result {

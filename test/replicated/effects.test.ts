@@ -151,7 +151,7 @@ test("refuses what can't be an effect", () => {
     });
   };
   refused({}, "one of the fields");
-  refused({ object: "CART", name: "a/b", call: "add" }, "name of an object");
+  refused({ object: "CART", name: 7, call: "add" }, "name of an object");
   refused({ fetch: "https://example.com/" }, "RAFT_EFFECT_HOSTS");
   refused({ ...message("a"), withinMs: 8 * 24 * hourMs }, "withinMs");
   refused({ ...message("a".repeat(1_000_001)) }, "more than 1000000 bytes");

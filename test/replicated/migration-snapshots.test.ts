@@ -54,18 +54,20 @@ function deployed(node: ClassNode, version: number): ClassMachine {
   return new ClassMachine(node.sql, { ...node.object, version });
 }
 
-/** What the node proposes as the leader of members that all know these rules. */
-function proposed(machine: ClassMachine, command: Uint8Array, rules: number): readonly CommittedCommand[] {
-  const [entries = []] = machine.prepare([command], { index: 100, timeMs: 0, most: 8, rules });
+/** What the node proposes as the leader of members that all have code of this version. */
+function proposed(machine: ClassMachine, command: Uint8Array, version: number): readonly CommittedCommand[] {
+  const [entries = []] = machine.prepare([command], { index: 100, timeMs: 0, most: 8, rules: 5 + version });
   return entries.map((entry, at) => ({ index: 100 + at, term: 1, timeMs: 0, command: entry }));
 }
 
-function migration(machine: ClassMachine, rules: number): readonly CommittedCommand[] {
-  return proposed(machine, machine.timerCommand(), rules);
+function migration(machine: ClassMachine, version: number): readonly CommittedCommand[] {
+  return proposed(machine, machine.timerCommand(), version);
 }
 
 function schemaOf({ sql }: ClassNode): unknown {
-  return sql.exec("SELECT type, name, tbl_name FROM sqlite_schema ORDER BY name").toArray();
+  return sql
+    .exec("SELECT type, name, tbl_name FROM sqlite_schema WHERE name NOT GLOB 'raft_watch_on_*' ORDER BY name")
+    .toArray();
 }
 
 test("a node that has missed migrations gets the tables of the others", () => {
@@ -94,6 +96,6 @@ test.each([2, 3])(
 
 test("the machine says before which commands it changes its tables", () => {
   const machine = deployed(nodeWithRows(1), 3);
-  const commands = [migration(machine, 1), migration(machine, 2), proposed(machine, write("add", "d"), 2)];
+  const commands = [migration(machine, 1), migration(machine, 2), proposed(machine, write("add", "d"), 1)];
   expect(commands.map((entries) => machine.changesTables(entries))).toEqual([false, true, false]);
 });

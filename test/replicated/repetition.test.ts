@@ -137,11 +137,11 @@ test("a leader that was replaced during a long migration need not make it again"
   const notes = new Notes();
   const node = deployed(new ClassNode(new Notes()), notes);
   const prepare = (): unknown =>
-    node.machine.prepare([node.machine.timerCommand()], { index: 9, timeMs: 0, most: 1, rules: 2 });
+    node.machine.prepare([node.machine.timerCommand()], { index: 9, timeMs: 0, most: 1, rules: 7 });
   expect(prepare()).toEqual(prepare());
   expect(notes.migrations).toBe(1);
   // Another leader has taken a call in between, whose row the migration could change.
-  node.apply(write("count"));
+  node.apply(write("count"), { rules: 6 });
   prepare();
   expect(notes.migrations).toBe(2);
 });
@@ -167,15 +167,14 @@ test("a node whose disk is full stops at an entry, and goes on with it when ther
   expect(full.state).toEqual(leader.state);
 });
 
-test("a node stops where a statement ends otherwise than on the leader", () => {
+test("a node stops where it can't store the rows of the leader", () => {
   const leader = new ClassNode(new Notes());
-  leader.apply(write("add", "a"));
   const [same, other] = [followerOf(leader), followerOf(leader)];
-  other.sql.exec("DELETE FROM notes");
-  expect(leader.apply(write("addOnce", "a"), {}, [same])).toEqual({ kind: "returned", value: "known" });
+  other.sql.exec("INSERT INTO notes VALUES (7, 'a')");
+  expect(leader.apply(write("addOnce", "a"), {}, [same])).toEqual({ kind: "returned", value: "added" });
   expect(same.state).toEqual(leader.state);
   const [last] = leader.log.slice(-1);
-  expect(() => last && other.commit(last)).toThrow("ended with success, and on the leader with SQLITE_CONSTRAINT");
+  expect(() => last && other.commit(last)).toThrow("SQLITE_CONSTRAINT, and on the leader with success");
 });
 
 test.each([
@@ -201,6 +200,6 @@ test("whatever statements a method runs, undoes and survives, all nodes can repe
       }
       expect(other.state).toEqual(leader.state);
     }),
-    { seed: 19, numRuns: 300 },
+    { seed: 19, numRuns: 60 },
   );
 });

@@ -3,10 +3,16 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { TableCopy } from "../../src/replicated/table-copy.ts";
-import { createImports, importPage, type TablePage } from "../../src/replicated/table-import.ts";
+import { createImports, importMethod, importPage, type TablePage } from "../../src/replicated/table-import.ts";
+import { Recorder } from "../../src/replicated/recorder.ts";
+import { RowCapture } from "../../src/replicated/row-capture.ts";
 import { decodeValue, encodeValue } from "../../src/replicated/values.ts";
 import type { Sql } from "../../src/state-machine.ts";
+import { Random } from "../sim/random.ts";
 import { NodeSql } from "../support/node-sql.ts";
+import { ClassNode, TestClass, write } from "./class-node.ts";
+import { exactRows } from "./copies.ts";
+import { drawStatement, ordinarySchema } from "./ordinary-sql.ts";
 
 const create = (sql: Sql): void => {
   sql.exec("CREATE TABLE items (b TEXT, a INTEGER, text TEXT, bytes BLOB, number REAL, PRIMARY KEY (a, b))");
@@ -17,6 +23,10 @@ const content = (sql: Sql): unknown => [
   sql.exec('SELECT * FROM "odd ""name" ORDER BY id').toArray(),
 ];
 
+function take(sql: NodeSql, page: TablePage): void {
+  sql.transaction(() => importPage(sql, new RowCapture(sql, new Recorder()), page));
+}
+
 /** A plain object's database, the replicated one, and the copy between them. `meanwhile` runs before each page. */
 function pair(meanwhile: (plain: Sql) => void = () => {}) {
   const [plain, replicated] = [new NodeSql(), new NodeSql()];
@@ -26,7 +36,7 @@ function pair(meanwhile: (plain: Sql) => void = () => {}) {
   const copy = new TableCopy(plain, 1, (page) => {
     meanwhile(plain);
     pages.push(page);
-    importPage(replicated, decodeValue(encodeValue(page, "")) as TablePage);
+    take(replicated, decodeValue(encodeValue(page, "")) as TablePage);
     return Promise.resolve();
   });
   return { plain, replicated, copy, pages };
@@ -95,11 +105,50 @@ test("a page of an earlier copy is refused, and so are tables that the class lac
   const { plain, replicated, copy } = pair();
   await copy.update();
   const page = { copy: 0, table: "items", key: ["a", "b"], after: null, upTo: null, columns: ["a", "b"], rows: [] };
-  expect(() => importPage(replicated, page)).toThrow("A later copy");
-  expect(() => importPage(replicated, { ...page, copy: 1, columns: ["c"] })).toThrow("no column c");
+  expect(() => take(replicated, page)).toThrow("A later copy");
+  expect(() => take(replicated, { ...page, copy: 1, columns: ["c"] })).toThrow("no column c");
   plain.exec("CREATE TABLE more (id INTEGER PRIMARY KEY)");
-  const send = (sent: TablePage): Promise<void> => Promise.resolve(importPage(replicated, sent));
+  const send = (sent: TablePage): Promise<void> => Promise.resolve(take(replicated, sent));
   await expect(new TableCopy(plain, 2, send).update()).rejects.toThrow("no table more");
-  plain.exec("CREATE TABLE keyless (text TEXT)");
-  expect(() => new TableCopy(plain, 3, send)).toThrow("keyless has no primary key");
 });
+
+test("a table that an earlier release has created without rowids gets its rows by their primary key", async () => {
+  const { plain, replicated, copy } = pair();
+  replicated.exec("DROP TABLE items");
+  replicated.exec(
+    "CREATE TABLE items (b TEXT, a INTEGER, text TEXT, bytes BLOB, number REAL, PRIMARY KEY (a, b)) WITHOUT ROWID",
+  );
+  for (let a = 500; a > 0; a -= 1) put(plain, a, "x", "t".repeat(1000));
+  await copy.update();
+  expect(content(replicated)).toEqual(content(plain));
+});
+
+test.each([1, 2, 3])(
+  "all that SQLite can store moves exactly, past triggers and foreign keys: seed %i",
+  async (seed) => {
+    class Target extends TestClass {
+      create(): void {
+        for (const statement of ordinarySchema) this.sql.exec(statement);
+      }
+    }
+    const [plain, node, random] = [new NodeSql(), new ClassNode(new Target()), new Random(seed)];
+    for (const statement of ordinarySchema) plain.exec(statement);
+    createImports(node.sql);
+    const copy = new TableCopy(plain, 1, (page) => {
+      const result = node.apply(write(importMethod, page));
+      if (result.kind === "threw") throw result.error;
+      return Promise.resolve();
+    });
+    for (let round = 0; round < 3; round += 1) {
+      for (let count = 0; count < 80; count += 1) {
+        try {
+          plain.exec(drawStatement((most) => random.below(most)));
+        } catch {
+          // Many violate a constraint.
+        }
+      }
+      await copy.update();
+      expect(exactRows(node.sql)).toEqual(exactRows(plain));
+    }
+  },
+);

@@ -3,11 +3,20 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { Chance } from "../../src/replicated/chance.ts";
-import { inSameWorld } from "../../src/replicated/same-world.ts";
+import { enterSameWorld, type Moment } from "../../src/replicated/same-world.ts";
 import { decodeValue, encodeValue } from "../../src/replicated/values.ts";
 
 /** Newer than the types of this project. */
 const { Float16Array } = globalThis as unknown as { readonly Float16Array: Float32ArrayConstructor };
+function inSameWorld<Result>(moment: Moment, work: () => Result): Result {
+  const leave = enterSameWorld(moment);
+  try {
+    return work();
+  } finally {
+    leave();
+  }
+}
+
 const copy = (value: unknown): unknown => decodeValue(encodeValue(value, "It is"));
 
 describe("a copy", () => {

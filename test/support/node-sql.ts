@@ -1,6 +1,6 @@
 /** Implements `Sql` with the SQLite of Node.js, for tests outside workerd. */
 
-import { DatabaseSync, type StatementSync } from "node:sqlite";
+import { DatabaseSync, type SQLInputValue, type StatementSync } from "node:sqlite";
 import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../src/state-machine.ts";
 
 /** SQLite's default. */
@@ -83,7 +83,7 @@ export class NodeSql implements Sql {
     const values = bindings.map((value) => (value instanceof ArrayBuffer ? new Uint8Array(value) : value));
     const isRead = text.startsWith("SELECT");
     const before = isRead ? 0 : this.totalChanges();
-    const rows = statement.all(...values).map((row) => rowOf(row) as Row);
+    const rows = allRows(statement, values, isRead).map((row) => rowOf(row) as Row);
     return new Cursor(rows, isRead ? 0 : this.totalChanges() - before);
   }
 
@@ -96,8 +96,10 @@ export class NodeSql implements Sql {
     const known = this.statements.get(text);
     if (known !== undefined) return known;
     // `prepare` would silently ignore all statements after the first. Statements inside a trigger are allowed.
-    const isTrigger = text.startsWith("CREATE TRIGGER");
-    if (!isTrigger && /;\s*\S/.test(text)) throw new Error(`only one statement at a time: ${text}`);
+    const isTrigger = /^CREATE TRIGGER/i.test(text);
+    if (!isTrigger && /;\s*\S/.test(text.replaceAll(/'[^']*'/g, ""))) {
+      throw new Error(`only one statement at a time: ${text}`);
+    }
     const statement = this.database.prepare(text);
     this.statements.set(text, statement);
     return statement;
@@ -130,12 +132,28 @@ class Cursor<Row extends SqlRow> implements SqlCursor<Row> {
   }
 }
 
+/** The platform rounds integers that a number can't hold, and Node.js throws. */
+function allRows(
+  statement: StatementSync,
+  values: readonly SQLInputValue[],
+  isRead: boolean,
+): Record<string, unknown>[] {
+  try {
+    return statement.all(...values);
+  } catch (error) {
+    if (!isRead || (error as { code?: string }).code !== "ERR_OUT_OF_RANGE") throw error;
+    statement.setReadBigInts(true);
+    return statement.all(...values);
+  }
+}
+
 function rowOf(row: Record<string, unknown>): SqlRow {
   return Object.fromEntries(Object.entries(row).map(([name, value]) => [name, valueOf(value)]));
 }
 
 function valueOf(value: unknown): SqlValue {
   if (value instanceof Uint8Array) return new Uint8Array(value).buffer;
+  if (typeof value === "bigint") return Number(value);
   if (value === null || typeof value === "string" || typeof value === "number") return value;
   throw new Error(`not a value of SqlStorage: ${typeof value}`);
 }

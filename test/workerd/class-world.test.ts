@@ -1,8 +1,12 @@
 /** Tests what the code of a replicated class can reach: chance, time, the storage and the outside. */
 
 import { abortAllDurableObjects, reset, runInDurableObject } from "cloudflare:test";
+import { env as bindings } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
+import { groupOf } from "../../src/replicated/object-names.ts";
 import { type Kept, LAB, lab } from "./lab.ts";
+
+const { GATE } = bindings as unknown as { readonly GATE: DurableObjectNamespace };
 
 afterEach(() => reset());
 
@@ -75,4 +79,85 @@ test("what a constructor keeps of its context is replicated or refused", async (
     await expect(onNode("DELETE FROM t")).rejects.toThrow("through replicas()");
     await expect.poll(() => onNode("SELECT id FROM t"), { timeout: 10_000 }).toEqual([[1], [2]]);
   }
+});
+
+test("a method that waits for the outside is refused, and nothing has left", async () => {
+  const [object, other] = [lab("waits", ""), lab("waited-for", "CREATE TABLE t (a)")];
+  const ways: ((kept: Kept) => unknown)[] = [
+    () => fetch("http://localhost/"),
+    () => scheduler.wait(1),
+    () => new Promise(() => undefined),
+    () => other.exec("INSERT INTO t VALUES (1)"),
+    ({ env }) => (env["LAB"] as typeof LAB).getByName("waited-for/n1").run(0),
+  ];
+  for (const way of ways) {
+    const called = object.wait(async (kept) => {
+      await kept.storage.put("half", 1);
+      await way(kept);
+    });
+    await expect(called).rejects.toThrow("replicated method");
+  }
+  expect([await object.read(({ storage }) => storage.get("half")), await other.exec("SELECT * FROM t")]).toEqual([
+    undefined,
+    [],
+  ]);
+});
+
+test("a call of a binding happens once, and only if its method has taken effect", async () => {
+  const object = lab("bindings", "");
+  const seen: string[] = [];
+  const call = (name: string): Promise<unknown> =>
+    object.run(({ env }) => {
+      const stub = (env["LAB"] as typeof LAB).getByName("bindings/n1");
+      void stub.fetch("http://node/").then(() => seen.push(name));
+      if (name === "throws") throw new Error("no");
+    });
+  await expect(call("throws")).rejects.toThrow("no");
+  for (const name of ["one", "two"]) await call(name);
+  await expect.poll(() => seen).toEqual(["one", "two"]);
+});
+
+test("values are stored and listed as in a plain object", async () => {
+  const use = async ({ storage }: Pick<Kept, "storage">): Promise<unknown> => {
+    await storage.put({ a: 1, "b:1": new Date(0), "b:2": [2], "b:😀": "x", c: null });
+    storage.kv.put("b;", 3);
+    const lists = [
+      {},
+      { prefix: "b:" },
+      { start: "b:2", limit: 2 },
+      { startAfter: "a", end: "b:2" },
+      { reverse: true, limit: 1 },
+    ];
+    const listed = lists.map((options) => [...storage.kv.list(options)]);
+    return [
+      listed,
+      await storage.get(["c", "x", "a"]),
+      await storage.delete(["a", "x"]),
+      await storage.get("a"),
+      await storage.list(),
+    ];
+  };
+  const plain = await runInDurableObject(GATE.getByName("values"), (_, state) => use(state));
+  expect(await lab("values", "").wait(use)).toEqual(plain);
+});
+
+test("there is one alarm, which moves, and is tried again if it throws", async () => {
+  const object = lab("alarm", "");
+  const atMs = Date.now() + 3_600_000;
+  await object.run(({ storage }) => void storage.setAlarm(Date.now() + 100_000));
+  await object.run(({ storage }) => void storage.setAlarm(atMs));
+  expect(await object.read(({ storage }) => storage.getAlarm())).toBe(atMs);
+  await object.wait(({ storage }) => Promise.all([storage.put("fails", 0), storage.setAlarm(0)]));
+  const look = (): Promise<unknown> =>
+    object.wait(({ storage }) => Promise.all([storage.get("rings"), storage.getAlarm()]));
+  await expect.poll(look, { timeout: 15_000, interval: 300 }).toEqual([[1], null]);
+  expect(await object.exec("SELECT count(*) FROM replicated_schedules")).toEqual([[0]]);
+});
+
+test("any text is the name of an object of its own", async () => {
+  const names = ["ann@example.com", "", "a/n1", "\ud800", "\ud801"];
+  const objects = [...names, await groupOf("")].map((name) => lab(name, ""));
+  await Promise.all(objects.map((object, at) => object.run(({ storage }) => storage.kv.put("at", at))));
+  const found = await Promise.all(objects.map((object) => object.read(({ storage }) => storage.kv.get("at"))));
+  expect(found).toEqual([0, 1, 2, 3, 4, 5]);
 });

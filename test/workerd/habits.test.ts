@@ -3,7 +3,6 @@
 import { reset, runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
-import { Replicated } from "../../src/replicated/replicated.ts";
 import { replicas } from "../../src/replicated/replicas.ts";
 import { definitions, type Habits, habits } from "./habits.ts";
 
@@ -35,19 +34,7 @@ test.each(Object.keys(habits))("methods %s", async (habit) => {
   }
 });
 
-test("a class says at once that it has left a method in the way of its node", async () => {
-  class Left extends Replicated {
-    protected override onCreate(): void {}
-    override alarm(): Promise<void> {
-      return Promise.resolve();
-    }
-  }
-  await runInDurableObject(GATE.getByName("left"), (_, state) => {
-    expect(() => new Left(state, env)).toThrow("Leave out alarm() in Left");
-  });
-});
-
 test("no method writes past the log", async () => {
   const replicated = replicas(HABITS, { ...env, RAFT_PROFILE: "laptop" }).get("h2");
-  await expect(replicated.put()).rejects.toThrow("ctx.storage.put can't be used in a replicated object");
+  await expect(replicated.deleteAll()).rejects.toThrow("ctx.storage.deleteAll can't be used in a replicated object");
 });

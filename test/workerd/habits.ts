@@ -64,6 +64,14 @@ export const habits: Readonly<Record<string, (storage: Storage) => unknown>> = {
   "name columns like errors of the storage": ({ sql }) => {
     return caught(() => sql.exec('INSERT INTO items ("disk is full") VALUES (1)'));
   },
+  "count the rows that a statement has written": ({ sql }) => {
+    const statements = [
+      "INSERT INTO items (name) VALUES ('a'), ('b')",
+      "UPDATE items SET value = 1",
+      "DELETE FROM items WHERE id = 9",
+    ];
+    return statements.map((statement) => [sql.exec(statement).rowsWritten, sql.exec("SELECT changes() AS n").one()]);
+  },
   "refuse what is no JSON": ({ sql }) => {
     return caught(() => sql.exec("INSERT INTO tags SELECT json_extract(?, '$.a'), 1", "no JSON"));
   },
@@ -78,7 +86,7 @@ export class Habits extends Replicated {
     return habits[habit]?.(this.ctx.storage);
   }
 
-  put(): void {
-    void this.ctx.storage.put("key", 1);
+  deleteAll(): void {
+    void this.ctx.storage.deleteAll();
   }
 }

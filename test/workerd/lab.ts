@@ -27,8 +27,8 @@ export class Lab extends Replicated {
     this.#kept = { ctx, storage: ctx.storage, sql: ctx.storage.sql, env };
   }
 
-  protected override onCreate(): void {
-    return creations.get(this.ctx.id.name?.split("/")[0] ?? "")?.(this.#kept) as undefined;
+  protected override onCreate(): unknown {
+    return creations.get(this.ctx.id.name?.split("/")[0] ?? "")?.(this.#kept);
   }
 
   run(work: number): unknown {
@@ -37,6 +37,16 @@ export class Lab extends Replicated {
 
   read(work: number): unknown {
     return this.run(work);
+  }
+
+  async wait(work: number): Promise<unknown> {
+    return await this.run(work);
+  }
+
+  override async alarm(info?: AlarmInvocationInfo): Promise<void> {
+    const { storage } = this.ctx;
+    if ((await storage.get("fails")) === info?.retryCount) throw new Error("not yet");
+    await storage.put("rings", [...((await storage.get<unknown[]>("rings")) ?? []), info?.retryCount]);
   }
 
   later(work: number): void {
@@ -49,6 +59,8 @@ export const { LAB } = bindings as unknown as { readonly LAB: DurableObjectNames
 export interface LabObject {
   readonly stub: Replica<Lab>;
   run(work: Work): Promise<unknown>;
+  /** Runs it in an async method. */
+  wait(work: Work): Promise<unknown>;
   read(work: Work): Promise<unknown>;
   later(work: Work): Promise<void>;
   /** Runs SQL as a call, and returns its rows as lists. */
@@ -57,12 +69,13 @@ export interface LabObject {
 
 /** @param create the code of `onCreate`, or its SQL */
 export function lab(name: string, create: string | Work): LabObject {
-  creations.set(name, typeof create === "string" ? ({ sql }) => void sql.exec(create) : create);
+  creations.set(name, typeof create === "string" ? ({ sql }) => void (create !== "" && sql.exec(create)) : create);
   const stub = replicas(LAB, { ...bindings, RAFT_PROFILE: "laptop" }).get(name);
   const run = (work: Work): Promise<unknown> => stub.run(works.push(work) - 1);
   return {
     stub,
     run,
+    wait: (work) => stub.wait(works.push(work) - 1),
     read: (work) => stub.read(works.push(work) - 1),
     later: (work) => stub.later(works.push(work) - 1),
     exec: (statement, ...values) => run(({ sql }) => [...sql.exec(statement, ...values).raw()]),

@@ -28,7 +28,7 @@ test("a statement can return rows that its method does not read", async () => {
   for (const sku of ["a", "b", "c"]) await cart.add(sku);
   expect(await cart.clear()).toBe("a");
   expect(await cart.items()).toEqual(new Map([["after", 1]]));
-  expect(await cart.restock()).toBe("a");
+  expect(await cart.restock()).toBe("after");
   expect(await cart.items()).toEqual(new Map([["after", 1]]));
 });
 

@@ -3,6 +3,13 @@
 import { assert } from "../../raft/assert.ts";
 import type { Snapshot } from "../../raft/message.ts";
 import type { Sql } from "../../state-machine.ts";
+import {
+  type Definition,
+  dropDefinitions,
+  parentsFirst,
+  readDefinitions,
+  withoutForeignKeyChecks,
+} from "./definitions.ts";
 import { decodePage, type RowBlock } from "./page-codec.ts";
 import {
   ForeignPageError,
@@ -12,37 +19,22 @@ import {
   type Staging,
 } from "./snapshot-store.ts";
 import { SqlSnapshots } from "./sql-snapshots.ts";
-import { quoted, readShape } from "./table-shape.ts";
-import { TableStaging } from "./table-staging.ts";
+import { dropAll, quoted } from "./table-shape.ts";
+import { hasForeignKeys, stagedPrefix, TableStaging } from "./table-staging.ts";
 
 /** The first table of each snapshot. */
 const definitionsTable = "snapshot_definitions";
-
-interface Definition {
-  readonly table: string;
-  /** The text after the name in `CREATE TABLE`. */
-  readonly definition: string;
-  /** The statements that create its indexes. */
-  readonly indexes: readonly string[];
-}
-
-/** The tables of the state machine: all but those of the node. */
-export function machineTables(sql: Sql): readonly string[] {
-  const names = sql.exec<{ name: string }>(
-    `SELECT name FROM sqlite_schema WHERE type = 'table' AND name <> '${definitionsTable}'
-      AND name NOT LIKE 'raft\\_%' ESCAPE '\\' AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' AND name NOT LIKE '\\_cf\\_%' ESCAPE '\\'
-      ORDER BY name`,
-  );
-  return names.toArray().map(({ name }) => name);
-}
 
 export class DefinedSnapshots implements SnapshotStore {
   private readonly sql: Sql;
   /** Sends the rows. */
   private readonly rows: SqlSnapshots;
   private readonly stagings: TableStaging;
+  private readonly transaction: (work: () => void) => void;
 
-  constructor(sql: Sql) {
+  /** @param transaction runs work in a transaction, in which alone SQLite defers the checks of foreign keys */
+  constructor(sql: Sql, transaction = (work: () => void): void => work()) {
+    this.transaction = transaction;
     this.sql = sql;
     this.rows = new SqlSnapshots(sql);
     this.stagings = new TableStaging(sql);
@@ -56,10 +48,10 @@ export class DefinedSnapshots implements SnapshotStore {
     const { sql } = this;
     this.closeCut();
     sql.exec(
-      `CREATE TABLE ${definitionsTable} (name TEXT PRIMARY KEY, definition TEXT NOT NULL, indexes TEXT NOT NULL)`,
+      `CREATE TABLE ${definitionsTable} (name TEXT PRIMARY KEY, definition TEXT NOT NULL, indexes TEXT NOT NULL)
+        WITHOUT ROWID`,
     );
-    for (const table of tables) {
-      const { definition, indexes } = readShape(sql, table);
+    for (const { table, definition, indexes } of readDefinitions(sql, tables)) {
       sql.exec(`INSERT INTO ${definitionsTable} VALUES (?, ?, ?)`, table, definition, JSON.stringify(indexes));
     }
     this.rows.openCut(id, peer, snapshot, [definitionsTable, ...tables]);
@@ -88,12 +80,14 @@ export class DefinedSnapshots implements SnapshotStore {
   }
 
   stage({ bytes, done }: Page, checksum: number): void {
-    const staged = this.staged();
-    for (const block of decodePage(bytes)) {
-      if (block.table === definitionsTable) staged.push(...this.define(block));
-      else if (staged.some(({ table }) => table === block.table)) this.stagings.insert(block);
-      else throw new ForeignPageError(`the snapshot does not define the table ${block.table}`);
-    }
+    const blocks = decodePage(bytes);
+    const added = blocks.filter(({ table }) => table === definitionsTable).flatMap(definitionsIn);
+    const staged = [...this.staged(), ...added];
+    const ofTables = blocks.filter(({ table }) => table !== definitionsTable);
+    const unknown = ofTables.find((block) => !staged.some(({ table }) => table === block.table));
+    if (unknown !== undefined) throw new ForeignPageError(`the snapshot does not define the table ${unknown.table}`);
+    for (const { table, definition } of added) this.stagings.create(table, definition);
+    for (const block of ofTables) this.stagings.insert(block);
     this.sql.exec(
       "UPDATE raft_staging SET sequence = sequence + 1, checksum = ?, complete = ?, tables = ?",
       checksum,
@@ -107,13 +101,26 @@ export class DefinedSnapshots implements SnapshotStore {
     assert(this.staging()?.complete === true, "the received snapshot is not complete");
     // The outgoing snapshot belongs to the replaced state.
     this.closeCut();
-    for (const table of machineTables(sql)) sql.exec(`DROP TABLE ${quoted(table)}`);
-    for (const { table, indexes } of this.staged()) this.stagings.install(table, indexes);
+    const staged = this.staged();
+    const children = parentsFirst(staged).filter(({ definition }) => hasForeignKeys(definition));
+    const statements = staged.flatMap(({ indexes }) => indexes);
+    // A foreign key can refer to a unique index, and triggers must not see the rows arrive.
+    const isIndex = (statement: string): boolean => /^CREATE (?:UNIQUE )?INDEX\b/.test(statement);
+    const replace = (): void => {
+      dropDefinitions(sql);
+      for (const { table, definition } of staged) if (!hasForeignKeys(definition)) this.stagings.rename(table);
+      for (const { table, definition } of children) sql.exec(`CREATE TABLE ${quoted(table)} ${definition}`);
+      for (const statement of statements.filter(isIndex)) sql.exec(statement);
+      for (const { table } of children) this.stagings.fill(table);
+    };
+    this.transaction(() => withoutForeignKeyChecks(sql, replace));
+    for (const statement of statements) if (!isIndex(statement)) sql.exec(statement);
     sql.exec("DELETE FROM raft_staging");
   }
 
   discardStaging(): void {
-    for (const { table } of this.staged()) this.stagings.drop(table);
+    // A page that has failed can have left tables that are not listed.
+    dropAll(this.sql, [stagedPrefix]);
     this.sql.exec("DELETE FROM raft_staging");
   }
 
@@ -122,12 +129,11 @@ export class DefinedSnapshots implements SnapshotStore {
     const [row] = this.sql.exec<{ tables: string }>("SELECT tables FROM raft_staging").toArray();
     return JSON.parse(row?.tables ?? "[]") as Definition[];
   }
+}
 
-  private define({ rows }: RowBlock): readonly Definition[] {
-    return rows.map((row): Definition => {
-      const [table = "", definition = "", indexes = "[]"] = row as readonly string[];
-      this.stagings.create(table, definition);
-      return { table, definition, indexes: JSON.parse(indexes) as readonly string[] };
-    });
-  }
+function definitionsIn({ rows }: RowBlock): readonly Definition[] {
+  return rows.map((row) => {
+    const [table = "", definition = "", indexes = "[]"] = row as readonly string[];
+    return { table, definition, indexes: JSON.parse(indexes) as readonly string[] };
+  });
 }

@@ -27,6 +27,9 @@ const parts = [
 ];
 const ofParts = new RegExp(`^replicated_(?:${parts.join("|")})$`, "i");
 
+/** The triggers with which a replicated object notes and repeats changes begin with this. */
+export const triggerPrefix = "raft_watch_on_";
+
 /** Whether a name is not part of the replicated state. */
 export function isLocalName(name: string): boolean {
   return local.test(name);
@@ -35,4 +38,16 @@ export function isLocalName(name: string): boolean {
 /** Whether a class must leave the table, index, view or trigger with this name alone. */
 export function isOwnName(name: string): boolean {
   return local.test(name) || ofParts.test(name);
+}
+
+/** The same in SQL. */
+export function isOwnNameIn(column: string): string {
+  const names = [
+    ...nodeTables.map((name) => `raft_${name}`),
+    ...parts.map((name) => `replicated_${name}`),
+    "snapshot_definitions",
+  ];
+  const prefixes = [...derived.map((name) => `raft_${name}_`), "_cf_", "__cf_", "__miniflare_"];
+  const patterns = prefixes.map((prefix) => `${column} GLOB '${prefix}*'`);
+  return `(${column} IN (${names.map((name) => `'${name}'`).join(", ")}) OR ${patterns.join(" OR ")})`;
 }

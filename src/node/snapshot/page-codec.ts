@@ -2,19 +2,20 @@
 
 import { ByteReader, MalformedError } from "../../bytes/reader.ts";
 import { ByteWriter } from "../../bytes/writer.ts";
-import type { SqlValue } from "../../state-machine.ts";
+import { type Exact, RawText } from "../../sql/exact.ts";
 
 /** Rows of one table, with their values in the order of `columns`. */
 export interface RowBlock {
   readonly table: string;
   readonly columns: readonly string[];
-  readonly rows: readonly (readonly (SqlValue | Uint8Array)[])[];
+  readonly rows: readonly (readonly Exact[])[];
 }
 
 /** Incremented with every change that an older node could not read. */
 const pageVersion = 1;
-// Tags never change: during a deploy, peers may run older or newer code.
-const tag = { null: 0, number: 1, text: 2, blob: 3 } as const;
+// Tags never change: during a deploy, peers may run older or newer code. Earlier releases refuse a page with the
+// last two, whose values they would change.
+const tag = { null: 0, number: 1, text: 2, blob: 3, integer: 4, rawText: 5 } as const;
 
 /** @param sizeBytes the approximate size of the page */
 export function encodePage(blocks: readonly RowBlock[], sizeBytes: number): Uint8Array<ArrayBuffer> {
@@ -45,19 +46,21 @@ function readBlock(reader: ByteReader): RowBlock {
   if (columns.length === 0 || count * columns.length > reader.remaining) {
     throw new MalformedError("more rows than bytes");
   }
-  const rows: (SqlValue | Uint8Array)[][] = [];
+  const rows: Exact[][] = [];
   for (let at = 0; at < count; at += 1) rows.push(columns.map(() => readValue(reader)));
   return { table, columns, rows };
 }
 
-function writeValue(writer: ByteWriter, value: SqlValue | Uint8Array): void {
+function writeValue(writer: ByteWriter, value: Exact): void {
   if (value === null) writer.u8(tag.null);
   else if (typeof value === "number") writer.u8(tag.number).f64(value);
   else if (typeof value === "string") writer.u8(tag.text).text(value);
+  else if (typeof value === "bigint") writer.u8(tag.integer).i64(value);
+  else if (value instanceof RawText) writer.u8(tag.rawText).bytes(value.bytes);
   else writer.u8(tag.blob).bytes(value instanceof Uint8Array ? value : new Uint8Array(value));
 }
 
-function readValue(reader: ByteReader): SqlValue | Uint8Array {
+function readValue(reader: ByteReader): Exact {
   const kind = reader.u8();
   switch (kind) {
     case tag.null:
@@ -68,6 +71,10 @@ function readValue(reader: ByteReader): SqlValue | Uint8Array {
       return reader.text();
     case tag.blob:
       return reader.bytes();
+    case tag.integer:
+      return reader.i64();
+    case tag.rawText:
+      return new RawText(reader.bytes());
     default:
       throw new MalformedError(`unknown kind of value: ${kind}`);
   }

@@ -1,6 +1,7 @@
 /** Stores the outgoing and the incoming snapshot in SQLite, with one row for the progress of each. */
 
-import type { Sql, SqlRow, SqlValue } from "../../state-machine.ts";
+import type { Exact } from "../../sql/exact.ts";
+import type { Sql, SqlRow } from "../../state-machine.ts";
 import { assert } from "../../raft/assert.ts";
 import type { Snapshot } from "../../raft/message.ts";
 import { encodePage, type RowBlock } from "./page-codec.ts";
@@ -11,8 +12,8 @@ import {
   type SnapshotStore,
   type Staging,
 } from "./snapshot-store.ts";
-import { TableCut } from "./table-cut.ts";
-import { readShape } from "./table-shape.ts";
+import { cutPrefixes, TableCut } from "./table-cut.ts";
+import { dropAll, readShape } from "./table-shape.ts";
 import { TableStaging } from "./table-staging.ts";
 
 interface SnapshotRow extends SqlRow {
@@ -38,7 +39,7 @@ interface StagingRow extends SnapshotRow {
 interface PageEnd {
   readonly position: number;
   /** The last row of that table on the page; null if the page has none. */
-  readonly row: readonly SqlValue[] | null;
+  readonly row: readonly Exact[] | null;
 }
 
 export class SqlSnapshots implements SnapshotStore {
@@ -58,6 +59,16 @@ export class SqlSnapshots implements SnapshotStore {
       tables TEXT NOT NULL, sequence INTEGER NOT NULL, checksum INTEGER NOT NULL`;
     sql.exec(`CREATE TABLE IF NOT EXISTS raft_cut (${columns}, peer TEXT NOT NULL, position INTEGER NOT NULL)`);
     sql.exec(`CREATE TABLE IF NOT EXISTS raft_staging (${columns}, complete INTEGER NOT NULL)`);
+    const row = this.cutRow();
+    // The transfer of an earlier release begins anew.
+    if (
+      row !== null &&
+      !tablesOf(row)
+        .slice(row.position)
+        .every((table) => this.tableCut(table).fits)
+    ) {
+      this.closeCut();
+    }
   }
 
   cut(): OutgoingSnapshot | null {
@@ -115,7 +126,7 @@ export class SqlSnapshots implements SnapshotStore {
     this.readEnd = null;
     const row = this.cutRow();
     if (row === null) return;
-    for (const table of tablesOf(row).slice(row.position)) this.tableCut(table).close();
+    dropAll(this.sql, cutPrefixes);
     this.cuts.clear();
     this.sql.exec("DELETE FROM raft_cut");
     this.opened = null;

@@ -1,15 +1,26 @@
-/** Reads one table as it was at a certain moment, in the order of its primary key, while it continues to change. */
+/** Reads one table as it was at a certain moment, in the order of its key, while it continues to change. */
 
-import type { Sql, SqlValue } from "../../state-machine.ts";
-import { listed, quoted, type TableShape } from "./table-shape.ts";
+import { type Exact, insertExact, joined, maxValues, readExact } from "../../sql/exact.ts";
+import type { Value } from "../../sql/insert-rows.ts";
+import type { Sql } from "../../state-machine.ts";
+import { compareKey, listed, quoted, type TableShape, toRead } from "./table-shape.ts";
 
 export interface CutRows {
-  readonly rows: readonly (readonly SqlValue[])[];
+  readonly rows: readonly (readonly Exact[])[];
   /** The approximate size of the rows. */
   readonly bytes: number;
   /** Whether these are the last rows. */
   readonly done: boolean;
 }
+
+/** A side table. It holds the key and some other columns, because all might be more than a table can have. */
+interface Side {
+  readonly table: string;
+  readonly columns: readonly string[];
+}
+
+/** The names of all that cuts add to the database begin with these. */
+export const cutPrefixes = ["raft_cut_", "raft_cursor_"];
 
 /** The most rows on a page. */
 const maxRows = 1024;
@@ -26,28 +37,46 @@ const maxRows = 1024;
 export class TableCut {
   private readonly sql: Sql;
   readonly shape: TableShape;
-  private readonly side: string;
+  private readonly sides: readonly Side[];
   private readonly cursor: string;
   /** The key of the last row that the peer has. Null: the cursor has it, unless the peer has no row. */
-  private received: readonly SqlValue[] | null = null;
+  private received: readonly Exact[] | null = null;
   /** About how many rows to measure for the next page. */
   private likelyRows = maxRows;
 
   constructor(sql: Sql, shape: TableShape) {
     this.sql = sql;
     this.shape = shape;
-    this.side = quoted(`raft_cut_${shape.name}`);
-    this.cursor = quoted(`raft_cursor_${shape.name}`);
+    const { name, key, columns } = shape;
+    const others = columns.slice(key.length);
+    const most = maxValues - 1 - 2 * key.length;
+    this.sides = Array.from({ length: Math.max(1, Math.ceil(others.length / most)) }, (_, at) => ({
+      table: quoted(`raft_cut_${name}${at === 0 ? "" : ` (${at})`}`),
+      columns: [...key, ...others.slice(at * most, (at + 1) * most)],
+    }));
+    this.cursor = quoted(`raft_cursor_${name}`);
+  }
+
+  /** Whether the open cut has this shape. Earlier releases cut each table by its primary key, and into one side table. */
+  get fits(): boolean {
+    const { name, columns } = this.shape;
+    const select = "SELECT name FROM pragma_table_info(?) WHERE name <> 'raft_absent'";
+    const saved = this.sql.exec<{ name: string }>(select, `raft_cut_${name}`).toArray();
+    return saved.length === this.sides[0]?.columns.length && saved.every((column, at) => column.name === columns[at]);
   }
 
   open(): void {
     this.received = null;
-    const { sql, side, cursor } = this;
-    const { key, columns } = this.shape;
-    sql.exec(
-      `CREATE TABLE ${side} (${listed(columns)}, raft_absent NOT NULL, PRIMARY KEY (${listed(key)})) WITHOUT ROWID`,
-    );
-    sql.exec(`CREATE TABLE ${cursor} (${listed(key)})`);
+    const { sql, cursor } = this;
+    const { key, collations } = this.shape;
+    const defined = (columns: readonly string[]): string =>
+      columns.map((column, at) => quoted(column) + (collations[at] ?? "")).join(", ");
+    for (const { table, columns } of this.sides) {
+      sql.exec(
+        `CREATE TABLE ${table} (${defined(columns)}, raft_absent NOT NULL, PRIMARY KEY (${listed(key)})) WITHOUT ROWID`,
+      );
+    }
+    sql.exec(`CREATE TABLE ${cursor} (${defined(key)})`);
     for (const { name, when, body } of this.triggers()) {
       sql.exec(`CREATE TRIGGER ${name} ${when} ON ${quoted(this.shape.name)} BEGIN ${body} END`);
     }
@@ -58,31 +87,35 @@ export class TableCut {
     const { count, bytes, done } = this.measure(maxBytes);
     if (count === 0) return { rows: [], bytes: 0, done: true };
     this.likelyRows = Math.min(maxRows, count + Math.ceil(count / 4));
-    const { columns } = this.shape;
-    const { statement, values } = this.selection(listed(columns, "t."));
-    const found = this.sql.exec(`SELECT ${listed(columns)} FROM (${statement})`, ...values, count).toArray();
-    return { rows: found.map((row) => columns.map((column) => row[column] ?? null)), bytes, done };
+    const { shape } = this;
+    const [first = [], ...others] = this.sides.map((side, at) => {
+      const columns = at === 0 ? side.columns : side.columns.slice(shape.key.length);
+      const { statement, values } = this.selection(side, listed(columns, "t."));
+      return readExact(this.sql, toRead(shape, columns), `FROM (${statement})`, [...values, count]);
+    });
+    const whole = (row: Exact[], at: number): Exact[] => row.concat(...others.map((rows) => rows[at] ?? []));
+    return { rows: others.length === 0 ? first : first.map(whole), bytes, done };
   }
 
   /** Continues after a row that was read. */
-  advance(row: readonly SqlValue[]): void {
+  advance(row: readonly Exact[]): void {
     this.received = row.slice(0, this.shape.key.length);
   }
 
   /** Moves the cursor to where reading continues. From then on, changes of the rows before it are no longer saved. */
   save(): void {
-    const { sql, side, cursor, received: values } = this;
-    if (values === null) return;
-    const { key } = this.shape;
-    const places = key.map(() => "?").join(", ");
+    const { sql, shape, cursor, received } = this;
+    if (received === null) return;
     sql.exec(`DELETE FROM ${cursor}`);
-    sql.exec(`INSERT INTO ${cursor} VALUES (${places})`, ...values);
-    sql.exec(`DELETE FROM ${side} WHERE (${listed(key)}) <= (${places})`, ...values);
+    insertExact(sql, { table: cursor, columns: shape.key.map(quoted), insertion: "INSERT" }, [received]);
+    const values: Value[] = [];
+    const isRead = compareKey(shape, "<=", received, values);
+    for (const { table } of this.sides) sql.exec(`DELETE FROM ${table} WHERE ${isRead}`, ...values);
   }
 
   close(): void {
     for (const { name } of this.triggers()) this.sql.exec(`DROP TRIGGER IF EXISTS ${name}`);
-    this.sql.exec(`DROP TABLE IF EXISTS ${this.side}`);
+    for (const { table } of this.sides) this.sql.exec(`DROP TABLE IF EXISTS ${table}`);
     this.sql.exec(`DROP TABLE IF EXISTS ${this.cursor}`);
   }
 
@@ -103,46 +136,49 @@ export class TableCut {
 
   /** The sizes of the next rows. SQLite returns them as one text, because many rows would take longer. */
   private sizes(limit: number): readonly number[] {
-    const { statement, values } = this.selection(`${this.weight} AS raft_bytes`);
-    const list = `SELECT json_group_array(raft_bytes) AS sizes FROM (${statement})`;
-    const [row] = this.sql.exec<{ sizes: string }>(list, ...values, limit).toArray();
-    return JSON.parse(row?.sizes ?? "[]") as readonly number[];
+    const ofSides = this.sides.map((side) => {
+      const weights = side.columns.map((column) => `ifnull(octet_length(t.${quoted(column)}), 0)`);
+      const { statement, values } = this.selection(
+        side,
+        `${joined(weights, "+")} + ${5 * weights.length} AS raft_bytes`,
+      );
+      const list = `SELECT json_group_array(raft_bytes) AS sizes FROM (${statement})`;
+      const [row] = this.sql.exec<{ sizes: string }>(list, ...values, limit).toArray();
+      return JSON.parse(row?.sizes ?? "[]") as readonly number[];
+    });
+    return ofSides.reduce((sums, sizes) => sums.map((sum, at) => sum + (sizes[at] ?? 0)));
   }
 
   /**
    * A statement that merges unchanged rows of the table with saved rows, in the order of the key. Its last parameter is
    * their number.
    */
-  private selection(wanted: string): { readonly statement: string; readonly values: readonly SqlValue[] } {
-    const { side } = this;
-    const { name, key } = this.shape;
+  private selection(side: Side, wanted: string): { readonly statement: string; readonly values: readonly Value[] } {
+    const { shape } = this;
+    const { name, key, collations } = shape;
     this.received ??= this.readCursor();
-    const values = this.received ?? [];
-    const unread = values.length === 0 ? "1" : `(${listed(key, "t.")}) > (${key.map(() => "?").join(", ")})`;
-    const order = key.map((_, position) => position + 1).join(", ");
+    const values: Value[] = [];
+    const unread = this.received === null ? "1" : compareKey(shape, ">", this.received, values, "t.");
+    const order = collations.map((collation, position) => `${position + 1}${collation}`).join(", ");
     // The key comes first, only for sorting. Its names are unique, so that no column name appears twice.
     const columns = `${key.map((column, position) => `t.${quoted(column)} AS raft_${position}`).join(", ")}, ${wanted}`;
-    const statement = `SELECT ${columns} FROM ${quoted(name)} AS t WHERE ${unread} AND NOT ${this.isSaved("t.")}
-      UNION ALL SELECT ${columns} FROM ${side} AS t WHERE ${unread} AND raft_absent = 0 ORDER BY ${order} LIMIT ?`;
+    const statement = `SELECT ${columns} FROM ${quoted(name)} AS t WHERE ${unread} AND NOT ${this.isSaved(side, "t.")}
+      UNION ALL SELECT ${columns} FROM ${side.table} AS t WHERE ${unread} AND raft_absent = 0 ORDER BY ${order} LIMIT ?`;
     return { statement, values: [...values, ...values] };
   }
 
-  private readCursor(): readonly SqlValue[] | null {
-    const { key } = this.shape;
-    const [row] = this.sql.exec(`SELECT ${listed(key)} FROM ${this.cursor}`).toArray();
-    return row === undefined ? null : key.map((column) => row[column] ?? null);
-  }
-
-  private get weight(): string {
-    return this.shape.columns.map((column) => `ifnull(octet_length(t.${quoted(column)}), 0) + 5`).join(" + ");
+  private readCursor(): readonly Exact[] | null {
+    return readExact(this.sql, toRead(this.shape, this.shape.key), `FROM ${this.cursor}`)[0] ?? null;
   }
 
   private triggers(): { readonly name: string; readonly when: string; readonly body: string }[] {
     const { shape } = this;
     const name = (event: string): string => quoted(`raft_cut_${shape.name}_${event}`);
     // With `OR REPLACE`, a new row may delete others that have an equal unique key.
-    const inTheWay = shape.uniqueKeys.map((unique) => this.saveInTheWay(unique)).join(" ");
-    const save = `${this.saveRow("OLD.")} `;
+    const inTheWay = shape.conflicts
+      .map((conflict) => this.saveRow("t.", `FROM ${quoted(shape.name)} AS t WHERE ${conflict} AND`))
+      .join(" ");
+    const save = `${this.saveRow("OLD.", "WHERE")} `;
     return [
       { name: name("before_insert"), when: "BEFORE INSERT", body: inTheWay },
       { name: name("after_insert"), when: "AFTER INSERT", body: this.markNew() },
@@ -152,20 +188,21 @@ export class TableCut {
     ];
   }
 
-  private saveRow(row: string, from = ""): string {
-    const condition = `${this.isUnread(row)} AND NOT ${this.isSaved(row)}`;
-    return `INSERT INTO ${this.side} SELECT ${listed(this.shape.columns, row)}, 0 ${from === "" ? "WHERE" : `${from} AND`} ${condition};`;
-  }
-
-  private saveInTheWay(unique: readonly string[]): string {
-    const same = unique.map((column) => `t.${quoted(column)} = NEW.${quoted(column)}`).join(" AND ");
-    return this.saveRow("t.", `FROM ${quoted(this.shape.name)} AS t WHERE ${same}`);
+  private saveRow(row: string, source: string): string {
+    const save = (side: Side): string =>
+      `INSERT INTO ${side.table} SELECT ${listed(side.columns, row)}, 0 ${source} ${this.isOpen(side, row)};`;
+    return this.sides.map(save).join(" ");
   }
 
   private markNew(): string {
     const { key } = this.shape;
-    const condition = `${this.isUnread("NEW.")} AND NOT ${this.isSaved("NEW.")}`;
-    return `INSERT INTO ${this.side} (${listed(key)}, raft_absent) SELECT ${listed(key, "NEW.")}, 1 WHERE ${condition};`;
+    const mark = (side: Side): string =>
+      `INSERT INTO ${side.table} (${listed(key)}, raft_absent) SELECT ${listed(key, "NEW.")}, 1 WHERE ${this.isOpen(side, "NEW.")};`;
+    return this.sides.map(mark).join(" ");
+  }
+
+  private isOpen(side: Side, row: string): string {
+    return `${this.isUnread(row)} AND NOT ${this.isSaved(side, row)}`;
   }
 
   private isUnread(row: string): string {
@@ -174,8 +211,8 @@ export class TableCut {
   }
 
   /** The plus keeps SQLite from converting the saved keys to the type of the column, for which it would read them all. */
-  private isSaved(row: string): string {
+  private isSaved(side: Side, row: string): string {
     const same = this.shape.key.map((column) => `s.${quoted(column)} = +${row}${quoted(column)}`).join(" AND ");
-    return `EXISTS (SELECT 1 FROM ${this.side} AS s WHERE ${same})`;
+    return `EXISTS (SELECT 1 FROM ${side.table} AS s WHERE ${same})`;
   }
 }

@@ -1,46 +1,100 @@
 /** Reads a table's columns, keys and definition from SQLite's schema. */
 
-import type { Sql } from "../../state-machine.ts";
 import { assert } from "../../raft/assert.ts";
+import { type Affinity, affinityOf, type Exact, joined, place, type ReadColumn } from "../../sql/exact.ts";
+import type { Value } from "../../sql/insert-rows.ts";
+import { folded, type Token, tokensOf } from "../../sql/tokens.ts";
+import type { Sql } from "../../state-machine.ts";
+import { isLocalName } from "./own-names.ts";
 
 export interface TableShape {
   readonly name: string;
-  /** The columns of the primary key, in its order. */
+  /** What identifies and orders a row: its rowid or the column for it, or the primary key of a table without rowids. */
   readonly key: readonly string[];
-  /** All stored columns, those of the key first. */
+  /** For each part of the key, the `COLLATE` clause by which it compares. Empty in a table that has no such clause. */
+  readonly collations: readonly string[];
+  /** Whether the key is a rowid that is not a column. */
+  readonly hasHiddenKey: boolean;
+  /** The key, and then all other columns that are not generated. */
   readonly columns: readonly string[];
-  /** The columns of every unique key, including the primary one. Rows conflict if they are equal in one of them. */
-  readonly uniqueKeys: readonly (readonly string[])[];
+  readonly affinities: ReadonlyMap<string, Affinity>;
+  /** For a trigger: conditions of which one holds for each row `t` that is in the way of the row `NEW`. */
+  readonly conflicts: readonly string[];
+  /** The columns on which those conditions depend. */
+  readonly uniqueColumns: ReadonlySet<string>;
   /** The text after the name in `CREATE TABLE`. */
   readonly definition: string;
   /** The statements that created its other indexes. */
   readonly indexes: readonly string[];
 }
 
-/** Reads the shape of a state machine's table. The table must have a primary key, whose parts compare byte by byte. */
+type Column = { name: string; type: string; pk: number; hidden: number; is_required: number; fallback: string | null };
+type IndexPart = { index_name: string; origin: string; name: string | null; collation: string };
+export type SchemaEntry = { type: string; name: string; tbl_name: string; sql: string };
+
+/** A statement has 100 parameters, and some need each part of the key twice. */
+const maxKeyColumns = 32;
+const rowidNames = ["rowid", "_rowid_", "oid"];
+
 export function readShape(sql: Sql, name: string): TableShape {
-  const columns = sql
-    .exec<{ name: string; pk: number }>("SELECT name, pk FROM pragma_table_xinfo(?) WHERE hidden = 0", name)
-    .toArray();
-  const key = columns.filter(({ pk }) => pk > 0).sort((one, other) => one.pk - other.pk);
-  assert(key.length > 0, `the table ${name} is missing or has no primary key`);
-  const others = columns.filter(({ pk }) => pk === 0);
-  const statements = sql
-    .exec<{ type: string; sql: string }>(
-      "SELECT type, sql FROM sqlite_schema WHERE tbl_name = ? AND sql IS NOT NULL AND name NOT LIKE 'raft\\_%' ESCAPE '\\'",
+  const entries = readSchema(sql, name);
+  const created = entries.find(({ type }) => type === "table")?.sql;
+  assert(created !== undefined, `the table ${name} is missing`);
+  const tokens = tokensOf(created);
+  const all = sql
+    .exec<Column>(
+      `SELECT name, type, pk, hidden, "notnull" AS is_required, dflt_value AS fallback FROM pragma_table_xinfo(?)`,
       name,
     )
     .toArray();
-  const definition = statements.find(({ type }) => type === "table")?.sql.replace(createTable, "");
-  assert(definition !== undefined, `the table ${name} is not in the schema`);
+  const parts = readUniqueParts(sql, name);
+  const primary = parts.filter(({ origin }) => origin === "pk");
+  const hasRowid = !tokens.some(({ key, depth }) => key === "without" && depth === 0);
+  const alias = primary.length === 0 ? all.find(({ pk }) => pk > 0)?.name : undefined;
+  const rowid = alias ?? rowidNames.find((free) => !all.some((column) => folded(column.name) === free));
+  const key = hasRowid ? [rowid ?? ""] : [...new Set(primary.map((part) => part.name ?? ""))];
+  assert(!hasRowid || rowid !== undefined, `the table ${name} has columns with all three names of the rowid`);
+  assert(key.length <= maxKeyColumns, `the primary key of ${name} has more than ${maxKeyColumns} columns`);
+  const collates = !hasRowid && tokens.some((token) => token.key === "collate");
+  const collationOf = (column: string): string => primary.find((part) => part.name === column)?.collation ?? "";
+  const unique = readConflicts(parts, all, entries);
   return {
     name,
-    key: key.map((column) => column.name),
-    columns: [...key, ...others].map((column) => column.name),
-    uniqueKeys: [key.map((column) => column.name), ...readUniqueKeys(sql, name)],
-    definition,
-    indexes: statements.flatMap(({ type, sql: statement }) => (type === "table" ? [] : [statement])),
+    key,
+    collations: key.map((column) => (collates ? ` COLLATE ${quoted(collationOf(column))}` : "")),
+    hasHiddenKey: hasRowid && alias === undefined,
+    columns: [...new Set([...key, ...all.filter(({ hidden }) => hidden === 0).map((column) => column.name)])],
+    affinities: new Map(all.map((column) => [column.name, affinityOf(column.type)])),
+    conflicts: [...(hasRowid ? [`${listed(key, "t.")} = ${listed(key, "NEW.")}`] : []), ...unique.conflicts],
+    uniqueColumns: new Set([...key, ...unique.columns]),
+    definition: created.slice(tokens[2]?.end),
+    indexes: entries.filter(({ type }) => type === "index").map((entry) => entry.sql),
   };
+}
+
+/** Returns the definitions of the state machine in the order of their creation: all, or those of one table. */
+export function readSchema(sql: Sql, table: string | null = null): readonly SchemaEntry[] {
+  const select = `SELECT type, name, tbl_name, sql FROM sqlite_schema
+    WHERE sql IS NOT NULL AND (?1 IS NULL OR tbl_name = ?1 COLLATE NOCASE) ORDER BY rowid`;
+  const entries = sql.exec<SchemaEntry>(select, table).toArray();
+  return entries.filter(({ name }) => name === table || !(isLocalName(name) || name.startsWith("sqlite_")));
+}
+
+/** Describes columns of a table for `readExact`. */
+export function toRead({ affinities }: TableShape, columns: readonly string[]): readonly ReadColumn[] {
+  return columns.map((column) => ({ name: quoted(column), affinity: affinities.get(column) ?? "numeric" }));
+}
+
+/** Returns the SQL that compares the keys of rows with the given one, and adds its parameters to `values`. */
+export function compareKey(
+  { key, collations }: TableShape,
+  operator: "=" | ">" | "<=",
+  other: readonly Exact[],
+  values: Value[],
+  prefix = "",
+): string {
+  const places = collations.map((collation, at) => place(other[at] ?? null, values) + collation);
+  return `(${listed(key, prefix)}) ${operator} (${places.join(", ")})`;
 }
 
 /** Quotes any name as an SQL identifier. */
@@ -48,38 +102,96 @@ export function quoted(name: string): string {
   return `"${name.replaceAll('"', '""')}"`;
 }
 
+/** Quotes any text as an SQL string. */
+export function literal(text: string): string {
+  return `'${text.replaceAll("'", "''")}'`;
+}
+
 /** Returns the names of columns as an SQL list, each with a prefix. */
 export function listed(columns: readonly string[], prefix = ""): string {
   return columns.map((column) => prefix + quoted(column)).join(", ");
 }
 
-/** Moves the indexes of a table to another one with the same columns, except unique ones. */
+/** Moves the indexes of a table to another one with the same columns, except unique and partial ones. */
 export function moveIndexes(sql: Sql, from: string, to: string): void {
-  const statement = "SELECT name, sql FROM sqlite_schema WHERE type = 'index' AND tbl_name = ? AND sql IS NOT NULL";
-  for (const { name, sql: text } of sql.exec<{ name: string; sql: string }>(statement, from).toArray()) {
-    if (!createIndex.test(text)) continue;
+  for (const { name, sql: text } of readSchema(sql, from)) {
+    const [, kind, , , table, ...rest] = tokensOf(text);
+    if (kind?.key !== "index" || table === undefined || rest.some(({ key }) => key === "where")) continue;
     sql.exec(`DROP INDEX ${quoted(name)}`);
-    sql.exec(text.replace(createIndex, (_, start: string) => start + quoted(to)));
+    sql.exec(text.slice(0, table.start) + quoted(to) + text.slice(table.end));
   }
 }
 
-const name = /(?:"(?:[^"]|"")*"|'[^']*'|\[[^\]]*\]|`[^`]*`|\w+)/.source;
-const createTable = new RegExp(`^CREATE TABLE\\s+${name}`, "i");
-const createIndex = new RegExp(`^(CREATE INDEX\\s+${name}\\s+ON\\s+)${name}`, "i");
-
-function readUniqueKeys(sql: Sql, table: string): string[][] {
-  const parts = sql
-    .exec<{ index_name: string; column: string | null; collation: string; primary_key: number }>(
-      `SELECT i.name AS index_name, c.name AS "column", c.coll AS collation, i.origin = 'pk' AS primary_key
-       FROM pragma_index_list(?) AS i, pragma_index_xinfo(i.name) AS c
-       WHERE i."unique" = 1 AND c.key = 1 ORDER BY i.name, c.seqno`,
-      table,
-    )
-    .toArray();
-  const keys = new Map<string, string[]>();
-  for (const { index_name: index, column, collation, primary_key: isPrimary } of parts) {
-    assert(column !== null && collation === "BINARY", `a unique key of ${table} is not one of plain columns`);
-    if (isPrimary === 0) keys.set(index, [...(keys.get(index) ?? []), column]);
+/** Drops the triggers, views and tables whose names begin with one of these prefixes. */
+export function dropAll(sql: Sql, prefixes: readonly string[]): void {
+  const select = "SELECT type, name FROM sqlite_schema WHERE type <> 'index' AND name GLOB 'raft_*' ORDER BY type DESC";
+  for (const { type, name } of sql.exec<{ type: string; name: string }>(select).toArray()) {
+    if (prefixes.some((prefix) => name.startsWith(prefix))) sql.exec(`DROP ${type} IF EXISTS ${quoted(name)}`);
   }
-  return [...keys.values()];
+}
+
+function readUniqueParts(sql: Sql, table: string): readonly IndexPart[] {
+  const select = `SELECT i.name AS index_name, i.origin, c.name, c.coll AS collation
+    FROM pragma_index_list(?) AS i, pragma_index_xinfo(i.name) AS c
+    WHERE i."unique" = 1 AND c.key = 1 ORDER BY i.name, c.seqno`;
+  return sql.exec<IndexPart>(select, table).toArray();
+}
+
+/** One condition for each unique index, written so that SQLite searches that index. */
+function readConflicts(
+  parts: readonly IndexPart[],
+  all: readonly Column[],
+  entries: readonly SchemaEntry[],
+): { readonly conflicts: readonly string[]; readonly columns: readonly string[] } {
+  const used = new Set<Column>();
+  const use = (text: string): readonly Column[] => {
+    const names = new Set(tokensOf(text).map(({ value }) => value));
+    const columns = all.filter(({ name }) => names.has(folded(name)));
+    for (const column of columns) used.add(column);
+    return columns;
+  };
+  const conflicts = [...Map.groupBy(parts, (part) => part.index_name)].map(([index, ofIndex]) => {
+    const { terms, where } = readIndex(entries.find(({ name }) => name === index)?.sql ?? "");
+    const same = ofIndex.map(({ name, collation }, at) => {
+      const term = name === null ? (terms[at] ?? "") : quoted(name);
+      const columns = use(term);
+      const list = columns.map((column) => `${newValue(column)} AS ${quoted(column.name)}`).join(", ") || "1";
+      const [only] = columns;
+      const value = name !== null && only !== undefined ? newValue(only) : `(SELECT ${term} FROM (SELECT ${list}))`;
+      return `(${term}) = ${value} COLLATE ${quoted(collation)}`;
+    });
+    use(where);
+    return joined([...same, ...(where === "" ? [] : [`(${where})`])], "AND");
+  });
+  if (![...used].some(({ hidden }) => hidden > 0)) return { conflicts, columns: [...used].map(({ name }) => name) };
+  // Before an update, SQLite computes a generated column from those columns only that a trigger mentions.
+  const columns = all.map(({ name }) => name);
+  const mention = joined(
+    columns.map((name) => `NEW.${quoted(name)} IS NEW.${quoted(name)}`),
+    "AND",
+  );
+  return { conflicts: conflicts.map((conflict) => `${conflict} AND (${mention})`), columns };
+}
+
+/** With `OR REPLACE`, a column that can't be null gets its default instead. */
+function newValue({ name, is_required: isRequired, fallback }: Column): string {
+  const isConstant = tokensOf(fallback ?? "null").every(({ kind }) => kind === "string" || kind === "other");
+  return isRequired === 1 && isConstant ? `ifnull(NEW.${quoted(name)}, ${fallback})` : `NEW.${quoted(name)}`;
+}
+
+/** Returns the indexed expressions of `CREATE INDEX` and its condition, without the names of tables. */
+function readIndex(text: string): { readonly terms: readonly string[]; readonly where: string } {
+  const all = tokensOf(text);
+  const isQualifier = (at: number): boolean => all[at]?.kind !== "other" && all[at + 1]?.key === ".";
+  const tokens = all.filter((_, at) => !isQualifier(at) && !(at > 0 && isQualifier(at - 1)));
+  const textOf = (some: readonly Token[]): string =>
+    some.map(({ start, end }, at) => (some[at - 1]?.end === start ? "" : " ") + text.slice(start, end)).join("");
+  const from = tokens.findIndex(({ key }) => key === "(");
+  const to = tokens.findIndex(({ key, depth }) => key === ")" && depth === 0);
+  const terms: Token[][] = [[]];
+  for (const token of tokens.slice(from + 1, to)) {
+    if (token.depth === 1 && token.key === ",") terms.push([]);
+    else if (token.depth > 1 || !["asc", "desc"].includes(token.key)) terms.at(-1)?.push(token);
+  }
+  return { terms: terms.map(textOf), where: textOf(tokens.slice(to + 2)) };
 }

@@ -1,15 +1,18 @@
 /** Fills copies of the state machine's tables, and then replaces the originals at once. */
 
-import { insertRows } from "../../sql/insert-rows.ts";
+import { insertExact, maxValues } from "../../sql/exact.ts";
+import { folded, tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
 import { decodePage, type RowBlock } from "./page-codec.ts";
 import { ForeignPageError, UnfitRowError } from "./snapshot-store.ts";
-import { moveIndexes, quoted, readShape } from "./table-shape.ts";
+import { listed, moveIndexes, quoted, readSchema, readShape, type TableShape } from "./table-shape.ts";
+
+export const stagedPrefix = "raft_staged_";
 
 export class TableStaging {
   private readonly sql: Sql;
-  /** The columns of the tables that are being filled. */
-  private readonly columns = new Map<string, readonly string[]>();
+  /** The tables that are being filled. */
+  private readonly shapes = new Map<string, TableShape>();
 
   constructor(sql: Sql) {
     this.sql = sql;
@@ -17,8 +20,15 @@ export class TableStaging {
 
   /** Creates an empty copy. @param definition the text after the name in `CREATE TABLE`: by default, that of the original */
   create(table: string, definition = readShape(this.sql, table).definition): void {
-    this.columns.delete(table);
-    this.sql.exec(`CREATE TABLE ${stagedName(table)} ${definition}`);
+    const { sql } = this;
+    const name = stagedName(table);
+    this.shapes.delete(table);
+    sql.exec(`CREATE TABLE ${name} ${withQualifier(definition, table, name)}`);
+    if (!hasForeignKeys(definition)) return;
+    // Its rows can arrive before those that they refer to, so they wait in a table without constraints.
+    const { columns, hasHiddenKey } = readShape(sql, stagedTable(table));
+    sql.exec(`DROP TABLE ${name}`);
+    sql.exec(`CREATE TABLE ${name} (${listed(columns.slice(Number(hasHiddenKey)))})`);
   }
 
   /**
@@ -44,7 +54,7 @@ export class TableStaging {
   insert({ table, columns, rows }: RowBlock): void {
     const target = { table: stagedName(table), columns: columns.map(quoted), insertion: "INSERT" } as const;
     try {
-      insertRows(this.sql, target, rows);
+      insertExact(this.sql, target, rows);
     } catch (error) {
       if (error instanceof Error && refusedBySqlite.test(error.message)) {
         throw new UnfitRowError(`a row that the table ${table} can't hold`);
@@ -53,16 +63,34 @@ export class TableStaging {
     }
   }
 
-  /**
-   * Replaces the original table. Its indexes are built, which takes time in proportion to the rows.
-   *
-   * @param indexes the statements that create them: by default, those of the original
-   */
-  install(table: string, indexes = readShape(this.sql, table).indexes): void {
+  /** Replaces the original table. Its indexes are built, which takes time in proportion to the rows. */
+  install(table: string): void {
     const { sql } = this;
-    sql.exec(`DROP TABLE IF EXISTS ${quoted(table)}`);
-    sql.exec(`ALTER TABLE ${stagedName(table)} RENAME TO ${quoted(table)}`);
-    for (const statement of indexes) sql.exec(statement);
+    const statements = readSchema(sql, table).filter(({ type }) => type !== "table");
+    sql.exec(`DROP TABLE ${quoted(table)}`);
+    this.rename(table);
+    for (const statement of statements) sql.exec(statement.sql);
+  }
+
+  /** Makes the copy the table of this name, which must not exist. For a table with foreign keys, call `fill` instead. */
+  rename(table: string): void {
+    this.sql.exec(`ALTER TABLE ${stagedName(table)} RENAME TO ${quoted(table)}`);
+  }
+
+  /** Moves the rows of the copy into the empty table of this name. */
+  fill(table: string): void {
+    const { sql } = this;
+    const [name, staged] = [quoted(table), stagedName(table)];
+    const { columns, key } = readShape(sql, table);
+    const insert = `INSERT INTO ${name} (${listed(columns)})`;
+    if (columns.length <= maxValues) sql.exec(`${insert} SELECT ${listed(columns)} FROM ${staged}`);
+    else {
+      // No result can have so many columns.
+      const values = columns.map((column) => `(SELECT ${quoted(column)} FROM ${staged} WHERE ${listed(key)} = ?1)`);
+      const rowids = sql.exec<{ id: string }>(`SELECT CAST(${listed(key)} AS TEXT) AS id FROM ${staged}`).toArray();
+      for (const { id } of rowids) sql.exec(`${insert} VALUES (${values.join(", ")})`, id);
+    }
+    sql.exec(`DROP TABLE ${staged}`);
   }
 
   /** Deletes the copy. The original gets its indexes back. */
@@ -73,26 +101,38 @@ export class TableStaging {
 
   private check({ table, columns }: RowBlock, tables: readonly string[]): void {
     if (!tables.includes(table)) throw new ForeignPageError(`this node has no table ${table}`);
-    const known = this.columnsOf(table);
+    const shape = this.shapes.get(table) ?? readShape(this.sql, table);
+    this.shapes.set(table, shape);
+    // Earlier releases send no rowids, and the primary key first.
+    const named = shape.columns.slice(1);
+    if (shape.hasHiddenKey && columns.length === named.length && named.every((name) => columns.includes(name))) return;
+    const known = shape.columns;
     if (columns.length !== known.length || columns.some((column, position) => column !== known[position])) {
       throw new ForeignPageError(
         `the table ${table} has the columns ${known.join(", ")} here, not ${columns.join(", ")}`,
       );
     }
   }
-
-  private columnsOf(table: string): readonly string[] {
-    const columns = this.columns.get(table) ?? readShape(this.sql, table).columns;
-    this.columns.set(table, columns);
-    return columns;
-  }
 }
 
 /** SQLite's messages for duplicate, incomplete or mistyped rows. Any other error is a failure of the disk. */
 const refusedBySqlite = /\bconstraint failed\b|\bdatatype mismatch\b/i;
 
+export function hasForeignKeys(definition: string): boolean {
+  return tokensOf(definition).some(({ key }) => key === "references");
+}
+
+/** A check can name its own table. SQLite changes the name back when the table is renamed. */
+function withQualifier(definition: string, table: string, name: string): string {
+  const tokens = tokensOf(definition);
+  const own = tokens.filter(
+    ({ kind, value }, at) => kind !== "other" && value === folded(table) && tokens[at + 1]?.key === ".",
+  );
+  return own.reduceRight((text, { start, end }) => text.slice(0, start) + name + text.slice(end), definition);
+}
+
 function stagedTable(table: string): string {
-  return `raft_staged_${table}`;
+  return stagedPrefix + table;
 }
 
 function stagedName(table: string): string {

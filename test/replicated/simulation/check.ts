@@ -1,5 +1,6 @@
 /** Compares what the objects did with a model in one thread, and with what their clients and the service saw. */
 
+import { exactRows } from "../copies.ts";
 import type { Deployment } from "./deployment.ts";
 import { nodes } from "./deployment.ts";
 import { type Cause, Model, type Ran } from "./generated.ts";
@@ -65,7 +66,7 @@ function historyOf(deployment: Deployment, name: string): readonly Ran[] {
 
 function contentOf(deployment: Deployment, object: string): string {
   const { sql } = deployment.object(object);
-  const tables = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE 'raft%' ORDER BY name";
+  const tables = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name LIKE 'replicated%' ORDER BY name";
   return sql
     .exec<{ name: string }>(tables)
     .toArray()
@@ -75,6 +76,7 @@ function contentOf(deployment: Deployment, object: string): string {
         .toArray()
         .map((row) => `${name} ${textOf(row)}`),
     )
+    .concat(exactRows(sql))
     .join("\n");
 }
 
@@ -115,6 +117,13 @@ function checkModel(
     if (throws) demand(expected === undefined, () => `${program.name} threw, and took effect`);
     else demand(!String(error).includes("throws"), () => `${program.name} threw: ${String(error)}`);
   }
+  const plain = exactRows(model.sql).join("\n");
+  const isOrdinary = (row: string): boolean => !/^(?:red|green|drawn|ran|filled|asked):/.test(row);
+  const ordinary = exactRows(deployment.object(`${name}/n1`).sql)
+    .filter(isOrdinary)
+    .join("\n");
+  model.sql.close();
+  demand(ordinary === plain, () => `${name} differs from a plain SQLite: ${differenceOf(plain, ordinary)}`);
   for (const [table, rows] of Object.entries(model.tables)) {
     const stored = deployment.object(`${name}/n1`).sql.exec<{ key: number; value: number }>(`SELECT * FROM ${table}`);
     const found = new Map(stored.toArray().map(({ key, value }) => [key, value]));

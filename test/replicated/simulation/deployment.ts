@@ -130,6 +130,8 @@ export class Deployment {
       RAFT_MEMBERS: nodes.map((id) => ({ id, role: "voter" })),
       RAFT_PROFILE: "simulated",
       RAFT_TIMINGS: { simulated: timing },
+      // A node that is away for a moment needs a snapshot.
+      RAFT_LOG: { keepEntries: 3, maxEntries: 6 },
       RAFT_EFFECT_HOSTS: [new URL(serviceUrl).host],
     };
   }

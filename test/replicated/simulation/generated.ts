@@ -2,6 +2,9 @@
 
 import type { EffectResult, FetchAnswer } from "../../../src/replicated/effect.ts";
 import { Replicated } from "../../../src/replicated/replicated.ts";
+import type { Sql } from "../../../src/state-machine.ts";
+import { NodeSql } from "../../support/node-sql.ts";
+import { ordinarySchema } from "../ordinary-sql.ts";
 import { type Program, type Table, tables } from "./program.ts";
 
 /** A program that ran, in the order of all. */
@@ -26,6 +29,7 @@ export class Generated extends Replicated {
   private draws = 0;
 
   protected override onCreate(): void {
+    for (const statement of ordinarySchema) this.sql.exec(statement);
     for (const table of tables) {
       this.sql.exec(`CREATE TABLE ${table} (key INTEGER PRIMARY KEY, value INTEGER NOT NULL)`);
     }
@@ -66,10 +70,14 @@ export class Generated extends Replicated {
         case "read":
           result.push(this.lookUp(step.table, step.key));
           break;
+        case "sql":
+          result.push(...failuresOf(sql, step.statements));
+          break;
         case "draw":
           this.draws += 1;
           this.draw("?, ?", this.draws + Math.random(), Date.now());
           this.draw("last_insert_rowid(), total_changes()");
+          this.draw("random() / 1e9, unixepoch('subsec') * 1000.0 + 0.5");
           break;
         case "clash": {
           const { table, key, value } = step;
@@ -158,6 +166,17 @@ export class Renewed extends Generated {
   }
 }
 
+function failuresOf(sql: Sql, statements: readonly string[]): readonly number[] {
+  return statements.map((statement) => {
+    try {
+      sql.exec(statement);
+      return 0;
+    } catch {
+      return 1;
+    }
+  });
+}
+
 function expectError(text: string, work: () => unknown): void {
   try {
     work();
@@ -171,13 +190,20 @@ function expectError(text: string, work: () => unknown): void {
 /** One object in one thread. */
 export class Model {
   readonly tables = { red: new Map<number, number>(), green: new Map<number, number>() };
+  /** One plain SQLite. */
+  readonly sql = new NodeSql();
   private position = 0;
+
+  constructor() {
+    for (const statement of ordinarySchema) this.sql.exec(statement);
+  }
 
   /** Returns what `Generated` returns. */
   run({ steps }: Program): readonly number[] {
     this.position += 1;
     const result = [this.position];
     for (const step of steps) {
+      if (step.do === "sql") result.push(...failuresOf(this.sql, step.statements));
       if (!("table" in step) || step.do === "undo") continue;
       const table = this.tables[step.table];
       const before = table.get(step.key);

@@ -1,6 +1,7 @@
 /** Random methods: short programs over random tables, which can throw, and ask for later methods and effects. */
 
 import type { Random } from "../../sim/random.ts";
+import { drawStatement } from "../ordinary-sql.ts";
 
 export const tables = ["red", "green"] as const;
 export type Table = (typeof tables)[number];
@@ -15,6 +16,8 @@ export type Step =
   | { readonly do: "undo"; readonly table: Table; readonly key: number; readonly value: number }
   /** Writes more than one entry of the log can hold. */
   | { readonly do: "fill" }
+  /** Runs statements over tables with all that SQLite offers, and adds to the result which of them have failed. */
+  | { readonly do: "sql"; readonly statements: readonly string[] }
   /** Adds the row to the result. */
   | { readonly do: "read"; readonly table: Table; readonly key: number }
   /** Stores what differs on each node without the replicated world: the time, chance, and what SQLite knows of earlier calls. */
@@ -32,7 +35,22 @@ export interface Program {
   readonly steps: readonly Step[];
 }
 
-const plain = ["put", "add", "add", "delete", "clash", "undo", "read", "read", "read", "draw"] as const;
+const plain = [
+  "put",
+  "add",
+  "add",
+  "delete",
+  "clash",
+  "undo",
+  "read",
+  "read",
+  "read",
+  "draw",
+  "sql",
+  "sql",
+  "sql",
+  "sql",
+] as const;
 const later = ["throw", "schedule", "schedule", "ask", "ask", "tell"] as const;
 
 /** Draws a program, whose later parts are less deep. */
@@ -49,6 +67,8 @@ export function drawProgram(random: Random, name: string, other: string, depth =
       case "draw":
       case "throw":
         return { do: kind };
+      case "sql":
+        return { do: kind, statements: Array.from({ length: 4 }, () => drawStatement((most) => random.below(most))) };
       case "schedule":
         return { do: kind, inMs: random.pick([0, 100, 3000, 20_000]), program: inner(other) };
       case "ask":

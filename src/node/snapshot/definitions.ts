@@ -1,0 +1,112 @@
+/** Describes all that a state machine has defined in its database, and removes it. */
+
+import { folded, tokensOf } from "../../sql/tokens.ts";
+import type { Sql } from "../../state-machine.ts";
+import { isLocalName, triggerPrefix } from "./own-names.ts";
+import { dropAll, literal, quoted, readSchema, readShape, type SchemaEntry } from "./table-shape.ts";
+
+export interface Definition {
+  readonly table: string;
+  /** The text after the name in `CREATE TABLE`. */
+  readonly definition: string;
+  /** The statements to run when all tables have their rows. They create its indexes, and for the last table all the rest. */
+  readonly indexes: readonly string[];
+}
+
+/** The ordinary tables of the state machine: all but those of the node. */
+export function machineTables(sql: Sql): readonly string[] {
+  const select = "SELECT name FROM pragma_table_list WHERE schema = 'main' AND type = 'table' ORDER BY name";
+  const names = sql.exec<{ name: string }>(select).toArray();
+  return names.map(({ name }) => name).filter((name) => !isLocalName(name) && !name.startsWith("sqlite_"));
+}
+
+export function isVirtual({ type, sql }: SchemaEntry): boolean {
+  return type === "table" && sql.startsWith("CREATE VIRTUAL");
+}
+
+/** A virtual table is a full-text index of an ordinary one, so each node can build it. */
+export function rebuilding(name: string): string {
+  return `INSERT INTO ${quoted(name)} (${quoted(name)}) VALUES ('rebuild')`;
+}
+
+export function readDefinitions(sql: Sql, tables: readonly string[]): readonly Definition[] {
+  const schema = readSchema(sql);
+  const rest = [
+    ...schema.filter(isVirtual).flatMap((entry) => [entry.sql, rebuilding(entry.name)]),
+    ...["view", "trigger"].flatMap((kind) => schema.filter(({ type }) => type === kind).map((entry) => entry.sql)),
+    ...[...readSequences(sql, countingTables(schema))].flatMap(([table, last]) => settingSequence(table, last)),
+  ];
+  return tables.map((table, at) => {
+    const { definition, indexes } = readShape(sql, table);
+    return { table, definition, indexes: at === tables.length - 1 ? [...indexes, ...rest] : indexes };
+  });
+}
+
+/** The tables with `AUTOINCREMENT`. */
+export function countingTables(schema: readonly SchemaEntry[]): readonly string[] {
+  const counts = ({ sql }: SchemaEntry): boolean => tokensOf(sql).some(({ key }) => key === "autoincrement");
+  return schema.filter((entry) => entry.type === "table" && counts(entry)).map(({ name }) => name);
+}
+
+/** Returns the digits of the last rowid that each of these tables has handed out, or null. */
+export function readSequences(sql: Sql, tables: readonly string[]): ReadonlyMap<string, string | null> {
+  if (tables.length === 0) return new Map();
+  const select = "SELECT name, CAST(CAST(seq AS INTEGER) AS TEXT) AS last FROM sqlite_sequence";
+  const rows = sql.exec<{ name: string; last: string | null }>(select).toArray();
+  return new Map(tables.map((table) => [table, rows.find(({ name }) => name === table)?.last ?? null]));
+}
+
+export function settingSequence(table: string, last: string | null): readonly string[] {
+  const remove = `DELETE FROM sqlite_sequence WHERE name = ${literal(table)}`;
+  return last === null ? [remove] : [remove, `INSERT INTO sqlite_sequence VALUES (${literal(table)}, ${last})`];
+}
+
+/** The tables to which the foreign keys of this definition refer, as SQLite compares names. */
+export function parentsOf(definition: string): readonly string[] {
+  const tokens = tokensOf(definition);
+  return tokens.filter((_, at) => tokens[at - 1]?.key === "references").map(({ value }) => value);
+}
+
+/** Orders tables so that each follows those it refers to, as far as cycles allow. Then SQLite need not search for children. */
+export function parentsFirst<Table extends Omit<Definition, "indexes">>(tables: readonly Table[]): readonly Table[] {
+  const unseen = new Map(tables.map((table) => [folded(table.table), table]));
+  const visit = (name: string): readonly Table[] => {
+    const table = unseen.get(name);
+    unseen.delete(name);
+    return table === undefined ? [] : [...parentsOf(table.definition).flatMap(visit), table];
+  };
+  return [...unseen.keys()].flatMap(visit);
+}
+
+/** Runs `work`, between whose statements foreign keys may be violated. */
+export function withoutForeignKeyChecks(sql: Sql, work: () => void): void {
+  sql.exec("PRAGMA defer_foreign_keys = ON");
+  try {
+    work();
+  } finally {
+    // This also resets SQLite's count of violations.
+    sql.exec("PRAGMA defer_foreign_keys = OFF");
+  }
+}
+
+/** Drops all tables, views and triggers of the state machine. Foreign keys must not be checked meanwhile. */
+export function dropDefinitions(sql: Sql): void {
+  const schema = readSchema(sql);
+  dropAll(sql, [triggerPrefix]);
+  for (const entry of schema.toReversed()) {
+    if (["trigger", "view"].includes(entry.type) || isVirtual(entry)) {
+      sql.exec(`DROP ${entry.type} IF EXISTS ${quoted(entry.name)}`);
+    }
+  }
+  const names = new Set(machineTables(sql));
+  const tables = schema.filter(({ type, name }) => type === "table" && names.has(name));
+  const ordered = parentsFirst(tables.map(({ name, sql: definition }) => ({ table: name, definition })));
+  // To drop a table deletes its rows, and the actions of foreign keys can fail or nest too deeply.
+  for (const { table } of ordered.filter(({ definition }) => parentsOf(definition).length > 0)) {
+    for (const event of ["UPDATE", "DELETE"]) {
+      const name = quoted(`raft_staged_${table}_${event}`);
+      sql.exec(`CREATE TRIGGER ${name} BEFORE ${event} ON ${quoted(table)} BEGIN SELECT RAISE(IGNORE); END`);
+    }
+  }
+  for (const { table } of ordered.toReversed()) sql.exec(`DROP TABLE ${quoted(table)}`);
+}

@@ -1,0 +1,203 @@
+/** The database as the code of a class sees it during one call. */
+
+import { quoted } from "../node/snapshot/table-shape.ts";
+import type { Value } from "../sql/insert-rows.ts";
+import { folded } from "../sql/tokens.ts";
+import type { Sql, SqlRow } from "../state-machine.ts";
+import type { DeferredCall } from "./deferred-calls.ts";
+import { withinFence } from "./fence.ts";
+import { ReadCursor } from "./read-cursor.ts";
+import { type Change, changeOf } from "./recorder.ts";
+import { isStorageFailure, type Scope, StorageFailure } from "./replicated-class.ts";
+import type { RowCapture } from "./row-capture.ts";
+import { mayVary, readStatements, type Statement } from "./statement.ts";
+import type { WatchedTable } from "./watched-schema.ts";
+
+/** Only the end of its rows closes a cursor. One with more unread rows than these is left to the garbage collector. */
+const mostUnreadRows = 10_000;
+
+export class ClassSql implements Sql {
+  /** Set when the storage has failed, even if the method caught the error. */
+  failure: StorageFailure | null = null;
+  /** The last error of a statement, which a library may have replaced with a vaguer one. */
+  lastError: unknown = null;
+  /** Whether a transaction of the class was undone by the error of one of its statements. */
+  hasUndoneError = false;
+  /** How many statements have run. */
+  count = 0;
+  /** The statements that were to change rows. */
+  readonly writes: Change[] = [];
+  /** What the code has called on bindings. */
+  readonly deferred: DeferredCall[] = [];
+  private readonly statements = new Set<Statement>();
+  private readonly cursors: Iterable<unknown>[] = [];
+  private defersChecks = false;
+  private readonly sql: Sql;
+  private readonly capture: RowCapture;
+  private readonly changes: Scope["changes"];
+  private readonly rewrite: (statement: Statement) => Statement;
+
+  /**
+   * @param sql is not recorded
+   * @param rewrite changes each definition before it runs
+   */
+  constructor(
+    sql: Sql,
+    capture: RowCapture,
+    changes: Scope["changes"],
+    rewrite = (statement: Statement): Statement => statement,
+  ) {
+    this.sql = sql;
+    this.capture = capture;
+    this.changes = changes;
+    this.rewrite = rewrite;
+  }
+
+  /** Returns the platform's cursor, as the class of a plain object knows it. */
+  exec<Row extends SqlRow>(text: string, ...bindings: Value[]): SqlStorageCursor<Row> {
+    try {
+      const statements = readStatements(text).map(withinFence);
+      // Bindings belong to the last one.
+      const cursors = statements.map((statement, at) =>
+        this.run<Row>(statement, at === statements.length - 1 ? bindings : null),
+      );
+      return cursors.at(-1) as SqlStorageCursor<Row>;
+    } catch (error) {
+      this.lastError = error;
+      if (isStorageFailure(error)) this.failure = new StorageFailure(String(error), { cause: error });
+      throw error;
+    }
+  }
+
+  /** Runs a transaction of the class. */
+  attempt<Result>(transaction: () => Result): Result {
+    const { lastError } = this;
+    try {
+      return transaction();
+    } catch (error) {
+      this.hasUndoneError ||= this.lastError !== lastError;
+      throw error;
+    }
+  }
+
+  /** Whether SQL may have drawn a value, or read the clock. */
+  get mayHaveVaried(): boolean {
+    const { hasVaryingCode, tables } = this.capture.watch();
+    const hasDefaults = tables.some(({ varyingDefaults }) => varyingDefaults.length > 0);
+    return hasVaryingCode || hasDefaults || [...this.statements].some(({ tokens }) => mayVary(tokens));
+  }
+
+  /** Records the changed rows. Call it when the code has returned. */
+  finish(): void {
+    if (this.changes === "nothing") return;
+    const changed = this.capture.record(this.changes === "rows");
+    this.checkForeignKeys(this.changes === "tables" ? this.capture.watch().tables : changed);
+  }
+
+  /** Call it when the code has ended, in any way. */
+  close(): void {
+    this.closeCursors();
+    if (this.defersChecks) this.sql.exec("PRAGMA defer_foreign_keys = OFF");
+  }
+
+  /** @param bindings null for a statement that is not the last of its text, and whose rows nothing reads */
+  private run<Row extends SqlRow>(statement: Statement, bindings: readonly Value[] | null): SqlStorageCursor<Row> {
+    const { kind, text, tokens } = statement;
+    const { capture, changes } = this;
+    this.count += 1;
+    this.statements.add(statement);
+    const values = (bindings ?? []).map(valueOf);
+    const open = (chosen = text): SqlStorageCursor<Row> =>
+      this.sql.exec<Row>(chosen, ...values) as SqlStorageCursor<Row>;
+    if (kind === "read") return bindings === null ? new ReadCursor(open()) : this.keep(open());
+    // Statistics would make a node choose other plans than the rest.
+    if (kind === "upkeep" || (kind === "pragma" && tokens.some(({ value }) => value === "optimize"))) {
+      return new ReadCursor(open("SELECT 1 WHERE 0"));
+    }
+    if (kind === "pragma") {
+      this.defersChecks ||= tokens.some(({ value }) => value === "defer_foreign_keys");
+      return new ReadCursor(open());
+    }
+    if (kind === "define") {
+      if (changes !== "tables") {
+        throw new Error(
+          "Tables can be changed in onCreate() and onMigrate() only, so that all nodes have the same ones.",
+        );
+      }
+      refuseVaryingRows(statement);
+      // SQLite drops nothing while rows are still to be read.
+      if (tokens[0]?.key === "drop") this.closeCursors();
+      const chosen = this.rewrite(statement);
+      return capture.define(chosen, values, () => new ReadCursor(open(chosen.text)));
+    }
+    if (changes === "nothing") throw new Error("This method is one of the class's reads, so it may not write.");
+    this.refuseSearchSettings(statement);
+    const change = changeOf(text, values);
+    this.writes.push(change);
+    const [cursor, notes] = capture.write(statement, change, () => new ReadCursor(open()));
+    cursor.rowsWritten -= notes;
+    return cursor;
+  }
+
+  private keep<Row extends SqlRow>(cursor: SqlStorageCursor<Row>): SqlStorageCursor<Row> {
+    // A migration can drop a table before it has read these rows.
+    if (this.changes === "tables") return new ReadCursor(cursor);
+    this.cursors.push(cursor);
+    return cursor;
+  }
+
+  /** An open cursor would keep the node from dropping tables, as snapshots and migrations do. */
+  private closeCursors(): void {
+    for (const cursor of this.cursors.splice(0)) {
+      try {
+        const rows = cursor[Symbol.iterator]();
+        for (let left = mostUnreadRows; left > 0 && rows.next().done !== true;) left -= 1;
+      } catch {
+        // The class has not asked for the row that failed.
+      }
+    }
+  }
+
+  private refuseSearchSettings({ tokens }: Statement): void {
+    const { searches } = this.capture.watch();
+    const at = tokens.findIndex(({ key }) => key === "into") + 1;
+    const isSearch = at > 0 && searches.some((name) => folded(name) === tokens[at]?.value);
+    if (!isSearch || tokens[at + 2]?.value !== tokens[at]?.value || tokens[at + 4]?.value !== "rank") return;
+    throw new Error(
+      "The settings of a full-text index would reach one node only. Pass them in each query, such as to bm25().",
+    );
+  }
+
+  /** SQLite checks deferred foreign keys when it commits, and this transaction is undone before. */
+  private checkForeignKeys(changed: readonly WatchedTable[]): void {
+    const { hasForeignKeys, tables } = this.capture.watch();
+    if (!hasForeignKeys) return;
+    const names = changed.map(({ name }) => folded(name));
+    for (const { name, parents, definition } of tables) {
+      const isDeferred = parents.length > 0 && (this.defersChecks || /\bDEFERRED\b/i.test(definition));
+      if (!isDeferred || ![folded(name), ...parents].some((one) => names.includes(one))) continue;
+      if (this.sql.exec("SELECT 1 FROM pragma_foreign_key_check(?) LIMIT 1", name).toArray().length === 0) continue;
+      throw new Error(`FOREIGN KEY constraint failed in ${quoted(name)}: SQLITE_CONSTRAINT`);
+    }
+  }
+}
+
+function refuseVaryingRows({ tokens }: Statement): void {
+  const selects =
+    tokens[1]?.key === "table" &&
+    tokens[0]?.key === "create" &&
+    tokens.some(({ key, depth }) => key === "as" && depth === 0);
+  if (!selects || !mayVary(tokens)) return;
+  throw new Error("CREATE TABLE … AS could compute other rows on each node. Create the table, and then insert them.");
+}
+
+/** The platform stores the bytes of all arrays, and the text of other objects. */
+function valueOf(value: unknown): Value {
+  if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
+  // oxlint-disable-next-line typescript/no-base-to-string
+  return isStored(value) ? value : String(value);
+}
+
+function isStored(value: unknown): value is Value {
+  return value === null || value instanceof ArrayBuffer || !["object", "function", "boolean"].includes(typeof value);
+}

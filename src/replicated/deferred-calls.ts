@@ -1,0 +1,86 @@
+/** Holds back what a method calls on the Worker's bindings until its call has taken effect. */
+
+/** Makes one call of a binding. Its errors reach the promise that the method got, or nothing. */
+export type DeferredCall = () => void;
+
+/** They compute their results without reaching anything. */
+const pure = new Set<string | symbol>(["idFromName", "idFromString", "newUniqueId"]);
+/** The value that each stand-in has, or will have. */
+const standIns = new WeakMap<object, () => unknown>();
+/** The list of the method that is running in this isolate. */
+let current: DeferredCall[] | null = null;
+
+/**
+ * Replaces the bindings among the properties of these objects with stand-ins, whose calls go to the list. Returns the function that
+ * puts them back.
+ */
+export function deferCalls(list: DeferredCall[], env: object, holders: readonly object[]): () => void {
+  const bindings = new Set(Object.values(env).filter(isBinding));
+  const undo = [env, ...holders].flatMap((owner) =>
+    Object.entries(owner).flatMap(([name, value]: [string, unknown]) => {
+      if (!bindings.has(value) && !isStub(value)) return [];
+      const replacement = standIn(() => value, value);
+      Reflect.set(owner, name, replacement);
+      return () => Reflect.get(owner, name) === replacement && Reflect.set(owner, name, value);
+    }),
+  );
+  current = list;
+  return () => {
+    current = null;
+    for (const restore of undo) restore();
+  };
+}
+
+/** Calls `work` at once, or during a method when that has taken effect. */
+export function afterCall<Result>(work: () => Promise<Result>): Promise<Result> {
+  const list = current;
+  return list === null ? work() : new Promise((resolve) => void list.push(() => resolve(work())));
+}
+
+/** Returns the binding itself for a stand-in. */
+export function real<Value>(value: Value): Value {
+  return (standIns.get(value as object)?.() ?? value) as Value;
+}
+
+/** Variables are strings or JSON. */
+function isBinding(value: unknown): boolean {
+  return (
+    typeof value === "object" &&
+    value !== null &&
+    !Array.isArray(value) &&
+    Object.getPrototypeOf(value) !== Object.prototype
+  );
+}
+
+function isStub(value: unknown): boolean {
+  if (!isBinding(value)) return false;
+  const { constructor } = (Object.getPrototypeOf(value) ?? {}) as { readonly constructor?: { readonly name: string } };
+  return ["DurableObject", "Fetcher", "LoopbackServiceStub"].includes(constructor?.name ?? "");
+}
+
+/** @param known the value, if it exists already */
+function standIn(valueOf: () => unknown, known?: unknown): unknown {
+  const proxy = new Proxy(
+    {},
+    {
+      get: (_, name) => {
+        const member = (): unknown => Reflect.get(valueOf() as object, name);
+        if (known === undefined ? typeof name === "symbol" : typeof member() !== "function") {
+          return known === undefined ? undefined : member();
+        }
+        const call = (args: readonly unknown[]): unknown => {
+          const given = args.map((arg) => (Array.isArray(arg) ? arg.map(real) : real(arg)));
+          return Reflect.apply(member() as () => unknown, valueOf(), given);
+        };
+        return (...args: readonly unknown[]) => {
+          if (current === null || (known !== undefined && pure.has(name))) return call(args);
+          let result: unknown;
+          current.push(() => void (result = call(args)));
+          return standIn(() => result);
+        };
+      },
+    },
+  );
+  standIns.set(proxy, valueOf);
+  return proxy;
+}

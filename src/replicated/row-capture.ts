@@ -1,0 +1,309 @@
+/** Finds the rows that statements change, whatever computes them, and records them for the other nodes. */
+
+import { readSequences, rebuilding, settingSequence } from "../node/snapshot/definitions.ts";
+import { triggerPrefix } from "../node/snapshot/own-names.ts";
+import { cutPrefixes } from "../node/snapshot/table-cut.ts";
+import { compareKey, quoted, toRead } from "../node/snapshot/table-shape.ts";
+import { type Exact, maxValues, readExact, sizeOf } from "../sql/exact.ts";
+import type { Value } from "../sql/insert-rows.ts";
+import { folded } from "../sql/tokens.ts";
+import type { Sql } from "../state-machine.ts";
+import { createFence } from "./fence.ts";
+import { type Change, changeOf, maxChangeBytes, type Recorder, repeat } from "./recorder.ts";
+import { statementsOf, type TableEdits, withoutChecks, withoutTriggers } from "./row-edits.ts";
+import { mayVary, readStatements, type Statement } from "./statement.ts";
+import { noted, notesTable, readWatchedSchema, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
+
+/** A statement that has written, with those before it. */
+interface Written {
+  readonly statement: Statement;
+  /** Null if it has failed after it had written something. */
+  readonly change: Change | null;
+  readonly before: Written | null;
+}
+
+/** What has happened since the last record of rows. */
+interface Open {
+  readonly sequences: ReadonlyMap<string, string | null>;
+  readonly notes: number;
+  readonly last: Written | null;
+}
+
+/** Beyond so many notes, statements go to the log in place of their rows, if they do the same on every node. */
+const manyNotes = 50_000;
+/** Their keys are in memory at once. */
+const maxNotes = 400_000;
+
+/**
+ * Triggers note the key of each changed row in a table, so that whatever SQLite undoes loses its notes, too. At the end the rows
+ * with these keys are read as they are then. This knows nothing of methods: it only needs `save` to be called for transactions.
+ */
+export class RowCapture {
+  /** Whether the class has had a virtual table, if only in a transaction that was undone. */
+  hasHadSearches = false;
+  private readonly sql: Sql;
+  private readonly recorder: Recorder;
+  /** Null while the library's triggers may not fit the tables. */
+  private watched: WatchedSchema | null = null;
+  private open: Open | null = null;
+
+  /** @param sql is not recorded */
+  constructor(sql: Sql, recorder: Recorder) {
+    this.sql = sql;
+    this.recorder = recorder;
+    createFence(sql);
+    const keys = Array.from({ length: 32 }, (_, at) => `k${at}`);
+    sql.exec(`CREATE TABLE IF NOT EXISTS ${notesTable} (number, what, ${keys.join(", ")})`);
+  }
+
+  /** Returns the tables of the class, and creates their triggers if these are missing. */
+  watch(): WatchedSchema {
+    if (this.watched !== null) return this.watched;
+    const schema = readWatchedSchema(this.sql);
+    const present = this.triggers([triggerPrefix]).map(({ text }) => text);
+    if (present.join() !== schema.triggers.join()) {
+      this.dropTriggers([triggerPrefix]);
+      for (const trigger of schema.triggers) this.sql.exec(trigger);
+    }
+    this.hasHadSearches ||= schema.searches.length > 0;
+    this.watched = schema;
+    return schema;
+  }
+
+  /** Call it when a transaction begins. Returns the function to call if the transaction is undone. */
+  save(): () => void {
+    const { watched, open, recorder } = this;
+    const { length } = recorder;
+    return () => {
+      Object.assign(this, { watched, open });
+      recorder.undoTo(length);
+    };
+  }
+
+  /**
+   * Runs a statement that changes rows. Returns the result of `run`, and how many rows of notes it has written.
+   *
+   * @param change the same statement with its bindings
+   */
+  write<Result>(statement: Statement, change: Change, run: () => Result): readonly [Result, number] {
+    const open = this.open ?? this.begin();
+    const count = (succeeded: boolean): number => {
+      const [row] = this.sql.exec<{ notes: number }>(`SELECT max(rowid) AS notes FROM ${notesTable}`).toArray();
+      const notes = row?.notes ?? 0;
+      const isRelevant = succeeded || notes > open.notes;
+      const last = isRelevant ? { statement, change: succeeded ? change : null, before: open.last } : open.last;
+      this.open = { sequences: open.sequences, notes, last };
+      return notes - open.notes;
+    };
+    let result: Result;
+    try {
+      result = run();
+    } catch (error) {
+      count(false);
+      throw error;
+    }
+    return [result, count(true)];
+  }
+
+  /** Runs a statement that changes definitions, which every node repeats. */
+  define<Result>({ text, tokens }: Statement, values: readonly Value[], run: () => Result): Result {
+    this.record(false);
+    this.hasHadSearches ||= tokens[1]?.key === "virtual";
+    const change = changeOf(text, values);
+    // It deletes the rows first, and so runs the actions of foreign keys. No triggers note what those do.
+    const schema = tokens[0]?.key === "drop" && tokens[1]?.key === "table" ? this.watch() : null;
+    const changes = schema === null ? [change] : withoutTriggers([change], schema, false);
+    const position = changes.indexOf(change);
+    this.unwatch();
+    repeat(changes.slice(0, position), this.sql);
+    try {
+      const result = run();
+      for (const one of schema === null ? changes : withoutChecks(changes, schema)) this.recorder.add(one);
+      return result;
+    } finally {
+      repeat(changes.slice(position + 1), this.sql);
+    }
+  }
+
+  /**
+   * Records what has changed since the last call. Returns the tables that may have changed.
+   *
+   * @param indexes whether full-text indexes follow the rows. After a migration they are built anew
+   */
+  record(indexes: boolean): readonly WatchedTable[] {
+    const { open, sql } = this;
+    if (open === null) return [];
+    const schema = this.watch();
+    const statements = (): readonly Change[] | null =>
+      indexes && schema.searches.length > 0 ? null : repeatable(open.last, schema);
+    const instead = open.notes > manyNotes ? statements() : null;
+    const edits = instead !== null || open.notes > maxNotes ? null : this.readEdits(schema);
+    const changes =
+      edits === null
+        ? (instead ?? statements())
+        : [...statementsOf(edits, schema, indexes), ...this.sequences(open, edits)];
+    if (changes === null) {
+      throw new RangeError(
+        `The changed rows have more than ${maxChangeBytes} bytes. Divide the work into several calls.`,
+      );
+    }
+    for (const change of changes) this.recorder.add(change);
+    sql.exec(`DELETE FROM ${notesTable}`);
+    this.open = null;
+    return edits?.map(({ table }) => table) ?? schema.tables;
+  }
+
+  /** Makes these edits without the triggers and foreign keys of the class, and records them. */
+  edit(edits: TableEdits, more: readonly Change[]): void {
+    const changes = [...statementsOf([edits], this.watch(), true), ...more];
+    this.repeat(changes);
+    for (const change of changes) this.recorder.add(change);
+  }
+
+  /** Repeats the changes of a command. */
+  repeat(changes: readonly Change[]): void {
+    const { hasForeignKeys } = this.watch();
+    try {
+      repeat(changes, this.sql);
+    } catch (error) {
+      if (hasForeignKeys) this.sql.exec("PRAGMA defer_foreign_keys = OFF");
+      throw error;
+    }
+  }
+
+  /** Repeats the changes of a migration, between which the triggers must follow the definitions. */
+  repeatMigration(changes: readonly Change[]): void {
+    const { sql } = this;
+    try {
+      for (const change of changes) {
+        const kinds = readStatements(change.statement).map(({ kind }) => kind);
+        if (kinds.includes("define")) this.unwatch();
+        else if (kinds.includes("write")) this.watch();
+        repeat([change], sql);
+      }
+    } finally {
+      sql.exec("PRAGMA defer_foreign_keys = OFF");
+    }
+    for (const search of this.watch().searches) sql.exec(rebuilding(search));
+  }
+
+  private begin(): Open {
+    const { counting } = this.watch();
+    this.sql.exec(`INSERT INTO ${notesTable} (rowid) VALUES (1)`);
+    return { sequences: readSequences(this.sql, counting), notes: 1, last: null };
+  }
+
+  /** SQLite refuses to drop a column that a trigger names. A snapshot's triggers are there only in transactions that are undone. */
+  private unwatch(): void {
+    this.watched = null;
+    this.dropTriggers([triggerPrefix, ...cutPrefixes]);
+  }
+
+  private triggers(prefixes: readonly string[]): readonly { readonly name: string; readonly text: string }[] {
+    const select = "SELECT name, sql AS text FROM sqlite_schema WHERE type = 'trigger' ORDER BY rowid";
+    const all = this.sql.exec<{ name: string; text: string }>(select).toArray();
+    return all.filter(({ name }) => prefixes.some((prefix) => name.startsWith(prefix)));
+  }
+
+  private dropTriggers(prefixes: readonly string[]): void {
+    for (const { name } of this.triggers(prefixes)) this.sql.exec(`DROP TRIGGER ${quoted(name)}`);
+  }
+
+  /** Returns null if the rows are too large. */
+  private readEdits({ tables }: WatchedSchema): readonly TableEdits[] | null {
+    const { sql } = this;
+    const select = `SELECT DISTINCT number FROM ${notesTable}`;
+    const numbers =
+      tables.length === 1
+        ? [0]
+        : sql
+            .exec(select)
+            .toArray()
+            .map((row) => row["number"]);
+    const all: TableEdits[] = [];
+    let bytes = 0;
+    for (const table of tables.filter(({ number }) => numbers.includes(number))) {
+      const edits: TableEdits = { table, deleted: [], columns: table.columns, inserted: [], updated: [] };
+      all.push(edits);
+      const keys = toRead(table, table.key).map(({ affinity }, at) => ({ name: `k${at}`, affinity }));
+      const groups = table.collations.map((collation, at) => `k${at}${collation}`).join(", ");
+      const columns = [{ name: "group_concat(DISTINCT what)", affinity: "other" } as const, ...keys];
+      const source = `FROM ${notesTable} WHERE number = ? GROUP BY ${groups}`;
+      for (const [what, ...key] of readExact(sql, columns, source, [table.number])) {
+        bytes += this.addEdit(edits, key, (what as string).split(",")).reduce<number>(
+          (sum, value) => sum + sizeOf(value) + 2,
+          0,
+        );
+        if (bytes > maxChangeBytes) return null;
+      }
+    }
+    return all;
+  }
+
+  /** Returns the values that the edit has. */
+  private addEdit(edits: TableEdits, key: readonly Exact[], what: readonly string[]): readonly Exact[] {
+    const { table } = edits;
+    const read = (columns: readonly string[]): Exact[] | undefined => {
+      const values: Value[] = [];
+      const source = `FROM ${quoted(table.name)} WHERE ${compareKey(table, "=", key, values)}`;
+      return readExact(this.sql, toRead(table, columns), source, values)[0];
+    };
+    const columns = table.looseColumns.filter((_, at) => what.some((digits) => digits[at] === "1"));
+    const isRemoved = what.includes(noted.removed);
+    if (what.includes(noted.added) || (!isRemoved && columns.length + key.length > maxValues)) {
+      const row = read(table.columns);
+      if (isRemoved || what.includes(noted.inTheWay) || !what.includes(noted.added)) edits.deleted.push(key);
+      if (row !== undefined) edits.inserted.push(row);
+      return row ?? key;
+    }
+    const values = isRemoved ? undefined : read(columns.length > 0 ? columns : table.key);
+    if (values === undefined) edits.deleted.push(key);
+    else if (columns.length > 0) edits.updated.push({ key, columns, values });
+    else return [];
+    return [...key, ...(values ?? [])];
+  }
+
+  /** An insert moves the counter of its table by itself, and one that was deleted again does not. */
+  private sequences({ sequences: before }: Open, edits: readonly TableEdits[]): readonly Change[] {
+    const hasInserts = (name: string): boolean =>
+      edits.some(({ table, inserted }) => table.name === name && inserted.length > 0);
+    const changed = [...readSequences(this.sql, [...before.keys()])].filter(
+      ([name, last]) => last !== before.get(name) || hasInserts(name),
+    );
+    return changed.flatMap(([name, last]) => settingSequence(name, last)).map((statement) => changeOf(statement));
+  }
+}
+
+/** Returns these statements if they name nothing by which a node could get other rows, and null otherwise. */
+function repeatable(last: Written | null, schema: WatchedSchema): readonly Change[] | null {
+  const changes: Change[] = [];
+  for (let written = last; written !== null; written = written.before) {
+    const { statement, change } = written;
+    if (
+      change === null ||
+      schema.hasVaryingCode ||
+      mayVary(statement.tokens) ||
+      mayUseVaryingDefault(statement, schema)
+    ) {
+      return null;
+    }
+    changes.push(change);
+  }
+  return withoutChecks(changes.toReversed(), schema);
+}
+
+function mayUseVaryingDefault({ tokens }: Statement, { tables }: WatchedSchema): boolean {
+  return tables.some(({ name, definition, varyingDefaults }) => {
+    const at = tokens.findIndex(({ value }, place) => value === folded(name) && tokens[place - 1]?.key === "into");
+    if (varyingDefaults.length === 0 || !tokens.some(({ value }) => value === folded(name))) return false;
+    // `REPLACE` puts the default in place of a null.
+    if (tokens.some(({ key }) => key === "replace") || /\bREPLACE\b/i.test(definition)) return true;
+    if (at < 0) return tokens.some(({ key }, place) => key === "into" && tokens[place + 2]?.key === ".");
+    if (["select", "values", "with"].includes(tokens[at + 1]?.key ?? "")) return false;
+    const listed = tokens.slice(
+      at + 1,
+      tokens.findIndex(({ key }, place) => place > at && key === ")"),
+    );
+    return !varyingDefaults.every((column) => listed.some(({ value }) => value === folded(column)));
+  });
+}

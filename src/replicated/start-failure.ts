@@ -1,0 +1,51 @@
+/** Tells a caller why the constructor of a class throws, whose nodes would otherwise merely seem unreachable. */
+
+import type { Target } from "../cluster/target.ts";
+import { internalOrigin, objectName } from "../protocol/calls.ts";
+
+/** The classes of which an object has answered in this isolate. */
+const working = new WeakSet<object>();
+/** Nearly all calls end sooner. */
+const patienceMs = 1000;
+
+/** Returns the result of the call, or throws the error with which every node fails to start. */
+export async function unlessBroken<Result>(target: Target, call: Promise<Result>): Promise<Result> {
+  const namespace = target.env.RAFT_NODE;
+  if (working.has(namespace)) return await call;
+  const { promise: broken, reject } = Promise.withResolvers<never>();
+  const look = async (): Promise<void> => {
+    // Nodes that end at the same moment, as in a deploy, start again at the second request.
+    const reason = await failureOf(target);
+    if (reason !== null && reason === (await failureOf(target))) {
+      reject(new Error(`No node of this object starts. ${reason}`));
+    }
+  };
+  const timer = setTimeout(() => void look(), Math.min(patienceMs, target.timeoutMs / 2));
+  try {
+    const result = await Promise.race([call, broken]);
+    working.add(namespace);
+    return result;
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/** Returns the error that the code of all nodes throws; null if one of them does something else. */
+async function failureOf({ env, group, members }: Target): Promise<string | null> {
+  const reasons = await Promise.all(
+    members.map(async ({ id, locationHint }) => {
+      try {
+        const options = {
+          ...(locationHint !== undefined && { locationHint: locationHint as DurableObjectLocationHint }),
+        };
+        const response = await env.RAFT_NODE.getByName(objectName(group, id), options).fetch(`${internalOrigin}/`);
+        await response.body?.cancel();
+        return null;
+      } catch (error) {
+        const { remote, retryable, overloaded } = error as Readonly<Record<string, unknown>>;
+        return remote === true && retryable !== true && overloaded !== true ? String(error) : null;
+      }
+    }),
+  );
+  return new Set(reasons).size === 1 ? (reasons[0] ?? null) : null;
+}

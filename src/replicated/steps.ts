@@ -1,0 +1,158 @@
+/** Runs the same code with transactions that are synchronous, or that last while a method awaits promises. */
+
+/** Code that yields where it begins a transaction, and where it awaits. */
+export type Steps<Result> = Generator<Step, Result, unknown>;
+
+type Step =
+  | { readonly attempt: Steps<unknown> }
+  /** `progress` grows while the code behind the promise is at work. */
+  | { readonly promise: PromiseLike<unknown>; readonly progress: () => number };
+
+export interface Transactions {
+  /** Undoes all writes of `work` if it throws. */
+  attempt<Result>(work: () => Result): Result;
+  /** The same for work that awaits. No other event may reach the object until it has ended. */
+  attemptAsync<Result>(work: () => Promise<Result>): Promise<Result>;
+}
+
+/** Thrown by `Runner.now` for steps that only `Runner.later` can take. All that they have written is undone. */
+export class MustAwait extends Error {
+  override readonly name = "MustAwait";
+}
+
+/** A library that is asynchronous in form takes some dozens of microtasks from one statement to the next. */
+const mostIdleMicrotasks = 100_000;
+
+/** Undoes all that the steps write if they throw. */
+export function* attempt<Result>(steps: Steps<Result>): Steps<Result> {
+  return (yield { attempt: steps }) as Result;
+}
+
+/** Takes the steps without any effect on the tables. */
+export function* undone<Result>(steps: Steps<Result>): Steps<Result> {
+  const results: Result[] = [];
+  function* andUndo(): Steps<never> {
+    results.push(yield* steps);
+    throw undo;
+  }
+  try {
+    return yield* attempt(andUndo());
+  } catch (error) {
+    if (error !== undo) throw error;
+    return results[0] as Result;
+  }
+}
+
+const undo = new Error("undo");
+
+export class Runner {
+  /** Whether `later` is at work. */
+  canAwait = false;
+  private readonly transactions: Transactions;
+  private readonly save: () => () => void;
+  private readonly hasSearches: () => boolean;
+
+  /** @param save is called when a transaction begins, and its result if the transaction is undone */
+  constructor(transactions: Transactions, save: () => () => void, hasSearches: () => boolean) {
+    this.transactions = transactions;
+    this.save = save;
+    this.hasSearches = hasSearches;
+  }
+
+  attempt<Result>(work: () => Result): Result {
+    const restore = this.save();
+    return this.transactions.attempt(() => {
+      try {
+        return work();
+      } catch (error) {
+        this.undoing(restore);
+        throw error;
+      }
+    });
+  }
+
+  undone<Result>(work: () => Result): Result {
+    const results: Result[] = [];
+    try {
+      return this.attempt(() => {
+        results.push(work());
+        throw undo;
+      });
+    } catch (error) {
+      if (error !== undo) throw error;
+      return results[0] as Result;
+    }
+  }
+
+  now<Result>(steps: Steps<Result>): Result {
+    let next = steps.next();
+    while (next.done !== true) {
+      const step = next.value;
+      let result: unknown;
+      try {
+        if ("promise" in step) throw new MustAwait();
+        result = this.attempt(() => this.now(step.attempt));
+      } catch (error) {
+        if (!(error instanceof MustAwait)) {
+          next = steps.throw(error);
+          continue;
+        }
+        steps.return(undefined as Result);
+        throw error;
+      }
+      next = steps.next(result);
+    }
+    return next.value;
+  }
+
+  async later<Result>(steps: Steps<Result>): Promise<Result> {
+    let next = steps.next();
+    while (next.done !== true) {
+      const step = next.value;
+      const taken = "promise" in step ? settled(step.promise, step.progress) : this.attemptLater(step.attempt);
+      next = await taken.then(
+        (result) => steps.next(result),
+        (error: unknown) => steps.throw(error),
+      );
+    }
+    return next.value;
+  }
+
+  /**
+   * A full-text index whose creation is undone stays in SQLite's transaction, and fails it when it writes what it has in memory
+   *. A savepoint makes it write that now.
+   */
+  private undoing(restore: () => void): void {
+    if (this.hasSearches()) this.transactions.attempt(() => undefined);
+    restore();
+  }
+
+  private attemptLater(steps: Steps<unknown>): Promise<unknown> {
+    return this.transactions.attemptAsync(async () => {
+      const [restore, { canAwait }] = [this.save(), this];
+      this.canAwait = true;
+      try {
+        return await this.later(steps);
+      } catch (error) {
+        this.undoing(restore);
+        throw error;
+      } finally {
+        this.canAwait = canAwait;
+      }
+    });
+  }
+}
+
+/** Waits with microtasks alone, so that no code of any other object runs meanwhile. */
+async function settled(promise: PromiseLike<unknown>, progress: () => number): Promise<unknown> {
+  const state = { isSettled: false };
+  const settle = (): void => void (state.isSettled = true);
+  promise.then(settle, settle);
+  for (let [idle, seen] = [0, progress()]; !state.isSettled; idle += 1) {
+    await Promise.resolve();
+    if (progress() !== seen) [idle, seen] = [0, progress()];
+    if (idle < mostIdleMicrotasks) continue;
+    throw new TypeError("A replicated method can await its own tables only. Reach the outside with this.after().");
+  }
+  return await promise;
+}

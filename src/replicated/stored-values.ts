@@ -1,0 +1,59 @@
+/** Keeps the keys and values of `ctx.storage.put` in a table, so that every node has them. */
+
+import type { Sql } from "../state-machine.ts";
+import { decodeValue, encodeValue } from "./values.ts";
+
+export class StoredValues {
+  private readonly sql: Sql;
+
+  constructor(sql: Sql) {
+    this.sql = sql;
+  }
+
+  get(key: string): unknown {
+    const select = "SELECT value FROM replicated_values WHERE key = ?";
+    const [row] = this.exists ? this.sql.exec<{ value: ArrayBuffer }>(select, key).toArray() : [];
+    return row && decodeValue(new Uint8Array(row.value));
+  }
+
+  put(key: string, value: unknown): void {
+    if (value === undefined) throw new TypeError("put() called with undefined value.");
+    const bytes = encodeValue(value, "The value contains");
+    // The log creates it, because nodes of earlier releases don't.
+    if (!this.exists) {
+      this.sql.exec("CREATE TABLE replicated_values (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID");
+    }
+    this.sql.exec("INSERT OR REPLACE INTO replicated_values VALUES (?, ?)", key, bytes);
+  }
+
+  /** Returns whether the key had a value. */
+  delete(key: string): boolean {
+    return (
+      this.exists && this.sql.exec("DELETE FROM replicated_values WHERE key = ? RETURNING 1", key).toArray().length > 0
+    );
+  }
+
+  list({ start = "", startAfter, end, prefix = "", reverse = false, limit = -1 }: SyncKvListOptions = {}): [
+    string,
+    unknown,
+  ][] {
+    if (!this.exists) return [];
+    // No text has the byte 255.
+    const select = `SELECT key, value FROM replicated_values
+      WHERE key >= max(?1, ?2) AND key <> ifnull(?3, x'') AND key < min(ifnull(?4, x''), ?2 || CAST(x'ff' AS TEXT))
+      ORDER BY key ${reverse ? "DESC" : ""} LIMIT ?5`;
+    const rows = this.sql.exec<{ key: string; value: ArrayBuffer }>(
+      select,
+      startAfter ?? start,
+      prefix,
+      startAfter ?? null,
+      end ?? null,
+      limit,
+    );
+    return rows.toArray().map(({ key, value }) => [key, decodeValue(new Uint8Array(value))]);
+  }
+
+  private get exists(): boolean {
+    return this.sql.exec("SELECT 1 FROM pragma_table_info('replicated_values') LIMIT 1").toArray().length > 0;
+  }
+}

@@ -1,0 +1,147 @@
+/** Reads and writes SQLite's values without the losses of JavaScript's numbers and strings. */
+
+import type { Sql } from "../state-machine.ts";
+import { insertRows, type RowTarget, type Value } from "./insert-rows.ts";
+
+/** A text that is not valid UTF-8, such as one that was cut inside an emoji. */
+export class RawText {
+  readonly bytes: Uint8Array;
+
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes;
+  }
+}
+
+/**
+ * A value of a column. The platform binds each number as a real. So an integer is a `bigint` unless a number holds it, and its
+ * column converts that back.
+ */
+export type Exact = Value | bigint | RawText;
+
+/** What a column does with integers: turns whole reals into them, never holds any, or stores whatever it gets. */
+export type Affinity = "numeric" | "other" | "none";
+
+export interface ReadColumn {
+  /** As SQL names it. */
+  readonly name: string;
+  readonly affinity: Affinity;
+}
+
+/** The most columns of a result, and the most parameters of a statement (Durable Objects docs, "Limits"). */
+export const maxValues = 100;
+/** What JavaScript makes of invalid UTF-8. */
+const replacement = "\uFFFD";
+const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+const textMark = "t".charCodeAt(0);
+
+/** SQLite's documentation of datatypes, section 3.1. `ANY` converts nothing in a strict table. */
+export function affinityOf(type: string): Affinity {
+  if (/INT/i.test(type)) return "numeric";
+  if (/CHAR|CLOB|TEXT/i.test(type)) return "other";
+  if (/BLOB|^ANY$|^$/i.test(type)) return "none";
+  return /REAL|FLOA|DOUB/i.test(type) ? "other" : "numeric";
+}
+
+/**
+ * Returns the rows of `SELECT columns source`. The statement can run several times, so its order must be certain.
+ *
+ * @param source the statement from its `FROM` on
+ */
+export function readExact(
+  sql: Sql,
+  columns: readonly ReadColumn[],
+  source: string,
+  values: readonly Value[] = [],
+): Exact[][] {
+  if (columns.length > maxValues) {
+    const rest = readExact(sql, columns.slice(maxValues), source, values);
+    return readExact(sql, columns.slice(0, maxValues), source, values).map((row, at) => row.concat(rest[at] ?? []));
+  }
+  const names = columns.map((_, at) => `c${at}`);
+  const read = (form: (column: ReadColumn) => string): Value[][] => {
+    const list = columns.map((column, at) => `${form(column)} AS c${at}`).join(", ");
+    const rows = sql.exec(`SELECT ${list} ${source}`, ...values).toArray();
+    return rows.map((row) => names.map((name) => row[name] ?? null));
+  };
+  // Nearly all values are exact as they are, and the marked form takes twice as long.
+  const plain = read(plainForm);
+  if (!plain.some((row) => row.some((value) => typeof value === "string" && value.includes(replacement)))) return plain;
+  return read(markedForm).map((row) => row.map((value, at) => unmarked(value, columns[at]?.affinity)));
+}
+
+/** Returns the SQL for a value, and adds its parameter to `values`. */
+export function place(value: Exact, values: Value[]): string {
+  // The plus removes the affinity of the cast, with which a comparison would convert the other side.
+  if (typeof value === "bigint") {
+    values.push(String(value));
+    return "+CAST(? AS INTEGER)";
+  }
+  values.push(value instanceof RawText ? value.bytes : value);
+  return value instanceof RawText ? "+CAST(? AS TEXT)" : "?";
+}
+
+/** Like `insertRows`. A row can have one more value than a table has columns, if its first one is the rowid. */
+export function insertExact(sql: Sql, target: RowTarget, rows: readonly (readonly Exact[])[]): void {
+  const { insertion, table, columns } = target;
+  const isPlain = (row: readonly Exact[]): row is readonly Value[] =>
+    row.length < maxValues && row.every((value) => typeof value !== "bigint" && !(value instanceof RawText));
+  if (rows.every(isPlain)) return insertRows(sql, target, rows);
+  const most = Math.max(1, Math.floor(maxValues / columns.length));
+  for (let at = 0; at < rows.length; at += most) {
+    const values: Value[] = [];
+    const lists = rows.slice(at, at + most).map((row) => {
+      const isRowid = (column: number): boolean => column === 0 && row.length > maxValues;
+      return `(${row.map((value, column) => (isRowid(column) ? String(value as bigint | number) : place(value, values))).join(", ")})`;
+    });
+    sql.exec(`${insertion} INTO ${table} (${columns.join(", ")}) VALUES ${lists.join(", ")}`, ...values);
+  }
+}
+
+/** About how many bytes a value takes. */
+export function sizeOf(value: Exact): number {
+  if (typeof value === "string") return value.length;
+  if (value === null || typeof value !== "object") return 8;
+  return value instanceof RawText ? value.bytes.length : value.byteLength;
+}
+
+/** Joins terms with an operator. A plain chain of 100 would exceed the platform's depth of expressions. */
+export function joined(terms: readonly string[], operator: string): string {
+  const most = 12;
+  if (terms.length <= most) return terms.join(` ${operator} `);
+  const groups = Array.from({ length: Math.ceil(terms.length / most) }, (_, at) =>
+    terms.slice(at * most, (at + 1) * most),
+  );
+  return joined(
+    groups.map((group) => `(${joined(group, operator)})`),
+    operator,
+  );
+}
+
+/** Has the replacement character in place of an integer that would be inexact. */
+function plainForm({ name, affinity }: ReadColumn): string {
+  if (affinity === "other") return name;
+  const isLarge =
+    affinity === "none" ? "" : ` AND ${name} NOT BETWEEN ${Number.MIN_SAFE_INTEGER} AND ${Number.MAX_SAFE_INTEGER}`;
+  return `CASE WHEN typeof(${name}) = 'integer'${isLarge} THEN '${replacement}' ELSE ${name} END`;
+}
+
+/** Integers as texts, and texts and blobs as bytes after a letter that tells them apart. */
+function markedForm({ name }: ReadColumn): string {
+  return `CASE typeof(${name}) WHEN 'integer' THEN CAST(${name} AS TEXT) WHEN 'text' THEN CAST('t' || ${name} AS BLOB)
+    WHEN 'blob' THEN CAST('b' || ${name} AS BLOB) ELSE ${name} END`;
+}
+
+function unmarked(value: Value, affinity: Affinity | undefined): Exact {
+  if (value === null || typeof value === "number") return value;
+  if (typeof value === "string") {
+    return affinity === "numeric" && Number.isSafeInteger(Number(value)) ? Number(value) : BigInt(value);
+  }
+  const marked = new Uint8Array(value);
+  const bytes = marked.slice(1);
+  if (marked[0] !== textMark) return bytes;
+  try {
+    return decoder.decode(bytes);
+  } catch {
+    return new RawText(bytes);
+  }
+}

@@ -1,0 +1,81 @@
+/** Tests replicated classes with the libraries and the SQL that people use, in the real runtime. */
+
+import { reset, runInDurableObject } from "cloudflare:test";
+import { env } from "cloudflare:workers";
+import { afterEach, expect, test } from "vitest";
+import { replicas } from "../../src/replicated/replicas.ts";
+import { exactRows } from "../replicated/copies.ts";
+import { drawStatement, ordinarySchema } from "../replicated/ordinary-sql.ts";
+import { Random } from "../sim/random.ts";
+import { LAB, lab } from "./lab.ts";
+import type { WithDrizzle, WithFetch, WithKysely } from "./orms.ts";
+
+const { DRIZZLE, KYSELY, FETCHING, GATE } = env as unknown as {
+  readonly DRIZZLE: DurableObjectNamespace<WithDrizzle>;
+  readonly KYSELY: DurableObjectNamespace<WithKysely>;
+  readonly FETCHING: DurableObjectNamespace<WithFetch>;
+  readonly GATE: DurableObjectNamespace;
+};
+const brisk = { ...env, RAFT_PROFILE: "laptop" };
+
+afterEach(() => reset());
+
+/** Waits until all nodes have the same rows, and returns them. */
+async function rowsOf(namespace: unknown, name: string): Promise<readonly string[]> {
+  const ofNode = (node: string): Promise<readonly string[]> =>
+    runInDurableObject((namespace as DurableObjectNamespace).getByName(`${name}/${node}`), (_, { storage }) =>
+      exactRows(storage.sql),
+    );
+  const different = async (): Promise<number> =>
+    new Set((await Promise.all(["n1", "n2", "n3"].map(ofNode))).map(String)).size;
+  await expect.poll(different, { timeout: 10_000 }).toBe(1);
+  return await ofNode("n1");
+}
+
+test("Drizzle runs with its migrator", async () => {
+  const object = replicas(DRIZZLE, brisk).get("d");
+  expect(await object.insertAndList({ name: "Ann", age: 30 })).toEqual([{ id: 1, name: "Ann", age: 30 }]);
+  await expect(object.insertAndList({ name: "ANN", age: 1 })).rejects.toThrow("UNIQUE");
+  expect(await object.rename(1, "Bo")).toEqual({ id: 1, name: "Bo", age: 30 });
+  const tables = (await rowsOf(DRIZZLE, "d")).map((row) => row.split(":")[0]);
+  expect(tables).toEqual(["__drizzle_migrations", "__drizzle_migrations", "sqlite_sequence", "users"]);
+});
+
+test("Kysely runs with its migrator, and calls that await neither interleave nor half happen", async () => {
+  const object = replicas(KYSELY, brisk).get("k");
+  expect(await object.names()).toEqual([]);
+  const counts = await Promise.all(Array.from({ length: 12 }, (_, at) => object.add(`a${at}`, `b${at}`)));
+  expect(counts.toSorted((one, other) => one - other)).toEqual(Array.from({ length: 12 }, (_, at) => 2 * at + 2));
+  await expect(object.add("new", "a0")).rejects.toThrow("UNIQUE");
+  expect(await object.names()).toHaveLength(24);
+  expect((await rowsOf(KYSELY, "k")).filter((row) => row.startsWith("pets"))).toHaveLength(24);
+});
+
+test("all nodes have what a plain object has after the same random SQL", async () => {
+  const random = new Random(1);
+  const statements = Array.from({ length: 300 }, () => drawStatement((count) => random.below(count)));
+  const run = (sql: SqlStorage, some: readonly string[]): readonly string[] =>
+    some.map((statement) => {
+      try {
+        return String(sql.exec(statement).rowsWritten > 0);
+      } catch (error) {
+        return String(error);
+      }
+    });
+  const [outcomes, rows] = await runInDurableObject(GATE.getByName("plain"), (_, { storage: { sql } }) => {
+    for (const statement of ordinarySchema) sql.exec(statement);
+    return [run(sql, statements), exactRows(sql)];
+  });
+  const object = lab("random", ordinarySchema.join(";"));
+  const found: unknown[] = [];
+  for (let at = 0; at < statements.length; at += 20) {
+    found.push(await object.run(({ sql }) => run(sql, statements.slice(at, at + 20))));
+  }
+  expect(found.flat()).toEqual(outcomes);
+  expect(await rowsOf(LAB, "random")).toEqual(rows);
+  expect(rows.length).toBeGreaterThan(20);
+});
+
+test("a method that is in the way of the node is named by the first call", async () => {
+  await expect(replicas(FETCHING, brisk).get("f").hello()).rejects.toThrow("Leave out fetch() in WithFetch");
+});

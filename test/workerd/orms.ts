@@ -1,0 +1,101 @@
+/** Classes that use Drizzle and Kysely as their documentation for Durable Objects does, with another base class. */
+
+import { eq } from "drizzle-orm";
+import { drizzle, type DrizzleSqliteDODatabase } from "drizzle-orm/durable-sqlite";
+import { migrate } from "drizzle-orm/durable-sqlite/migrator";
+import { int, sqliteTable, text } from "drizzle-orm/sqlite-core";
+import { type Generated, Kysely, Migrator, sql } from "kysely";
+import { DODialect } from "kysely-do";
+import { Replicated } from "../../src/replicated/replicated.ts";
+
+const users = sqliteTable("users", {
+  id: int().primaryKey({ autoIncrement: true }),
+  name: text().notNull(),
+  age: int().notNull(),
+});
+
+/** In the form that drizzle-kit writes. The second one rebuilds a table. */
+const migrations = {
+  journal: { entries: [0, 1].map((idx) => ({ idx, when: 1000 + idx, tag: `m${idx}`, breakpoints: true })) },
+  migrations: {
+    m0000:
+      "CREATE TABLE `users` (\n`id` integer PRIMARY KEY AUTOINCREMENT NOT NULL,\n`name` text NOT NULL,\n`age` integer\n);\n",
+    m0001: [
+      "PRAGMA foreign_keys=OFF;",
+      "CREATE TABLE `__new_users` (`id` integer PRIMARY KEY AUTOINCREMENT NOT NULL, `name` text NOT NULL, `age` integer NOT NULL, " +
+        '`created` text DEFAULT (CURRENT_TIMESTAMP), CONSTRAINT "adult" CHECK("__new_users"."age" >= 0));',
+      'INSERT INTO `__new_users`("id", "name", "age") SELECT "id", "name", "age" FROM `users`;',
+      "DROP TABLE `users`;",
+      "ALTER TABLE `__new_users` RENAME TO `users`;",
+      "PRAGMA foreign_keys=ON;",
+      'CREATE UNIQUE INDEX `users_name` ON `users` (lower("name"));',
+    ].join("--> statement-breakpoint\n"),
+  },
+};
+
+export class WithDrizzle extends Replicated {
+  static override readonly version = migrations.journal.entries.length;
+  readonly db: DrizzleSqliteDODatabase;
+
+  constructor(ctx: DurableObjectState, env: unknown) {
+    super(ctx, env);
+    this.db = drizzle(ctx.storage, { logger: false });
+    void ctx.blockConcurrencyWhile(async () => {
+      await migrate(this.db, migrations);
+    });
+  }
+
+  async insertAndList(user: typeof users.$inferInsert): Promise<unknown[]> {
+    await this.db.insert(users).values(user);
+    return await this.db.select().from(users);
+  }
+
+  rename(id: number, name: string): unknown {
+    return this.db.transaction((tx) => tx.update(users).set({ name }).where(eq(users.id, id)).returning().get());
+  }
+}
+
+interface Database {
+  readonly pets: { readonly id: Generated<number>; readonly name: string; readonly born: Generated<string> };
+}
+
+export class WithKysely extends Replicated {
+  static override readonly reads = ["names"];
+  readonly db: Kysely<Database>;
+
+  constructor(ctx: DurableObjectState, env: unknown) {
+    super(ctx, env);
+    this.db = new Kysely({ dialect: new DODialect({ ctx }) });
+    const up = (db: Kysely<unknown>): Promise<void> =>
+      db.schema
+        .createTable("pets")
+        .addColumn("id", "integer", (column) => column.primaryKey().autoIncrement())
+        .addColumn("name", "text", (column) => column.notNull().unique())
+        .addColumn("born", "text", (column) => column.defaultTo(sql`CURRENT_TIMESTAMP`))
+        .execute();
+    void ctx.blockConcurrencyWhile(async () => {
+      const provider = { getMigrations: () => Promise.resolve({ "001": { up } }) };
+      const { error } = await new Migrator({ db: this.db, provider }).migrateToLatest();
+      if (error !== undefined) throw new Error("The migration has failed.", { cause: error });
+    });
+  }
+
+  async add(...names: string[]): Promise<number> {
+    for (const name of names) await this.db.insertInto("pets").values({ name }).execute();
+    return (await this.names()).length;
+  }
+
+  /** Not declared as async. */
+  names(): Promise<unknown[]> {
+    return this.db.selectFrom("pets").select("name").orderBy("id").execute();
+  }
+}
+
+/** Ports in which only the base class was exchanged. */
+export class WithFetch extends Replicated {
+  override fetch(): Promise<Response> {
+    return Promise.resolve(new Response("mine"));
+  }
+
+  hello(): void {}
+}
