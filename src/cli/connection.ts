@@ -8,6 +8,7 @@ import { RaftStore } from "./raft-store.ts";
 import { defaultUrl, type Settings } from "./settings.ts";
 import type { Store } from "./store.ts";
 
+const defaultGroup = "default";
 const defaultTimeoutMs = 10_000;
 /** The longest time that the API accepts. */
 const maxServerMs = 60_000;
@@ -29,37 +30,46 @@ export interface ApiCall {
 
 export class Connection {
   readonly settings: Settings;
-  private readonly timeoutMs: number;
+  readonly timeoutMs: number;
   /** Aborts when there is no server, which no repetition changes. */
   private readonly absent = new AbortController();
   private hasAnswered = false;
   private isForeign = false;
+  private speaksEtcd: boolean;
 
   constructor(settings: Settings, timeoutMs = defaultTimeoutMs) {
     this.settings = settings;
     this.timeoutMs = timeoutMs;
+    // Only etcd has users.
+    this.speaksEtcd = settings.etcd === true || settings.user !== undefined;
     // All calls at the same time listen to it.
     setMaxListeners(0, this.absent.signal);
   }
 
-  /** What a question calls the store. */
+  /** Undefined for etcd, which has no groups. */
+  get group(): string | undefined {
+    return this.settings.group ?? (this.speaksEtcd ? undefined : defaultGroup);
+  }
+
+  /** What messages call the store. */
   get name(): string {
-    const { url, group } = this.settings;
+    const { group } = this;
+    const { url } = this.settings;
     return group === undefined ? url : `group ${group} at ${url}`;
   }
 
   /** Runs `action` with the store. If the server turns out to be etcd, it runs again with that, as nothing happened. */
   async run<Result>(action: (store: Store) => Promise<Result>): Promise<Result> {
-    // Only etcd has users.
-    if (this.settings.etcd === true || this.settings.user !== undefined) return await action(this.etcd());
+    if (this.speaksEtcd) return await action(this.etcd());
     const { url, token, group } = this.settings;
     const options = { url, token, group, timeoutMs: this.timeoutMs };
     const client = connect({ ...options, fetch: (input, init) => this.fetch(input, init) });
     try {
       return await action(new RaftStore(client, connect(options), this, this.absent.signal));
     } catch (error) {
-      if (this.isForeign && (await this.isEtcd())) return await action(this.etcd());
-      throw this.explain(error);
+      if (!this.isForeign || !(await this.isEtcd())) throw this.explain(error);
+      this.speaksEtcd = true;
+      return await action(this.etcd());
     }
   }
 
@@ -76,20 +86,29 @@ export class Connection {
 
   /** Calls a path of the HTTP API and returns its JSON. Throws a `RaftError`. */
   async call<Result>(path: string, options: ApiCall = {}): Promise<Result> {
-    const { global = false, query = {} } = options;
-    // The server says more about its failure than a connection that ends.
-    const timeout = global ? {} : { timeout: `${Math.min(this.timeoutMs, maxServerMs)}ms` };
     const signal = AbortSignal.timeout(this.timeoutMs + graceMs);
-    const response = await this.open(path, { signal, ...options, query: { ...timeout, ...query } });
+    const response = await this.open(path, { signal, ...options });
     return (await response.json()) as Result;
   }
 
-  /** Like `call`, for a response of any size and kind. */
+  /** Like `call`, for a response of any size and kind. The time limits each step of the server, and a read's first byte. */
   async open(path: string, options: ApiCall = {}): Promise<Response> {
+    if (options.signal !== undefined || options.method !== undefined) return await this.send(path, options);
+    const silence = new AbortController();
+    const timer = setTimeout(() => silence.abort(), this.timeoutMs + graceMs);
+    try {
+      return await this.send(path, { ...options, signal: silence.signal });
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  private async send(path: string, options: ApiCall): Promise<Response> {
     const { method = "GET", body, headers = {}, query = {}, global = false, signal } = options;
     const { url, token, group } = this.settings;
     const scope = global || group === undefined ? "/v1" : `/v1/groups/${encodeURIComponent(group)}`;
-    const parameters = new URLSearchParams();
+    // The server says more about its failure than a connection that ends.
+    const parameters = new URLSearchParams(global ? {} : { timeout: `${Math.min(this.timeoutMs, maxServerMs)}ms` });
     for (const [name, value] of Object.entries(query)) if (value !== undefined) parameters.set(name, value);
     const search = parameters.size === 0 ? "" : `?${parameters.toString()}`;
     const init = {
@@ -147,8 +166,14 @@ export class Connection {
   }
 
   private etcd(): Store {
-    const { url, user, token } = this.settings;
-    return new EtcdStore({ url, user, token, timeoutMs: this.timeoutMs });
+    const { url, user, token, group } = this.settings;
+    return new EtcdStore({
+      url,
+      user,
+      token,
+      group: group === defaultGroup ? undefined : group,
+      timeoutMs: this.timeoutMs,
+    });
   }
 
   private async isEtcd(): Promise<boolean> {

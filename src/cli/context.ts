@@ -37,10 +37,10 @@ export function addGlobalOptions(program: Command): void {
     .optionsGroup("Server:")
     .option("--url <address>", "address of the server (RAFT_URL)")
     .option("--token <token>", "access token (RAFT_TOKEN)")
-    .option("--group <name>", "group of the store (RAFT_GROUP)")
-    .option("--timeout <duration>", "how long a call may take, such as 5s", parseDuration)
+    .option("--group <name>", "group of the store (RAFT_GROUP)", parseName)
+    .option("--timeout <duration>", "how long a call may take, such as 5s", parseInterval)
     .option("--etcd", "the server is etcd")
-    .option("--user <name:password>", "user of etcd")
+    .option("--user <name:password>", "user of etcd", parseUser)
     .optionsGroup("Form:")
     .option("--json", "print JSON, one value a line")
     .option("--hex", "keys and values are hexadecimal digits")
@@ -48,17 +48,19 @@ export function addGlobalOptions(program: Command): void {
     .option("--no-color", "print without colours (NO_COLOR)")
     // The words of etcdctl.
     .addOption(hidden("--endpoints <address>"))
-    .addOption(hidden("--command-timeout <duration>").argParser(parseDuration))
+    .addOption(hidden("--command-timeout <duration>").argParser(parseInterval))
     .addOption(hidden("-w, --write-out <format>").choices(["simple", "json", "table"]));
 }
 
-export function contextOf(command: Command): Context {
+/** @param group replaces the group of the flags and settings */
+export function contextOf(command: Command, group?: string): Context {
   const flags = command.optsWithGlobals<GlobalFlags>();
-  if (flags.hex === true && flags.base64 === true) {
-    throw new CliError("Use either --hex or --base64.", exitCode.usage);
-  }
   const url = flags.url ?? flags.endpoints;
-  const settings = resolveSettings({ ...flags, ...(url !== undefined && { url }) });
+  const settings = resolveSettings({
+    ...flags,
+    ...(url !== undefined && { url }),
+    ...(group !== undefined && { group }),
+  });
   return {
     connection: new Connection(settings, flags.timeout ?? flags.commandTimeout),
     output: new Output({ json: flags.json === true || flags.writeOut === "json", colour: flags.color }),
@@ -90,12 +92,39 @@ export function spanOf(
   }
   if (key === undefined) throw new CliError("Name a key, or use --all.", exitCode.usage);
   const start = toBytes(key, notation);
-  if (prefix === true) {
-    if (end !== undefined) throw new CliError("--prefix takes one key.", exitCode.usage);
-    return start.length === 0 ? { all: true } : { prefix: start };
+  if (prefix === true || fromKey === true) {
+    if (end !== undefined) {
+      throw new CliError(`${prefix === true ? "--prefix" : "--from-key"} takes one key.`, exitCode.usage);
+    }
+    if (start.length === 0) return { all: true };
+    return prefix === true ? { prefix: start } : { start };
   }
-  if (fromKey === true) return start.length === 0 ? { all: true } : { start };
+  if (end === "") throw new CliError("The end of the range is empty.", exitCode.usage, "--from-key has no end.");
   return end === undefined ? { key: toKey(key, notation) } : { start, end: toBytes(end, notation) };
+}
+
+/**
+ * Prints the result of a command that overwrites or deletes, and names the group. Scripts read the lines of standard
+ * output, so the name is not among them.
+ */
+export async function reportChange({ connection, output }: Context, result: object, line?: string): Promise<void> {
+  if (output.isJson) {
+    await output.json({ group: connection.group, ...result });
+    return;
+  }
+  if (line !== undefined) await output.line(line);
+  output.note(`in ${connection.name}`);
+}
+
+/** An unset variable of a script must not select the default. */
+export function parseName(text: string): string {
+  if (text.trim() === "") throw new InvalidArgumentError("The name is empty.");
+  return text;
+}
+
+function parseUser(text: string): string {
+  if (!text.includes(":")) throw new InvalidArgumentError("Write the name, a colon and the password.");
+  return text;
 }
 
 const units: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
@@ -110,6 +139,20 @@ export function parseDuration(text: string): number {
     (sum, [, amount, unit = ""]) => sum + Number(amount) * (units[unit] ?? 0),
     0,
   );
+}
+
+/** A duration that is longer than nothing. */
+export function parseLifetime(text: string): number {
+  const durationMs = Math.round(parseDuration(text));
+  if (durationMs < 1) throw new InvalidArgumentError("It must be longer than 0.");
+  return durationMs;
+}
+
+/** A duration for a timer, which fires at once if it is set to more than 2^31 ms. */
+export function parseInterval(text: string): number {
+  const durationMs = parseLifetime(text);
+  if (durationMs > parseDuration("24d")) throw new InvalidArgumentError("It must be at most 24d.");
+  return durationMs;
 }
 
 export function parseCount(text: string): number {

@@ -17,8 +17,10 @@ export const exitCode = {
   unavailable: 4,
   /** The token is missing, wrong or not allowed to do this. */
   denied: 5,
-  /** The write may have taken effect. */
+  /** The write may have taken effect, or a part of it has. */
   ambiguous: 6,
+  /** The output could not be written. A write to the store may have taken effect. */
+  output: 7,
 } as const;
 
 /** An error that the user can act on. */

@@ -7,6 +7,7 @@ import { RaftError } from "../client/index.ts";
 import { CliError, exitCode, exitCodeOf, sentenceOf } from "./exit.ts";
 import { createProgram } from "./program.ts";
 import { visible } from "./terminal/visible.ts";
+import { prepareWords } from "./words.ts";
 
 /*!
  * This program contains these packages.
@@ -31,9 +32,12 @@ import { visible } from "./terminal/visible.ts";
 
 // `raftctl list | head` ends the pipe before the output does.
 process.stdout.on("error", (error: NodeJS.ErrnoException) => {
-  if (error.code !== "EPIPE") throw error;
-  process.exit(exitCode.done);
+  if (error.code === "EPIPE") process.exit(exitCode.done);
+  report(new CliError(`The output cannot be written: ${error.message}`, exitCode.output));
+  process.exit();
 });
+// A message that cannot be printed is no reason to stop the work.
+process.stderr.on("error", () => {});
 
 void run().catch(report);
 
@@ -44,7 +48,8 @@ async function run(): Promise<void> {
     const hint = "Write its bytes with --hex or --base64.";
     throw new CliError(`${JSON.stringify(broken)} has bytes that are not UTF-8.`, exitCode.usage, hint);
   }
-  await createProgram().parseAsync();
+  const program = createProgram();
+  await program.parseAsync(prepareWords(program, process.argv.slice(2)), { from: "user" });
 }
 
 function report(error: unknown): void {
@@ -95,7 +100,7 @@ const replacements: Readonly<Record<string, string>> = {
   check: "`raftctl bench` measures the speed.",
   defrag: "There is nothing to defragment.",
   hashkv: "`raftctl status` compares the nodes.",
-  "make-mirror": "`raftctl export` and `raftctl import` copy keys.",
+  "make-mirror": "`raftctl backup - | raftctl restore - --into GROUP` copies keys.",
   snapshot: "`raftctl backup` and `raftctl restore` save and restore a group.",
 };
 

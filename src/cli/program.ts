@@ -2,6 +2,7 @@
 
 import { Command } from "commander";
 import manifest from "../../package.json" with { type: "json" };
+import { checkOptionsOf } from "./check-options.ts";
 import { addBackupCommands } from "./commands/backup.ts";
 import { addBenchCommand } from "./commands/bench.ts";
 import { addClusterCommands } from "./commands/cluster.ts";
@@ -28,9 +29,11 @@ Exit codes:
   1  the server refused the request, which had no effect
   2  wrong arguments or input
   3  the key is missing, a condition does not hold, or another client has the lock
+     (txn: only with --fail; lock with a command has codes of its own)
   4  no server or no leader responds
   5  the token is missing, wrong or not allowed to do this
-  6  the write may have taken effect`;
+  6  the write may have taken effect, or a part of it has
+  7  the output could not be written`;
 
 export function createProgram(): Command {
   const program = new Command("raftctl")
@@ -71,5 +74,6 @@ export function createProgram(): Command {
   program.commandsGroup("This machine:");
   addLoginCommands(program);
   addCompletionCommands(program);
+  checkOptionsOf(program);
   return program;
 }

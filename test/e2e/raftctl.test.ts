@@ -92,6 +92,7 @@ function describeStore(name: string, urlOf: () => string): void {
   describe(`with ${name}`, () => {
     const ctl = (words: readonly string[], options: RunOptions = {}): Promise<Result> =>
       run(words, { url: urlOf(), ...options });
+    const place = (): string => `in ${name === "etcd" ? "" : "group default at "}${urlOf()}\n`;
 
     test("stores and prints any bytes", async () => {
       const bytes = Uint8Array.from({ length: 256 }, (_, byte) => byte);
@@ -130,7 +131,7 @@ function describeStore(name: string, urlOf: () => string): void {
 
     test("prints what it deletes", async () => {
       for (const key of ["d/1", "d/2", "d/3"]) await ctl(["put", key, `value ${key}`]);
-      expect(await ctl(["take", "d/1"])).toEqual({ code: 0, output: "value d/1", errors: "" });
+      expect(await ctl(["take", "d/1"])).toEqual({ code: 0, output: "value d/1", errors: place() });
       expect((await ctl(["getdel", "d/1"])).code).toBe(3);
       const rest = "d/2\tvalue d/2\nd/3\tvalue d/3\n";
       expect((await ctl(["del", "--prefix", "d/", "--prev-kv"])).output).toBe(`2 keys deleted\n${rest}`);

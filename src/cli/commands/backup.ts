@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type Command, Option } from "commander";
 import { mayPass } from "../../client/errors.ts";
 import { RaftError } from "../../client/index.ts";
-import { type Context, contextOf, parseCount, parseDuration } from "../context.ts";
+import { type Context, contextOf, parseCount, parseLifetime, parseName, reportChange } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { formatBytes, formatCount, plural } from "../terminal/format.ts";
 import { showElapsed } from "../terminal/progress.ts";
@@ -46,7 +46,7 @@ export function addBackupCommands(program: Command): void {
     .action(async (path: string | undefined, flags: BackupFlags) => {
       const context = contextOf(backup);
       if (flags.list === true) await listBackups(context);
-      else if (path === undefined) await saveToBucket(flags, context);
+      else if (path === undefined) await saveToBucket(context);
       else await saveToFile(path, flags, context);
     });
 
@@ -54,32 +54,32 @@ export function addBackupCommands(program: Command): void {
     .command("restore")
     .description("write the keys of a backup, or of a dump of etcd, Consul or Workers KV")
     .argument("[file]", "- is standard input; default: the newest state in the bucket of the server")
-    .option("--into <group>", "group that gets a backup from the bucket")
+    .option("--into <group>", "group that gets the keys; for a file the default is --group", parseName)
     .option("--time <time>", "take the last state before it from the bucket, such as 2030-01-31T18:00:00Z")
     .option("--revision <number>", "take the state at this revision from the bucket", parseCount)
     .option("--prefix <text>", "prefix of the new keys")
     .option("--keep-existing", "do not replace keys that exist")
     .option("--dry-run", "only check the backup, and say what would change")
-    .addOption(new Option("--lease-ttl <duration>", "lifetime of leases whose dump lacks it").argParser(parseDuration))
+    .addOption(new Option("--lease-ttl <duration>", "lifetime of leases whose dump lacks it").argParser(parseLifetime))
     .option("--continue <id>", "go on with an interrupted restore")
     .action(async (path: string | undefined, flags: RestoreFlags) => {
-      const context = contextOf(restore);
+      const target = contextOf(restore, flags.into);
       const id = flags.continue ?? randomUUID();
       const result =
         path === undefined
-          ? await untilComplete(restoreFromBucket(flags, context), id, context)
+          ? await untilComplete(restoreFromBucket(flags, contextOf(restore)), id, target)
           : await withFile(path, async (file) => {
-              return await untilComplete(await restoreFromFile(file, flags, context), id, context);
+              return await untilComplete(await restoreFromFile(file, flags, target), id, target);
             });
-      if (context.output.isJson) {
-        await context.output.json(result);
-        return;
-      }
       const { format, created, replaced, skipped, expired } = result;
       const counts = `${plural(created, "key")} created, ${replaced} replaced, ${skipped} skipped, ${expired} expired`;
-      await context.output.line(flags.dryRun === true ? `Nothing was written. A restore means: ${counts}` : counts);
+      await reportChange(
+        target,
+        result,
+        flags.dryRun === true ? `Nothing was written. A restore means: ${counts}` : counts,
+      );
       if (format === "etcd" && expired > 0 && flags.leaseTtl === undefined) {
-        context.output.note("The dump does not say how long leases last. Give their keys a lifetime with --lease-ttl.");
+        target.output.note("The dump does not say how long leases last. Give their keys a lifetime with --lease-ttl.");
       }
     });
 }
@@ -97,10 +97,7 @@ async function listBackups({ connection, output }: Context): Promise<void> {
   await output.table([["FROM", "TO", "REVISIONS", "KEYS", "SIZE", ""], ...rows]);
 }
 
-async function saveToBucket({ prefix, revision }: BackupFlags, { connection, output }: Context): Promise<void> {
-  if (prefix !== undefined || revision !== undefined) {
-    throw new CliError("--prefix and --revision need a file.", exitCode.usage);
-  }
+async function saveToBucket({ connection, output }: Context): Promise<void> {
   const request = connection.open("/backups", { method: "POST" });
   const stored = (await (await showElapsed("saving", request)).json()) as StoredBackup;
   if (output.isJson) await output.json(stored);

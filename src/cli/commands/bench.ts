@@ -2,7 +2,7 @@
 
 import { randomBytes } from "node:crypto";
 import { type Command, Option } from "commander";
-import { type Context, contextOf, parseCount, parseDuration, untilInterrupted } from "../context.ts";
+import { type Context, contextOf, parseCount, parseInterval, untilInterrupted } from "../context.ts";
 import type { Store } from "../store.ts";
 import { formatCount, formatDuration } from "../terminal/format.ts";
 import { Progress } from "../terminal/progress.ts";
@@ -26,7 +26,7 @@ export function addBenchCommand(program: Command): void {
     .description("measure writes and reads, with keys that are deleted afterwards")
     .addOption(new Option("--clients <count>", "calls at the same time").argParser(parseCount).default(16))
     .addOption(
-      new Option("--duration <duration>", "for writes and for reads").argParser(parseDuration).default(3000, "3s"),
+      new Option("--duration <duration>", "for writes and for reads").argParser(parseInterval).default(3000, "3s"),
     )
     .addOption(new Option("--size <bytes>", "size of a value").argParser(parseCount).default(100))
     .action(async (flags: BenchFlags) => {

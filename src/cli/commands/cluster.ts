@@ -1,7 +1,7 @@
 /** `members`, `transfer`, `endpoint` and `compaction`: look after a group. */
 
 import { type Command, Option } from "commander";
-import { type Context, contextOf, parseCount } from "../context.ts";
+import { type Context, contextOf, parseCount, reportChange } from "../context.ts";
 import { showElapsed } from "../terminal/progress.ts";
 
 interface AddFlags {
@@ -85,30 +85,27 @@ export function addClusterCommands(program: Command): void {
     .description("delete the history before a revision")
     .argument("<revision>", "", parseCount)
     .action(async (revision: number) => {
-      const { connection, output } = contextOf(compaction);
-      await connection.run((store) => store.compact(revision));
-      if (output.isJson) await output.json({ compact_revision: revision });
-      else await output.line(`compacted revision ${revision}`);
+      const context = contextOf(compaction);
+      await context.connection.run((store) => store.compact(revision));
+      await reportChange(context, { compact_revision: revision }, `compacted revision ${revision}`);
     });
 }
 
 async function change(
-  { connection, output }: Context,
+  context: Context,
   path: string,
   method: string,
   body: object | undefined,
   isForced = false,
 ): Promise<void> {
+  const { connection, output } = context;
   const query = isForced ? { force: "true" } : {};
   const json = body === undefined ? {} : { body: JSON.stringify(body) };
   const request = connection.call<MembersResponse>(`/cluster/members${path}`, { method, query, ...json });
   const result = await showElapsed("changing the members", request);
-  if (output.isJson) {
-    await output.json(result);
-    return;
-  }
   const rows = result.members.map(({ id, role, promoting, location_hint: region = "" }) => {
     return [id, promoting ? `${role}, votes soon` : role, region];
   });
-  await output.table([["NODE", "ROLE", "REGION"], ...rows]);
+  if (!output.isJson) await output.table([["NODE", "ROLE", "REGION"], ...rows]);
+  await reportChange(context, result);
 }

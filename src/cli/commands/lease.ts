@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fromBytes, textOf } from "../bytes.ts";
-import { type Context, contextOf, parseDuration, show, untilInterrupted } from "../context.ts";
+import { type Context, contextOf, parseLifetime, reportChange, show, untilInterrupted } from "../context.ts";
 import type { LeaseState } from "../store.ts";
 import { formatDuration } from "../terminal/format.ts";
 
@@ -12,7 +12,7 @@ export function addLeaseCommand(program: Command): void {
   const grant = lease
     .command("grant")
     .description("begin a lease, whose id `put --lease` takes")
-    .argument("<ttl>", "such as 60s", parseDuration)
+    .argument("<ttl>", "such as 60s", parseLifetime)
     .option("--id <id>", "the id, a number of up to 64 bits")
     .action(async (ttlMs: number, { id }: { readonly id?: string }) => {
       const context = contextOf(grant);
@@ -25,9 +25,9 @@ export function addLeaseCommand(program: Command): void {
     .description("end a lease and delete its keys")
     .argument("<id>")
     .action(async (id: string) => {
-      const { connection, output } = contextOf(revoke);
-      await connection.run((store) => store.revokeLease(id));
-      await (output.isJson ? output.json({ id }) : output.line(`lease ${id} revoked`));
+      const context = contextOf(revoke);
+      await context.connection.run((store) => store.revokeLease(id));
+      await reportChange(context, { id }, `lease ${id} revoked`);
     });
   const keepAlive = lease
     .command("keep-alive")

@@ -21,31 +21,36 @@ export function addLoginCommands(program: Command): void {
     .argument("[url]")
     .action(async (given: string | undefined) => {
       const { connection, output } = contextOf(login);
-      const flags = login.optsWithGlobals<Partial<Settings>>();
-      const url = normalizeUrl(given ?? flags.url ?? (await askForUrl(connection.settings.url)));
+      const flags = login.optsWithGlobals<Partial<Settings> & { readonly endpoints?: string }>();
+      const url = normalizeUrl(given ?? flags.url ?? flags.endpoints ?? (await askForUrl(connection.settings.url)));
       const token = flags.token ?? (flags.user === undefined ? await askForToken() : undefined);
       const server: ServerSettings = { token, group: flags.group, user: flags.user, etcd: flags.etcd };
       // A wrong token is refused now, and not by the next command.
-      await new Connection({ ...server, url }).run((store) => store.check());
+      await new Connection({ ...server, url }, connection.timeoutMs).run((store) => store.check());
       const path = settingsPath();
       const { servers } = readSettings(path);
       writeSettings(path, { url, servers: { ...servers, [url]: server } });
       const place = token === undefined ? "" : ` ${path} has its token, and only you can read it.`;
-      output.note(`raftctl now calls ${url}.${place}`);
+      if (output.isJson) await output.json({ url });
+      else output.note(`raftctl now calls ${url}.${place}`);
     });
 
   const logout = program
     .command("logout")
     .description("forget the address and the token of a server")
     .argument("[url]", "default: the one of the last login")
-    .action((given: string | undefined) => {
+    .action(async (named: string | undefined) => {
+      const { output } = contextOf(logout);
+      const flags = logout.optsWithGlobals<{ readonly url?: string; readonly endpoints?: string }>();
+      const given = named ?? flags.url ?? flags.endpoints;
       const path = settingsPath();
       const { url: last, servers } = readSettings(path);
       const url = given === undefined ? last : normalizeUrl(given);
       if (url === undefined || !(url in servers)) throw new CliError("There was no login.", exitCode.unmet);
       const rest = Object.fromEntries(Object.entries(servers).filter(([name]) => name !== url));
       writeSettings(path, { ...(last !== undefined && last !== url && { url: last }), servers: rest });
-      contextOf(logout).output.note(`${url} is forgotten.`);
+      if (output.isJson) await output.json({ url });
+      else output.note(`${url} is forgotten.`);
     });
 }
 

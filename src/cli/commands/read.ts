@@ -3,8 +3,10 @@
 import { type Command, Option } from "commander";
 import type { Entry } from "../../client/index.ts";
 import { contextOf, parseCount, show, type SpanFlags, spanOf } from "../context.ts";
+import { toKey } from "../bytes.ts";
+import { CliError, exitCode } from "../exit.ts";
 import type { EntriesOptions, Store } from "../store.ts";
-import { formatBytes } from "../terminal/format.ts";
+import { formatBytes, formatDuration } from "../terminal/format.ts";
 import { entryJson } from "./entry-json.ts";
 import { noSuchKey, printEntry, printValue } from "./print-entry.ts";
 
@@ -87,6 +89,23 @@ export function addReadCommands(program: Command): void {
     if (flags.long === true) await listLong(list, span, flags);
     else await read(list, span, { ...flags, keysOnly: flags.values !== true });
   });
+
+  const ttl = program
+    .command("ttl")
+    .description("print how long a key still lives")
+    .argument("<key>")
+    .action(async (name: string) => {
+      const { connection, output, notation } = contextOf(ttl);
+      const key = toKey(name, notation);
+      await connection.run(async (store) => {
+        const { results } = await store.txn({ success: [{ get: { key, keysOnly: true } }] });
+        const { lease } = results[0]?.entries[0] ?? {};
+        if (lease === undefined) throw noSuchKey(key);
+        const leftMs = lease === null ? null : ((await store.lease(lease)).remainingMs ?? 0);
+        if (output.isJson) await output.json({ lease, remaining_ms: leftMs });
+        else await output.line(leftMs === null ? "no end" : formatDuration(leftMs));
+      });
+    });
 }
 
 async function read(command: Command, span: ReturnType<typeof spanOf>, flags: ReadFlags): Promise<void> {
@@ -128,12 +147,20 @@ async function* entriesOf(
   const bounds = { ...(revision !== undefined && { revision }), ...(limit !== undefined && { limit }) };
   const get = { ...span, ...bounds, sort, order: reverse ? "descending" : "ascending", keysOnly } as const;
   const { results } = await store.txn({ success: [{ get }] });
-  yield* results[0]?.entries ?? [];
+  const { entries = [], count = 0 } = results[0] ?? {};
+  if (entries.length < Math.min(count, limit ?? count)) {
+    throw new CliError(
+      `The server sorts only ${entries.length} of the ${count} keys.`,
+      exitCode.refused,
+      "Add --limit.",
+    );
+  }
+  yield* entries;
 }
 
 async function listLong(command: Command, span: ReturnType<typeof spanOf>, flags: ListFlags): Promise<void> {
   const { connection, output, notation } = contextOf(command);
-  const rows = [["KEY", "REVISION", "VERSION", "SIZE", "LEASE", "TYPE"]];
+  const rows = [["KEY", "REVISION", "VERSION", "SIZE", "LEASE", "TYPE", ...(flags.values === true ? ["VALUE"] : [])]];
   await connection.run(async (store) => {
     // etcd tells no size without the value.
     for await (const entry of entriesOf(store, span, flags)) {
@@ -142,8 +169,9 @@ async function listLong(command: Command, span: ReturnType<typeof spanOf>, flags
         continue;
       }
       const { keyBytes, modRevision, version, valueBytes, lease, contentType } = entry;
+      const value = flags.values === true ? [show(entry.value ?? new Uint8Array(), notation)] : [];
       const numbers = [modRevision, version].map(String);
-      rows.push([show(keyBytes, notation), ...numbers, formatBytes(valueBytes), lease ?? "", contentType]);
+      rows.push([show(keyBytes, notation), ...numbers, formatBytes(valueBytes), lease ?? "", contentType, ...value]);
     }
   });
   if (!output.isJson) await output.table(rows);

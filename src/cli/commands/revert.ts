@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import type { Entry } from "../../client/index.ts";
 import { toKey } from "../bytes.ts";
-import { contextOf, parseCount } from "../context.ts";
+import { contextOf, parseCount, reportChange } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import type { Store } from "../store.ts";
 
@@ -14,12 +14,16 @@ export function addRevertCommand(program: Command): void {
     .argument("<key>")
     .argument("[revision]", "default: before its last change", parseCount)
     .action(async (name: string, revision: number | undefined) => {
-      const { connection, output, notation } = contextOf(revert);
+      const context = contextOf(revert);
+      const { connection, notation } = context;
       const key = toKey(name, notation);
       await connection.run(async (store) => {
         const written = await revertKey(store, key, revision);
-        if (output.isJson) await output.json(written);
-        else await output.line(`OK, revision ${written.revision} has the value of revision ${written.from}`);
+        await reportChange(
+          context,
+          written,
+          `OK, revision ${written.revision} has the value of revision ${written.from}`,
+        );
       });
     });
 }

@@ -1,7 +1,7 @@
 /** `status` and `endpoint`: show how the nodes of a group are, live on a terminal. */
 
 import { type Command, Option } from "commander";
-import { type Context, contextOf, parseDuration, untilInterrupted } from "../context.ts";
+import { type Context, contextOf, parseInterval, untilInterrupted } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import type { ClusterStatus, NodeStatus } from "../store.ts";
 import { formatBytes, formatCount, formatDuration } from "../terminal/format.ts";
@@ -14,7 +14,7 @@ export function addStatusCommands(program: Command): void {
     .description("show the nodes of a group, live on a terminal")
     .option("--once", "print them once")
     .addOption(
-      new Option("--interval <duration>", "time between two looks").argParser(parseDuration).default(2000, "2s"),
+      new Option("--interval <duration>", "time between two looks").argParser(parseInterval).default(2000, "2s"),
     )
     .action(async ({ once, interval }: { readonly once?: boolean; readonly interval: number }) => {
       const context = contextOf(status);
@@ -27,20 +27,28 @@ export function addStatusCommands(program: Command): void {
     .command("health")
     .description("check whether a leader serves")
     .addOption(new Option("--cluster").hideHelp())
-    .action(async () => {
+    .action(async ({ cluster }: { readonly cluster?: boolean }) => {
       const { connection, output } = contextOf(health);
       const startMs = performance.now();
       await connection.run((store) => store.check());
       const tookMs = Math.round(performance.now() - startMs);
       const { url } = connection.settings;
+      const { nodes = [] } = cluster === true ? await connection.run((store) => store.status()) : {};
+      const lost = nodes.filter(({ state }) => state === "unreachable").map(({ id }) => id);
+      if (lost.length > 0) throw new CliError(`These nodes do not respond: ${lost.join(", ")}.`, exitCode.unavailable);
       if (output.isJson) await output.json({ endpoint: url, health: true, took_ms: tookMs });
-      else await output.line(`${url} is healthy: successfully read in ${formatDuration(tookMs)}`);
+      else if (health.optsWithGlobals()["writeOut"] === "table") {
+        await output.table([
+          ["ENDPOINT", "HEALTH", "TOOK"],
+          [url, "true", formatDuration(tookMs)],
+        ]);
+      } else await output.line(`${url} is healthy: successfully read in ${formatDuration(tookMs)}`);
     });
-  const state = endpoint
+  const nodesOnce = endpoint
     .command("status")
     .description("print the nodes once")
     .addOption(new Option("--cluster").hideHelp())
-    .action(() => printStatus(contextOf(state)));
+    .action(() => printStatus(contextOf(nodesOnce)));
 }
 
 async function printStatus({ connection, output }: Context): Promise<void> {

@@ -1,6 +1,7 @@
 /** `token`: gives others access, with a role, key prefixes and quotas of their own. */
 
 import { type Command, Option } from "commander";
+import { collect } from "../check-options.ts";
 import { type Context, contextOf, parseCount, parseDuration, parseSize } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { formatBytes, formatCount } from "../terminal/format.ts";
@@ -63,6 +64,7 @@ export function addTokenCommand(program: Command): void {
     .addOption(new Option("--role <role>", "what it may do").choices(roles).makeOptionMandatory())
     .action(async (name: string, flags: Rights) => {
       const context = contextOf(create);
+      warnOfPatterns(flags, context);
       await printSecret(await call(context, "/tokens", { body: { name, ...bodyOf(flags) } }), context);
     });
   addRightsOptions(create);
@@ -73,6 +75,7 @@ export function addTokenCommand(program: Command): void {
     .addOption(new Option("--role <role>", "what it may do").choices(roles))
     .action(async (named: string, flags: Rights) => {
       const context = contextOf(update);
+      warnOfPatterns(flags, context);
       const path = pathOf(await idOf(named, context));
       await print([await call(context, path, { method: "PATCH", body: bodyOf(flags) })], context);
     });
@@ -133,7 +136,6 @@ async function idOf(named: string, context: Context): Promise<string> {
 }
 
 function addRightsOptions(command: Command): void {
-  const collect = (one: string, others: readonly string[] = []): string[] => [...others, one];
   command
     .option("--groups <names>", "groups, or their beginnings with a *, separated by commas", (text) => text.split(","))
     .option("--prefix <text>", "only keys that begin with it; can be repeated", collect)
@@ -141,6 +143,14 @@ function addRightsOptions(command: Command): void {
     .option("--max-keys <count>", "quota of keys; 0: no limit", parseCount)
     .option("--max-bytes <size>", "quota of bytes, such as 50MiB; 0: no limit", parseSize)
     .option("--max-requests <count>", "requests per second; 0: no limit", parseCount);
+}
+
+/** `--groups` beside it takes patterns and lists, but a prefix is taken literally. */
+function warnOfPatterns({ prefix = [] }: Rights, { output }: Context): void {
+  for (const text of prefix.filter((one) => /[*,]/.test(one))) {
+    const advice = "A prefix needs no *, and each one needs a --prefix of its own.";
+    output.note(`The token may use only keys that begin with exactly ${JSON.stringify(text)}. ${advice}`, "yellow");
+  }
 }
 
 function bodyOf({ role, groups, prefix, ttl, maxKeys, maxBytes, maxRequests }: Rights): object {
@@ -178,7 +188,10 @@ async function printSecret(created: TokenJson, { output }: Context): Promise<voi
     await output.json(created);
     return;
   }
-  output.note(`Token ${created.id} of ${created.name}. Its secret is shown only now:`);
+  const { id, name, role, groups, prefixes } = created;
+  const keys = prefixes.length === 0 ? "all keys" : `keys that begin with ${prefixes.join(" or ")}`;
+  const where = groups.includes("*") ? "all groups" : `the groups ${groups.join(", ")}`;
+  output.note(`Token ${id} of ${name}: ${role} of ${keys} in ${where}. Its secret is shown only now:`);
   await output.line(created.token ?? "");
 }
 

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Command, Option } from "commander";
-import { type Context, contextOf, parseDuration, untilInterrupted } from "../context.ts";
+import { type Context, contextOf, parseInterval, untilInterrupted } from "../context.ts";
 import { formatBytes, formatCount, formatDuration } from "../terminal/format.ts";
 import { showLive } from "../terminal/live.ts";
 
@@ -30,7 +30,7 @@ export function addTopCommand(program: Command): void {
     .command("top")
     .description("show the load of each node, live on a terminal")
     .addOption(
-      new Option("--interval <duration>", "time of each measurement").argParser(parseDuration).default(2000, "2s"),
+      new Option("--interval <duration>", "time of each measurement").argParser(parseInterval).default(2000, "2s"),
     )
     .action(async ({ interval }: { readonly interval: number }) => {
       const context = contextOf(top);

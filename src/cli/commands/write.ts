@@ -1,11 +1,22 @@
 /** `put`, `incr`, `take` and `del`: change keys. */
 
 import { type Command, Option } from "commander";
-import type { Json, PutOptions } from "../../client/index.ts";
-import { toBytes, toKey } from "../bytes.ts";
-import { contextOf, parseCount, parseDuration, parseInteger, type SpanFlags, spanOf } from "../context.ts";
-import { CliError, exitCode } from "../exit.ts";
-import { confirm, readFile, readStdin } from "../input.ts";
+import { type Json, type PutOptions, RaftError, type Span } from "../../client/index.ts";
+import { textOf, toBytes, toKey } from "../bytes.ts";
+import {
+  contextOf,
+  type Context,
+  parseCount,
+  parseInteger,
+  parseLifetime,
+  reportChange,
+  show,
+  type SpanFlags,
+  spanOf,
+} from "../context.ts";
+import { CliError, exitCode, sentenceOf } from "../exit.ts";
+import { canAsk, confirm, readFile, readStdin } from "../input.ts";
+import type { Store } from "../store.ts";
 import { plural } from "../terminal/format.ts";
 import { showElapsed } from "../terminal/progress.ts";
 import { entryJson } from "./entry-json.ts";
@@ -33,6 +44,7 @@ interface IncrementFlags {
 interface DeleteFlags extends SpanFlags {
   readonly previous?: boolean;
   readonly prevKv?: boolean;
+  readonly range?: boolean;
   readonly yes?: boolean;
 }
 
@@ -44,7 +56,7 @@ export function addWriteCommands(program: Command): void {
     .argument("<key>")
     .argument("[value]", "default: standard input")
     .option("--file <path>", "store the content of this file")
-    .option("--ttl <duration>", "delete the key after this time", parseDuration)
+    .option("--ttl <duration>", "delete the key after this time", parseLifetime)
     .option("--lease <id>", "delete the key when this lease ends")
     .option("--keep-lease", "keep the present lifetime of the key")
     .option("--content-type <type>", "store this type with the value")
@@ -59,16 +71,21 @@ export function addWriteCommands(program: Command): void {
       const context = contextOf(put);
       const { connection, output, notation } = context;
       const value = await valueOf(given, flags.file, (text) => toBytes(text, notation));
+      if (given === "-" && !process.argv.includes("--")) {
+        output.note(
+          "The value is a dash. To store standard input, leave it out. To store a dash, write -- before it.",
+          "yellow",
+        );
+      }
       await connection.run(async (store) => {
         const written = await store.put(toKey(key, notation), value, putOptionsOf(flags));
         const { revision, version, lease, previous } = written;
-        if (output.isJson) {
-          const before = previous !== null && { previous: entryJson(previous) };
-          await output.json({ revision, version, ...(lease !== null && { lease }), ...before });
-          return;
-        }
-        await output.line(`OK, revision ${revision}`);
-        if (previous !== null) await printEntry(previous, context);
+        const before = previous !== null && { previous: entryJson(previous) };
+        const result = { revision, version, ...(lease !== null && { lease }), ...before };
+        // A new key overwrites nothing.
+        if (version > 1 || output.isJson) await reportChange(context, result, `OK, revision ${revision}`);
+        else await output.line(`OK, revision ${revision}`);
+        if (previous !== null && !output.isJson) await printEntry(previous, context);
       });
     });
 
@@ -80,7 +97,7 @@ export function addWriteCommands(program: Command): void {
     .argument("[by]", "default: 1; a negative number subtracts", parseInteger)
     .option("--min <number>", "refuse a smaller sum", parseInteger)
     .option("--max <number>", "refuse a greater sum", parseInteger)
-    .option("--ttl <duration>", "delete a new key after this time; an existing one keeps its own", parseDuration)
+    .option("--ttl <duration>", "delete a new key after this time; an existing one keeps its own", parseLifetime)
     .action(async (name: string, by: bigint | undefined, { min, max, ttl }: IncrementFlags) => {
       const { connection, output, notation } = contextOf(increment);
       const limits = {
@@ -89,8 +106,11 @@ export function addWriteCommands(program: Command): void {
         ...(ttl !== undefined && { ttlMs: ttl }),
       };
       await connection.run(async (store) => {
-        const operation = { increment: { key: toKey(name, notation), by: by ?? 1, ...limits } };
-        const { results, revision } = await store.txn({ success: [operation] });
+        const key = toKey(name, notation);
+        const operation = { increment: { key, by: by ?? 1, ...limits } };
+        const { results, revision } = await store.txn({ success: [operation] }).catch(async (error: unknown) => {
+          throw await explainNumber(error, store, key);
+        });
         const value = String(results[0]?.value);
         await (output.isJson ? output.json({ value, revision }) : output.line(value));
       });
@@ -108,7 +128,8 @@ export function addWriteCommands(program: Command): void {
         const { results } = await store.txn({ success: [{ delete: { key, previous: true } }] });
         const [entry] = results[0]?.previous ?? [];
         if (entry === undefined) throw noSuchKey(key);
-        await printValue(entry, context);
+        if (!context.output.isJson) await printValue(entry, context);
+        await reportChange(context, entryJson(entry));
       });
     });
 
@@ -121,27 +142,48 @@ export function addWriteCommands(program: Command): void {
     .option("--prefix", "all keys that begin with KEY")
     .option("--from-key", "all keys from KEY on")
     .option("--all", "all keys")
+    .option("--range", "all keys from KEY up to END, without a question or a warning")
     .option("--previous", "print the deleted keys with their values")
-    .option("--yes", "do not ask before all keys are deleted")
+    .option("--yes", "do not ask before all keys or a range are deleted")
     .addOption(new Option("--prev-kv").implies({ previous: true }).hideHelp())
     .action(async (key: string | undefined, end: string | undefined, flags: DeleteFlags) => {
       const context = contextOf(del);
       const { connection, output, notation } = context;
       const span = spanOf(key, end, flags, notation);
       if (span.all === true) await confirm(`This deletes all keys of ${connection.name}.`, flags.yes);
+      if (span.end !== undefined && flags.range !== true && flags.yes !== true) await confirmRange(span, context);
       await connection.run(async (store) => {
         const { previous = false } = flags;
         const deletion = store.txn({ success: [{ delete: { ...span, previous } }] });
         const { results, revision } = await showElapsed("deleting", deletion);
         const { deleted = 0, previous: entries = [] } = results[0] ?? {};
-        if (output.isJson) {
-          await output.json({ deleted, revision, ...(previous && { previous: entries.map(entryJson) }) });
-          return;
-        }
-        await output.line(`${plural(deleted, "key")} deleted`);
-        for (const entry of entries) await printEntry(entry, context);
+        const result = { deleted, revision, ...(previous && { previous: entries.map(entryJson) }) };
+        await reportChange(context, result, `${plural(deleted, "key")} deleted`);
+        if (!output.isJson) for (const entry of entries) await printEntry(entry, context);
       });
     });
+}
+
+/** Users of `rm` and of Redis list keys. Scripts rely on the range, so they get a warning only. */
+async function confirmRange(span: Span, { connection, output, notation }: Context): Promise<void> {
+  const [start, end] = [span.start, span.end].map((key) => show(key as Uint8Array, notation));
+  const meaning = `Two keys are a range: this deletes all keys from ${start} up to, but not including, ${end}`;
+  if (!canAsk()) {
+    output.note(`${meaning}. Add --range to confirm that.`, "yellow");
+    return;
+  }
+  const count = await connection.run((store) => store.count(span));
+  await confirm(`${meaning}: ${plural(count, "key")} of ${connection.name}.`);
+}
+
+/** `echo 5 | raftctl put` stores a line end, which no output shows. */
+async function explainNumber(error: unknown, store: Store, key: Uint8Array): Promise<unknown> {
+  if (!(error instanceof RaftError) || error.code !== "not_a_number") return error;
+  const { results } = await store.txn({ success: [{ get: { key } }] });
+  const text = textOf(results[0]?.entries[0]?.value ?? new Uint8Array()) ?? "";
+  if (text === text.trim() || !/^-?\d+$/.test(text.trim())) return error;
+  const cause = `It is ${JSON.stringify(text)}, with a line end or a space. printf writes a number without one.`;
+  return new RaftError(error.code, `${sentenceOf(error)} ${cause}`);
 }
 
 async function valueOf(
@@ -158,9 +200,6 @@ async function valueOf(
 
 function putOptionsOf(flags: PutFlags): PutOptions {
   const { ttl, lease, keepLease, contentType, metadata, ifRevision, ifAbsent, ifPresent, previous } = flags;
-  if ([ttl, lease, keepLease].filter((one) => one !== undefined).length > 1) {
-    throw new CliError("Use one of --ttl, --lease and --keep-lease.", exitCode.usage);
-  }
   const given = { ttlMs: ttl, lease, keepLease, contentType, ifRevision, ifAbsent, ifPresent, previous };
   const options = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined)) as PutOptions;
   return metadata === undefined ? options : { ...options, metadata: parseMetadata(metadata) };

@@ -1,6 +1,7 @@
 /** Calls etcd's JSON gateway. */
 
 import { RaftError } from "../../client/index.ts";
+import { CliError, exitCode } from "../exit.ts";
 
 export interface EtcdServer {
   readonly url: string;
@@ -8,6 +9,8 @@ export interface EtcdServer {
   /** A user and a password, separated by a colon. */
   readonly user?: string | undefined;
   readonly token?: string | undefined;
+  /** A group of durable-raft, each of which serves the API of etcd. */
+  readonly group?: string | undefined;
 }
 
 type Json = Readonly<Record<string, unknown>>;
@@ -60,7 +63,7 @@ export class EtcdGateway {
       return (await response.json()) as Response;
     } catch (error) {
       if (signal.aborted) return undefined;
-      throw error instanceof RaftError ? error : this.unreachable(error, true);
+      throw isKnown(error) ? error : this.unreachable(error, true);
     }
   }
 
@@ -75,7 +78,7 @@ export class EtcdGateway {
       }
     } catch (error) {
       if (signal.aborted) return;
-      throw error instanceof RaftError ? error : this.unreachable(error, false);
+      throw isKnown(error) ? error : this.unreachable(error, false);
     }
   }
 
@@ -96,16 +99,19 @@ export class EtcdGateway {
     signal: AbortSignal,
     writes: boolean,
   ): Promise<Response> {
-    try {
-      return await fetch(`${this.server.url}/v3/${path}`, {
-        method: "POST",
-        headers,
-        body: JSON.stringify(body),
-        signal,
-      });
-    } catch (error) {
+    const { url, group } = this.server;
+    const scope = group === undefined ? "" : `/v1/groups/${encodeURIComponent(group)}`;
+    const init = { method: "POST", headers, body: JSON.stringify(body), signal };
+    const response = await fetch(`${url}${scope}/v3/${path}`, init).catch((error: unknown) => {
       throw this.unreachable(error, writes);
-    }
+    });
+    const isJson = response.headers.get("content-type")?.includes("json") === true;
+    if (group === undefined || response.status !== 404 || isJson) return response;
+    throw new CliError(
+      `${url} has no groups, so there is no group ${group}.`,
+      exitCode.usage,
+      "Leave out --group and RAFT_GROUP.",
+    );
   }
 
   private async authenticate(): Promise<string | undefined> {
@@ -127,6 +133,10 @@ export class EtcdGateway {
     const isRefused = cause instanceof Error && (cause.cause as { code?: string } | undefined)?.code === "ECONNREFUSED";
     return new RaftError("unreachable", `${this.server.url} ${outcome}.`, { ambiguous: writes && !isRefused, cause });
   }
+}
+
+function isKnown(error: unknown): boolean {
+  return error instanceof RaftError || error instanceof CliError;
 }
 
 function parse(text: string): Refusal | undefined {

@@ -56,7 +56,8 @@ export class Output {
   /** Aligns the cells. The first row is the header. */
   formatTable(rows: readonly (readonly string[])[]): string[] {
     const shown = rows.map((row) => row.map((cell) => visible(cell)));
-    const widths = shown[0]?.map((_, column) => Math.max(...shown.map((row) => widthOf(row[column] ?? "")))) ?? [];
+    const widths =
+      shown[0]?.map((_, column) => shown.reduce((most, row) => Math.max(most, widthOf(row[column] ?? "")), 0)) ?? [];
     return shown.map((row, position) => {
       const cells = row.map((cell, column) => cell + " ".repeat((widths[column] ?? 0) - widthOf(cell)));
       return this.paint(cells.join("  ").trimEnd(), position === 0 ? "bold" : undefined, this.isTerminal);
@@ -77,6 +78,7 @@ export class Output {
 
 /** East Asian characters and emoji take two columns, combining marks none. */
 function widthOf(text: string): number {
+  if (/^[ -~]*$/.test(text)) return text.length;
   const wide =
     /[\u1100-\u115F\u2E80-\uA4CF\uAC00-\uD7A3\uF900-\uFAFF\uFE30-\uFE6F\uFF00-\uFF60\uFFE0-\uFFE6]|\p{Emoji_Presentation}/u;
   return Array.from(text).reduce((sum, character) => {

@@ -1,0 +1,126 @@
+/** Refuses each option that would have no effect in the chosen mode of a command. */
+
+import type { Command, Option } from "commander";
+import { CliError, exitCode } from "./exit.ts";
+import { type Given, modes, table } from "./modes.ts";
+
+/** An option as the user wrote it. */
+export interface Written {
+  readonly flag: string;
+  readonly value: string;
+}
+
+/** The words of etcdctl, with the options that they stand for. */
+const synonyms: Readonly<Record<string, string>> = {
+  "--endpoints": "--url",
+  "--command-timeout": "--timeout",
+  "--prev-kv": "--previous",
+  "--ignore-lease": "--keep-lease",
+  "--rev": "--revision",
+};
+/** Words of etcdctl whose value turns an option on. Their other values turn it off. */
+const switches: Readonly<Record<string, { readonly flag: string; readonly on: string }>> = {
+  "--write-out": { flag: "--json", on: "json" },
+  "--order": { flag: "--reverse", on: "DESCEND" },
+  "--consistency": { flag: "--stale", on: "s" },
+};
+const off = "off";
+/** It holds for every command. */
+const universal = "--no-color";
+const exclusive = [
+  ["--hex", "--base64"],
+  ["--token", "--user"],
+  ["--json", table],
+];
+
+/** Makes every command of the program check its options before it acts. */
+export function checkOptionsOf(program: Command): void {
+  const written: Written[] = [];
+  const listen = (command: Command): void => {
+    for (const option of command.options) {
+      command.on(`option:${option.name()}`, (value: string | undefined) => {
+        written.push({ flag: option.long ?? "", value: value ?? "" });
+      });
+    }
+    for (const child of command.commands) listen(child);
+  };
+  listen(program);
+  program.hook("preAction", (_, command) => checkOptions(command, command.args, written));
+}
+
+/** Such as `lease grant`. */
+export function pathOf(command: Command): string {
+  const { parent } = command;
+  return parent === null ? "" : `${pathOf(parent)} ${command.name()}`.trim();
+}
+
+export function checkOptions(command: Command, operands: readonly string[], written: readonly Written[]): void {
+  const path = pathOf(command);
+  const found = byMeaning(command, written);
+  const given: Given = {
+    operands,
+    options: new Map(Array.from(found, ([flag, { meant }]) => [flag, meant] as const).filter(isOn)),
+  };
+  const mode = modes[path]?.find(({ when }) => when === undefined || when(given));
+  if (mode === undefined) throw new Error(`the command ${path} declares no mode`);
+  const { name, uses, oneOf = [], maxOperands = Infinity, hints = {} } = mode;
+  const subject = name === undefined ? path : `${path} ${name}`;
+  const spelled = (flag: string): string => found.get(flag)?.spelling ?? flag;
+  for (const flag of given.options.keys()) {
+    if (flag === universal || uses.includes(flag)) continue;
+    throw new CliError(`${subject} does not use ${spelled(flag)}.`, exitCode.usage, hints[flag] ?? hints["*"]);
+  }
+  for (const flags of [...exclusive, ...oneOf]) {
+    const [first, second] = flags.filter((flag) => given.options.has(flag));
+    if (first !== undefined && second !== undefined) throw either(spelled(first), spelled(second));
+  }
+  const surplus = operands[maxOperands];
+  if (surplus !== undefined) throw new CliError(`${subject} does not use ${JSON.stringify(surplus)}.`, exitCode.usage);
+}
+
+interface Meaning {
+  readonly spelling: string;
+  readonly meant: string;
+}
+
+/** Throws if an option has two values, of which only the last would count. */
+function byMeaning(command: Command, written: readonly Written[]): Map<string, Meaning> {
+  const found = new Map<string, Meaning>();
+  for (const one of written) {
+    const { flag, ...meaning } = meaningOf(command, one);
+    const earlier = found.get(flag);
+    if (earlier !== undefined && earlier.meant !== meaning.meant && !isRepeatable(command, flag)) {
+      if (earlier.spelling !== meaning.spelling) throw either(earlier.spelling, meaning.spelling);
+      throw new CliError(`${meaning.spelling} is given twice, with different values.`, exitCode.usage);
+    }
+    found.set(flag, meaning);
+  }
+  return found;
+}
+
+function meaningOf(command: Command, { flag, value }: Written): Meaning & { readonly flag: string } {
+  const spelling = `${flag}=${value}`;
+  if (spelling === table) return { flag: table, spelling, meant: "" };
+  const switched = switches[flag];
+  if (switched !== undefined) return { flag: switched.flag, spelling, meant: value === switched.on ? "" : off };
+  const isStart = flag === "--rev" && command.name() === "watch";
+  return { flag: isStart ? "--from" : (synonyms[flag] ?? flag), spelling: flag, meant: value };
+}
+
+function isOn([flag, meant]: readonly [string, string]): boolean {
+  return meant !== off || !Object.values(switches).some((switched) => switched.flag === flag);
+}
+
+/** The parser of a repeatable option collects its values. */
+function isRepeatable(command: Command, flag: string): boolean {
+  return command.options.some((option: Option) => option.long === flag && option.parseArg === collect);
+}
+
+/** Parses an option that can be repeated. */
+export function collect(one: string, others: readonly string[] = []): string[] {
+  return [...others, one];
+}
+
+function either(first: string, second: string): CliError {
+  return new CliError(`Use either ${first} or ${second}.`, exitCode.usage);
+}

@@ -1,0 +1,241 @@
+/** Declares the modes of each command, and the options that each mode uses. */
+
+import { formatOf } from "./files/read-file.ts";
+
+/** A command line as the user wrote it. */
+export interface Given {
+  readonly operands: readonly string[];
+  /** The value of each option by its long flag. Empty for an option without a value. */
+  readonly options: ReadonlyMap<string, string>;
+}
+
+export interface Mode {
+  /** Follows the name of the command in messages, such as "with a file". */
+  readonly name?: string;
+  /** The first mode whose condition holds is chosen. The last one has no condition. */
+  readonly when?: (given: Given) => boolean;
+  /** Any other option is refused. */
+  readonly uses: readonly string[];
+  /** Sets of options that exclude each other. */
+  readonly oneOf?: readonly (readonly string[])[];
+  /** Only where the mode takes fewer arguments than its command. */
+  readonly maxOperands?: number;
+  /** What to write instead of a refused option. */
+  readonly hints?: Readonly<Record<string, string>>;
+}
+
+/** Counts as an option of its own, because only some commands print a table. */
+export const table = "--write-out=table";
+
+/** Routes of durable-raft that belong to no group. */
+const deployment = ["--url", "--token", "--timeout", "--json"];
+/** Routes of a group that etcd does not have. */
+const group = [...deployment, "--group"];
+/** Calls that durable-raft and etcd both serve. */
+const store = [...group, "--etcd", "--user"];
+const notation = ["--hex", "--base64"];
+const keys = [...store, ...notation];
+
+const span = ["--prefix", "--from-key", "--all"];
+const state = ["--revision", "--stale"];
+const order = ["--limit", "--reverse", "--sort-by"];
+const hold = ["--ttl", "--wait"];
+const rights = ["--role", "--groups", "--prefix", "--ttl", "--max-keys", "--max-bytes", "--max-requests"];
+const rightsHints = { "--group": "--groups names the groups of a token." };
+const groupHints = { "--group": "Name the group as the argument." };
+const restore = [...group, "--into", "--prefix", "--keep-existing", "--dry-run", "--continue"];
+const importing = [...keys, "--format", "--prefix", "--dry-run", "--encoding", "--duplicates", "--keep-existing"];
+const columns = ["--key", "--value", "--rows", "--skip-without-key"];
+const exporting = [...store, "--format", "--prefix", "--revision"];
+
+const has =
+  (...flags: readonly string[]) =>
+  ({ options }: Given): boolean =>
+    flags.some((flag) => options.has(flag));
+const hasOperands =
+  (count: number) =>
+  ({ operands }: Given): boolean =>
+    operands.length >= count;
+const isFormat =
+  (...formats: readonly string[]) =>
+  ({ operands: [path = ""], options }: Given): boolean =>
+    formats.includes(options.get("--format") ?? formatOf(path) ?? "");
+const isOneKey = (given: Given): boolean => given.operands.length === 1 && !has(...span)(given);
+
+/** The notation changes only the preview of an import. */
+function importModes(name: string, when: (given: Given) => boolean, own: readonly string[]): Mode[] {
+  const uses = [...importing, ...own];
+  const oneOf = [["--rows", "--value"]];
+  return [
+    { name, when: (given) => when(given) && has("--dry-run")(given), uses: [...uses, table], oneOf },
+    { name, when, uses: uses.filter((flag) => !notation.includes(flag)), oneOf },
+  ];
+}
+
+export const modes: Readonly<Record<string, readonly Mode[]>> = {
+  version: [{ uses: [] }],
+
+  get: [
+    {
+      name: "--count-only",
+      when: has("--count-only"),
+      uses: [...keys, ...span, ...state, "--count-only"],
+      oneOf: [span],
+    },
+    {
+      name: "of one key",
+      when: isOneKey,
+      uses: [...keys, ...state, "--keys-only", "--print-value-only"],
+      oneOf: [
+        ["--keys-only", "--print-value-only"],
+        ["--json", "--print-value-only"],
+      ],
+      hints: Object.fromEntries(order.map((flag) => [flag, "--prefix reads all keys that begin with it."])),
+    },
+    {
+      uses: [...keys, ...span, ...state, ...order, "--keys-only", "--print-value-only"],
+      oneOf: [span, ["--keys-only", "--print-value-only"], ["--json", "--print-value-only"]],
+    },
+  ],
+  list: [
+    { name: "--long", when: has("--long"), uses: [...keys, ...state, ...order, "--long", "--values", table] },
+    { uses: [...keys, ...state, ...order, "--values"] },
+  ],
+  ttl: [{ uses: keys }],
+  put: [
+    {
+      uses: [
+        ...keys,
+        "--file",
+        "--ttl",
+        "--lease",
+        "--keep-lease",
+        "--content-type",
+        "--metadata",
+        "--previous",
+        "--if-revision",
+        "--if-absent",
+        "--if-present",
+      ],
+      oneOf: [
+        ["--ttl", "--lease", "--keep-lease"],
+        ["--if-revision", "--if-absent", "--if-present"],
+      ],
+    },
+  ],
+  incr: [{ uses: [...keys, "--min", "--max", "--ttl"] }],
+  take: [{ uses: keys }],
+  del: [
+    { name: "of a range", when: hasOperands(2), uses: [...keys, "--range", "--previous", "--yes"] },
+    { name: "without an end", uses: [...keys, ...span, "--previous", "--yes"], oneOf: [span] },
+  ],
+  txn: [{ uses: [...keys, "--interactive"] }],
+  watch: [{ uses: [...keys, "--prefix", "--from-key", "--from", "--previous"], oneOf: [span] }],
+  log: [{ uses: [...keys, table] }],
+  revert: [{ uses: keys }],
+
+  import: [
+    ...importModes("of an .env file", isFormat("env"), ["--comments"]),
+    ...importModes("of JSON", isFormat("json", "ndjson"), columns),
+    ...importModes("of a table", isFormat("csv", "tsv"), [...columns, "--no-header", "--separator", "--key-blanks"]),
+    { name: "without --format", uses: importing, hints: { "*": "The name of the file does not show its format." } },
+  ],
+  export: [
+    {
+      name: "of CSV to standard output",
+      when: (given) => isFormat("csv")(given) && (given.operands[0] ?? "-") === "-",
+      uses: exporting.filter((flag) => flag !== "--json"),
+    },
+    { uses: exporting },
+  ],
+  backup: [
+    { name: "--list", when: has("--list"), uses: [...group, "--list", table], maxOperands: 0 },
+    { name: "to a file", when: hasOperands(1), uses: [...group, "--prefix", "--revision"] },
+    { name: "to the bucket", uses: group, hints: { "--prefix": "Name a file.", "--revision": "Name a file." } },
+  ],
+  restore: [
+    {
+      name: "of a file",
+      when: hasOperands(1),
+      uses: [...restore, "--lease-ttl"],
+      oneOf: [
+        ["--into", "--group"],
+        ["--dry-run", "--continue"],
+      ],
+      hints: { "--time": "A file has one state.", "--revision": "A file has one state." },
+    },
+    {
+      name: "from the bucket",
+      uses: [...restore, "--time", "--revision"],
+      oneOf: [
+        ["--time", "--revision"],
+        ["--dry-run", "--continue"],
+      ],
+    },
+  ],
+
+  "lease grant": [{ uses: [...store, "--id"] }],
+  "lease revoke": [{ uses: store }],
+  "lease keep-alive": [{ uses: [...store, "--once"] }],
+  "lease timetolive": [
+    { when: has("--keys"), uses: [...keys, "--keys"] },
+    { name: "without --keys", uses: store },
+  ],
+  "lease list": [{ uses: store }],
+  lock: [
+    { name: "with a command", when: hasOperands(2), uses: [...store, ...hold] },
+    { name: "without a command", uses: [...store, ...hold] },
+  ],
+  elect: [
+    { name: "--listen", when: has("--listen"), uses: [...store, "--listen"], maxOperands: 1 },
+    { uses: [...store, ...hold] },
+  ],
+
+  status: [
+    {
+      when: (given) => process.stdout.isTTY && !has("--once", "--json")(given),
+      uses: [...store, "--interval", table],
+    },
+    {
+      name: "that prints once",
+      uses: [...store, "--once", table],
+      hints: { "--interval": "It is live on a terminal." },
+    },
+  ],
+  "endpoint health": [{ uses: [...store, "--cluster", table] }],
+  "endpoint status": [{ uses: [...store, "--cluster", table] }],
+  top: [{ uses: [...group, "--interval", table] }],
+  "members list": [{ uses: [...store, table] }],
+  "members add": [{ uses: [...group, "--learner", "--region", "--force", table] }],
+  "members remove": [{ uses: [...group, "--force", table] }],
+  "members promote": [{ uses: [...group, "--force", table] }],
+  "members demote": [{ uses: [...group, "--force", table] }],
+  transfer: [{ uses: store }],
+  compaction: [{ uses: store }],
+  "group list": [{ uses: [...deployment, "--long", table] }],
+  "group show": [{ uses: [...deployment, table], hints: groupHints }],
+  "group put": [
+    {
+      uses: [...deployment, "--nodes", "--keep", "--keep-revisions", "--max-bytes", "--recreate", table],
+      oneOf: [["--keep", "--keep-revisions"]],
+      hints: groupHints,
+    },
+  ],
+  "group delete": [{ uses: [...deployment, "--yes"], hints: groupHints }],
+  "token show": [{ uses: [...deployment, table] }],
+  "token usage": [{ uses: [...group, table] }],
+  "token list": [{ uses: [...deployment, table] }],
+  "token create": [{ uses: [...deployment, ...rights], hints: rightsHints }],
+  "token update": [{ uses: [...deployment, ...rights, table], hints: rightsHints }],
+  "token rotate": [{ uses: [...deployment, "--overlap"] }],
+  "token revoke": [{ uses: deployment, hints: { "--group": "A token ends in all groups at once." } }],
+  bench: [{ uses: [...store, "--clients", "--duration", "--size", table] }],
+
+  login: [
+    { name: "with an address", when: hasOperands(1), uses: store.filter((flag) => flag !== "--url") },
+    { uses: store },
+  ],
+  logout: [{ name: "with an address", when: hasOperands(1), uses: ["--json"] }, { uses: ["--url", "--json"] }],
+  completion: [{ uses: [] }],
+  complete: [{ uses: [] }],
+};

@@ -1,0 +1,59 @@
+/** Prepares the words of a command line where commander would read them otherwise than people mean them. */
+
+import type { Command, Option } from "commander";
+import { CliError, exitCode } from "./exit.ts";
+
+/** The value of a flag such as `--prefix=true`, as programs in Go read it. */
+export function parseSwitch(text: string): boolean | undefined {
+  if (/^(?:1|t|T|true|True|TRUE)$/.test(text)) return true;
+  return /^(?:0|f|F|false|False|FALSE)$/.test(text) ? false : undefined;
+}
+
+/** A negative number is not a flag. */
+export function isFlag(word: string): boolean {
+  return /^-./s.test(word) && !/^-(?:\d+|\d*\.\d+)(?:e[+-]?\d+)?$/.test(word);
+}
+
+/** Spells `--prefix=true` as commander knows it. Throws if a flag can be meant for something else. */
+export function prepareWords(program: Command, given: readonly string[]): string[] {
+  const left = [...given];
+  const words: string[] = [];
+  const operands: string[] = [];
+  let command = program;
+  let asksVersion = false;
+  for (let word = left.shift(); word !== undefined; word = left.shift()) {
+    if (!isFlag(word)) {
+      const next = command.commands.find((one) => [one.name(), ...one.aliases()].includes(word));
+      if (next === undefined || operands.length > 0) operands.push(word);
+      else command = next;
+      words.push(word);
+      continue;
+    }
+    if (command.name() === "lock" && operands.length > 1) {
+      const hint = "Write raftctl lock [options] NAME -- COMMAND...";
+      throw new CliError(`${word} can belong to raftctl or to ${operands[1]}.`, exitCode.usage, hint);
+    }
+    if (word === "--") {
+      operands.push(...left);
+      words.push(word, ...left.splice(0));
+      break;
+    }
+    asksVersion ||= word === "--version";
+    const [, flag = word, value] = /^(--[^=]+)=(.*)$/s.exec(word) ?? [];
+    const option = findOption(command, flag);
+    const isOn = option?.required === false && value !== undefined ? parseSwitch(value) : undefined;
+    if (isOn === undefined) words.push(word);
+    else if (isOn) words.push(flag);
+    if (option?.required === true && value === undefined) words.push(...left.splice(0, 1));
+  }
+  // It would print the version of raftctl and succeed, without running the command.
+  if (asksVersion && operands.length > 0) {
+    throw new CliError("--version prints the version of raftctl, and takes no arguments.", exitCode.usage);
+  }
+  return words;
+}
+
+function findOption(command: Command | null, flag: string): Option | undefined {
+  if (command === null) return undefined;
+  return command.options.find(({ long, short }) => flag === long || flag === short) ?? findOption(command.parent, flag);
+}

@@ -1,0 +1,127 @@
+/** Walks all pairs of command and option: an option is used by the mode, or refused. */
+
+import type { Command, Option } from "commander";
+import { describe, expect, test } from "vitest";
+import { checkOptions, pathOf } from "../../src/cli/check-options.ts";
+import { exitCodeOf, sentenceOf } from "../../src/cli/exit.ts";
+import { modes, table } from "../../src/cli/modes.ts";
+import { createProgram } from "../../src/cli/program.ts";
+import { prepareWords } from "../../src/cli/words.ts";
+
+function leavesOf(command: Command): Command[] {
+  return command.commands.length === 0 ? [command] : command.commands.flatMap(leavesOf);
+}
+
+/** Parses a command line as the program does, without acting on it. Returns the refusal, or "accepted". */
+function verdictOf(words: readonly string[]): string {
+  const program = createProgram();
+  for (const leaf of leavesOf(program)) leaf.action(() => {});
+  try {
+    program.parse(prepareWords(program, words), { from: "user" });
+    return "accepted";
+  } catch (error) {
+    return `${exitCodeOf(error)}: ${sentenceOf(error)}`;
+  }
+}
+
+const program = createProgram();
+const leaves = leavesOf(program);
+const globals = program.options.filter(({ long }) => long !== "--version");
+/** Operands that lead into each mode that an option does not select. */
+const operandLists = [[], ["a"], ["a", "b"], ["a.csv"], ["a.json"], ["a.env"]];
+
+function valueOf({ required, argChoices, long }: Option): string[] {
+  if (!required) return [];
+  return [long === "--user" ? "a:b" : (argChoices?.at(-1) ?? "1")];
+}
+
+test("each command declares its modes, and each mode names options that the command has", () => {
+  expect(Object.keys(modes).sort()).toEqual(leaves.map(pathOf).sort());
+  for (const leaf of leaves) {
+    const own = modes[pathOf(leaf)] ?? [];
+    const known = [table, ...[...globals, ...leaf.options].map(({ long }) => long)];
+    expect(own.flatMap(({ uses }) => uses.filter((flag) => !known.includes(flag)))).toEqual([]);
+    expect(own.findIndex(({ when }) => when === undefined)).toBe(own.length - 1);
+  }
+});
+
+describe.each(leaves.map((leaf) => [pathOf(leaf), leaf] as const))("%s", (path, leaf) => {
+  const accepts = (operands: readonly string[], options: readonly Option[]): boolean => {
+    const written = options.map((option) => ({ flag: option.long ?? "", value: valueOf(option)[0] ?? "" }));
+    try {
+      checkOptions(leaf, operands, written);
+      return true;
+    } catch (error) {
+      expect(exitCodeOf(error)).toBe(2);
+      return false;
+    }
+  };
+
+  test("has a mode for each option of its own", () => {
+    // Only a terminal leads into the live mode.
+    const options = leaf.options.filter(({ long }) => `${path} ${long}` !== "status --interval");
+    const unused = options.filter((option) => !operandLists.some((operands) => accepts(operands, [option])));
+    expect(unused.map(({ long }) => long)).toEqual([]);
+  });
+
+  test("refuses each option that its mode does not declare", () => {
+    const required = leaf.registeredArguments.filter((argument) => argument.required);
+    const operands = required.map(({ argChoices }) => argChoices?.[0] ?? "1");
+    const mandatory = leaf.options.filter((option) => option.mandatory);
+    const start = [...path.split(" "), ...operands, ...mandatory.flatMap((one) => [one.long ?? "", ...valueOf(one)])];
+    for (const option of [...globals, ...leaf.options].filter(({ hidden }) => !hidden)) {
+      const flag = option.long ?? "";
+      const given = { operands, options: new Map([[flag, valueOf(option)[0] ?? ""]]) };
+      const mode = modes[path]?.find(({ when }) => when === undefined || when(given));
+      const isUsed = flag === "--no-color" || mode?.uses.includes(flag) === true;
+      const verdict = verdictOf([...start, flag, ...valueOf(option)]);
+      expect(`${flag} ${verdict}`).toMatch(
+        isUsed ? / accepted$/ : new RegExp(` 2: ${path}.* does not use ${flag}\\.$`),
+      );
+    }
+  });
+});
+
+test.each([
+  ["restore b.ndjson --revision 1", "restore of a file does not use --revision."],
+  ["restore b.ndjson --time 2030-01-01T00:00:00Z", "restore of a file does not use --time."],
+  ["restore b.ndjson --into a --group b", "Use either --into or --group."],
+  ["restore b.ndjson --user a:b", "restore of a file does not use --user."],
+  ["restore --into a --lease-ttl 1h", "restore from the bucket does not use --lease-ttl."],
+  ["restore --into a --time 2030-01-01T00:00:00Z --revision 1", "Use either --time or --revision."],
+  ["backup --list b.ndjson", 'backup --list does not use "b.ndjson".'],
+  ["backup --list --prefix a/", "backup --list does not use --prefix."],
+  ["del --from-key job/1 job/2", "del of a range does not use --from-key."],
+  ["del --prefix --from-key job/", "Use either --prefix or --from-key."],
+  ["token create a --role reader --group f", "token create does not use --group."],
+  ["--group a group delete b", "group delete does not use --group."],
+  ["--group a --group b del k", "--group is given twice, with different values."],
+  ["get k --rev 1 --revision 2", "Use either --rev or --revision."],
+  ["list --reverse --order ASCEND", "Use either --reverse or --order=ASCEND."],
+  ["get k --json -w simple", "Use either --json or --write-out=simple."],
+  ["get k -w table", "get of one key does not use --write-out=table."],
+  ["elect --listen e value", 'elect --listen does not use "value".'],
+  ["import a.env --separator ;", "import of an .env file does not use --separator."],
+  ["lock t echo deploy --group prod", "--group can belong to raftctl or to echo."],
+  ["lock t grep -- x", "-- can belong to raftctl or to grep."],
+  ["put k v --version", "--version prints the version of raftctl, and takes no arguments."],
+])("%s is refused", (line, sentence) => {
+  expect(verdictOf(line.split(" "))).toBe(`2: ${sentence}`);
+});
+
+test.each([
+  "get a --prefix=true --keys-only=false --order ASCEND --consistency l -w simple",
+  "watch a --rev 3 --prev-kv",
+  "put a b --prev-kv --previous",
+  "member list -w table",
+  "token create a --role reader --prefix a/ --prefix b/",
+  "lock t --ttl 5s echo deploy",
+  "lock t --ttl 5s -- echo --group prod --version",
+])("%s is accepted", (line) => {
+  expect(verdictOf(line.split(" "))).toBe("accepted");
+});
+
+test("a switch with a value is read as etcdctl reads it, unless it is data", () => {
+  const words = ["put", "--if-absent=1", "--previous=false", "--metadata", "--hex=true", "--", "--hex=true"];
+  expect(prepareWords(program, words)).toEqual(["put", "--if-absent", ...words.slice(3)]);
+});
