@@ -3,9 +3,10 @@
 import { Hono } from "hono";
 import { TrieRouter } from "hono/router/trie-router";
 import { type ApiContext, type ApiEnvironment, keepAliveOf, rawPath, splitPath } from "./api/group-request.ts";
+import { isAdministration, logAdministration } from "./api/audit.ts";
 import { bearerOf } from "./api/auth.ts";
 import { Authorizer } from "./api/authorizer.ts";
-import { mayUseGroup, setCaller, writesOf } from "./api/caller.ts";
+import { callerOf, mayUseGroup, setCaller, writesOf } from "./api/caller.ts";
 import { discardBody } from "./api/body.ts";
 import { keepBookmark } from "./api/bookmark.ts";
 import { ClusterClient } from "./cluster/cluster-client.ts";
@@ -53,7 +54,11 @@ export function createApp(): Hono<ApiEnvironment> {
     if (status >= 400) await discardBody(c.req.raw);
     // A group also exists if it has answered with an error, such as that of a missing key.
     const isServed = status < 400 || c.res.headers.has("x-raft-served-by");
-    if (isServed && isOfGroup(c.req.path)) registrar.used(splitPath(c.req.path).group, c.env, keepAliveOf(c));
+    if (!isServed || !isOfGroup(c.req.path)) return;
+    const { group } = splitPath(c.req.path);
+    // Some routes succeed without a token, and some without a call to a node.
+    const isUsed = mayUseGroup(c.req.raw, group) && cluster.lastPosition(group) !== undefined;
+    if (isUsed) registrar.used(group, c.env, keepAliveOf(c));
   });
   app.route("/", livenessRoutes(cluster)).route("/", consoleRoutes());
   // etcd's routes authorize requests themselves and have etcd's own errors.
@@ -65,6 +70,9 @@ export function createApp(): Hono<ApiEnvironment> {
     const { raw } = c.req;
     setCaller(raw, await authorizer.authorize(raw, bearerOf(raw), c.env, keepAliveOf(c)));
     await next();
+    const { group, rest } = splitPath(c.req.path);
+    const isMissing = c.res.status === 405 || (c.res.status === 404 && c.error === undefined);
+    if (!isMissing && isAdministration(raw.method, rest)) logAdministration(raw, callerOf(raw), group, c.res.status);
   });
   app.use(async (c, next) => {
     await next();
@@ -80,7 +88,7 @@ export function createApp(): Hono<ApiEnvironment> {
     if (!isRead && !isOfKeys(c.req.path)) refuseConditions(c.req.raw.headers);
     await next();
   });
-  app.route("/", groupRoutes(cluster));
+  app.route("/", groupRoutes(cluster, authorizer.tokens));
   const [readiness, metrics] = [readinessRoutes(cluster), metricsRoutes(cluster)];
   app.route("/", readiness).route("/", metrics).route("/", openApiRoutes()).route("/", rootRoutes());
   const ofData = [

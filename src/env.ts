@@ -29,6 +29,8 @@ export interface Env {
   readonly RAFT_CONSOLE?: Fetcher | string;
   /** Which JSON Web Tokens the API accepts, and what they allow. Missing: none. */
   readonly RAFT_JWT?: unknown;
+  /** Whether the use of a name creates a group, and which other origins may call. Missing fields have defaults. */
+  readonly RAFT_ACCESS?: unknown;
   /** `loopback` opens the API without a token to requests for a loopback host name. Only `npm start` sets it. */
   readonly RAFT_OPEN?: string;
 }
@@ -63,7 +65,7 @@ export function isIdentifier(text: string): boolean {
   return idPattern.test(text);
 }
 
-/** The group in which a deployment keeps its own data, such as tokens. Clients can't name it. */
+/** The group in which a deployment keeps its own data, such as tokens. Only `API_TOKEN` can name it. */
 export const systemGroup = "_system";
 
 /** True for the name of any group, the deployment's own included. */
@@ -83,6 +85,7 @@ export function readMembers(env: Pick<Env, "RAFT_MEMBERS">): readonly MemberSpec
   if (!Array.isArray(list) || list.length === 0) throw new Error("RAFT_MEMBERS must list at least one node");
   const members = list.map((item: unknown, position): MemberSpecification => {
     const { id, role = "voter", locationHint } = isObject(item) ? item : {};
+    if (isObject(item)) refuseUnknown(item, ["id", "role", "locationHint"], `RAFT_MEMBERS[${position}]`);
     if (typeof id !== "string" || !isIdentifier(id)) {
       throw new Error(`RAFT_MEMBERS[${position}].id must be 1 to 64 of letters, digits, "_", "." and "-"`);
     }
@@ -103,11 +106,17 @@ export function readMembers(env: Pick<Env, "RAFT_MEMBERS">): readonly MemberSpec
 /** The upper limit of election timeouts, in milliseconds. */
 export const maxElectionMs = 600_000;
 
+const timingNames = [
+  ...(["heartbeatMs", "electionMinMs", "electionMaxMs", "electionLimitMs"] as const),
+  ...(["idleAfterMs", "leaseReads", "maxClockDriftMs"] as const),
+] satisfies readonly (keyof Timing)[];
+
 /** The active timing. Throws an `Error` that names the mistake. */
 export function readTiming(env: Pick<Env, "RAFT_PROFILE" | "RAFT_TIMINGS">): Timing {
   const profile = env.RAFT_PROFILE;
   const timing = isObject(env.RAFT_TIMINGS) && typeof profile === "string" ? env.RAFT_TIMINGS[profile] : undefined;
   if (!isObject(timing)) throw new Error(`RAFT_TIMINGS has no timing for RAFT_PROFILE = ${JSON.stringify(profile)}`);
+  refuseUnknown(timing, timingNames, `RAFT_TIMINGS.${String(profile)}`);
   const { heartbeatMs, electionMinMs, electionMaxMs, electionLimitMs, idleAfterMs } = timing;
   if (typeof heartbeatMs !== "number" || typeof electionMinMs !== "number" || typeof electionMaxMs !== "number") {
     throw new Error("a timing needs heartbeatMs, electionMinMs and electionMaxMs, in milliseconds");
@@ -207,11 +216,67 @@ export const leastStoreBytes = 1_000_000;
 export function readStoreLimit(env: Pick<Env, "RAFT_STORE">): number {
   const given = env.RAFT_STORE ?? {};
   if (!isObject(given)) throw new Error("RAFT_STORE must be a table");
-  const unknown = Object.keys(given).find((name) => name !== "maxBytes");
-  if (unknown !== undefined) throw new Error(`RAFT_STORE.${unknown} is unknown. Use maxBytes`);
+  refuseUnknown(given, ["maxBytes"], "RAFT_STORE");
   const { maxBytes = defaultStoreBytes } = given;
   if (typeof maxBytes !== "number" || !Number.isSafeInteger(maxBytes) || maxBytes < leastStoreBytes) {
     throw new Error(`RAFT_STORE.maxBytes must be a whole number of at least ${leastStoreBytes}`);
   }
   return maxBytes;
+}
+
+/** `[vars.RAFT_ACCESS]` in wrangler.toml. */
+export interface AccessSettings {
+  /** False: only `PUT /v1/groups/{group}` and a restore create a group. */
+  readonly createGroupsByUse: boolean;
+  /** The other origins whose pages may use a credential that the browser adds, or an open server. */
+  readonly origins: readonly string[];
+}
+
+/** Throws an `Error` that names the mistake. */
+export function readAccessSettings(env: Pick<Env, "RAFT_ACCESS">): AccessSettings {
+  const given = env.RAFT_ACCESS ?? {};
+  if (!isObject(given)) throw new Error("RAFT_ACCESS must be a table");
+  refuseUnknown(given, ["createGroupsByUse", "origins"], "RAFT_ACCESS");
+  const { createGroupsByUse = true, origins = [] } = given;
+  if (typeof createGroupsByUse !== "boolean") throw new Error("RAFT_ACCESS.createGroupsByUse must be true or false");
+  const isOrigin = (text: unknown): text is string =>
+    typeof text === "string" && !text.includes("*") && URL.parse(text)?.origin === text;
+  if (!Array.isArray(origins) || !origins.every(isOrigin)) {
+    throw new Error('RAFT_ACCESS.origins must be a list of origins without a path, such as "http://localhost:3000"');
+  }
+  return { createGroupsByUse, origins };
+}
+
+const tableNames = [
+  "RAFT_MEMBERS",
+  "RAFT_TIMINGS",
+  "RAFT_LOG",
+  "RAFT_HISTORY",
+  "RAFT_STORE",
+  "RAFT_BACKUP_PLAN",
+  "RAFT_JWT",
+  "RAFT_ACCESS",
+  // Of replicated classes in the same Worker.
+  "RAFT_EFFECT_HOSTS",
+];
+
+/**
+ * Throws an `Error` for a table whose name begins with `RAFT_` and is unknown, because its settings would have no effect.
+ * Texts and bindings with such names may belong to the rest of the Worker.
+ */
+export function refuseUnknownTables(env: Env): void {
+  const isTable = (value: unknown): boolean =>
+    Array.isArray(value) || (isObject(value) && Object.getPrototypeOf(value) === Object.prototype && isData(value));
+  const tables = Object.entries(env).filter(([name, value]) => /^RAFT_/i.test(name) && isTable(value));
+  refuseUnknown(Object.fromEntries(tables), tableNames, "vars");
+}
+
+function isData(table: object): boolean {
+  return Object.values(table).every((value) => typeof value !== "function");
+}
+
+/** Throws an `Error` that names the first unknown field of a table. */
+export function refuseUnknown(table: object, known: readonly string[], place: string): void {
+  const unknown = Object.keys(table).find((name) => !known.includes(name));
+  if (unknown !== undefined) throw new Error(`${place}.${unknown} is unknown. Use ${known.join(", ")}`);
 }

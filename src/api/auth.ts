@@ -3,6 +3,7 @@
 import { timingSafeEqual } from "hono/utils/buffer";
 import type { Env } from "../env.ts";
 import { ApiError } from "../cluster/errors.ts";
+import { isFromOtherOrigin, isListedOrigin } from "./same-origin.ts";
 
 const bearer = /^Bearer +(.+)$/i;
 const controlCharacter = /\p{Cc}/u;
@@ -44,12 +45,14 @@ export function unauthorized(message = "This API requires the header Authorizati
 
 /**
  * Whether requests are accepted without a token. With DNS rebinding, a web page makes its own name resolve to this
- * machine, but the browser still sends that name: so the host must be a loopback name. A page from elsewhere that calls
- * `localhost` sends its origin: so the origin must be a loopback name, too.
+ * machine, but the browser still sends that name: so the host must be a loopback name. To be on this machine is a credential
+ * that a browser gives to every page: so the page must be the server's own, or a listed one.
  */
 export function isOpen(request: Request, env: Env): boolean {
+  if (env.RAFT_OPEN !== "loopback" || !loopback.test(request.url) || isFromOtherOrigin(request, env)) return false;
+  // A proxy on this machine may have replaced the host of a page from elsewhere.
   const origin = request.headers.get("origin");
-  return env.RAFT_OPEN === "loopback" && loopback.test(request.url) && (origin === null || loopback.test(origin));
+  return origin === null || loopback.test(origin) || isListedOrigin(origin, env);
 }
 
 /** Why a server without a token refuses a request, and what to do on this machine or in a deployment. */
@@ -68,4 +71,5 @@ const unusable =
   "authorized. Set another: npx wrangler secret put API_TOKEN";
 /** The developer has no token to set, but can use another host name. */
 const localOnly =
-  "This server runs without a token, so it accepts only requests to localhost or 127.0.0.1, and only from pages served there.";
+  "This server runs without a token, so it accepts only requests to localhost or 127.0.0.1, and only from its own " +
+  "pages. RAFT_ACCESS.origins in wrangler.toml admits other origins.";

@@ -4,18 +4,19 @@ import { timingSafeEqual } from "hono/utils/buffer";
 import type { Access } from "../cluster/access.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
+import { logAccess } from "../cluster/log.ts";
 import type { KeepAlive } from "../cluster/target.ts";
 import { readToken, resemblesToken } from "../cluster/tokens/secret.ts";
 import { TokenDirectory } from "../cluster/tokens/token-directory.ts";
 import { UserDirectory } from "../cluster/users/user-directory.ts";
 import type { Env } from "../env.ts";
-import { isObject } from "../protocol/json.ts";
 import { apiToken, closedReason, isOpen, unauthorized } from "./auth.ts";
 import { JwtJudge, jwtOf } from "./jwt.ts";
+import { isFromOtherOrigin } from "./same-origin.ts";
 
 /** Undefined if the deployment accepts no JSON Web Tokens. */
-export function jwtSettingsIn(env: Env): object | undefined {
-  return isObject(env.RAFT_JWT) ? env.RAFT_JWT : undefined;
+export function jwtSettingsIn(env: Env): unknown {
+  return env.RAFT_JWT ?? undefined;
 }
 
 /** Create one per isolate, because it remembers tokens. */
@@ -52,8 +53,12 @@ export class Authorizer {
       return await this.tokens.judge(token, { env, keepAlive });
     }
     const settings = jwtSettingsIn(env);
-    const jwt = settings && jwtOf(request, given);
-    if (settings !== undefined && jwt !== undefined) return await this.jwts.judge(jwt, settings);
+    const jwt = jwtOf(request, given);
+    if (settings !== undefined && jwt !== undefined) {
+      // Cloudflare Access makes its header from a cookie, which a browser also sends for the pages of other origins.
+      if (given === undefined && isFromOtherOrigin(request, env)) throw otherOrigin(request);
+      return await this.jwts.judge(jwt, settings);
+    }
     // An open server ignores the tokens of other deployments. But it must not allow everything for a mistyped one.
     if (given !== undefined && (first !== undefined || resemblesToken(given))) {
       throw unauthorized("This token is wrong, or for another API.");
@@ -61,4 +66,10 @@ export class Authorizer {
     if (first !== undefined) throw unauthorized();
     return undefined;
   }
+}
+
+function otherOrigin({ headers }: Request): ApiError {
+  logAccess({ event: "forbidden", reason: "other_origin", origin: headers.get("origin") });
+  const advice = "Send a token in the header Authorization, or list the origin in RAFT_ACCESS.origins.";
+  return new ApiError("forbidden", `A page of another origin may not use your sign-in. ${advice}`);
 }

@@ -18,6 +18,10 @@ export function callerOf(request: Request): Access | undefined {
   return access ?? undefined;
 }
 
+export function isAuthorized(request: Request): boolean {
+  return callers.has(request);
+}
+
 /** Whether the request was authorized, and its sender may use the group. */
 export function mayUseGroup(request: Request, group: string): boolean {
   const access = callers.get(request);

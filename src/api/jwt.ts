@@ -3,8 +3,10 @@
 import type { JWTPayload } from "jose";
 import { type Access, accessTo, forbidden, type Grant } from "../cluster/access.ts";
 import { ApiError } from "../cluster/errors.ts";
+import { logAccess } from "../cluster/log.ts";
 import { maxAuthorLength } from "../kv/limits.ts";
 import { isObject } from "../protocol/json.ts";
+import { claimAt, matches, unverifiedIn } from "./jwt-claims.ts";
 import type { JwtProvider, JwtVerifier } from "./jwt-verifier.ts";
 import { readRights, type Rights } from "./token-request.ts";
 
@@ -22,7 +24,9 @@ interface Rule {
   readonly rights: Rights;
 }
 
-const settingNames = ["jwks", "issuer", "audience", "rules"];
+const settingNames = ["jwks", "issuer", "audience", "audienceClaim", "rules"];
+/** `name` is only a label: the token names its holder, and has its own expiry. */
+const ruleNames = ["claim", "value", "name", "role", "groups", "prefixes", "quotas"];
 /** The claims that name a person or a service, the best first. */
 const nameClaims = ["email", "common_name", "sub"] as const;
 
@@ -44,7 +48,8 @@ export class JwtJudge {
    * What the holder may do until the token expires. Throws `unauthorized` for an invalid token, `forbidden` if no rule matches,
    * and `unavailable` if the provider's keys can't be read.
    */
-  async judge(jwt: string, settings: object): Promise<Access> {
+  async judge(jwt: string, settings: unknown): Promise<Access> {
+    if (!isObject(settings)) throw misconfigured("it must be a table");
     const known = this.known.get(settings) ?? createJudge(readSettings(settings));
     this.known.set(settings, known);
     const { verifier, rules } = await known;
@@ -64,8 +69,8 @@ async function createJudge({ rules, ...provider }: JwtSettings): Promise<Judge> 
 }
 
 function accessOf(claims: JWTPayload, rules: readonly Rule[]): Access {
-  const rule = rules.find(({ claim, value }) => claim === undefined || has(claims[claim], value));
-  const names = nameClaims.map((claim) => claims[claim]);
+  const rule = rules.find(({ claim, value }) => claim === undefined || matches(claims, claim, value));
+  const names = nameClaims.map((claim) => claimAt(claims, claim));
   const [name = "jwt"] = names.filter((text): text is string => typeof text === "string" && text !== "");
   const grant: Omit<Grant, "prefixes"> = {
     ...(rule?.rights ?? nothing),
@@ -78,27 +83,31 @@ function accessOf(claims: JWTPayload, rules: readonly Rule[]): Access {
     ...grant,
     prefixes: (rule?.rights.prefixes ?? []).map((prefix) => encoder.encode(prefix)),
   });
-  if (rule === undefined) throw forbidden(access, "use this deployment: no rule of RAFT_JWT names you");
-  return access;
+  const read = new Set(rules.slice(0, rule && rules.indexOf(rule)).flatMap(({ claim }) => claim ?? []));
+  for (const claim of unverifiedIn(claims).filter((one) => read.has(one))) {
+    logAccess({ event: "claim_ignored", name: access.name, claim, reason: `${claim}_verified is not true` });
+  }
+  if (rule !== undefined) return access;
+  const states = [...read].map(
+    (claim) => `${claim} ${claimAt(claims, claim) === undefined ? "is missing" : "differs"}`,
+  );
+  throw forbidden(access, `use this deployment: no rule of RAFT_JWT names you (${states.join(", ")})`);
 }
 
 const nothing = { role: "reader", groups: [], quotas: { keys: 0, bytes: 0, requestsPerSecond: 0 } } as const;
 
-function has(claim: unknown, value: unknown): boolean {
-  return Array.isArray(claim) ? claim.includes(value) : claim === value;
-}
-
 function readSettings(given: object): JwtSettings {
   const fields = given as Readonly<Record<string, unknown>>;
-  const { jwks, issuer, audience, rules } = fields;
+  const { jwks, issuer, audience, audienceClaim = "aud", rules } = fields;
   const unknown = Object.keys(fields).find((name) => !settingNames.includes(name));
   if (unknown !== undefined) throw misconfigured(`${unknown} is unknown`);
   if (typeof issuer !== "string" || issuer === "") throw misconfigured("issuer is required");
   const audiences = [audience].flat();
   const areTexts = audiences.every((one): one is string => typeof one === "string" && one !== "");
   if (!areTexts || audiences.length === 0) throw misconfigured("audience is required");
+  if (typeof audienceClaim !== "string" || audienceClaim === "") throw misconfigured("audienceClaim must name a claim");
   if (!Array.isArray(rules) || rules.length === 0) throw misconfigured("rules is required");
-  return { jwks: readAddress(jwks), issuer, audience: audiences, rules: rules.map(readRule) };
+  return { jwks: readAddress(jwks), issuer, audience: audiences, audienceClaim, rules: rules.map(readRule) };
 }
 
 /** Whoever can change the keys on their way here could sign any token. */
@@ -112,6 +121,9 @@ function readAddress(jwks: unknown): URL {
 function readRule(rule: unknown, at: number): Rule {
   const { claim, value, ...rights } = isObject(rule) ? rule : {};
   const place = `rules[${at}]`;
+  const unknown = Object.keys(rights).find((name) => !ruleNames.includes(name));
+  if (unknown !== undefined) throw misconfigured(`${place}.${unknown} is unknown. Use ${ruleNames.join(", ")}`);
+  if (typeof value === "object") throw misconfigured(`${place}.value must be one text, number or boolean`);
   if (claim !== undefined && typeof claim !== "string") throw misconfigured(`${place}.claim must be a string`);
   if ((claim === undefined) !== (value === undefined)) throw misconfigured(`${place} needs both claim and value`);
   try {

@@ -141,11 +141,11 @@ export class KvNamespace extends WorkerEntrypoint<Env, KvNamespaceProps> {
   }
 
   private async change(writes: SentWrites, operation: Operation): Promise<void> {
-    await openStore(this.env, this.ctx, writes).txn(single(operation));
+    await this.store(writes).txn(single(operation));
   }
 
-  private store(): StoreClient {
-    return openStore(this.env, this.ctx);
+  private store(writes?: SentWrites): StoreClient {
+    return openStore(this.env, this.ctx, writes, ["prefix"]);
   }
 
   private keyOf(name: Uint8Array): Uint8Array {

@@ -1,5 +1,6 @@
 /** What a caller may do: its role, its groups, and the keys that it may read and write. */
 
+import { systemGroup } from "../env.ts";
 import type { KeySpan, Origin } from "../kv/model.ts";
 import { keysWithPrefix } from "../kv/operations.ts";
 import {
@@ -48,6 +49,8 @@ export interface Access extends Grant {
   readonly writes: readonly KeyRange[] | null;
   /** Stored with its writes. */
   readonly origin: Origin;
+  /** The groups that the caller could use until they were deleted. */
+  readonly deletedGroups?: readonly string[];
   /** Returns what the caller may do now. Throws an `ApiError` if that is nothing, or unknown. Missing: it never changes. */
   renew?(): Promise<Access>;
 }
@@ -72,12 +75,16 @@ function expired(): ApiError {
   return new ApiError("unauthorized", "This token has expired.");
 }
 
-export function hasGroup({ groups }: Access, group: string): boolean {
+/** No pattern includes the system group: a caller that could write there could give itself any right. */
+export function hasGroup({ groups }: Pick<Grant, "groups">, group: string): boolean {
+  if (group === systemGroup) return false;
   return groups.some((name) => (name.endsWith("*") ? group.startsWith(name.slice(0, -1)) : group === name));
 }
 
 export function requireGroup(access: Access, group: string): void {
-  if (!hasGroup(access, group)) throw forbidden(access, "use this group");
+  if (hasGroup(access, group)) return;
+  if (access.deletedGroups?.includes(group) === true) throw new ApiError("group_deleted", "This group was deleted.");
+  throw forbidden(access, "use this group");
 }
 
 /** @param what completes "You may not …" */
@@ -131,6 +138,17 @@ export function accessTo(grant: Grant): Access {
   const quota = hasQuota ? { prefixes: all, maxKeys: quotas.keys, maxBytes: quotas.bytes } : null;
   return { ...grant, reads: ranges, writes: ranges, origin: { author: name, quota } };
 }
+
+/** For a caller that has not authenticated. */
+export const noAccess: Access = accessTo({
+  name: "",
+  role: "reader",
+  groups: [],
+  prefixes: [],
+  expiresAtMs: null,
+  quotas: { keys: 0, bytes: 0, requestsPerSecond: 0 },
+  scope: "",
+});
 
 /** The beginnings of all keys that a caller may use. Empty for all keys. */
 export function spaceOf({ prefixes }: Pick<Grant, "prefixes">): readonly Uint8Array[] {

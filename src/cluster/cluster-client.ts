@@ -8,6 +8,7 @@ import { type Access, judged, requireRole } from "./access.ts";
 import { encodeLimitedStream } from "./access-codec.ts";
 import { notUnderstood } from "./errors.ts";
 import { GroupCalls, type NodeAttempt, nodeCall } from "./group-calls.ts";
+import { KnownGroups } from "./groups/known-groups.ts";
 import {
   type HasLeaseKeys,
   leaseKeysQuery,
@@ -59,6 +60,7 @@ function endOf({ expiresAtMs }: Access, longestMs: number): number {
 export class ClusterClient {
   private readonly nodes = new GroupCalls();
   private readonly leaders = new LeaderCalls(this.nodes);
+  private readonly groups = new KnownGroups(this);
 
   /** The position of the group in the last response to this isolate, without the node that returned it. */
   lastPosition(group: string): Position | undefined {
@@ -73,18 +75,18 @@ export class ClusterClient {
 
   /** The member with this id. Throws an `ApiError` if the group has no such member. */
   findMember(target: Target, id: string): Promise<MemberSpecification> {
-    return this.nodes.findMember(target, id);
+    return this.judged(target, () => this.nodes.findMember(target, id));
   }
 
   /** The linearizable status of the group, with its members and its leader. */
   leaderStatus(target: Target): Promise<GroupStatus> {
-    return judged(target, () => readLeaderStatus(this.nodes, this.leaders, target));
+    return this.judged(target, () => readLeaderStatus(this.nodes, this.leaders, target));
   }
 
   /** Sends a change of the group to its leader. */
   administer(target: Target, path: AdministrationPath, request: unknown): Promise<NodeAnswer> {
     const body = encoder.encode(JSON.stringify(request));
-    return judged(target, (access) => {
+    return this.judged(target, (access) => {
       requireRole(access, "admin", "administer groups");
       return this.leaders.ask(target, { path, body, repeatable: false });
     });
@@ -94,7 +96,7 @@ export class ClusterClient {
   askNode(target: Target, node: string, path: NodeCall["path"], request: unknown): Promise<CallResult> {
     const body = encoder.encode(JSON.stringify(request));
     const member = this.members(target).find(({ id }) => id === node) ?? { id: node, role: "voter" };
-    return judged(target, (access) => {
+    return this.judged(target, (access) => {
       requireRole(access, "admin", "administer groups");
       const sent = this.nodes.call(member, nodeCall(target, path, body, "stale", target.timeoutMs));
       return target.writes?.track(path, sent) ?? sent;
@@ -108,7 +110,7 @@ export class ClusterClient {
       const call = { path: internalPath.propose, body, repeatable, attempts: new Attempts(write) };
       return this.leaders.ask({ ...target, timeoutMs: leftMs }, call);
     };
-    return judged(target, (access) => {
+    return this.judged(target, (access) => {
       if (access === undefined) return send(command, name, timeoutMs);
       const permitted = permitCommand(access, command, this.hasLeaseKeys(target));
       return permitted.then(async (body) => {
@@ -154,7 +156,7 @@ export class ClusterClient {
       };
       return kind.areLines ? (bodies, timeoutMs) => sendLines(bodies, timeoutMs, send) : send;
     };
-    return judged(target, (access) => {
+    return this.judged(target, (access) => {
       if (access === undefined) return sender(name)(commands, target.timeoutMs);
       return proposePermitted(
         access,
@@ -185,7 +187,7 @@ export class ClusterClient {
    * `ApiError` if no node opens it within the target's time.
    */
   subscribe(target: Target, options: SubscribeOptions): Promise<MessageStream> {
-    return judged(target, (access) => {
+    return this.judged(target, (access) => {
       permitWatch(access, options.request);
       const opening = openStream(this.nodes, this.leaders, target, options);
       if (access === undefined) return opening;
@@ -198,7 +200,7 @@ export class ClusterClient {
    * in its headers. Throws an `ApiError` if no node opens it.
    */
   subscribeSocket(target: Target, request: SubscribeRequest): Promise<Response> {
-    return judged(target, async (access) => {
+    return this.judged(target, async (access) => {
       permitWatch(access, request.request);
       const ending = access === undefined ? {} : { [endsAtHeader]: String(endOf(access, maxWatchMs)) };
       const open: Open<Response> = (member, call) => openNodeSocket(member, call, ending);
@@ -213,7 +215,7 @@ export class ClusterClient {
    * @param name a new stream replaces an earlier one of this name. Empty for none
    */
   openCommands(target: Target, name: string): Promise<Response> {
-    return judged(target, (access) => {
+    return this.judged(target, (access) => {
       if (access === undefined) return this.openStreamOfCommands(target, name);
       const limited = { session: name, access, endsAtMs: endOf(access, maxCommandsMs) };
       return this.openStreamOfCommands(target, encodeLimitedStream(limited), limitedMark);
@@ -238,7 +240,7 @@ export class ClusterClient {
 
   /** Calls all nodes at the same time, and waits up to `limitMs` for each. */
   callAll(target: Target, path: NodeCall["path"], limitMs: number): Promise<NodeAttempt[]> {
-    return judged(target, (access) => {
+    return this.judged(target, (access) => {
       // The metrics count the requests and the bytes of all callers.
       if (path !== internalPath.status) permitWhole(access);
       return this.callEachMember(target, path, limitMs);
@@ -259,8 +261,15 @@ export class ClusterClient {
     const members = this.members(target);
     return all.filter(({ member }) => members.some(({ id }) => id === member.id));
   }
+
+  /** Every call to a group passes here. */
+  private judged<Value>(target: Target, work: (access: Access | undefined) => Promise<Value>): Promise<Value> {
+    if (target.mustExist !== true) return judged(target, work);
+    return judged(target, (access) => this.groups.require(target).then(() => work(access)));
+  }
+
   private read(target: Target, query: Uint8Array, send: () => Promise<NodeAnswer>): Promise<NodeAnswer> {
-    return judged(target, (access) => {
+    return this.judged(target, (access) => {
       return access === undefined ? send() : permitQuery(access, query, this.hasLeaseKeys(target)).then(send);
     });
   }

@@ -74,6 +74,7 @@ const statusOf = {
   /** The group was recovered after it had returned this bookmark. */
   bookmark_lost: 409,
   group_deleted: 410,
+  group_not_found: 404,
   ...storeStatus,
   /** Other clients hold the lock or wait for it. */
   lock_held: 409,

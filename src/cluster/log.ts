@@ -1,4 +1,4 @@
-/** The log of refusals and of the administration of tokens: one JSON object a line, without secrets and keys. */
+/** The log of refusals and of administration: one JSON object a line, without secrets and keys. */
 
 export interface AccessLine {
   readonly event:
@@ -8,10 +8,18 @@ export interface AccessLine {
     | "token_changed"
     | "token_rotated"
     | "token_deleted"
-    | "users_changed";
-  /** The author's name. */
-  readonly name: string;
+    | "users_changed"
+    | "claim_ignored"
+    | "administered";
   readonly [field: string]: string | number | null;
+}
+
+/** The fields that name the author of an act. Names can repeat, so `by_token` has the id of the credential. */
+export function authorOf(caller: { readonly name: string; readonly scope: string } | undefined): {
+  readonly by: string;
+  readonly by_token: string | null;
+} {
+  return { by: caller?.name ?? "API_TOKEN", by_token: caller?.scope ?? null };
 }
 
 export function logAccess(line: AccessLine): void {

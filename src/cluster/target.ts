@@ -1,8 +1,16 @@
 /** The target of a request: a group, its configured nodes and a timeout. */
 
-import { type Env, isIdentifier, readMembers, systemGroup } from "../env.ts";
+import {
+  type AccessSettings,
+  type Env,
+  isIdentifier,
+  readAccessSettings,
+  readMembers,
+  refuseUnknownTables,
+  systemGroup,
+} from "../env.ts";
 import type { MemberSpecification } from "../protocol/calls.ts";
-import { type Access, requireGroup } from "./access.ts";
+import { type Access, forbidden, requireGroup } from "./access.ts";
 import { ApiError } from "./errors.ts";
 import { rateOf, RequestRate } from "./request-rate.ts";
 import type { SentWrites } from "./sent-writes.ts";
@@ -24,6 +32,8 @@ export interface Target {
   readonly rate?: RequestRate | undefined;
   /** The writes of the client's request so far. Missing: an error speaks of its own call only. */
   readonly writes?: SentWrites | undefined;
+  /** Whether the directory must have the group. Missing: the first call creates it. */
+  readonly mustExist?: boolean;
 }
 
 export const defaultGroup = "default";
@@ -48,6 +58,38 @@ export function groupTarget(
   const rate = access && rateOf(access);
   const counted = rate === undefined ? undefined : new RequestRate(rate);
   return { env, group, members: membersOf(env), timeoutMs, keepAlive, access, rate: counted, writes };
+}
+
+/**
+ * The same for a group of the key-value store that a client has named. A caller without limits may name the system group,
+ * and the deployment's settings decide whether the first call creates a group.
+ */
+export function storeTarget(
+  ...[env, group, timeoutMs, keepAlive, access, writes]: Parameters<typeof groupTarget>
+): Target {
+  if (group === systemGroup) {
+    if (access !== undefined) throw forbidden(access, "use the system group, which needs API_TOKEN");
+    return systemTarget(env, timeoutMs, keepAlive, writes);
+  }
+  const target = groupTarget(env, group, timeoutMs, keepAlive, access, writes);
+  return accessSettingsOf(env).createGroupsByUse || group === defaultGroup ? target : { ...target, mustExist: true };
+}
+
+/** An isolate receives the same environment with each request. */
+const knownSettings = new WeakMap<Env, AccessSettings>();
+
+/** Throws `misconfigured` if they are invalid, or if the name of their table may be misspelled. */
+export function accessSettingsOf(env: Env): AccessSettings {
+  const known = knownSettings.get(env);
+  if (known !== undefined) return known;
+  try {
+    refuseUnknownTables(env);
+    const settings = readAccessSettings(env);
+    knownSettings.set(env, settings);
+    return settings;
+  } catch (error) {
+    throw new ApiError("misconfigured", error instanceof Error ? error.message : "RAFT_ACCESS is invalid.");
+  }
 }
 
 /** The group with the deployment's own data. */

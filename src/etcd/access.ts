@@ -6,7 +6,7 @@ import { jwtOf } from "../api/jwt.ts";
 import type { Access } from "../cluster/access.ts";
 import type { Target } from "../cluster/target.ts";
 import { readUserToken } from "../cluster/users/password.ts";
-import { isIdentifier } from "../env.ts";
+import { type Env, isIdentifier } from "../env.ts";
 import { invalidArgument, StatusError } from "./status.ts";
 
 const authorization = /^(?:Bearer +(.+)|(\S+))$/i;
@@ -28,11 +28,10 @@ export async function authenticate(
   { env, group, keepAlive }: Pick<Target, "env" | "group" | "keepAlive">,
 ): Promise<Caller | null> {
   const given = tokenOf(request.headers);
+  requireUsable(request, env);
   if (apiToken(env) !== undefined) {
     const hasJwt = jwtSettingsIn(env) !== undefined && jwtOf(request, given) !== undefined;
     if (given === undefined && !hasJwt) return null;
-  } else if (!isOpen(request, env)) {
-    throw new StatusError("permissionDenied", `etcdserver: permission denied. ${closedReason(request, env)}`);
   }
   const user = given === undefined ? undefined : readUserToken(given);
   const isUser = user !== undefined && isIdentifier(group);
@@ -40,6 +39,12 @@ export async function authenticate(
     ? await authorizer.users.judge(user, group, { env, keepAlive })
     : await authorizer.authorize(request, given, env, keepAlive);
   return { access };
+}
+
+/** Throws if the deployment has no token and is closed to this request. */
+export function requireUsable(request: Request, env: Env): void {
+  if (apiToken(env) !== undefined || isOpen(request, env)) return;
+  throw new StatusError("permissionDenied", `etcdserver: permission denied. ${closedReason(request, env)}`);
 }
 
 export interface Caller {

@@ -95,6 +95,13 @@ export const rolesOfMethods: ReadonlyMap<string, Role> = new Map<string, Role>([
   ...["add", "delete", "grant", "revoke"].map((action) => [`auth/role/${action}`, "admin"] as const),
 ]);
 
+/** Methods whose calls are logged with their author. Changes of users and roles have lines of their own. */
+export const administeringMethods: ReadonlySet<string> = new Set([
+  ...[...methods.keys()].filter((path) => path.startsWith("cluster/") && path !== "cluster/member/list"),
+  ...["snapshot", "transfer-leadership"].map((action) => `maintenance/${action}`),
+  "kv/compaction",
+]);
+
 /** Methods with another response for callers without a token. Clients call them before they authenticate. */
 export const unauthenticatedMethods: ReadonlyMap<string, Method> = new Map<string, Method>([
   ["cluster/member/list", unary(messages.memberListRequest, messages.membersResponse, cluster.listUnauthenticated)],

@@ -3,27 +3,28 @@
 import { Hono } from "hono";
 import { type ApiContext, type ApiEnvironment, keepAliveOf } from "../api/group-request.ts";
 import type { Authorizer } from "../api/authorizer.ts";
-import { writesOf } from "../api/caller.ts";
+import { logAdministration } from "../api/audit.ts";
+import { callerOf, isAuthorized, setCaller, writesOf } from "../api/caller.ts";
 import { jsonBody } from "../api/long-json.ts";
-import { requireRole } from "../cluster/access.ts";
+import { noAccess, requireRole } from "../cluster/access.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { respond, uncached } from "../api/respond.ts";
 import { StoreClient } from "../cluster/store.ts";
-import { defaultGroup, groupTarget, type Target } from "../cluster/target.ts";
-import { authenticate, type Caller, subprotocolOf, userNameEmpty } from "./access.ts";
+import { defaultGroup, storeTarget, type Target } from "../cluster/target.ts";
+import { authenticate, type Caller, requireUsable, subprotocolOf, userNameEmpty } from "./access.ts";
 import type { Call } from "./call.ts";
 import { statusOf, StatusError } from "./status.ts";
 import { lineStream, socketStream } from "./streams.ts";
 import type { StreamMethod } from "./method.ts";
-import { authenticatePath, methods, rolesOfMethods, unauthenticatedMethods } from "./methods.ts";
+import { administeringMethods, authenticatePath, methods, rolesOfMethods, unauthenticatedMethods } from "./methods.ts";
 import { readDocument, readDocuments } from "./request-body.ts";
 import { etcdClusterVersion, etcdVersion } from "./services/maintenance.ts";
 
 /** The part of the path before `/v3/`. A client appends its next calls to it. */
 const prefix = /^\/v1\/groups\/([^/]+)/;
 const method = /\/v3(?:alpha|beta)?\/(.*)$/;
-/** Pages of any origin may call, because browsers add no credentials by themselves. */
+/** Pages of any origin may call with a token. `Authorizer` refuses them the credentials that a browser adds. */
 const allowOrigin = { "access-control-allow-origin": "*" };
 const answerHeaders = { "content-type": "application/json", "cache-control": uncached, ...allowOrigin };
 const sharedHeaders = new Headers(answerHeaders);
@@ -38,7 +39,14 @@ const corsHeaders = {
 export function etcdRoutes(cluster: ClusterClient, authorizer: Authorizer): Hono<ApiEnvironment> {
   const routes = new Hono<ApiEnvironment>();
   for (const version of ["v3", "v3beta", "v3alpha"]) {
-    routes.all(`/${version}/*`, (c) => answer(cluster, authorizer, c, method.exec(c.req.path)?.[1] ?? ""));
+    routes.all(`/${version}/*`, async (c) => {
+      const { raw } = c.req;
+      const path = method.exec(c.req.path)?.[1] ?? "";
+      const response = await answer(cluster, authorizer, c, path);
+      const isLogged = administeringMethods.has(path) && isAuthorized(raw);
+      if (isLogged) logAdministration(raw, callerOf(raw), placeOf(c).group, response.status);
+      return response;
+    });
   }
   // antietcd's command line opens its WebSocket here. Below a group this path belongs to the REST API.
   routes.get("/watch", (c, next) =>
@@ -59,20 +67,18 @@ async function answer(cluster: ClusterClient, authorizer: Authorizer, c: ApiCont
     // The caller's token may have expired, so authentication ignores it.
     const isOpen = path === authenticatePath;
     const place = placeOf(c);
-    const caller = isOpen ? nobody : await authenticate(authorizer, c.req.raw, place);
+    if (isOpen) requireUsable(c.req.raw, c.env);
+    const caller = isOpen ? null : await authenticate(authorizer, c.req.raw, place);
     const allowed = isOpen || caller !== null ? called : unauthenticatedMethods.get(path);
     if (allowed === undefined) throw userNameEmpty();
     requireRole(caller?.access, rolesOfMethods.get(path) ?? "reader", "change anything");
-    const call = callOf(cluster, authorizer, c, place, caller ?? nobody);
+    const call = callOf(cluster, authorizer, c, place, caller);
     if (allowed.kind === "unary") return json(await allowed.answer(call, await readDocument(c.req.raw)));
     return isSocket ? overSocket(allowed, call, c.req.raw) : await overHttp(allowed, call, c.req.raw);
   } catch (error) {
     return failure(error instanceof ApiError ? writesOf(c.req.raw).qualify(error) : error, called.kind !== "unary");
   }
 }
-
-/** For methods that are open to all. */
-const nobody: Caller = { access: undefined };
 
 function isUpgrade(c: ApiContext): boolean {
   return c.req.header("upgrade")?.toLowerCase() === "websocket";
@@ -109,14 +115,17 @@ function placeOf(c: ApiContext): Place {
   return { start, group, env: c.env, keepAlive: keepAliveOf(c) };
 }
 
+/** @param caller null for a method that is open to all: it can't reach the group */
 function callOf(
   cluster: ClusterClient,
   authorizer: Authorizer,
   c: ApiContext,
   { start, group, keepAlive }: Place,
-  { access }: Caller,
+  caller: Caller | null,
 ): Call {
-  const target = groupTarget(c.env, group, undefined, keepAlive, access, writesOf(c.req.raw));
+  if (caller !== null) setCaller(c.req.raw, caller.access);
+  const named = storeTarget(c.env, group, undefined, keepAlive, caller?.access, writesOf(c.req.raw));
+  const target = caller === null ? { ...named, access: noAccess } : named;
   const store = new StoreClient(cluster, target);
   return {
     cluster,

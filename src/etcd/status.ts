@@ -98,6 +98,7 @@ const etcdTexts: Partial<Record<ErrorCode, Row>> = {
 /** Codes of the errors that keep our text. */
 const ownTextCodes: Partial<Record<ErrorCode, StatusCode>> = {
   answer_too_large: "resourceExhausted",
+  group_not_found: "notFound",
   too_many_leases: "resourceExhausted",
   quota_exceeded: "resourceExhausted",
   invalid_group: "invalidArgument",

@@ -132,9 +132,14 @@ describe("without a token", () => {
   });
 
   test.each(["http://localhost:3000", "http://127.0.0.1", "https://[::1]:8443"])(
-    "a page of this machine at %s may call it",
+    "a page of this machine at %s may call it only if its origin is listed, or is the server's",
     async (origin) => {
-      expect((await new TestClient().get("/v1/kv", { origin })).status).toBe(200);
+      expect((await new TestClient().get("/v1/kv", { origin })).status).toBe(403);
+      const listing = new TestClient(undefined, { RAFT_ACCESS: { origins: [origin] } });
+      expect((await listing.get("/v1/kv", { origin, "sec-fetch-site": "same-site" })).status).toBe(200);
+      expect((await new TestClient().get(`${origin}/v1/kv`, { origin })).status).toBe(200);
+      // The proxy of a development server passes on the requests of its own pages.
+      expect((await new TestClient().get("/v1/kv", { origin, "sec-fetch-site": "same-origin" })).status).toBe(200);
     },
   );
 

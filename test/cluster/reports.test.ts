@@ -121,7 +121,7 @@ describe("metrics", () => {
   test("contain all nodes, and each family once", async () => {
     const client = new TestClient();
     client.group.faults.set("n2", faults.throwing);
-    const response = await client.get("/metrics");
+    const response = await client.get("/v1/groups/default/metrics");
     expect(response.headers.get("content-type")).toBe("text/plain; version=0.0.4; charset=utf-8");
     expect((await response.text()).split("\n")).toEqual([
       "# HELP durable_raft_node_up Whether the node answered this scrape.",

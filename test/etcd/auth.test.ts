@@ -211,7 +211,8 @@ test("neither the store nor the log has a password or a token", async () => {
     name: "ann",
     action: "user/add",
     group: "default",
-    by: "",
+    by: "API_TOKEN",
+    by_token: null,
   });
 });
 

@@ -50,7 +50,7 @@ const rootErrors: readonly ErrorCode[] = [
 ];
 const groupErrors: readonly ErrorCode[] = [
   ...rootErrors,
-  ...(["invalid_group", "invalid_parameter", "group_deleted", "overloaded"] as const),
+  ...(["invalid_group", "invalid_parameter", "group_deleted", "group_not_found", "overloaded"] as const),
   ...(["no_leader", "timeout", "unavailable", "misconfigured"] as const),
 ];
 

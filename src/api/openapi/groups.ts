@@ -39,7 +39,10 @@ const schemas: Readonly<Record<string, Schema>> = {
     ),
     description: "A missing field changes nothing, and null resets a setting to the deployment's.",
   },
-  GroupDeletion: objectOf({ group: text, state: oneOf("deleted", "deleting"), remaining: listOf(text) }),
+  GroupDeletion: objectOf(
+    { group: text, state: oneOf("deleted", "deleting"), remaining: listOf(text), warning: text },
+    ["warning"],
+  ),
 };
 
 /** Errors of requests to the directory, which is a group itself. */

@@ -4,7 +4,7 @@ import { Hono } from "hono";
 import { internalPath, type NodeStatus } from "../../protocol/calls.ts";
 import type { ChangeRequest } from "../../protocol/membership.ts";
 import { type ApiContext, type ApiEnvironment, groupRequest } from "../group-request.ts";
-import { requireRole, requireWholeDeployment } from "../../cluster/access.ts";
+import { judged, requireRole, requireWholeDeployment } from "../../cluster/access.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { createGroup, placeGroup } from "../../cluster/groups/creation.ts";
@@ -13,8 +13,13 @@ import { readMemberStatus } from "../../cluster/groups/description.ts";
 import { GroupDirectory } from "../../cluster/groups/directory.ts";
 import { permitWhole } from "../../cluster/guard.ts";
 import { failureMessages } from "../../cluster/leader-search.ts";
+import { authorOf, logAccess } from "../../cluster/log.ts";
 import { reportGroup } from "../../cluster/node-status.ts";
-import { defaultGroup, type Target } from "../../cluster/target.ts";
+import { StoreClient } from "../../cluster/store.ts";
+import { defaultGroup, systemTarget, type Target } from "../../cluster/target.ts";
+import type { TokenDirectory } from "../../cluster/tokens/token-directory.ts";
+import { TokenStore } from "../../cluster/tokens/token-store.ts";
+import { systemGroup } from "../../env.ts";
 import { encodeCursor, keyBeforePage, pageLimit } from "../cursor.ts";
 import { readGroup } from "../group-fields.ts";
 import { onlyMethods } from "../method.ts";
@@ -23,14 +28,17 @@ import { jsonResponse } from "../respond.ts";
 const maxLimit = 1000;
 /** With the status of each group, which takes a call to a node. */
 const maxStatusLimit = 100;
+/** Long enough for the first election of a group. */
+const maxLookMs = 3000;
 
-export function groupRoutes(cluster: ClusterClient): Hono<ApiEnvironment> {
+/** @param tokens gets the changes that this isolate makes at once */
+export function groupRoutes(cluster: ClusterClient, tokens: TokenDirectory): Hono<ApiEnvironment> {
   const routes = new Hono<ApiEnvironment>();
   routes.get("/v1/groups", (c) => listGroups(cluster, c));
   routes.all("/v1/groups", onlyMethods("GET, HEAD"));
   routes.get("/v1/groups/:group", (c) => describeGroup(cluster, c));
-  routes.put("/v1/groups/:group", (c) => putGroup(cluster, c));
-  routes.delete("/v1/groups/:group", (c) => removeGroup(cluster, c));
+  routes.put("/v1/groups/:group", (c) => putGroup(cluster, tokens, c));
+  routes.delete("/v1/groups/:group", (c) => removeGroup(cluster, tokens, c));
   routes.all("/v1/groups/:group", onlyMethods("GET, HEAD, PUT, DELETE"));
   return routes;
 }
@@ -57,7 +65,7 @@ async function describeGroup(cluster: ClusterClient, c: ApiContext): Promise<Res
   const { target } = groupRequest(c);
   administered(target);
   const { group } = target;
-  if (group !== defaultGroup) {
+  if (group !== defaultGroup && group !== systemGroup) {
     const { present, deleted } = await new GroupDirectory(cluster, target).find(group);
     if (deleted !== null) throw new ApiError("group_deleted", failureMessages.group_deleted);
     if (present === null) {
@@ -70,14 +78,20 @@ async function describeGroup(cluster: ClusterClient, c: ApiContext): Promise<Res
 }
 
 /** Creates the group if it does not exist, and then changes what the body names. A repeated request completes it. */
-async function putGroup(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  const { request, target, parameters } = groupRequest(c, ["recreate"]);
+async function putGroup(cluster: ClusterClient, tokens: TokenDirectory, c: ApiContext): Promise<Response> {
+  const { request, target: named, parameters } = groupRequest(c, ["recreate"]);
+  const target = { ...named, mustExist: false };
   administered(target);
   const again = parameters.firmFlag("recreate");
   const { nodes, changeSettings } = await readGroup(request);
   const deadlineMs = Date.now() + target.timeoutMs;
   const timed = (): Target => ({ ...target, timeoutMs: Math.max(1, deadlineMs - Date.now()) });
-  await createGroup(cluster, target, again);
+  if (again) {
+    // The deletion may have ended early, or an earlier release may have made it.
+    await removeFromTokens(cluster, tokens, target);
+    await judged(target, () => Promise.resolve());
+  }
+  if (target.group !== systemGroup) await createGroup(cluster, target, again);
   const { status } = await cluster.leaderStatus(timed());
   const before = status.settings ?? {};
   const settings = changeSettings(before);
@@ -90,17 +104,44 @@ async function putGroup(cluster: ClusterClient, c: ApiContext): Promise<Response
 }
 
 /** `?confirm=` repeats the name, because the data of the group can't be restored. */
-async function removeGroup(cluster: ClusterClient, c: ApiContext): Promise<Response> {
+async function removeGroup(cluster: ClusterClient, tokens: TokenDirectory, c: ApiContext): Promise<Response> {
   const { target, parameters } = groupRequest(c, ["confirm"]);
   administered(target);
   const { group } = target;
   if (group === defaultGroup) throw new ApiError("invalid_group", "The default group can't be deleted.");
+  if (group === systemGroup) throw new ApiError("invalid_group", "The system group can't be deleted.");
   if (parameters.text("confirm") !== group) {
     throw new ApiError("not_confirmed", `This deletes all data of the group. Confirm it with ?confirm=${group}.`);
   }
+  const { present, deleted } = await new GroupDirectory(cluster, target).find(group);
+  const isUnknown = present === null && deleted === null && !(await hasWrites(cluster, target));
   const remaining = await deleteGroup(cluster, target);
+  // Until then the group's own admin may repeat the call.
+  if (remaining.length === 0) await removeFromTokens(cluster, tokens, target);
   const state = remaining.length === 0 ? "deleted" : "deleting";
-  return jsonResponse(remaining.length === 0 ? 200 : 202, { group, state, remaining }, undefined);
+  const body = { group, state, remaining, ...(isUnknown && { warning: unknownGroup }) };
+  return jsonResponse(remaining.length === 0 ? 200 : 202, body, undefined);
+}
+
+const unknownGroup = "No group of this name was in use, so no data was deleted. Check the spelling.";
+
+/** The directory learns of a group only a moment after its first use. True if the group does not respond. */
+async function hasWrites(cluster: ClusterClient, target: Target): Promise<boolean> {
+  const store = new StoreClient(cluster, { ...target, timeoutMs: Math.min(target.timeoutMs, maxLookMs) });
+  try {
+    return (await store.query("status", { kind: "status" })).revision > 1;
+  } catch (error) {
+    if (error instanceof ApiError && error.code !== "group_not_found") return true;
+    throw error;
+  }
+}
+
+async function removeFromTokens(cluster: ClusterClient, tokens: TokenDirectory, target: Target): Promise<void> {
+  const { env, group, timeoutMs, keepAlive, writes, access } = target;
+  await new TokenStore(cluster, systemTarget(env, timeoutMs, keepAlive, writes)).removeGroup(group, (id, { name }) => {
+    tokens.forget(id);
+    logAccess({ event: "token_changed", name, token: id, deleted_group: group, ...authorOf(access) });
+  });
 }
 
 /** Throws for a caller that does not administer the whole group. */

@@ -7,7 +7,8 @@ import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import { onlyMethods } from "../method.ts";
 import { jsonResponse } from "../respond.ts";
 import { read } from "../read.ts";
-import { defaultGroup } from "../../cluster/target.ts";
+import { requireSystemGroup } from "../../cluster/system-health.ts";
+import { defaultGroup, systemTarget } from "../../cluster/target.ts";
 
 /** Needs no token and accepts any parameters, because probes may add some. */
 export function livenessRoutes(cluster: ClusterClient): Hono<ApiEnvironment> {
@@ -28,9 +29,18 @@ export function readinessRoutes(cluster: ClusterClient): Hono<ApiEnvironment> {
   return routes;
 }
 
-/** A group is ready if its leader serves a linearizable read. Each token may read the status. */
+/**
+ * A group is ready if its leader serves a linearizable read. Each token may read the status. `/readyz`
+ * without a group speaks for the deployment, so it also needs the system group.
+ */
 async function readiness(cluster: ClusterClient, c: ApiContext): Promise<Response> {
   const request = groupRequest(c);
+  const { env, timeoutMs, keepAlive } = request.target;
+  const isOfDeployment = !c.req.path.startsWith("/v1/groups/");
+  const system = isOfDeployment ? requireSystemGroup(cluster, systemTarget(env, timeoutMs, keepAlive)) : undefined;
+  // An error of the group itself comes first.
+  system?.catch(() => undefined);
   const { position } = await read(cluster, request, "status", { kind: "status" });
+  await system;
   return jsonResponse(200, { status: "ready", group: request.target.group, leader: position.leader }, position);
 }

@@ -4,7 +4,7 @@ import { Hono } from "hono";
 import { type Access, requireWholeDeployment } from "../../cluster/access.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import { ApiError } from "../../cluster/errors.ts";
-import { logAccess } from "../../cluster/log.ts";
+import { authorOf, logAccess } from "../../cluster/log.ts";
 import { systemTarget } from "../../cluster/target.ts";
 import type { StoredSecret, TokenRecord } from "../../cluster/tokens/record.ts";
 import { digestOf, drawId, drawSecret, isTokenId, writeToken } from "../../cluster/tokens/secret.ts";
@@ -89,7 +89,7 @@ async function create(cluster: ClusterClient, c: ApiContext): Promise<Response> 
   const [id, secret] = [drawId(), drawSecret()];
   const record: TokenRecord = { ...rights, createdAtMs: Date.now(), secrets: [await stored(secret)] };
   const position = await store.create(id, record);
-  logAccess({ event: "token_created", name: record.name, token: id, by });
+  logAccess({ event: "token_created", name: record.name, token: id, ...by });
   return jsonResponse(201, { token: writeToken({ id, secret }), ...tokenJson({ id, record }) }, position);
 }
 
@@ -118,7 +118,7 @@ async function change(cluster: ClusterClient, c: ApiContext): Promise<Response> 
   const { store, by } = administration(cluster, c);
   const body = await readJsonBody(c.req.raw);
   const { position, ...token } = await store.change(idOf(c), (record) => changeRights(record, body));
-  logAccess({ event: "token_changed", name: token.record.name, token: token.id, by });
+  logAccess({ event: "token_changed", name: token.record.name, token: token.id, ...by });
   return jsonResponse(200, tokenJson(token), position);
 }
 
@@ -141,7 +141,7 @@ async function rotate(cluster: ClusterClient, c: ApiContext): Promise<Response> 
       .filter((one) => one.untilMs > nowMs);
     return { ...record, secrets: [added, ...earlier].slice(0, maxSecrets) };
   });
-  logAccess({ event: "token_rotated", name: token.record.name, token: token.id, by });
+  logAccess({ event: "token_rotated", name: token.record.name, token: token.id, ...by });
   const until = new Date(untilMs).toISOString();
   return jsonResponse(
     200,
@@ -154,15 +154,14 @@ async function remove(cluster: ClusterClient, c: ApiContext): Promise<Response> 
   const { store, by } = administration(cluster, c);
   const id = idOf(c);
   const position = await store.delete(id);
-  logAccess({ event: "token_deleted", name: "", token: id, by });
+  logAccess({ event: "token_deleted", name: "", token: id, ...by });
   return jsonResponse(200, { id, deleted: true }, position);
 }
 
 interface Administration {
   readonly store: TokenStore;
   readonly parameters: Parameters;
-  /** The name of the admin. Empty for the holder of `API_TOKEN`. */
-  readonly by: string;
+  readonly by: ReturnType<typeof authorOf>;
 }
 
 /** Throws `forbidden` unless the caller administers the whole deployment. */
@@ -171,7 +170,7 @@ function administration(cluster: ClusterClient, c: ApiContext, known: readonly s
   requireWholeDeployment(access);
   const parameters = new Parameters(c.req.raw.url, ["timeout", ...known]);
   const target = systemTarget(c.env, timeoutMsOf(parameters.text("timeout")), keepAliveOf(c), writesOf(c.req.raw));
-  return { store: new TokenStore(cluster, target), parameters, by: access?.name ?? "" };
+  return { store: new TokenStore(cluster, target), parameters, by: authorOf(access) };
 }
 
 function idOf(c: ApiContext): string {

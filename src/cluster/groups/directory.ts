@@ -1,5 +1,6 @@
 /** The directory of groups, in the system group: which names are in use, and which groups were deleted. */
 
+import { isIdentifier } from "../../env.ts";
 import type { Compare, Operation, Query } from "../../kv/model.ts";
 import { deleteOperation, oneKey, putOperation } from "../../kv/operations.ts";
 import { parseJson } from "../../protocol/json.ts";
@@ -92,7 +93,7 @@ export class GroupDirectory {
 
   /** Adds groups in use, except those that are known or deleted. */
   async register(groups: readonly string[]): Promise<void> {
-    const missing = await this.missing(groups);
+    const missing = await this.missing(groups.filter(isIdentifier));
     if (missing.length === 0) return;
     const add = (group: string): Operation => {
       const [present, deleted] = [keyOf("present", group), keyOf("deleted", group)];
@@ -132,7 +133,8 @@ export class GroupDirectory {
     const consistency = folder === "unfinished" ? "stale" : "linearizable";
     const { items, next } = await this.store.query("list", query, { consistency });
     const nameIn = (key: Uint8Array): string => decoder.decode(key.subarray(keyOf(folder, "").length));
-    return { groups: items.map(({ key }) => nameIn(key)), next: next && nameIn(next) };
+    // An earlier release has registered invalid names, too.
+    return { groups: items.map(({ key }) => nameIn(key)).filter(isIdentifier), next: next && nameIn(next) };
   }
 }
 

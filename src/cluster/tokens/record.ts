@@ -15,6 +15,8 @@ export interface TokenRecord {
   readonly name: string;
   readonly role: Role;
   readonly groups: readonly string[];
+  /** The names that were removed from `groups`, because their groups were deleted. */
+  readonly deletedGroups?: readonly string[];
   /** Empty for all keys. */
   readonly prefixes: readonly string[];
   readonly expiresAtMs: number | null;
@@ -40,7 +42,7 @@ export function decodeRecord(bytes: Uint8Array): TokenRecord | undefined {
 /** What the holder of a token may do. */
 export function accessOf(id: string, record: TokenRecord): Access {
   const { name, role, groups, prefixes, expiresAtMs, quotas } = record;
-  return accessTo({
+  const access = accessTo({
     name,
     role,
     groups,
@@ -49,4 +51,5 @@ export function accessOf(id: string, record: TokenRecord): Access {
     quotas,
     scope: id,
   });
+  return { ...access, deletedGroups: record.deletedGroups ?? [] };
 }

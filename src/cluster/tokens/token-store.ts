@@ -2,9 +2,11 @@
 
 import type { ClusterClient } from "../cluster-client.ts";
 import { ApiError, notUnderstood } from "../errors.ts";
+import { deletedKey } from "../groups/directory.ts";
 import type { Position } from "../position.ts";
 import { exactlyOnce, StoreClient } from "../store.ts";
 import type { Target } from "../target.ts";
+import { maxPageItems } from "../../kv/limits.ts";
 import type { Compare } from "../../kv/model.ts";
 import { conditional, deleteOperation, oneKey, putOperation } from "../../kv/operations.ts";
 import { decodeRecord, encodeRecord, type TokenRecord } from "./record.ts";
@@ -24,7 +26,7 @@ interface Found extends StoredToken {
 }
 
 export interface TokenPage {
-  readonly tokens: readonly StoredToken[];
+  readonly tokens: readonly (StoredToken & { readonly createRevision: number })[];
   /** The `after` of the next page. Null on the last page. */
   readonly next: Uint8Array | null;
   readonly position: Position;
@@ -64,9 +66,9 @@ export class TokenStore {
     } as const;
     const all = { start: null, end: null, reverse: false, keysOnly: false } as const;
     const { items, next, position } = await this.store.query("list", { ...page, ...all });
-    const tokens = items.flatMap(({ key, value }) => {
+    const tokens = items.flatMap(({ key, value, createRevision }) => {
       const record = decodeRecord(value ?? nothing);
-      return record === undefined ? [] : [{ id: decoder.decode(key).slice(prefix.length), record }];
+      return record === undefined ? [] : [{ id: decoder.decode(key).slice(prefix.length), record, createRevision }];
     });
     return { tokens, next, position };
   }
@@ -91,6 +93,28 @@ export class TokenStore {
     }
   }
 
+  /**
+   * Removes the name of a deleted group from the tokens that are older than its deletion, so that they don't open a new group of
+   * that name. Does nothing unless the group is deleted.
+   *
+   * @param changed receives the id of each such token
+   */
+  async removeGroup(group: string, changed: (id: string, record: TokenRecord) => void): Promise<void> {
+    const query = { kind: "getMany", keys: [deletedKey(group)], withValues: false } as const;
+    const [deletion = null] = (await this.store.query("many", query)).items;
+    if (deletion === null) return;
+    let after: Uint8Array | null = null;
+    do {
+      const page: TokenPage = await this.list(after, maxPageItems);
+      for (const { id, record, createRevision } of page.tokens) {
+        if (createRevision > deletion.createRevision || !record.groups.includes(group)) continue;
+        await this.change(id, (present) => withoutGroup(present, group)).catch(ignoreUnknown);
+        changed(id, record);
+      }
+      after = page.next;
+    } while (after !== null);
+  }
+
   /** Throws `not_found` for an unknown id. */
   async delete(id: string): Promise<Position> {
     const { txn, position } = await this.store.txn(
@@ -101,6 +125,15 @@ export class TokenStore {
     if (result?.kind === "delete" && result.deleted === 0) throw unknownToken();
     return position;
   }
+}
+
+function withoutGroup(record: TokenRecord, group: string): TokenRecord {
+  const deletedGroups = [...new Set([...(record.deletedGroups ?? []), group])];
+  return { ...record, groups: record.groups.filter((name) => name !== group), deletedGroups };
+}
+
+function ignoreUnknown(error: unknown): void {
+  if (!(error instanceof ApiError && error.code === "not_found")) throw error;
 }
 
 function keyOf(id: string): Uint8Array {

@@ -2,9 +2,11 @@
 
 import { timingSafeEqual } from "hono/utils/buffer";
 import { apiToken } from "../../api/auth.ts";
+import type { Access } from "../../cluster/access.ts";
 import { ApiError } from "../../cluster/errors.ts";
+import { StoreClient } from "../../cluster/store.ts";
 import { readToken } from "../../cluster/tokens/secret.ts";
-import { noUsers, rootRole } from "../../cluster/users/record.ts";
+import { accessOfUser, noUsers, rootRole } from "../../cluster/users/record.ts";
 import { type Call, type HeaderResponse, onlyHeader } from "../call.ts";
 import type { authenticateRequest, authenticateResponse, authStatusResponse } from "../messages.ts";
 import type { Received, Sent } from "../schema.ts";
@@ -19,23 +21,29 @@ export async function authenticate(
   call: Call,
   { name, password }: Received<typeof authenticateRequest>,
 ): Promise<Sent<typeof authenticateResponse>> {
-  const token = (await knownToken(call, password.trim())) ?? (await tokenOfUser(call, name, password));
-  return { ...(await onlyHeader(call)), token };
+  const { access, token } = (await knownToken(call, password.trim())) ?? (await tokenOfUser(call, name, password));
+  const store = new StoreClient(call.cluster, { ...call.target, access });
+  return { ...(await onlyHeader({ ...call, store })), token };
+}
+
+interface Credential {
+  readonly token: string;
+  /** Undefined: everything. */
+  readonly access: Access | undefined;
 }
 
 /** Undefined if the password is no token of the deployment. */
-async function knownToken({ authorizer, target }: Call, given: string): Promise<string | undefined> {
+async function knownToken({ authorizer, target }: Call, given: string): Promise<Credential | undefined> {
   const { env, keepAlive } = target;
   const token = readToken(given);
   if (token !== undefined) {
-    await authorizer.tokens.judge(token, { env, keepAlive }).catch(refuseWrong);
-    return given;
+    return { token: given, access: await authorizer.tokens.judge(token, { env, keepAlive }).catch(refuseWrong) };
   }
   const first = apiToken(env);
-  return first !== undefined && (await timingSafeEqual(given, first)) ? given : undefined;
+  return first !== undefined && (await timingSafeEqual(given, first)) ? { token: given, access: undefined } : undefined;
 }
 
-async function tokenOfUser({ authorizer, target }: Call, name: string, password: string): Promise<string> {
+async function tokenOfUser({ authorizer, target }: Call, name: string, password: string): Promise<Credential> {
   const { group, env } = target;
   const isClosed = apiToken(env) !== undefined;
   // Neither is ever empty, so no record is needed.
@@ -47,8 +55,9 @@ async function tokenOfUser({ authorizer, target }: Call, name: string, password:
     throw new StatusError("failedPrecondition", "etcdserver: authentication is not enabled");
   }
   const token = await authorizer.users.authenticate(users, group, { name, password });
-  if (token === undefined) throw wrongPassword();
-  return token;
+  const user = users.users.find((one) => one.name === name);
+  if (token === undefined || user === undefined) throw wrongPassword();
+  return { token, access: accessOfUser(group, user, users) };
 }
 
 function refuseWrong(error: unknown): never {

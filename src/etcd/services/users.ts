@@ -1,7 +1,7 @@
 /** The users and roles of etcd's Auth service. */
 
 import { requireRole } from "../../cluster/access.ts";
-import { logAccess } from "../../cluster/log.ts";
+import { authorOf, logAccess } from "../../cluster/log.ts";
 import { systemTarget } from "../../cluster/target.ts";
 import { hashPassword } from "../../cluster/users/password.ts";
 import {
@@ -48,7 +48,7 @@ export async function changeUsers(
   } finally {
     call.authorizer.users.forget(group);
   }
-  logAccess({ event: "users_changed", name, action, group, by: access?.name ?? "" });
+  logAccess({ event: "users_changed", name, action, group, ...authorOf(access) });
   return response;
 }
 
