@@ -96,6 +96,9 @@ export async function permitQuery(access: Access, bytes: Uint8Array, hasLeaseKey
     case "reads":
       for (const { txn } of query.reads) permitReads(access, txn);
       return;
+    case "pastLeases":
+      for (const { key } of query.keys) permitRead(access, oneKey(key));
+      return;
     case "history":
       return permitRead(access, oneKey(query.key));
     case "usage":
@@ -107,6 +110,7 @@ export async function permitQuery(access: Access, bytes: Uint8Array, hasLeaseKey
     case "hash":
       return permitWhole(access);
     case "status":
+    case "times":
       // Each answer has the revision, too.
       return;
     default:
@@ -151,6 +155,9 @@ function permitBody(access: Access, { body, idempotency }: Command, leases: Set<
       return requireRole(access, "writer", "grant leases");
     case "sessionOpen":
       return requireRole(access, "writer", "open sessions");
+    case "raise":
+      requireRole(access, "admin", "raise the revision");
+      return permitWhole(access);
     case "compact":
     case "timer":
     case "trimIdempotency":

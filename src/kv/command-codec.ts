@@ -12,7 +12,14 @@ import {
   writeInteger,
   writeLease,
 } from "./codec.ts";
-import { isHeaderText, maxAuthorLength, maxIdempotencyKeyLength, maxQuotaPrefixes, maxSessionTtlMs } from "./limits.ts";
+import {
+  isHeaderText,
+  maxAuthorLength,
+  maxIdempotencyKeyLength,
+  maxQuotaPrefixes,
+  maxRaisedRevision,
+  maxSessionTtlMs,
+} from "./limits.ts";
 import {
   type Command,
   type CommandBody,
@@ -27,7 +34,7 @@ import { isPut, operationBytes, readOperation, readTtl, readTxn, writeOperation,
 /** `operation` is a transaction of a single operation. Most commands are, and it is the shortest form. */
 const kinds = [
   ...(["operation", "txn", "compact", "leaseGrant", "leaseRevoke", "leaseKeepAlive"] as const),
-  ...(["timer", "sessionOpen", "trimIdempotency", "trimSessions", "reclaim"] as const),
+  ...(["timer", "sessionOpen", "trimIdempotency", "trimSessions", "reclaim", "raise"] as const),
 ];
 type Kind = (typeof kinds)[number];
 
@@ -123,6 +130,7 @@ function writeBody(writer: ByteWriter, body: CommandBody): void {
       break;
     }
     case "compact":
+    case "raise":
       writeInteger(writer, body.revision);
       break;
     case "leaseGrant":
@@ -166,6 +174,11 @@ function readBody(reader: ByteReader, kind: Kind): CommandBody {
       return readTxn(reader);
     case "compact":
       return { kind, revision: readInteger(reader) };
+    case "raise": {
+      const revision = readInteger(reader);
+      validate(revision <= maxRaisedRevision, "revision");
+      return { kind, revision };
+    }
     case "leaseGrant":
       return { kind, id: readLease(reader), ttlMs: readTtl(reader) };
     case "leaseRevoke":

@@ -56,6 +56,8 @@ export const maxAuthorLength = 256;
 export const maxQuotaPrefixes = 64;
 /** etcd's longest TTL. */
 export const maxTtlMs = 9_000_000_000 * 1000;
+/** The most that `raise` takes. Chosen lease ids begin at 2^52, and must stay below 2^53. */
+export const maxRaisedRevision = 4e15;
 export const maxLeases = 100_000;
 /** The most ranges in which a query looks for keys of a lease. */
 export const maxLeaseRanges = 4096;

@@ -385,7 +385,7 @@ export class KeyValueMachine implements StateMachine {
 function allowedBy(rules: number | undefined, command: Command | undefined): Command | undefined {
   if (command === undefined || rules === undefined || rules >= exactRules) return command;
   const { origin, body, isLine } = command;
-  if (isLine === true || body.kind === "reclaim" || body.kind === "trimSessions") return undefined;
+  if (isLine === true || ["reclaim", "trimSessions", "raise"].includes(body.kind)) return undefined;
   if (rules < trimRules && body.kind === "trimIdempotency") return undefined;
   if (rules >= originRules) return command;
   return origin !== undefined || (body.kind === "txn" && hasLimits(body)) ? undefined : command;

@@ -160,7 +160,9 @@ export type CommandBody =
   /** Deletes the results of sessions, or ends the sessions. Only leaders propose it, for a full store. */
   | { readonly kind: "trimSessions"; readonly ids: readonly string[]; readonly ends: boolean }
   /** Gives up all history, including the events of the newest revision. Only leaders propose it, for a full store. */
-  | { readonly kind: "reclaim" };
+  | { readonly kind: "reclaim" }
+  /** Continues the revisions and the chosen lease ids above this number, unless they have passed it. For a restore. */
+  | { readonly kind: "raise"; readonly revision: number };
 
 /** The most that some keys may take up together. */
 export interface Quota {
@@ -225,6 +227,26 @@ export interface LeaseStatus {
   readonly grantedTtlMs: number;
   /** By the cluster time that the answering node knows. 0 for a lease that is about to be revoked. */
   readonly remainingMs: number;
+}
+
+/** A lease as of its last renewal. */
+export interface LeaseTerms {
+  readonly ttlMs: number;
+  /** In cluster time. */
+  readonly expiresAtMs: number;
+  /** Whether a put has created it for one key alone. */
+  readonly isOwn: boolean;
+}
+
+export interface KeyAtRevision {
+  readonly key: Uint8Array;
+  readonly revision: number;
+}
+
+/** When a revision was committed, in cluster time. */
+export interface RevisionTime {
+  readonly revision: number;
+  readonly timeMs: number;
 }
 
 /** What a quota limits. */
@@ -347,6 +369,10 @@ export type Query = (
       readonly id: LeaseId;
       readonly ranges: readonly (readonly [from: Uint8Array, to: Uint8Array])[];
     }
+  /** Reads the leases that up to `maxPageItems` keys had. Nodes of an earlier version refuse it. */
+  | { readonly kind: "pastLeases"; readonly keys: readonly KeyAtRevision[] }
+  /** Reads the times of up to `maxPageItems` revisions from `first` on. Nodes of an earlier version refuse it. */
+  | { readonly kind: "times"; readonly first: number; readonly limit: number }
   /** Reads the revision, the counters and the size of the store. */
   | { readonly kind: "status" }
   /** Computes a checksum of all keys and values at a revision. 0 for the present one. */
@@ -378,6 +404,15 @@ export type QueryAnswer =
       /** Null for an unknown lease. */
       readonly lease: LeaseStatus | null;
       readonly keys: readonly Uint8Array[];
+    }
+  /** In the order of the keys. Null for a key without a lease, and for a lease that the store has not kept. */
+  | { readonly status: "pastLeases"; readonly revision: number; readonly leases: readonly (LeaseTerms | null)[] }
+  /** Revisions without changes are left out. `nowMs` is the cluster time that the node knows. */
+  | {
+      readonly status: "times";
+      readonly revision: number;
+      readonly nowMs: number;
+      readonly times: readonly RevisionTime[];
     }
   /** False also for an unknown lease. */
   | { readonly status: "leaseKeys"; readonly revision: number; readonly found: boolean }

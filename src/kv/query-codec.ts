@@ -23,7 +23,16 @@ import {
   writeSpan,
 } from "./codec.ts";
 import { maxGetKeys, maxKeyBytes, maxLeaseRanges, maxPageItems, maxQuotaPrefixes } from "./limits.ts";
-import type { CommandResult, Item, LeaseStatus, ListQuery, Query, QueryAnswer, ReadsQuery } from "./model.ts";
+import type {
+  CommandResult,
+  Item,
+  LeaseStatus,
+  LeaseTerms,
+  ListQuery,
+  Query,
+  QueryAnswer,
+  ReadsQuery,
+} from "./model.ts";
 import { readRange, readTxn, writeRange, writeTxn } from "./operation-codec.ts";
 import {
   decodeResult,
@@ -48,6 +57,8 @@ const kinds = [
   "usage",
   "leaseKeys",
   "rank",
+  "pastLeases",
+  "times",
 ] as const satisfies readonly Query["kind"][];
 /** A flag in the byte of the kind. Nodes of an earlier version refuse such a query. */
 const hasUpdates = 128;
@@ -87,6 +98,12 @@ export function encodeQuery(query: Query): Uint8Array<ArrayBuffer> {
       break;
     case "rank":
       writeInteger(writeSpan(writer, query), query.createRevision);
+      break;
+    case "pastLeases":
+      writer.list(query.keys, (to, { key, revision }) => to.bytes(key).u53(revision));
+      break;
+    case "times":
+      writer.u53(query.first).u16(query.limit);
       break;
     case "leases":
     case "status":
@@ -144,6 +161,16 @@ function readKind(reader: ByteReader, kind: Query["kind"]): Query {
     }
     case "rank":
       return { kind, ...readSpan(reader), createRevision: readInteger(reader) };
+    case "pastLeases": {
+      const keys = reader.list((from) => ({ key: readKey(from), revision: from.u53() }));
+      validate(keys.length <= maxPageItems && keys.every(({ revision }) => revision >= 1), "keys at revisions");
+      return { kind, keys };
+    }
+    case "times": {
+      const [first, limit] = [reader.u53(), reader.u16()];
+      validate(limit <= maxPageItems, "limit");
+      return { kind, first, limit };
+    }
     case "leases":
     case "status":
       return { kind };
@@ -209,6 +236,8 @@ const statuses = [
   "history",
   "usage",
   "leaseKeys",
+  "pastLeases",
+  "times",
 ] as const satisfies readonly QueryAnswer["status"][];
 /** The size of an answer without its items, at most. */
 const frameBytes = 64;
@@ -256,6 +285,12 @@ export function encodeAnswer(answer: QueryAnswer): Uint8Array<ArrayBuffer> {
       break;
     case "usage":
       writer.u53(answer.keys).u53(answer.bytes);
+      break;
+    case "pastLeases":
+      writer.list(answer.leases, writeTerms);
+      break;
+    case "times":
+      writer.u53(answer.nowMs).list(answer.times, (to, { revision, timeMs }) => to.u53(revision).u53(timeMs));
       break;
   }
   return writer.finish();
@@ -312,7 +347,22 @@ function readAnswer(reader: ByteReader): QueryAnswer {
     }
     case "usage":
       return { status, revision, keys: reader.u53(), bytes: reader.u53() };
+    case "pastLeases":
+      return { status, revision, leases: reader.list(readTerms) };
+    case "times": {
+      const nowMs = reader.u53();
+      return { status, revision, nowMs, times: reader.list((from) => ({ revision: from.u53(), timeMs: from.u53() })) };
+    }
   }
+}
+
+function writeTerms(writer: ByteWriter, terms: LeaseTerms | null): void {
+  writer.flag(terms !== null);
+  if (terms !== null) writer.u53(terms.ttlMs).u53(terms.expiresAtMs).flag(terms.isOwn);
+}
+
+function readTerms(reader: ByteReader): LeaseTerms | null {
+  return reader.flag() ? { ttlMs: reader.u53(), expiresAtMs: reader.u53(), isOwn: reader.flag() } : null;
 }
 
 function readEncodedResult(reader: ByteReader): CommandResult {

@@ -22,6 +22,7 @@ import { wholeKeyRange } from "./key-text.ts";
 import { deletionLimits, maxDeletedKeyBytes, maxPendingDeletions } from "./large-deletions.ts";
 import { type Lease, minTtlMs } from "./leases.ts";
 import { refuseQuota } from "./quota.ts";
+import { raiseNumbers } from "./schema.ts";
 import type { Sessions } from "./sessions.ts";
 import type { StoreParts } from "./store-parts.ts";
 import { performTxn, planTxn, type TxnPlan } from "./txn.ts";
@@ -93,7 +94,8 @@ export class Commands {
     at: CommandContext,
     maxAnswerBytes: number,
   ): { readonly result: CommandResult; readonly hasEffect: boolean; readonly unread: readonly UnreadItems[] } {
-    const { meta, authors } = this.parts;
+    const { meta, authors, pastLeases } = this.parts;
+    pastLeases.isKeeping = follows(at.rules, exactRules);
     const next = meta.lastPosition + 1;
     const { result, hasEffect, unread = [] } = this.perform(body, at, maxAnswerBytes);
     // This includes positions that a large deletion has reserved.
@@ -136,6 +138,8 @@ export class Commands {
       case "trimSessions":
         this.sessions.trim(body.ids, body.ends);
         return { result: { status: "timer" }, hasEffect: true };
+      case "raise":
+        return { result: { status: "timer" }, hasEffect: raiseNumbers(this.parts.meta, body.revision) };
       case "reclaim":
         this.compaction.reclaim();
         return { result: { status: "timer" }, hasEffect: true };
@@ -236,6 +240,8 @@ export class Commands {
       : isBounded(at) && this.hasManyKeys(lease);
     const rows = isLarge ? this.deleteMany(lease, moment) : this.deleteFew(lease, moment);
     if (rows > 0) meta.revision = moment.revision;
+    const mayHaveUnwritten = lease.ownKey === null || rows === 0;
+    if (mayHaveUnwritten && !this.parts.pending.isEmpty) this.parts.pastLeases.keepEnded(lease);
     // The lease of a single key was removed with its key, unless a pending deletion had deleted the key.
     if (lease.ownKey === null || rows === 0) leases.remove(lease);
     return rows;

@@ -88,7 +88,7 @@ export class HistoryCompaction {
 
   /** Continues the deletion by one step. Returns false if there was nothing to do. */
   step(isBounded: boolean): boolean {
-    const { meta, history, index, authors } = this.parts;
+    const { meta, history, index, authors, pastLeases } = this.parts;
     if (!this.hasRows) return false;
     this.beforeDelete();
     const limits = isBounded ? stepLimits : formerStepLimits;
@@ -107,6 +107,7 @@ export class HistoryCompaction {
     }
     if (deleted.length > 0) meta.sizeBytes -= history.delete(deleted);
     authors.compact(deleted);
+    pastLeases.delete(deleted);
     meta.forgottenPosition = checked;
     return true;
   }

@@ -8,6 +8,7 @@ import type { IndexLimits, KeyIndex } from "./key-index.ts";
 import { jumpTarget, type KeyState, noContent } from "./key-state.ts";
 import { bytesFromLatin1, type KeyText } from "./key-text.ts";
 import type { Leases } from "./leases.ts";
+import type { PastLeases } from "./past-leases.ts";
 import type { DeletionTarget, PendingDeletion, PendingDeletions, UnwrittenRow } from "./pending-deletions.ts";
 import type { Meta } from "./schema.ts";
 import type { Usages } from "./usage.ts";
@@ -47,6 +48,7 @@ export class LargeDeletions {
   private readonly history: History;
   private readonly index: KeyIndex;
   private readonly leases: Leases;
+  private readonly pastLeases: PastLeases;
   private readonly pending: PendingDeletions;
   private readonly usages: Usages;
   private readonly eraRows: number;
@@ -57,6 +59,7 @@ export class LargeDeletions {
     history: History,
     index: KeyIndex,
     leases: Leases,
+    pastLeases: PastLeases,
     pending: PendingDeletions,
     usages: Usages,
     { eraRows, deletedRows }: IndexLimits,
@@ -65,6 +68,7 @@ export class LargeDeletions {
     this.history = history;
     this.index = index;
     this.leases = leases;
+    this.pastLeases = pastLeases;
     this.pending = pending;
     this.usages = usages;
     this.eraRows = eraRows;
@@ -122,6 +126,7 @@ export class LargeDeletions {
     const last = written.at(-1);
     if (last === undefined || last.position === first.lastPosition) this.pending.removeFirst();
     else this.pending.advance(last);
+    if (this.pending.isEmpty) this.pastLeases.releaseEnded();
     return { rows: written.length, keyBytes: written.reduce((sum, { before }) => sum + before.key.length, 0) };
   }
 
@@ -130,6 +135,7 @@ export class LargeDeletions {
     for (const { position, before } of rows) {
       const key = bytesFromLatin1(before.key);
       const jump = jumpTarget(position, before, this.eraRows);
+      this.pastLeases.keepUnwritten(before);
       this.leases.release(before.lease, before.key);
       this.history.append({ ...deleted, position, revision, timeMs, previous: before.position, jump, key });
       this.meta.sizeBytes += rowFrameBytes + key.length;

@@ -195,7 +195,7 @@ export class Leases {
   }
 
   /** Includes a lease whose only key a pending deletion has deleted. */
-  private stored(id: LeaseId): Lease | undefined {
+  stored(id: LeaseId): Lease | undefined {
     const [row] = this.sql.exec<LeaseRow>(`SELECT ${columns} FROM kv_leases WHERE id = ?`, id).toArray();
     return row && leaseOf(row);
   }

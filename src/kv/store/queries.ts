@@ -3,6 +3,7 @@
 import { maxResponseBytes } from "../limits.ts";
 import type {
   Item,
+  KeyAtRevision,
   LeaseId,
   ListQuery,
   Query,
@@ -16,6 +17,7 @@ import { hashSteps } from "./hash.ts";
 import { itemFrameBytes, itemSteps } from "./items.ts";
 import { bytesFromLatin1, keyRange, latin1FromBytes } from "./key-text.ts";
 import { pageSteps } from "./list.ts";
+import { leaseSteps, timeSteps } from "./past-facts.ts";
 import { rangeSteps } from "./range.ts";
 import { readTxns } from "./read-txn.ts";
 import { usageOf } from "./quota.ts";
@@ -90,6 +92,16 @@ export class Queries {
         const found = lease !== undefined && ranges.some((range) => this.parts.leases.hasKeyIn(lease, range));
         return { status: "leaseKeys", found };
       }
+      case "pastLeases":
+        return yield* this.pastLeases(query.keys, reading);
+      case "times": {
+        if (query.limit === 0) return { status: "times", nowMs, times: [] };
+        const refusal = reading.refuse(query.first);
+        if (refusal !== null) return refused(refusal);
+        const { pace } = reading.sourceAt(query.first);
+        const times = yield* timeSteps(this.parts, [query.first, reading.revision], query.limit, pace);
+        return { status: "times", nowMs, times };
+      }
       case "status": {
         const { compactRevision, keys, leases, sizeBytes } = this.parts.meta;
         return { status: "status", compactRevision, keys, leases, sizeBytes };
@@ -102,6 +114,13 @@ export class Queries {
         return { status: "hash", hash, compactRevision: reading.compactRevision };
       }
     }
+  }
+
+  private *pastLeases(keys: readonly KeyAtRevision[], reading: Reading): Steps<Answer> {
+    const refusal = keys.map(({ revision }) => reading.refuse(revision)).find((one) => one !== null);
+    if (refusal !== undefined) return refused(refusal);
+    const { pace } = reading.sourceAt(Math.min(reading.revision, ...keys.map(({ revision }) => revision)));
+    return { status: "pastLeases", leases: yield* leaseSteps(this.parts, keys, pace) };
   }
 
   /** SQLite finds them at once. In steps, each client that waits for a lock would need many of them. */

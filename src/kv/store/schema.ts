@@ -3,6 +3,7 @@
 import type { Sql, SqlRow } from "../../state-machine.ts";
 import { authorsVersion } from "./authors.ts";
 import { detailsIndex } from "./details.ts";
+import { pastLeasesVersion } from "./past-leases.ts";
 import { leaseDeletionsIndex, pendingVersion } from "./pending-deletions.ts";
 
 /** The counters of the store. Changes are written at the end of each batch. */
@@ -40,7 +41,7 @@ export interface Meta {
  * them cannot open the store.
  */
 export const schemaVersion = 2;
-const newestVersion = schemaVersion + pendingVersion + authorsVersion;
+const newestVersion = schemaVersion + pendingVersion + authorsVersion + pastLeasesVersion;
 
 const columns: Readonly<Record<keyof Meta, string>> = {
   revision: "revision",
@@ -112,6 +113,14 @@ const statements = [
   ) WITHOUT ROWID`,
   "CREATE INDEX IF NOT EXISTS kv_leases_by_expiry ON kv_leases (expires_at_ms, id)",
   "CREATE TABLE IF NOT EXISTS kv_lease_keys (lease TEXT, key BLOB, PRIMARY KEY (lease, key)) WITHOUT ROWID",
+  `CREATE TABLE IF NOT EXISTS kv_past_leases (
+    position INTEGER,
+    lease TEXT,
+    ttl_ms INTEGER NOT NULL,
+    expires_at_ms INTEGER NOT NULL,
+    is_own INTEGER NOT NULL,
+    PRIMARY KEY (position, lease)
+  ) WITHOUT ROWID`,
   `CREATE TABLE IF NOT EXISTS kv_remembered (
     slot INTEGER PRIMARY KEY,
     key TEXT NOT NULL UNIQUE,
@@ -144,6 +153,7 @@ export const storeTables = [
   "kv_authors",
   "kv_leases",
   "kv_lease_keys",
+  "kv_past_leases",
   "kv_remembered",
   "kv_sessions",
   "kv_session_commands",
@@ -180,6 +190,7 @@ export function openStore(sql: Sql): Meta {
   // A snapshot from a node that does not know these tables leaves their rows as they were.
   if ((inUse & pendingVersion) === 0) for (const table of deletionTables) sql.exec(`DELETE FROM ${table}`);
   if ((inUse & authorsVersion) === 0) sql.exec("DELETE FROM kv_authors");
+  if ((inUse & pastLeasesVersion) === 0) sql.exec("DELETE FROM kv_past_leases");
   const [stored] = sql.exec<SqlRow & Meta>(selectMeta).toArray();
   if (stored !== undefined) return { ...stored };
   sql.exec(insertMeta, ...fields.map((field) => emptyStore[field]));
@@ -207,6 +218,16 @@ export function skipNumbers(meta: Meta): void {
   meta.lastPosition += revision - meta.revision;
   meta.revision = revision;
   meta.leaseSequence = present > meta.leaseSequence ? present : meta.leaseSequence + skippedNumbers;
+}
+
+/** Continues the revisions and lease ids at a number, unless they have passed it. Returns whether that changes them. */
+export function raiseNumbers(meta: Meta, number: number): boolean {
+  if (number <= meta.revision) return false;
+  // Positions rise as far as revisions, as in `skipNumbers`.
+  meta.lastPosition += number - meta.revision;
+  meta.revision = number;
+  meta.leaseSequence = Math.max(meta.leaseSequence, number);
+  return true;
 }
 
 export function equalMeta(one: Meta, other: Meta): boolean {

@@ -9,6 +9,7 @@ import { type IndexLimits, KeyIndex } from "./key-index.ts";
 import { KeyHistory } from "./key-history.ts";
 import { LargeDeletions } from "./large-deletions.ts";
 import { Leases } from "./leases.ts";
+import { PastLeases } from "./past-leases.ts";
 import { PendingDeletions } from "./pending-deletions.ts";
 import { PresentKeys } from "./present-keys.ts";
 import { type Meta, openStore } from "./schema.ts";
@@ -23,6 +24,7 @@ export interface StoreParts {
   readonly index: KeyIndex;
   readonly present: PresentKeys;
   readonly leases: Leases;
+  readonly pastLeases: PastLeases;
   readonly writer: StoreWriter;
   readonly pending: PendingDeletions;
   readonly largeDeletions: LargeDeletions;
@@ -43,12 +45,13 @@ export function openParts(sql: Sql, limits: IndexLimits, maxReadKeys = defaultRe
   const index = new KeyIndex(rows, meta, limits, pending);
   const present = new PresentKeys(rows, index);
   const leases = new Leases(sql, meta, index);
+  const pastLeases = new PastLeases(sql, leases);
   const usages = new Usages(sql, index);
   const authors = new Authors(sql, rows, meta, history, pending);
   const keyHistory = new KeyHistory(rows, { index, history, pending, authors });
   const { eraRows, deletedRows } = limits;
-  const largeDeletions = new LargeDeletions(meta, history, index, leases, pending, usages, limits);
-  const writer = new StoreWriter(meta, history, index, leases, largeDeletions, usages, eraRows);
+  const largeDeletions = new LargeDeletions(meta, history, index, leases, pastLeases, pending, usages, limits);
+  const writer = new StoreWriter(meta, history, index, leases, pastLeases, largeDeletions, usages, eraRows);
   return {
     rows,
     meta,
@@ -56,6 +59,7 @@ export function openParts(sql: Sql, limits: IndexLimits, maxReadKeys = defaultRe
     index,
     present,
     leases,
+    pastLeases,
     writer,
     pending,
     largeDeletions,

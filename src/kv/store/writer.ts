@@ -9,6 +9,7 @@ import { type Content, exists, jumpTarget, type KeyState, noContent } from "./ke
 import { bytesFromLatin1, type KeyText } from "./key-text.ts";
 import type { LargeDeletions } from "./large-deletions.ts";
 import type { Leases } from "./leases.ts";
+import type { PastLeases } from "./past-leases.ts";
 import type { Meta } from "./schema.ts";
 import type { Usages } from "./usage.ts";
 
@@ -38,6 +39,7 @@ export class StoreWriter {
   private readonly history: History;
   private readonly index: KeyIndex;
   private readonly leases: Leases;
+  private readonly pastLeases: PastLeases;
   private readonly largeDeletions: LargeDeletions;
   private readonly usages: Usages;
   private readonly eraRows: number;
@@ -47,6 +49,7 @@ export class StoreWriter {
     history: History,
     index: KeyIndex,
     leases: Leases,
+    pastLeases: PastLeases,
     largeDeletions: LargeDeletions,
     usages: Usages,
     eraRows: number,
@@ -55,6 +58,7 @@ export class StoreWriter {
     this.history = history;
     this.index = index;
     this.leases = leases;
+    this.pastLeases = pastLeases;
     this.largeDeletions = largeDeletions;
     this.usages = usages;
     this.eraRows = eraRows;
@@ -62,6 +66,7 @@ export class StoreWriter {
 
   put({ key, content, lease, before: planned }: Put, at: WriteContext): void {
     const before = planned?.unwritten === undefined ? planned : this.largeDeletions.settle(key);
+    if (exists(before)) this.pastLeases.keep(before);
     this.moveLease(exists(before) ? before.lease : noLease, key, lease, at.timeMs);
     if (!exists(before)) this.meta.keys += 1;
     this.usages.change(key, before, content);
@@ -70,6 +75,7 @@ export class StoreWriter {
 
   /** Deletes an existing key, given its state. */
   delete(before: KeyState, at: WriteContext): void {
+    this.pastLeases.keep(before);
     this.leases.detach(before.lease, before.key);
     this.meta.keys -= 1;
     this.usages.change(before.key, before, undefined);
