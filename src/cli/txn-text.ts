@@ -1,97 +1,257 @@
-/** Reads transactions in the words of `etcdctl txn`, or as JSON of the HTTP API. */
+/** Reads transactions as `etcdctl txn` does, and refuses the lines of which it would ignore a part. */
 
-import type { Compare, Operation, Txn } from "../client/index.ts";
+import type { Bytes, Compare, GetOperation, Operation, PutOperation, Span } from "../client/index.ts";
+import { textOf } from "./bytes.ts";
 import { CliError, exitCode } from "./exit.ts";
+import { splitWords, unquote, type Word } from "./txn-words.ts";
+import { isFlag, parseSwitch } from "./words.ts";
 
-const targets = {
-  value: "value",
-  val: "value",
-  version: "version",
-  ver: "version",
-  create: "createRevision",
-  c: "createRevision",
-  mod: "modRevision",
-  m: "modRevision",
-  lease: "lease",
-} as const;
-
-const comparison = /^(\w+)\(\s*("(?:[^"\\]|\\.)*"|[^)"]*?)\s*\)\s*(!=|=|<|>)\s*("(?:[^"\\]|\\.)*"|\S+)$/;
-
-/** A line such as `mod("key") > "0"`. */
-export function parseCompare(line: string): Compare {
-  const [, name = "", key = "", op = "", to = ""] = comparison.exec(line.trim()) ?? [];
-  if (!(name in targets)) {
-    const hint = `Write it as value("key") = "text", version("key") > 0, create("key") = 0 or mod("key") = 7.`;
-    throw new CliError(`${JSON.stringify(line)} is no compare.`, exitCode.usage, hint);
-  }
-  const target = targets[name as keyof typeof targets];
-  const operand = unquote(to);
-  if (target !== "value" && !/^\d+$/.test(operand)) {
-    throw new CliError(`${name} is compared with a number, not with ${to}.`, exitCode.usage);
-  }
-  // Text keeps all digits of a lease.
-  const number = target === "lease" ? operand : Number(operand);
-  const compare = { key: unquote(key), target, op: op as "=", to: target === "value" ? operand : number };
-  return compare;
+export interface Request {
+  readonly operation: Operation;
+  readonly printsValueOnly?: boolean;
+  /** Two keys were given for a deletion, without `--range`. */
+  readonly isUnmarkedRange?: boolean;
 }
 
-/** A line such as `put key "value"`, `get key` or `del --prefix key`. */
-export function parseOperation(line: string): Operation {
-  const words = splitWords(line);
-  const [command = "", ...rest] = words;
-  const isPrefix = rest.includes("--prefix");
-  const lease = rest.find((word) => word.startsWith("--lease="))?.slice("--lease=".length);
-  const [key, value, ...more] = rest.filter((word) => word !== "--prefix" && !word.startsWith("--lease="));
-  if (key !== undefined && more.length === 0) {
-    const span = isPrefix ? { prefix: key } : value === undefined ? { key } : { start: key, end: value };
-    if (command === "put" && value !== undefined && !isPrefix) {
-      return { put: { key, value, ...(lease !== undefined && { lease }) } };
-    }
-    if (command === "get") return { get: span };
-    if (command === "del") return { delete: span };
-  }
-  throw new CliError(
-    `${JSON.stringify(line)} is no operation.`,
-    exitCode.usage,
-    'Write it as put key "value", get key or del key. --prefix selects all keys that begin with it.',
-  );
+export interface TxnLines {
+  readonly compares: readonly Compare[];
+  readonly success: readonly Request[];
+  readonly failure: readonly Request[];
 }
 
 /** Three parts, each ended by an empty line: compares, operations if they hold, operations if not. */
-export function parseTxn(text: string): Txn {
+export function parseTxn(text: string): TxnLines {
   const parts: string[][] = [[], [], []];
   let part = 0;
-  for (const line of text.split(/\r?\n/)) {
-    if (line.trim() !== "") parts[part]?.push(line);
-    else if (part < 2) part += 1;
+  const lines = text.replace(/^\uFEFF/, "").split("\n");
+  for (const line of lines.map(trim)) {
+    if (line === "") part += 1;
+    else if (part < parts.length) parts[part]?.push(line);
+    else throw wrong(line, "stands after the third empty line, which ends the transaction.");
   }
   const [compares = [], success = [], failure = []] = parts;
   return {
-    if: compares.map(parseCompare),
-    success: success.map(parseOperation),
-    failure: failure.map(parseOperation),
+    compares: compares.map(parseCompare),
+    success: success.map(parseRequest),
+    failure: failure.map(parseRequest),
   };
 }
 
-const quotedText = /"(?:[^"\\]|\\.)*"|'[^']*'/g;
-
-/** Splits a line as a shell does, with quotes and backslashes. */
-function splitWords(line: string): string[] {
-  if (/["']/.test(line.replaceAll(quotedText, ""))) {
-    throw new CliError(`${JSON.stringify(line)} has a quote that does not end.`, exitCode.usage);
-  }
-  const words = line.match(/(?:"(?:[^"\\]|\\.)*"|'[^']*'|[^\s"'])+/g) ?? [];
-  return words.map((word) =>
-    word.replaceAll(quotedText, (text) => (text.startsWith('"') ? unquote(text) : text.slice(1, -1))),
-  );
+function trim(line: string): string {
+  return line.replaceAll(/^\p{White_Space}+|(?<!\p{White_Space})\p{White_Space}+$/gu, "");
 }
 
-/** A text in quotes has the escapes of JSON. */
-function unquote(text: string): string {
-  if (!text.startsWith('"')) return text;
-  try {
-    return JSON.parse(text) as string;
-  } catch {
-    throw new CliError(`${text} has an escape that JSON does not know.`, exitCode.usage);
+const targets = new Map([
+  ["value", "value"],
+  ["val", "value"],
+  ["version", "version"],
+  ["ver", "version"],
+  ["create", "createRevision"],
+  ["c", "createRevision"],
+  ["mod", "modRevision"],
+  ["m", "modRevision"],
+  ["lease", "lease"],
+] as const);
+
+const quoted = /"(?:[^"\\]|\\[^])*"|`[^`]*`|'[^']*'/.source;
+const comparison = new RegExp(
+  `^(\\w+)\\(\\s*(${quoted}|[^)"'\`][^)"]*?)\\s*\\)\\s*(!=|=|<|>)\\s*(${quoted}|[^\\s"'\`=<>]\\S*)$`,
+);
+
+/** A line such as `mod("key") > "0"`. */
+export function parseCompare(line: string): Compare {
+  const [, name = "", keyText = "", sign = "", toText = ""] = comparison.exec(trim(line)) ?? [];
+  const target = targets.get(name as "value");
+  if (target === undefined) {
+    const hint = `Write it as value("key") = "text", version("key") > 0, create("key") = 0 or mod("key") = 7.`;
+    throw wrong(line, "is not a compare.", hint);
   }
+  // Text in backquotes has no escapes.
+  const [key = "", to = ""] = [keyText, toText].map((text) => unquote(text.replace(/^`([^]*)`$/, "'$1'")));
+  const op = sign as "=" | "!=" | "<" | ">";
+  if (key === "") throw wrong(line, "has an empty key.");
+  const about = { key: bytesOf(key), target, op };
+  if (target === "value") return { ...about, to: bytesOf(to) };
+  if (target === "lease") return { ...about, to: leaseOf(to, line) };
+  if (!/^[+-]?\d+$/.test(to)) throw wrong(line, `compares ${name} with something that is not a number.`);
+  const number = Math.min(Number(to), Number.MAX_SAFE_INTEGER);
+  if (number >= 0) return { ...about, to: Math.abs(number) };
+  // The API takes no negative numbers, and every version and revision is greater than those.
+  return { ...about, op: "<", to: op === ">" || op === "!=" ? Number.MAX_SAFE_INTEGER : 0 };
+}
+
+/** raftctl prints ids in decimal. Letters, or 16 digits with a leading zero, show an id that etcdctl has printed. */
+function leaseOf(text: string, line: string): string {
+  if (/^(?!0\d{15}$)\d+$/.test(text)) return text;
+  if (/^[\da-f]{1,16}$/i.test(text)) return BigInt(`0x${text}`).toString();
+  throw wrong(line, "has an invalid id of a lease.");
+}
+
+/** The flags of each operation. Those that end with `=` have a value. */
+const flagsOf = new Map([
+  ["put", ["--lease=", "--prev-kv", "--ignore-value", "--ignore-lease"]],
+  ["del", ["--prefix", "--from-key", "--prev-kv", "--range"]],
+  [
+    "get",
+    [
+      "--prefix",
+      "--from-key",
+      "--keys-only",
+      "--count-only",
+      "--print-value-only",
+      "--limit=",
+      "--rev=",
+      "--order=",
+      "--sort-by=",
+      "--consistency=",
+    ],
+  ],
+]);
+
+interface Parts {
+  readonly line: string;
+  readonly operands: readonly string[];
+  /** Has no switches that are off. */
+  readonly flags: ReadonlyMap<string, string>;
+}
+
+/** A line such as `put key "value"`, `get key` or `del --prefix key`. */
+export function parseRequest(given: string): Request {
+  const line = trim(given);
+  const [first, ...words] = splitWords(line);
+  const command = first?.bytes ?? "";
+  const known = flagsOf.get(command);
+  if (known === undefined) throw notAnOperation(line);
+  const parts = partsOf(line, words, known, command === "put" || words.length === 1);
+  if (parts.operands.length === 0 || parts.operands.length > 2) throw notAnOperation(line);
+  const has = (flag: string): boolean => parts.flags.has(flag);
+  if (command === "put") return { operation: putOf(parts) };
+  if (command === "get") {
+    return { operation: getOf(parts), ...(has("--print-value-only") && { printsValueOnly: true }) };
+  }
+  const span = spanOf(parts);
+  if (has("--range") && parts.operands.length < 2) throw wrong(line, "has --range, but only one key.");
+  return {
+    operation: { delete: { ...span, ...(has("--prev-kv") && { previous: true }) } },
+    ...(span.start !== undefined && parts.operands.length === 2 && !has("--range") && { isUnmarkedRange: true }),
+  };
+}
+
+/** @param takesQuoted whether an unknown flag in quotes is data. It never is where it would begin a range */
+function partsOf(line: string, words: readonly Word[], known: readonly string[], takesQuoted: boolean): Parts {
+  const left = [...words];
+  const operands: string[] = [];
+  const flags = new Map<string, string>();
+  for (let word = left.shift(); word !== undefined; word = left.shift()) {
+    const [, flag = word.bytes, value] = /^(--[^=]+)=([^]*)$/.exec(word.bytes) ?? [];
+    if (word.bytes === "--") {
+      operands.push(...left.splice(0).map(({ bytes }) => bytes));
+    } else if (known.includes(`${flag}=`)) {
+      const text = value ?? left.shift()?.bytes;
+      if (text === undefined) throw wrong(line, `has no value for ${flag}.`);
+      if ((flags.get(flag) ?? text) !== text) throw wrong(line, `has two values for ${flag}.`);
+      flags.set(flag, text);
+    } else if (known.includes(flag) && !flag.endsWith("=")) {
+      const isOn = parseSwitch(value ?? "true");
+      if (isOn === undefined) throw wrong(line, `has a value for ${flag} that is neither true nor false.`);
+      if (isOn) flags.set(flag, "");
+      else flags.delete(flag);
+    } else if (takesQuoted ? word.isQuoted || !isFlag(word.bytes) : !/^-[^]/.test(word.bytes)) {
+      operands.push(word.bytes);
+    } else {
+      const names = known.map((one) => one.replace("=", "")).join(", ");
+      throw wrong(line, "has an unknown flag.", `The flags are ${names}. A text that begins with - stands after --.`);
+    }
+  }
+  return { line, operands, flags };
+}
+
+function refuseBoth({ line, flags }: Parts, first: string, second: string): void {
+  if (flags.has(first) && flags.has(second)) throw wrong(line, `has both ${first} and ${second}.`);
+}
+
+function spanOf(parts: Parts): Span {
+  const { line, operands, flags } = parts;
+  const [key = "", end] = operands;
+  refuseBoth(parts, "--prefix", "--from-key");
+  if (flags.has("--prefix") || flags.has("--from-key")) {
+    if (end !== undefined) throw wrong(line, "has two keys, but --prefix and --from-key take one.");
+    if (key === "") return { all: true };
+    return flags.has("--prefix") ? { prefix: bytesOf(key) } : { start: bytesOf(key) };
+  }
+  if (key === "") throw wrong(line, "has an empty key.");
+  if (end === undefined || end === "") return { key: bytesOf(key) };
+  // For etcd a zero byte is the end of all keys.
+  return { start: bytesOf(key), ...(end !== "\0" && { end: bytesOf(end) }) };
+}
+
+function putOf({ line, operands: [key = "", value], flags }: Parts): PutOperation {
+  if (key === "") throw wrong(line, "has an empty key.");
+  if (flags.has("--ignore-value") !== (value === undefined)) {
+    throw wrong(line, "must have either a value or --ignore-value.");
+  }
+  const lease = leaseOf(flags.get("--lease") ?? "0", line);
+  if (lease !== "0" && flags.has("--ignore-lease")) throw wrong(line, "has both --lease and --ignore-lease.");
+  const put = {
+    key: bytesOf(key),
+    ...(value === undefined ? { keepValue: true } : { value: bytesOf(value) }),
+    ...(lease !== "0" && { lease }),
+    ...(flags.has("--ignore-lease") && { keepLease: true }),
+    ...(flags.has("--prev-kv") && { previous: true }),
+  };
+  // The API has `keep_value`, which the types of the client do not name.
+  return { put } as PutOperation;
+}
+
+const sorts = {
+  KEY: "key",
+  VERSION: "version",
+  CREATE: "createRevision",
+  MODIFY: "modRevision",
+  VALUE: "value",
+} as const;
+const orders = { ASCEND: "ascending", DESCEND: "descending" } as const;
+
+function getOf(parts: Parts): GetOperation {
+  const { line, flags } = parts;
+  refuseBoth(parts, "--keys-only", "--count-only");
+  const [limit = 0, revision = 0] = ["--limit", "--rev"].map((flag) => {
+    const text = flags.get(flag) ?? "0";
+    // etcdctl reads a leading zero as octal.
+    if (!/^(?:0|[1-9]\d{0,14})$/.test(text)) throw wrong(line, `has an invalid number for ${flag}.`);
+    return Number(text);
+  });
+  const choose = <Choice>(flag: string, choices: Readonly<Record<string, Choice>>): Choice | undefined => {
+    const text = flags.get(flag)?.toUpperCase() ?? "";
+    if (text !== "" && !Object.hasOwn(choices, text)) throw wrong(line, `has an invalid value for ${flag}.`);
+    return choices[text];
+  };
+  // A linearizable read meets both levels.
+  choose("--consistency", { L: true, S: true });
+  const [sort, order] = [choose("--sort-by", sorts), choose("--order", orders)];
+  return {
+    get: {
+      ...spanOf(parts),
+      ...(limit > 0 && { limit }),
+      ...(revision > 0 && { revision }),
+      ...(sort !== undefined && { sort }),
+      ...(order !== undefined && { order }),
+      ...(flags.has("--keys-only") && { keysOnly: true }),
+      ...(flags.has("--count-only") && { countOnly: true }),
+    },
+  };
+}
+
+function bytesOf(characters: string): Bytes {
+  const bytes = Buffer.from(characters, "latin1");
+  return textOf(bytes) ?? bytes;
+}
+
+function notAnOperation(line: string): CliError {
+  const hint = 'Write it as put key "value", get key or del key. A text with spaces stands in quotes.';
+  return wrong(line, "is not an operation.", hint);
+}
+
+function wrong(line: string, predicate: string, hint = ""): CliError {
+  return new CliError(`${JSON.stringify(line)} ${predicate}`, exitCode.usage, hint);
 }

@@ -1,15 +1,21 @@
 /** `txn`: changes several keys at once, if conditions hold. */
 
 import type { Command } from "commander";
-import type { OperationResult, Txn } from "../../client/index.ts";
+import type { OperationResult } from "../../client/index.ts";
 import { textOf } from "../bytes.ts";
-import { type Context, contextOf } from "../context.ts";
+import { type Context, contextOf, reportChange, show } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
-import { ask, readStdin } from "../input.ts";
+import { ask, confirm, readStdin } from "../input.ts";
 import { plural } from "../terminal/format.ts";
-import { parseCompare, parseOperation, parseTxn } from "../txn-text.ts";
+import { parseCompare, parseRequest, parseTxn, type Request, type TxnLines } from "../txn-text.ts";
 import { entryJson } from "./entry-json.ts";
 import { printEntry } from "./print-entry.ts";
+
+interface TxnFlags {
+  readonly interactive?: boolean;
+  readonly fail?: boolean;
+  readonly yes?: boolean;
+}
 
 const example = `
 The input has three parts, each ended by an empty line: compares, operations if
@@ -28,52 +34,98 @@ export function addTxnCommand(program: Command): void {
     .command("txn")
     .description("read and change several keys at one revision, if conditions hold")
     .option("-i, --interactive", "ask for each part")
+    .option("--fail", "exit with code 3 if a compare does not hold")
+    .option("--yes", "do not ask or warn before all keys or a range are deleted")
     .addHelpText("after", example)
-    .action(async ({ interactive }: { readonly interactive?: boolean }) => {
+    .action(async ({ interactive, fail, yes = false }: TxnFlags) => {
       const context = contextOf(txn);
       // A pipe has all parts at once.
-      const isAsked = interactive === true && process.stdin.isTTY;
-      const text = isAsked ? undefined : textOf(await readStdin("the transaction"));
-      if (text?.trimStart().startsWith("{") === true) {
-        const result = await context.connection.call("/txn", { method: "POST", body: text });
-        await context.output.json(result);
-        return;
-      }
-      await run(text === undefined ? await askForTxn() : parseTxn(text), context);
+      const text = interactive === true && process.stdin.isTTY ? undefined : await readText();
+      const succeeded =
+        text?.trimStart().startsWith("{") === true
+          ? await runJson(text.trimStart(), context)
+          : await run(text === undefined ? await askForTxn() : parseTxn(text), yes, context);
+      if (fail === true && !succeeded) process.exitCode = exitCode.unmet;
     });
 }
 
-async function run(txn: Txn, context: Context): Promise<void> {
+async function readText(): Promise<string> {
+  const text = textOf(await readStdin("the transaction"));
+  if (text !== undefined) return text;
+  throw new CliError("The transaction is not UTF-8.", exitCode.usage, 'Write other bytes in quotes, such as "\\xff".');
+}
+
+async function runJson(body: string, { connection, output, notation }: Context): Promise<boolean> {
+  const { etcd, user } = connection.settings;
+  if (etcd === true || user !== undefined || notation !== "text") {
+    throw new CliError("txn with JSON does not use --etcd, --user, --hex or --base64.", exitCode.usage);
+  }
+  const result = await connection.call<{ readonly succeeded: boolean }>("/txn", { method: "POST", body });
+  await output.json({ group: connection.group, ...result });
+  return result.succeeded;
+}
+
+async function run({ compares, success, failure }: TxnLines, isConfirmed: boolean, context: Context): Promise<boolean> {
   const { connection, output } = context;
-  if ([...(txn.success ?? []), ...(txn.failure ?? [])].length === 0) {
+  const all = [...success, ...failure];
+  if (all.length === 0) {
     throw new CliError("The transaction has no operation.", exitCode.usage, "`raftctl txn --help` has an example.");
   }
-  await connection.run(async (store) => {
-    const { succeeded, results, revision } = await store.txn(txn);
-    if (output.isJson) {
-      await output.json({ succeeded, results: results.map(resultJson), revision });
-      return;
-    }
+  if (all.some(({ operation }) => "delete" in operation && operation.delete.all === true)) {
+    await confirm(`This transaction can delete all keys of ${connection.name}.`, isConfirmed);
+  }
+  if (!isConfirmed && all.some(({ isUnmarkedRange }) => isUnmarkedRange === true)) {
+    output.note("del with two keys deletes the range between them. Add --range to its line to confirm that.", "yellow");
+  }
+  const operationsOf = (requests: readonly Request[]) => requests.map(({ operation }) => operation);
+  const txn = { if: compares, success: operationsOf(success), failure: operationsOf(failure) };
+  const { succeeded, results, revision } = await connection.run((store) => store.txn(txn));
+  if (!output.isJson) {
     await output.line(succeeded ? "SUCCESS" : "FAILURE");
-    for (const result of results) {
-      if (result.kind === "put") await output.line("OK");
-      if (result.kind === "delete") await output.line(`${plural(result.deleted, "key")} deleted`);
-      if (result.kind !== "get") continue;
-      for (const entry of result.entries) await printEntry(entry, context);
+    for (const [position, result] of results.entries()) {
+      await print(result, (succeeded ? success : failure)[position], context);
     }
-  });
+  }
+  if (output.isJson || results.some(({ kind }) => kind !== "get")) {
+    await reportChange(context, { succeeded, results: results.map(resultJson), revision });
+  }
+  return succeeded;
+}
+
+async function print(result: OperationResult, request: Request | undefined, context: Context): Promise<void> {
+  const { output, notation } = context;
+  if (result.kind === "put") {
+    await output.line("OK");
+    if (result.previous !== null) await printEntry(result.previous, context);
+  } else if (result.kind === "delete") {
+    await output.line(`${plural(result.deleted, "key")} deleted`);
+    for (const entry of result.previous) await printEntry(entry, context);
+  } else if (result.kind === "get" && request !== undefined && "get" in request.operation) {
+    const { keysOnly = false, countOnly = false } = request.operation.get;
+    if (countOnly) await output.line(String(result.count));
+    for (const entry of result.entries) {
+      if (request.printsValueOnly === true) await output.line(show(entry.value ?? new Uint8Array(), notation));
+      else if (keysOnly) await output.line(show(entry.keyBytes, notation));
+      else await printEntry(entry, context);
+    }
+  }
 }
 
 function resultJson(result: OperationResult): unknown {
   if (result.kind === "get") return { get: { items: result.entries.map(entryJson), count: result.count } };
-  return result.kind === "delete" ? { delete: { deleted: result.deleted } } : { [result.kind]: {} };
+  if (result.kind === "put") {
+    return { put: { ...(result.previous !== null && { previous: entryJson(result.previous) }) } };
+  }
+  if (result.kind !== "delete") return { [result.kind]: {} };
+  const { deleted, previous } = result;
+  return { delete: { deleted, ...(previous.length > 0 && { previous: previous.map(entryJson) }) } };
 }
 
-async function askForTxn(): Promise<Txn> {
+async function askForTxn(): Promise<TxnLines> {
   return {
-    if: await askForLines("compares:", parseCompare),
-    success: await askForLines("success requests (get, put, del):", parseOperation),
-    failure: await askForLines("failure requests (get, put, del):", parseOperation),
+    compares: await askForLines("compares:", parseCompare),
+    success: await askForLines("success requests (get, put, del):", parseRequest),
+    failure: await askForLines("failure requests (get, put, del):", parseRequest),
   };
 }
 

@@ -6,6 +6,7 @@ import {
   type Entry,
   type Operation,
   type OperationResult,
+  type PutOperation,
   RaftError,
   type Span,
   type Txn,
@@ -69,7 +70,10 @@ export function boundsOf({ key, prefix, start, end }: Span): { readonly key: str
   if (prefix !== undefined && bytesOf(prefix).length > 0) {
     return { key: encode(prefix), range_end: encode(afterPrefix(bytesOf(prefix)) ?? everything) };
   }
-  return { key: encode(start ?? everything), range_end: encode(end ?? everything) };
+  return {
+    key: encode(start === undefined || bytesOf(start).length === 0 ? everything : start),
+    range_end: encode(end ?? everything),
+  };
 }
 
 export function entryOf(given: KeyValue, keysOnly = false): Entry {
@@ -130,10 +134,11 @@ const sortTargets = {
 
 function operationJson(operation: Operation): Readonly<Record<string, unknown>> {
   if ("put" in operation) {
-    const { key, value, lease, keepLease = false, previous = false, ...rest } = operation.put;
+    const put: Partial<PutOperation["put"]> & { readonly keepValue?: boolean } = operation.put;
+    const { key = "", value = "", lease, keepLease = false, keepValue = false, previous = false, ...rest } = put;
     const [extra] = Object.keys(rest);
     if (extra !== undefined) throw new RaftError("unsupported", `etcd has no ${extra}.`);
-    const options = { lease: lease ?? "0", ignore_lease: keepLease, prev_kv: previous };
+    const options = { lease: lease ?? "0", ignore_lease: keepLease, ignore_value: keepValue, prev_kv: previous };
     return { request_put: { key: encode(key), value: encode(value), ...options } };
   }
   if ("get" in operation) {
