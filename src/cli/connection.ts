@@ -110,7 +110,7 @@ export class Connection {
     // The server says more about its failure than a connection that ends.
     const parameters = new URLSearchParams(global ? {} : { timeout: `${Math.min(this.timeoutMs, maxServerMs)}ms` });
     for (const [name, value] of Object.entries(query)) if (value !== undefined) parameters.set(name, value);
-    const search = parameters.size === 0 ? "" : `?${parameters.toString()}`;
+    const search = parameters.size === 0 ? "" : `?${parameters.toString().replaceAll("+", "%20")}`;
     const init = {
       method,
       headers: { ...headers, ...(token !== undefined && { authorization: `Bearer ${token}` }) },

@@ -37,6 +37,17 @@ export class CliError extends Error {
   }
 }
 
+/** A command has failed after some of its writes. */
+export class PartlyDone extends RaftError {
+  /** What is done, and how to go on. */
+  readonly hint: string;
+
+  constructor(code: string, sentence: string, hint: string) {
+    super(code, sentence, { ambiguous: true });
+    this.hint = hint;
+  }
+}
+
 const unmet = new Set([
   "key_not_found",
   "lease_not_found",

@@ -1,16 +1,18 @@
 /** Reads values, files and answers of the user. */
 
-import { readFileSync } from "node:fs";
+import { readFile } from "node:fs/promises";
 import { createInterface } from "node:readline/promises";
 import { CliError, exitCode } from "./exit.ts";
+import { isStandard, readable } from "./files/paths.ts";
 
-export function readFile(path: string): Uint8Array {
+/** `what` tells a user at a terminal what to type, if the path is standard input. */
+export async function readPath(path: string, what: string): Promise<Uint8Array> {
+  if (isStandard(path, "input")) return await readStdin(what);
+  readable(path);
   try {
-    return readFileSync(path);
+    return await readFile(path);
   } catch (error) {
-    const { code, message } = error as NodeJS.ErrnoException;
-    const reason = code === "ENOENT" ? `There is no file ${path}.` : `${path} cannot be read: ${message}`;
-    throw new CliError(reason, exitCode.usage);
+    throw new CliError(`${path} cannot be read: ${(error as Error).message}`, exitCode.usage);
   }
 }
 

@@ -4,7 +4,7 @@
 import { constants } from "node:os";
 import { CommanderError } from "commander";
 import { RaftError } from "../client/index.ts";
-import { CliError, exitCode, exitCodeOf, sentenceOf } from "./exit.ts";
+import { CliError, exitCode, exitCodeOf, PartlyDone, sentenceOf } from "./exit.ts";
 import { createProgram } from "./program.ts";
 import { visible } from "./terminal/visible.ts";
 import { prepareWords } from "./words.ts";
@@ -79,6 +79,7 @@ function describe(error: unknown): { readonly message: string; readonly hint: st
   if (error instanceof CommanderError) return describeMistake(error);
   const message = sentenceOf(error);
   if (!(error instanceof RaftError)) return { message, hint: "" };
+  if (error instanceof PartlyDone) return { message, hint: error.hint };
   if (error.ambiguous) {
     const doubt = message.includes("may have taken effect") ? "" : "The write may have taken effect. ";
     return { message, hint: `${doubt}Read the key before you repeat it.` };

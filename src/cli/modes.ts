@@ -129,15 +129,21 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
     { name: "of a range", when: hasOperands(2), uses: [...keys, "--range", "--previous", "--yes"] },
     { name: "without an end", uses: [...keys, ...span, "--previous", "--yes"], oneOf: [span] },
   ],
-  txn: [{ uses: [...keys, "--interactive"] }],
+  txn: [{ uses: [...keys, "--interactive", "--fail", "--yes"] }],
   watch: [{ uses: [...keys, "--prefix", "--from-key", "--from", "--previous"], oneOf: [span] }],
   log: [{ uses: [...keys, table] }],
   revert: [{ uses: keys }],
 
   import: [
-    ...importModes("of an .env file", isFormat("env"), ["--comments"]),
+    ...importModes("of an .env file", isFormat("env"), ["--comments", "--escapes"]),
     ...importModes("of JSON", isFormat("json", "ndjson"), columns),
-    ...importModes("of a table", isFormat("csv", "tsv"), [...columns, "--no-header", "--separator", "--key-blanks"]),
+    ...importModes("of a table", isFormat("csv", "tsv"), [
+      ...columns,
+      "--no-header",
+      "--separator",
+      "--key-blanks",
+      "--repeated-header",
+    ]),
     { name: "without --format", uses: importing, hints: { "*": "The name of the file does not show its format." } },
   ],
   export: [

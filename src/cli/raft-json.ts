@@ -1,7 +1,7 @@
 /** Translates the JSON of the HTTP API that the client does not know. */
 
 import { entryOf } from "../client/json.ts";
-import type { LeaseState, NodeStatus, PastChange } from "./store.ts";
+import type { Copy, LeaseState, NodeStatus, PastChange } from "./store.ts";
 
 export interface LeaseJson {
   readonly id: string;
@@ -50,6 +50,17 @@ export function changeOf(item: HistoryItem): PastChange {
   const { type, mod_revision: revision, updated_at: time, updated_by: author } = item;
   const origin = { ...(time !== undefined && { time }), ...(author !== undefined && { author }) };
   return { type, entry: entryOf(item), previous: null, id: String(revision), ...origin };
+}
+
+export interface ExportLine {
+  readonly key?: string;
+  readonly ttl_ms?: number;
+  readonly end?: object;
+  readonly error?: Readonly<Record<string, unknown>>;
+}
+
+export function copyOf(line: ExportLine): Copy {
+  return { ...entryOf(line), ttlMs: line.ttl_ms ?? null };
 }
 
 export function leaseOf({ id, granted_ttl_ms: ttlMs, remaining_ms: remainingMs, keys }: LeaseJson): LeaseState {

@@ -4,6 +4,7 @@ import {
   type Change,
   type Entry,
   type Operation,
+  type OperationResult,
   type PutOptions,
   type PutResult,
   type RaftClient,
@@ -13,10 +14,22 @@ import {
   type TypedTxnResult,
 } from "../client/index.ts";
 import { percent } from "../client/bytes.ts";
+import { errorOf } from "../client/errors.ts";
 import type { Connection } from "./connection.ts";
-import { changeOf, type ClusterJson, type HistoryPage, type LeaseJson, leaseOf, statusOf } from "./raft-json.ts";
+import { linesOf } from "./lines.ts";
+import {
+  changeOf,
+  type ClusterJson,
+  copyOf,
+  type ExportLine,
+  type HistoryPage,
+  type LeaseJson,
+  leaseOf,
+  statusOf,
+} from "./raft-json.ts";
 import type {
   ClusterStatus,
+  Copy,
   EntriesOptions,
   FollowOptions,
   HoldOptions,
@@ -82,10 +95,24 @@ export class RaftStore implements Store {
     return await this.client.txn(txn, { signal: this.absent });
   }
 
-  async writeMany(operations: readonly Operation[]): Promise<void> {
-    const results = await this.client.batch(operations, { signal: this.absent });
-    const error = results.find((result) => result instanceof RaftError);
-    if (error !== undefined) throw error;
+  async writeMany(operations: readonly Operation[]): Promise<readonly (OperationResult | RaftError)[]> {
+    return await this.client.batch(operations, { signal: this.absent });
+  }
+
+  async *copies(prefix: string, revision?: number): AsyncGenerator<Copy, void> {
+    const query = { prefix: prefix === "" ? undefined : prefix, revision: revision?.toString() };
+    try {
+      for await (const line of linesOf(await this.connection.open("/export", { query }))) {
+        const json = JSON.parse(line) as ExportLine;
+        if (json.end !== undefined) return;
+        if (json.error !== undefined) throw errorOf(json.error);
+        if (json.key !== undefined) yield copyOf(json);
+      }
+    } catch (error) {
+      // A connection that ends leaves half a line, or an error of the stream.
+      if (!(error instanceof SyntaxError || error instanceof TypeError)) throw error;
+    }
+    throw new RaftError("unreachable", "The connection ended before the export was complete.");
   }
 
   async *follow(span: Span, { from, previous, pastOnly, signal }: FollowOptions): AsyncGenerator<Change, void> {

@@ -1,6 +1,17 @@
 /** What the commands need of a store, which durable-raft and etcd both give. */
 
-import type { Change, Entry, Operation, PutOptions, PutResult, Span, Txn, TypedTxnResult } from "../client/index.ts";
+import type {
+  Change,
+  Entry,
+  Operation,
+  OperationResult,
+  PutOptions,
+  PutResult,
+  RaftError,
+  Span,
+  Txn,
+  TypedTxnResult,
+} from "../client/index.ts";
 
 export interface EntriesOptions {
   readonly revision?: number | undefined;
@@ -22,6 +33,11 @@ export interface PastChange extends Change {
   readonly time?: string;
   /** The name of the token that made it. */
   readonly author?: string;
+}
+
+export interface Copy extends Pick<Entry, "keyBytes" | "value" | "contentType" | "metadata"> {
+  /** How long the key still lives. Null for a key without an end. */
+  readonly ttlMs: number | null;
 }
 
 export interface LeaseState {
@@ -93,8 +109,10 @@ export interface Store {
   txn<const Given extends Txn>(txn: Given): Promise<TypedTxnResult<Given>>;
   /** The most writes of `writeMany`. */
   readonly maxWrites: number;
-  /** Makes writes in one request. Throws if one of them failed. */
-  writeMany(operations: readonly Operation[]): Promise<void>;
+  /** Makes writes in one request. Each of them can fail alone. */
+  writeMany(operations: readonly Operation[]): Promise<readonly (OperationResult | RaftError)[]>;
+  /** The keys with a prefix at one revision, with their lifetimes. */
+  copies(prefix: string, revision?: number): AsyncIterable<Copy>;
   follow(span: Span, options: FollowOptions): AsyncIterable<Change>;
   /** The changes of a key that the store still has, the latest last. */
   history(key: Uint8Array): Promise<readonly PastChange[]>;

@@ -160,7 +160,7 @@ function describeStore(name: string, urlOf: () => string): void {
       expect((await ctl(["export", table, "--prefix", "x/"])).code).toBe(0);
       expect(readFileSync(table, "utf8")).not.toMatch(/(?:^|,|")=/m);
       expect((await ctl(["del", "--prefix", "x/"])).output).toBe("3 keys deleted\n");
-      expect(await ctl(["import", table])).toEqual({ code: 0, output: "3 keys stored\n", errors: "" });
+      expect(await ctl(["import", table])).toEqual({ code: 0, output: "3 keys stored\n", errors: place() });
       expect((await ctl(["export", "--prefix", "x/"])).output).toBe(before.output);
     });
 

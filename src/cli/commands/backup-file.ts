@@ -1,15 +1,11 @@
 /** Writes a backup to a file, and sends it back. */
 
-import { createReadStream, createWriteStream, mkdtempSync, renameSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { Readable, Transform } from "node:stream";
-import { pipeline } from "node:stream/promises";
-import type { ReadableStream as WebStream } from "node:stream/web";
+import { createReadStream, statSync } from "node:fs";
+import { pipeline, Readable } from "node:stream";
 import { createGzip } from "node:zlib";
 import { RaftError } from "../../client/index.ts";
 import type { Context } from "../context.ts";
-import { CliError, exitCode } from "../exit.ts";
+import { writePath } from "../files/paths.ts";
 import { formatBytes } from "../terminal/format.ts";
 import { Progress } from "../terminal/progress.ts";
 
@@ -41,41 +37,47 @@ export interface ImportResponse {
   readonly replaced: number;
   readonly skipped: number;
   readonly expired: number;
+  /** Signs that the dump has lost something. */
+  readonly warnings?: readonly string[];
 }
 
-/** The file appears under its name when it is complete. */
-export async function save(path: string, { prefix, revision }: BackupFlags, { connection }: Context): Promise<End> {
-  const query = { prefix, revision: revision === undefined ? undefined : String(revision) };
-  const response = await connection.open("/export", { query });
-  const draft = `${path}.part`;
+/** A file changes when the backup is complete. Only its owner can read a new one. */
+export async function save(
+  path: string,
+  flags: BackupFlags,
+  { connection }: Context,
+): Promise<End & { bytes: number }> {
+  const query = { prefix: flags.prefix, revision: flags.revision?.toString() };
   const progress = new Progress("saved", undefined, formatBytes);
+  let end: End = { keys: 0, content: "" };
   let bytes = 0;
-  let tail = Buffer.alloc(0);
-  const count = new Transform({
-    transform(chunk: Buffer, _encoding, done) {
-      bytes += chunk.length;
-      tail = Buffer.concat([tail, chunk]).subarray(-tailBytes);
-      progress.update(bytes);
-      done(null, chunk);
-    },
-  });
-  try {
-    const source = Readable.fromWeb(response.body as WebStream);
-    if (path === "-") {
-      await pipeline(source, count, process.stdout, { end: false });
-      return endOf(tail.toString("utf8"));
+  async function* received(): AsyncGenerator<Uint8Array, void> {
+    const response = await connection.open("/export", { query });
+    let tail = Buffer.alloc(0);
+    try {
+      for await (const chunk of response.body ?? []) {
+        tail = Buffer.concat([tail, chunk]).subarray(-tailBytes);
+        yield chunk;
+      }
+    } catch (error) {
+      // The connection has ended, which the last line shows.
+      if (!(error instanceof TypeError)) throw error;
     }
-    const file = createWriteStream(draft, { mode: 0o600 });
-    await (path.endsWith(".gz") ? pipeline(source, count, createGzip(), file) : pipeline(source, count, file));
-    const end = endOf(tail.toString("utf8"));
-    renameSync(draft, path);
-    return end;
-  } catch (error) {
-    rmSync(draft, { force: true });
-    throw error;
-  } finally {
-    progress.end();
+    end = endOf(tail.toString("utf8"));
   }
+  async function* written(): AsyncGenerator<Uint8Array, void> {
+    // The reader of the last stream gets the errors of all.
+    const chunks: AsyncIterable<Uint8Array> = path.endsWith(".gz")
+      ? pipeline(received(), createGzip(), () => {})
+      : received();
+    for await (const chunk of chunks) {
+      bytes += chunk.length;
+      progress.update(bytes);
+      yield chunk;
+    }
+  }
+  await writePath(path, written(), 0o600).finally(() => progress.end());
+  return { ...end, bytes };
 }
 
 /** Longer than the last line of an export. */
@@ -108,7 +110,7 @@ export async function send(
   { connection }: Context,
   id?: string,
 ): Promise<ImportResponse> {
-  const progress = new Progress(verb, sizeOf(path), formatBytes);
+  const progress = new Progress(verb, statSync(path).size, formatBytes);
   let bytes = 0;
   const body = createReadStream(path).on("data", (chunk) => {
     bytes += chunk.length;
@@ -129,26 +131,5 @@ export async function send(
   } finally {
     body.destroy();
     progress.end();
-  }
-}
-
-/** Runs `action` with a file that has what `path` or standard input has: a restore reads it more than once. */
-export async function withFile<Result>(path: string, action: (path: string) => Promise<Result>): Promise<Result> {
-  if (path !== "-") return await action(path);
-  const folder = mkdtempSync(join(tmpdir(), "raftctl-"));
-  try {
-    const file = join(folder, "input");
-    await pipeline(process.stdin, createWriteStream(file, { mode: 0o600 }));
-    return await action(file);
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
-}
-
-function sizeOf(path: string): number {
-  try {
-    return statSync(path).size;
-  } catch {
-    throw new CliError(`There is no file ${path}.`, exitCode.usage);
   }
 }

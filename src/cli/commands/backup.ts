@@ -1,24 +1,16 @@
 /** `backup` and `restore`: save a group to a file or to the bucket of its server, and write it back. */
 
 import { randomUUID } from "node:crypto";
-import { statSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Command, Option } from "commander";
 import { mayPass } from "../../client/errors.ts";
 import { RaftError } from "../../client/index.ts";
 import { type Context, contextOf, parseCount, parseLifetime, parseName, reportChange } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
+import { isStandard, withFile } from "../files/paths.ts";
 import { formatBytes, formatCount, plural } from "../terminal/format.ts";
 import { showElapsed } from "../terminal/progress.ts";
-import {
-  type BackupFlags,
-  type ImportResponse,
-  importQuery,
-  type RestoreFlags,
-  save,
-  send,
-  withFile,
-} from "./backup-file.ts";
+import { type BackupFlags, type ImportResponse, importQuery, type RestoreFlags, save, send } from "./backup-file.ts";
 
 interface StoredBackup {
   readonly time: string;
@@ -105,10 +97,11 @@ async function saveToBucket({ connection, output }: Context): Promise<void> {
 }
 
 async function saveToFile(path: string, flags: BackupFlags, context: Context): Promise<void> {
-  const { keys, content } = await save(path, flags, context);
-  if (path === "-") context.output.note(`${plural(keys, "key")} saved`);
+  const { keys, content, bytes } = await save(path, flags, context);
+  if (keys === 0) context.output.note(`The backup is empty: ${context.connection.name} has no such keys.`, "yellow");
+  if (isStandard(path, "output")) context.output.note(`${plural(keys, "key")} saved`);
   else if (context.output.isJson) await context.output.json({ file: path, keys, content });
-  else await context.output.line(`${plural(keys, "key")} saved to ${path}, ${formatBytes(statSync(path).size)}`);
+  else await context.output.line(`${plural(keys, "key")} saved to ${path}, ${formatBytes(bytes)}`);
 }
 
 type Send = (id: string) => Promise<ImportResponse>;

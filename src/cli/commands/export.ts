@@ -1,17 +1,15 @@
 /** `export`: writes keys to a file. */
 
-import { createWriteStream, renameSync, rmSync } from "node:fs";
-import { once } from "node:events";
 import { type Command, Option } from "commander";
-import type { Entry } from "../../client/index.ts";
 import { jsonOf, toBytes } from "../bytes.ts";
 import { type Context, contextOf, parseCount, show } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
+import { isStandard, writePath } from "../files/paths.ts";
 import { type Format, formatOf } from "../files/read-file.ts";
 import { hasRoundedNumber } from "../files/record.ts";
 import { csvLine, safeCell, safeJson } from "../files/safe-cell.ts";
 import { exportHeader } from "../files/table.ts";
-import type { Store } from "../store.ts";
+import type { Copy } from "../store.ts";
 import { plural } from "../terminal/format.ts";
 import { Progress } from "../terminal/progress.ts";
 
@@ -35,79 +33,51 @@ export function addExportCommand(program: Command): void {
     )
     .option("--prefix <text>", "only keys that begin with it", "")
     .option("--revision <number>", "the state at this revision", parseCount)
-    .action(async (path: string | undefined, flags: ExportFlags) => {
-      const format = flags.format ?? (path === undefined ? "ndjson" : formatOf(path));
+    .action(async (given: string | undefined, flags: ExportFlags) => {
+      const path = given ?? "-";
+      const format = flags.format ?? formatOf(path) ?? (isStandard(path, "output") ? "ndjson" : undefined);
       if (format === undefined || format === "env" || format === "tsv") {
         throw new CliError("Name the format with --format.", exitCode.usage, "csv, json or ndjson");
       }
-      await writeFile(path, format, flags, contextOf(exporter));
+      await exportTo(path, writers[format], flags, contextOf(exporter));
     });
 }
 
-/** A file appears under its name when it is complete. */
-async function writeFile(
-  path: string | undefined,
-  format: "csv" | "json" | "ndjson",
+async function exportTo(
+  path: string,
+  writer: Writer,
   flags: ExportFlags,
   { connection, output }: Context,
 ): Promise<void> {
-  if (path === undefined || path === "-") {
-    await connection.run((source) => writeEntries(source, format, flags, (text) => output.write(text)));
-    return;
-  }
-  const draft = `${path}.part`;
-  const file = createWriteStream(draft);
-  const opened = once(file, "open");
-  try {
-    await opened;
-    const write = async (text: string): Promise<void> => {
-      if (!file.write(text)) await once(file, "drain");
-    };
-    const count = await connection.run((source) => writeEntries(source, format, flags, write));
-    file.end();
-    await once(file, "finish");
-    renameSync(draft, path);
-    output.note(`${plural(count, "key")} written to ${path}`);
-  } catch (error) {
-    file.destroy();
-    rmSync(draft, { force: true });
-    throw error;
-  }
-}
-
-async function writeEntries(
-  source: Store,
-  format: "csv" | "json" | "ndjson",
-  { prefix, revision }: ExportFlags,
-  write: (text: string) => Promise<void>,
-): Promise<number> {
-  const span = prefix === "" ? { all: true } : { prefix: toBytes(prefix) };
-  const total = await source.count(span, { revision });
-  const progress = new Progress("exported", total);
-  const { start, line, end } = writers[format];
-  let count = 0;
-  await write(start);
-  try {
-    for await (const entry of source.entries(span, { revision })) {
-      if (hasRoundedNumber(entry.metadata)) {
-        const sentence = `The metadata of ${show(entry.keyBytes, "text")} has a number beyond 2^53.`;
-        throw new CliError(sentence, exitCode.refused, "`raftctl backup` keeps its digits.");
+  const { prefix, revision } = flags;
+  let keys = 0;
+  await connection.run(async (source) => {
+    const total = await source.count(prefix === "" ? { all: true } : { prefix: toBytes(prefix) }, { revision });
+    const progress = new Progress("exported", total);
+    async function* chunks(): AsyncGenerator<string, void> {
+      yield writer.start;
+      for await (const copy of source.copies(prefix, revision)) {
+        if (hasRoundedNumber(copy.metadata)) {
+          const sentence = `The metadata of ${show(copy.keyBytes, "text")} has a number beyond 2^53.`;
+          throw new CliError(sentence, exitCode.refused, "`raftctl backup` keeps its digits.");
+        }
+        yield writer.line(copy, keys);
+        keys += 1;
+        progress.update(keys);
       }
-      await write(line(entry, count));
-      count += 1;
-      progress.update(count);
+      yield writer.end;
     }
-  } finally {
-    progress.end();
-  }
-  await write(end);
-  return count;
+    await writePath(path, chunks()).finally(() => progress.end());
+  });
+  if (isStandard(path, "output")) return;
+  if (output.isJson) await output.json({ file: path, keys });
+  else output.note(`${plural(keys, "key")} written to ${path}`);
 }
 
 interface Writer {
   readonly start: string;
   readonly end: string;
-  readonly line: (entry: Entry, position: number) => string;
+  readonly line: (entry: Copy, position: number) => string;
 }
 
 const writers: Readonly<Record<"csv" | "json" | "ndjson", Writer>> = {
@@ -120,7 +90,7 @@ const writers: Readonly<Record<"csv" | "json" | "ndjson", Writer>> = {
 /** What the store says of a value that was put without a type. */
 const noType = "application/octet-stream";
 
-function csvEntry({ keyBytes, value, contentType: given, metadata }: Entry): string {
+function csvEntry({ keyBytes, value, contentType: given, metadata, ttlMs }: Copy): string {
   const contentType = given === noType ? "" : given;
   const key = safeCell(keyBytes);
   const content = safeCell(value ?? new Uint8Array());
@@ -128,14 +98,15 @@ function csvEntry({ keyBytes, value, contentType: given, metadata }: Entry): str
   // An encoding of its own would take a column that hardly any file needs.
   const typeText = type.encoding === "" && contentType.startsWith('"') ? safeJson(contentType) : type.text;
   const facts = metadata === null ? "" : safeJson(metadata);
-  return csvLine([key.text, content.text, key.encoding, content.encoding, typeText, facts]);
+  return csvLine([key.text, content.text, key.encoding, content.encoding, typeText, facts, String(ttlMs ?? "")]);
 }
 
-function jsonEntry({ keyBytes, value, contentType, metadata }: Entry): string {
+function jsonEntry({ keyBytes, value, contentType, metadata, ttlMs }: Copy): string {
   return JSON.stringify({
     ...jsonOf(keyBytes, "key", "key_encoding"),
     ...jsonOf(value ?? new Uint8Array(), "value", "encoding"),
     ...(contentType !== "" && contentType !== noType && { content_type: contentType }),
     ...(metadata !== null && { metadata }),
+    ...(ttlMs !== null && { ttl_ms: ttlMs }),
   });
 }

@@ -1,15 +1,16 @@
 /** `import`: stores the keys of a file. */
 
 import { type Command, Option } from "commander";
-import type { Json, Operation } from "../../client/index.ts";
-import { jsonOf, toBytes } from "../bytes.ts";
-import { type Context, contextOf, show } from "../context.ts";
-import { CliError, exitCode } from "../exit.ts";
+import { type Json, type Operation, RaftError } from "../../client/index.ts";
+import { jsonOf, textOf, toBytes } from "../bytes.ts";
+import { type Context, contextOf, reportChange, show } from "../context.ts";
+import { CliError, exitCode, exitCodeOf, PartlyDone, sentenceOf } from "../exit.ts";
 import { refuseBinary } from "../files/decode-text.ts";
 import { type Format, formatOf, formats, readRecords } from "../files/read-file.ts";
 import { type FileChoices, type FileRecord, OpenQuestion } from "../files/record.ts";
-import { ask, canAsk, readFile, readStdin } from "../input.ts";
-import { formatBytes, plural } from "../terminal/format.ts";
+import { ask, canAsk, readPath } from "../input.ts";
+import type { Output } from "../terminal/output.ts";
+import { formatBytes, formatDuration, plural } from "../terminal/format.ts";
 import { Progress } from "../terminal/progress.ts";
 
 interface ImportFlags extends FileChoices {
@@ -24,7 +25,9 @@ interface ImportFlags extends FileChoices {
 const maxRequestBytes = 1_000_000;
 /** Requests at the same time. Their keys differ, so that the order does not matter. */
 const lanes = 4;
-const previewRows = 10;
+const firstRows = 10;
+/** A sum or a note is below the data. */
+const lastRows = 3;
 const maxKeyBytes = 2048;
 const maxValueBytes = 1 << 20;
 
@@ -35,7 +38,7 @@ export function addImportCommand(program: Command): void {
     .argument("[file]", "default: standard input")
     .addOption(new Option("--format <format>", "default: by the name of the file").choices(formats))
     .option("--prefix <text>", "put this before each key", "")
-    .option("--dry-run", "print the first keys as they would be stored")
+    .option("--dry-run", "print the first and last keys as they would be stored")
     .option("--key <column>", "column or field with the keys")
     .option("--value <column>", "column or field with the values")
     .option("--rows", "the value is the row as a JSON object, without its key")
@@ -43,18 +46,30 @@ export function addImportCommand(program: Command): void {
     .option("--separator <character>", "what separates cells: a character or tab")
     .option("--encoding <name>", "encoding of the text, such as windows-1252")
     .addOption(new Option("--comments <choice>", "what # begins in an .env file").choices(["strip", "keep"]))
+    .addOption(
+      new Option("--escapes <choice>", "what \\ begins in quotes of an .env file").choices(["keep", "lines", "expand"]),
+    )
+    .addOption(new Option("--repeated-header <choice>", "rows that equal the header").choices(["skip", "keep"]))
     .addOption(new Option("--duplicates <choice>", "which of equal keys counts").choices(["first", "last"]))
     .addOption(new Option("--key-blanks <choice>", "blanks around a key in a table").choices(["strip", "keep"]))
     .option("--skip-without-key", "leave out rows without a key")
     .option("--keep-existing", "do not replace keys that exist")
     .action(async (path: string | undefined, flags: ImportFlags) => {
       const context = contextOf(importer);
-      const bytes = path === undefined || path === "-" ? await readStdin("the file") : readFile(path);
+      const bytes = await readPath(path ?? "-", "the file");
       refuseBinary(bytes);
       const format = flags.format ?? (path === undefined ? undefined : formatOf(path));
       if (format === undefined) throw new CliError("Name the format.", exitCode.usage, `--format ${formats.join("|")}`);
-      const read = await readWithAnswers(bytes, format, { ...flags, isFormatNamed: flags.format !== undefined });
-      const records = withoutDuplicates(read, flags).map((record) => checked(record, flags.prefix));
+      const warnings = new Set<string>();
+      const choices = {
+        ...flags,
+        isFormatNamed: flags.format !== undefined,
+        warn: (text: string) => warnings.add(text),
+      };
+      const read = withoutDuplicates(await readWithAnswers(bytes, format, choices), flags);
+      for (const text of warnings) context.output.note(text, "yellow");
+      warnOfLoss(read, context.output);
+      const records = read.filter(({ ttlMs }) => ttlMs !== 0).map((record) => checked(record, flags.prefix));
       await (flags.dryRun === true ? preview(records, context) : store(records, flags, context));
     });
 }
@@ -77,6 +92,19 @@ async function readWithAnswers(bytes: Uint8Array, format: Format, given: FileCho
         choice === "value" && chosen.value === "" ? { ...choices, rows: true } : { ...choices, [choice]: chosen.value };
     }
   }
+}
+
+function warnOfLoss(records: readonly FileRecord[], output: Output): void {
+  const warn = (sign: (record: FileRecord) => boolean, sentence: string): void => {
+    const found = records.filter(sign);
+    if (found.length > 0) {
+      output.note(`${plural(found.length, "key")}, from line ${found[0]?.line} on: ${sentence}`, "yellow");
+    }
+  };
+  warn(({ ttlMs }) => ttlMs === 0, "the lifetime has ended, so the key is left out.");
+  warn(({ ttlMs }) => ttlMs === null, "the file names a lease but no ttl_ms, so the key will not expire.");
+  const isDamaged = (bytes: Uint8Array): boolean => textOf(bytes)?.includes("\uFFFD") === true;
+  warn(({ key, value }) => isDamaged(key) || isDamaged(value), "U+FFFD stands where a program may have lost bytes.");
 }
 
 function withoutDuplicates(records: readonly FileRecord[], { duplicates }: ImportFlags): readonly FileRecord[] {
@@ -111,75 +139,99 @@ function checked(record: FileRecord, prefix: string): FileRecord {
   return { ...record, key };
 }
 
-async function preview(records: readonly FileRecord[], { output, notation }: Context): Promise<void> {
-  const shown = records.slice(0, previewRows);
+async function preview(records: readonly FileRecord[], { connection, output, notation }: Context): Promise<void> {
+  const shown = [...records.slice(0, firstRows), ...records.slice(firstRows).slice(-lastRows)];
   if (output.isJson) {
-    for (const { key, value } of shown) {
-      await output.json({ ...jsonOf(key, "key", "key_encoding"), ...jsonOf(value, "value", "encoding") });
+    for (const { key, value, ttlMs } of shown) {
+      const lifetime = typeof ttlMs === "number" && { ttl_ms: ttlMs };
+      await output.json({ ...jsonOf(key, "key", "key_encoding"), ...jsonOf(value, "value", "encoding"), ...lifetime });
     }
     return;
   }
-  const rows = shown.map(({ key, value }) => [
+  const rows = shown.map(({ key, value, ttlMs }) => [
     show(key, notation),
     formatBytes(value.length),
     show(value.subarray(0, 200), notation),
+    typeof ttlMs === "number" ? `for ${formatDuration(ttlMs)}` : "",
   ]);
-  await output.table([["KEY", "SIZE", "VALUE"], ...rows]);
-  output.note(`${plural(records.length, "key")} would be stored. Nothing was written.`);
+  if (records.length > shown.length) rows.splice(firstRows, 0, ["…"]);
+  await output.table([["KEY", "SIZE", "VALUE", ""], ...rows]);
+  output.note(`${plural(records.length, "key")} would be stored in ${connection.name}. Nothing was written.`);
 }
 
-async function store(
-  records: readonly FileRecord[],
-  flags: ImportFlags,
-  { connection, output }: Context,
-): Promise<void> {
+interface Failure {
+  readonly error: unknown;
+  /** Missing if a whole request has failed. */
+  readonly line?: number;
+}
+
+async function store(records: readonly FileRecord[], flags: ImportFlags, context: Context): Promise<void> {
+  const keepExisting = flags.keepExisting === true;
   const progress = new Progress("stored", records.length);
-  let done = 0;
-  try {
-    await connection.run(async (target) => {
-      const requests = requestsOf(records, target.maxWrites, flags.keepExisting === true);
-      const work = async (): Promise<void> => {
-        for (const request of requests) {
-          await target.writeMany(request);
-          done += request.length;
-          progress.update(done);
+  const failures: Failure[] = [];
+  let stored = 0;
+  let kept = 0;
+  await context.connection.run(async (target) => {
+    const requests = requestsOf(records, target.maxWrites);
+    const work = async (): Promise<void> => {
+      for (const request of requests) {
+        const results = await target.writeMany(request.map((record) => operationOf(record, keepExisting)));
+        for (const [position, result] of results.entries()) {
+          if (result instanceof RaftError) failures.push({ error: result, line: request[position]?.line ?? 0 });
+          else if (result.kind === "txn" && !result.succeeded) kept += 1;
+          else stored += 1;
         }
-      };
-      // The first request shows whether the server takes any.
-      await target.check();
-      await Promise.all(Array.from({ length: lanes }, work));
-    });
-  } catch (error) {
-    progress.end();
-    if (done > 0) output.note(`${plural(done, "key")} had been stored. Repeat the command to go on.`, "red");
-    throw error;
-  }
+        progress.update(stored + kept);
+        // That also ends the requests for the other lanes.
+        if (failures.length > 0) break;
+      }
+    };
+    // The first request shows whether the server takes any.
+    await target.check();
+    // The count is right only when all lanes have ended.
+    await Promise.all(Array.from({ length: lanes }, () => work().catch((error: unknown) => failures.push({ error }))));
+  });
   progress.end();
-  if (output.isJson) await output.json({ stored: done });
-  else await output.line(`${plural(done, "key")} stored`);
+  if (failures.length > 0) {
+    throw errorOf(failures, `${stored} of ${plural(records.length, "key")}`, stored > 0, context);
+  }
+  const line = `${plural(stored, "key")} stored${kept > 0 ? `, ${kept} kept` : ""}`;
+  await reportChange(context, { stored, ...(keepExisting && { kept }) }, line);
 }
 
-function* requestsOf(
-  records: readonly FileRecord[],
-  maxWrites: number,
-  keepExisting: boolean,
-): Generator<Operation[], void> {
-  let request: Operation[] = [];
+/** Names the first line that has failed. The other exit codes would promise that nothing was written. */
+function errorOf(failures: readonly Failure[], share: string, hasStored: boolean, { connection }: Context): unknown {
+  const [{ error, line } = { error: undefined }] = failures.toSorted((a, b) => (a.line ?? 0) - (b.line ?? 0));
+  const mayHaveMore = failures.some((failure) => exitCodeOf(failure.error) === exitCode.ambiguous);
+  const sentence = `${line === undefined ? "" : `Line ${line}: `}${sentenceOf(error)}`;
+  if (!hasStored && !mayHaveMore) return error instanceof RaftError ? new RaftError(error.code, sentence) : error;
+  const outcome = `${mayHaveMore ? "At least " : ""}${share} had been stored in ${connection.name}.`;
+  const code = error instanceof RaftError ? error.code : "failed";
+  return new PartlyDone(code, sentence, `${outcome} Remove the cause, and repeat the command.`);
+}
+
+function* requestsOf(records: readonly FileRecord[], maxWrites: number): Generator<FileRecord[], void> {
+  let request: FileRecord[] = [];
   let bytes = 0;
-  for (const { key, value, contentType, metadata } of records) {
-    const size = key.length + value.length;
+  for (const record of records) {
+    const size = record.key.length + record.value.length;
     if (request.length === maxWrites || (request.length > 0 && bytes + size > maxRequestBytes)) {
       yield request;
       request = [];
       bytes = 0;
     }
-    const extra = {
-      ...(contentType !== undefined && { contentType }),
-      ...(metadata !== undefined && { metadata: metadata as Json }),
-    };
-    const put = { put: { key, value, ...extra } };
-    request.push(keepExisting ? { txn: { if: [{ key, exists: false }], success: [put] } } : put);
+    request.push(record);
     bytes += size;
   }
   if (request.length > 0) yield request;
+}
+
+function operationOf({ key, value, contentType, metadata, ttlMs }: FileRecord, keepExisting: boolean): Operation {
+  const extra = {
+    ...(contentType !== undefined && { contentType }),
+    ...(metadata !== undefined && { metadata: metadata as Json }),
+    ...(typeof ttlMs === "number" && { ttlMs }),
+  };
+  const put = { put: { key, value, ...extra } };
+  return keepExisting ? { txn: { if: [{ key, exists: false }], success: [put] } } : put;
 }

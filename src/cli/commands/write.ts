@@ -15,7 +15,7 @@ import {
   spanOf,
 } from "../context.ts";
 import { CliError, exitCode, sentenceOf } from "../exit.ts";
-import { canAsk, confirm, readFile, readStdin } from "../input.ts";
+import { canAsk, confirm, readPath } from "../input.ts";
 import type { Store } from "../store.ts";
 import { plural } from "../terminal/format.ts";
 import { showElapsed } from "../terminal/progress.ts";
@@ -195,7 +195,7 @@ async function valueOf(
     throw new CliError("Give the value on the command line or with --file, not both.", exitCode.usage);
   }
   if (given !== undefined) return parse(given);
-  return file === undefined || file === "-" ? await readStdin("the value") : readFile(file);
+  return await readPath(file ?? "-", "the value");
 }
 
 function putOptionsOf(flags: PutFlags): PutOptions {

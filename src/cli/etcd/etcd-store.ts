@@ -4,6 +4,7 @@ import {
   type Change,
   type Entry,
   type Operation,
+  type OperationResult,
   type PutOptions,
   type PutResult,
   RaftError,
@@ -14,6 +15,7 @@ import {
 import { comparesOf } from "../../client/writing.ts";
 import type {
   ClusterStatus,
+  Copy,
   EntriesOptions,
   FollowOptions,
   HoldOptions,
@@ -132,8 +134,34 @@ export class EtcdStore implements Store {
     return { succeeded, results: responses.map(resultOf), revision: Number(header?.revision ?? 0) } as never;
   }
 
-  async writeMany(operations: readonly Operation[]): Promise<void> {
-    await this.txn({ success: operations });
+  async writeMany(operations: readonly Operation[]): Promise<readonly OperationResult[]> {
+    const success: Operation[] = [];
+    for (const operation of operations) success.push(await this.withLease(operation));
+    return (await this.txn({ success })).results;
+  }
+
+  /** etcd has lifetimes only by leases, in whole seconds. */
+  private async withLease(operation: Operation): Promise<Operation> {
+    if ("txn" in operation) {
+      const success = await Promise.all((operation.txn.success ?? []).map((inner) => this.withLease(inner)));
+      return { txn: { ...operation.txn, success } };
+    }
+    if (!("put" in operation)) return operation;
+    const { ttlMs, ...put } = operation.put;
+    return ttlMs === undefined ? operation : { put: { ...put, lease: (await this.grantLease(ttlMs)).id } };
+  }
+
+  async *copies(prefix: string, revision?: number): AsyncGenerator<Copy, void> {
+    const lifetimes = new Map<string | null, number | null>([[null, null]]);
+    for await (const entry of this.entries({ prefix }, { revision })) {
+      const { lease } = entry;
+      if (!lifetimes.has(lease)) {
+        // A lease that has ended has a TTL of -1, and one in its last second has none.
+        const { TTL = "1" } = await this.gateway.call<LeaseResponse>("lease/timetolive", { ID: lease });
+        lifetimes.set(lease, Math.max(0, Number(TTL)) * 1000);
+      }
+      yield { ...entry, ttlMs: lifetimes.get(lease) ?? null };
+    }
   }
 
   async *follow(span: Span, { from, previous, pastOnly, signal: outer }: FollowOptions): AsyncGenerator<Change, void> {

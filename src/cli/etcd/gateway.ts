@@ -2,6 +2,7 @@
 
 import { RaftError } from "../../client/index.ts";
 import { CliError, exitCode } from "../exit.ts";
+import { linesOf } from "../lines.ts";
 
 export interface EtcdServer {
   readonly url: string;
@@ -156,15 +157,4 @@ function refusalOf({ error, message, code }: Refusal): RaftError {
   return new RaftError(/has been compacted/.test(text) ? "compacted" : name, sentence, {
     ambiguous: /timed out/.test(text),
   });
-}
-
-async function* linesOf(response: Response): AsyncGenerator<string, void> {
-  const decoder = new TextDecoder();
-  let rest = "";
-  for await (const chunk of response.body ?? []) {
-    const lines = (rest + decoder.decode(chunk, { stream: true })).split("\n");
-    rest = lines.pop() ?? "";
-    yield* lines.filter((line) => line !== "");
-  }
-  if (rest !== "") yield rest;
 }

@@ -6,8 +6,8 @@ import { type FileChoices, type FileRecord, OpenQuestion, wrongFile } from "./re
 const blank = /(?:[^\S\n]*(?:#[^\n]*)?\n)*/y;
 /** The value is in quotes, which can span lines, or ends with its line. */
 const assignment =
-  /[^\S\n]*(?:export[^\S\n]+)?([\w.-]+)[^\S\n]*=[^\S\n]*(?:("(?:[^"\\]|\\[^])*"|'[^']*'|`[^`]*`)[^\S\n]*(?:#[^\n]*)?|([^\n]*))(?:\n|$)/y;
-const escapes: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t" };
+  /[^\S\n]*(?:export[^\S\n]+)?([\w.-]+)[^\S\n]*=[^\S\n]*(?:("(?:[^"\\]|\\[^])*"|"[^"\n]*"|'[^']*'|`[^`]*`)[^\S\n]*(?:#[^\n]*)?|([^\n]*))(?:\n|$)/y;
+const letters: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t" };
 
 export function readEnv(given: string, choices: FileChoices): FileRecord[] {
   const text = given.replaceAll(/\r\n?/g, "\n");
@@ -23,7 +23,7 @@ export function readEnv(given: string, choices: FileChoices): FileRecord[] {
     const match = assignment.exec(text);
     if (match === null) throw wrongFile(line, "This is no NAME=value.", "A value of several lines must be in quotes.");
     const [all, name = "", quoted, plain = ""] = match;
-    const value = quoted === undefined ? plainValue(plain, line, choices) : unquote(quoted);
+    const value = quoted === undefined ? plainValue(plain, line, choices) : unquote(quoted, line, choices);
     records.push({ key: toBytes(name), value: toBytes(value), line });
     line += countLines(all);
     at += all.length;
@@ -34,13 +34,30 @@ function countLines(text: string): number {
   return text.split("\n").length - 1;
 }
 
-function unquote(quoted: string): string {
-  const inner = quoted.slice(1, -1);
-  if (!quoted.startsWith('"')) return inner;
-  return inner.replaceAll(/\\([^])/g, (all, character: string) => {
-    if (character === '"' || character === "\\") return character;
-    return escapes[character] ?? all;
-  });
+/**
+ * In double quotes, dotenv for Node.js expands only line ends. Readers in Python, PHP and Go also expand `\t`, `\\` and
+ * `\"`. The author of a Windows path means none of them.
+ */
+function unquote(quoted: string, line: number, { escapes }: FileChoices): string {
+  const keep = quoted.slice(1, -1);
+  if (!quoted.startsWith('"')) return keep;
+  const expand = keep.replaceAll(/\\([nrt"\\])/g, (_, character: string) => letters[character] ?? character);
+  const lines = keep.replaceAll(/\\([nr])/g, (_, character: string) => letters[character] ?? character);
+  const readings = { keep, lines, expand };
+  if (escapes !== undefined) return readings[escapes];
+  const mayBePath = /\\[^nr]|(?:^|[\s;=])(?:[a-z]:|\.\.?|%\w+%)\\/i.test(keep);
+  if (expand === lines && (lines === keep || !mayBePath)) return lines;
+  const options = [
+    { value: "keep", label: "no, each backslash is a character of the value" },
+    { value: "lines", label: String.raw`only \n and \r, which are line ends` },
+    { value: "expand", label: String.raw`yes: \n, \r, \t, \\ and \"` },
+  ];
+  throw new OpenQuestion(
+    "escapes",
+    `Line ${line}: Do the backslashes in ${quoted} begin escapes?`,
+    options,
+    String.raw`Put the value in single quotes, or choose with --escapes: keep (none), lines (\n and \r) or expand (also \t, \\ and \").`,
+  );
 }
 
 /** Docker keeps what stands behind a `#`, and dotenv takes it for a comment. */

@@ -3,10 +3,10 @@
 import { textOf, toBytes } from "../bytes.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { checkJson, isJson, type JsonPart, splitJson, splitValues } from "./json-parts.ts";
-import { type FileChoices, type FileRecord, OpenQuestion, parseMetadata, wrongFile } from "./record.ts";
+import { type FileChoices, type FileRecord, OpenQuestion, parseMetadata, parseTtl, wrongFile } from "./record.ts";
 
 /** The fields of an item in the HTTP API's JSON. */
-const itemFields = new Set(["key", "key_encoding", "value", "encoding", "content_type", "metadata"]);
+const itemFields = new Set(["key", "key_encoding", "value", "encoding", "content_type", "metadata", "ttl_ms"]);
 /** What the store sets itself. */
 const storeFields = new Set([
   "value_bytes",
@@ -15,7 +15,6 @@ const storeFields = new Set([
   "version",
   "lease",
   "revision",
-  "ttl_ms",
   "updated_at",
   "updated_by",
 ]);
@@ -48,7 +47,11 @@ function readWhole(text: string, choices: FileChoices): FileRecord[] {
   // What `raftctl get --json` and a page of the HTTP API have around the items.
   const items = parts.find(({ name }) => name === "items");
   const isPage = items !== undefined && parts.every(({ name }) => ["items", "cursor", "revision"].includes(name));
-  if (isPage) return readWhole(items.json, choices);
+  if (isPage) {
+    const hasMore = parts.some(({ name, json }) => name === "cursor" && json !== "null");
+    if (hasMore) choices.warn?.("The file is one page of a longer list: it has a cursor, and lacks the keys after it.");
+    return readWhole(items.json, choices);
+  }
   const names = new Set(parts.map(({ name }) => name));
   if (names.has("header") && names.has("kvs")) throw dumpRefused("output of etcdctl");
   if (parts.length > 0 && parts.every(({ json }) => isBulkValue(json)) && choices.isFormatNamed !== true) {
@@ -61,6 +64,12 @@ function readWhole(text: string, choices: FileChoices): FileRecord[] {
       "The object can be one entry, or a key and a value for each of its members.",
       exitCode.usage,
       hint,
+    );
+  }
+  if ([choices.key, choices.value, choices.rows].some((choice) => choice !== undefined)) {
+    throw new CliError(
+      "Each member of this object is a key, so --key, --value and --rows have no use.",
+      exitCode.usage,
     );
   }
   return parts.map(({ name, json, line }) => ({ key: encode(name, line), value: valueOf(json, line), line }));
@@ -106,7 +115,9 @@ function itemOf({ json, line }: JsonPart, choices: FileChoices): FileRecord | []
     return { key: valueOf(key.json, line), value: encode(row, line), line };
   }
   const value = find(others, choices.value ?? "value", "value", line);
-  return { key: valueOf(key.json, line), value: valueOf(value.json, line), line };
+  const ttl = others.find((field) => field !== value && field.name === "ttl_ms" && field.json !== "null");
+  const lifetime = ttl !== undefined && { ttlMs: parseTtl(ttl.json, line) };
+  return { key: valueOf(key.json, line), value: valueOf(value.json, line), ...lifetime, line };
 }
 
 /** Fields that only dumps of a store have. Their values are encoded, or have lifetimes. */
@@ -156,11 +167,13 @@ function storedItem(fields: readonly JsonPart[], line: number): FileRecord {
   };
   const contentType = item.get("content_type");
   const metadata = item.get("metadata");
+  const [ttl = "null", lease = "null"] = [item.get("ttl_ms"), item.get("lease")];
   return {
     key: read("key", "key_encoding"),
     value: read("value", "encoding"),
     ...(contentType !== undefined && { contentType: JSON.parse(contentType) as string }),
     ...(metadata !== undefined && metadata !== "null" && { metadata: parseMetadata(metadata, line) }),
+    ...(ttl === "null" ? lease !== "null" && { ttlMs: null } : { ttlMs: parseTtl(ttl, line) }),
     line,
   };
 }

@@ -22,10 +22,10 @@ const extensions: Readonly<Record<string, Format>> = {
   ".env": "env",
 };
 
-/** The format that a file's name stands for, such as `.env.local`. */
+/** The format that a file's name stands for, such as `.env.local` or Wrangler's `.dev.vars`. */
 export function formatOf(path: string): Format | undefined {
   const name = path.split(/[/\\]/).at(-1) ?? "";
-  return /^\.env(?:\.|$)/.test(name) ? "env" : extensions[extname(name).toLowerCase()];
+  return /^\.(?:env|dev\.vars)(?:\.|$)/.test(name) ? "env" : extensions[extname(name).toLowerCase()];
 }
 
 export function readRecords(bytes: Uint8Array, format: Format, choices: FileChoices): FileRecord[] {

@@ -7,6 +7,8 @@ export interface FileRecord {
   readonly value: Uint8Array;
   readonly contentType?: string;
   readonly metadata?: unknown;
+  /** How long the key lives. 0 if its lifetime has ended. Null if it has a lease whose end the file does not have. */
+  readonly ttlMs?: number | null;
   /** Where it begins, counted from 1. */
   readonly line: number;
 }
@@ -15,6 +17,8 @@ export interface FileRecord {
 export interface FileChoices {
   /** The name of a file says less about its format than the user. */
   readonly isFormatNamed?: boolean;
+  /** Gets what is suspicious in the file, but has only one reading. */
+  readonly warn?: (sentence: string) => void;
   /** Names or, without a header, numbers of columns. */
   readonly key?: string | undefined;
   readonly value?: string | undefined;
@@ -23,11 +27,13 @@ export interface FileChoices {
   readonly header?: boolean | undefined;
   readonly encoding?: string | undefined;
   readonly comments?: "keep" | "strip" | undefined;
+  readonly escapes?: "expand" | "keep" | "lines" | undefined;
+  readonly repeatedHeader?: "skip" | "keep" | undefined;
   readonly keyBlanks?: "keep" | "strip" | undefined;
   readonly skipWithoutKey?: boolean | undefined;
 }
 
-type Choice = Exclude<keyof FileChoices, "isFormatNamed">;
+type Choice = Exclude<keyof FileChoices, "isFormatNamed" | "warn">;
 
 /**
  * A file has more than one reading. A person at a terminal chooses one of the options; otherwise the message names the
@@ -57,6 +63,14 @@ export function parseMetadata(json: string, line: number): unknown {
   if (!hasRoundedNumber(metadata)) return metadata;
   const hint = "`raftctl restore` keeps its digits, if each entry is on a line of its own.";
   throw wrongFile(line, "The metadata has a number beyond 2^53.", hint);
+}
+
+/** The longest lifetime that the store takes. */
+const maxTtlMs = 9e12;
+
+export function parseTtl(text: string, line: number): number {
+  if (/^\d+$/.test(text) && Number(text) <= maxTtlMs) return Number(text);
+  throw wrongFile(line, `ttl_ms must be a whole number from 0 to ${maxTtlMs}, not ${text}.`);
 }
 
 /** Whether a parsed value has an integer that JavaScript may have rounded. */

@@ -2,12 +2,14 @@
 
 import { textOf, toBytes } from "../bytes.ts";
 import { CliError, exitCode } from "../exit.ts";
-import { type FileChoices, type FileRecord, OpenQuestion, parseMetadata, wrongFile } from "./record.ts";
+import { type FileChoices, type FileRecord, OpenQuestion, parseMetadata, parseTtl, wrongFile } from "./record.ts";
 import { readCell } from "./safe-cell.ts";
 import { parseTable, type Row, type Table } from "./table-rows.ts";
 
 /** The header that `raftctl export` writes. A file with it means the same bytes. */
-export const exportHeader = ["key", "value", "key_encoding", "encoding", "content_type", "metadata"] as const;
+export const exportHeader = ["key", "value", "key_encoding", "encoding", "content_type", "metadata", "ttl_ms"] as const;
+/** Earlier versions wrote no lifetimes. */
+const olderHeader = exportHeader.slice(0, -1);
 
 const separators = [",", ";", "\t", "|"];
 const separatorNames: Readonly<Record<string, string>> = { "\t": "tab" };
@@ -27,7 +29,38 @@ export function readTable(text: string, choices: FileChoices): FileRecord[] {
   if (error !== undefined) throw error;
   const columns = choices.header === false ? { ...reading.columns, names: numbersOf(rows) } : reading.columns;
   const records = rows.slice(reading.first).filter(({ cells }) => cells.some((cell) => cell.trim() !== ""));
-  return records.flatMap((row) => recordOf(row, columns, choices));
+  const data = choices.header === false ? records : records.filter((row) => !isSkippedHeader(row, columns, choices));
+  const found = data.flatMap((row) => recordOf(row, columns, choices));
+  if (!columns.isExport) warnOfNotes(found, choices);
+  return found;
+}
+
+/** Files that were joined have the header of each. */
+function isSkippedHeader({ cells, line }: Row, { names }: Columns, { repeatedHeader }: FileChoices): boolean {
+  const isSame = (name: string, position: number): boolean =>
+    (cells[position] ?? "").trim().toLowerCase() === name.toLowerCase();
+  if (repeatedHeader === "keep" || !names.every(isSame)) return false;
+  if (repeatedHeader === "skip") return true;
+  throw new OpenQuestion(
+    "repeatedHeader",
+    `Line ${line}: Does this row repeat the header?`,
+    [
+      { value: "skip", label: "yes, leave out such rows" },
+      { value: "keep", label: "no, it has a key and a value" },
+    ],
+    "Choose with --repeated-header skip or --repeated-header keep.",
+  );
+}
+
+/** People write comments between the rows, and a sum below them. */
+function warnOfNotes(records: readonly FileRecord[], { warn }: FileChoices): void {
+  const comment = records.find(({ key }) => /^(?:#|\/\/)/.test(textOf(key) ?? ""));
+  const sum = records
+    .slice(-3)
+    .find(({ key }) => /^(?:(?:grand |sub)?totals?|sum(?:me)?|gesamt)\b/i.test(textOf(key) ?? ""));
+  for (const { line, key } of [comment, sum].filter((record) => record !== undefined)) {
+    warn?.(`Line ${line}: ${JSON.stringify(textOf(key))} becomes a key, although it looks like a comment or a sum.`);
+  }
 }
 
 /** The columns that hold what is stored. `others` become one JSON object a row. */
@@ -70,7 +103,7 @@ function titled(tables: readonly Table[], choices: FileChoices): Reading {
 
 function columnsOf({ cells, line }: Row, choices: FileChoices, keyName: string): Columns {
   const names = cells.map((cell) => cell.trim());
-  const isExport = exportHeader.every((name, position) => names[position] === name);
+  const isExport = olderHeader.every((name, position) => names[position] === name);
   const key = findColumn(cells, keyName);
   const repeated = names.find((name, position) => name !== "" && names.indexOf(name) !== position);
   const used = choices.rows === true ? names : [keyName, choices.value ?? "value"];
@@ -177,7 +210,7 @@ function recordOf({ cells, line }: Row, columns: Columns, choices: FileChoices):
   if (cells.length <= missing && names.length > 1) {
     throw wrongFile(line, "The row ends before its value.", "If the value is empty, write the separators before it.");
   }
-  if (isExport) return [exportedRecord(cells, line)];
+  if (isExport) return [exportedRecord(cells, names, line)];
   const content = value === null ? rowJson(cells, names, key) : (cells[value] ?? "");
   return [{ key: toBytes(name), value: toBytes(content), line }];
 }
@@ -205,8 +238,9 @@ function rowJson(cells: readonly string[], names: readonly string[], key: number
   return JSON.stringify(Object.fromEntries(fields));
 }
 
-function exportedRecord(cells: readonly string[], line: number): FileRecord {
+function exportedRecord(cells: readonly string[], names: readonly string[], line: number): FileRecord {
   const [key = "", value = "", keyEncoding = "", encoding = "", contentType = "", metadata = ""] = cells;
+  const ttl = cells[names.indexOf("ttl_ms")]?.trim() ?? "";
   const read = (cell: string, name: string): Uint8Array => {
     try {
       const bytes = readCell(cell, name);
@@ -223,6 +257,7 @@ function exportedRecord(cells: readonly string[], line: number): FileRecord {
       contentType: textOf(read(contentType, contentType.startsWith('"') ? "json" : "")) ?? "",
     }),
     ...(metadata !== "" && { metadata: parseMetadata(metadata, line) }),
+    ...(ttl !== "" && { ttlMs: parseTtl(ttl, line) }),
     line,
   };
 }

@@ -1,0 +1,155 @@
+/** Reads and writes paths as `cp` does: pipes and devices, through links, and with the mode that a file has. */
+
+import { randomBytes } from "node:crypto";
+import * as fs from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { pipeline } from "node:stream/promises";
+import { CliError, exitCode } from "../exit.ts";
+
+type Chunks = AsyncIterable<Uint8Array | string>;
+
+const privateMode = 0o600;
+const descriptors = { input: 0, output: 1 } as const;
+
+/** Whether a path is `-`, or another name of a standard stream, such as `/dev/stdout`. */
+export function isStandard(path: string, stream: keyof typeof descriptors): boolean {
+  if (path === "-") return true;
+  if (!namesDescriptor(path)) return false;
+  const [named, open] = [statOf(path), fs.fstatSync(descriptors[stream])];
+  return named?.dev === open.dev && named.ino === open.ino;
+}
+
+function namesDescriptor(path: string): boolean {
+  return /^\/(?:dev\/(?:std\w+|fd\/\d+)|proc\/\w+\/fd\/\d+)$/.test(path);
+}
+
+function statOf(path: string): fs.Stats | undefined {
+  try {
+    return fs.statSync(path, { throwIfNoEntry: false });
+  } catch (error) {
+    throw unusable(path, error);
+  }
+}
+
+/**
+ * Writes the chunks to a path. A file keeps its earlier content until all of them are there.
+ *
+ * @param mode of a new file, less the umask
+ */
+export async function writePath(path: string, chunks: Chunks, mode = 0o666): Promise<void> {
+  try {
+    if (isStandard(path, "output")) await pipeline(chunks, process.stdout, { end: false });
+    else await writeNamed(path, chunks, mode);
+  } catch (error) {
+    const { syscall, message } = error as NodeJS.ErrnoException;
+    if (syscall === undefined) throw error;
+    throw new CliError(`${path} cannot be written: ${message}`, exitCode.output);
+  }
+}
+
+async function writeNamed(path: string, chunks: Chunks, mode: number): Promise<void> {
+  const present = writable(path);
+  if (present !== undefined && !present.isFile()) {
+    await pipeline(chunks, fs.createWriteStream(path));
+    return;
+  }
+  // A new file in its place would not be the one that other names and open descriptors lead to.
+  const isShared = present !== undefined && (present.nlink > 1 || namesDescriptor(path));
+  const target = present === undefined || isShared ? path : fs.realpathSync(path);
+  const isBeside =
+    !isShared && (present === undefined || succeeds(() => fs.accessSync(dirname(target), fs.constants.W_OK)));
+  await withDraft(isBeside ? dirname(target) : tmpdir(), async (draft) => {
+    const options = { flags: "wx", mode: present === undefined ? mode : privateMode, flush: true };
+    await pipeline(chunks, fs.createWriteStream(draft, options));
+    if (isBeside && replaces(draft, target, present)) return;
+    await pipeline(fs.createReadStream(draft), fs.createWriteStream(target, { flush: true }));
+  });
+}
+
+/** Returns what is at the path. Throws if `cp` would not write there. */
+function writable(path: string): fs.Stats | undefined {
+  if (path === "") throw new CliError("The name of the file is empty.", exitCode.usage);
+  const present = statOf(path);
+  if (present?.isDirectory() === true || path.endsWith("/")) throw isFolder(path);
+  if (present === undefined && fs.lstatSync(path, { throwIfNoEntry: false }) !== undefined) {
+    throw new CliError(`${path} is a link to a file that does not exist.`, exitCode.usage);
+  }
+  try {
+    fs.accessSync(present === undefined ? dirname(path) : path, fs.constants.W_OK);
+  } catch (error) {
+    throw unusable(path, error);
+  }
+  return present;
+}
+
+/** False if the draft cannot take the owner or the place of the file, which may be a mount point. */
+function replaces(draft: string, target: string, present: fs.Stats | undefined): boolean {
+  return succeeds(() => {
+    if (present !== undefined) {
+      fs.chownSync(draft, present.uid, present.gid);
+      fs.chmodSync(draft, present.mode & 0o7777);
+    }
+    fs.renameSync(draft, target);
+  });
+}
+
+function succeeds(action: () => void): boolean {
+  try {
+    action();
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** Runs `action` with a file that has what `path` has, and can be read more than once. A pipe is copied for that. */
+export async function withFile<Result>(path: string, action: (path: string) => Promise<Result>): Promise<Result> {
+  const isInput = isStandard(path, "input");
+  if (!isInput && readable(path).isFile() && !namesDescriptor(path)) return await action(path);
+  return await withDraft(tmpdir(), async (draft) => {
+    const source = isInput ? process.stdin : fs.createReadStream(path);
+    await pipeline(source, fs.createWriteStream(draft, { flags: "wx", mode: privateMode }));
+    return await action(draft);
+  });
+}
+
+export function readable(path: string): fs.Stats {
+  const present = statOf(path);
+  if (present === undefined) throw new CliError(`There is no file ${path}.`, exitCode.usage);
+  if (present.isDirectory()) throw isFolder(path);
+  try {
+    fs.accessSync(path, fs.constants.R_OK);
+  } catch (error) {
+    throw unusable(path, error);
+  }
+  return present;
+}
+
+/** Runs `action` with an unused name, whose file is deleted afterwards, also if a signal ends the process. */
+async function withDraft<Result>(folder: string, action: (draft: string) => Promise<Result>): Promise<Result> {
+  const draft = join(folder, `.raftctl-${randomBytes(8).toString("hex")}.part`);
+  const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+  const remove = (): void => fs.rmSync(draft, { force: true });
+  const exit = (signal: (typeof signals)[number]): void => {
+    remove();
+    // An exit would wait for a read of a pipe, which may never return.
+    for (const one of signals) process.off(one, exit);
+    process.kill(process.pid, signal);
+  };
+  for (const signal of signals) process.on(signal, exit);
+  try {
+    return await action(draft);
+  } finally {
+    for (const signal of signals) process.off(signal, exit);
+    remove();
+  }
+}
+
+function isFolder(path: string): CliError {
+  return new CliError(`${path} is a folder.`, exitCode.usage, "Name a file.");
+}
+
+function unusable(path: string, error: unknown): CliError {
+  return new CliError(`${path} cannot be used: ${(error as Error).message}`, exitCode.usage);
+}
