@@ -16,7 +16,7 @@ import {
 } from "../protocol/calls.ts";
 import { parseJson } from "../protocol/json.ts";
 import { readBody, requestParts, ShortBodyReaders } from "../protocol/short-body.ts";
-import type { memberRecord } from "../protocol/membership.ts";
+import type { DeletedRefusal, memberRecord } from "../protocol/membership.ts";
 import { type Position, readPosition } from "./position.ts";
 import type { KeepAlive } from "./target.ts";
 
@@ -157,7 +157,9 @@ export function readAnswer(status: number, headers: Headers, body: Uint8Array): 
   if (typeof refusal?.code !== "string") return { kind: "unreachable", reason: "unreachable" };
   // A refusal may have taken effect unless it says otherwise.
   const { code, message = "", ambiguous = true, members = [] } = refusal;
-  return { kind: "refusal", refusal: { code, message, ambiguous, members }, position };
+  const { epoch } = refusal as Partial<DeletedRefusal>;
+  const deleted = code === "deleted" && typeof epoch === "number" && { epoch };
+  return { kind: "refusal", refusal: { code, message, ambiguous, members, ...deleted }, position };
 }
 
 /** Interprets an error that a stub has thrown. */

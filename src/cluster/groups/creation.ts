@@ -79,7 +79,7 @@ const founderMs = 3000;
  *
  * @param awaitsAll whether to wait for every founder, so that the group tolerates a fault from its first write
  */
-async function foundGroup(
+export async function foundGroup(
   cluster: ClusterClient,
   timed: () => Target,
   request: FoundRequest & { readonly founding: Founding },

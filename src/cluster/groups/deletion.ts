@@ -74,7 +74,7 @@ async function finish(
 }
 
 /** Finds the present members, former ones, and the nodes on which the group would begin again. */
-async function findNodes(
+export async function findNodes(
   cluster: ClusterClient,
   target: Target,
 ): Promise<Required<DeletedGroup> & { readonly nodes: readonly string[] }> {

@@ -1,0 +1,88 @@
+/** Restarts a group from one survivor after the permanent loss of the majority. */
+
+import { internalPath, type NodeStatus } from "../protocol/calls.ts";
+import { parseJson } from "../protocol/json.ts";
+import { type RecoverAnswer, recoveryConfirmation, type RecoverRequest } from "../protocol/membership.ts";
+import type { ClusterClient, NodeAnswer } from "./cluster-client.ts";
+import { ApiError, isMembershipRefusal, notUnderstood, sentenceOf } from "./errors.ts";
+import { reportGroup } from "./node-status.ts";
+import type { Target } from "./target.ts";
+
+/** How long a majority has to respond. An election around the world is shorter. */
+const maxProofMs = 12_000;
+
+export interface Recovery {
+  /** The survivor. */
+  readonly node: string;
+  /** Whether to go on although another node has a newer log. */
+  readonly force: boolean;
+  /** Any query of the group's state machine. */
+  readonly probe: Uint8Array;
+}
+
+/** Throws an `ApiError` if a majority responds. */
+export async function recoverGroup(
+  cluster: ClusterClient,
+  target: Target,
+  { node, force, probe }: Recovery,
+): Promise<Partial<RecoverAnswer> & Pick<NodeAnswer, "position">> {
+  const isAlive = await hasMajority(cluster, target, probe);
+  const { nodes } = await reportGroup(cluster, target);
+  const statuses = nodes.flatMap(({ report }) => ("status" in report ? [report.status] : []));
+  const survivor = statuses.find(({ id }) => id === node);
+  // The response to an earlier request may have been lost: in that case the node repeats it.
+  if (isAlive && !isRecoveredAlone(survivor)) {
+    throw new ApiError(
+      "group_alive",
+      "A majority of this group responds, so there is nothing to recover. Change its members instead.",
+    );
+  }
+  if (survivor === undefined) throw new ApiError("node_unreachable", `${node} does not respond, or is not a member.`);
+  if (!force) checkNewest(survivor, statuses);
+  const request: RecoverRequest = { node, confirm: recoveryConfirmation, groupId: survivor.groupId };
+  const attempt = await cluster.askNode(target, node, internalPath.recover, request);
+  if (attempt.kind === "refusal") {
+    const { code, message } = attempt.refusal;
+    throw new ApiError(isMembershipRefusal(code) ? code : "unavailable", sentenceOf(message));
+  }
+  if (attempt.kind !== "answer") throw new ApiError("node_unreachable", `${node} did not respond in time.`);
+  const answer = (parseJson(attempt.body) ?? {}) as Partial<RecoverAnswer>;
+  if (answer.groupId === undefined) throw notUnderstood({ position: attempt.position });
+  return { ...answer, position: attempt.position };
+}
+
+/** Whether the group serves a linearizable read. */
+async function hasMajority(cluster: ClusterClient, target: Target, query: Uint8Array): Promise<boolean> {
+  const timeoutMs = Math.min(target.timeoutMs / 2, maxProofMs);
+  try {
+    await cluster.query({ ...target, timeoutMs }, query);
+    return true;
+  } catch (error) {
+    // Other errors, such as `overloaded`, come from a group that is alive.
+    if (error instanceof ApiError && signsOfLoss.has(error.code)) return false;
+    throw error;
+  }
+}
+
+const signsOfLoss: ReadonlySet<string> = new Set(["no_leader", "timeout", "unavailable"]);
+
+function isRecoveredAlone(survivor: NodeStatus | undefined): boolean {
+  return survivor?.standing === "member" && survivor.generation > 0 && survivor.members.length === 1;
+}
+
+function checkNewest(survivor: NodeStatus, statuses: readonly NodeStatus[]): void {
+  if (survivor.divergence?.state === "rebuilding") {
+    const message = `The state of ${survivor.id} differs from the former majority's. Recover another node, or use force=true.`;
+    throw new ApiError("newer_survivor", message);
+  }
+  const newer = statuses.filter((other) => isNewer(other, survivor)).map(({ id }) => id);
+  if (newer.length === 0) return;
+  throw new ApiError("newer_survivor", `${newer.join(", ")} has a newer log. Recover that node, or use force=true.`);
+}
+
+/** A later generation is newer. Within one, the log is compared as in elections (Raft paper, section 5.4.1). */
+function isNewer({ log: one, standing, generation }: NodeStatus, { log: other, ...survivor }: NodeStatus): boolean {
+  if (standing !== "member") return false;
+  if (generation !== survivor.generation) return generation > survivor.generation;
+  return one.lastTerm > other.lastTerm || (one.lastTerm === other.lastTerm && one.lastIndex > other.lastIndex);
+}
