@@ -45,6 +45,7 @@ export type {
   QueueEffect,
   ServiceEffect,
 } from "./replicated/effect.ts";
+export type { ObjectAdmin, ObjectNode, ObjectStatus } from "./replicated/admin.ts";
 export { hasMoved, moveTables } from "./replicated/move.ts";
 export { type Replica, type ReplicaOptions, type Replicas, replicas } from "./replicated/replicas.ts";
 export type { ConnectOptions } from "./replicated/connect.ts";

@@ -91,9 +91,8 @@ export interface StateMachine {
    * The names of the tables that hold all of its state. A node that is too far behind for the log receives a snapshot
    * of their rows from the leader, which continues to apply commands meanwhile. The node replaces its rows in one
    * transaction, and then creates a new state machine over them. Snapshots need nothing else from a state machine.
-   * Every table needs a primary key without nulls, and integers below 2^53. A unique key must compare plain columns
-   * byte by byte. A row may take 2 MB. The node rebuilds indexes that were made with `CREATE INDEX`. Foreign keys,
-   * triggers and views on these tables are not supported.
+   * Values and rowids arrive exactly. A row may take 2 MB. The node rebuilds indexes that were made with `CREATE INDEX`.
+   * Foreign keys, triggers and views on these tables are not supported.
    */
   readonly tables: readonly string[];
 

@@ -1,4 +1,4 @@
-/** Replicates the calls of an ordinary class: the leader runs the methods, and every node repeats what they have changed. */
+/** Replicates the calls of a class: the leader runs the methods, and every node repeats what they have changed. */
 
 import { equalBytes } from "../bytes/compare.ts";
 import { MalformedError } from "../bytes/reader.ts";
@@ -39,6 +39,7 @@ import { RowCapture } from "./row-capture.ts";
 import { Schedules } from "./schedules.ts";
 import { MustAwait, Runner, type Steps, undone } from "./steps.ts";
 import { StoredValues } from "./stored-values.ts";
+import { exportMethod, exportRanges, type ExportRequest } from "./table-export.ts";
 
 /** The numbers of the parts in commands, which never change. */
 export const partNumbers = { schedules: 0, effects: 1, presence: 2 } as const;
@@ -171,6 +172,9 @@ export class ClassMachine implements StateMachine {
     const call = decodeCall(query);
     if (call === undefined) return encodeResult({ kind: "threw", error: unknownCall() }, "");
     const { method, args } = call;
+    if (method === exportMethod) {
+      return encodeResult({ kind: "returned", value: exportRanges(this.sql, args[0] as ExportRequest) }, method);
+    }
     if (!this.object.isRead(method)) return encodeResult({ kind: "notARead" }, method);
     const result = this.state.isBehind || this.object.mistake() !== null ? null : this.read(method, args);
     return result ?? encodeResult({ kind: "notARead", needsLog: true }, method);

@@ -1,6 +1,7 @@
 /** Keeps what a constructor does to set up its tables, which a replicated object does once, with its first call. */
 
 import type { Sql } from "../state-machine.ts";
+import type { Scope } from "./replicated-class.ts";
 import { readStatements } from "./statement.ts";
 
 export class ConstructorSetup {
@@ -31,14 +32,17 @@ export class ConstructorSetup {
   }
 
   /** Throws an error if they fill fields of the object, which would be empty on the next node and after a restart. */
-  async runCallbacks(object: object): Promise<void> {
+  async runCallbacks(object: object, { sql, parts }: Scope): Promise<void> {
     const before = new Map(Object.entries(object));
     for (const callback of this.callbacks) await callback();
     const [field] = Object.entries(object).find(([name, value]) => !Object.is(value, before.get(name))) ?? [];
-    if (field === undefined) return;
+    // Private fields can't be seen. Callbacks that leave the storage empty were there to fill some.
+    const isEmpty =
+      sql.exec("SELECT 1 FROM sqlite_schema LIMIT 1").toArray().length + parts.values.list({ limit: 1 }).length === 0;
+    if (field === undefined && !isEmpty) return;
     throw new TypeError(
-      `The constructor's blockConcurrencyWhile() sets the field ${field}, but it runs once and on one node. ` +
-        "Read the value from the storage in each method.",
+      `The constructor's blockConcurrencyWhile() ${field === undefined ? "stores nothing" : `sets the field ${field}`}, but it runs ` +
+        "once and on one node. Read values from the storage in the methods that need them.",
     );
   }
 }

@@ -11,12 +11,22 @@ const standIns = new WeakMap<object, () => unknown>();
 let current: DeferredCall[] | null = null;
 
 /**
- * Replaces the bindings among the properties of these objects with stand-ins, whose calls go to the list. Returns the function that
+ * Replaces the bindings among the properties of two objects with stand-ins, whose calls go to the list. Returns the function that
  * puts them back.
  */
-export function deferCalls(list: DeferredCall[], env: object, holders: readonly object[]): () => void {
+export function deferCalls(list: DeferredCall[], env: object, holder: object): () => void {
+  const restore = replaceBindings(env, holder);
+  current = list;
+  return () => {
+    current = null;
+    restore();
+  };
+}
+
+/** The same without a list. Stand-ins pass on their calls at once while no method runs. */
+export function replaceBindings(env: object, holder: object): () => void {
   const bindings = new Set(Object.values(env).filter(isBinding));
-  const undo = [env, ...holders].flatMap((owner) =>
+  const undo = [env, holder].flatMap((owner) =>
     Object.entries(owner).flatMap(([name, value]: [string, unknown]) => {
       if (!bindings.has(value) && !isStub(value)) return [];
       const replacement = standIn(() => value, value);
@@ -24,9 +34,7 @@ export function deferCalls(list: DeferredCall[], env: object, holders: readonly 
       return () => Reflect.get(owner, name) === replacement && Reflect.set(owner, name, value);
     }),
   );
-  current = list;
   return () => {
-    current = null;
     for (const restore of undo) restore();
   };
 }
@@ -73,7 +81,11 @@ function standIn(valueOf: () => unknown, known?: unknown): unknown {
           return Reflect.apply(member() as () => unknown, valueOf(), given);
         };
         return (...args: readonly unknown[]) => {
-          if (current === null || (known !== undefined && pure.has(name))) return call(args);
+          if (current === null || (known !== undefined && pure.has(name))) {
+            const made = call(args);
+            // A class can keep a stub, and call it in a method.
+            return isStub(made) ? standIn(() => made, made) : made;
+          }
           let result: unknown;
           current.push(() => void (result = call(args)));
           return standIn(() => result);

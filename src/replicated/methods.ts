@@ -128,12 +128,9 @@ export class Methods {
 
   /** What can't be encoded counts as an error of the method, which then has no effect. */
   private *call(invocation: Invocation): Steps<Uint8Array> {
-    const { object, recorder, capture, sql } = this.host;
+    const { object, recorder } = this.host;
     const { method, command } = invocation;
-    const code: Code | undefined =
-      method === importMethod
-        ? { run: (page) => importPage(recorder.watch(sql), capture, page as TablePage), isAsync: false }
-        : object.methodOf(method);
+    const code = method === importMethod && command !== undefined ? this.importing(command) : object.methodOf(method);
     if (code === undefined) throw new TypeError(`There is no method ${method}() that can be called from elsewhere.`);
     const { bytes } = recorder;
     const value = yield* this.invoke(code, invocation, command === undefined ? "nothing" : "rows");
@@ -143,6 +140,14 @@ export class Methods {
     const result = encodeResult({ kind: "returned", value }, method);
     if (result.length <= maxResultBytes) return result;
     throw new RangeError(`${method}() returned more than ${maxResultBytes} bytes.`);
+  }
+
+  private importing(command: CommandContext): Code {
+    const { recorder, capture, sql } = this.host;
+    const run = (...pages: readonly unknown[]): void => {
+      for (const page of pages) importPage(recorder.watch(sql), capture, page as TablePage, command);
+    };
+    return { run, isAsync: false };
   }
 
   private *invoke(

@@ -2,6 +2,7 @@
 
 import { env as workerEnvironment, waitUntil } from "cloudflare:workers";
 import { groupTarget, type Target } from "../cluster/target.ts";
+import { adminOf, type ObjectAdmin } from "./admin.ts";
 import { type CallResult, callIdBytes } from "./call-codec.ts";
 import { type ConnectOptions, connectTo } from "./connect.ts";
 import { afterCall, real } from "./deferred-calls.ts";
@@ -16,6 +17,8 @@ import { unlessBroken } from "./start-failure.ts";
 export type Replica<Class> = ReplicaMethods<Class> & ReplicaConnections;
 
 export interface ReplicaConnections {
+  /** Operates the object as a whole. The name is one that the methods of a class are unlikely to have. */
+  readonly $admin: ObjectAdmin;
   /**
    * Connects a client to the nearest copy of the object. The client opens the connection with `durable-raft/live`. Return the
    * response as it is: to other requests than those for a WebSocket, it is that module for pages without a bundler.
@@ -94,6 +97,9 @@ export function replicaOf<Class extends Replicated>(
     return await write(target, { method, args, id, keptMs });
   };
   const connections: ReplicaConnections = {
+    get $admin() {
+      return adminOf(using);
+    },
     connect: (request, options) => using((target) => connectTo(target, request, options)),
     fetch: (request) => using((target) => forward(target, request)),
   };

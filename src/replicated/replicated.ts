@@ -1,4 +1,4 @@
-/** The base of ordinary classes whose objects are replicated. */
+/** The base of classes whose objects are replicated. */
 
 import { DurableObject } from "cloudflare:workers";
 import type { Env } from "../env.ts";
@@ -8,7 +8,7 @@ import { ClassMachine } from "./class-machine.ts";
 import { ClassObject } from "./class-object.ts";
 import { classStorage } from "./class-storage.ts";
 import { ConstructorSetup } from "./constructor-setup.ts";
-import { deferCalls } from "./deferred-calls.ts";
+import { deferCalls, real, replaceBindings } from "./deferred-calls.ts";
 import { checksMethods, circumstances, nodeEnvironment } from "./deployment.ts";
 import type { Effect } from "./effect.ts";
 import { effectHost } from "./effect-host.ts";
@@ -82,8 +82,16 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     );
     this.#storage = own.storage;
     this.#takeEvents(own);
-    void Promise.resolve().then(() => (this.#isBuilt = true));
-    this.#nodeEnv = nodeEnvironment(ctx.id, env as object);
+    this.#nodeEnv = nodeEnvironment(
+      ctx.id,
+      Object.fromEntries(Object.entries(env as object).map(([name, value]) => [name, real(value)])),
+    );
+    // The constructor of the class can keep bindings where no call finds them.
+    const restoreBindings = replaceBindings(env as object, {});
+    void Promise.resolve().then(() => {
+      restoreBindings();
+      this.#isBuilt = true;
+    });
     this.#node = new ClassObject(ctx, this.#nodeEnv, own, (sql) => {
       createImports(sql);
       return new ClassMachine(sql, this.#asReplicatedClass());
@@ -98,7 +106,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
    * to `blockConcurrencyWhile`, such as a migrator.
    */
   protected onCreate(): unknown {
-    return this.#setup.awaits ? this.#setup.runCallbacks(this) : undefined;
+    return this.#setup.awaits ? this.#setup.runCallbacks(this, this.#present()) : undefined;
   }
 
   /**
@@ -106,7 +114,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
    * constructor has passed to `blockConcurrencyWhile` again.
    */
   protected onMigrate(_from: number): unknown {
-    return this.#setup.awaits ? this.#setup.runCallbacks(this) : undefined;
+    return this.#setup.awaits ? this.#setup.runCallbacks(this, this.#present()) : undefined;
   }
 
   /**
@@ -317,7 +325,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       mistake: () => this.#mistake,
       enter: (scope) => {
         this.#access = scope;
-        const stopDeferring = deferCalls(scope.deferred, this.env as object, [this]);
+        const stopDeferring = deferCalls(scope.deferred, this.env as object, this);
         return () => {
           stopDeferring();
           this.#access = null;

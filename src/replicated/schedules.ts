@@ -49,7 +49,11 @@ export class Schedules implements Part {
     if (encoded.length > maxArgumentBytes) {
       throw new RangeError(`The arguments of ${method}() have more than ${maxArgumentBytes} bytes.`);
     }
-    const id = command.nextNumber();
+    let id = command.nextNumber();
+    // A restored schedule keeps the id that another log has given it.
+    while (this.sql.exec("SELECT 1 FROM replicated_schedules WHERE id = ?", id).toArray().length > 0) {
+      id = command.nextNumber();
+    }
     this.insert(id, inMs, method, encoded, command);
     return id;
   }

@@ -3,6 +3,11 @@
 import type { Sql } from "../state-machine.ts";
 import { decodeValue, encodeValue } from "./values.ts";
 
+/** The log creates the table when it is first needed, because nodes of earlier releases don't. */
+export function createValues(sql: Sql): void {
+  sql.exec("CREATE TABLE IF NOT EXISTS replicated_values (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID");
+}
+
 export class StoredValues {
   private readonly sql: Sql;
 
@@ -19,10 +24,7 @@ export class StoredValues {
   put(key: string, value: unknown): void {
     if (value === undefined) throw new TypeError("put() called with undefined value.");
     const bytes = encodeValue(value, "The value contains");
-    // The log creates it, because nodes of earlier releases don't.
-    if (!this.exists) {
-      this.sql.exec("CREATE TABLE replicated_values (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID");
-    }
+    if (!this.exists) createValues(this.sql);
     this.sql.exec("INSERT OR REPLACE INTO replicated_values VALUES (?, ?)", key, bytes);
   }
 

@@ -2,15 +2,21 @@
 
 import { settingSequence } from "../node/snapshot/definitions.ts";
 import { decodePage } from "../node/snapshot/page-codec.ts";
-import { compareKey, quoted, type TableShape, toRead } from "../node/snapshot/table-shape.ts";
-import { type Exact, readExact } from "../sql/exact.ts";
+import { compareKey, quoted, readShape, type TableShape, toRead } from "../node/snapshot/table-shape.ts";
+import { type Exact, insertExact, readExact } from "../sql/exact.ts";
 import type { Value } from "../sql/insert-rows.ts";
 import type { Sql } from "../state-machine.ts";
+import type { CommandContext } from "./parts.ts";
 import { changeOf } from "./recorder.ts";
+import { tableVersionIn } from "./replicated-class.ts";
 import type { RowCapture } from "./row-capture.ts";
+import { createValues } from "./stored-values.ts";
 
 /** The name by which a copy calls `importPage`. No class can have a method of this name. */
 export const importMethod = "#import";
+
+/** The tables of the library that belong to an export. Schedules come last, so that none runs before its rows are there. */
+export const exportedParts: readonly string[] = ["replicated_values", "replicated_schedules"];
 
 type Row = readonly Exact[];
 
@@ -34,6 +40,10 @@ export interface TablePage {
   readonly exact?: Uint8Array;
   /** The digits of the last rowid that the table has handed out, if it has `AUTOINCREMENT`. */
   readonly sequence?: string | null;
+  /** The version that the tables must have. */
+  readonly version?: number;
+  /** Whether to check only that the table fits. */
+  readonly isCheck?: boolean;
 }
 
 /** Every node has this table, because snapshots hold all of them. */
@@ -48,14 +58,26 @@ export function createImports(sql: Sql): void {
  *
  * @param sql is recorded
  */
-export function importPage(sql: Sql, capture: RowCapture, page: TablePage): void {
+export function importPage(
+  sql: Sql,
+  capture: RowCapture,
+  page: TablePage,
+  now: Pick<CommandContext, "clusterMs" | "timeMs">,
+): void {
   const { copy, table: name, key, columns, sequence } = page;
+  if (page.version !== undefined && page.version !== tableVersionIn({ sql })) {
+    throw new Error(
+      `The export has tables of version ${page.version}, and this object of version ${tableVersionIn({ sql })}.`,
+    );
+  }
   requireLatest(sql, copy);
+  if (exportedParts.includes(name)) return page.isCheck === true ? undefined : importPart(sql, page, now);
   const { tables, counting } = capture.watch();
   const table = tables.find((one) => one.name === name);
   if (table === undefined) throw new Error(`The replicated class has no table ${name}. Create it in onCreate().`);
   const missing = columns.find((column) => !table.columns.includes(column));
   if (missing !== undefined) throw new Error(`The table ${name} of the replicated class has no column ${missing}.`);
+  if (page.isCheck === true) return;
   const { after, upTo, rows } = contentOf(page);
   const range = rangeOf(orderedBy(table, key), after, upTo);
   const deleted = readExact(sql, toRead(table, table.key), `FROM ${quoted(name)} ${range.condition}`, range.values);
@@ -64,7 +86,24 @@ export function importPage(sql: Sql, capture: RowCapture, page: TablePage): void
   capture.edit({ table, deleted, columns, inserted: [...rows], updated: [] }, more);
 }
 
-function contentOf({ after = null, upTo = null, rows = [], exact }: TablePage): {
+function importPart(
+  sql: Sql,
+  page: TablePage,
+  { clusterMs, timeMs }: Pick<CommandContext, "clusterMs" | "timeMs">,
+): void {
+  const { after, upTo, rows } = contentOf(page);
+  if (page.table === "replicated_values") createValues(sql);
+  const shape = readShape(sql, page.table);
+  const { condition, values } = rangeOf(shape, after, upTo);
+  sql.exec(`DELETE FROM ${shape.name} ${condition}`, ...values);
+  insertExact(sql, { table: shape.name, columns: shape.columns, insertion: "INSERT" }, rows);
+  // Each group has a cluster time of its own.
+  if (page.table === "replicated_schedules") {
+    sql.exec(`UPDATE ${shape.name} SET due_ms = ? + max(0, time_ms - ?) ${condition}`, clusterMs, timeMs, ...values);
+  }
+}
+
+export function contentOf({ after = null, upTo = null, rows = [], exact }: Omit<TablePage, "copy">): {
   after: Row | null;
   upTo: Row | null;
   rows: readonly Row[];

@@ -7,6 +7,8 @@ import { pathToFileURL } from "node:url";
 import { brotliDecompressSync } from "node:zlib";
 import type { createApp } from "../../src/app.ts";
 import type { KeyValueNode } from "../../src/kv-node.ts";
+import type { replicas } from "../../src/replicated/replicas.ts";
+import type { Replicated } from "../../src/replicated/replicated.ts";
 import { projectPath } from "../support/source-tree.ts";
 
 /** The commits that `make.sh` has stored here, the oldest first. */
@@ -21,13 +23,25 @@ export interface Release {
 }
 
 export async function loadRelease(commit: Commit): Promise<Release> {
+  return (await load(commit)) as Release;
+}
+
+/** What 75fb1e0 exports for replicated classes. */
+export async function loadReplicated(): Promise<{
+  readonly Replicated: typeof Replicated;
+  readonly replicas: typeof replicas;
+}> {
+  return (await load("75fb1e0-replicated")) as Awaited<ReturnType<typeof loadReplicated>>;
+}
+
+async function load(commit: string): Promise<unknown> {
   const packed = readFileSync(resolve(import.meta.dirname, `${commit}.js.br`));
   const platform = pathToFileURL(resolve(projectPath, "test/released/platform.ts")).href;
   const script = brotliDecompressSync(packed).toString().replaceAll('"cloudflare:workers"', JSON.stringify(platform));
   const path = join(tmpdir(), `durable-raft-${commit}-${process.pid}.mjs`);
   writeFileSync(path, script);
   try {
-    return (await import(/* @vite-ignore */ pathToFileURL(path).href)) as Release;
+    return (await import(/* @vite-ignore */ pathToFileURL(path).href)) as unknown;
   } finally {
     rmSync(path);
   }

@@ -32,7 +32,7 @@ export function bySnapshot(
   return renewed;
 }
 
-/** Every row of the class with its rowid, and each value with its type and its bytes, of long blobs the first. It shares no code with the product. */
+/** Every row of the class with its rowid, and each value with its type and its bytes, of long ones the last. It shares no code with the product. */
 export function exactRows(sql: Sql): readonly string[] {
   const select = `SELECT name, wr FROM pragma_table_list WHERE schema = 'main' AND type = 'table'
     AND (name = 'raft_trips' OR name NOT GLOB 'raft_*') AND name NOT GLOB 'replicated_*' AND name NOT GLOB '_cf_*'
@@ -47,8 +47,8 @@ export function exactRows(sql: Sql): readonly string[] {
         ...found.map((column) => quoted(column.name)),
       ];
       const values = columns.map((column) => {
-        const shown = `iif(typeof(${column}) = 'blob', length(${column}) || quote(substr(${column}, 1, 99)), quote(${column})) ||
-          iif(typeof(${column}) = 'text', hex(${column}), '')`;
+        const shown = `iif(typeof(${column}) IN ('blob', 'text'),
+          typeof(${column}) || octet_length(${column}) || ':' || hex(substr(CAST(${column} AS BLOB), -200)), quote(${column}))`;
         return sql
           .exec<{ value: string }>(
             `SELECT ${shown} AS value FROM ${quoted(name)} NOT INDEXED ORDER BY ${wr === 1 ? columns.join() : columns[0]}`,

@@ -24,7 +24,7 @@ const content = (sql: Sql): unknown => [
 ];
 
 function take(sql: NodeSql, page: TablePage): void {
-  sql.transaction(() => importPage(sql, new RowCapture(sql, new Recorder()), page));
+  sql.transaction(() => importPage(sql, new RowCapture(sql, new Recorder()), page, { clusterMs: 0, timeMs: 0 }));
 }
 
 /** A plain object's database, the replicated one, and the copy between them. `meanwhile` runs before each page. */

@@ -68,9 +68,9 @@ class Message {
 
   async bytesRead(): Promise<Uint8Array> {
     if (this.bytes !== null) return this.bytes;
-    const bytes: number[] = [];
-    for await (const chunk of this.stream ?? []) bytes.push(...chunk);
-    return new Uint8Array(bytes);
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of this.stream ?? []) chunks.push(chunk.slice());
+    return new Uint8Array(Buffer.concat(chunks));
   }
 
   async arrayBuffer(): Promise<ArrayBuffer> {

@@ -107,8 +107,8 @@ test("a call of a binding happens once, and only if its method has taken effect"
   const object = lab("bindings", "");
   const seen: string[] = [];
   const call = (name: string): Promise<unknown> =>
-    object.run(({ env }) => {
-      const stub = (env["LAB"] as typeof LAB).getByName("bindings/n1");
+    object.run(({ env, stub: kept }) => {
+      const stub = name === "one" ? (env["LAB"] as typeof LAB).getByName("other/n1") : kept;
       void stub.fetch("http://node/").then(() => seen.push(name));
       if (name === "throws") throw new Error("no");
     });

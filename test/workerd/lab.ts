@@ -10,6 +10,7 @@ export interface Kept {
   readonly storage: DurableObjectStorage;
   readonly sql: SqlStorage;
   readonly env: Readonly<Record<string, unknown>>;
+  readonly stub: Pick<DurableObjectStub, "fetch">;
 }
 
 type Work<Result = unknown> = (kept: Kept) => Result;
@@ -24,7 +25,8 @@ export class Lab extends Replicated {
 
   constructor(ctx: DurableObjectState, env: Kept["env"]) {
     super(ctx, env);
-    this.#kept = { ctx, storage: ctx.storage, sql: ctx.storage.sql, env };
+    const stub = (env["LAB"] as DurableObjectNamespace).getByName("other/n1");
+    this.#kept = { ctx, storage: ctx.storage, sql: ctx.storage.sql, env, stub };
   }
 
   protected override onCreate(): unknown {

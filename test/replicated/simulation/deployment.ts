@@ -66,6 +66,8 @@ export class Deployment {
   readonly runtime: Runtime;
   readonly service: Service;
   readonly objects = new Map<string, StoredObject>();
+  /** The class with which nodes begin. */
+  firstClass: unknown = Generated;
   private readonly undo: (() => void)[] = [];
   private readonly random: Random;
   private readonly isolates: readonly Isolate[];
@@ -105,7 +107,7 @@ export class Deployment {
     const object = new StoredObject(name, this.runtime, this.envOf(name) as never, (reason) => {
       this.timeline.fail(new Error(`${name} ended itself: ${reason}`));
     });
-    object.nodeClass = Generated as unknown as typeof KeyValueNode;
+    object.nodeClass = this.firstClass as typeof KeyValueNode;
     object.skewMs = this.random.pick([0, 0, 20_000, -20_000]);
     this.objects.set(name, object);
     return object;

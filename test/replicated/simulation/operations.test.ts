@@ -1,0 +1,150 @@
+/** Tests deploys from the former release, and the operations on a whole object, in virtual time. */
+
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
+import { type Replica, replicas } from "../../../src/replicated/replicas.ts";
+import { Replicated } from "../../../src/replicated/replicated.ts";
+import { loadReplicated } from "../../released/nodes.ts";
+import { Random } from "../../sim/random.ts";
+import { TraceHash } from "../../system/trace-hash.ts";
+import { exactRows } from "../copies.ts";
+import { Deployment, nodes } from "./deployment.ts";
+
+vi.mock("cloudflare:workers", async () => await import("../../fuzz/durable-object.ts"));
+
+const former = await loadReplicated();
+
+/** A class as 75fb1e0 takes it. */
+function ledgerOn(base: typeof Replicated, version = 1) {
+  return class extends base {
+    static override readonly version = version;
+    static override readonly reads = ["count"];
+
+    protected override onCreate(): void {
+      this.sql.exec("CREATE TABLE lines (id TEXT PRIMARY KEY, text TEXT, cents INTEGER UNIQUE)");
+    }
+
+    protected override onMigrate(): void {
+      this.sql.exec("CREATE TABLE notes (id INTEGER PRIMARY KEY AUTOINCREMENT, line REFERENCES lines)");
+    }
+
+    add(cents: number, length = 1): number {
+      this.sql.exec("INSERT OR REPLACE INTO lines VALUES (?, ?, ?)", crypto.randomUUID(), "x".repeat(length), cents);
+      this.sql.exec("UPDATE lines SET text = text || 'y' WHERE cents = ?", cents - 1);
+      return this.tableVersion;
+    }
+
+    later(cents: number): void {
+      this.schedule(60_000, "add", cents);
+      this.ctx.storage.kv.put("later", cents);
+    }
+
+    count(): number {
+      return this.sql.exec("SELECT 1 FROM lines").toArray().length;
+    }
+  };
+}
+
+const Ledger = ledgerOn(Replicated);
+type Stub = Replica<InstanceType<typeof Ledger>>;
+
+let deployment: Deployment;
+
+beforeEach(() => {
+  deployment = new Deployment(1, new TraceHash());
+  deployment.firstClass = Ledger;
+});
+
+afterEach(() => deployment.close());
+
+/** Calls the object from a Worker. */
+async function use<Result>(work: (stub: Stub) => Promise<Result>, name = "a", using = replicas): Promise<Result> {
+  const { timeline } = deployment;
+  const { actor, env } = deployment.isolate(new Random(1));
+  const outcome: { value?: Promise<Result>; isOver?: true } = {};
+  timeline.after(0, actor, () => {
+    outcome.value = work(using(env["GENERATED"] as never, env).get(name) as unknown as Stub);
+    void outcome.value.catch(() => undefined).finally(() => (outcome.isOver = true));
+  });
+  while (outcome.isOver !== true) await timeline.run(timeline.nowMs + 50);
+  return await (outcome.value as Promise<Result>);
+}
+
+const pass = (ms: number): Promise<unknown> => deployment.timeline.run(deployment.timeline.nowMs + ms);
+const change = (id: string, fields: object): void => Object.assign(deployment.object(`a/${id}`), fields).crash();
+const rowsOf = (object: string): readonly string[] => exactRows(deployment.object(object).sql);
+
+test.each([0, 1, 2])("nodes of both releases lead, follow and send snapshots, from %i new ones on", async (first) => {
+  deployment.firstClass = ledgerOn(former.Replicated);
+  const last = { cents: 0 };
+  const add = (step: number, using = replicas): Promise<number> =>
+    use((stub) => stub.add((last.cents += step)), "a", using);
+  for (const [count, upgraded] of nodes.entries()) {
+    change(upgraded, { nodeClass: Ledger });
+    if (count === 0 && first === 0) change(upgraded, { nodeClass: deployment.firstClass });
+    if (count + 1 < first) continue;
+    for (const away of nodes) {
+      // The first call is made with all nodes, so that the new ones know of the old ones.
+      await add(0);
+      change(away, { isDown: true });
+      for (let call = 0; call < 8; call += 1) await add(1, call % 2 === 0 ? replicas : former.replicas);
+      deployment.heal();
+      await add(0);
+      await pass(3000);
+      for (const id of nodes) expect(rowsOf(`a/${id}`)).toEqual(rowsOf("a/n1"));
+      expect(await use((stub) => stub.count())).toBe(last.cents + 1);
+    }
+    change(upgraded, { nodeClass: Ledger });
+  }
+});
+
+test("an object that has slept through a deploy migrates with its first call, although a node is away", async () => {
+  deployment.firstClass = ledgerOn(former.Replicated);
+  await use((stub) => stub.add(1));
+  await pass(5000);
+  for (const id of nodes) change(id, { nodeClass: ledgerOn(Replicated, 2), isDown: id === "n3" });
+  expect(await use((stub) => stub.add(2))).toBe(2);
+  deployment.heal();
+  await use((stub) => stub.add(3));
+  await pass(3000);
+  expect(rowsOf("a/n3")).toEqual(rowsOf("a/n1"));
+});
+
+test("an export has one moment's rows, and restores them into another object and into a deleted one", async () => {
+  for (let cents = 0; cents < 12; cents += 2) await use((stub) => stub.add(cents, 900_000));
+  await use((stub) => stub.later(100));
+  const exported = await use(async (stub) => (await Promise.all([stub.$admin.export(), stub.add(1)]))[0]);
+  await expect(use((stub) => stub.$admin.restore(exported.subarray(0, -1)))).rejects.toThrow("not a complete export");
+  await use((stub) => stub.add(50), "b");
+  await use((stub) => stub.$admin.restore(exported), "b");
+  await pass(1000);
+  expect(rowsOf("b/n2").join()).toBe(rowsOf("a/n1").join());
+  await use((stub) => stub.$admin.delete());
+  expect(nodes.flatMap((id) => rowsOf(`a/${id}`))).toEqual([]);
+  await expect(use((stub) => stub.count())).rejects.toMatchObject({ code: "group_deleted" });
+  await use((stub) => stub.$admin.delete());
+  await use((stub) => stub.$admin.restore(exported));
+  expect(await use((stub) => stub.count())).toBe(7);
+  await pass(70_000);
+  expect([await use((stub) => stub.count()), await use((stub) => stub.count(), "b")]).toEqual([8, 8]);
+  await use((stub) => stub.$admin.delete());
+  await use((stub) => Promise.all([stub.$admin.create(), stub.$admin.create()]));
+  expect(await use((stub) => stub.count())).toBe(0);
+});
+
+test("a lost node is replaced, and an object that has lost its majority is recovered", async () => {
+  await use((stub) => stub.add(1));
+  change("n3", { isDown: true });
+  await use((stub) => stub.$admin.replaceNode("n3", { id: "n4" }));
+  await use((stub) => stub.$admin.replaceNode("n3", { id: "n4" }));
+  const { nodes: members, leader } = await use((stub) => stub.$admin.status());
+  expect([members.map(({ id, reason }) => reason ?? id), leader !== null]).toEqual([["n1", "n2", "n4"], true]);
+  const recover = (): Promise<void> => use((stub) => stub.$admin.recover("n4", { confirm: recoveryConfirmation }));
+  await expect(recover()).rejects.toMatchObject({ code: "group_alive" });
+  for (const id of ["n1", "n2"]) change(id, { isDown: true });
+  await recover();
+  await use((stub) => stub.$admin.setNodes([{ id: "n4" }, { id: "n5" }, { id: "n6" }]));
+  await use((stub) => stub.add(5));
+  change("n4", { isDown: true });
+  expect(await use((stub) => stub.count())).toBe(2);
+});
