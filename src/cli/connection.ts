@@ -35,6 +35,7 @@ export class Connection {
   private readonly absent = new AbortController();
   private hasAnswered = false;
   private isForeign = false;
+  private isOurs = false;
   private speaksEtcd: boolean;
 
   constructor(settings: Settings, timeoutMs = defaultTimeoutMs) {
@@ -134,7 +135,9 @@ export class Connection {
       const response = await fetch(input, init);
       this.hasAnswered = true;
       const type = response.headers.get("content-type") ?? "";
-      this.isForeign = response.status === 404 && !type.includes("json");
+      // After a response of durable-raft, such a page is a proxy's, and the action must not run again.
+      this.isForeign = !this.isOurs && response.status === 404 && !type.includes("json");
+      this.isOurs ||= response.ok;
       return response;
     } catch (error) {
       const { code = "", message = "" } = ((error as Error).cause ?? {}) as Partial<NodeJS.ErrnoException>;

@@ -189,7 +189,11 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
   ],
   "lease list": [{ uses: store }],
   lock: [
-    { name: "with a command", when: hasOperands(2), uses: [...store, ...hold] },
+    {
+      name: "with a command",
+      when: hasOperands(2),
+      uses: [...store, ...hold, "--conflict-exit-code", "--leave-background"],
+    },
     { name: "without a command", uses: [...store, ...hold] },
   ],
   elect: [
@@ -242,6 +246,7 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
     { uses: store },
   ],
   logout: [{ name: "with an address", when: hasOperands(1), uses: ["--json"] }, { uses: ["--url", "--json"] }],
+  "guard-work": [{ uses: [] }],
   completion: [{ uses: [] }],
   complete: [{ uses: [] }],
 };

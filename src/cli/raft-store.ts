@@ -1,5 +1,6 @@
 /** The store of durable-raft, by its client. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import {
   type Change,
   type Entry,
@@ -14,7 +15,7 @@ import {
   type TypedTxnResult,
 } from "../client/index.ts";
 import { percent } from "../client/bytes.ts";
-import { errorOf } from "../client/errors.ts";
+import { errorOf, mayPass } from "../client/errors.ts";
 import type { Connection } from "./connection.ts";
 import { linesOf } from "./lines.ts";
 import {
@@ -28,18 +29,19 @@ import {
   statusOf,
 } from "./raft-json.ts";
 import type {
+  Candidacy,
   ClusterStatus,
   Copy,
   EntriesOptions,
   FollowOptions,
-  HoldOptions,
   Leader,
   LeaseState,
   Member,
   PastChange,
-  Place,
   Store,
+  Won,
 } from "./store.ts";
+import { behind } from "./store.ts";
 import { compacted, watchedHistory } from "./watched-history.ts";
 
 export class RaftStore implements Store {
@@ -91,8 +93,8 @@ export class RaftStore implements Store {
     return await this.client.put(key, value, { ...options, signal: this.absent });
   }
 
-  async txn<const Given extends Txn>(txn: Given): Promise<TypedTxnResult<Given>> {
-    return await this.client.txn(txn, { signal: this.absent });
+  async txn<const Given extends Txn>(txn: Given, signal = this.absent): Promise<TypedTxnResult<Given>> {
+    return await this.client.txn(txn, { signal });
   }
 
   async writeMany(operations: readonly Operation[]): Promise<readonly (OperationResult | RaftError)[]> {
@@ -131,16 +133,22 @@ export class RaftStore implements Store {
     }
   }
 
-  async hold<Result>(
-    kind: "lock" | "election",
-    name: string,
-    { ttlMs, waitMs, value, signal }: HoldOptions,
-    body: (place: Place) => Promise<Result>,
-  ): Promise<Result> {
-    await this.connection.probe();
-    const options = { ttlMs, value, signal, ...(waitMs !== null && { waitMs }) };
-    if (kind === "lock") return await this.client.withLock(name, body, options);
-    return await this.client.withLeadership(name, body, options);
+  async enter({ kind, name, lease, value, waitMs, signal }: Candidacy): Promise<Won> {
+    const endMs = performance.now() + waitMs;
+    for (;;) {
+      const pollMs = Math.floor(Math.max(0, Math.min(maxPollMs, endMs - performance.now())));
+      const options = { lease, value, waitMs: pollMs, signal };
+      try {
+        const place = await (kind === "lock" ? this.client.lock(name, options) : this.client.campaign(name, options));
+        if (place.held) return place;
+      } catch (error) {
+        // The lease keeps the place in the queue through an outage.
+        if (!(error instanceof RaftError) || !mayPass(error) || performance.now() >= endMs) throw error;
+        await sleep(retryMs * Math.random(), undefined, { signal });
+        continue;
+      }
+      if (performance.now() >= endMs) throw behind(kind);
+    }
   }
 
   async *observe(name: string, signal: AbortSignal): AsyncGenerator<Leader, void> {
@@ -182,8 +190,8 @@ export class RaftStore implements Store {
     return await this.client.grantLease(ttlMs, { signal: this.absent, ...(id !== undefined && { id }) });
   }
 
-  async renewLease(id: string): Promise<LeaseState> {
-    return { id, ttlMs: await this.client.keepAlive(id, { signal: this.absent }) };
+  async renewLease(id: string, signal = this.absent): Promise<LeaseState> {
+    return { id, ttlMs: await this.client.keepAlive(id, { signal }) };
   }
 
   async revokeLease(id: string): Promise<void> {
@@ -221,6 +229,9 @@ export class RaftStore implements Store {
   }
 }
 
+/** One request waits so long for its turn, and the next one keeps the place. */
+const maxPollMs = 30_000;
+const retryMs = 1000;
 /** The shortest interval of the API. */
 const minProgressMs = 1000;
 /** The largest page of the API. */

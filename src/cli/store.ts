@@ -7,11 +7,11 @@ import type {
   OperationResult,
   PutOptions,
   PutResult,
-  RaftError,
   Span,
   Txn,
   TypedTxnResult,
 } from "../client/index.ts";
+import { RaftError } from "../client/index.ts";
 
 export interface EntriesOptions {
   readonly revision?: number | undefined;
@@ -48,21 +48,27 @@ export interface LeaseState {
   readonly keys?: readonly Uint8Array[];
 }
 
-export interface HoldOptions {
-  readonly ttlMs: number;
-  /** How long to wait for earlier holders. Null: without end. */
-  readonly waitMs: number | null;
+export interface Candidacy {
+  readonly kind: "lock" | "election";
+  readonly name: string;
+  readonly lease: string;
+  /** How long to wait for earlier holders. Can be `Infinity`. */
+  readonly waitMs: number;
   readonly value: Uint8Array;
-  /** Gives up the place. */
+  /** Ends the wait. */
   readonly signal: AbortSignal;
 }
 
-/** A lock that this process holds, or an election that it won. */
-export interface Place {
-  /** The fencing token. Each later holder has a greater one. */
+export interface Won {
+  /** The fencing token, which is the revision that created the key. */
   readonly token: number;
-  /** Aborts when the place is lost. */
-  readonly signal: AbortSignal;
+  readonly key: string;
+}
+
+export function behind(kind: Candidacy["kind"]): RaftError {
+  return kind === "lock"
+    ? new RaftError("lock_held", "Another client has the lock.")
+    : new RaftError("not_elected", "Another candidate leads.");
 }
 
 export interface Leader {
@@ -106,7 +112,7 @@ export interface Store {
   entries(span: Span, options?: EntriesOptions): AsyncIterable<Entry>;
   count(span: Span, options?: EntriesOptions): Promise<number>;
   put(key: Uint8Array, value: Uint8Array, options?: PutOptions): Promise<PutResult>;
-  txn<const Given extends Txn>(txn: Given): Promise<TypedTxnResult<Given>>;
+  txn<const Given extends Txn>(txn: Given, signal?: AbortSignal): Promise<TypedTxnResult<Given>>;
   /** The most writes of `writeMany`. */
   readonly maxWrites: number;
   /** Makes writes in one request. Each of them can fail alone. */
@@ -118,17 +124,12 @@ export interface Store {
   history(key: Uint8Array): Promise<readonly PastChange[]>;
   compact(revision: number): Promise<void>;
   grantLease(ttlMs: number, id?: string): Promise<LeaseState>;
-  renewLease(id: string): Promise<LeaseState>;
+  renewLease(id: string, signal?: AbortSignal): Promise<LeaseState>;
   revokeLease(id: string): Promise<void>;
   lease(id: string): Promise<LeaseState>;
   leases(): Promise<readonly string[]>;
-  /** Runs `body` while this process holds the lock, or leads. */
-  hold<Result>(
-    kind: "lock" | "election",
-    name: string,
-    options: HoldOptions,
-    body: (place: Place) => Promise<Result>,
-  ): Promise<Result>;
+  /** Waits for a lock or the leadership. Throws the error of `behind` if the time is over. */
+  enter(candidacy: Candidacy): Promise<Won>;
   /** Reports each leader of an election. */
   observe(name: string, signal: AbortSignal): AsyncIterable<Leader>;
   members(): Promise<readonly Member[]>;

@@ -1,21 +1,22 @@
 /** `lock` and `elect`: run a command, or wait, while this process is the only one. */
 
-import { type Command, Option } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import { RaftError } from "../../client/index.ts";
-import { type Context, contextOf, parseDuration, untilInterrupted } from "../context.ts";
+import { type Context, contextOf, parseCount, parseDuration, parseLifetime, untilInterrupted } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
-import type { HoldOptions, Place } from "../store.ts";
+import { guardCommand, guardWork } from "../lock/guard.ts";
+import { hold as holdPlace, type Place } from "../lock/hold.ts";
+import { failedBeforeCommand, runCommand } from "../lock/run-command.ts";
 import { startElapsed } from "../terminal/progress.ts";
 import { visibleBytes } from "../terminal/visible.ts";
-import { failedBeforeCommand, runCommand } from "./run-command.ts";
 
 const defaultTtlMs = 60_000;
-/** The longest interval of a timer. */
-const longestMs = 2 ** 31 - 1;
 
 interface HoldFlags {
   readonly ttl: number;
   readonly wait?: number;
+  readonly conflictExitCode?: number;
+  readonly leaveBackground?: boolean;
 }
 
 export function addLockCommands(program: Command): void {
@@ -30,6 +31,10 @@ export function addLockCommands(program: Command): void {
       await hold("lock", name, process.env["USER"] ?? "", words, flags, contextOf(lock));
     });
   addHoldOptions(lock);
+  lock
+    .option("--conflict-exit-code <code>", "exit code if another client has the lock; default: 125", parseExitCode)
+    .option("--leave-background", "do not wait for processes that the command leaves behind");
+  program.command(guardCommand, { hidden: true }).argument("<id>").action(guardWork);
 
   const elect = program
     .command("elect")
@@ -47,14 +52,21 @@ export function addLockCommands(program: Command): void {
 }
 
 const lockHelp = `The command gets the fencing token as RAFT_LOCK_TOKEN, and signals that raftctl gets.
+The lock is held until all processes that the command has started have ended.
 The exit code is that of the command. 125: raftctl failed or lost the lock, which
 ends the command. 126 and 127: the command cannot run or was not found.`;
+
+function parseExitCode(text: string): number {
+  const code = parseCount(text);
+  if (code > 255) throw new InvalidArgumentError("Write a number from 0 to 255.");
+  return code;
+}
 
 function addHoldOptions(command: Command): void {
   command
     .addOption(
       new Option("--ttl <duration>", "others get it so long after this process is gone")
-        .argParser(parseDuration)
+        .argParser(parseLifetime)
         .default(defaultTtlMs, "60s"),
     )
     .addOption(
@@ -69,7 +81,7 @@ async function hold(
   name: string,
   value: string,
   words: readonly string[],
-  { ttl, wait }: HoldFlags,
+  { ttl, wait = Infinity, conflictExitCode, leaveBackground = false }: HoldFlags,
   context: Context,
 ): Promise<void> {
   const interrupted = untilInterrupted();
@@ -77,19 +89,21 @@ async function hold(
   const waiting = new AbortController();
   const stopWaiting = (): void => waiting.abort();
   interrupted.addEventListener("abort", stopWaiting);
-  const options: HoldOptions = { ttlMs: ttl, waitMs: wait ?? null, value: Buffer.from(value), signal: waiting.signal };
+  const options = { kind, name, ttlMs: ttl, waitMs: wait, value: Buffer.from(value), signal: waiting.signal };
   const endWait = startElapsed(`waiting for ${name}`);
   const body = async (place: Place): Promise<void> => {
     endWait();
     interrupted.removeEventListener("abort", stopWaiting);
-    if (words.length > 0) process.exitCode = await runCommand(words, place, context.output);
+    const running = { leavesBackground: leaveBackground, interrupted, output: context.output };
+    if (words.length > 0) process.exitCode = await runCommand(words, place, running);
     else await stay(kind, name, place, interrupted, context);
   };
   try {
-    await context.connection.run((store) => store.hold(kind, name, options, body));
+    await context.connection.run((store) => holdPlace(store, options, body));
   } catch (error) {
-    if (waiting.signal.aborted) throw interrupted.reason;
-    throw words.length === 0 ? error : failedBeforeCommand(error);
+    if (waiting.signal.aborted || error === interrupted.reason) throw interrupted.reason;
+    const isConflict = error instanceof RaftError && error.code === "lock_held";
+    throw words.length === 0 ? error : failedBeforeCommand(error, isConflict ? conflictExitCode : undefined);
   } finally {
     endWait();
   }
@@ -99,18 +113,14 @@ async function hold(
 async function stay(
   kind: "lock" | "election",
   name: string,
-  { token, signal }: Place,
+  { token, tenure }: Place,
   interrupted: AbortSignal,
   { output }: Context,
 ): Promise<void> {
   const sentence = kind === "lock" ? `${name} is locked` : `this process leads ${name}`;
   await (output.isJson ? output.json({ name, token }) : output.line(`${sentence}, token ${token}`));
-  const ended = AbortSignal.any([signal, interrupted]);
-  // A pending promise alone does not keep the process alive.
-  const alive = setInterval(() => {}, longestMs);
+  const ended = AbortSignal.any([tenure.lost, interrupted]);
   if (!ended.aborted) await new Promise((resolve) => ended.addEventListener("abort", resolve, { once: true }));
-  clearInterval(alive);
-  if (signal.aborted) throw new RaftError("lock_not_held", `The lease of ${name} has ended.`);
 }
 
 async function listen(name: string, { connection, output }: Context): Promise<void> {

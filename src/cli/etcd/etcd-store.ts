@@ -14,22 +14,22 @@ import {
 } from "../../client/index.ts";
 import { comparesOf } from "../../client/writing.ts";
 import type {
+  Candidacy,
   ClusterStatus,
   Copy,
   EntriesOptions,
   FollowOptions,
-  HoldOptions,
   Leader,
   LeaseState,
   Member,
   PastChange,
-  Place,
   Store,
+  Won,
 } from "../store.ts";
 import { compacted, watchedHistory } from "../watched-history.ts";
 import { readMembers, readStatus, transferLeadership } from "./cluster.ts";
 import { type EtcdServer, EtcdGateway } from "./gateway.ts";
-import { holdPlace } from "./hold.ts";
+import { enter } from "./enter.ts";
 import {
   boundsOf,
   decode,
@@ -228,13 +228,8 @@ export class EtcdStore implements Store {
     return leases.map(({ ID }) => ID);
   }
 
-  async hold<Result>(
-    kind: "lock" | "election",
-    name: string,
-    options: HoldOptions,
-    body: (place: Place) => Promise<Result>,
-  ): Promise<Result> {
-    return await holdPlace({ store: this, gateway: this.gateway, kind, name }, options, body);
+  async enter(candidacy: Candidacy): Promise<Won> {
+    return await enter(this, this.gateway, candidacy);
   }
 
   async *observe(name: string, signal: AbortSignal): AsyncGenerator<Leader, void> {

@@ -1,0 +1,78 @@
+/** Ends the work under a lock from a second process, if raftctl is killed or stopped. */
+
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
+import { elapsedMs, now, patienceMs, type Term, tickMs, untilKillMs, untilLossMs } from "./term.ts";
+import { Work } from "./work.ts";
+
+/** A line on the standard input of the guard. The input ends when raftctl does. */
+export interface Report {
+  readonly term?: Term;
+  /** The command has started. */
+  readonly pid?: number;
+  /** raftctl has sent SIGTERM itself. */
+  readonly isEnding?: boolean;
+}
+
+export interface Guard {
+  report(report: Report): void;
+  dismiss(): void;
+}
+
+/** The hidden command of raftctl that calls `guardWork`. */
+export const guardCommand = "guard-work";
+/** Processes that hide their origin are known only if they were seen as descendants. */
+export const lookMs = 1000;
+
+/** The guard has a session of its own, so that a signal to the job of raftctl does not reach it. */
+export async function startGuard(id: string, term: Term): Promise<Guard> {
+  const words = [...process.execArgv, process.argv[1] ?? "", guardCommand, id];
+  const child = spawn(process.execPath, words, {
+    stdio: ["pipe", "pipe", "ignore"],
+    detached: true,
+    windowsHide: true,
+  });
+  child.stdin.on("error", () => {});
+  const report = (one: Report): void => {
+    child.stdin.write(`${JSON.stringify(one)}\n`);
+  };
+  report({ term });
+  const isReady = await Promise.race([
+    once(child.stdout, "data").then(() => true),
+    once(child, "exit").then(() => false),
+  ]);
+  if (!isReady) throw new Error("The process that guards the command did not start.");
+  return { report, dismiss: () => child.kill("SIGKILL") };
+}
+
+export async function guardWork(id: string): Promise<void> {
+  // A kill of raftctl by its name must not hit the guard.
+  process.title = "lock-guard";
+  for (const name of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(name, () => {});
+  const work = new Work(id);
+  const state: { term?: Term; isEnding?: boolean; isAlone?: boolean } = {};
+  const reports = createInterface({ input: process.stdin });
+  reports.on("line", (line) => {
+    const { pid, ...news } = JSON.parse(line) as Report;
+    Object.assign(state, news);
+    if (pid !== undefined) work.begin(pid);
+  });
+  reports.on("close", () => Object.assign(state, { isAlone: true }));
+  await once(reports, "line");
+  process.stdout.write("ready\n");
+  const termOf = (): Term => state.term ?? { renewed: now(), ttlMs: 0 };
+  // raftctl has the first half of the time between loss and kill to act itself.
+  for (let looked = now(); state.isAlone !== true && untilLossMs(termOf()) + untilKillMs(termOf()) > 0;) {
+    if (elapsedMs(looked) > lookMs) {
+      work.look();
+      looked = now();
+    }
+    await sleep(tickMs(termOf()));
+  }
+  if (state.isEnding !== true) work.signal("SIGTERM");
+  const asked = now();
+  await work.killAfter(() => Math.min(patienceMs - elapsedMs(asked), untilKillMs(termOf())));
+  process.exit();
+}

@@ -1,0 +1,148 @@
+/** Runs a command under a lock, so that none of its processes outlives the lock. */
+
+import { type ChildProcess, spawn } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import { constants } from "node:os";
+import { setTimeout as sleep } from "node:timers/promises";
+import { CliError, sentenceOf } from "../exit.ts";
+import type { Output } from "../terminal/output.ts";
+import { type Guard, lookMs, startGuard } from "./guard.ts";
+import type { Place, Tenure } from "./hold.ts";
+import { elapsedMs, now, patienceMs, untilKillMs } from "./term.ts";
+import { Work, workVariable } from "./work.ts";
+
+/** As `env`, `timeout` and shells have them. */
+const lockFailed = 125;
+const cannotRun = 126;
+const notFound = 127;
+const signalBase = 128;
+
+/** The time between SIGTERM and SIGKILL if another client may already have the lock. */
+const revokedPatienceMs = 500;
+const pollMs = 100;
+
+export interface RunOptions {
+  /** Processes that the command leaves behind are not part of the work. */
+  readonly leavesBackground: boolean;
+  /** Aborts if the user has ended raftctl. */
+  readonly interrupted: AbortSignal;
+  readonly output: Output;
+}
+
+/** An error of `raftctl` itself, which scripts can tell from those of the command. */
+export function failedBeforeCommand(error: unknown, code = lockFailed): CliError {
+  return new CliError(sentenceOf(error), code, error instanceof CliError ? error.hint : "");
+}
+
+/** Returns the exit code of the command, when all of its processes have ended. */
+export async function runCommand(words: readonly string[], place: Place, options: RunOptions): Promise<number> {
+  const { tenure } = place;
+  const id = randomUUID();
+  const guard = await startGuard(id, tenure.term);
+  try {
+    tenure.onRenewal = () => guard.report({ term: tenure.term });
+    tenure.onRenewal();
+    tenure.check();
+    tenure.lost.throwIfAborted();
+    options.interrupted.throwIfAborted();
+    return await run(words, id, place, guard, options);
+  } finally {
+    guard.dismiss();
+  }
+}
+
+async function run(
+  [program = "", ...words]: readonly string[],
+  id: string,
+  { token, tenure }: Place,
+  guard: Guard,
+  { leavesBackground, output }: RunOptions,
+): Promise<number> {
+  // In a session of its own the command could not read the terminal.
+  const hasTerminal = process.stdin.isTTY || process.stdout.isTTY || process.stderr.isTTY;
+  const ids = `${process.env[workVariable] ?? ""} ${id}`.trim();
+  const child = spawn(program, words, {
+    stdio: "inherit",
+    env: { ...process.env, RAFT_LOCK_TOKEN: String(token), [workVariable]: ids },
+    detached: !hasTerminal && process.platform !== "win32",
+  });
+  const work = new Work(id);
+  if (child.pid !== undefined) {
+    guard.report({ pid: child.pid });
+    work.begin(child.pid);
+  }
+  const stopForwarding = forwardSignals(child, work, hasTerminal);
+  const looks = setInterval(() => work.look(), lookMs);
+  const exit = exitOf(child, program, output);
+  try {
+    await Promise.race([exit, new Promise((resolve) => tenure.lost.addEventListener("abort", resolve))]);
+    if (!leavesBackground) await awaitRest(work, tenure, output);
+    if (!tenure.lost.aborted) return await exit;
+    guard.report({ isEnding: true });
+    await end(work, tenure, output);
+    return lockFailed;
+  } finally {
+    clearInterval(looks);
+    stopForwarding();
+  }
+}
+
+/** Keeps the lock for the processes that the command has left behind. */
+async function awaitRest(work: Work, { lost }: Tenure, output: Output): Promise<void> {
+  const since = now();
+  let isTold = false;
+  while (!lost.aborted && !work.isOver()) {
+    if (!isTold && elapsedMs(since) > lookMs) {
+      const rest = `The lock is held until the processes that it has started end, too: ${work.look().join(", ")}.`;
+      output.note(`The command has ended. ${rest} --leave-background would not wait for them.`, "yellow");
+      isTold = true;
+    }
+    await sleep(isTold ? lookMs : pollMs, undefined, { signal: lost }).catch(() => {});
+  }
+}
+
+async function end(work: Work, tenure: Tenure, output: Output): Promise<void> {
+  const asked = now();
+  work.signal("SIGTERM");
+  output.note("The lock is lost, so the command is ended.", "red");
+  await work.killAfter(() => {
+    return Math.min((tenure.isRevoked ? revokedPatienceMs : patienceMs) - elapsedMs(asked), untilKillMs(tenure.term));
+  });
+  const rest = work.look();
+  if (rest.length > 0) output.note(`raftctl is not allowed to end these processes: ${rest.join(", ")}.`, "red");
+}
+
+/** Returns what ends the forwarding. */
+function forwardSignals(child: ChildProcess, work: Work, hasTerminal: boolean): () => void {
+  const forward = (name: NodeJS.Signals): void => {
+    const isRunning = child.exitCode === null && child.signalCode === null;
+    if (name !== "SIGINT" && name !== "SIGQUIT") {
+      if (hasTerminal && name.startsWith("SIGUSR")) child.kill(name);
+      else work.signal(name);
+    } else if (!isRunning) {
+      // A shell makes its background processes ignore these two.
+      work.signal("SIGTERM");
+    } else if (!hasTerminal) {
+      // A terminal sends them to the command itself.
+      work.signal(name);
+    }
+  };
+  const names = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR1", "SIGUSR2"] as const;
+  for (const name of names) process.on(name, forward);
+  return () => {
+    for (const name of names) process.off(name, forward);
+  };
+}
+
+async function exitOf(child: ChildProcess, program: string, output: Output): Promise<number> {
+  return await new Promise((resolve) => {
+    child.on("error", (error: NodeJS.ErrnoException) => {
+      const isMissing = error.code === "ENOENT";
+      output.note(isMissing ? `There is no command ${program}.` : `${program} cannot run: ${error.message}`, "red");
+      resolve(isMissing ? notFound : cannotRun);
+    });
+    child.on("exit", (code, signal) => {
+      resolve(code ?? signalBase + (signal === null ? 0 : constants.signals[signal]));
+    });
+  });
+}

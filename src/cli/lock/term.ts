@@ -1,0 +1,43 @@
+/** Says how long work may go on after the last renewal of its lease. */
+
+/** A moment by two clocks that all processes of a machine share: one stops while it sleeps, and one can be set back. */
+export interface Instant {
+  readonly steadyMs: number;
+  readonly dateMs: number;
+}
+
+export interface Term {
+  /** When the last successful renewal was sent. The store counts from a later moment. */
+  readonly renewed: Instant;
+  readonly ttlMs: number;
+}
+
+/** The longest time between SIGTERM and SIGKILL. */
+export const patienceMs = 10_000;
+/** The rest of a lease covers clocks that run differently, and the time that a kill takes. */
+const usableShare = 0.95;
+const patienceShare = 0.2;
+
+export function now(): Instant {
+  return { steadyMs: Number(process.hrtime.bigint() / 1_000_000n), dateMs: Date.now() };
+}
+
+export function elapsedMs(since: Instant): number {
+  const { steadyMs, dateMs } = now();
+  return Math.max(steadyMs - since.steadyMs, dateMs - since.dateMs);
+}
+
+/** The time until all work must have ended. */
+export function untilKillMs({ renewed, ttlMs }: Term): number {
+  return ttlMs * usableShare - elapsedMs(renewed);
+}
+
+/** The time until the lock counts as lost, and work is asked to end. */
+export function untilLossMs(term: Term): number {
+  return untilKillMs(term) - Math.min(patienceMs, term.ttlMs * patienceShare);
+}
+
+/** How often to look at the clocks. A single timer would not count the time that the machine sleeps. */
+export function tickMs({ ttlMs }: Term): number {
+  return Math.min(250, ttlMs / 50);
+}

@@ -1,0 +1,87 @@
+/** Finds and ends all processes that a command has started. */
+
+import { spawnSync } from "node:child_process";
+import { setTimeout as sleep } from "node:timers/promises";
+import { listProcesses, type Process } from "./processes.ts";
+
+/** Has the ids of all works that a process belongs to, because locks can be nested. */
+export const workVariable = "RAFT_LOCK_WORK";
+const pollMs = 25;
+
+/**
+ * A process belongs to the work if it has the work's id in its environment, is in the session of the command, or descends
+ * from a process that belongs to it. No single sign is enough: a process can lose each of them.
+ */
+export class Work {
+  private readonly id: string;
+  /** The command, until the first look. Its process id is free for others when it has ended. */
+  private first: number | undefined;
+  private command: number | undefined;
+  private session: number | undefined;
+  private hadSession = true;
+  /** The start of each process at the last look. */
+  private known = new Map<number, string>();
+
+  constructor(id: string) {
+    this.id = id;
+  }
+
+  begin(pid: number): void {
+    this.first = pid;
+    this.command = pid;
+    // A command at a terminal leads no session, so that nothing has this id.
+    this.session = pid;
+    this.look();
+  }
+
+  /** Returns the ids of the living processes. */
+  look(): number[] {
+    const all = listProcesses();
+    if (all === undefined) return this.command !== undefined && send(this.command, 0) ? [this.command] : [];
+    const found = new Map(all.filter((one) => this.hasSign(one)).map(({ pid, start }) => [pid, start]));
+    // The iteration also visits what it adds.
+    for (const member of found.keys()) {
+      for (const { pid, parent, start } of all) if (parent === member) found.set(pid, start);
+    }
+    this.known = found;
+    // The id of a session is free for others when its last process has ended.
+    const hasSession = all.some(({ session }) => session === this.session);
+    if (!hasSession && !this.hadSession) this.session = undefined;
+    this.hadSession = hasSession;
+    this.first = undefined;
+    return [...found.keys()];
+  }
+
+  /** One look can miss a process that starts another and ends meanwhile. */
+  isOver(): boolean {
+    return this.look().length + this.look().length === 0;
+  }
+
+  /** Returns whether a process has got the signal. */
+  signal(name: NodeJS.Signals): boolean {
+    const pids = this.look();
+    if (process.platform !== "win32") return pids.filter((pid) => send(pid, name)).length > 0;
+    return pids.filter((pid) => spawnSync("taskkill", ["/pid", String(pid), "/t", "/f"]).status === 0).length > 0;
+  }
+
+  /** Waits for the end of all processes while `leftMs` allows it, and then kills them. */
+  async killAfter(leftMs: () => number): Promise<void> {
+    while (leftMs() > 0 && !this.isOver()) await sleep(Math.min(pollMs, leftMs()));
+    // A process can start another between the look and the signal.
+    while (this.signal("SIGKILL")) await sleep(pollMs);
+  }
+
+  private hasSign({ pid, session, start, environment }: Process): boolean {
+    if (pid === this.first || session === this.session || this.known.get(pid) === start) return true;
+    return environment().includes(this.id);
+  }
+}
+
+/** False if the process has ended, or belongs to another user. */
+function send(pid: number, signal: NodeJS.Signals | 0): boolean {
+  try {
+    return process.kill(pid, signal);
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,160 @@
+/** Tests that `raftctl` changes what it was told to, and nothing else: groups, files and processes. */
+
+import { spawnSync } from "node:child_process";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { type LocalCluster, startLocalCluster } from "../../scripts/lib/local-cluster.ts";
+import { connect, type RaftClient } from "../../src/client/index.ts";
+import { Raftctl } from "../support/raftctl.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "durable-raft-effects-"));
+let cluster: LocalCluster;
+let raftctl: Raftctl;
+let raft: RaftClient;
+
+beforeAll(async () => {
+  cluster = await startLocalCluster({ statePath: join(folder, "state") });
+  raftctl = new Raftctl(folder, cluster.url.origin);
+  raft = connect({ url: cluster.url.origin });
+  await cluster.untilReady(30_000);
+});
+
+afterAll(async () => {
+  raftctl.stop();
+  await cluster.stop();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+const other = (): RaftClient => connect({ url: cluster.url.origin, group: "other" });
+const textIn = (name: string): string => readFileSync(join(folder, name), "utf8");
+
+describe("a group that is named", () => {
+  test("gets the file of a restore", async () => {
+    await raft.put("menu/tea", "old");
+    await raftctl.run("raftctl backup menu.ndjson --prefix menu/");
+    await raft.put("menu/tea", "new");
+    expect((await raftctl.run("raftctl restore menu.ndjson --into other")).errors).toContain("in group other at ");
+    expect([await raft.getText("menu/tea"), await other().getText("menu/tea")]).toEqual(["new", "old"]);
+  });
+
+  test("gets the calls of etcd's API", async () => {
+    await Promise.all([raft.put("cart/1", "live"), other().put("cart/1", "test")]);
+    expect((await raftctl.run("raftctl --etcd --group other del --prefix cart/")).errors).toContain(
+      "in group other at ",
+    );
+    expect([await raft.getText("cart/1"), await other().getText("cart/1")]).toEqual(["live", null]);
+  });
+});
+
+test("two keys are still a range, with a warning", async () => {
+  await Promise.all(["r/a", "r/b", "r/c"].map((key) => raft.put(key, "")));
+  const { output, errors } = await raftctl.run("raftctl del r/a r/c");
+  expect(output).toBe("2 keys deleted\n");
+  expect(errors).toMatch(/^Two keys are a range.*\nin group default at /);
+});
+
+test.each(["csv", "ndjson"])("a lifetime survives export and import as %s", async (format) => {
+  await Promise.all([raft.put("s p/1", "a", { ttlMs: 3_600_000 }), raft.put("s p/2", "b")]);
+  const copy = `raftctl export --prefix 's p/' --format ${format} | raftctl import --format ${format} --prefix ${format}/`;
+  const { output } = await raftctl.run(
+    `${copy} && raftctl ttl '${format}/s p/1' --json && raftctl ttl '${format}/s p/2'`,
+  );
+  expect(output).toMatch(/^2 keys stored\n.*"remaining_ms":3[56]\d{5}\}\nno end\n$/);
+});
+
+test("an import that has stored a part says so", async () => {
+  const script = `export RAFT_TOKEN=$(raftctl token create q --role writer --prefix q/ 2>/dev/null); raftctl import --format csv`;
+  const { code, errors } = await raftctl.run(script, "key,value\nq/1,1\nelse,2\nq/3,3\n");
+  expect(errors).toMatch(/^raftctl: Line 3: .*\n2 of 3 keys had been stored in group default/);
+  expect(code).toBe(6);
+});
+
+test("an exit code tells a failed compare on request, and output that is lost", async () => {
+  expect((await raftctl.run("raftctl txn --fail", 'version("none") = 9\n\nput x y\n')).code).toBe(3);
+  if (!existsSync("/dev/full")) return;
+  expect(await raftctl.run("raftctl members > /dev/full")).toMatchObject({
+    code: 7,
+    errors: expect.stringMatching(/^raftctl: .*\n$/) as string,
+  });
+});
+
+describe.skipIf(process.platform !== "linux")("paths", () => {
+  beforeAll(() => raft.put("p/1", "one"));
+
+  test("can be pipes", async () => {
+    const script = `mkfifo fifo; cat fifo > got & raftctl backup fifo --prefix p/; wait; test -p fifo &&
+      raftctl restore <(cat got) --prefix p2/ && raftctl backup /dev/stdout --prefix p/ | wc -l; wc -l < got`;
+    const { output } = await raftctl.run(script);
+    expect(output).toMatch(/^1 key saved to fifo.*\n1 key created.*\n(\d+)\n\1\n$/);
+  });
+
+  test("keep their links and their mode", async () => {
+    const script = `echo old > real.csv; chmod 640 real.csv; ln -s real.csv soft.csv; raftctl export soft.csv --prefix p/
+      test -L soft.csv && stat -c %a real.csv && grep -c p/1 real.csv
+      echo old > one.csv; ln one.csv two.csv; raftctl export one.csv --prefix p/; grep -c p/1 two.csv`;
+    expect((await raftctl.run(script)).output).toBe("640\n1\n1\n");
+  });
+
+  test("keep their content if the backup fails, and are no folders", async () => {
+    const script = "echo old > kept.gz; raftctl backup kept.gz --revision 999999999 || raftctl restore .";
+    expect((await raftctl.run(script)).code).toBe(2);
+    expect(textIn("kept.gz")).toBe("old\n");
+    expect(readdirSync(folder).filter((name) => name.endsWith(".part"))).toEqual([]);
+  });
+});
+
+describe.skipIf(process.platform !== "linux").concurrent("work under a lock", () => {
+  const hasTerminals = spawnSync("script", ["-qec", "true", "/dev/null"]).status === 0;
+  const soon = { timeout: 30_000, interval: 20 };
+
+  beforeAll(() => {
+    // It ignores SIGTERM, and ends by itself only when the test is over.
+    const worker = `#!/bin/sh\ntrap '' TERM HUP\necho $$ > $1.new; mv $1.new $1.pid\nwhile [ -e $1.pid ]; do sleep 0.1; done\n`;
+    writeFileSync(join(folder, "worker"), worker, { mode: 0o755 });
+  });
+
+  /** Returns whether the worker of a lock still runs, once it has started. */
+  async function workerOf(name: string): Promise<() => boolean> {
+    const pid = await vi.waitFor(() => textIn(`${name}.pid`).trim(), soon);
+    return () => /^State:\s+[^Z]/m.test(spawnSync("cat", [`/proc/${pid}/status`], { encoding: "utf8" }).stdout);
+  }
+
+  test.skipIf(!hasTerminals)("ends whole when the lease is revoked, also at a terminal", async () => {
+    const command = `raftctl lock a --ttl 1h -- sh -c '(setsid ./worker a &); sleep 600'`;
+    const { result } = raftctl.start(`mkfifo keyboard; script -qec "${command}" /dev/null <> keyboard`);
+    const runs = await workerOf("a");
+    await raft.revokeLease((await raft.lockHolder("a"))?.lease ?? "");
+    expect((await result).code).toBe(125);
+    expect(runs()).toBe(false);
+  });
+
+  test.for(["SIGKILL", "SIGSTOP"] as const)("ends before the lock does if raftctl gets %s", async (signal) => {
+    const { child, result } = raftctl.start(
+      `exec raftctl lock ${signal} --ttl 6s -- sh -c 'env -i ./worker ${signal}; echo after'`,
+    );
+    const runs = await workerOf(signal);
+    process.kill(-(child.pid ?? Number.NaN), signal);
+    expect(await raft.withLock(signal, async () => runs())).toBe(false);
+    child.kill("SIGCONT");
+    expect(await result).toMatchObject({ code: signal === "SIGKILL" ? null : 125, output: "" });
+  });
+
+  test("keeps the lock until its last process has ended", async () => {
+    const { child, result } = raftctl.start(`exec raftctl lock c -- sh -c './worker c; echo after'`);
+    await workerOf("c");
+    child.kill("SIGTERM");
+    expect((await raftctl.run("raftctl lock c --wait 1500ms --conflict-exit-code 75 -- true")).code).toBe(75);
+    rmSync(join(folder, "c.pid"));
+    expect(await result).toMatchObject({ code: 143, output: "" });
+    expect(await raft.lockHolder("c")).toBeNull();
+  });
+
+  test("can leave a server behind on request", async () => {
+    const script = "raftctl lock d --leave-background -- sh -c './worker d >/dev/null 2>&1 &'";
+    expect((await raftctl.run(script)).code).toBe(0);
+    expect((await workerOf("d"))()).toBe(true);
+    rmSync(join(folder, "d.pid"));
+  });
+});

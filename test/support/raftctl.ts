@@ -1,0 +1,63 @@
+/** Builds `raftctl` from its source, and runs it as a process. */
+
+import { type ChildProcess, spawn } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { buildSync } from "esbuild";
+import { projectPath } from "./source-tree.ts";
+
+export interface Result {
+  readonly code: number | null;
+  readonly output: string;
+  readonly errors: string;
+}
+
+export interface Running {
+  readonly child: ChildProcess;
+  readonly result: Promise<Result>;
+}
+
+export class Raftctl {
+  private readonly folder: string;
+  private readonly url: string;
+  private readonly children: ChildProcess[] = [];
+
+  /** Scripts run in `folder`, and find the command by its name. */
+  constructor(folder: string, url: string) {
+    this.folder = folder;
+    this.url = url;
+    const outfile = join(folder, "raftctl.cjs");
+    const entryPoints = [join(projectPath, "src/cli/main.ts")];
+    buildSync({ entryPoints, outfile, bundle: true, platform: "node", logLevel: "error" });
+    writeFileSync(join(folder, "raftctl"), `#!/bin/sh\nexec '${process.execPath}' '${outfile}' "$@"\n`, {
+      mode: 0o755,
+    });
+  }
+
+  /** Starts a script of bash in a session of its own. */
+  start(script: string, input = ""): Running {
+    const env = {
+      PATH: `${this.folder}:${process.env["PATH"]}`,
+      XDG_CONFIG_HOME: join(this.folder, "settings"),
+      RAFT_URL: this.url,
+    };
+    const child = spawn("bash", ["--norc", "-c", script], { cwd: this.folder, env, detached: true });
+    this.children.push(child);
+    const texts = { output: "", errors: "" };
+    child.stdout.setEncoding("utf8").on("data", (text: string) => (texts.output += text));
+    child.stderr.setEncoding("utf8").on("data", (text: string) => (texts.errors += text));
+    child.stdin.on("error", () => {}).end(input);
+    return { child, result: new Promise((resolve) => child.on("close", (code) => resolve({ code, ...texts }))) };
+  }
+
+  /** Ends the scripts that a failed test has left running. */
+  stop(): void {
+    for (const { pid, exitCode, signalCode } of this.children) {
+      if (pid !== undefined && exitCode === null && signalCode === null) process.kill(-pid, "SIGKILL");
+    }
+  }
+
+  async run(script: string, input = ""): Promise<Result> {
+    return await this.start(script, input).result;
+  }
+}
