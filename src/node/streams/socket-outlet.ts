@@ -35,6 +35,8 @@ interface Kept {
   readonly pendingBytes: number;
   readonly sincePingBytes: number;
   readonly lastPingMs: number | null;
+  /** Missing if an earlier version has stored it. */
+  readonly lastWriteMs?: number;
 }
 
 /** Returns the request that resumes a socket's stream after hibernation, or null. */
@@ -65,6 +67,9 @@ export interface SocketCredit {
 
 export const maxCreditBytes = 32 * 1024 * 1024;
 
+/** A ping that comes this long after the last write counts for all of it. */
+const settledMs = 500;
+
 const encoder = new TextEncoder();
 
 /**
@@ -72,6 +77,10 @@ const encoder = new TextEncoder();
  * everything that was sent before, and reports when it last did so. A client sends its next `ping` only when it has the
  * answer to the previous one. So a ping proves the arrival of everything that was sent before the previous ping. All
  * later bytes count as pending, except for the credit of a client that has never sent a ping.
+ *
+ * The node looks only while it has something to send, so all pings of a pause appear as one. Waiting for a second one would
+ * take as long as the client's idle interval. So a ping long after the last write counts for everything. If that is wrong,
+ * the client has one more window of unread data, and no further one before it reads: its next `pong` is behind the first.
  */
 export class SocketOutlet implements Connection {
   readonly pacer: Pacer;
@@ -83,6 +92,7 @@ export class SocketOutlet implements Connection {
   /** Bytes sent since the last ping. */
   private sincePingBytes: number;
   private lastPingMs: number | null;
+  private lastWriteMs: number;
   /** How much of the unproven bytes the node's credit covers. */
   private creditBytes = 0;
   private closed = false;
@@ -98,6 +108,7 @@ export class SocketOutlet implements Connection {
     this.unprovenBytes = kept?.pendingBytes ?? 0;
     this.sincePingBytes = kept?.sincePingBytes ?? 0;
     this.lastPingMs = kept?.lastPingMs ?? null;
+    this.lastWriteMs = kept?.lastWriteMs ?? Date.now();
   }
 
   get pendingBytes(): number {
@@ -130,6 +141,7 @@ export class SocketOutlet implements Connection {
     if (this.lastPingMs === null) this.takeCredit(length);
     this.unprovenBytes += length;
     this.sincePingBytes += length;
+    this.lastWriteMs = Date.now();
     try {
       this.socket.send(message);
     } catch {
@@ -153,9 +165,9 @@ export class SocketOutlet implements Connection {
       this.fail();
       return;
     }
-    const { pendingBytes, sincePingBytes, lastPingMs } = this;
+    const { pendingBytes, sincePingBytes, lastPingMs, lastWriteMs } = this;
     // A view would take its whole buffer along, which can have much more than an attachment may.
-    const kept: Kept = { request: request.slice(), pendingBytes, sincePingBytes, lastPingMs };
+    const kept: Kept = { request: request.slice(), pendingBytes, sincePingBytes, lastPingMs, lastWriteMs };
     this.socket.serializeAttachment(kept);
     this.host.onKept?.();
   }
@@ -177,7 +189,8 @@ export class SocketOutlet implements Connection {
     if (lastPingMs === this.lastPingMs) return;
     // The first ping proves nothing.
     if (this.lastPingMs !== null) this.returnCredit();
-    this.unprovenBytes = this.sincePingBytes;
+    const isSettled = this.lastPingMs !== null && (lastPingMs ?? 0) - this.lastWriteMs >= settledMs;
+    this.unprovenBytes = isSettled ? 0 : this.sincePingBytes;
     this.sincePingBytes = 0;
     this.lastPingMs = lastPingMs;
   }

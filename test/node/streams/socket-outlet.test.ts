@@ -174,3 +174,26 @@ describe("a socket", () => {
     outlet.breakOff();
   });
 });
+
+describe("pings that the node has not seen", () => {
+  function sendToPingingClient(): SocketOutlet {
+    lastPingMs = Date.now();
+    const outlet = connect();
+    outlet.write(new Uint8Array(3_000_000));
+    outlet.keep(request);
+    return outlet;
+  }
+
+  test("do not stall a client after a pause, also after hibernation", () => {
+    const outlet = sendToPingingClient();
+    lastPingMs = Date.now() + 30_000;
+    expect([outlet.pendingBytes, connect().pendingBytes]).toEqual([0, 0]);
+  });
+
+  test("are not assumed for a ping that crosses the data", () => {
+    const beforeMs = Date.now();
+    const outlet = sendToPingingClient();
+    lastPingMs = beforeMs - 1;
+    expect(outlet.pendingBytes).toBe(3_000_000);
+  });
+});
