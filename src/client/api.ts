@@ -1,8 +1,15 @@
 /** The state of a client: its server, the names of its writes, and what it has seen. */
 
-import { type ApiRequest, type ApiResponse, type CallOptions, request, type Server } from "./http.ts";
-import { Pipeline } from "./pipeline.ts";
-import type { ReadOptions } from "./types.ts";
+import { callOptions, checked } from "./arguments.ts";
+import { type ApiRequest, type CallOptions, decoded, jsonWith, request, type Server } from "./http.ts";
+import { Pipeline, type Ways } from "./pipeline.ts";
+import type { ReadOptions, WriteOptions } from "./types.ts";
+
+/**
+ * Makes the result of a call from the body of its response, and throws if that has another shape. Every call has one,
+ * because a status of 200 may come from a sign-in page.
+ */
+type Decode<Result> = (text: string, isRepeated: boolean) => Result;
 
 /** A request without what the options of its call decide. */
 type Wanted = Pick<ApiRequest, "method" | "path"> & Partial<ApiRequest>;
@@ -37,19 +44,21 @@ export class Api {
     this.session = session;
   }
 
-  async read<Json>(wanted: Wanted, options: ReadOptions & CallOptions): Promise<Json> {
+  async read<Result>(wanted: Wanted, options: ReadOptions & CallOptions, decode: Decode<Result>): Promise<Result> {
     // A linearizable read sees all earlier writes anyway.
     const isSeen = options.consistency === "stale" && this.bookmark !== undefined;
     const headers = isSeen ? { "x-raft-bookmark": this.bookmark ?? "" } : {};
-    if (!this.hasUnmarkedWrites && this.marking === 0) {
-      const query = { ...wanted.query, ...readQuery(options) };
-      return await this.json<Json>({ writes: false, ...wanted, query, headers }, options);
-    }
+    const send = (read: ReadOptions): Promise<Result> => {
+      const query = { ...wanted.query, ...readQuery(read) };
+      return this.call({ writes: false, isCacheable: true, ...wanted, query, headers }, options, decode);
+    };
+    if (!this.hasUnmarkedWrites && this.marking === 0) return await send(options);
     // A write that is made meanwhile sets it again.
     this.hasUnmarkedWrites = false;
     this.marking += 1;
     try {
-      return await this.json<Json>({ writes: false, ...wanted, headers }, options);
+      const { consistency, maxStalenessMs: _, ...linearizable } = options;
+      return await send(consistency === "stale" ? linearizable : options);
     } catch (error) {
       this.hasUnmarkedWrites = true;
       throw error;
@@ -58,11 +67,20 @@ export class Api {
     }
   }
 
-  /** A write that takes effect once, however often it is sent. */
-  async write(wanted: Wanted, options: CallOptions, idempotencyKey?: string): Promise<ApiResponse> {
+  /** A write that takes effect once, however often it is sent. It keeps its place among the commands of a stream. */
+  async write<Result>(wanted: Wanted, options: WriteOptions & CallOptions, decode: Decode<Result>): Promise<Result> {
+    return await this.inOrder({ writes: true, request: (left) => this.writeNow(wanted, left, decode) }, options);
+  }
+
+  /** The same for a call whose turn has come. */
+  async writeNow<Result>(wanted: Wanted, options: WriteOptions & CallOptions, decode: Decode<Result>): Promise<Result> {
     const session = this.session === "" ? {} : { "idempotency-session": this.session };
-    const headers = { ...wanted.headers, "idempotency-key": idempotencyKey ?? this.nextKey(), ...session };
-    return await this.call({ ...wanted, headers }, options);
+    const headers = { ...wanted.headers, "idempotency-key": options.idempotencyKey ?? this.nextKey(), ...session };
+    return await this.call({ ...wanted, headers }, options, decode);
+  }
+
+  async inOrder<Result>(ways: Ways<Result>, options: CallOptions): Promise<Result> {
+    return await (this.pipeline?.run(ways, options) ?? ways.request(options));
   }
 
   /** Returns the id. */
@@ -70,19 +88,16 @@ export class Api {
     const body = JSON.stringify(ttlMs === undefined ? {} : { ttl: `${ttlMs}ms` });
     const headers = { "idempotency-key": this.nextKey() };
     const wanted = { method: "POST", path: "/sessions", body, headers } as const;
-    return (await this.json<{ readonly id: string }>(wanted, options)).id;
+    return await this.call(wanted, checked(options, callOptions), (text) => String(jsonWith(text, "id")["id"]));
   }
 
-  /** Of a request that may be repeated, unless it says otherwise. */
-  async json<Json>(wanted: Wanted, options: CallOptions): Promise<Json> {
-    const { text } = await this.call(wanted, options);
-    return JSON.parse(text) as Json;
-  }
-
-  async call(wanted: Wanted, options: CallOptions): Promise<ApiResponse> {
-    const response = await request(this.server, { writes: true, repeatable: true, ...wanted }, options);
-    this.see(response.headers);
-    return response;
+  /** Sends a request that may be repeated, unless it says otherwise. */
+  async call<Result>(wanted: Wanted, options: CallOptions, decode: Decode<Result>): Promise<Result> {
+    const sent = { writes: true, repeatable: true, ...wanted };
+    const { text, headers, isRepeated } = await request(this.server, sent, options);
+    const result = decoded(sent.writes, () => decode(text, isRepeated));
+    this.see(headers);
+    return result;
   }
 
   /** Responses can arrive in another order than the server sent them. */
@@ -104,7 +119,7 @@ export class Api {
   }
 }
 
-export function readQuery({ consistency, maxStalenessMs, node }: ReadOptions): ApiRequest["query"] {
+function readQuery({ consistency, maxStalenessMs, node }: ReadOptions): ApiRequest["query"] {
   return {
     consistency,
     max_staleness: maxStalenessMs === undefined ? undefined : `${maxStalenessMs}ms`,

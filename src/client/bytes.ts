@@ -1,5 +1,6 @@
 /** Converts text and bytes to base64 and to parts of a URL. */
 
+import { RaftError } from "./errors.ts";
 import type { Bytes } from "./types.ts";
 
 const encoder = new TextEncoder();
@@ -32,11 +33,18 @@ export function toBase64(bytes: Uint8Array): string {
 }
 
 export function fromBase64(text: string): Uint8Array {
-  return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
+  const binary = atob(text);
+  const bytes = new Uint8Array(binary.length);
+  // `Uint8Array.from` with a callback takes many times as long.
+  for (let at = 0; at < bytes.length; at += 1) bytes[at] = binary.charCodeAt(at);
+  return bytes;
 }
 
 /** Percent-encodes a key, which may be any bytes. */
 export function percent(value: Bytes): string {
-  if (typeof value === "string") return encodeURIComponent(value);
+  if (typeof value === "string") {
+    if (/\p{Surrogate}/u.test(value)) throw new RaftError("invalid_parameter", "A text has half a surrogate pair.");
+    return encodeURIComponent(value);
+  }
   return Array.from(bytesOf(value) ?? [], (byte) => `%${byte.toString(16).padStart(2, "0")}`).join("");
 }

@@ -1,11 +1,12 @@
 /** The client: the methods of the binding `Raft`, over the HTTP API. */
 
 import { Api } from "./api.ts";
+import { checked, invalid } from "./arguments.ts";
 import { bytesOf, textOf } from "./bytes.ts";
 import * as coordination from "./coordination.ts";
 import { RaftError } from "./errors.ts";
 import { readHistory, revert } from "./history.ts";
-import type { CallOptions, Fetch } from "./http.ts";
+import type { CacheMode, CallOptions, Fetch } from "./http.ts";
 import {
   type KeepOptions,
   type KeptLease,
@@ -32,7 +33,7 @@ export interface ConnectOptions {
   readonly group?: string | undefined;
   /** A service binding of a Worker, or a function like `fetch`. */
   readonly fetch?: Fetch | { fetch(input: string, init: RequestInit): Promise<Response> } | undefined;
-  /** How long a call may take, with all its attempts. Default 10,000. */
+  /** How long a call may take, with all its attempts, or `Infinity`. Default 10,000. */
   readonly timeoutMs?: number;
   /** The most attempts of a call. Default: as many as the time allows. */
   readonly attempts?: number;
@@ -45,10 +46,17 @@ export interface ConnectOptions {
    * no WebSocket with headers, such as in Node 20 and in browsers with a token, the client goes on with requests.
    */
   readonly stream?: boolean;
+  /**
+   * The `cache` of `fetch` for reads. Default `no-store`. With `force-cache` Next.js can prerender a page, and reads are no
+   * longer linearizable.
+   */
+  readonly cache?: CacheMode | undefined;
 }
 
 const defaultUrl = "http://localhost:8787";
 const defaultTimeoutMs = 10_000;
+const cacheModes: readonly unknown[] = [undefined, "no-store", "default", "force-cache"];
+const connectOptions = "url token group fetch timeoutMs attempts bookmark session stream cache".split(" ");
 
 type ReadOptions = types.ReadOptions & CallOptions;
 type WriteOptions = types.WriteOptions & CallOptions;
@@ -58,15 +66,19 @@ export class RaftClient {
   private readonly api: Api;
 
   constructor(options: ConnectOptions = {}) {
-    const { url = defaultUrl, token = "", group, timeoutMs = defaultTimeoutMs, attempts = Infinity } = options;
+    checked(options, connectOptions);
+    const { url = defaultUrl, token = "", group, cache, timeoutMs = defaultTimeoutMs, attempts = Infinity } = options;
+    if (!cacheModes.includes(cache)) throw invalid("`cache` must be no-store, default or force-cache.");
     const server = {
-      // People write an address as their browser shows it.
+      // People write an address as their browser shows it, and a variable may end with a line break.
       url: String(url)
+        .trim()
         .replace(/^(?!https?:)/i, "http://")
         .replace(/\/+$/, ""),
       // An unset variable is often empty.
       token: token.trim() === "" ? undefined : token.trim(),
-      group,
+      group: typeof group === "string" ? group.trim() : group,
+      cache,
       fetch: fetchOf(options),
       hasOwnFetch: options.fetch !== undefined,
       timeoutMs,
@@ -80,7 +92,7 @@ export class RaftClient {
     return this.api.bookmark;
   }
 
-  /** Ends the WebSocket of `stream`. The next call opens another one. */
+  /** Ends the WebSocket of `stream` when all calls have their answers. The next call opens another one. */
   close(): void {
     this.api.pipeline?.close();
   }
@@ -153,7 +165,7 @@ export class RaftClient {
     value: unknown,
     options: types.PutOptions & CallOptions = {},
   ): Promise<types.PutResult> {
-    return await this.put(key, jsonText(value), { contentType: "application/json", ...options });
+    return await this.put(key, jsonText(value), { contentType: "application/json", ...checked(options) });
   }
 
   /** `deleted` is 0 if the key did not exist. */
@@ -166,12 +178,12 @@ export class RaftClient {
     key: types.Bytes,
     options: types.WriteOptions & types.Conditions & CallOptions = {},
   ): Promise<types.Entry | null> {
-    return (await this.delete(key, { ...options, previous: true })).previous[0] ?? null;
+    return (await this.delete(key, { ...checked(options), previous: true })).previous[0] ?? null;
   }
 
   /** Deletes all keys of a span at one revision. */
   async deleteMany(span: types.Span, options: WriteOptions = {}): Promise<types.DeleteResult> {
-    const { results, revision } = await this.txn({ success: [{ delete: span }] }, options);
+    const { results, revision } = await this.txn({ success: [{ delete: checked(span) }] }, options);
     return { revision, deleted: results[0]?.deleted ?? 0, previous: [] };
   }
 
@@ -189,6 +201,9 @@ export class RaftClient {
   /** Runs `success` if all compares hold, otherwise `failure`, atomically at one revision. */
   txn<const Given extends types.Txn>(txn: Given, options?: WriteOptions): Promise<TypedTxnResult<Given>>;
   txn(txn?: types.Txn, options: WriteOptions = {}): unknown {
+    if (txn === undefined && Object.keys(checked(options)).length > 0) {
+      throw invalid("Pass the options of this transaction to commit().");
+    }
     const run = transact.bind(undefined, this.api);
     return txn === undefined ? new TxnBuilder(run) : run(txn, options);
   }
@@ -225,6 +240,11 @@ export class RaftClient {
   /** Renews a lease. Returns its new time to live in milliseconds. */
   keepAlive(lease: string, options: CallOptions = {}): Promise<number> {
     return coordination.keepAlive(this.api, lease, options);
+  }
+
+  /** The time that a lease has left, in milliseconds. Throws `lease_not_found` if it has ended. */
+  timeToLive(lease: string, options: CallOptions = {}): Promise<number> {
+    return coordination.timeToLive(this.api, lease, options);
   }
 
   /** Revokes a lease, and deletes its keys. */
@@ -296,7 +316,7 @@ export class RaftClient {
 
   /** Reports the leader of an election, and each change. */
   observe(name: string, options: CallOptions = {}): Opening<RaftObserver, Leadership> {
-    return opening(Promise.resolve(new RaftObserver(this.api.server, name, options)));
+    return opening(new Promise<RaftObserver>((resolve) => resolve(new RaftObserver(this.api.server, name, options))));
   }
 
   /** Waits to become the leader, leads during the work, and resigns. `signal` is aborted when the leadership is lost. */
@@ -309,7 +329,7 @@ export class RaftClient {
   }
 }
 
-/** Opens no connection: the first call does. */
+/** Opens no connection: the first call does. Throws a `RaftError` for an invalid option. */
 export function connect(options: ConnectOptions = {}): RaftClient {
   return new RaftClient(options);
 }
@@ -326,5 +346,9 @@ function opening<Stream extends AsyncIterable<Message>, Message>(opened: Promise
 
 function fetchOf({ fetch: given }: ConnectOptions): Fetch {
   if (given === undefined) return (input, init) => fetch(input, init);
-  return typeof given === "function" ? given : (input, init) => given.fetch(input, init);
+  if (typeof given === "function") return given;
+  if (typeof (given as { readonly fetch?: unknown } | null)?.fetch !== "function") {
+    throw invalid("`fetch` must be a function or a service binding.");
+  }
+  return (input, init) => given.fetch(input, init);
 }

@@ -1,10 +1,11 @@
 /** Leases, and the places in the queue of a lock or an election. */
 
 import type { Api } from "./api.ts";
-import { bytesOf } from "./bytes.ts";
-import { errorOf, RaftError } from "./errors.ts";
+import { callOptions, checkArguments, checked, invalid } from "./arguments.ts";
+import { bytesOf, percent } from "./bytes.ts";
+import { RaftError } from "./errors.ts";
 import { parseEvents } from "./events.ts";
-import type { CallOptions } from "./http.ts";
+import { type CallOptions, jsonWith, lineError, unexpected } from "./http.ts";
 import { entryOf, type JsonObject, valueOf } from "./json.ts";
 import type { Bytes, Held, Holder, HoldOptions, PlaceName } from "./types.ts";
 
@@ -12,8 +13,15 @@ export type PlaceKind = "locks" | "elections";
 
 /** How the paths and codes of the two differ. */
 const words = {
-  locks: { hold: "", leave: { method: "DELETE", end: "" }, missing: "lock_not_held", behind: "lock_held" },
+  locks: {
+    first: "holder",
+    hold: "",
+    leave: { method: "DELETE", end: "" },
+    missing: "lock_not_held",
+    behind: "lock_held",
+  },
   elections: {
+    first: "leader",
     hold: "/campaign",
     leave: { method: "POST", end: "/resign" },
     missing: "not_elected",
@@ -24,61 +32,72 @@ const words = {
 export async function grantLease(
   api: Api,
   ttlMs: number,
-  { id, ...options }: { readonly id?: string } & CallOptions,
+  given: { readonly id?: string } & CallOptions,
 ): Promise<{ id: string; ttlMs: number }> {
+  const { id, ...options } = checked(given, ["id", ...callOptions]);
   // The API takes no session here.
   const headers = { "idempotency-key": api.nextKey() };
   const wanted = { method: "POST", path: "/leases", query: { ttl: `${ttlMs}ms`, id }, headers } as const;
-  const granted = await api.json<{ readonly id: string; readonly ttl_ms: number }>(wanted, options);
-  return { id: granted.id, ttlMs: granted.ttl_ms };
+  return await api.call(wanted, options, (text) => ({ id: String(jsonWith(text, "id")["id"]), ttlMs: ttlIn(text) }));
+}
+
+function ttlIn(text: string): number {
+  return Number(jsonWith(text, "ttl_ms")["ttl_ms"]);
 }
 
 export async function keepAlive(api: Api, lease: string, options: CallOptions): Promise<number> {
-  const path = `/leases/${encodeURIComponent(lease)}/keepalive`;
-  return (await api.json<{ readonly ttl_ms: number }>({ method: "POST", path }, options)).ttl_ms;
+  const path = `${leasePath(lease)}/keepalive`;
+  return await api.call({ method: "POST", path }, checked(options, callOptions), ttlIn);
+}
+
+export async function timeToLive(api: Api, lease: string, options: CallOptions): Promise<number> {
+  const wanted = { method: "GET", path: leasePath(lease), writes: false } as const;
+  const decode = (text: string): number => Number(jsonWith(text, "remaining_ms")["remaining_ms"]);
+  return await api.call(wanted, checked(options, callOptions), decode);
 }
 
 export async function revokeLease(api: Api, lease: string, options: CallOptions): Promise<void> {
   // Another client may grant the id between two attempts.
   const headers = { "idempotency-key": api.nextKey() };
-  await api.call({ method: "DELETE", path: `/leases/${encodeURIComponent(lease)}`, headers }, options);
+  const wanted = { method: "DELETE", path: leasePath(lease), headers } as const;
+  await api.call(wanted, checked(options, callOptions), (text) => jsonWith(text, "id", "revision"));
 }
 
-export async function hold(
-  api: Api,
-  kind: PlaceKind,
-  name: string,
-  { ttlMs, lease, waitMs = 0, value = "", ...options }: HoldOptions & CallOptions,
-): Promise<Held> {
-  const ttl = ttlMs === undefined ? undefined : `${ttlMs}ms`;
+function leasePath(lease: string): string {
+  return `/leases/${encodeURIComponent(lease)}`;
+}
+
+export async function hold(api: Api, kind: PlaceKind, name: string, given: HoldOptions & CallOptions): Promise<Held> {
+  const known = ["ttlMs", "lease", "waitMs", "value", ...callOptions];
+  const { ttlMs, lease, waitMs = 0, value = "", ...options } = checked(given, known);
+  const wanted = {
+    method: "POST",
+    path: `${pathOf(kind, name)}${words[kind].hold}`,
+    query: { ttl: ttlMs === undefined ? undefined : `${ttlMs}ms`, lease, wait: `${waitMs}ms` },
+    // The server sends comments meanwhile, and so notices when this client gives up.
+    headers: waitMs > 0 ? { accept: "text/event-stream" } : {},
+    body: bytesOf(value),
+    waitMs,
+    // A second request with the same lease finds the same place.
+    repeatable: lease !== undefined,
+  } as const;
   try {
-    const { text } = await api.call(
-      {
-        method: "POST",
-        path: `${pathOf(kind, name)}${words[kind].hold}`,
-        query: { ttl, lease, wait: `${waitMs}ms` },
-        // The server sends comments meanwhile, and so notices when this client gives up.
-        headers: waitMs > 0 ? { accept: "text/event-stream" } : {},
-        body: bytesOf(value),
-        waitMs,
-        // A second request with the same lease finds the same place.
-        repeatable: lease !== undefined,
-      },
-      options,
-    );
-    const { token, lease: held, ...key } = waitMs > 0 ? heldIn(text) : (JSON.parse(text) as PlaceJson);
-    return { held: true, token, lease: held, key: entryOf(key).key };
+    return await api.call(wanted, options, (text) => {
+      const { token, lease: held, key } = holderOf(waitMs > 0 ? heldIn(text) : jsonWith<PlaceJson>(text));
+      return { held: true, token, lease: held, key };
+    });
   } catch (error) {
     if (!(error instanceof RaftError) || error.code !== words[kind].behind) throw error;
     return { held: false, ahead: Number(error.facts["ahead"]) };
   }
 }
 
-/** The stream of a place has one event, at its end. */
+/** The stream of a place has one event, at its end, and comments before it. */
 function heldIn(text: string): PlaceJson {
   const [event] = parseEvents(text);
   if (event?.event === "held") return event.data as PlaceJson;
-  if (event !== undefined) throw errorOf(event.data as JsonObject);
+  if (event !== undefined) throw lineError(event.data as JsonObject, false);
+  if (!/^(:|retry:|event:|$)/.test(text)) throw unexpected(true);
   throw new RaftError("unreachable", "The connection ended.", { ambiguous: true });
 }
 
@@ -91,7 +110,7 @@ export async function renewPlace(
   options: CallOptions,
 ): Promise<number> {
   const wanted = { method: "POST", path: `${pathOf(kind, name)}/renew`, query: placeQuery(place) } as const;
-  return (await api.json<{ readonly ttl_ms: number }>(wanted, options)).ttl_ms;
+  return await api.call(wanted, checked(options, callOptions), ttlIn);
 }
 
 /** Returns false if the place no longer existed. */
@@ -103,8 +122,9 @@ export async function leavePlace(
   options: CallOptions,
 ): Promise<boolean> {
   const { method, end } = words[kind].leave;
+  const wanted = { method, path: `${pathOf(kind, name)}${end}`, query: placeQuery(place) };
   try {
-    await api.call({ method, path: `${pathOf(kind, name)}${end}`, query: placeQuery(place) }, options);
+    await api.call(wanted, checked(options, callOptions), (text) => jsonWith(text, "token", "revision"));
     return true;
   } catch (error) {
     if (error instanceof RaftError && error.code === words[kind].missing) return false;
@@ -119,19 +139,20 @@ export async function proclaim(
   value: Bytes,
   options: CallOptions,
 ): Promise<void> {
+  checkArguments({ value });
   const path = `${pathOf("elections", name)}/proclaim`;
-  await api.call({ method: "POST", path, query: placeQuery(place), body: bytesOf(value) }, options);
+  const wanted = { method: "POST", path, query: placeQuery(place), body: bytesOf(value) } as const;
+  await api.call(wanted, checked(options, callOptions), (text) => jsonWith(text, "token", "lease"));
 }
 
 /** Null if there is none. */
 export async function holder(api: Api, kind: PlaceKind, name: string, options: CallOptions): Promise<Holder | null> {
   const wanted = { method: "GET", path: pathOf(kind, name), writes: false } as const;
-  const found = await api.json<{ readonly holder?: PlaceJson | null; readonly leader?: PlaceJson | null }>(
-    wanted,
-    options,
-  );
-  const first = found.holder ?? found.leader;
-  return first ? holderOf(first) : null;
+  const field = words[kind].first;
+  return await api.call(wanted, checked(options, callOptions), (text) => {
+    const first = jsonWith(text, field, "revision")[field] as PlaceJson | null;
+    return first === null ? null : holderOf(first);
+  });
 }
 
 export interface PlaceJson {
@@ -145,15 +166,20 @@ export interface PlaceJson {
 
 export function holderOf(place: PlaceJson): Holder {
   const { token, lease } = place;
+  if (typeof token !== "number") throw new TypeError("unknown place");
   return { token, lease, key: entryOf(place).key, value: valueOf(place) ?? new Uint8Array(0) };
 }
 
 export function pathOf(kind: PlaceKind, name: string): string {
+  checkArguments({ name });
   // These would be another path.
   if (/^\.{0,2}$/.test(name)) throw new RaftError("invalid_name", "A name must not be empty, . or ..");
-  return `/${kind}/${encodeURIComponent(name)}`;
+  return `/${kind}/${percent(name)}`;
 }
 
 function placeQuery(place: PlaceName): Record<string, string> {
-  return "token" in place ? { token: String(place.token) } : { lease: place.lease };
+  const { token, lease } = Object(place) as Partial<PlaceJson>;
+  if (token !== undefined) return { token: String(token) };
+  if (lease !== undefined) return { lease };
+  throw invalid("Name the place with { token } or { lease }.");
 }

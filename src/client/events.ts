@@ -20,11 +20,13 @@ export async function* readEvents(
   signal.addEventListener("abort", cancel);
   let rest = "";
   try {
-    for (;;) {
+    while (!signal.aborted) {
       const timer = setTimeout(cancel, silentMs);
-      const { done, value } = await reader.read().finally(() => clearTimeout(timer));
-      if (done) return;
-      const text = rest + decoder.decode(value, { stream: true });
+      // A lost connection ends the stream.
+      const read = await reader.read().catch(() => undefined);
+      clearTimeout(timer);
+      if (read?.value === undefined) return;
+      const text = rest + decoder.decode(read.value, { stream: true });
       const end = text.lastIndexOf("\n\n");
       if (end < 0) {
         rest = text;
@@ -34,8 +36,6 @@ export async function* readEvents(
       const events = parseEvents(text.slice(0, end));
       if (events.length > 0) yield events;
     }
-  } catch {
-    // A lost connection ends the stream.
   } finally {
     signal.removeEventListener("abort", cancel);
     cancel();

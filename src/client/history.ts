@@ -1,8 +1,10 @@
 /** The revisions of a key. */
 
 import { type Api, textIf } from "./api.ts";
+import { checkArguments, checked, readOptions, writeOptions } from "./arguments.ts";
 import { percent } from "./bytes.ts";
-import type { CallOptions } from "./http.ts";
+import { RaftError } from "./errors.ts";
+import { type CallOptions, jsonWith } from "./http.ts";
 import { entryOf, type JsonObject } from "./json.ts";
 import type {
   Bytes,
@@ -13,6 +15,7 @@ import type {
   PutResult,
   WriteOptions,
 } from "./types.ts";
+import { comparesOf } from "./writing.ts";
 
 interface PageJson {
   readonly items: readonly JsonObject[];
@@ -20,19 +23,18 @@ interface PageJson {
   readonly revision: number;
 }
 
-export async function readHistory(
-  api: Api,
-  key: Bytes,
-  { limit, cursor, values, ...read }: HistoryOptions & CallOptions,
-): Promise<HistoryResult> {
+export async function readHistory(api: Api, key: Bytes, options: HistoryOptions & CallOptions): Promise<HistoryResult> {
+  const { limit, cursor, values, ...read } = checked(options, ["limit", "cursor", "values", ...readOptions]);
   const query = {
     history: "true",
     limit: textIf(limit),
     cursor: encodeURIComponent(cursor ?? ""),
     values: textIf(values),
   };
-  const page = await api.read<PageJson>({ method: "GET", path: `/kv/${percent(key)}`, query }, read);
-  return { revisions: page.items.map(revisionOf), cursor: page.cursor, revision: page.revision };
+  return await api.read({ method: "GET", path: pathOf(key), query }, read, (text) => {
+    const page = jsonWith<PageJson>(text, "cursor", "revision");
+    return { revisions: page.items.map(revisionOf), cursor: page.cursor, revision: page.revision };
+  });
 }
 
 function revisionOf(json: JsonObject): KeyRevision {
@@ -45,30 +47,41 @@ function revisionOf(json: JsonObject): KeyRevision {
   };
 }
 
+interface PutJson {
+  readonly revision: number;
+  readonly create_revision: number;
+  readonly mod_revision: number;
+  readonly version: number;
+  readonly lease?: string;
+}
+
 export async function revert(
   api: Api,
   key: Bytes,
   revision: number,
-  { ifRevision, ifAbsent, ifPresent, idempotencyKey, ...options }: WriteOptions & Conditions & CallOptions,
+  given: WriteOptions & Conditions & CallOptions,
 ): Promise<PutResult> {
+  const known = ["ifRevision", "ifAbsent", "ifPresent", ...writeOptions];
+  const { ifRevision, ifAbsent, ifPresent, ...options } = checked(given, known);
+  // Throws for conditions that exclude each other.
+  comparesOf(key, { ifRevision, ifAbsent, ifPresent });
   const headers = {
     ...(ifRevision !== undefined && { "if-match": `"${ifRevision}"` }),
     ...(ifPresent === true && { "if-match": "*" }),
     ...(ifAbsent === true && { "if-none-match": "*" }),
   };
-  const wanted = { method: "POST", path: `/kv/${percent(key)}`, query: { revert: String(revision) }, headers } as const;
-  const { text } = await api.write(wanted, options, idempotencyKey);
-  const {
-    lease = null,
-    version,
-    ...put
-  } = JSON.parse(text) as {
-    readonly revision: number;
-    readonly create_revision: number;
-    readonly mod_revision: number;
-    readonly version: number;
-    readonly lease?: string;
-  };
-  const revisions = { createRevision: put.create_revision, modRevision: put.mod_revision, version };
-  return { revision: put.revision, created: version === 1, ...revisions, lease, previous: null };
+  const wanted = { method: "POST", path: pathOf(key), query: { revert: String(revision) }, headers } as const;
+  return await api.write(wanted, options, (text) => {
+    const { lease = null, version, ...put } = jsonWith<PutJson>(text, "revision", "mod_revision");
+    const revisions = { createRevision: put.create_revision, modRevision: put.mod_revision, version };
+    return { revision: put.revision, created: version === 1, ...revisions, lease, previous: null };
+  });
+}
+
+function pathOf(key: Bytes): string {
+  checkArguments({ key });
+  const name = percent(key);
+  // These would be another path.
+  if (/^(\.|%2e){0,2}$/.test(name)) throw new RaftError("invalid_key", "This call takes no key that is empty, . or ..");
+  return `/kv/${name}`;
 }

@@ -1,18 +1,21 @@
 /** Sends requests to the HTTP API, and repeats those that may be repeated. */
 
+import { invalid } from "./arguments.ts";
 import { endedError, errorOf, mayPass, RaftError, sentenceOf } from "./errors.ts";
-import type { JsonObject } from "./json.ts";
+import { isObject, type JsonObject } from "./json.ts";
 import { Limit, pause } from "./limit.ts";
 
 /** Options of every call. */
 export interface CallOptions {
   /** Ends the call. A write may still take effect: the error is then `ambiguous`. */
   readonly signal?: AbortSignal | undefined;
-  /** How long the call may take, with all its attempts. Default: that of the client. */
+  /** How long the call may take, with all its attempts, or `Infinity`. Default: that of the client. */
   readonly timeoutMs?: number | undefined;
 }
 
 export type Fetch = (input: string, init: RequestInit) => Promise<Response>;
+
+export type CacheMode = "no-store" | "default" | "force-cache";
 
 export interface Server {
   readonly url: string;
@@ -24,6 +27,8 @@ export interface Server {
   readonly timeoutMs: number;
   /** The most attempts of a call. */
   readonly attempts: number;
+  /** For reads. Missing: `no-store`. */
+  readonly cache?: CacheMode | undefined;
 }
 
 export interface ApiRequest {
@@ -37,6 +42,8 @@ export interface ApiRequest {
   readonly writes: boolean;
   /** Whether several attempts have the effect of one. */
   readonly repeatable: boolean;
+  /** Whether the client's `cache` applies. */
+  readonly isCacheable?: boolean;
   /** How long the server waits on purpose. */
   readonly waitMs?: number | undefined;
 }
@@ -45,7 +52,7 @@ export interface ApiResponse {
   readonly text: string;
   readonly headers: Headers;
   /** Whether an earlier attempt may have taken effect. */
-  readonly isRepeated?: boolean;
+  readonly isRepeated: boolean;
 }
 
 const firstPauseMs = 50;
@@ -80,6 +87,7 @@ export function withDoubt(error: RaftError, doubtful: boolean): RaftError {
 
 /** The error of a line of a batch or a stream. One that comes before the log says nothing about an earlier attempt. */
 export function lineError(json: JsonObject, isRepeated: boolean): RaftError {
+  if (typeof json["code"] !== "string") throw new TypeError("unknown error");
   const error = errorOf(json);
   const isOfToken = error.code === "forbidden" || error.facts["unit"] === "requests_per_second";
   return withDoubt(error, isRepeated && (isOfToken || mayPass(error)));
@@ -91,7 +99,11 @@ interface Failed {
   readonly retryMs: number;
 }
 
-async function send(server: Server, wanted: ApiRequest, deadline: Deadline): Promise<ApiResponse | Failed> {
+async function send(
+  server: Server,
+  wanted: ApiRequest,
+  deadline: Deadline,
+): Promise<Omit<ApiResponse, "isRepeated"> | Failed> {
   const { method, path, query, body, writes } = wanted;
   const waitMs = wanted.waitMs ?? 0;
   const leftMs = deadline.leftMs;
@@ -106,7 +118,10 @@ async function send(server: Server, wanted: ApiRequest, deadline: Deadline): Pro
     if (deadline.isOver) return { error: endedError(deadline.signal, false), retryMs: 0 };
     const headers = headersOf(server, wanted);
     const init = { method, headers, signal: attempt.signal, ...(body !== undefined && { body: body as BodyInit }) };
-    const response = await server.fetch(address, init);
+    const response = await server.fetch(address, {
+      ...init,
+      ...cacheOf(wanted.isCacheable ? server.cache : undefined),
+    });
     const text = await response.text();
     if (response.ok) return { text, headers: response.headers };
     return {
@@ -114,6 +129,8 @@ async function send(server: Server, wanted: ApiRequest, deadline: Deadline): Pro
       retryMs: Number(response.headers.get("retry-after")) * 1000 || 0,
     };
   } catch (error) {
+    // Next.js ends the prerendering of a page with such an error, and must receive it.
+    if (isObject(error) && "digest" in error) throw error;
     if (deadline.isOver) return { error: endedError(deadline.signal, writes), retryMs: 0 };
     return { error: unreachable(server, error, writes, attempt.isOver), retryMs: 0 };
   } finally {
@@ -121,12 +138,52 @@ async function send(server: Server, wanted: ApiRequest, deadline: Deadline): Pro
   }
 }
 
+let takesCache: boolean | undefined;
+
+/**
+ * Next.js 14 keeps responses for a year, whatever their headers say, unless the request forbids it. A Worker with a
+ * compatibility date before 2024-11-11 throws for this option.
+ */
+export function cacheOf(cache: CacheMode = "no-store"): object {
+  try {
+    takesCache ??= new Request("http://localhost", { cache: "no-store" }).url !== "";
+  } catch {
+    takesCache = false;
+  }
+  return takesCache ? { cache } : {};
+}
+
+/** Returns what `decode` makes of a response. If it fails, the response is not from durable-raft. */
+export function decoded<Result>(writes: boolean, decode: () => Result): Result {
+  try {
+    return decode();
+  } catch (error) {
+    throw error instanceof RaftError ? error : unexpected(writes, error);
+  }
+}
+
+export function unexpected(writes: boolean, cause?: unknown): RaftError {
+  const sentence = "The response is not from durable-raft. Check the url, and any sign-in page or proxy before it.";
+  return new RaftError("unexpected_response", sentence, { ambiguous: writes, cause });
+}
+
+/** Parses an object that has these fields. Call it within `decoded`. */
+export function jsonWith<Json = JsonObject>(text: string, ...fields: readonly (keyof Json & string)[]): Json {
+  const json: unknown = JSON.parse(text);
+  if (!isObject(json) || !fields.every((name) => name in json)) {
+    throw new TypeError(`unknown JSON: ${text.slice(0, 80)}`);
+  }
+  return json as Json;
+}
+
 /** The server's limit of `timeout`. */
 const maxServerMs = 60_000;
 
 /** Throws a `RaftError` if the client was given no address, which no other attempt changes. */
 export function addressOf({ url, group }: Server, path: string, query: ApiRequest["query"] = {}): string {
-  if (!URL.canParse(url)) throw new RaftError("invalid_parameter", `The url ${JSON.stringify(url)} is not an address.`);
+  if (!URL.canParse(url) || /[?#]/.test(url)) throw invalid(`The url ${JSON.stringify(url)} is not an address.`);
+  // These would be the path of another group.
+  if (/^\.{0,2}$/.test(group ?? "-")) throw new RaftError("invalid_group", "A group must not be empty, . or ..");
   const given = Object.entries(query).flatMap(([name, value]) => (value === undefined ? [] : [`${name}=${value}`]));
   const scope = group === undefined ? "/v1" : `/v1/groups/${encodeURIComponent(group)}`;
   return `${url}${scope}${path}${given.length === 0 ? "" : `?${given.join("&")}`}`;
@@ -159,7 +216,7 @@ export function refusalIn({ status }: Response, text: string, writes: boolean): 
 function errorIn(text: string): JsonObject | undefined {
   try {
     const { error } = JSON.parse(text) as { readonly error?: JsonObject };
-    return typeof error?.["code"] === "string" ? error : undefined;
+    return typeof error?.["code"] === "string" && "ambiguous" in error ? error : undefined;
   } catch {
     return undefined;
   }

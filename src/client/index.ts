@@ -16,7 +16,7 @@ export type { Listing } from "./reading.ts";
 export type { RaftWatch } from "./watch.ts";
 export type { BatchResult } from "./writing.ts";
 export { type ClientCode, RaftError } from "./errors.ts";
-export type { CallOptions, Fetch } from "./http.ts";
+export type { CacheMode, CallOptions, Fetch } from "./http.ts";
 export type { TxnBuilder } from "./txn-builder.ts";
 export type { TypedTxnResult } from "./typed-txn.ts";
 export type * from "./types.ts";

@@ -83,6 +83,7 @@ interface ItemJson {
 
 export function entryOf(json: unknown): types.Entry {
   const item = json as ItemJson;
+  if (typeof item.key !== "string") throw new TypeError("unknown item");
   const keyBytes = item.key_encoding === "base64" ? fromBase64(item.key) : utf8(item.key);
   return {
     key: item.key_encoding === "base64" ? textOf(keyBytes) : item.key,

@@ -1,7 +1,8 @@
 /** A lease that is renewed until its work is done, and says in time when it is lost. */
 
 import type { Api } from "./api.ts";
-import { grantLease, hold, keepAlive, type PlaceKind, revokeLease } from "./coordination.ts";
+import { checkArguments, checked } from "./arguments.ts";
+import { grantLease, hold, holder, keepAlive, type PlaceKind, renewPlace, revokeLease } from "./coordination.ts";
 import { mayPass, RaftError } from "./errors.ts";
 import { Limit, pause } from "./limit.ts";
 import type { Bytes, Held, HoldOptions } from "./types.ts";
@@ -43,26 +44,39 @@ const safeShare = 0.85;
 const renewedShare = 1 / 3;
 const ticks = 30;
 const retryMs = 1000;
+/** The result of the work waits no longer than this for the check that its place still exists. */
+const confirmMs = 2000;
+
+export async function withLease<Result>(
+  api: Api,
+  options: KeepOptions,
+  work: (held: KeptLease) => Promise<Result>,
+): Promise<Result> {
+  checkArguments({ work });
+  return await keeping(api, checked(options, ["ttlMs", "signal"]), "lease_not_found", (keeper) => {
+    return work({ lease: keeper.lease, signal: keeper.signal });
+  });
+}
 
 /**
  * Revokes the lease after the work. Throws an error with the code `lost` if the lease was lost before that, even if the work
  * went on: nothing else can tell what was done under it.
  */
-export async function withLease<Result>(
+async function keeping<Result>(
   api: Api,
   { ttlMs = defaultTtlMs, signal }: KeepOptions,
-  work: (held: KeptLease) => Promise<Result>,
-  lost = "lease_not_found",
+  lost: string,
+  work: (keeper: Keeper) => Promise<Result>,
 ): Promise<Result> {
   const clock = new Clock();
   const { id } = await grantLease(api, ttlMs, { signal });
   const keeper = new Keeper(api, { lease: id, ttlMs, lost }, clock, signal);
   try {
-    return await keeper.guard(work({ lease: id, signal: keeper.signal }));
+    keeper.check();
+    return await work(keeper);
   } finally {
-    keeper.stop();
-    // Without a response the lease ends by itself.
-    await revokeLease(api, id, {}).catch(() => {});
+    // Its error replaces the outcome of the work.
+    await keeper.release();
   }
 }
 
@@ -71,21 +85,27 @@ export async function withPlace<Result>(
   api: Api,
   kind: PlaceKind,
   name: string,
-  { waitMs = Infinity, value = "", ...options }: PlaceOptions,
+  given: PlaceOptions,
   work: (held: KeptPlace) => Promise<Result>,
 ): Promise<Result> {
+  checkArguments({ name, work });
+  const { waitMs = Infinity, value = "", ...options } = checked(given, ["ttlMs", "waitMs", "value", "signal"]);
   const endMs = Date.now() + waitMs;
-  const queue = async ({ lease, signal }: KeptLease): Promise<Result> => {
+  return await keeping(api, options, missingCodes[kind], async (keeper) => {
+    const { lease, signal } = keeper;
     for (;;) {
       const pollMs = Math.max(0, Math.min(maxPollMs, endMs - Date.now()));
       const place = await take(api, kind, name, { lease, value, waitMs: Math.floor(pollMs), signal });
-      if (place?.held === true) return await work({ lease, signal, token: place.token, key: place.key });
+      if (place?.held === true) {
+        keeper.place = { kind, name, token: place.token };
+        keeper.check();
+        return await work({ lease, signal, token: place.token, key: place.key });
+      }
       if (Date.now() < endMs) continue;
       const ahead = place?.ahead ?? null;
       throw new RaftError(behindCodes[kind], "Another client was first.", { facts: { ahead } });
     }
-  };
-  return await withLease(api, options, queue, missingCodes[kind]);
+  });
 }
 
 const behindCodes = { locks: "lock_held", elections: "not_elected" } as const;
@@ -115,6 +135,8 @@ interface Kept {
 }
 
 class Keeper {
+  /** Set once it is held. Others can end a place and leave its lease. */
+  place: { readonly kind: PlaceKind; readonly name: string; readonly token: number } | undefined;
   private readonly api: Api;
   private readonly kept: Kept;
   private readonly end: Limit;
@@ -128,23 +150,62 @@ class Keeper {
     this.kept = kept;
     this.end = new Limit(outer);
     this.renewed = granted;
+    // No timer runs while the work blocks the event loop, so the signal reads the clock whenever it is asked.
+    const { signal } = this;
+    const isAborted = (): boolean => {
+      this.readClock();
+      return signal.reason !== undefined;
+    };
+    const throwIfAborted = (): void => {
+      if (isAborted()) throw signal.reason;
+    };
+    Object.defineProperties(signal, { aborted: { get: isAborted }, throwIfAborted: { value: throwIfAborted } });
     void this.keep();
+  }
+
+  get lease(): string {
+    return this.kept.lease;
   }
 
   get signal(): AbortSignal {
     return this.end.signal;
   }
 
-  stop(): void {
-    this.stopped.abort();
-    this.end.release();
+  /** Throws if the lease is lost. */
+  check(): void {
+    this.readClock();
+    if (this.lost !== undefined) throw this.lost;
   }
 
-  async guard<Result>(work: Promise<Result>): Promise<Result> {
-    const [outcome] = await Promise.allSettled([work]);
-    if (this.lost !== undefined) throw this.lost;
-    if (outcome.status === "rejected") throw outcome.reason;
-    return outcome.value;
+  /** Revokes the lease. Throws if it, or its place, was lost before. */
+  async release(): Promise<void> {
+    this.readClock();
+    this.stopped.abort();
+    this.end.release();
+    const { api, place, lease } = this;
+    if (place !== undefined && this.lost === undefined) {
+      // Without a response, the clock has decided.
+      const first = await holder(api, place.kind, place.name, { timeoutMs: confirmMs }).catch(() => undefined);
+      if (first !== undefined && first?.token !== place.token) this.loseIfEarly();
+    }
+    // Without a response the lease ends by itself.
+    await revokeLease(api, lease, {}).catch((error: unknown) => {
+      if (this.isEnd(error)) this.loseIfEarly(error);
+    });
+    this.check();
+  }
+
+  /** Later, the lease may have expired after the work. */
+  private loseIfEarly(cause?: RaftError): void {
+    if (this.renewed.elapsedMs < this.kept.ttlMs) this.lose(cause);
+  }
+
+  private readClock(): void {
+    if (!this.stopped.signal.aborted && this.renewed.elapsedMs >= this.kept.ttlMs * safeShare) this.lose();
+  }
+
+  private isEnd(error: unknown): error is RaftError {
+    return error instanceof RaftError && (error.code === "lease_not_found" || error.code === this.kept.lost);
   }
 
   private async keep(): Promise<void> {
@@ -152,7 +213,7 @@ class Keeper {
     let asked = this.renewed;
     while (!this.stopped.signal.aborted && this.lost === undefined) {
       await pause(ttlMs / ticks, this.stopped.signal);
-      if (this.renewed.elapsedMs >= ttlMs * safeShare) this.lose();
+      this.readClock();
       if (asked.elapsedMs < ttlMs * renewedShare) continue;
       asked = new Clock();
       // An answer may take long, and the time must be watched meanwhile.
@@ -161,19 +222,21 @@ class Keeper {
   }
 
   private async renew(sent: Clock): Promise<void> {
-    const { lease, ttlMs } = this.kept;
+    const { api, place, lease } = this;
+    const options = { timeoutMs: this.kept.ttlMs * renewedShare, signal: this.stopped.signal };
     try {
-      await keepAlive(this.api, lease, { timeoutMs: ttlMs * renewedShare, signal: this.stopped.signal });
+      await (place ? renewPlace(api, place.kind, place.name, place, options) : keepAlive(api, lease, options));
       // A late answer says only that the lease lived when the request was sent.
       if (sent.elapsedMs < this.renewed.elapsedMs) this.renewed = sent;
     } catch (error) {
-      if (error instanceof RaftError && error.code === "lease_not_found") this.lose(error);
+      if (this.isEnd(error) && !this.stopped.signal.aborted) this.lose(error);
     }
   }
 
   private lose(cause?: RaftError): void {
+    if (this.lost !== undefined) return;
     const sentence = "The lease was lost before the work was done.";
-    this.lost ??= new RaftError(this.kept.lost, sentence, { ambiguous: true, cause });
+    this.lost = new RaftError(this.kept.lost, sentence, { ambiguous: true, cause });
     this.end.abort(this.lost);
   }
 }

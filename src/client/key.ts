@@ -1,5 +1,6 @@
 /** Builds the conditions and operations of a transaction on one key. */
 
+import { checked } from "./arguments.ts";
 import type {
   Bytes,
   Compare,
@@ -52,20 +53,20 @@ export class Key {
   }
 
   put(value: Bytes, options: Omit<PutOperation["put"], "key" | "value"> = {}): PutOperation {
-    return { put: { ...options, key: this.name, value } };
+    return { put: { ...checked(options), key: this.name, value } };
   }
 
   get(options: RangeOptions = {}): GetOperation {
-    return { get: { ...options, key: this.name } };
+    return { get: { ...checked(options), key: this.name } };
   }
 
   delete(options: { readonly previous?: boolean } = {}): DeleteOperation {
-    return { delete: { ...options, key: this.name } };
+    return { delete: { ...checked(options), key: this.name } };
   }
 
   /** Adds `by` to a number. A missing key counts as 0. */
   increment(by: number | bigint = 1, limits: IncrementLimits = {}): IncrementOperation {
-    return { increment: { ...limits, key: this.name, by } };
+    return { increment: { ...checked(limits), key: this.name, by } };
   }
 }
 

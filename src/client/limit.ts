@@ -1,14 +1,17 @@
 /** Signals that end with another signal, or after a time. */
 
+/** A timer with a longer delay fires at once. */
+const maxTimerMs = 2 ** 31 - 1;
+
 export class Limit {
   private readonly controller = new AbortController();
   private readonly outer: AbortSignal | undefined;
-  private readonly timer: ReturnType<typeof setTimeout> | undefined;
+  private timer: ReturnType<typeof setTimeout> | undefined;
 
   /** Call `release` when the work is done. */
   constructor(outer: AbortSignal | undefined, ms?: number) {
     this.outer = outer;
-    this.timer = ms === undefined ? undefined : setTimeout(this.abort, ms);
+    if (ms !== undefined) this.abortIn(ms);
     outer?.addEventListener("abort", this.abort);
     if (outer?.aborted === true) this.abort();
   }
@@ -35,6 +38,11 @@ export class Limit {
     this.stopClock();
     this.outer?.removeEventListener("abort", this.abort);
   }
+
+  private abortIn(ms: number): void {
+    const next = ms > maxTimerMs ? () => this.abortIn(ms - maxTimerMs) : this.abort;
+    this.timer = setTimeout(next, Math.min(ms, maxTimerMs));
+  }
 }
 
 /** Ends early when the signal is aborted. */
@@ -42,6 +50,6 @@ export async function pause(ms: number, signal: AbortSignal | undefined): Promis
   await ended(new Limit(signal, ms).signal);
 }
 
-export async function ended(signal: AbortSignal): Promise<void> {
+async function ended(signal: AbortSignal): Promise<void> {
   if (!signal.aborted) await new Promise((resolve) => signal.addEventListener("abort", resolve));
 }

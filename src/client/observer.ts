@@ -1,8 +1,9 @@
 /** Observes the leader of an election, through outages. */
 
+import { callOptions, checked } from "./arguments.ts";
 import { holderOf, pathOf, type PlaceJson } from "./coordination.ts";
 import { errorOf } from "./errors.ts";
-import type { CallOptions, Server } from "./http.ts";
+import { type CallOptions, type Server, unexpected } from "./http.ts";
 import type { JsonObject } from "./json.ts";
 import { Limit } from "./limit.ts";
 import { openEvents, resume } from "./resume.ts";
@@ -19,7 +20,8 @@ export class RaftObserver implements AsyncIterable<Leadership> {
   private readonly end: Limit;
   private readonly changes: AsyncGenerator<Leadership, void>;
 
-  constructor(server: Server, name: string, { signal, timeoutMs }: CallOptions) {
+  constructor(server: Server, name: string, options: CallOptions) {
+    const { signal, timeoutMs } = checked(options, callOptions);
     this.end = new Limit(signal);
     let lastId: string | undefined;
     let wasVacant = false;
@@ -28,6 +30,7 @@ export class RaftObserver implements AsyncIterable<Leadership> {
       for await (const events of openEvents(server, `${pathOf("elections", name)}/observe`, {}, lastId, end.signal)) {
         for (const { event, id, data } of events) {
           if (event === "failure") throw errorOf(data as JsonObject);
+          if (event !== "leader" && event !== "vacant") throw unexpected(false);
           lastId = id;
           const { revision } = data as { readonly revision: number };
           const leader = event === "leader" ? holderOf(data as PlaceJson) : null;
@@ -37,7 +40,7 @@ export class RaftObserver implements AsyncIterable<Leadership> {
         }
       }
     };
-    this.changes = resume(open, end.signal, timeoutMs ?? server.timeoutMs);
+    this.changes = resume(open, end, timeoutMs ?? server.timeoutMs);
   }
 
   /**

@@ -1,18 +1,29 @@
-/** Sends commands over one WebSocket, without waiting for the answers to earlier ones. */
+/** Sends commands in their order over one WebSocket, without waiting for the answers to earlier ones. */
 
-import { endedError, errorOf, type RaftError } from "./errors.ts";
-import { type CallOptions, lineError, type Server, withDoubt } from "./http.ts";
+import { endedError, errorOf, mayPass, RaftError } from "./errors.ts";
+import { type CallOptions, decoded, jsonWith, lineError, type Server, withDoubt } from "./http.ts";
 import { type JsonObject, jsonText } from "./json.ts";
-import { ended, Limit, pause } from "./limit.ts";
-import { openSocket, type Socket } from "./socket.ts";
+import { Limit, pause } from "./limit.ts";
+import { hasSockets, openSocket, type Socket } from "./socket.ts";
 
 /** The server accepts 1,000 commands without an answer, in 8 MiB. */
 const maxUnanswered = 900;
 const maxUnansweredChars = 2 * 1024 * 1024;
 const maxMessageChars = 256 * 1024;
 const retryMs = 200;
+/** If requests pass this often where a WebSocket does not, and none ever opened, something on the way blocks them. */
+const maxRefusals = 3;
+
+/** The two ways of a call to the server. */
+export interface Ways<Result> {
+  readonly writes: boolean;
+  /** Missing if only a request can carry the call. */
+  readonly line?: { readonly operation: JsonObject; decode(answer: JsonObject): Result } | undefined;
+  request(options: CallOptions): Promise<Result>;
+}
 
 interface Command {
+  /** Empty if only a request can carry it. */
   readonly text: string;
   readonly writes: boolean;
   /** Whether an earlier connection has sent it. */
@@ -20,9 +31,12 @@ interface Command {
   /** Whether the caller has its error already. An answer may still come. */
   isGivenUp: boolean;
   resolve(answer: JsonObject): void;
-  reject(error: RaftError): void;
+  reject(error: unknown): void;
+  /** Sends it as a request. Returns whether the server responded. */
+  request(): Promise<boolean>;
 }
 
+/** All calls pass one queue, so a request never overtakes a command of the WebSocket, nor the reverse. */
 export class Pipeline {
   private readonly server: Server;
   private readonly openSession: () => Promise<string>;
@@ -32,8 +46,12 @@ export class Pipeline {
   private sentChars = 0;
   private id = 0;
   private session: string | undefined;
-  private opening: Promise<Socket | undefined> | undefined;
   private socket: Socket | undefined;
+  /** Whether the queue waits for a connection or for requests. */
+  private isBusy = false;
+  private isClosing = false;
+  /** Null once a WebSocket has opened. */
+  private refusals: number | null = 0;
 
   /** @param openSession makes repeated commands take effect once */
   constructor(server: Server, openSession: () => Promise<string>) {
@@ -41,68 +59,109 @@ export class Pipeline {
     this.openSession = openSession;
   }
 
-  /** Returns the answer to an operation. Undefined if there is no WebSocket now: nothing was sent then. */
-  async run(operation: JsonObject, writes: boolean, options: CallOptions): Promise<JsonObject | undefined> {
-    const limit = new Limit(options.signal, options.timeoutMs ?? this.server.timeoutMs);
+  /** False where there are no WebSockets: each call is a request then. */
+  get isStreaming(): boolean {
+    return hasSockets(this.server) && (this.refusals ?? 0) < maxRefusals;
+  }
+
+  async run<Result>(ways: Ways<Result>, options: CallOptions): Promise<Result> {
+    if (!this.isStreaming) return await ways.request(options);
+    const { writes, line } = ways;
+    const timeoutMs = options.timeoutMs ?? this.server.timeoutMs;
+    const endMs = Date.now() + timeoutMs;
+    const limit = new Limit(options.signal, timeoutMs);
     try {
-      if ((await Promise.race([this.connected(), ended(limit.signal)])) === undefined) return undefined;
-      return await new Promise<JsonObject>((resolve, reject) => {
+      return await new Promise<Result>((resolve, reject) => {
         if (limit.isOver) throw endedError(options.signal, false);
         this.id += 1;
-        const text = jsonText({ id: this.id, ...operation });
-        const command = { text, writes, wasSent: false, isGivenUp: false, resolve, reject };
+        const command: Command = {
+          text: line === undefined ? "" : jsonText({ id: this.id, ...line.operation }),
+          writes,
+          wasSent: false,
+          isGivenUp: false,
+          resolve: (answer) => resolve(decoded(writes, () => line?.decode(answer) as Result)),
+          reject,
+          request: async () => {
+            // The request has the time that is left, and reports its end itself.
+            limit.release();
+            const result = ways.request({ ...options, timeoutMs: endMs - Date.now() });
+            resolve(result);
+            return await result.then(() => true, isResponse);
+          },
+        };
         limit.signal.addEventListener("abort", () => this.giveUp(command, options.signal));
         this.waiting.push(command);
+        this.isClosing = false;
         // Calls of the same moment share a message.
-        queueMicrotask(() => this.flush());
+        queueMicrotask(() => this.proceed());
       });
     } finally {
       limit.release();
     }
   }
 
+  /** Ends the WebSocket as soon as no call waits. */
   close(): void {
-    this.socket?.close();
+    this.isClosing = true;
+    this.proceed();
   }
 
-  private connected(): Promise<Socket | undefined> {
-    this.opening ??= this.open();
-    return this.opening;
+  private proceed(): void {
+    if (this.isBusy) return;
+    if (this.socket === undefined) this.waiting = this.waiting.filter(({ isGivenUp }) => !isGivenUp);
+    const [first] = this.waiting;
+    if (this.isClosing && this.waiting.every(({ isGivenUp }) => isGivenUp)) this.socket?.close();
+    if (first === undefined) return;
+    if (!this.isStreaming) this.during(this.request(this.waiting.length));
+    else if (first.text === "") this.during(this.request(this.waiting.findIndex(({ text }) => text !== "")));
+    else if (this.socket === undefined) this.during(this.connect());
+    else this.flush(this.socket);
   }
 
-  private async open(): Promise<Socket | undefined> {
-    const end = new AbortController();
-    const socket = await this.dial(end.signal).catch(() => undefined);
-    this.socket = socket;
-    if (socket === undefined) {
-      // The next command tries again.
-      this.opening = undefined;
-      return undefined;
+  private during(work: Promise<unknown>): void {
+    this.isBusy = true;
+    void work.finally(() => {
+      this.isBusy = false;
+      this.proceed();
+    });
+  }
+
+  /** Sends the first commands as requests, side by side. A negative count means all. */
+  private async request(count: number): Promise<boolean> {
+    const commands = this.waiting.splice(0, count < 0 ? Infinity : count);
+    return (await Promise.all(commands.map((command) => command.request()))).includes(true);
+  }
+
+  /** Without a WebSocket the first command goes as a request, which also tells its caller what is wrong. */
+  private async connect(): Promise<void> {
+    this.socket = await this.dial().catch(() => undefined);
+    if (this.socket !== undefined) {
+      this.refusals = null;
+      this.waiting = this.waiting.filter(({ isGivenUp }) => !isGivenUp);
+      void this.read(this.socket);
+      return;
     }
-    for (const command of this.waiting.slice(0, this.sent)) command.wasSent = true;
-    this.forgetSent();
-    this.waiting = this.waiting.filter(({ isGivenUp }) => !isGivenUp);
-    void this.read(socket);
-    this.flush();
-    return socket;
+    // Only a stream of the session can repeat a write safely.
+    if (this.waiting.some(isDoubtful)) await pause(retryMs * (0.5 + Math.random()), undefined);
+    else if ((await this.request(1)) && this.refusals !== null) this.refusals += 1;
   }
 
-  private async dial(signal: AbortSignal): Promise<Socket | undefined> {
+  private async dial(): Promise<Socket | undefined> {
     this.session ??= await this.openSession();
-    return await openSocket(this.server, { path: "/stream", query: { session: this.session } }, signal);
+    const wanted = { path: "/stream", query: { session: this.session } };
+    return await openSocket(this.server, wanted, new AbortController().signal);
   }
 
-  private flush(): void {
-    const { socket } = this;
-    if (socket === undefined || socket.ended !== undefined) return;
-    while (this.sent < Math.min(this.waiting.length, maxUnanswered) && this.sentChars < maxUnansweredChars) {
+  private flush(socket: Socket): void {
+    while (socket.ended === undefined && this.sentChars < maxUnansweredChars) {
       const lines: string[] = [];
       let chars = 0;
-      for (const command of this.waiting.slice(this.sent, maxUnanswered)) {
-        if (lines.length > 0 && chars + command.text.length > maxMessageChars) break;
-        chars += command.text.length;
-        lines.push(command.text);
+      for (const { text } of this.waiting.slice(this.sent, maxUnanswered)) {
+        if (text === "" || (lines.length > 0 && chars + text.length > maxMessageChars)) break;
+        chars += text.length;
+        lines.push(text);
       }
+      if (lines.length === 0) return;
       this.sent += lines.length;
       this.sentChars += chars;
       socket.send(lines.join("\n"));
@@ -111,42 +170,47 @@ export class Pipeline {
 
   private async read(socket: Socket): Promise<void> {
     for (let text = await socket.next(); text !== undefined; text = await socket.next()) {
-      // After the end of its session, the rest of a connection means nothing.
-      if (!text.split("\n").every((line) => this.take(JSON.parse(line) as JsonObject))) break;
-      this.flush();
+      if (!text.split("\n").every((line) => this.take(line))) break;
+      this.proceed();
     }
-    this.opening = undefined;
+    socket.close();
     this.socket = undefined;
     // The session makes it safe to send the rest again.
-    while (this.waiting.some(({ isGivenUp }) => !isGivenUp) && (await this.connected()) === undefined) {
-      await pause(retryMs * (0.5 + Math.random()), undefined);
-    }
+    for (const command of this.waiting.slice(0, this.sent)) command.wasSent = true;
+    this.forgetSent();
+    this.proceed();
   }
 
-  /** Returns false if the session has ended. */
-  private take(answer: JsonObject): boolean {
-    const error = answer["error"] as JsonObject | undefined;
-    if (error?.["code"] === "session_expired") {
-      this.renewSession(errorOf(error));
-      return false;
-    }
-    const command = this.waiting.shift();
+  /** Returns false if the rest of the connection means nothing. */
+  private take(line: string): boolean {
+    const command = this.sent > 0 ? this.waiting[0] : undefined;
     if (command === undefined) return true;
+    let isOurs = true;
+    try {
+      const answer = decoded(command.writes, () => jsonWith(line));
+      const error = answer["error"] as JsonObject | undefined;
+      if (error?.["code"] === "session_expired") {
+        this.renewSession(errorOf(error));
+        return false;
+      }
+      if (error === undefined) command.resolve(answer);
+      else command.reject(decoded(command.writes, () => lineError(error, isDoubtful(command))));
+    } catch (error) {
+      command.reject(error);
+      isOurs = false;
+    }
+    this.waiting.shift();
     this.sent -= 1;
     this.sentChars -= command.text.length;
-    if (error === undefined) command.resolve(answer);
-    else command.reject(lineError(error, command.writes && command.wasSent));
-    return true;
+    return isOurs;
   }
 
   /** What this connection sent after the end of the session had no effect. Writes of earlier ones may have had one. */
   private renewSession(error: RaftError): void {
-    const isDoubtful = ({ writes, wasSent }: Command): boolean => writes && wasSent;
     for (const command of this.waiting.filter(isDoubtful)) command.reject(withDoubt(error, true));
     this.waiting = this.waiting.filter((command) => !isDoubtful(command));
     this.forgetSent();
     this.session = undefined;
-    this.socket?.close();
   }
 
   private forgetSent(): void {
@@ -157,9 +221,19 @@ export class Pipeline {
   /** A command that was not sent must not be sent later. */
   private giveUp(command: Command, signal: AbortSignal | undefined): void {
     const place = this.waiting.indexOf(command);
+    if (place < 0) return;
     const isSent = place < this.sent;
     if (!isSent) this.waiting.splice(place, 1);
     command.isGivenUp = true;
     command.reject(endedError(signal, command.writes && (isSent || command.wasSent)));
+    queueMicrotask(() => this.proceed());
   }
+}
+
+function isDoubtful({ writes, wasSent }: Command): boolean {
+  return writes && wasSent;
+}
+
+function isResponse(error: unknown): boolean {
+  return error instanceof RaftError && !mayPass(error) && error.code !== "aborted";
 }

@@ -1,8 +1,9 @@
 /** Reads. */
 
 import { type Api, textIf } from "./api.ts";
+import { checkArguments, checked, readOptions } from "./arguments.ts";
 import { percent } from "./bytes.ts";
-import type { CallOptions } from "./http.ts";
+import { type CallOptions, jsonWith } from "./http.ts";
 import { entryOf, toApi } from "./json.ts";
 import { transact } from "./writing.ts";
 import type { Bytes, Entry, ListOptions, ListResult, ReadOptions } from "./types.ts";
@@ -12,19 +13,28 @@ export type Listing = Promise<ListResult> & AsyncIterable<Entry>;
 
 const iteratedPageEntries = 1000;
 
+const pageOptions = ["limit", "cursor", "revision", "reverse", "delimiter", "keysOnly"];
+const listOptions = ["prefix", "start", "end", ...pageOptions, ...readOptions];
+
 export async function getMany(
   api: Api,
   keys: readonly Bytes[],
   options: ReadOptions & CallOptions,
 ): Promise<(Entry | null)[]> {
-  const isPlain = Object.keys(options).every((name) => name === "signal" || name === "timeoutMs");
-  if (api.pipeline !== null && isPlain && keys.length > 0) {
-    const { results } = await transact(api, { success: keys.map((key) => ({ get: { key } })) }, options);
+  const { signal, timeoutMs, ...read } = checked(options, readOptions);
+  checkArguments({ keys });
+  for (const key of keys) checkArguments({ key });
+  const isPlain = Object.values<unknown>(read).every((value) => value === undefined);
+  if (api.pipeline?.isStreaming === true && isPlain && keys.length > 0) {
+    const { results } = await transact(api, { success: keys.map((key) => ({ get: { key } })) }, { signal, timeoutMs });
     return results.map((result) => (result.kind === "get" ? (result.entries[0] ?? null) : null));
   }
   const body = JSON.stringify({ keys: keys.map((key) => (typeof key === "string" ? key : toApi({ key }))) });
-  const { items } = await api.read<{ readonly items: unknown[] }>({ method: "POST", path: "/get", body }, options);
-  return items.map((item) => (item === null ? null : entryOf(item)));
+  return await api.read({ method: "POST", path: "/get", body }, options, (text) => {
+    const { items } = jsonWith<PageJson>(text, "revision");
+    if (items.length !== keys.length) throw new TypeError(`${items.length} items`);
+    return items.map((item) => (item === null ? null : entryOf(item)));
+  });
 }
 
 export function list(api: Api, options: ListOptions & CallOptions): Listing {
@@ -40,7 +50,10 @@ interface PageJson {
 }
 
 async function readPage(api: Api, options: ListOptions & CallOptions): Promise<ListResult> {
-  const { prefix, start, end, limit, cursor, revision, reverse, delimiter, keysOnly, ...read } = options;
+  const { prefix, start, end, limit, cursor, revision, reverse, delimiter, keysOnly, ...read } = checked(
+    options,
+    listOptions,
+  );
   const query = {
     ...spanQuery({ prefix, start, end, delimiter }),
     limit: textIf(limit),
@@ -50,7 +63,11 @@ async function readPage(api: Api, options: ListOptions & CallOptions): Promise<L
     keys_only: textIf(keysOnly),
     metadata: "true",
   };
-  const page = await api.read<PageJson>({ method: "GET", path: "/kv", query }, read);
+  return await api.read({ method: "GET", path: "/kv", query }, read, pageOf);
+}
+
+function pageOf(text: string): ListResult {
+  const page = jsonWith<PageJson>(text, "cursor", "revision");
   const prefixes = page.common_prefixes ?? [];
   return {
     entries: page.items.map(entryOf),

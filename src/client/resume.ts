@@ -1,7 +1,7 @@
 /** Reads a stream of messages that begins again after each failure of its connection. */
 
-import { addressOf, headersOf, refusalIn, type Server, unreachable } from "./http.ts";
-import { mayPass, RaftError } from "./errors.ts";
+import { addressOf, cacheOf, headersOf, refusalIn, type Server, unexpected, unreachable } from "./http.ts";
+import { endedError, mayPass, RaftError } from "./errors.ts";
 import { readEvents, type ServerEvent } from "./events.ts";
 import { Limit, pause } from "./limit.ts";
 
@@ -10,29 +10,38 @@ const maxPauseMs = 10_000;
 const openMs = 15_000;
 
 /**
- * Yields the messages of one connection after the other. `open` continues where the last one ended. Throws an error that does
- * not pass, and until the first message also one that lasts longer than the call may take.
+ * Yields the messages of one connection after the other, until `end` is aborted. `open` continues where the last one ended.
+ * Throws an error that does not pass, and one if the first message takes longer than `timeoutMs`.
  */
 export async function* resume<Message>(
   open: () => AsyncGenerator<Message, void>,
-  signal: AbortSignal,
+  end: Limit,
   timeoutMs: number,
 ): AsyncGenerator<Message, void> {
-  const endMs = Date.now() + timeoutMs;
-  let hasBegun = false;
-  for (let pauseMs = firstPauseMs; !signal.aborted; pauseMs = Math.min(maxPauseMs, pauseMs * 2)) {
-    try {
-      for await (const message of open()) {
-        hasBegun = true;
-        pauseMs = firstPauseMs;
-        yield message;
+  const { signal } = end;
+  const beginning = new Limit(undefined, timeoutMs);
+  beginning.signal.addEventListener("abort", end.abort);
+  let failure: RaftError | undefined;
+  try {
+    for (let pauseMs = firstPauseMs; !signal.aborted; pauseMs = Math.min(maxPauseMs, pauseMs * 2)) {
+      try {
+        for await (const message of open()) {
+          beginning.release();
+          pauseMs = firstPauseMs;
+          yield message;
+        }
+      } catch (error) {
+        if (isAborted(signal)) break;
+        // Only the decoding of messages throws other errors.
+        failure = error instanceof RaftError ? error : unexpected(false, error);
+        if (!mayPass(failure)) throw failure;
       }
-    } catch (error) {
-      if (isAborted(signal)) return;
-      const isOver = !hasBegun && Date.now() >= endMs;
-      if (!(error instanceof RaftError) || !mayPass(error) || isOver) throw error;
+      await pause(pauseMs * (0.5 + Math.random() / 2), signal);
     }
-    await pause(pauseMs * (0.5 + Math.random() / 2), signal);
+    if (beginning.isOver) throw failure ?? endedError(undefined, false);
+  } finally {
+    beginning.release();
+    end.abort();
   }
 }
 
@@ -45,17 +54,22 @@ export async function* openEvents(
   signal: AbortSignal,
 ): AsyncGenerator<ServerEvent[], void> {
   const opening = new Limit(signal, openMs);
+  const fail = (error: unknown): never => {
+    throw unreachable(server, error, false, opening.isOver);
+  };
   try {
     const headers = headersOf(server, { headers: lastId === undefined ? {} : { "last-event-id": lastId } });
-    const response = await server
-      .fetch(addressOf(server, path, query), { headers, signal: opening.signal })
-      .catch((error: unknown) => {
-        throw unreachable(server, error, false, opening.isOver);
-      });
-    if (!response.ok) throw refusalIn(response, await response.text(), false);
+    const init = { headers, signal: opening.signal, ...cacheOf() };
+    const response = await server.fetch(addressOf(server, path, query), init).catch(fail);
+    if (!response.ok) throw refusalIn(response, await response.text().catch(fail), false);
     opening.stopClock();
     const body: ReadableStream<Uint8Array> | null = response.body;
-    if (body !== null) yield* readEvents(body, signal);
+    let isStream = response.headers.get("content-type")?.startsWith("text/event-stream") === true;
+    for await (const events of body === null ? [] : readEvents(body, signal)) {
+      isStream = true;
+      yield events;
+    }
+    if (!isStream) throw unexpected(false);
   } finally {
     opening.release();
   }

@@ -2,6 +2,7 @@
 
 import { addressOf, type ApiRequest, headersOf, type Server } from "./http.ts";
 import { Limit } from "./limit.ts";
+import { Pinger } from "./pinger.ts";
 
 /** The part of a WebSocket that all runtimes have. */
 interface PlainSocket {
@@ -19,11 +20,6 @@ export interface SocketEnd {
   readonly reason: string;
 }
 
-/** A connection that is silent for so long gets a `ping`. */
-const idleMs = 20_000;
-/** After data the next `ping` comes sooner: the server sends only so much without one. */
-const busyMs = 100;
-const answerMs = 15_000;
 const openMs = 15_000;
 
 /**
@@ -34,9 +30,11 @@ export async function openSocket(
   server: Server,
   { path, query }: Pick<ApiRequest, "path" | "query">,
   signal: AbortSignal,
+  withinMs = openMs,
 ): Promise<Socket | undefined> {
   const address = addressOf(server, path, query);
-  const opening = new Limit(signal, openMs);
+  if (!hasSockets(server) || signal.aborted) return undefined;
+  const opening = new Limit(signal, Math.min(openMs, withinMs));
   try {
     const open = isWorker() ? upgraded : dialed;
     return await open(server, address, opening.signal, (socket) => new Socket(socket, signal));
@@ -45,6 +43,11 @@ export async function openSocket(
   } finally {
     opening.release();
   }
+}
+
+/** Node 20 has no WebSocket, and that of other runtimes would bypass the caller's `fetch`. */
+export function hasSockets({ hasOwnFetch }: Server): boolean {
+  return isWorker() || ("WebSocket" in globalThis && !hasOwnFetch);
 }
 
 /** Cloudflare's runtime opens a WebSocket with `fetch`, also over a service binding. */
@@ -67,16 +70,15 @@ async function upgraded(
 
 type SocketClass = new (url: string, options?: { readonly headers: Record<string, string> }) => PlainSocket;
 
-/** Node 20 has no WebSocket. Browsers have none with headers: they take the options for a protocol, and throw. */
+/** Browsers have no WebSocket with headers: they take the options for a protocol, and throw. */
 async function dialed(
   server: Server,
   address: string,
   signal: AbortSignal,
   read: (socket: PlainSocket) => Socket,
 ): Promise<Socket | undefined> {
-  const { WebSocket: Opened } = globalThis as { readonly WebSocket?: SocketClass };
-  if (Opened === undefined || server.hasOwnFetch) return undefined;
-  const url = address.replace(/^http/, "ws");
+  const { WebSocket: Opened } = globalThis as unknown as { readonly WebSocket: SocketClass };
+  const url = address.replace(/^http/i, "ws");
   const socket = server.token === undefined ? new Opened(url) : new Opened(url, { headers: headersOf(server, {}) });
   return await new Promise((resolve, reject) => {
     // At once: in Deno the first message can follow before anything that waits for this promise runs.
@@ -93,19 +95,21 @@ export class Socket {
   /** Set when the connection has ended. */
   ended: SocketEnd | undefined;
   private readonly socket: PlainSocket;
+  private readonly signal: AbortSignal;
+  private readonly pinger: Pinger;
+  /** A `pong` keeps its place among the messages, so that unread ones do not count as read. */
   private readonly arrived: string[] = [];
   private wake: () => void = () => {};
-  private timer: ReturnType<typeof setTimeout> | null = null;
-  private isBusy = true;
 
   constructor(socket: PlainSocket, signal: AbortSignal) {
     this.socket = socket;
+    this.signal = signal;
     socket.addEventListener("message", ({ data }) => this.take(String(data)));
     socket.addEventListener("close", ({ code, reason }) => this.end({ code, reason }));
     socket.addEventListener("error", () => this.end(lost));
-    signal.addEventListener("abort", () => this.close());
+    signal.addEventListener("abort", this.close);
     socket.accept?.();
-    this.ping();
+    this.pinger = new Pinger((text) => this.send(text), this.close);
   }
 
   /** Waits for the next message. Undefined after the last. */
@@ -113,55 +117,45 @@ export class Socket {
     while (this.arrived.length === 0 && this.ended === undefined) {
       await new Promise<void>((resolve) => (this.wake = resolve));
     }
-    return this.arrived.shift();
+    const text = this.arrived.shift();
+    if (text !== undefined) this.pinger.read(text);
+    this.passPongs();
+    return text;
   }
 
   send(text: string): void {
-    this.socket.send(text);
+    try {
+      this.socket.send(text);
+    } catch {
+      // Cloudflare's runtime throws once the connection has ended. An event reports that.
+    }
   }
 
-  close(): void {
+  readonly close = (): void => {
     if (this.ended !== undefined) return;
     this.end(lost);
     this.socket.close(1000);
-  }
+  };
 
   private take(text: string): void {
-    if (text === "pong") {
-      this.rest();
-      return;
-    }
-    this.isBusy = true;
+    this.pinger.arrived(text);
     this.arrived.push(text);
+    this.passPongs();
     this.wake();
+  }
+
+  private passPongs(): void {
+    while (this.arrived[0] === "pong") {
+      this.arrived.shift();
+      this.pinger.read("pong");
+    }
   }
 
   private end(ended: SocketEnd): void {
     this.ended ??= ended;
-    this.stopClock();
+    this.pinger.stop();
+    this.signal.removeEventListener("abort", this.close);
     this.wake();
-  }
-
-  /** The server answers by itself, after all that it sent before. Without an answer the connection is lost. */
-  private ping(): void {
-    if (this.ended !== undefined) return;
-    // Unread messages must not count as read.
-    if (this.arrived.length > 0) {
-      this.rest();
-      return;
-    }
-    this.isBusy = false;
-    this.socket.send("ping");
-    this.timer = setTimeout(() => this.close(), answerMs);
-  }
-
-  private stopClock(): void {
-    if (this.timer !== null) clearTimeout(this.timer);
-  }
-
-  private rest(): void {
-    this.stopClock();
-    this.timer = setTimeout(() => this.ping(), this.isBusy ? busyMs : idleMs);
   }
 }
 

@@ -1,9 +1,10 @@
 /** Watches that continue after each outage, without lost or repeated changes. */
 
+import { checked, readOptions } from "./arguments.ts";
 import { percent } from "./bytes.ts";
 import { errorOf, RaftError } from "./errors.ts";
 import type { ServerEvent } from "./events.ts";
-import type { CallOptions, Server } from "./http.ts";
+import { type CallOptions, type Server, unexpected } from "./http.ts";
 import { entryOf, type JsonObject } from "./json.ts";
 import { Limit } from "./limit.ts";
 import { openEvents, resume } from "./resume.ts";
@@ -16,29 +17,39 @@ type Feed = AsyncGenerator<Created | WatchMessage, void>;
 /** Changes of one revision that are passed on together. */
 const maxHeldChanges = 1000;
 
+const spanOptions = ["key", "prefix", "start", "end", "all"];
+const watchOptions = [...spanOptions, "from", "after", "previous", "events", "progressMs", ...readOptions];
+
 /** Declare it with `using`, or call `close`, or leave the loop over it. */
 export class RaftWatch implements AsyncIterable<WatchMessage> {
   /** The store's revision at the start of the watch. Later changes are reported. */
   revision = 0;
   private readonly server: Server;
   private readonly query: Readonly<Record<string, string | undefined>>;
+  private readonly timeoutMs: number;
   private readonly end: Limit;
   private readonly messages: Feed;
   /** The position after the last message, as the id of its last change. Undefined before the first. */
   private id: string | undefined;
 
-  constructor(server: Server, { after, signal, timeoutMs, ...options }: WatchOptions & CallOptions) {
+  constructor(server: Server, given: WatchOptions & CallOptions) {
+    const { after, signal, timeoutMs = server.timeoutMs, ...options } = checked(given, watchOptions);
+    this.timeoutMs = timeoutMs;
     this.server = server;
     this.query = queryOf(options);
     this.id = after;
     this.end = new Limit(signal);
-    this.messages = resume(() => this.open(), this.end.signal, timeoutMs ?? server.timeoutMs);
+    this.messages = resume(() => this.open(), this.end, timeoutMs);
   }
 
   /** Waits until the watch has started. */
   async start(): Promise<this> {
     const { value } = await this.messages.next();
-    if (value?.type !== "created") throw new RaftError("aborted", "The watch was closed before it started.");
+    if (value === undefined) throw new RaftError("aborted", "The watch was closed before it started.");
+    if (value.type !== "created" || Number.isNaN(value.revision)) {
+      this.close();
+      throw unexpected(false);
+    }
     this.revision = value.revision;
     return this;
   }
@@ -76,7 +87,9 @@ export class RaftWatch implements AsyncIterable<WatchMessage> {
     const { server, end, query, id } = this;
     const start = id === undefined ? undefined : pointOf(id);
     const from = start === undefined ? {} : { from: String(start.revision) };
-    const socket = await openSocket(server, { path: "/watch", query: { ...query, ...from } }, end.signal);
+    // If a proxy swallows WebSockets, half of the time is left for a stream.
+    const withinMs = this.revision === 0 ? this.timeoutMs / 2 : Infinity;
+    const socket = await openSocket(server, { path: "/watch", query: { ...query, ...from } }, end.signal, withinMs);
     const feed = socket === undefined ? this.eventFeed(id) : socketFeed(socket, start ?? { revision: 0, changes: 0 });
     for await (const message of this.revision === 0 ? feed : toldOfCompaction(feed)) {
       if (message.type === "created") this.id ??= idBefore(query["from"]) ?? String(message.revision);
@@ -211,6 +224,6 @@ function queryOf(options: WatchOptions): Record<string, string | undefined> {
     progress: progressMs === undefined ? undefined : `${progressMs}ms`,
     consistency: read.consistency,
     max_staleness: read.maxStalenessMs === undefined ? undefined : `${read.maxStalenessMs}ms`,
-    node: read.node,
+    node: read.node === undefined ? undefined : percent(read.node),
   };
 }

@@ -1,45 +1,46 @@
 /** Writes: each takes effect once, even if the client sends it again. */
 
 import type { Api } from "./api.ts";
+import { checkArguments, checked, invalid, writeOptions } from "./arguments.ts";
 import { RaftError, sentenceOf } from "./errors.ts";
-import { type CallOptions, lineError } from "./http.ts";
+import { type CallOptions, jsonWith, lineError } from "./http.ts";
 import { isObject, type JsonObject, jsonText, resultOf, toApi, type TxnJson, txnResultOf } from "./json.ts";
+import type { Ways } from "./pipeline.ts";
 import type { Bytes, Compare, Conditions, Operation, OperationResult, Txn, TxnResult, WriteOptions } from "./types.ts";
 
 /** The result of one operation of a batch, or its error. */
 export type BatchResult = (OperationResult & { readonly revision: number }) | RaftError;
 
-export async function transact(
-  api: Api,
-  txn: Txn,
-  { idempotencyKey, ...options }: WriteOptions & CallOptions,
-): Promise<TxnResult> {
-  const writes = hasWrites(txn);
-  const startMs = Date.now();
-  const streamed = idempotencyKey === undefined ? await stream(api, txn, writes, options) : undefined;
-  if (streamed !== undefined) return streamed;
-  const wanted = { method: "POST", path: "/txn", body: jsonText(toApi(txn)) } as const;
-  // The search for a WebSocket has taken a part of the time.
-  const left = { ...options, timeoutMs: (options.timeoutMs ?? api.server.timeoutMs) - (Date.now() - startMs) };
-  const response = writes
-    ? await api.write(wanted, left, idempotencyKey)
-    : await api.call({ ...wanted, writes: false }, left);
-  const { revision, ...result } = JSON.parse(response.text) as TxnJson & { readonly revision: number };
-  return { ...txnResultOf(result), revision };
+/** `then` and `else` are the names of the HTTP API. */
+const txnFields = ["if", "success", "failure", "then", "else"];
+
+export async function transact(api: Api, txn: Txn, options: WriteOptions & CallOptions): Promise<TxnResult> {
+  const { idempotencyKey } = checked(options, writeOptions);
+  const writes = hasWrites(checked(txn, txnFields));
+  const request = (left: CallOptions): Promise<TxnResult> => {
+    const wanted = { method: "POST", path: "/txn", body: jsonText(toApi(txn)), writes } as const;
+    const decode = (text: string): TxnResult => {
+      const json = jsonWith<TxnJson & { readonly revision: number }>(text, "succeeded", "revision");
+      return { ...txnResultOf(json), revision: json.revision };
+    };
+    return writes ? api.writeNow(wanted, left, decode) : api.call(wanted, left, decode);
+  };
+  const line = api.pipeline === null || idempotencyKey !== undefined ? undefined : lineOf(api, txn, writes);
+  return await api.inOrder({ writes, line, request }, options);
 }
 
-/** Undefined if the client sends requests instead. */
-async function stream(api: Api, txn: Txn, writes: boolean, options: CallOptions): Promise<TxnResult | undefined> {
-  if (api.pipeline === null) return undefined;
-  const { if: compares = [], success = [], failure = [] } = txn;
-  // A single operation is the shortest command.
-  const [single] = compares.length === 0 && failure.length === 0 && success.length === 1 ? success : [];
-  const answer = await api.pipeline.run(toApi(single ?? { txn }), writes, options);
-  if (answer === undefined) return undefined;
-  api.hasUnmarkedWrites ||= writes;
-  const revision = Number(answer["revision"]);
-  if (single !== undefined) return { succeeded: true, results: [resultOf(answer)], revision };
-  return { ...txnResultOf(answer["txn"] as TxnJson), revision };
+/** The transaction as a command of a stream. A single operation is the shortest one. */
+function lineOf(api: Api, txn: Txn, writes: boolean): Ways<TxnResult>["line"] {
+  const { success = [], ...others } = txn;
+  const isPlain = Object.values<readonly unknown[] | undefined>(others).every((list = []) => list.length === 0);
+  const [single] = isPlain && success.length === 1 ? success : [];
+  const decode = (answer: JsonObject): TxnResult => {
+    api.hasUnmarkedWrites ||= writes;
+    const revision = Number(answer["revision"]);
+    if (single !== undefined) return { succeeded: true, results: [resultOf(answer)], revision };
+    return { ...txnResultOf(answer["txn"] as TxnJson), revision };
+  };
+  return { operation: toApi(single ?? { txn }), decode };
 }
 
 /** Writes one key, if the conditions hold. */
@@ -50,7 +51,9 @@ export async function change<Result>(
   content: object,
   options: WriteOptions & Conditions & CallOptions,
 ): Promise<Result> {
-  const { ifRevision, ifAbsent, ifPresent, idempotencyKey, signal, timeoutMs, ...rest } = options;
+  const { ifRevision, ifAbsent, ifPresent, idempotencyKey, signal, timeoutMs, ...rest } = checked(options);
+  const twice = Object.keys(rest).find((name) => name === "key" || name in content);
+  if (twice !== undefined) throw invalid(`\`${twice}\` is an argument, not an option.`);
   const compares = comparesOf(key, { ifRevision, ifAbsent, ifPresent });
   const operation = { [kind]: { ...rest, ...content, key } } as unknown as Operation;
   // Shows the key's revision if a condition does not hold.
@@ -75,22 +78,21 @@ function withoutPlace(error: unknown): unknown {
 export async function batch(
   api: Api,
   operations: readonly Operation[],
-  { idempotencyKey, ...options }: WriteOptions & CallOptions,
+  options: WriteOptions & CallOptions,
 ): Promise<BatchResult[]> {
+  const { idempotencyKey } = checked(options, writeOptions);
+  checkArguments({ operations });
+  for (const operation of operations) checkOperation(operation);
   if (operations.length === 0) return [];
-  if (api.pipeline !== null && idempotencyKey === undefined) {
+  if (api.pipeline?.isStreaming === true && idempotencyKey === undefined) {
     return await Promise.all(operations.map((operation) => streamOne(api, operation, options)));
   }
   const body = operations.map((operation) => jsonText(toApi(operation))).join("\n");
-  const { text, isRepeated = false } = await api.write(
-    { method: "POST", path: "/batch", body },
-    options,
-    idempotencyKey,
-  );
-  return text
-    .trimEnd()
-    .split("\n")
-    .map((line) => batchResultOf(line, isRepeated));
+  return await api.write({ method: "POST", path: "/batch", body }, options, (text, isRepeated) => {
+    const lines = text.trimEnd().split("\n");
+    if (lines.length !== operations.length) throw new TypeError(`${lines.length} results`);
+    return lines.map((line) => batchResultOf(line, isRepeated));
+  });
 }
 
 async function streamOne(api: Api, operation: Operation, options: CallOptions): Promise<BatchResult> {
@@ -132,6 +134,13 @@ function preconditionFailed(result: OperationResult | undefined): RaftError {
 }
 
 /** Whether the transaction has a write, on either path. One that only reads needs no idempotency key. */
-function hasWrites({ success = [], failure = [] }: Txn): boolean {
-  return [...success, ...failure].some((one) => ("txn" in one ? hasWrites(one.txn) : !("get" in one)));
+function hasWrites(txn: Txn): boolean {
+  const branches = Object.entries(txn).filter(([name]) => name !== "if");
+  const operations = branches.flatMap(([, list = []]) => list as readonly Operation[]);
+  for (const operation of operations) checkOperation(operation);
+  return operations.some((one) => ("txn" in one ? hasWrites(checked(one.txn, txnFields)) : !("get" in one)));
+}
+
+function checkOperation(operation: unknown): void {
+  if (!isObject(operation)) throw invalid("An operation must be an object, such as { put: { key, value } }.");
 }

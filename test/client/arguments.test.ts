@@ -1,7 +1,7 @@
 /** Tests that arguments that make no sense are refused at once, with a `RaftError`. */
 
 import { expect, test } from "vitest";
-import { connect, type Fetch, RaftError } from "../../src/client/index.ts";
+import { connect, type Fetch, type RaftClient, RaftError } from "../../src/client/index.ts";
 import { TestWorker } from "../cluster/test-worker.ts";
 
 const worker = new TestWorker();
@@ -27,3 +27,110 @@ test.each<[string, () => Promise<unknown>, string]>([
   expect(error).toBeInstanceOf(RaftError);
   expect((error as RaftError).message).toContain(message);
 });
+
+type Loose = Record<string, (...values: unknown[]) => unknown>;
+
+const work = async (): Promise<void> => {};
+const place = { token: 1 };
+/** The arguments before the options, for each method. */
+const calls: Readonly<Record<Exclude<keyof RaftClient, "bookmark" | "close">, readonly unknown[]>> = {
+  get: ["a"],
+  getText: ["a"],
+  getJson: ["a"],
+  getMany: [["a"]],
+  list: [],
+  history: ["a"],
+  watch: [],
+  put: ["a", "1"],
+  putJson: ["a", 1],
+  delete: ["a"],
+  take: ["a"],
+  increment: ["a", 1],
+  revert: ["a", 1],
+  deleteMany: [{ prefix: "a" }],
+  txn: [{}],
+  batch: [[]],
+  openSession: [1000],
+  grantLease: [1000],
+  keepAlive: ["1"],
+  timeToLive: ["1"],
+  revokeLease: ["1"],
+  withLease: [work],
+  lock: ["l"],
+  renewLock: ["l", place],
+  unlock: ["l", place],
+  lockHolder: ["l"],
+  withLock: ["l", work],
+  campaign: ["l"],
+  proclaim: ["l", place, "v"],
+  renewCandidacy: ["l", place],
+  resign: ["l", place],
+  leader: ["l"],
+  observe: ["l"],
+  withLeadership: ["l", work],
+};
+
+test.each(Object.entries(calls))("%s accepts no options that it would ignore", async (method, values) => {
+  const call = (options: unknown): unknown => (raft as unknown as Loose)[method]?.(...values, options);
+  for (const options of ["c/", 60, null, new Date(), AbortSignal.abort(), ["a"]]) {
+    await expect(call(options)).rejects.toThrow("invalid_parameter: The options must be an object");
+  }
+  await expect(call({ prefx: "c/" })).rejects.toThrow("prefx");
+  for (const timeoutMs of [0, -1, Number.NaN, "5000", null]) {
+    await expect(call({ timeoutMs })).rejects.toThrow("`timeoutMs`");
+  }
+  await expect(call({ signal: new AbortController() })).rejects.toThrow("`signal` must be an AbortSignal");
+});
+
+test.each<[string, readonly unknown[], string]>([
+  ["list", [{ prefix: 7 }], "`prefix` must be text or bytes"],
+  ["list", [{ prefix: null }], "`prefix` must be text or bytes"],
+  ["watch", [{ prefix: 7 }], "`prefix` must be text or bytes"],
+  ["get", [7], "`key` must be text or bytes"],
+  ["get", ["a", { revision: 2 }], "Unknown option `revision`"],
+  ["getMany", ["abc"], "`keys` must be an array"],
+  ["put", ["a", "1", { ifAbsent: "true" }], "`ifAbsent` must be true or false"],
+  ["put", ["a", "1", { value: "2" }], "`value` is an argument"],
+  ["put", ["a", "1", { idempotencyKey: "a\nb" }], "`idempotencyKey` must be one line"],
+  ["txn", [{ compare: [], success: [{ delete: { key: "a" } }] }], "Unknown option `compare`"],
+  ["txn", [{ success: { get: { key: "a" } } }], "`success` must be an array"],
+  ["batch", [["a"]], "An operation must be an object"],
+  ["revert", ["a", 1, { ifRevision: 2, ifPresent: true }], "Use only one"],
+  ["history", [".."], "invalid_key"],
+  ["unlock", ["l", 7], "{ token } or { lease }"],
+  ["lock", ["l", { value: { host: "a" } }], "`value` must be text or bytes"],
+  ["withLock", ["l", { ttlMs: 1000 }, work], "`work` must be a function"],
+  ["withLock", ["l", work, { waitMs: "5000" }], "`waitMs` must be a number"],
+  ["withLease", [work, { waitMs: 5 }], "Unknown option `waitMs`"],
+])("%s refuses %j", async (method, values, message) => {
+  await expect((raft as unknown as Loose)[method]?.(...values)).rejects.toThrow(message);
+});
+
+test.each([
+  "http://example.com",
+  { adress: "a" },
+  { timeoutMs: "5000" },
+  { attempts: 0 },
+  { fetch: {} },
+  { cache: "no" },
+])("connect refuses %j", (options) => expect(() => connect(options as never)).toThrow(RaftError));
+
+test.each(["", ".."])("the group %j is not taken for the default one", async (group) => {
+  await expect(connect({ fetch, group }).get("a")).rejects.toMatchObject({ code: "invalid_group" });
+});
+
+test.each([Infinity, 60 * 86_400_000])("a timeout of %d ms does not end a call at once", async (timeoutMs) => {
+  const slow: Fetch = async (input, init) => {
+    await new Promise((resolve) => setTimeout(resolve, 20));
+    init.signal?.throwIfAborted();
+    return await fetch(input, init);
+  };
+  expect(await connect({ fetch: slow, timeoutMs, attempts: 1 }).put("a", "1")).toHaveProperty("revision");
+});
+
+test.each([" http://localhost", "http://localhost/\n", "localhost \r\n"])(
+  "white space in %j is ignored",
+  async (url) => {
+    expect(await connect({ fetch, url, group: "default\n" }).get("none")).toBeNull();
+  },
+);

@@ -1,7 +1,7 @@
 /** The signal of a lock, which must be aborted before another client can have the lock. */
 
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { connect, type Fetch, RaftError } from "../../src/client/index.ts";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { connect, type Fetch, type KeptLease, type RaftClient, RaftError } from "../../src/client/index.ts";
 
 const ttlMs = 30_000;
 
@@ -12,26 +12,33 @@ class LockServer {
   /** How long answers to renewals take, after they have taken effect. */
   answerMs = 0;
   released = 0;
+  /** The token of the holder. An operator can end its place without its lease. */
+  holder: number | null = 9;
 
   readonly fetch: Fetch = async (input, { method }) => {
     const { pathname } = new URL(input);
     if (!this.isReachable) throw new TypeError("fetch failed");
+    const place = { name: "l", token: this.holder, lease: "7", key: "locks/l/7" };
+    const hasEnded = Date.now() >= this.leaseEndMs;
+    const isHeld = !hasEnded && this.holder === 9;
+    if (method === "GET") {
+      return Response.json({ holder: isHeld ? place : null, leader: isHeld ? place : null, revision: 9 });
+    }
+    if (/\/l(\/campaign)?$/.test(pathname)) return new Response(`event: held\ndata: ${JSON.stringify(place)}\n\n`);
+    if (pathname.endsWith("/renew") && !isHeld) return refusal("lock_not_held");
+    if (hasEnded) return refusal("lease_not_found");
     if (method === "DELETE") {
       this.released += 1;
-      return Response.json({ id: "7" });
-    }
-    if (pathname.startsWith("/v1/locks/")) {
-      const held = { name: "l", token: 9, lease: "7", key: "locks/l/7" };
-      return new Response(`event: held\ndata: ${JSON.stringify(held)}\n\n`);
-    }
-    if (Date.now() >= this.leaseEndMs) {
-      const error = { code: "lease_not_found", message: "No such lease.", ambiguous: false };
-      return Response.json({ error }, { status: 404 });
+      return Response.json({ id: "7", revision: 10 });
     }
     this.leaseEndMs = Date.now() + ttlMs;
-    await new Promise((resolve) => setTimeout(resolve, this.answerMs));
+    if (this.answerMs > 0) await new Promise((resolve) => setTimeout(resolve, this.answerMs));
     return Response.json({ id: "7", ttl_ms: ttlMs });
   };
+}
+
+function refusal(code: string): Response {
+  return Response.json({ error: { code, message: "No.", ambiguous: false } }, { status: 404 });
 }
 
 /** Holds the lock until it is lost, and returns how much time was left then. */
@@ -110,4 +117,75 @@ test("a lock that another client ended is lost at the next renewal", async () =>
   server.leaseEndMs = 0;
   await vi.advanceTimersByTimeAsync(11_000);
   expect(await outcome).toMatchObject({ code: "lock_not_held" });
+});
+
+test("so is one whose place was ended without its lease", async () => {
+  const server = new LockServer();
+  const { outcome } = holdUntilLost(server);
+  await vi.advanceTimersByTimeAsync(1000);
+  server.holder = null;
+  await vi.advanceTimersByTimeAsync(11_000);
+  expect(await outcome).toMatchObject({ code: "lock_not_held" });
+});
+
+type Work = (held: KeptLease) => Promise<string>;
+
+describe.each<[string, (raft: RaftClient, work: Work) => Promise<string>]>([
+  ["lock_not_held", (raft, work) => raft.withLock("l", work, { ttlMs })],
+  ["not_elected", (raft, work) => raft.withLeadership("l", work, { ttlMs })],
+  ["lease_not_found", (raft, work) => raft.withLease(work, { ttlMs })],
+])("work ends with %s", (code, hold) => {
+  test("if it has blocked the event loop for too long, and its signal says so at once", async () => {
+    const server = new LockServer();
+    const raft = connect({ fetch: server.fetch });
+    const seen: unknown[] = [];
+    const outcome = hold(raft, async ({ signal }) => {
+      seen.push(signal.aborted);
+      vi.setSystemTime(Date.now() + ttlMs);
+      seen.push(signal.aborted, await raft.put("a", "1", { signal }).catch((error: unknown) => error));
+      return "done";
+    });
+    await expect(outcome).rejects.toMatchObject({ code, ambiguous: true });
+    expect(seen).toMatchObject([false, true, { code: "aborted", ambiguous: false }]);
+  });
+
+  test("if it has blocked, never looks at its signal, and the server cannot be asked", async () => {
+    const server = new LockServer();
+    const outcome = hold(connect({ fetch: server.fetch, attempts: 1 }), async () => {
+      vi.setSystemTime(Date.now() + ttlMs);
+      server.isReachable = false;
+      return "done";
+    });
+    await expect(outcome).rejects.toMatchObject({ code });
+  });
+
+  test("if the lease was revoked after the last renewal", async () => {
+    const server = new LockServer();
+    const outcome = hold(connect({ fetch: server.fetch }), async () => {
+      server.leaseEndMs = 0;
+      return "done";
+    });
+    await expect(outcome).rejects.toMatchObject({ code });
+  });
+
+  test("before it begins, if the grant arrives too late", async () => {
+    const server = new LockServer();
+    const fetch: Fetch = async (input, init) => {
+      const response = await server.fetch(input, init);
+      vi.setSystemTime(Date.now() + ttlMs);
+      return response;
+    };
+    const work = vi.fn<Work>();
+    await expect(hold(connect({ fetch }), work)).rejects.toMatchObject({ code });
+    expect(work).not.toHaveBeenCalled();
+  });
+});
+
+test("work fails if its place was ended after the last renewal, and not for an outage after it", async () => {
+  const [ended, away] = [new LockServer(), new LockServer()];
+  const hold = ({ fetch }: LockServer, work: () => unknown) =>
+    connect({ fetch, attempts: 1 }).withLock("l", async () => work());
+  await expect(hold(ended, () => (ended.holder = null))).rejects.toMatchObject({ code: "lock_not_held" });
+  expect(ended.released).toBe(1);
+  expect(await hold(away, () => (away.isReachable = false))).toBe(false);
 });

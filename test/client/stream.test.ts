@@ -135,3 +135,78 @@ test("so may a line of a repeated batch", async () => {
   stubFetch(() => responses.shift() ?? new Response(null, { status: 500 }));
   expect(await connect().batch([{ put: { key: "a", value: "1" } }])).toMatchObject([{ ambiguous: true }]);
 });
+
+/** Notes the values in the order of their effects. `connections` says of each what it does, and later ones serve. */
+function stubServer(connections: readonly ("serves" | "fails" | "breaks")[]): string[] {
+  const applied: string[] = [];
+  const valueIn = (text: string): string => /"value":"(\w+)"/.exec(text)?.[1] ?? text;
+  const left = [...connections];
+  class ScriptedSocket extends EventTarget {
+    private readonly kind = left.shift() ?? "serves";
+
+    constructor() {
+      super();
+      this.tell(this.kind === "fails" ? "error" : "open", {});
+    }
+
+    send(text: string): void {
+      if (text === "ping") return;
+      if (this.kind === "breaks") return this.tell("close", { code: 1012, reason: "" });
+      for (const line of text.split("\n")) {
+        setTimeout(() => applied.push(valueIn(line)), 2);
+        this.tell("message", { data: JSON.stringify({ put: {}, revision: 2 }) }, 2);
+      }
+    }
+
+    close(): void {}
+
+    private tell(type: string, fields: object, afterMs = 0): void {
+      setTimeout(() => this.dispatchEvent(Object.assign(new Event(type), fields)), afterMs);
+    }
+  }
+  vi.stubGlobal("WebSocket", ScriptedSocket);
+  let requests = 0;
+  vi.stubGlobal("fetch", async (address: string, { body }: { body: string }) => {
+    if (address.includes("/sessions")) return Response.json({ id: "s" });
+    // The first request is slow, and later ones are faster than the WebSocket.
+    if ((requests += 1) === 1) await new Promise((resolve) => setTimeout(resolve, 20));
+    applied.push(valueIn(body));
+    return Response.json({ succeeded: true, results: [{ put: {} }], revision: 2 });
+  });
+  return applied;
+}
+
+test.each([[["breaks", "fails", "fails"]], [["fails"]], [["fails", "fails"]], [["serves"]]] as const)(
+  "writes keep their order over connections that are %j, also one that needs a request",
+  async (connections) => {
+    const applied = stubServer(connections);
+    const raft = connect({ stream: true });
+    const first = raft.put("state", "a");
+    await new Promise((resolve) => setTimeout(resolve, 10));
+    const others = [raft.put("state", "b"), raft.put("state", "c", { idempotencyKey: "c" }), raft.put("state", "d")];
+    await Promise.all([first, ...others]);
+    raft.close();
+    expect(applied).toEqual(["a", "b", "c", "d"]);
+  },
+);
+
+test("where WebSockets never pass, calls go side by side as requests", async () => {
+  const applied = stubServer(["fails", "fails", "fails", "breaks"]);
+  const raft = connect({ stream: true });
+  const asked = vi.spyOn(globalThis, "fetch");
+  const puts = Array.from({ length: 20 }, (_, at) => raft.put("state", String(at)));
+  await puts[3];
+  expect(asked).toHaveBeenCalledTimes(21);
+  await Promise.all(puts);
+  expect(applied).toHaveLength(20);
+});
+
+test("an answer of another server fails its command, and no later one gets it", async () => {
+  stubFetch(() => new Response(null, { status: 500 }));
+  const answers = [{ hello: "world" }, { put: {}, revision: 2 }];
+  stubSocket(() => answers.shift());
+  const raft = connect({ stream: true });
+  await expect(raft.put("a", "1")).rejects.toMatchObject({ code: "unexpected_response", ambiguous: true });
+  await expect(raft.put("a", "1")).resolves.toMatchObject({ revision: 2 });
+  raft.close();
+});
