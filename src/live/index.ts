@@ -5,6 +5,8 @@
  * Stable: all that this module exports. New options and methods may be added.
  */
 
+import { Pinger } from "../client/pinger.ts";
+
 /** A connection to the object, as others see it. */
 export interface Connection<Data = unknown> {
   readonly id: string;
@@ -40,11 +42,12 @@ export class LiveError extends Error {
 
 /** A message waits for its answer for this long, through as many connections as it takes. */
 const answerMs = 60_000;
-/** A connection without a sign of life for this long is replaced. */
+/** A connection that leaves a message unanswered for this long is replaced. */
 const lookMs = 15_000;
 const maxMessageLength = 65_536;
 const firstPauseMs = 200;
 const longestPauseMs = 10_000;
+const handlers = ["onState", "onMessage", "onConnections", "onStatus", "onError"];
 
 type Frame =
   | {
@@ -85,7 +88,7 @@ export class LiveConnection {
   private readonly unanswered = new Map<number, Unanswered>();
   private readonly topics = new Map<string, Map<string, Connection>>();
   private pauseMs = firstPauseMs;
-  private isSilent = false;
+  private pinger: Pinger | undefined;
   private openedMs = 0;
   private isClosed = false;
   private readonly timer: ReturnType<typeof setInterval>;
@@ -123,19 +126,25 @@ export class LiveConnection {
     if (this.seen !== null) this.address.searchParams.set("after", String(this.seen));
     const socket = new WebSocket(this.address.href);
     this.socket = socket;
-    this.isSilent = false;
     const isCurrent = (): boolean => this.socket === socket;
     socket.addEventListener("open", () => {
       if (!isCurrent()) return;
       this.openedMs = Date.now();
+      this.pinger = new Pinger(
+        (text) => socket.send(text),
+        () => this.reopen(),
+      );
       for (const { text } of this.unanswered.values()) socket.send(text);
       this.options.onStatus?.(true);
     });
     socket.addEventListener("message", ({ data }) => {
       if (!isCurrent()) return;
-      this.isSilent = false;
+      const text = String(data);
+      this.pinger?.arrived(text);
+      // The handlers are synchronous, so a message is read when it arrives.
+      this.pinger?.read(text);
       this.pauseMs = firstPauseMs;
-      if (data !== "pong") this.take(JSON.parse(String(data)) as Frame);
+      if (text !== "pong") this.take(frameIn(text));
     });
     // An error is followed by a close.
     socket.addEventListener("error", () => undefined);
@@ -148,6 +157,7 @@ export class LiveConnection {
     if (this.isClosed) return;
     const { socket } = this;
     this.socket = null;
+    this.pinger?.stop();
     socket?.close();
     this.options.onStatus?.(false);
     setTimeout(
@@ -159,7 +169,6 @@ export class LiveConnection {
     this.pauseMs = Math.min(this.pauseMs * 2, longestPauseMs);
   }
 
-  /** The server answers a ping without waking the object. */
   private look(): void {
     const nowMs = Date.now();
     for (const [id, { sinceMs, reject }] of this.unanswered) {
@@ -170,9 +179,7 @@ export class LiveConnection {
     if (this.socket?.readyState !== 1) return;
     const [oldest] = this.unanswered.values();
     const isStuck = oldest !== undefined && nowMs - Math.max(oldest.sinceMs, this.openedMs) >= lookMs;
-    if (this.isSilent || isStuck) return this.reopen();
-    this.isSilent = true;
-    this.socket.send("ping");
+    if (isStuck) this.reopen();
   }
 
   private take(frame: Frame): void {
@@ -227,10 +234,21 @@ export class LiveConnection {
   private end(reason: LiveError): void {
     this.isClosed = true;
     clearInterval(this.timer);
+    this.pinger?.stop();
     this.socket?.close();
     for (const { reject } of this.unanswered.values()) reject(reason);
     this.unanswered.clear();
   }
+}
+
+function frameIn(text: string): Frame {
+  try {
+    const frame = JSON.parse(text) as Frame;
+    if (typeof frame.type === "string") return frame;
+  } catch {
+    // It is not JSON, or it is null.
+  }
+  return { type: "failed", reason: "This address does not lead to a replicated object." };
 }
 
 /** Connects to the route of your Worker that calls `connect`. In a browser, the address may be relative to the page. */
@@ -238,6 +256,9 @@ export function live<State = unknown, Message = unknown, Data = unknown>(
   url: string | URL,
   options: LiveOptions<State, Message, Data> = {},
 ): LiveConnection {
+  if (typeof options !== "object") throw new TypeError("The options must be an object, such as { onMessage }.");
+  const unknown = Object.keys(options).find((name) => /^on/i.test(name) && !handlers.includes(name));
+  if (unknown !== undefined) throw new TypeError(`Unknown handler ${unknown}. Use ${handlers.join(", ")}.`);
   const { location } = globalThis as { readonly location?: { readonly href: string } };
   return new LiveConnection(new URL(url, location?.href), options);
 }

@@ -24,6 +24,12 @@ export interface LiveHost {
 
 /** So many messages are read at a time. */
 const batchMessages = 64;
+/**
+ * Further batches follow in the same event, up to this many messages for all connections, and this many characters for each.
+ * With one batch an event, an object that sends many short messages would delete them faster than it delivers them.
+ */
+const maxEventMessages = 16_384;
+const maxEventChars = 1024 * 1024;
 /** A connection with more unread bytes gets no further messages until it has read them. */
 const maxPendingBytes = 1024 * 1024;
 
@@ -211,7 +217,14 @@ export class Live {
   private framesAfter(after: number): readonly Frame[] | null {
     if (this.lastRead?.after === after) return this.lastRead.frames;
     if (!this.messages.hasAllAfter(after)) return null;
-    const frames = this.messages.after(after, batchMessages).map(frameOf);
+    const frames: Frame[] = [];
+    const most = maxEventMessages / this.viewers.size;
+    for (let [position, chars] = [after, 0]; position < this.last && frames.length < most && chars < maxEventChars;) {
+      const batch = this.messages.after(position, batchMessages).map(frameOf);
+      frames.push(...batch);
+      position = batch.at(-1)?.number ?? this.last;
+      for (const { text } of batch) chars += text.length;
+    }
     this.lastRead = { after, frames };
     return frames;
   }
