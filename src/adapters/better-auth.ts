@@ -1,5 +1,6 @@
 /** Secondary storage for Better Auth: its sessions, verifications and rate limits. */
 
+import { checked } from "../client/arguments.ts";
 import type { DeleteResult, IncrementOptions, IncrementResult, PutOptions } from "../client/index.ts";
 
 /** The methods that the storage calls. The client has them, and so has the binding `Raft`. */
@@ -21,20 +22,41 @@ export interface AuthStorage {
   increment(key: string, ttl: number): Promise<number>;
 }
 
+/** The limit of the store. */
+const maxKeyBytes = 2048;
+const hashed = "sha256:";
+
+/**
+ * Visitors choose parts of the names, such as a token or a path. A name that the store would refuse is replaced by its hash,
+ * and so is one that looks like a hash, so that no two names share a key.
+ */
+async function keyOf(prefix: string, name: string): Promise<string> {
+  const encoder = new TextEncoder();
+  const { length } = encoder.encode(prefix + name);
+  const isValid = length > 0 && length <= maxKeyBytes && !/\p{Surrogate}/u.test(name);
+  if (isValid && !name.startsWith(hashed)) return prefix + name;
+  // JSON keeps halves of surrogate pairs apart, which UTF-8 does not.
+  const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", encoder.encode(JSON.stringify(name))));
+  return prefix + hashed + Array.from(digest, (byte) => byte.toString(16).padStart(2, "0")).join("");
+}
+
 /** @param prefix begins all keys in the store */
-export function raftStorage(raft: AuthStore, { prefix = "auth/" }: { readonly prefix?: string } = {}): AuthStorage {
+export function raftStorage(raft: AuthStore, options: { readonly prefix?: string } = {}): AuthStorage {
+  const { prefix = "auth/" } = checked(options, ["prefix"]);
   const decoder = new TextDecoder();
   const ttlMsOf = (seconds: number): number => Math.max(1, Math.ceil(seconds * 1000));
   return {
-    get: async (key) => await raft.getText(prefix + key),
+    get: async (key) => await raft.getText(await keyOf(prefix, key)),
     set: async (key, value, ttl) => {
-      await raft.put(prefix + key, value, ttl === undefined ? {} : { ttlMs: ttlMsOf(ttl) });
+      await raft.put(await keyOf(prefix, key), value, ttl === undefined ? {} : { ttlMs: ttlMsOf(ttl) });
     },
-    delete: async (name) => void (await raft.delete(prefix + name, { previous: false })),
+    delete: async (name) => void (await raft.delete(await keyOf(prefix, name), { previous: false })),
     getAndDelete: async (name) => {
-      const { previous } = await raft.delete(prefix + name, { previous: true });
+      const { previous } = await raft.delete(await keyOf(prefix, name), { previous: true });
       return previous[0]?.value ? decoder.decode(previous[0].value) : null;
     },
-    increment: async (key, ttl) => Number((await raft.increment(prefix + key, 1, { ttlMs: ttlMsOf(ttl) })).value),
+    increment: async (key, ttl) => {
+      return Number((await raft.increment(await keyOf(prefix, key), 1, { ttlMs: ttlMsOf(ttl) })).value);
+    },
   };
 }

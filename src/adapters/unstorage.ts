@@ -1,10 +1,20 @@
 /** A driver for unstorage, the storage layer of Nitro and Nuxt. */
 
-import { connect, type ConnectOptions, type Entry, type RaftClient } from "../client/index.ts";
+import { checked } from "../client/arguments.ts";
+import {
+  connect,
+  type ConnectOptions,
+  type Entry,
+  type PutOptions,
+  type RaftClient,
+  RaftError,
+} from "../client/index.ts";
 
 export interface RaftDriverOptions extends ConnectOptions {
-  /** Begins all keys in the store. Default: none. */
+  /** Begins all keys in the store, as it is. End it with a separator, as in `app:`. Default: none. */
   readonly base?: string;
+  /** Says that all keys which begin with a `base` without a separator are items of this storage. */
+  readonly ownsPrefix?: boolean;
   /** The lifetime of items in seconds, unless `setItem` names another. Default: without end. */
   readonly ttl?: number;
 }
@@ -25,25 +35,73 @@ export interface RaftDriver {
   getItem(key: string): Promise<string | null>;
   getItems(items: readonly { readonly key: string }[]): Promise<{ key: string; value: string | null }[]>;
   getItemRaw(key: string): Promise<Uint8Array | null>;
+  /** `size` is in bytes, and `ttl` the seconds that are left. */
+  getMeta(key: string): Promise<{ size: number; ttl?: number } | null>;
   setItem(key: string, value: string, options?: RaftItemOptions): Promise<void>;
   setItemRaw(key: string, value: Uint8Array | string, options?: RaftItemOptions): Promise<void>;
   removeItem(key: string): Promise<void>;
   getKeys(base?: string): Promise<string[]>;
   clear(base?: string): Promise<void>;
   watch(callback: (event: "update" | "remove", key: string) => unknown): Promise<() => void>;
+  dispose(): void;
 }
 
-/** The most keys of one read. */
+/** The most keys of one read, and of one batch. */
 const maxKeys = 100;
+const maxWrites = 1000;
+
+/** Tells the items of a storage from the other keys that begin with its base. */
+class Namespace {
+  readonly base: string;
+  /** The base `app` also begins `apples`. Its items are therefore marked in their metadata. */
+  readonly isShared: boolean;
+
+  constructor(base: string, ownsPrefix: boolean) {
+    this.base = base;
+    this.isShared = /[\p{L}\p{M}\p{N}]$/u.test(base) && !ownsPrefix;
+  }
+
+  /** Whether each key that begins with the base belongs to the storage. */
+  get isExclusive(): boolean {
+    return this.base !== "" && !this.isShared;
+  }
+
+  get mark(): PutOptions {
+    return this.isShared ? { metadata: { unstorageBase: this.base } } : {};
+  }
+
+  /** Earlier versions marked no item, so a key without a mark may be one. */
+  ownerOf({ key, metadata }: Entry): "own" | "other" | "unknown" {
+    if (this.isExclusive) return "own";
+    const { unstorageBase } = (metadata ?? {}) as { readonly unstorageBase?: unknown };
+    if (unstorageBase !== undefined) return unstorageBase === this.base ? "own" : "other";
+    // unstorage replaces these characters, so such a key is that of a lock, a session or another program.
+    if (/[/\\?]/.test(key.slice(this.base.length))) return "other";
+    return this.isShared ? "unknown" : "own";
+  }
+}
 
 export function raftDriver(options: RaftDriverOptions = {}): RaftDriver {
-  const { base = "", ttl: defaultTtl = 0, ...connection } = options;
+  // Nitro passes the name of the driver along.
+  const { driver: _, ...own }: RaftDriverOptions & { readonly driver?: unknown } = checked(options);
+  const { base = "", ownsPrefix = false, ttl: defaultTtl = 0, ...connection } = own;
   const raft = connect(connection);
+  const namespace = new Namespace(base, ownsPrefix);
+  if (namespace.isShared) {
+    // oxlint-disable-next-line no-console -- A driver has no other way to its user.
+    console.warn(
+      `durable-raft/unstorage: The base "${base}" has no separator, so other keys may begin with it. ${advice}`,
+    );
+  }
+  const watches = new Set<AbortController>();
   const decoder = new TextDecoder();
-  const spanOf = (prefix: string) => (prefix === "" ? { all: true } : { prefix });
   const textOf = (entry: Entry | null | undefined) => (entry?.value ? decoder.decode(entry.value) : null);
   const put: RaftDriver["setItemRaw"] = async (key, value, { ttl = defaultTtl, ifAbsent = false } = {}) => {
-    await raft.put(base + key, value, { ifAbsent, ...(ttl > 0 && { ttlMs: Math.ceil(ttl * 1000) }) });
+    await raft.put(base + key, value, {
+      ifAbsent,
+      ...namespace.mark,
+      ...(ttl > 0 && { ttlMs: Math.ceil(ttl * 1000) }),
+    });
   };
   return {
     name: "durable-raft",
@@ -52,44 +110,119 @@ export function raftDriver(options: RaftDriverOptions = {}): RaftDriver {
     hasItem: async (key) => (await raft.txn({ if: [{ key: base + key, exists: true }] })).succeeded,
     getItem: (key) => raft.getText(base + key),
     getItems: async (items) => {
-      const keys = items.map(({ key }) => base + key);
-      const entries: (Entry | null)[] = [];
-      for (let at = 0; at < keys.length; at += maxKeys) {
-        entries.push(...(await raft.getMany(keys.slice(at, at + maxKeys))));
-      }
+      const entries = await readAll(
+        raft,
+        items.map(({ key }) => base + key),
+      );
       return items.map(({ key }, place) => ({ key, value: textOf(entries[place]) }));
     },
     getItemRaw: async (key) => (await raft.get(base + key))?.value ?? null,
+    getMeta: (key) => readMeta(raft, base + key),
     setItem: put,
     setItemRaw: put,
     removeItem: async (key) => void (await raft.delete(base + key)),
-    getKeys: async (within = "") => {
-      const keys: string[] = [];
-      const entries = raft.list({ prefix: base + within, keysOnly: true });
-      for await (const { key } of entries) keys.push(key.slice(base.length));
-      return keys;
-    },
-    clear: async (within = "") => void (await raft.deleteMany(spanOf(base + within))),
+    getKeys: async (within = "") => (await listItems(raft, namespace, within)).map(({ key }) => key.slice(base.length)),
+    clear: (within = "") => clear(raft, namespace, within),
     watch: async (callback) => {
       const end = new AbortController();
-      const open = () => raft.watch({ ...spanOf(base), signal: end.signal });
-      const first = await open();
-      const report = async (): Promise<never> => {
-        // A watch ends when its next changes were compacted during an outage.
-        for (let watch = first; ; watch = await open()) {
-          for await (const message of watch) {
-            for (const { type, entry } of message.type === "changes" ? message.changes : []) {
-              callback(type === "put" ? "update" : "remove", entry.key.slice(base.length));
-            }
-          }
-        }
-      };
-      report().catch((error: unknown) => {
-        if (!end.signal.aborted) throw error;
-      });
+      watches.add(end);
+      end.signal.addEventListener("abort", () => watches.delete(end));
+      await watchItems(raft, namespace, callback, end.signal);
       return () => end.abort();
     },
+    dispose: () => {
+      for (const end of watches) end.abort();
+      raft.close();
+    },
   };
+}
+
+const advice =
+  'End a new base with ":". To keep this one, and claim all keys that begin with it, pass ownsPrefix: true.';
+
+/** The sizes of the values are unknown, so a read that is too large is repeated with half of its keys. */
+async function readAll(raft: RaftClient, keys: readonly string[]): Promise<(Entry | null)[]> {
+  const entries: (Entry | null)[] = [];
+  for (let count = maxKeys; entries.length < keys.length;) {
+    const part = keys.slice(entries.length, entries.length + count);
+    try {
+      entries.push(...(await raft.getMany(part)));
+    } catch (error) {
+      if (!hasCode(error, "answer_too_large") || part.length === 1) throw error;
+      count = Math.ceil(part.length / 2);
+    }
+  }
+  return entries;
+}
+
+async function readMeta(raft: RaftClient, key: string): ReturnType<RaftDriver["getMeta"]> {
+  for (let ended: string | undefined; ;) {
+    const { results } = await raft.txn({ success: [{ get: { key, keysOnly: true } }] });
+    const [entry] = results[0]?.entries ?? [];
+    if (entry === undefined || entry.lease === ended) return null;
+    if (entry.lease === null) return { size: entry.valueBytes };
+    try {
+      return { size: entry.valueBytes, ttl: Math.ceil((await raft.timeToLive(entry.lease)) / 1000) };
+    } catch (error) {
+      // The item has expired meanwhile, or was set again with another lease.
+      if (!hasCode(error, "lease_not_found")) throw error;
+      ended = entry.lease;
+    }
+  }
+}
+
+async function listItems(raft: RaftClient, namespace: Namespace, within: string): Promise<Entry[]> {
+  const items: Entry[] = [];
+  for await (const entry of raft.list({ prefix: namespace.base + within, keysOnly: true })) {
+    if (namespace.ownerOf(entry) !== "other") items.push(entry);
+  }
+  return items;
+}
+
+async function clear(raft: RaftClient, namespace: Namespace, within: string): Promise<void> {
+  if (namespace.isExclusive) return void (await raft.deleteMany({ prefix: namespace.base + within }));
+  const items = await listItems(raft, namespace, within);
+  const doubtful = items.find((entry) => namespace.ownerOf(entry) === "unknown");
+  if (doubtful !== undefined) {
+    const sentence = `Nothing was deleted, because the key "${doubtful.key}" may not belong to the base "${namespace.base}".`;
+    throw new RaftError("invalid_parameter", `${sentence} ${advice}`);
+  }
+  for (let at = 0; at < items.length; at += maxWrites) {
+    const deletions = items.slice(at, at + maxWrites).map(({ keyBytes }) => ({ delete: { key: keyBytes } }));
+    const error = (await raft.batch(deletions)).find((result) => result instanceof RaftError);
+    if (error !== undefined) throw error;
+  }
+}
+
+/** Returns when the watch has started. */
+async function watchItems(
+  raft: RaftClient,
+  namespace: Namespace,
+  callback: Parameters<RaftDriver["watch"]>[0],
+  signal: AbortSignal,
+): Promise<void> {
+  const { base, isShared } = namespace;
+  // The mark of a deleted item is in its previous entry.
+  const open = () => raft.watch({ ...(base === "" ? { all: true } : { prefix: base }), previous: isShared, signal });
+  const first = await open();
+  const report = async (): Promise<never> => {
+    // A watch ends when its next changes were compacted during an outage.
+    for (let watch = first; ; watch = await open()) {
+      for await (const message of watch) {
+        for (const { type, entry, previous } of message.type === "changes" ? message.changes : []) {
+          if (namespace.ownerOf(type === "put" ? entry : (previous ?? entry)) === "other") continue;
+          callback(type === "put" ? "update" : "remove", entry.key.slice(base.length));
+        }
+      }
+    }
+  };
+  report().catch((error: unknown) => {
+    if (!signal.aborted) throw error;
+  });
+}
+
+function hasCode(error: unknown, code: string): boolean {
+  return error instanceof RaftError && error.code === code;
 }
 
 // Nitro imports drivers by their default export.

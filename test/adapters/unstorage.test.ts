@@ -1,9 +1,20 @@
-/** Tests what only a server that fails at the right time shows. test/e2e/adapters.test.ts has the rest. */
+/** Tests the driver without unstorage, which test/e2e/adapters.test.ts adds. */
 
-import { expect, test, vi } from "vitest";
-import type { Fetch } from "../../src/client/index.ts";
-import { raftDriver } from "../../src/adapters/unstorage.ts";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { connect, type Fetch } from "../../src/client/index.ts";
+import { type RaftDriver, type RaftDriverOptions, raftDriver } from "../../src/adapters/unstorage.ts";
+import { TestWorker } from "../cluster/test-worker.ts";
 import { patience } from "../support/patience.ts";
+
+let worker: TestWorker;
+const send: Fetch = (input, init) => worker.send(init.method ?? "GET", input, init);
+const raft = connect({ fetch: send });
+const driverOf = (options: RaftDriverOptions): RaftDriver => raftDriver({ fetch: send, ...options });
+const storedKeys = async (): Promise<string[]> => (await raft.list()).entries.map(({ key }) => key);
+const warn = vi.spyOn(console, "warn").mockImplementation(() => {});
+
+beforeEach(() => void (worker = new TestWorker()));
+afterEach(() => void warn.mockClear());
 
 test("a watch goes on after a compaction, and ends without an error while it is opened", async () => {
   const gone = () => Response.json(refusal, { status: 410 });
@@ -21,4 +32,69 @@ test("a watch goes on after a compaction, and ends without an error while it is 
   await vi.waitFor(() => expect(seen).toEqual(["update a"]), patience);
   await vi.waitFor(() => expect(opened).toBe(5), patience);
   stop();
+});
+
+test("a base without a separator warns, and leaves the items of other bases alone", async () => {
+  const [app, admin] = [driverOf({ base: "app" }), driverOf({ base: "app-admin" })];
+  expect(warn).toHaveBeenCalledTimes(2);
+  await Promise.all([app.setItem("x", "1"), admin.setItem("y", "2"), raft.put("apps/1", "3")]);
+  expect(await app.getKeys()).toEqual(["x"]);
+  await app.clear();
+  expect(await storedKeys()).toEqual(["app-adminy", "apps/1"]);
+});
+
+test("items of earlier versions keep their keys, and clear asks before it deletes what may be none", async () => {
+  await raft.put("appold", "1");
+  const app = driverOf({ base: "app" });
+  await app.setItem("new", "2");
+  expect([await app.getItem("old"), await app.getKeys()]).toEqual(["1", ["new", "old"]]);
+  await expect(app.clear()).rejects.toThrow(/"appold".*ownsPrefix/);
+  expect(await storedKeys()).toEqual(["appnew", "appold"]);
+  await driverOf({ base: "app", ownsPrefix: true }).clear();
+  expect(await storedKeys()).toEqual([]);
+  expect(warn).toHaveBeenCalledTimes(1);
+});
+
+test("a storage without a base spares the keys that unstorage cannot have written", async () => {
+  const storage = driverOf({});
+  await Promise.all([storage.setItem("user:7", "1"), raft.put("auth/session", "2"), raft.put("locks/a/7", "")]);
+  expect(await storage.getKeys()).toEqual(["user:7"]);
+  await storage.clear();
+  expect(await storedKeys()).toEqual(["auth/session", "locks/a/7"]);
+});
+
+test("items are read together whatever their size", async () => {
+  const storage = driverOf({ base: "a:" });
+  const value = "x".repeat(1_000_000);
+  await storage.setItem("large", value);
+  const items = await storage.getItems([...Array.from({ length: 9 }, () => ({ key: "large" })), { key: "none" }]);
+  expect(items.map((item) => item.value?.length)).toEqual([
+    ...Array.from({ length: 9 }, () => value.length),
+    undefined,
+  ]);
+});
+
+test("the metadata of an item has its size, and the time that it has left", async () => {
+  const storage = driverOf({ base: "a:" });
+  await Promise.all([storage.setItem("short", "abc", { ttl: 3600 }), storage.setItem("long", "ab")]);
+  expect((await storage.getMeta("short"))?.ttl).toBeGreaterThan(3500);
+  expect([await storage.getMeta("long"), await storage.getMeta("none")]).toEqual([{ size: 2 }, null]);
+});
+
+test("dispose ends the watches", async () => {
+  let signal: AbortSignal | null | undefined;
+  const fetch: Fetch = async (_, init) => {
+    ({ signal } = init);
+    const created = new TextEncoder().encode('event: created\nid: 4\ndata: {"revision":4}\n\n');
+    return new Response(new ReadableStream({ start: (stream) => stream.enqueue(created) }));
+  };
+  const storage = raftDriver({ fetch, base: "a:" });
+  await storage.watch(() => {});
+  storage.dispose();
+  expect(signal?.aborted).toBe(true);
+});
+
+test("Nitro's name of the driver is the only foreign option that passes", () => {
+  expect(raftDriver({ driver: "durable-raft/unstorage" } as never).name).toBe("durable-raft");
+  expect(() => raftDriver({ prefix: "app:" } as never)).toThrow("Unknown option `prefix`");
 });
