@@ -3,6 +3,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { documentPath, readRatios, replaceTables } from "./bench/documented.ts";
 import { listDoubts } from "./bench/doubts.ts";
+import { measureFeeds } from "./bench/feeds.ts";
 import { measureGroups } from "./bench/groups.ts";
 import { describeMachine, readVersions } from "./bench/machine.ts";
 import { type Mode, type Options, parseOptions, usage } from "./bench/options.ts";
@@ -23,12 +24,13 @@ if (options === null) console.log(usage);
 else if (options.mode === "turns") await measureTurns(options.turns.keys, options.only, options.turns.statePath);
 else if (options.mode === "groups") await measureGroups(options.settings.scale);
 else if (options.mode === "replicated") await measureReplicated(options);
+else if (options.mode === "feeds") process.exitCode = (await measureFeeds(options)) ? 0 : 1;
 else process.exitCode = (await run(options, options.mode)) ? 0 : 1;
 
 /** Returns false if a section failed. */
 async function run(
   { settings, only, workload }: Options,
-  mode: Exclude<Mode, "turns" | "groups" | "replicated">,
+  mode: Exclude<Mode, "turns" | "groups" | "replicated" | "feeds">,
 ): Promise<boolean> {
   const all = sectionsOf(mode, workload);
   const names = all.map(({ name }) => name);

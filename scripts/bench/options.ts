@@ -48,9 +48,15 @@ What a replicated object costs beside a plain one with the same methods, and ten
   --replicated     calls both, and then makes the many, lets them rest and wakes 50 of them
   --only TEXT      only the "calls", or the "many"
   --state FOLDER   keeps the many there, so that the next run continues to make them
-  --scale N        a part of them, such as 0.1 for a trial (1)`;
+  --scale N        a part of them, such as 0.1 for a trial (1)
 
-export type Mode = "requests" | "quick" | "all" | "overload" | "workload" | "turns" | "groups" | "replicated";
+How fast the client's watches and streams, and \`live\`, deliver to a reader, also after a pause:
+
+  --feeds          measures each, and fails below 5 MB/s with large values
+  --only TEXT      only those with this text in their names
+  --scale N        a part of the 30 MB, such as 0.1 for a trial (1)`;
+
+export type Mode = "requests" | "quick" | "all" | "overload" | "workload" | "turns" | "groups" | "replicated" | "feeds";
 
 export interface Options {
   readonly mode: Mode;
@@ -72,6 +78,7 @@ export function parseOptions(words: readonly string[], token: string): Options |
       turns: { type: "boolean", default: false },
       groups: { type: "boolean", default: false },
       replicated: { type: "boolean", default: false },
+      feeds: { type: "boolean", default: false },
       only: { type: "string", default: "" },
       seconds: { type: "string" },
       rounds: { type: "string", default: "5" },
@@ -93,6 +100,7 @@ export function parseOptions(words: readonly string[], token: string): Options |
     turns,
     groups,
     replicated,
+    feeds,
     rivals,
     url,
     mix = "put=20,get=80",
@@ -101,7 +109,7 @@ export function parseOptions(words: readonly string[], token: string): Options |
     keys,
   } = values;
   const isWorkload = [url, values.mix, size, connections, keys].some((value) => value !== undefined) && !turns;
-  const chosen = { quick, all, overload, turns, groups, replicated, workload: isWorkload };
+  const chosen = { quick, all, overload, turns, groups, replicated, feeds, workload: isWorkload };
   const modes = (Object.keys(chosen) as (keyof typeof chosen)[]).filter((mode) => chosen[mode]);
   if (modes.length > 1) throw new Error(`choose one of ${modes.join(" and ")}`);
   const [mode = "requests"] = modes;
