@@ -147,7 +147,7 @@ function writeBody(writer: ByteWriter, body: CommandBody): void {
     case "reclaim":
       break;
     case "trimSessions":
-      writer.list(body.ids, (to, id) => to.text(id)).flag(body.ends);
+      writer.list(body.ids, (to, id) => to.text(id)).u53(body.upTo);
       break;
     case "sessionOpen":
       writer.u53(body.ttlMs);
@@ -190,7 +190,7 @@ function readBody(reader: ByteReader, kind: Kind): CommandBody {
     case "reclaim":
       return { kind };
     case "trimSessions":
-      return { kind, ids: reader.list(() => reader.text()), ends: reader.flag() };
+      return { kind, ids: reader.list(() => reader.text()), upTo: reader.u53() };
     case "sessionOpen": {
       const ttlMs = readTtl(reader);
       validate(ttlMs <= maxSessionTtlMs, "time to live");

@@ -227,12 +227,12 @@ export class KeyValueMachine implements StateMachine {
     return this.growth.grows(command, this.maxResultBytes(command), { isNearlyFull, openBytes });
   }
 
-  addedBytes(bytes: Uint8Array, isNext: boolean, { rules }: LeaderView): number {
+  addedBytes(bytes: Uint8Array, isNext: boolean, { rules, timeMs }: LeaderView): number {
     const command = allowedBy(rules, this.decode(bytes));
     if (command === undefined) return 0;
     const maxResultBytes = this.maxResultBytes(command);
     if (!isNext) return this.growth.mostBytes(command, maxResultBytes, rules);
-    return this.isKnown(command.idempotency) ? 0 : this.growth.nextBytes(command, maxResultBytes, rules);
+    return this.isKnown(command.idempotency, timeMs) ? 0 : this.growth.nextBytes(command, maxResultBytes, rules);
   }
 
   deferredBytes(): number {
@@ -326,11 +326,11 @@ export class KeyValueMachine implements StateMachine {
     return keys > fewKeys ? keys * scannedPerWrite : 0;
   }
 
-  private isKnown(idempotency: Command["idempotency"]): boolean {
+  private isKnown(idempotency: Command["idempotency"], timeMs = this.parts.meta.timeMs): boolean {
     if (idempotency === null) return false;
     // `findAnswer` would renew the session, which only a command may do.
     if (idempotency.session !== "") return this.sessions.findCommand(idempotency) !== undefined;
-    const at = { index: 0, timeMs: this.parts.meta.timeMs };
+    const at = { index: 0, timeMs };
     return this.deduplicator.findAnswer(idempotency, at, newestRules) !== null;
   }
 

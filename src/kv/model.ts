@@ -157,8 +157,8 @@ export type CommandBody =
   | { readonly kind: "sessionOpen"; readonly ttlMs: number }
   /** Deletes the oldest idempotency keys with their results. Only leaders propose it, for a full store. */
   | { readonly kind: "trimIdempotency" }
-  /** Deletes the results of sessions, or ends the sessions. Only leaders propose it, for a full store. */
-  | { readonly kind: "trimSessions"; readonly ids: readonly string[]; readonly ends: boolean }
+  /** Deletes the results of sessions up to a sequence, or with 0 ends them. Only leaders propose it, for a full store. */
+  | { readonly kind: "trimSessions"; readonly ids: readonly string[]; readonly upTo: number }
   /** Gives up all history, including the events of the newest revision. Only leaders propose it, for a full store. */
   | { readonly kind: "reclaim" }
   /** Continues the revisions and the chosen lease ids above this number, unless they have passed it. For a restore. */

@@ -287,6 +287,7 @@ export class Node {
         this.driver.applyWaiting(this.nowMs());
         this.store.expire();
       },
+      refreshSize: () => this.store.expire(),
       view: () => {
         const { clusterTime, commonRules, leadership } = this.driver.raft;
         return { timeMs: clusterTime.read(this.nowMs()), rules: Math.max(commonRules, leadership?.rules ?? 0) };
@@ -312,6 +313,7 @@ export class Node {
       machine: environment.machine,
       renewMachine: () => environment.renewMachine(),
       room: this.room,
+      roomWhenFull: () => this.room.roomWhenFull(),
       stagingRefusal: (sender) => this.room.stagingRefusal(sender),
       snapshotRefusal: (peer) => this.room.snapshotRefusal(peer),
       sendPart: (to, part) => void this.peers.sendPart(to, part),

@@ -36,7 +36,7 @@ test.each(["n1", "n2"])(
     await new ApiClient(group).put("old", "1");
     expect(await remove(group)).toBe(200);
     faults.silent.add(group.object(first));
-    expect(await administer(group, "PUT", "recreate=true&timeout=1s")).toBe(503);
+    expect(await administer(group, "PUT", "recreate=true&timeout=2500ms")).toBe(503);
     expect(await new ApiClient(group).put("order", "paid")).toBe(201);
     // This needs the newest rules.
     expect(await new ApiClient(group).call("POST", "kv/hits/increment?ttl=1m&max=100")).toMatchObject({ status: 201 });

@@ -136,7 +136,7 @@ export class Commands {
         this.deduplicator.trim(at.timeMs);
         return { result: { status: "timer" }, hasEffect: true };
       case "trimSessions":
-        this.sessions.trim(body.ids, body.ends);
+        this.sessions.trim(body.ids, body.upTo);
         return { result: { status: "timer" }, hasEffect: true };
       case "raise":
         return { result: { status: "timer" }, hasEffect: raiseNumbers(this.parts.meta, body.revision) };

@@ -56,7 +56,7 @@ export class Deduplicator {
    */
   findAnswer(idempotency: Idempotency, { timeMs }: CommandContext, rules?: number): Uint8Array | StoreRefusal | null {
     const { session } = idempotency;
-    if (session !== "" && !this.sessions.use(session, timeMs, rules)) return { reason: "session_expired" };
+    if (session !== "" && !this.sessions.use(session, timeMs)) return { reason: "session_expired" };
     const earlier = this.findEarlier(idempotency, timeMs, rules);
     if (earlier === "reused") return { reason: "idempotency_key_reused" };
     if (rules === firstRules) return earlier ?? null;
@@ -74,7 +74,7 @@ export class Deduplicator {
       return;
     }
     const keep = (keys: readonly Idempotency[]): void => this.table.insertKeys(keys.map(ofGroup), timeMs);
-    this.sessions.insertCommand(idempotency, index, result, isFirst ? null : keep);
+    this.sessions.insertCommand(idempotency, { index, timeMs, rules }, result, isFirst ? null : keep);
   }
 
   /** See `IdempotencyTable.trimmableBytes`. */

@@ -24,6 +24,14 @@ export class DeletedRanges {
     ranges.splice(first, end - first, ...before, { from, to, position }, ...after);
   }
 
+  /** Removes the keys before one from the deletions up to a position. */
+  advance(position: number, key: KeyText): void {
+    this.ranges = this.ranges.flatMap((range) => {
+      if (range.position > position || range.from >= key) return [range];
+      return range.to > key ? [{ ...range, from: key }] : [];
+    });
+  }
+
   /** Removes the deletions up to a position. */
   removeUpTo(position: number): void {
     this.ranges = this.ranges.filter((range) => range.position > position);

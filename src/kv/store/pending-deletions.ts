@@ -136,6 +136,13 @@ export class PendingDeletions {
     for (const part of this.ranges.partsOf(range)) yield this.existingIn(part);
   }
 
+  /** Divides a range at the bounds of all deletions, as the rules before `exactRules` do. An outcome can depend on that. */
+  formerPartsOf({ from, to }: KeyRange): KeyRange[] {
+    const bounds = this.pending.flatMap(({ range }) => [range.from, range.to]);
+    const starts = [...new Set([from, ...bounds.filter((bound) => isWithin(bound, { from, to }))])].sort();
+    return starts.map((start, at) => ({ from: start, to: starts[at + 1] ?? to }));
+  }
+
   /** The last of the parts of a range that is not empty. */
   lastPartOf(range: KeyRange): ExistingPart {
     return this.existingIn(this.ranges.lastPartOf(range));
@@ -221,6 +228,7 @@ export class PendingDeletions {
       bytesFromLatin1(from),
       deletion.firstPosition,
     );
+    this.ranges.advance(position, from);
     const starts = deletion.starts.filter((start) => start.position > firstPosition);
     const advanced = { ...deletion, firstPosition, range: { from, to: deletion.range.to } };
     this.pending[0] = { ...advanced, starts: [startOf(advanced), ...starts] };

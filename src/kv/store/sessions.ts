@@ -21,14 +21,22 @@ interface Session {
   readonly ttlMs: number;
   usedMs: number;
   /** Null until the session is used on this node. */
-  stored: { commands: number; bytes: number } | null;
+  stored: StoredCommands | null;
 }
 
-/** The number of commands that a session keeps, and the bytes of their results. */
-export interface SessionSize {
+/** The number of a session's old commands, and the bytes of their results. */
+export interface SettledSession extends SqlRow {
   readonly id: string;
   readonly commands: number;
   readonly bytes: number;
+  /** 1 if it has no others. */
+  readonly isIdle: number;
+}
+
+interface StoredCommands {
+  commands: number;
+  bytes: number;
+  lastSequence: number;
 }
 
 interface SessionRow extends SqlRow {
@@ -51,8 +59,8 @@ interface OldRow extends SqlRow {
 
 /** A use is written only if it is later than the stored one by this fraction of the time to live. */
 const usePart = 8;
-/** Or by this time, so that a full store can tell which sessions have no request under way. */
-const maxUnwrittenMs = 30_000;
+/** From `exactRules` on, the sequence of a command also shows its time. Before, it was its index in the log. */
+const sequencesPerMs = 1000;
 /** How many commands are deleted at a time, because finding the oldest reads all of them. */
 const deletedAtOnce = 64;
 /** The most sessions that end in one timer command. */
@@ -89,11 +97,10 @@ export class Sessions {
   }
 
   /** Renews a session. Returns false if it does not exist or has expired. */
-  use(id: string, nowMs: number, rules: number | undefined): boolean {
+  use(id: string, nowMs: number): boolean {
     const session = this.sessions.get(id);
     if (session === undefined || nowMs >= expiryOf(session)) return false;
-    const unwrittenMs = Math.min(session.ttlMs / usePart, follows(rules, exactRules) ? maxUnwrittenMs : Infinity);
-    if (nowMs - session.usedMs <= unwrittenMs) return true;
+    if (nowMs - session.usedMs <= session.ttlMs / usePart) return true;
     if (expiryOf(session) === this.earliest) this.earliest = undefined;
     session.usedMs = nowMs;
     this.sql.exec("UPDATE kv_sessions SET used_ms = ? WHERE id = ?", nowMs, id);
@@ -107,18 +114,17 @@ export class Sessions {
     return equalBytes(new Uint8Array(row.fingerprint), fingerprint) ? new Uint8Array(row.result) : "reused";
   }
 
-  /**
-   * @param index that of the command in the log
-   * @param keep receives the keys whose results are deleted, the oldest first, unless it is null
-   */
+  /** @param keep receives the keys whose results are deleted, the oldest first, unless it is null */
   insertCommand(
     { session: id, key, fingerprint }: Idempotency,
-    index: number,
+    { index, timeMs, rules }: { readonly index: number; readonly timeMs: number; readonly rules: number | undefined },
     result: Uint8Array,
     keep: ((keys: readonly Idempotency[]) => void) | null,
   ): void {
     const stored = this.storedCommands(id);
-    this.sql.append([id, key, index, fingerprint, result]);
+    const sequence = follows(rules, exactRules) ? Math.max(stored.lastSequence + 1, timeMs * sequencesPerMs) : index;
+    this.sql.append([id, key, sequence, fingerprint, result]);
+    stored.lastSequence = sequence;
     stored.commands += 1;
     stored.bytes += result.length;
     const { commands, bytes } = this.limits;
@@ -147,18 +153,23 @@ export class Sessions {
     return expired.length > 0;
   }
 
-  /** The sessions in which no command can be repeated by the Worker any more, the longest unused first. */
-  *idle(nowMs: number): Generator<SessionSize, void> {
-    const idle = [...this.sessions.values()].filter(({ usedMs }) => nowMs - usedMs >= repetitionWindowMs);
-    for (const { id } of idle.sort((one, other) => one.usedMs - other.usedMs)) yield { id, ...this.storedCommands(id) };
+  /** What the sessions keep of commands that the Worker cannot repeat any more, whose sequences are `upTo` or less. */
+  settled(nowMs: number): { readonly upTo: number; readonly sessions: SettledSession[] } {
+    const settledMs = nowMs - repetitionWindowMs;
+    const upTo = Math.max(1, settledMs * sequencesPerMs);
+    const statement = `SELECT s.id AS id, count(c.key) AS commands, ifnull(sum(length(c.result)), 0) AS bytes,
+        s.used_ms <= ?2 AND NOT EXISTS (SELECT 1 FROM kv_session_commands WHERE session = s.id AND sequence > ?1) AS isIdle
+      FROM kv_sessions AS s LEFT JOIN kv_session_commands AS c ON c.session = s.id AND c.sequence <= ?1
+      GROUP BY s.id ORDER BY s.used_ms`;
+    return { upTo, sessions: this.sql.exec<SettledSession>(statement, upTo, settledMs).toArray() };
   }
 
-  /** Deletes the results of sessions and keeps their keys, or ends the sessions. Either way no command runs twice. */
-  trim(ids: readonly string[], ends: boolean): void {
+  /** See the command `trimSessions`. The keys stay or the session ends, so no command runs twice. */
+  trim(ids: readonly string[], upTo: number): void {
     for (const id of ids) {
       if (!this.sessions.has(id)) continue;
-      if (ends) this.end(id);
-      else this.deleteResults(id);
+      if (upTo === 0) this.end(id);
+      else this.deleteResults(id, upTo);
     }
   }
 
@@ -181,13 +192,16 @@ export class Sessions {
   }
 
   /** Writes the rows again, because SQLite frees no page for rows that only shrink. */
-  private deleteResults(id: string): void {
+  private deleteResults(id: string, upTo: number): void {
     const stored = this.storedCommands(id);
-    const statement = "SELECT key, fingerprint, sequence FROM kv_session_commands WHERE session = ? ORDER BY key";
-    const rows = this.sql.exec<Pick<OldRow, "key" | "fingerprint" | "sequence">>(statement, id).toArray();
-    this.sql.exec("DELETE FROM kv_session_commands WHERE session = ?", id);
-    for (const { key, sequence, fingerprint } of rows) this.sql.append([id, key, sequence, fingerprint, deletedResult]);
-    stored.bytes = 0;
+    const old = "FROM kv_session_commands WHERE session = ? AND sequence <= ?";
+    const statement = `SELECT key, fingerprint, sequence, length(result) AS bytes ${old} ORDER BY key`;
+    const rows = this.sql.exec<OldRow>(statement, id, upTo).toArray();
+    this.sql.exec(`DELETE ${old}`, id, upTo);
+    for (const { key, sequence, fingerprint, bytes } of rows) {
+      this.sql.append([id, key, sequence, fingerprint, deletedResult]);
+      stored.bytes -= bytes;
+    }
   }
 
   /** Keeps the latest commands within the limits. */
@@ -221,14 +235,14 @@ export class Sessions {
     return beyond < 0 ? 0 : rows.length - beyond;
   }
 
-  private storedCommands(id: string): { commands: number; bytes: number } {
+  private storedCommands(id: string): StoredCommands {
     const session = this.sessions.get(id);
     if (session === undefined) throw new Error("the session of a command does not exist");
     if (session.stored === null) {
-      const statement = `SELECT count(*) AS commands, ifnull(sum(length(result)), 0) AS bytes
-        FROM kv_session_commands WHERE session = ?`;
-      const [row] = this.sql.exec<{ commands: number; bytes: number }>(statement, id).toArray();
-      session.stored = { commands: row?.commands ?? 0, bytes: row?.bytes ?? 0 };
+      const statement = `SELECT count(*) AS commands, ifnull(sum(length(result)), 0) AS bytes,
+        ifnull(max(sequence), 0) AS lastSequence FROM kv_session_commands WHERE session = ?`;
+      const [row] = this.sql.exec<SqlRow & StoredCommands>(statement, id).toArray();
+      session.stored = { commands: 0, bytes: 0, lastSequence: 0, ...row };
     }
     return session.stored;
   }

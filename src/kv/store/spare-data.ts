@@ -5,7 +5,7 @@ import type { CommandBody } from "../model.ts";
 import { exactRules, trimRules } from "../rules.ts";
 import type { HistoryCompaction } from "./compaction.ts";
 import type { Deduplicator } from "./deduplicator.ts";
-import type { Sessions, SessionSize } from "./sessions.ts";
+import type { Sessions, SettledSession } from "./sessions.ts";
 import type { StoreParts } from "./store-parts.ts";
 
 /** One compaction deletes this part of the history, so that no more is lost than necessary. */
@@ -19,6 +19,10 @@ const smallPart = 1 / 8;
 const sessionRowBytes = 150;
 /** How much of sessions one command trims, so that no turn takes long. */
 const trimLimits = { sessions: 256, commands: 2048, bytes: 4 * 1024 * 1024 } as const;
+/** Sessions that take less do not end, because that would not help even the smallest store. */
+const leastEndedBytes = 256 * 1024;
+/** To look at the sessions reads all their commands, so a full store does not do it for each refusal. */
+const sessionsPauseMs = 1000;
 /** The ends of leases with fewer keys always fit. */
 const fewKeys = 32;
 
@@ -27,6 +31,7 @@ export class SpareData {
   private readonly compaction: HistoryCompaction;
   private readonly deduplicator: Deduplicator;
   private readonly sessions: Sessions;
+  private nextSessionsMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: StoreParts, compaction: HistoryCompaction, deduplicator: Deduplicator, sessions: Sessions) {
     this.parts = parts;
@@ -59,22 +64,30 @@ export class SpareData {
     return !pending.isEmpty || keysOfEnded() >= fewKeys;
   }
 
-  /** Results go first. Sessions end only if their keys alone take much room. */
+  /** Results go first. Unused sessions end only if their keys alone take much room. */
   private ofSessions(nowMs: number): CommandBody | null {
-    const idle = [...this.sessions.idle(nowMs)];
-    const bytes = idle.reduce((sum, session) => sum + rowBytesOf(session) + session.bytes, 0);
-    if (bytes <= smallPart * this.parts.meta.sizeBytes) return null;
-    const withResults = idle.filter((session) => session.bytes > rowBytesOf(session));
-    const ends = withResults.length === 0;
-    return { kind: "trimSessions", ids: firstOf(ends ? idle : withResults), ends };
+    if (nowMs < this.nextSessionsMs) return null;
+    const body = this.findInSessions(nowMs);
+    if (body === null) this.nextSessionsMs = nowMs + sessionsPauseMs;
+    return body;
+  }
+
+  private findInSessions(nowMs: number): CommandBody | null {
+    const { upTo, sessions } = this.sessions.settled(nowMs);
+    const isMuch = (some: readonly SettledSession[], leastBytes = 0): boolean =>
+      some.reduce((sum, one) => sum + rowBytesOf(one) + one.bytes, 0) > Math.max(leastBytes, smallPart * this.parts.meta.sizeBytes);
+    const withResults = sessions.filter((session) => session.bytes > rowBytesOf(session));
+    if (withResults.length > 0 && isMuch(sessions)) return { kind: "trimSessions", ids: firstOf(withResults), upTo };
+    const idle = sessions.filter(({ isIdle }) => isIdle === 1);
+    return isMuch(idle, leastEndedBytes) ? { kind: "trimSessions", ids: firstOf(idle), upTo: 0 } : null;
   }
 }
 
-function rowBytesOf({ commands }: SessionSize): number {
+function rowBytesOf({ commands }: SettledSession): number {
   return (1 + commands) * sessionRowBytes;
 }
 
-function firstOf(sessions: readonly SessionSize[]): string[] {
+function firstOf(sessions: readonly SettledSession[]): string[] {
   const ids: string[] = [];
   let [commands, bytes] = [0, 0];
   for (const session of sessions) {

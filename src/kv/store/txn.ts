@@ -25,6 +25,7 @@ import { keyRange, latin1FromBytes } from "./key-text.ts";
 import type { DeletionLimits } from "./large-deletions.ts";
 import { minTtlMs } from "./leases.ts";
 import { PastView } from "./past-view.ts";
+import type { PresentKeys } from "./present-keys.ts";
 import { arrange, countSpan, evaluateRange, isArrangedLater, isFiltered, type Source, statesOf } from "./range.ts";
 import { passes, type StoredRow } from "./selection.ts";
 import type { StoreParts } from "./store-parts.ts";
@@ -160,15 +161,26 @@ class Planner {
    * state before the transaction.
    */
   private range(operation: RangeOperation): OperationResult {
-    const { history, present } = this.parts;
+    const { history } = this.parts;
     const view = this.viewAt(operation.revision);
     if (view instanceof DraftView && operation.rangeEnd !== null && isArrangedLater(operation)) {
       return this.lateRange(view, operation);
     }
     const parts: Source["parts"] = (range, selector) =>
-      view instanceof PastView ? view.parts(range, selector) : view.parts(present, range, selector);
+      view instanceof PastView ? view.parts(range, selector) : view.parts(this.present, range, selector);
     const selection = follows(this.rules, limitedReadRules) ? { parts, isExact: follows(this.rules, exactRules) } : {};
     return evaluateRange({ history, view, ...selection }, operation, this.budget);
+  }
+
+  /** Selects keys in the same parts as the release that made the command's rules. */
+  private get present(): Pick<PresentKeys, "select"> {
+    const { present, pending } = this.parts;
+    if (follows(this.rules, exactRules)) return present;
+    return {
+      *select(range, selector, drafts) {
+        for (const part of pending.formerPartsOf(range)) yield* present.select(part, selector, drafts);
+      },
+    };
   }
 
   private lateRange(view: DraftView, operation: RangeOperation): RangeResult {

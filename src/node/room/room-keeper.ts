@@ -28,6 +28,8 @@ export interface RoomHost {
   ownSize(): StoreSize;
   /** Applies the committed commands that wait, and measures the storage for `ownSize`. */
   measure(): void;
+  /** Only measures it. */
+  refreshSize(): void;
   readonly id: NodeId;
   /** The other members, learners included. */
   peers(): readonly NodeId[];
@@ -86,13 +88,11 @@ export class RoomKeeper implements ProposalGate {
   /** The bytes of the open commands, and of those that were accepted for this batch. */
   private openBytes = 0;
   private acceptedBytes = 0;
-  /** Commands up to this index may change what a further one adds. Urgent ones only delete or renew. */
-  private unsettledIndex = 0;
   /** Entries of earlier leaders up to this index were too many to count. */
   private uncountedIndex = 0;
   private measured = { appliedIndex: -1, atMs: 0 };
-  /** Whether the rest of this batch has to wait, apart from urgent commands. */
-  private isClosed = false;
+  /** Which further commands of this batch have to wait. */
+  private waiting: "none" | "usual" | "all" = "none";
   private isEmptyBatch = true;
   private nextJudgeMs = Number.NEGATIVE_INFINITY;
   /** The command that makes room, until its outcome is known. */
@@ -114,26 +114,25 @@ export class RoomKeeper implements ProposalGate {
     if (this.open.length >= maxOpenCommands) this.measure();
     this.openBytes -= this.acceptedBytes;
     this.acceptedBytes = 0;
-    this.isClosed = false;
+    this.waiting = "none";
     this.isEmptyBatch = true;
   }
 
   judge(command: Uint8Array, mayWait: boolean): Verdict {
-    if (command === this.spaceCommand) return 0;
-    const verdict = this.isClosed && !this.isUrgent(command) ? "later" : this.verdictOn(command, mayWait);
-    // No command passes one that waits. It could be a later attempt of it, and the log would never come to rest.
-    if (verdict === "later") this.isClosed = true;
+    // No command passes one that waits, because it could be a later attempt of it. Urgent ones must not wait for room.
+    const isOwn = command === this.spaceCommand;
+    if (this.waiting === "all" || (this.waiting === "usual" && !isOwn && !this.isUrgent(command))) return "later";
+    const verdict = isOwn ? 0 : this.verdictOn(command, mayWait);
     if (typeof verdict !== "number") return verdict;
     this.openBytes += verdict;
     this.acceptedBytes += verdict;
-    if (!this.isUrgent(command)) this.isEmptyBatch = false;
+    this.isEmptyBatch = false;
     return verdict;
   }
 
   proposed(index: number, bytes: number): void {
     this.open.push({ index, bytes });
     this.acceptedBytes -= bytes;
-    if (!this.isEmptyBatch) this.unsettledIndex = index;
   }
 
   whenFull(): LeaderView | undefined {
@@ -165,6 +164,14 @@ export class RoomKeeper implements ProposalGate {
     });
   }
 
+  /** How much this node can still store. Infinite while it is not full. */
+  roomWhenFull(): number {
+    const { host } = this;
+    if (host.ownSize().bytes >= shortAt * host.ownSize().limit) host.refreshSize();
+    const { bytes, limit } = host.ownSize();
+    return bytes < fullAt * limit ? Number.POSITIVE_INFINITY : limit - bytes;
+  }
+
   /** Returns why a peer has no room for a snapshot of this node's state, or null if it has. */
   snapshotRefusal(peer: NodeId): string | null {
     const size = this.host.sizeOf(peer);
@@ -184,22 +191,23 @@ export class RoomKeeper implements ProposalGate {
 
   private verdictOn(command: Uint8Array, mayWait: boolean): Verdict {
     const most = this.bytesOf(command, false);
-    const { appliedIndex } = this.host.position();
-    if (appliedIndex < this.uncountedIndex) return "later";
+    const { appliedIndex, lastIndex } = this.host.position();
+    if (appliedIndex < this.uncountedIndex) return this.hold("all");
     if (this.fullMember(most) === undefined) return most;
     this.measure();
     if (this.fullMember(most) === undefined) return most;
     const isUrgent = this.isUrgent(command);
     if (isUrgent && this.filledTo(lastResortAt, most) === undefined && !this.grows(command, false)) return most;
-    if (!this.isEmptyBatch || appliedIndex < this.unsettledIndex) {
-      return this.filledTo(nearlyFullAt, most) === undefined && !this.grows(command, false) ? most : "later";
+    if (mayWait && !isUrgent && this.host.nowMs() < this.nextJudgeMs) return this.hold("usual");
+    // Any earlier entry can change what the command does, also one that only deletes.
+    if (!this.isEmptyBatch || appliedIndex < lastIndex) {
+      return this.filledTo(nearlyFullAt, most) === undefined && !this.grows(command, false) ? most : this.hold("all");
     }
-    if (mayWait && !isUrgent && this.host.nowMs() < this.nextJudgeMs) return "later";
     const bytes = Math.min(most, this.bytesOf(command, true));
     const full = this.fullMember(bytes);
     const verdict = full === undefined ? bytes : this.verdictWhenFull(command, bytes, full, mayWait);
     // Later commands of this batch could be proposed before it.
-    if (typeof verdict === "number" && bytes < most) this.isClosed = true;
+    if (typeof verdict === "number" && bytes < most) this.hold("all");
     return verdict;
   }
 
@@ -227,6 +235,11 @@ export class RoomKeeper implements ProposalGate {
     this.awaitedMs = nowMs;
     this.nextJudgeMs = nowMs + judgeEveryMs;
     this.nextLookMs = Math.min(this.nextLookMs, nowMs + pauseMs.awaited);
+    return this.hold("usual");
+  }
+
+  private hold(further: "usual" | "all"): "later" {
+    this.waiting = further;
     return "later";
   }
 
@@ -264,7 +277,6 @@ export class RoomKeeper implements ProposalGate {
       .map(({ index, data }) => ({ index, bytes: this.bytesOf(data, false) }));
     this.openBytes = this.open.reduce((sum, { bytes }) => sum + bytes, 0);
     this.acceptedBytes = 0;
-    this.unsettledIndex = this.open.at(-1)?.index ?? 0;
     this.uncountedIndex = appliedIndex + entries.length < lastIndex ? lastIndex : 0;
   }
 

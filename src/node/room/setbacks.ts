@@ -46,8 +46,7 @@ export class Setbacks {
       atMs: nowMs,
       reason,
       isFull: isStorageFull(reason),
-      // A full disk is not the fault of an entry.
-      ...(entry !== null && !isStorageFull(reason) && { entry }),
+      ...(entry !== null && { entry }),
     });
     if (isStorageFull(reason)) this.caps.set(object, { bytes: null, atMs: nowMs });
   }

@@ -29,6 +29,8 @@ export interface SnapshotsHost {
   stagingRefusal?(sender: NodeId | null): string | null;
   /** Returns why a peer has no room for a snapshot of this node's state, or null if it has. Missing: it always has. */
   snapshotRefusal?(peer: NodeId): string | null;
+  /** How many bytes this node can still store if it is full, and otherwise infinite. Missing: it never is. */
+  roomWhenFull?(): number;
   /** Sends a page to a peer. One call of `answered` reports the outcome. */
   sendPart(to: NodeId, part: SnapshotPage): void;
   random(): number;
@@ -53,6 +55,8 @@ export class Snapshots {
   private readonly receiver: SnapshotReceiver;
   /** The peers whose states differ from the majority's, each with the time of the last attempt to rebuild it. */
   private readonly divergent = new Map<NodeId, number>();
+  /** The room that this node had when it was first full during the present cut. */
+  private firstRoom = Number.POSITIVE_INFINITY;
 
   constructor(host: SnapshotsHost, raft: Raft, nowMs: number) {
     const { storage, snapshots, limits } = host;
@@ -167,6 +171,7 @@ export class Snapshots {
     const { storage, observer } = this.host;
     this.receiver.discardUnneeded(this.raft.leastSnapshotIndex, nowMs);
     this.sender.expire(nowMs);
+    this.keepRoom();
     const index = this.compaction.next(this.raft, this.sender.pinnedIndex, nowMs);
     if (index === null) return;
     const point = { index, term: log.term(index) ?? 0, timeMs: log.timeMs(index) };
@@ -175,5 +180,16 @@ export class Snapshots {
     log.compactTo(index);
     storage.transaction(() => storage.compactTo(point));
     observer.compacted(count);
+  }
+
+  /**
+   * A cut keeps the log and every row that is deleted, so nothing frees room while it is open. A full node gives it up when
+   * half of its room is used, and the peer gets a snapshot of a later state.
+   */
+  private keepRoom(): void {
+    const hasCut = this.sender.pinnedIndex !== Number.POSITIVE_INFINITY;
+    const room = (hasCut ? this.host.roomWhenFull?.() : undefined) ?? Number.POSITIVE_INFINITY;
+    if (room === Number.POSITIVE_INFINITY || this.firstRoom === Number.POSITIVE_INFINITY) this.firstRoom = room;
+    else if (room < this.firstRoom - Math.abs(this.firstRoom) / 2) this.sender.end();
   }
 }

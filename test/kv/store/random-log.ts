@@ -67,7 +67,7 @@ export class RandomLog {
       random.pick<CommandBody>([
         { kind: "reclaim" },
         { kind: "trimIdempotency" },
-        { kind: "trimSessions", ids: this.sessions.slice(-1), ends: random.chance(0.5) },
+        { kind: "trimSessions", ids: this.sessions.slice(-1), upTo: random.pick([0, 1.1e9, 2e9]) },
       ]),
     ];
     return random.pick<CommandBody>([

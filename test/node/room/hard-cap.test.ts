@@ -196,3 +196,27 @@ test.each([false, true])("remembered results give way after two minutes (in sess
   const repeated = inSessions ? { refusal: { reason: "result_forgotten" } } : { status: "txn" };
   expect(await store.send([commands[0]!])).toMatchObject([repeated]);
 });
+
+test("a session that stays in use gives up its old results", async () => {
+  const store = await SmallStore.start(4_000_000);
+  await store.run(txn([put("config", "", { value: new Uint8Array(20_000) })]));
+  const opened = await store.run({ kind: "sessionOpen", ttlMs: 86_400_000 });
+  const session = typeof opened === "object" && opened.status === "session" ? opened.id : "";
+  const once = (key: string) => ({ key, session, fingerprint: new Uint8Array(fingerprintBytes) });
+  await store.fill((count) => ({ body: txn([range("config"), put("count", "")]), idempotency: once(String(count)) }));
+  for (let count = 0; count < 5; count += 1) {
+    await store.pass(30_000);
+    await store.send([{ body: txn([remove("missing")]), idempotency: once(`later ${count}`), isLine: true }]);
+  }
+  expect(await store.takes(100_000)).toBe(true);
+});
+
+test("an idempotency key counts as new when it has expired, although no command has moved the store's time", () => {
+  const { sql } = new Disk(threeVoters);
+  const machine = new KeyValueMachine(sql);
+  const idempotency = { key: "once", session: "", fingerprint: new Uint8Array(fingerprintBytes) };
+  const command = encodeCommand({ body: txn([put("a", "", { value: new Uint8Array(5000) })]), idempotency });
+  machine.apply([{ index: 1, term: 1, timeMs: 0, command }]);
+  const addedAt = (timeMs: number): number => machine.addedBytes(command, true, { timeMs, rules: newestRules });
+  expect([addedAt(1000), addedAt(25 * 3_600_000) > 5000]).toEqual([0, true]);
+});

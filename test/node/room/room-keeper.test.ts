@@ -43,6 +43,7 @@ beforeEach(() => {
     leads: () => leads,
     machine: () => machine as StateMachine,
     measure: () => {},
+    refreshSize: () => {},
     view: () => ({ timeMs: nowMs, rules: 0 }),
     position: () => log,
     unapplied: () => unapplied,
@@ -117,6 +118,14 @@ test("a command counts with the most that it can add, and waits for the earlier 
   own = { bytes: 80_000, limit: 100_000 };
   log.appliedIndex = 2;
   expect(judgeAll([put, put])).toEqual([100, "later"]);
+});
+
+test("a command is planned only when every earlier entry is applied, and urgent ones wait for that too", () => {
+  machine = { ...machine, addedBytes: (command, isNext) => (command === put && !isNext ? 100_000 : 0) };
+  machine.isUrgent = (command) => command === remove;
+  expect(judgeAll([remove, put, remove])).toEqual([11, "later", "later"]);
+  expect(judgeAll([put])).toEqual(["later"]);
+  expect(judge(put)).toBe(10);
 });
 
 test("a new leader counts the commands that it has inherited, or waits for them if they are many", () => {
