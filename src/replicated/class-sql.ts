@@ -8,7 +8,7 @@ import type { DeferredCall } from "./deferred-calls.ts";
 import { withinFence } from "./fence.ts";
 import { ReadCursor } from "./read-cursor.ts";
 import { type Change, changeOf } from "./recorder.ts";
-import { isStorageFailure, type Scope, StorageFailure } from "./replicated-class.ts";
+import { failureOf, isStorageFailure, type Scope, StorageFailure } from "./replicated-class.ts";
 import type { RowCapture } from "./row-capture.ts";
 import { mayVary, readStatements, type Statement } from "./statement.ts";
 import type { WatchedTable } from "./watched-schema.ts";
@@ -32,6 +32,7 @@ export class ClassSql implements Sql {
   private readonly statements = new Set<Statement>();
   private readonly cursors: Iterable<unknown>[] = [];
   private defersChecks = false;
+  private isSpoiled = false;
   private readonly sql: Sql;
   private readonly capture: RowCapture;
   private readonly changes: Scope["changes"];
@@ -64,7 +65,9 @@ export class ClassSql implements Sql {
       return cursors.at(-1) as SqlStorageCursor<Row>;
     } catch (error) {
       this.lastError = error;
-      if (isStorageFailure(error)) this.failure = new StorageFailure(String(error), { cause: error });
+      if (isStorageFailure(error) && !(failureOf(error) === "SQLITE_FULL" && this.capture.isOutOfRowids)) {
+        this.failure = new StorageFailure(String(error), { cause: error });
+      }
       throw error;
     }
   }
@@ -80,6 +83,15 @@ export class ClassSql implements Sql {
     }
   }
 
+  /**
+   * Begins a transaction of the class that awaits, and returns the function that undoes it. A real one would let other objects run
+   * meanwhile. So the whole call is undone in its place.
+   */
+  begin(): () => void {
+    const { mark } = this.capture;
+    return () => void (this.isSpoiled ||= this.capture.mark !== mark);
+  }
+
   /** Whether SQL may have drawn a value, or read the clock. */
   get mayHaveVaried(): boolean {
     const { hasVaryingCode, tables } = this.capture.watch();
@@ -90,6 +102,11 @@ export class ClassSql implements Sql {
   /** Records the changed rows. Call it when the code has returned. */
   finish(): void {
     if (this.changes === "nothing") return;
+    if (this.isSpoiled) {
+      throw new Error(
+        "ctx.storage.transaction() can undo its writes only with the whole call. Use transactionSync() to undo a part.",
+      );
+    }
     const changed = this.capture.record(this.changes === "rows");
     this.checkForeignKeys(this.changes === "tables" ? this.capture.watch().tables : changed);
   }

@@ -24,6 +24,15 @@ export function classStorage(sql: GuardedStorage["sql"], present: () => Scope): 
     sql,
     kv,
     transactionSync: <Result>(work: () => Result) => present().attempt(work),
+    transaction: async (work: (transaction: object) => unknown): Promise<unknown> => {
+      const rollback = present().begin();
+      try {
+        return await work({ ...storage, rollback });
+      } catch (error) {
+        rollback();
+        throw error;
+      }
+    },
     sync: () => Promise.resolve(),
     get: (keys: string | readonly string[]) => {
       if (typeof keys === "string") return Promise.resolve(kv.get(keys));

@@ -38,10 +38,7 @@ export function guardContext(ctx: DurableObjectState, guarded: GuardedStorage): 
       if (typeof name === "symbol" || name in own || !(name in (before.get("storage") as object))) {
         return Reflect.get(own, name) as unknown;
       }
-      throw refusal(
-        `storage.${name}`,
-        advice[name] ?? "Each call is a transaction, and transactionSync() undoes a part of it.",
-      );
+      throw refusal(`storage.${name}`, advice[name] ?? "Keep values in tables with this.sql.");
     },
   });
   Object.defineProperty(ctx, "storage", { get: () => storage, configurable: true });

@@ -164,6 +164,7 @@ export class Methods {
       parts,
       changes,
       deferred: sql.deferred,
+      begin: () => sql.begin(),
       attempt: (work) => sql.attempt(() => runner.attempt(work)),
       ...(command && { command }),
     });

@@ -21,6 +21,8 @@ export interface Scope {
   readonly parts: Parts;
   /** Undoes all that `work` writes if it throws. */
   readonly attempt: ReplicatedClass["attempt"];
+  /** Begins a transaction that awaits. Returns the function that undoes it. */
+  readonly begin: () => () => void;
   /** Receives the calls of bindings. */
   readonly deferred: DeferredCall[];
 }

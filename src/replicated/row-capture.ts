@@ -70,6 +70,17 @@ export class RowCapture {
     return schema;
   }
 
+  /** Changes with each write. */
+  get mark(): string {
+    return `${this.recorder.length} ${this.open?.notes ?? 1}`;
+  }
+
+  /** Whether a table has handed out the last rowid, which SQLite reports as a full disk, and the transaction has survived that. */
+  get isOutOfRowids(): boolean {
+    if (this.open === null || this.sql.exec(`SELECT 1 FROM ${notesTable} LIMIT 1`).toArray().length === 0) return false;
+    return [...readSequences(this.sql, this.watch().counting).values()].includes(String(2n ** 63n - 1n));
+  }
+
   /** Call it when a transaction begins. Returns the function to call if the transaction is undone. */
   save(): () => void {
     const { watched, open, recorder } = this;

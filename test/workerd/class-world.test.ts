@@ -161,3 +161,24 @@ test("any text is the name of an object of its own", async () => {
   const found = await Promise.all(objects.map((object) => object.read(({ storage }) => storage.kv.get("at"))));
   expect(found).toEqual([0, 1, 2, 3, 4, 5]);
 });
+
+test("a transaction that awaits takes effect, or fails with its whole call", async () => {
+  const object = lab("transaction", "");
+  const put = (value: number, isUndone: boolean): Promise<unknown> =>
+    object.wait(({ storage }) =>
+      storage.transaction(async (transaction) => {
+        await transaction.put("n", value);
+        if (isUndone) transaction.rollback();
+      }),
+    );
+  await put(1, false);
+  await expect(put(2, true)).rejects.toThrow("only with the whole call");
+  expect(await object.read(({ storage }) => storage.kv.get("n"))).toBe(1);
+});
+
+test("a table that has run out of rowids fails the call, and not the node", async () => {
+  const object = lab("rowids", "CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT)");
+  await object.exec("INSERT INTO t VALUES (9223372036854775807)");
+  await expect(object.exec("INSERT INTO t VALUES (NULL)")).rejects.toThrow("SQLITE_FULL");
+  expect(await object.exec("INSERT INTO t VALUES (1) RETURNING id")).toEqual([[1]]);
+});
