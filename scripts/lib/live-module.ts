@@ -12,6 +12,8 @@ export async function buildLiveModule(): Promise<string> {
     minify: true,
     format: "esm",
     target: "es2022",
+    // The result is kept in a string, where the linter takes a placeholder for a mistake.
+    supported: { "template-literal": false },
     logLevel: "silent",
   });
   return result.outputFiles[0]?.text.trim() ?? "";

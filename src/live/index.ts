@@ -257,8 +257,10 @@ export function live<State = unknown, Message = unknown, Data = unknown>(
   options: LiveOptions<State, Message, Data> = {},
 ): LiveConnection {
   if (typeof options !== "object") throw new TypeError("The options must be an object, such as { onMessage }.");
-  const unknown = Object.keys(options).find((name) => /^on/i.test(name) && !handlers.includes(name));
-  if (unknown !== undefined) throw new TypeError(`Unknown handler ${unknown}. Use ${handlers.join(", ")}.`);
+  // An instance of a class may have fields of its own beside its handlers.
+  const names = Object.getPrototypeOf(options) === Object.prototype ? Object.keys(options) : [];
+  const unknown = names.find((name) => !handlers.includes(name));
+  if (unknown !== undefined) throw new TypeError(`Unknown option ${unknown}. Use ${handlers.join(", ")}.`);
   const { location } = globalThis as { readonly location?: { readonly href: string } };
   return new LiveConnection(new URL(url, location?.href), options);
 }
