@@ -89,7 +89,10 @@ export class Connection {
   async call<Result>(path: string, options: ApiCall = {}): Promise<Result> {
     const signal = AbortSignal.timeout(this.timeoutMs + graceMs);
     const response = await this.open(path, { signal, ...options });
-    return (await response.json()) as Result;
+    return (await response.json().catch((error: unknown) => {
+      const details = { ambiguous: options.method !== undefined, error };
+      throw new RaftError("unreachable", `${this.settings.url} did not send a complete response.`, details);
+    })) as Result;
   }
 
   /** Like `call`, for a response of any size and kind. The time limits each step of the server, and a read's first byte. */
@@ -124,6 +127,7 @@ export class Connection {
       const sentence = `${url} ${isTimeout ? "did not respond in time" : "could not be reached"}.`;
       throw this.explain(new RaftError("unreachable", sentence, { ambiguous: method !== "GET", cause: error }));
     });
+    if (response.ok && isPage(response)) throw pageInstead(url);
     if (response.ok) return response;
     const text = await response.text();
     if (this.isForeign) throw new RaftError("unsupported", `${url} is not durable-raft, which this command needs.`);
@@ -137,7 +141,7 @@ export class Connection {
       const type = response.headers.get("content-type") ?? "";
       // After a response of durable-raft, such a page is a proxy's, and the action must not run again.
       this.isForeign = !this.isOurs && response.status === 404 && !type.includes("json");
-      this.isOurs ||= response.ok;
+      this.isOurs ||= response.ok && !isPage(response);
       return response;
     } catch (error) {
       const { code = "", message = "" } = ((error as Error).cause ?? {}) as Partial<NodeJS.ErrnoException>;
@@ -189,11 +193,22 @@ export class Connection {
   }
 }
 
+/** No call of raftctl asks for the raw value of a key, which could be HTML. */
+function isPage(response: Response): boolean {
+  return response.headers.get("content-type")?.startsWith("text/html") === true;
+}
+
+function pageInstead(url: string): RaftError {
+  return new RaftError("unexpected_response", `${url} sends a web page, such as a sign-in, in place of the API.`);
+}
+
 function refusalIn(text: string): RaftError | undefined {
   try {
     const { error } = JSON.parse(text) as { readonly error: Readonly<Record<string, unknown>> };
     const { code, message, ambiguous, ...facts } = error;
-    return new RaftError(String(code), String(message), { ambiguous: ambiguous === true, facts });
+    // The server names its parameters.
+    const sentence = String(message).replace("accept_loss=true", "--accept-loss");
+    return new RaftError(String(code), sentence, { ambiguous: ambiguous === true, facts });
   } catch {
     return undefined;
   }

@@ -163,7 +163,7 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
     {
       name: "of a file",
       when: hasOperands(1),
-      uses: [...restore, "--lease-ttl"],
+      uses: [...restore, "--lease-ttl", "--accept-loss"],
       oneOf: [
         ["--into", "--group"],
         ["--dry-run", "--continue"],
@@ -220,6 +220,7 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
   "members remove": [{ uses: [...group, "--force", table] }],
   "members promote": [{ uses: [...group, "--force", table] }],
   "members demote": [{ uses: [...group, "--force", table] }],
+  recover: [{ uses: [...group, "--force", "--yes"] }],
   transfer: [{ uses: store }],
   compaction: [{ uses: store }],
   "group list": [{ uses: [...deployment, "--long", table] }],
@@ -236,7 +237,9 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
   "token usage": [{ uses: [...group, table] }],
   "token list": [{ uses: [...deployment, table] }],
   "token create": [{ uses: [...deployment, ...rights], hints: rightsHints }],
-  "token update": [{ uses: [...deployment, ...rights, table], hints: rightsHints }],
+  "token update": [
+    { uses: [...deployment, ...rights, "--all-keys", table], oneOf: [["--prefix", "--all-keys"]], hints: rightsHints },
+  ],
   "token rotate": [{ uses: [...deployment, "--overlap"] }],
   "token revoke": [{ uses: deployment, hints: { "--group": "A token ends in all groups at once." } }],
   bench: [{ uses: [...store, "--clients", "--duration", "--size", table] }],

@@ -15,7 +15,8 @@ import {
   type TypedTxnResult,
 } from "../client/index.ts";
 import { percent } from "../client/bytes.ts";
-import { errorOf, mayPass } from "../client/errors.ts";
+import { errorOf, mayPass, sentenceOf } from "../client/errors.ts";
+import { textOf } from "./bytes.ts";
 import type { Connection } from "./connection.ts";
 import { linesOf } from "./lines.ts";
 import {
@@ -94,7 +95,14 @@ export class RaftStore implements Store {
   }
 
   async txn<const Given extends Txn>(txn: Given, signal = this.absent): Promise<TypedTxnResult<Given>> {
-    return await this.client.txn(txn, { signal });
+    try {
+      return await this.client.txn(txn, { signal });
+    } catch (error) {
+      if (!(error instanceof RaftError) || error.code !== "invalid_body") throw error;
+      // Most commands are one operation, and their user has written no transaction.
+      const isSingle = txn.if === undefined && txn.success?.length === 1;
+      throw isSingle ? new RaftError(error.code, sentenceOf(error).replace(/success\[0\]\.\w+\./, "")) : error;
+    }
   }
 
   async writeMany(operations: readonly Operation[]): Promise<readonly (OperationResult | RaftError)[]> {
@@ -161,6 +169,8 @@ export class RaftStore implements Store {
   }
 
   async history(key: Uint8Array): Promise<readonly PastChange[]> {
+    // No path can have these two keys.
+    if ([".", ".."].includes(textOf(key) ?? "")) return await watchedHistory(this, key);
     try {
       return await this.storedHistory(key);
     } catch (error) {

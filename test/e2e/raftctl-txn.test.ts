@@ -6,11 +6,13 @@ import { EtcdGateway } from "../../src/cli/etcd/gateway.ts";
 import { type KeyValue, txnJson } from "../../src/cli/etcd/messages.ts";
 import { CliError } from "../../src/cli/exit.ts";
 import { parseTxn, type Request } from "../../src/cli/txn-text.ts";
-import { type EtcdServer, isInstalled, startEtcd } from "../etcd/compare/etcd-server.ts";
+import { type EtcdServer, startEtcd } from "../etcd/compare/etcd-server.ts";
 import { extent } from "../support/extent.ts";
 
 const etcdctl = process.env["ETCDCTL"] ?? "etcdctl";
-const canCompare = isInstalled && spawnSync(etcdctl, ["version"]).status === 0;
+/** The server is beside it. */
+const etcd = etcdctl.replace(/ctl$/, "");
+const canCompare = spawnSync(etcd, ["--version"]).status === 0 && spawnSync(etcdctl, ["version"]).status === 0;
 const reason = canCompare ? "" : " (skipped: needs etcd and etcdctl, from Debian's etcd-server and etcd-client)";
 
 const keys = ["-5", "--prev-kv", "/app/a", "Zone", "a b", "cache/1", "job/1", "job/2", "j", "user/1", "ü"];
@@ -82,7 +84,7 @@ describe.skipIf(!canCompare)(`raftctl txn beside etcdctl txn${reason}`, () => {
   let gateway: EtcdGateway;
 
   beforeAll(async () => {
-    server = await startEtcd();
+    server = await startEtcd(etcd);
     gateway = new EtcdGateway({ url: server.url, timeoutMs: 30_000 });
     await gateway.call("lease/grant", { ID: Number.parseInt(lease, 16), TTL: 3600 });
   });

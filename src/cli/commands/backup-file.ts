@@ -22,6 +22,7 @@ export interface RestoreFlags {
   readonly prefix?: string;
   readonly keepExisting?: boolean;
   readonly leaseTtl?: number;
+  readonly acceptLoss?: boolean;
   readonly dryRun?: boolean;
   readonly continue?: string;
 }
@@ -37,8 +38,8 @@ export interface ImportResponse {
   readonly replaced: number;
   readonly skipped: number;
   readonly expired: number;
-  /** Signs that the dump has lost something. */
-  readonly warnings?: readonly string[];
+  /** Signs that the dump has lost something, if they were accepted. */
+  readonly losses?: readonly string[];
 }
 
 /** A file changes when the backup is complete. Only its owner can read a new one. */
@@ -124,6 +125,7 @@ export async function send(
       query: {
         ...query,
         ...importQuery(flags),
+        accept_loss: flags.acceptLoss === true ? "true" : undefined,
         lease_ttl: flags.leaseTtl === undefined ? undefined : `${flags.leaseTtl}ms`,
       },
     });

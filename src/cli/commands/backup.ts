@@ -53,6 +53,7 @@ export function addBackupCommands(program: Command): void {
     .option("--keep-existing", "do not replace keys that exist")
     .option("--dry-run", "only check the backup, and say what would change")
     .addOption(new Option("--lease-ttl <duration>", "lifetime of leases whose dump lacks it").argParser(parseLifetime))
+    .option("--accept-loss", "restore a dump that shows signs of missing keys or damaged values")
     .option("--continue <id>", "go on with an interrupted restore")
     .action(async (path: string | undefined, flags: RestoreFlags) => {
       const target = contextOf(restore, flags.into);
@@ -70,6 +71,7 @@ export function addBackupCommands(program: Command): void {
         result,
         flags.dryRun === true ? `Nothing was written. A restore means: ${counts}` : counts,
       );
+      for (const loss of result.losses ?? []) target.output.note(loss, "yellow");
       if (format === "etcd" && expired > 0 && flags.leaseTtl === undefined) {
         target.output.note("The dump does not say how long leases last. Give their keys a lifetime with --lease-ttl.");
       }

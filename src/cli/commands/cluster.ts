@@ -2,6 +2,7 @@
 
 import { type Command, Option } from "commander";
 import { type Context, contextOf, parseCount, reportChange } from "../context.ts";
+import { confirm } from "../input.ts";
 import { showElapsed } from "../terminal/progress.ts";
 
 interface AddFlags {
@@ -18,6 +19,8 @@ interface MembersResponse {
     readonly location_hint?: string;
   }[];
 }
+
+const recoveryConfirmation = "the majority is gone for good and committed writes may be lost";
 
 export function addClusterCommands(program: Command): void {
   const members = program.command("members").alias("member").description("list and change the nodes of a group");
@@ -77,6 +80,28 @@ export function addClusterCommands(program: Command): void {
         return (await store.status()).leader;
       });
       await (output.isJson ? output.json({ leader }) : output.line(`${leader ?? "no node"} leads`));
+    });
+
+  const recover = program
+    .command("recover")
+    .description("restart a group from one survivor, after its majority is lost for good")
+    .argument("<id>", "the survivor with the newest log")
+    .option("--force", "although another node has a newer log")
+    .option("--yes", "do not ask")
+    .action(async (node: string, { yes, force: isForced }: { readonly yes?: boolean; readonly force?: boolean }) => {
+      const context = contextOf(recover);
+      const { connection, output } = context;
+      await confirm(`This drops all nodes but ${node} from ${connection.name}, and can lose committed writes.`, yes);
+      const body = JSON.stringify({ node, confirm: recoveryConfirmation });
+      const query = isForced === true ? { force: "true" } : {};
+      const request = connection.call<{ readonly warning?: string }>("/cluster/recover", {
+        method: "POST",
+        body,
+        query,
+      });
+      const result = await showElapsed("recovering", request);
+      await reportChange(context, result, `recovered from ${node}`);
+      if (!output.isJson) output.note(`${result.warning ?? ""}\n\`raftctl members add\` adds nodes.`.trim(), "yellow");
     });
 
   const compaction = program

@@ -10,6 +10,7 @@ interface Rights {
   readonly role?: string;
   readonly groups?: readonly string[];
   readonly prefix?: readonly string[];
+  readonly allKeys?: boolean;
   readonly ttl?: number | "never";
   readonly maxKeys?: number;
   readonly maxBytes?: number;
@@ -26,6 +27,7 @@ interface TokenJson {
   readonly quotas: Readonly<Record<"keys" | "bytes" | "requests_per_second", number | null>>;
   /** The secret, in the response that creates it. */
   readonly token?: string;
+  readonly warning?: string;
 }
 
 const roles = ["reader", "writer", "admin"];
@@ -64,8 +66,9 @@ export function addTokenCommand(program: Command): void {
     .addOption(new Option("--role <role>", "what it may do").choices(roles).makeOptionMandatory())
     .action(async (name: string, flags: Rights) => {
       const context = contextOf(create);
-      warnOfPatterns(flags, context);
-      await printSecret(await call(context, "/tokens", { body: { name, ...bodyOf(flags) } }), context);
+      const created = await call<TokenJson>(context, "/tokens", { body: { name, ...bodyOf(flags) } });
+      warn(created, context);
+      await printSecret(created, context);
     });
   addRightsOptions(create);
   const update = token
@@ -75,11 +78,13 @@ export function addTokenCommand(program: Command): void {
     .addOption(new Option("--role <role>", "what it may do").choices(roles))
     .action(async (named: string, flags: Rights) => {
       const context = contextOf(update);
-      warnOfPatterns(flags, context);
       const path = pathOf(await idOf(named, context));
-      await print([await call(context, path, { method: "PATCH", body: bodyOf(flags) })], context);
+      const updated = await call<TokenJson>(context, path, { method: "PATCH", body: bodyOf(flags) });
+      warn(updated, context);
+      await print([updated], context);
     });
   addRightsOptions(update);
+  update.option("--all-keys", "remove its prefixes");
   const rotate = token
     .command("rotate")
     .description("replace the secret of a token, and print the new one")
@@ -146,21 +151,22 @@ function addRightsOptions(command: Command): void {
 }
 
 /** `--groups` beside it takes patterns and lists, but a prefix is taken literally. */
-function warnOfPatterns({ prefix = [] }: Rights, { output }: Context): void {
-  for (const text of prefix.filter((one) => /[*,]/.test(one))) {
+function warn({ prefixes, warning }: TokenJson, { output }: Context): void {
+  if (warning !== undefined) output.note(warning, "yellow");
+  for (const text of prefixes.filter((one) => /[*,]/.test(one))) {
     const advice = "A prefix needs no *, and each one needs a --prefix of its own.";
     output.note(`The token may use only keys that begin with exactly ${JSON.stringify(text)}. ${advice}`, "yellow");
   }
 }
 
-function bodyOf({ role, groups, prefix, ttl, maxKeys, maxBytes, maxRequests }: Rights): object {
+function bodyOf({ role, groups, prefix, allKeys, ttl, maxKeys, maxBytes, maxRequests }: Rights): object {
   const quotas = { keys: maxKeys, bytes: maxBytes, requests_per_second: maxRequests };
   const hasQuota = Object.values(quotas).some((quota) => quota !== undefined);
   // JSON leaves out what is undefined.
   return {
     role,
     groups,
-    prefixes: prefix,
+    prefixes: allKeys === true ? "all" : prefix,
     ttl: typeof ttl === "number" ? `${ttl}ms` : ttl,
     ...(hasQuota && { quotas }),
   };

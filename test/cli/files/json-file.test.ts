@@ -104,6 +104,19 @@ describe("JSON", () => {
   });
 });
 
+test("a table that repeats its header is a question, and notes among its rows get a warning", () => {
+  const text = "key,value\na,1\n# other, note\nKey,Value\nb,2\nTotal,3\n";
+  expect(refusal(text, "csv")).toMatch(/^Line 4: Does this row repeat the header\?/);
+  const warnings: string[] = [];
+  const records = read(text, "csv", { repeatedHeader: "skip", warn: (sentence) => warnings.push(sentence) });
+  expect(records.map(([key]) => key)).toEqual(["a", "# other", "b", "Total"]);
+  expect(warnings.map((sentence) => sentence.split(":")[0])).toEqual(["Line 3", "Line 6"]);
+});
+
+test("a lifetime that the store would refuse is refused before any write", () => {
+  expect(refusal('{"key":"a","value":"b","ttl_ms":90000000000000}', "ndjson")).toMatch(/^Line 1: ttl_ms must be/);
+});
+
 describe(".env", () => {
   test("has comments, quotes and values of several lines", () => {
     const text = "# settings\r\nexport HOST=example.org\r\n\r\nKEY=\"a\\n#b\r\nc\"\nRAW='$x\\n' # note\nEMPTY=\n";
@@ -113,6 +126,24 @@ describe(".env", () => {
       ["RAW", "$x\\n"],
       ["EMPTY", ""],
     ]);
+  });
+
+  test.each(String.raw`C:\tools\bin C:\new \\server\share ^\d+\t$ C:\dir\ say\"hi\"`.split(" "))(
+    "asks what the backslashes in %s mean",
+    (value) => {
+      const text = `A="${value}"\nB="b"\n`;
+      expect(refusal(text, "env")).toMatch(/^Line 1: Do the backslashes .*\n.*--escapes/);
+      expect(read(text, "env", { escapes: "keep" })).toEqual([
+        ["A", value],
+        ["B", "b"],
+      ]);
+    },
+  );
+
+  test("expands the escapes that the user chooses", () => {
+    const text = String.raw`A="a\n\t\\\""`;
+    expect(read(text, "env", { escapes: "expand" })).toEqual([["A", 'a\n\t\\"']]);
+    expect(read(text, "env", { escapes: "lines" })).toEqual([["A", 'a\n\\t\\\\\\"']]);
   });
 
   test("names what is open or wrong", () => {

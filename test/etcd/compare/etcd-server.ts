@@ -19,7 +19,7 @@ export interface EtcdServer {
   stop(): void;
 }
 
-export async function startEtcd(): Promise<EtcdServer> {
+export async function startEtcd(program = command): Promise<EtcdServer> {
   const folder = mkdtempSync(join(tmpdir(), "durable-raft-etcd-"));
   const [url, peerUrl] = [await freeUrl(), await freeUrl()];
   const options = {
@@ -31,7 +31,7 @@ export async function startEtcd(): Promise<EtcdServer> {
     "initial-cluster": `default=${peerUrl}`,
   };
   const server = spawn(
-    command,
+    program,
     Object.entries(options).flatMap(([name, value]) => [`--${name}`, value]),
     { stdio: "ignore" },
   );
