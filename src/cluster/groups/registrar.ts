@@ -2,23 +2,25 @@
 
 import type { ClusterClient } from "../cluster-client.ts";
 import { type Env, systemGroup } from "../../env.ts";
-import { defaultGroup, type KeepAlive, type Target } from "../target.ts";
+import { defaultGroup, type KeepAlive } from "../target.ts";
 import { GroupDirectory } from "./directory.ts";
 
 /** Limits the memory of an isolate that serves many groups. The oldest is removed first, and registered again when used. */
 const maxGroups = 10_000;
-/** As many names as one read of the directory takes. */
-const batchGroups = 50;
+/** After this time the platform has ended an attempt with its request, if it has not ended by itself. */
+const attemptMs = 30_000;
 const timeoutMs = 10_000;
 /** How long the registrar waits after an error, before a request may start the next attempt. */
 const pauseMs = 10_000;
 
-/** A group that is not registered in time is registered by its next request, in this isolate or another one. */
+/**
+ * Each request registers its own group, because the platform ends the work of a request soon after its response. A group
+ * that is not registered in time is registered by its next request, in this isolate or another one.
+ */
 export class GroupRegistrar {
   private readonly cluster: ClusterClient;
-  private readonly seen = new Set<string>();
-  private readonly waiting = new Set<string>();
-  private running: Promise<void> | null = null;
+  /** From when a group needs another attempt. Endless for one that is registered. */
+  private readonly dueMs = new Map<string, number>();
   private pausedUntilMs = 0;
 
   constructor(cluster: ClusterClient) {
@@ -27,33 +29,28 @@ export class GroupRegistrar {
 
   /** Called when a group has answered. */
   used(group: string, env: Env, keepAlive: KeepAlive | undefined): void {
-    if (group === defaultGroup || group === systemGroup || this.seen.has(group)) return;
-    if (Date.now() < this.pausedUntilMs) return;
-    this.remember(group);
-    this.waiting.add(group);
-    this.running ??= this.registerAll({ env, timeoutMs, keepAlive }).finally(() => (this.running = null));
-    keepAlive?.(this.running);
+    if (group === defaultGroup || group === systemGroup) return;
+    if (Date.now() < Math.max(this.pausedUntilMs, this.dueMs.get(group) ?? 0)) return;
+    this.remember(group, Date.now() + attemptMs);
+    const work = this.register(group, new GroupDirectory(this.cluster, { env, timeoutMs, keepAlive }));
+    keepAlive?.(work);
   }
 
-  private async registerAll(target: Pick<Target, "env" | "timeoutMs" | "keepAlive">): Promise<void> {
-    const directory = new GroupDirectory(this.cluster, target);
-    while (this.waiting.size > 0) {
-      const groups = [...this.waiting].slice(0, batchGroups);
-      for (const group of groups) this.waiting.delete(group);
-      try {
-        await directory.register(groups);
-      } catch {
-        // No request depends on the directory.
-        this.pausedUntilMs = Date.now() + pauseMs;
-        for (const group of [...groups, ...this.waiting]) this.seen.delete(group);
-        this.waiting.clear();
-      }
+  private async register(group: string, directory: GroupDirectory): Promise<void> {
+    try {
+      await directory.register([group]);
+      this.remember(group, Number.POSITIVE_INFINITY);
+    } catch {
+      // No request depends on the directory.
+      this.pausedUntilMs = Date.now() + pauseMs;
+      this.dueMs.delete(group);
     }
   }
 
-  private remember(group: string): void {
-    const [oldest] = this.seen;
-    if (this.seen.size >= maxGroups && oldest !== undefined) this.seen.delete(oldest);
-    this.seen.add(group);
+  private remember(group: string, dueMs: number): void {
+    this.dueMs.delete(group);
+    const [oldest] = this.dueMs.keys();
+    if (this.dueMs.size >= maxGroups && oldest !== undefined) this.dueMs.delete(oldest);
+    this.dueMs.set(group, dueMs);
   }
 }

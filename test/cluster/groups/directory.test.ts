@@ -85,6 +85,22 @@ describe("the registrar", () => {
     expect(world.systemCalls).toBe(calls);
   });
 
+  test("goes on if the platform ends the work of a request", async () => {
+    const world = new World();
+    const registrar = new GroupRegistrar(world.cluster);
+    const work: Promise<unknown>[] = [];
+    const use = (group: string): void => registrar.used(group, world.target.env, (promise) => void work.push(promise));
+    const ended = vi.spyOn(GroupDirectory.prototype, "register").mockReturnValueOnce(new Promise(() => {}));
+    registrar.used("first", world.target.env, undefined);
+    ended.mockRestore();
+    use("second");
+    const later = vi.spyOn(Date, "now").mockReturnValue(Date.now() + 30_000);
+    use("first");
+    later.mockRestore();
+    await Promise.all(work);
+    expect(await world.pages(10)).toEqual([["default", "first", "second"]]);
+  });
+
   test("registers a group for any request that it answers, also with an error", async () => {
     const worker = new TestWorker();
     const isSystem = ({ group }: { readonly group: string }): boolean => group === "_system";
