@@ -1,7 +1,11 @@
 /** The backups of a group in an R2 bucket. */
 
-import type { ImportCounts } from "./import.ts";
+import { decodedChunks } from "../api/body-stream.ts";
 import { decodeBase64Url, encodeBase64Url } from "../bytes/base64.ts";
+import { ApiError } from "../cluster/errors.ts";
+import { type DumpedEntry, DumpReader } from "./dump.ts";
+import type { ImportCounts } from "./import.ts";
+import type { GroupSetup } from "./succession.ts";
 
 /**
  * A copy of all keys at one revision, in parts that are exports of their own. Each part is written at once, and says in its
@@ -12,6 +16,8 @@ export interface Backup {
   readonly id: string;
   readonly revision: number;
   readonly timeMs: number;
+  /** Of its group. Null for a backup of an earlier release. */
+  readonly epoch: number | null;
   /** The number of keys so far. */
   readonly keys: number;
   /** See `ContentChecksum`. */
@@ -32,30 +38,42 @@ export interface Changes {
   readonly revision: number;
   /** When they were recorded. */
   readonly timeMs: number;
+  /** The number of keys in the group after them. Null if it is unknown. */
+  readonly keys: number | null;
+  /** How many keys they concern. 0 if it is unknown. */
+  readonly changedKeys: number;
 }
 
 /** What the metadata of a part says about the copy up to its end. */
-export type Progress = Pick<Backup, "revision" | "timeMs" | "keys" | "content" | "after">;
+export type Progress = Pick<Backup, "revision" | "timeMs" | "epoch" | "keys" | "content" | "after">;
 
 /** A state that can be restored. */
 export interface Moment {
   readonly backup: Backup;
   readonly revision: number;
+  /** Keys get what was left of their lifetimes at this time. */
+  readonly timeMs: number;
 }
 
 /** The last state of a backup. */
-export function lastOf({ changes, revision, timeMs }: Backup): Pick<Changes, "revision" | "timeMs"> {
-  return changes.at(-1) ?? { revision, timeMs };
+export function lastOf(backup: Backup): Pick<Changes, "revision" | "timeMs" | "keys"> {
+  return backup.changes.at(-1) ?? backup;
 }
 
 /** A restore that may have been interrupted. */
 export interface Restored {
-  /** The backup and the revision that it restores. */
+  /** The backup and the moment that it restores. */
   readonly id: string;
   readonly revision: number;
+  readonly timeMs: number;
+  /** When it began, and the revision of its target then. */
+  readonly startMs: number;
+  readonly targetRevision: number;
+  /** False if the revisions of its target could not be raised. */
+  readonly isRaised: boolean;
   /** How many objects are written. */
   readonly parts: number;
-  readonly counts: ImportCounts;
+  readonly counts?: ImportCounts;
 }
 
 const partDigits = 6;
@@ -63,16 +81,41 @@ const partDigits = 6;
 const revisionDigits = 16;
 
 export class Archive {
+  /** Of the group. A group that takes the name of a deleted one has a higher one. */
+  readonly epoch: number;
+  /** Whether it shows the backups of the groups before, in place of the group's own. */
+  readonly isFormer: boolean;
   private readonly bucket: R2Bucket;
   private readonly folder: string;
 
-  constructor(bucket: R2Bucket, group: string) {
+  constructor(bucket: R2Bucket, group: string, epoch: number, isFormer = false) {
+    this.epoch = epoch;
+    this.isFormer = isFormer;
     this.bucket = bucket;
     this.folder = `${group}/`;
   }
 
   /** All backups, the newest first. */
   async list(): Promise<readonly Backup[]> {
+    // An epoch is the second at which the group was created.
+    const isOwn = ({ epoch, timeMs }: Backup): boolean => (epoch ?? timeMs / 1000) >= this.epoch;
+    return (await this.listAll()).filter((backup) => isOwn(backup) !== this.isFormer);
+  }
+
+  /** An id that sorts like the time, and behind all others. */
+  async newId(timeMs: number): Promise<string> {
+    const [newest] = await this.listAll();
+    const newestMs = Date.parse(newest?.id.replace(/^(.{4})(..)(..)T(..)(..)/, "$1-$2-$3T$4:$5:") ?? "") || 0;
+    return new Date(Math.max(timeMs, newestMs + 1000)).toISOString().replaceAll(/[-:]|\.\d+/g, "");
+  }
+
+  /** Throws an `ApiError` if a part of the copy is missing. */
+  requireParts({ id, parts }: Backup): void {
+    const missing = parts.findIndex((name, at) => name !== this.partName(id, at + 1));
+    if (missing >= 0) throw lost(this.partName(id, missing + 1));
+  }
+
+  private async listAll(): Promise<readonly Backup[]> {
     const backups = new Map<string, Backup>();
     for await (const { key, size, customMetadata = {} } of this.objects(this.folder)) {
       const id = key.slice(this.folder.length).split("/", 1)[0] ?? "";
@@ -92,29 +135,35 @@ export class Archive {
 
   /** Returns the name of the part. */
   async putPart(id: string, number: number, bytes: Uint8Array, progress: Progress): Promise<string> {
-    const name = `${this.folder}${id}/keys-${String(number).padStart(partDigits, "0")}.ndjson.gz`;
-    await this.bucket.put(name, bytes, {
-      customMetadata: writeProgress(progress),
-      httpMetadata: { contentType: "application/gzip" },
-    });
+    const name = this.partName(id, number);
+    await this.putNew(name, bytes, writeProgress(progress));
     return name;
   }
 
-  /** Null if the object is gone. */
-  async open(name: string): Promise<ReadableStream<Uint8Array> | null> {
-    return (await this.bucket.get(name))?.body ?? null;
+  async putChanges(id: string, bytes: Uint8Array, changes: Omit<Changes, "name">): Promise<void> {
+    const name = `${this.folder}${id}/since-${String(changes.since).padStart(revisionDigits, "0")}.ndjson.gz`;
+    await this.putNew(name, bytes, writeChanges(changes));
   }
 
-  /** Returns false if another call has recorded changes since the same revision. */
-  async putChanges(id: string, bytes: Uint8Array, changes: Omit<Changes, "name">): Promise<boolean> {
-    const { since, revision, timeMs } = changes;
-    const name = `${this.folder}${id}/since-${String(since).padStart(revisionDigits, "0")}.ndjson.gz`;
-    const stored = await this.bucket.put(name, bytes, {
-      onlyIf: { etagDoesNotMatch: "*" },
-      customMetadata: { since: String(since), until: String(revision), time: String(timeMs) },
-      httpMetadata: { contentType: "application/gzip" },
-    });
-    return stored !== null;
+  /** The keys in an object. Throws an `ApiError` if it is gone, and at its end if it is damaged. */
+  async *entries(name: string): AsyncGenerator<readonly DumpedEntry[], void> {
+    const stream: ReadableStream<Uint8Array> | null = (await this.bucket.get(name))?.body ?? null;
+    if (stream === null) throw lost(name);
+    const damaged = `The object ${name} is damaged.`;
+    const dump = new DumpReader(decodedChunks(stream, false, damaged), Date.now());
+    yield* dump.entries();
+    if (!dump.isVerified) throw new ApiError("invalid_body", damaged);
+  }
+
+  /** The nodes and settings of the group when the backup was last continued. Null for a backup of an earlier release. */
+  async setup(id: string): Promise<GroupSetup | null> {
+    const found = await this.bucket.get(`${this.folder}${id}/settings.json`);
+    return found === null ? null : await found.json<GroupSetup>();
+  }
+
+  async putSetup(id: string, setup: GroupSetup): Promise<void> {
+    const text = JSON.stringify(setup);
+    if (text !== JSON.stringify(await this.setup(id))) await this.bucket.put(`${this.folder}${id}/settings.json`, text);
   }
 
   /** How far a restore came. Null for a new one. */
@@ -143,6 +192,21 @@ export class Archive {
     await this.deleteAll(names.reverse());
   }
 
+  private partName(id: string, number: number): string {
+    return `${this.folder}${id}/keys-${String(number).padStart(partDigits, "0")}.ndjson.gz`;
+  }
+
+  /** An object with keys never changes, so two calls can't mix their states in one backup. */
+  private async putNew(name: string, bytes: Uint8Array, customMetadata: Record<string, string>): Promise<void> {
+    const httpMetadata = { contentType: "application/gzip" };
+    const stored = await this.bucket.put(name, bytes, {
+      onlyIf: { etagDoesNotMatch: "*" },
+      customMetadata,
+      httpMetadata,
+    });
+    if (stored === null) throw new ApiError("overloaded", "Another backup of this group is in progress.");
+  }
+
   private async deleteAll(names: readonly string[]): Promise<void> {
     for (let from = 0; from < names.length; from += maxDeleted) {
       await this.bucket.delete(names.slice(from, from + maxDeleted));
@@ -166,20 +230,32 @@ export class Archive {
 /** R2 deletes as many at once. */
 const maxDeleted = 1000;
 
-function writeProgress({ revision, timeMs, keys, content, after }: Progress): Record<string, string> {
+function lost(name: string): ApiError {
+  return new ApiError("not_found", `The backup has lost its object ${name}.`);
+}
+
+function writeProgress({ revision, timeMs, epoch, keys, content, after }: Progress): Record<string, string> {
   const numbers = { revision: String(revision), time: String(timeMs), keys: String(keys) };
-  return { ...numbers, content, ...(after !== null && { after: encodeBase64Url(after) }) };
+  const known = { ...(epoch !== null && { epoch: String(epoch) }), ...(after && { after: encodeBase64Url(after) }) };
+  return { ...numbers, content, ...known };
 }
 
 /** Null for an object that is no part of a copy. */
-function readProgress({ revision, time, keys, content, after }: Record<string, string>): Progress | null {
+function readProgress({ revision, time, epoch, keys, content, after }: Record<string, string>): Progress | null {
   if (revision === undefined || content === undefined) return null;
   const rest = after === undefined ? null : (decodeBase64Url(after) ?? null);
-  return { revision: Number(revision), timeMs: Number(time), keys: Number(keys), content, after: rest };
+  const numbers = { revision: Number(revision), timeMs: Number(time), keys: Number(keys) };
+  return { ...numbers, epoch: epoch === undefined ? null : Number(epoch), content, after: rest };
+}
+
+function writeChanges({ since, revision, timeMs, keys, changedKeys }: Omit<Changes, "name">): Record<string, string> {
+  const counts = { changed: String(changedKeys), ...(keys !== null && { keys: String(keys) }) };
+  return { since: String(since), until: String(revision), time: String(timeMs), ...counts };
 }
 
 /** Null for an object without changes. */
-function readChanges(name: string, { since, until, time }: Record<string, string>): Changes | null {
+function readChanges(name: string, { since, until, time, keys, changed }: Record<string, string>): Changes | null {
   if (since === undefined || until === undefined) return null;
-  return { name, since: Number(since), revision: Number(until), timeMs: Number(time) };
+  const counts = { keys: keys === undefined ? null : Number(keys), changedKeys: Number(changed ?? 0) };
+  return { name, since: Number(since), revision: Number(until), timeMs: Number(time), ...counts };
 }

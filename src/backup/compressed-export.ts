@@ -3,18 +3,21 @@
 import { pause } from "../cluster/pause.ts";
 import type { Revisions } from "../kv/model.ts";
 import type { Entry } from "./entry.ts";
-import { exportFormat, type ExportHeader, ExportWriter } from "./export.ts";
+import { archiveFormat, type ExportHeader, ExportWriter } from "./export.ts";
 
 const partBytes = 4 * 1024 * 1024;
 
 export class CompressedExport {
   private textBytes = 0;
+  private readonly lagMs: number;
   private readonly lines: ExportWriter;
   private readonly writer: WritableStreamDefaultWriter<Uint8Array>;
   private readonly compressed: Promise<ArrayBuffer>;
 
-  constructor(header: Omit<ExportHeader, "format" | "prefix">) {
-    this.lines = new ExportWriter({ format: exportFormat, prefix: new Uint8Array(0), ...header });
+  /** @param lagMs turns the cluster times of the entries into those of the wall clock */
+  constructor(header: Omit<ExportHeader, "format" | "prefix">, lagMs: number) {
+    this.lagMs = lagMs;
+    this.lines = new ExportWriter({ format: archiveFormat, prefix: new Uint8Array(0), ...header });
     const { readable, writable } = new CompressionStream("gzip");
     this.writer = writable.getWriter();
     this.compressed = new Response(readable).arrayBuffer();
@@ -26,7 +29,7 @@ export class CompressedExport {
   }
 
   async add(entry: Entry, revisions: Revisions): Promise<void> {
-    this.lines.add(revisions, entry);
+    this.lines.add(revisions, entry, this.lagMs);
     if (!this.lines.isLong) return;
     await this.write(this.lines.take());
     // Other requests of this isolate come between long parts.

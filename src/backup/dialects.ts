@@ -1,11 +1,10 @@
 /** Reads keys as other stores and their tools write them. */
 
 import { Fields, parseJsonText } from "../api/json-fields.ts";
-import { metadataOfJson } from "../api/metadata.ts";
 import { decodeBase64 } from "../bytes/base64.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { isObject } from "../protocol/json.ts";
-import { checkedEntry, type Entry, type Lifetime } from "./entry.ts";
+import { checkedEntry, checkedTtlMs, dumpedMetadata, type Entry, type Lifetime } from "./entry.ts";
 import type { TextPart } from "./text-parts.ts";
 
 export type Dialect = "workers-kv" | "consul" | "etcd";
@@ -14,6 +13,10 @@ export type Dialect = "workers-kv" | "consul" | "etcd";
 export interface Dialectal {
   readonly dialect: Dialect;
   readonly entry: Entry | null;
+  /** A sentence about what the dump has lost, if this value shows it. */
+  readonly loss?: string;
+  /** How many keys the source had, if this value says it. */
+  readonly count?: number;
 }
 
 type Json = Readonly<Record<string, unknown>>;
@@ -30,7 +33,7 @@ export function readDialect({ number, text }: TextPart, known: Dialect | null, n
   const dialect = known ?? dialectOf(json, place);
   switch (dialect) {
     case "workers-kv":
-      return { dialect, entry: workersKvEntry(json, place, nowMs) };
+      return workersKvValue(json, place, nowMs);
     case "consul":
       return { dialect, entry: consulEntry(json, place) };
     case "etcd":
@@ -50,14 +53,20 @@ function dialectOf(json: Json, place: string): Dialect {
 /** A member of an object that has a key of Workers KV as its name, or of what etcdctl prints around its keys. */
 function readMember(text: string, place: string, known: Dialect | null, nowMs: number): Dialectal {
   const [[name, value] = ["", null]] = Object.entries(parseJsonText(`{${text}}`, place) as Json);
-  if (known === "etcd" || (known === null && isAroundKeys(name, value))) return { dialect: "etcd", entry: null };
+  if (known === "etcd" || (known === null && isAroundKeys(name, value))) return aroundKeys(name, value);
   const dialect = "workers-kv";
   // `wrangler kv bulk get` prints null for a key that does not exist.
   if (value === null || (isObject(value) && value["value"] === null)) return { dialect, entry: null };
   const { key: extra, ...content } = isObject(value) ? value : { value };
   const named = `${place} (${JSON.stringify(name.slice(0, maxShownLength))})`;
-  if (extra === undefined) return { dialect, entry: workersKvEntry({ ...content, key: name }, named, nowMs) };
+  if (extra === undefined) return workersKvValue({ ...content, key: name }, named, nowMs);
   throw new ApiError("invalid_body", `${place} must be a key with its value.`);
+}
+
+function aroundKeys(name: string, value: unknown): Dialectal {
+  const around = { dialect: "etcd", entry: null } as const;
+  if (name === "more" && value === true) return { ...around, loss: 'The dump has "more":true: a limit has cut it.' };
+  return name === "count" && isNumber(value) ? { ...around, count: Number(value) } : around;
 }
 
 /** Whether a member stands beside the keys in the output of etcdctl. `jq -S` sorts them. */
@@ -72,6 +81,13 @@ function isNumber(value: unknown): boolean {
 const maxShownLength = 64;
 const workersKvFields = ["key", "value", "base64", "metadata", "expiration", "expiration_ttl"];
 
+function workersKvValue(json: Json, place: string, nowMs: number): Dialectal {
+  const read = { dialect: "workers-kv", entry: workersKvEntry(json, place, nowMs) } as const;
+  const { value } = json;
+  if (typeof value !== "string" || !value.includes("\uFFFD")) return read;
+  return { ...read, loss: `${place} has U+FFFD, which \`wrangler kv bulk get\` prints in place of binary data.` };
+}
+
 function workersKvEntry(json: Json, place: string, nowMs: number): Entry {
   const fields = new Fields(json, place, workersKvFields);
   const text = fields.text("value") ?? fields.refuse("value", "is required");
@@ -79,16 +95,17 @@ function workersKvEntry(json: Json, place: string, nowMs: number): Entry {
     key: encoder.encode(fields.text("key") ?? fields.refuse("key", "is required")),
     value: fields.flag("base64") ? base64Of(fields, "value", text) : encoder.encode(text),
     contentType: "",
-    metadata: metadataOfJson(fields.value("metadata"), fields.refuse),
+    metadata: dumpedMetadata(fields.value("metadata"), fields.refuse),
     lifetime: workersKvLifetime(fields, nowMs),
   });
 }
 
 /** `expiration` is in seconds since 1970. If both are given, Workers KV ignores it. */
 function workersKvLifetime(fields: Fields, nowMs: number): Lifetime | null {
-  if (fields.has("expiration_ttl")) return { leftMs: fields.number("expiration_ttl") * 1000, lease: null };
-  if (!fields.has("expiration")) return null;
-  return { leftMs: Math.max(0, fields.number("expiration") * 1000 - nowMs), lease: null };
+  const name = ["expiration_ttl", "expiration"].find((one) => fields.has(one));
+  if (name === undefined) return null;
+  const leftMs = fields.number(name) * 1000 - (name === "expiration" ? nowMs : 0);
+  return { leftMs: checkedTtlMs(fields, name, Math.max(0, leftMs)), lease: null };
 }
 
 const consulFields = [
@@ -105,7 +122,7 @@ function consulEntry(json: Json, place: string): Entry {
     key: encoder.encode(fields.text("key") ?? fields.refuse("key", "is required")),
     value: base64Of(fields, "value", fields.text("value") ?? ""),
     contentType: "",
-    metadata: Number(flags) === 0 ? "" : metadataOfJson({ flags }, fields.refuse),
+    metadata: Number(flags) === 0 ? "" : dumpedMetadata({ flags }, fields.refuse),
     lifetime: null,
   });
 }

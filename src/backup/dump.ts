@@ -7,7 +7,7 @@ import { Checksum } from "../kv/store/checksum.ts";
 import { isObject } from "../protocol/json.ts";
 import { type Dialect, listsOfKeys, readDialect } from "./dialects.ts";
 import { ContentChecksum, type Entry, hexOf, readEntry } from "./entry.ts";
-import { exportFormat } from "./export.ts";
+import { archiveFormat, exportFormat } from "./export.ts";
 import { Lines, type TextDivider, type TextPart, Values } from "./text-parts.ts";
 
 /** `lines` are those of an export without its first line. */
@@ -20,14 +20,21 @@ export interface DumpedEntry extends Entry {
 
 /** What a client may send, at the start of a line. */
 const startOfLine = /^\{\s*"(?:export|end|key|key_encoding|value|encoding|content_type|metadata|ttl_ms|lease)"\s*:/;
-/** What `wrangler kv bulk get` prints, whose keys can have any of these names. */
-const startOfBulk = /^\{\s*\n\s*"(?:[^"\\]|\\.)*"\s*:\s*\{\s*"value"\s*:/;
+/** What `wrangler kv bulk get` prints has several lines, and its keys can have any of these names. */
+const startOfBulk = /^\{[ \t\r]*\n/;
+/** The start of an entry or of an export that was indented. */
+const indentedLine =
+  /^\{\s*\n\s*(?:"export"\s*:\s*\{\s*"format"|"key"\s*:\s*"(?:[^"\\]|\\.)*",\s*"(?:key_encoding|value|deleted)"\s*:|"value"\s*:\s*"(?:[^"\\]|\\.)*",\s*"key"\s*:)/;
 /** A line in the snapshots of this store's etcd API. */
 const startOfEtcdLine = /^\{"key":"[^"]*","create_revision":"/;
 /** How much of a dump shows its format. */
 const enoughLength = 1024;
 /** How many characters are read together. */
 const pieceLength = 16 * 1024;
+/** So many keys without a value at the start of a dump of etcd show that it has none. */
+const maxHeldKeys = 10_000;
+const maxLosses = 10;
+const noValues = "The keys of the dump have no values, as with etcdctl's --keys-only.";
 const accepted = "an export of this API, or a dump of Workers KV, Consul or etcd";
 
 const encoder = new TextEncoder();
@@ -41,12 +48,23 @@ export class DumpReader {
   isVerified = false;
   /** The number of the last line or value that was read. */
   place = 0;
+  /** The revision of an export of all keys of a group. Null for other dumps. */
+  revision: number | null = null;
+  /** The first signs of loss, if they are accepted. */
+  readonly losses: string[] = [];
+  private readonly acceptsLoss: boolean;
+  /** How many keys the source had, if the dump says it. */
+  private count = 0;
+  /** The keys of etcd before the first one with a value. Null after that one. */
+  private held: DumpedEntry[] | null = [];
   private readonly chunks: AsyncIterable<string>;
   private readonly nowMs: number;
   private section: Section | null = null;
   private content = new ContentChecksum(0);
 
-  constructor(chunks: AsyncIterable<string>, nowMs: number) {
+  /** @param acceptsLoss whether to read on after a sign that the dump lacks keys or has damaged values */
+  constructor(chunks: AsyncIterable<string>, nowMs: number, acceptsLoss = false) {
+    this.acceptsLoss = acceptsLoss;
     this.chunks = chunks;
     this.nowMs = nowMs;
   }
@@ -59,40 +77,44 @@ export class DumpReader {
   /** Throws an `ApiError` that names the place and the cause for an invalid, altered or cut dump. */
   async *entries(): AsyncGenerator<readonly DumpedEntry[], void> {
     let divider: TextDivider | null = null;
-    let start = "";
+    let [start, blankLines] = ["", 0];
     for await (const text of piecesOf(this.chunks)) {
       if (divider !== null) {
         yield this.read(divider.take(text));
         continue;
       }
       start += text;
+      if (start.trim() === "") {
+        blankLines += start.split("\n").length - 1;
+        start = "";
+      }
       if (start.trimStart().length < enoughLength) continue;
-      divider = this.dividerOf(start);
+      divider = this.dividerOf(start, blankLines);
       yield this.read(divider.take(start));
     }
     if (divider === null) {
-      divider = this.dividerOf(start);
+      divider = this.dividerOf(start, blankLines);
       yield this.read(divider.take(start));
     }
     yield this.read(divider.end());
     this.checkEnd();
+    if (this.held !== null && this.held.length > 0) yield this.release(noValues);
   }
 
-  private dividerOf(whole: string): TextDivider {
+  private dividerOf(whole: string, blankLines: number): TextDivider {
     const start = whole.trimStart();
     if (start === "") throw new ApiError("invalid_body", `The body is empty. It must be ${accepted}.`);
     if (startOfEtcdLine.test(start)) {
       this.format = "etcd";
-      return new Lines();
+      return new Lines(blankLines);
     }
-    if (startOfBulk.test(start)) return new Values(listsOfKeys);
-    if (startOfLine.test(start)) {
-      if (/^\{\s*\n/.test(start)) {
-        const advice = "Write each entry on one line, as `jq -c` does.";
-        throw new ApiError("invalid_body", `The first entry has several lines. ${advice}`);
-      }
+    if (indentedLine.test(start)) {
+      const advice = "Write each entry on one line, as `jq -c` does.";
+      throw new ApiError("invalid_body", `The first entry has several lines. ${advice}`);
+    }
+    if (startOfLine.test(start) && !startOfBulk.test(start)) {
       this.format = "lines";
-      return new Lines();
+      return new Lines(blankLines);
     }
     if (/^[[{]/.test(start)) return new Values(listsOfKeys);
     const advice = start.startsWith("--")
@@ -109,13 +131,37 @@ export class DumpReader {
       if (entry === null) return [];
       this.keys += 1;
       this.content.add(entry);
-      return [{ ...entry, prefixBytes: this.section?.prefixBytes ?? 0 }];
+      return this.unlessHeld({ ...entry, prefixBytes: this.section?.prefixBytes ?? 0 });
     });
+  }
+
+  /** etcd leaves out an empty value, so only a dump without any value shows a loss. It must not empty existing keys. */
+  private unlessHeld(entry: DumpedEntry): DumpedEntry[] {
+    if (this.format !== "etcd" || this.held === null) return [entry];
+    this.held.push(entry);
+    if (entry.value?.length !== 0) return this.release(undefined);
+    return this.held.length < maxHeldKeys ? [] : this.release(noValues);
+  }
+
+  private release(loss: string | undefined): DumpedEntry[] {
+    if (loss !== undefined) this.lose(loss);
+    const { held } = this;
+    this.held = null;
+    return held ?? [];
+  }
+
+  private lose(sign: string): void {
+    if (!this.acceptsLoss) {
+      throw new ApiError("invalid_body", `${sign} Make the dump again, or import it as it is with accept_loss=true.`);
+    }
+    if (this.losses.length < maxLosses) this.losses.push(sign);
   }
 
   private readValue(part: TextPart): Entry | null {
     const known = this.format === "lines" || this.format === "export" ? null : this.format;
-    const { dialect, entry } = readDialect(part, known, this.nowMs);
+    const { dialect, entry, loss, count } = readDialect(part, known, this.nowMs);
+    if (loss !== undefined) this.lose(loss);
+    this.count = count ?? this.count;
     this.format = dialect;
     return entry;
   }
@@ -129,8 +175,12 @@ export class DumpReader {
       this.section = new Section(new Fields(frame, place, headerFields));
       this.content = new ContentChecksum(this.section.prefixBytes);
       this.format = "export";
+      this.revision = this.section.wholeRevision;
       this.isVerified = false;
     } else if (isObject(frame) && name === "end") {
+      if (this.section === null && Number(frame["keys"]) > this.keys) {
+        this.lose(`${place} ends an export of ${String(frame["keys"])} keys, but only ${this.keys} are before it.`);
+      }
       this.section?.finish(new Fields(frame, place, endFields), this.content);
       this.isVerified = this.section !== null;
       this.section = null;
@@ -147,6 +197,7 @@ export class DumpReader {
   }
 
   private checkEnd(): void {
+    if (this.count > this.keys) this.lose(`The dump has ${this.keys} keys, but its count is ${this.count}.`);
     if (this.section === null) return;
     throw new ApiError(
       "invalid_body",
@@ -183,17 +234,20 @@ const endFields = ["keys", "content", "checksum"];
 /** An export from its first line on. */
 class Section {
   readonly prefixBytes: number;
+  /** Null unless it has all keys of its group. */
+  readonly wholeRevision: number | null;
   private readonly prefix: Uint8Array;
   private readonly checksum = new Checksum();
   private keys = 0;
 
   constructor(header: Fields) {
     const format = header.number("format");
-    if (format !== exportFormat) {
-      header.refuse("format", `is ${format}, and this version reads format ${exportFormat}`);
+    if (format !== exportFormat && format !== archiveFormat) {
+      header.refuse("format", `is ${format}, and this version reads formats ${exportFormat} and ${archiveFormat}`);
     }
     this.prefix = header.bytes("prefix", "prefix_encoding") ?? new Uint8Array(0);
     this.prefixBytes = this.prefix.length;
+    this.wholeRevision = this.prefixBytes === 0 && !header.has("since") ? header.number("revision") : null;
   }
 
   /** The line ends that a client may have changed do not count. */

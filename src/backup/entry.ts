@@ -1,12 +1,21 @@
 /** The keys of a backup: one line of JSON each. */
 
-import { metadataOfJson } from "../api/metadata.ts";
 import { Fields } from "../api/json-fields.ts";
+import type { Refuse } from "../api/parse.ts";
 import { ByteWriter } from "../bytes/writer.ts";
-import { parseForJson } from "../bytes/exact-json.ts";
+import { parseForJson, writeExactJson } from "../bytes/exact-json.ts";
+import { utf8Bytes } from "../bytes/utf8.ts";
+import { leftMsAt } from "../cluster/past-lifetimes.ts";
 import { keyJson, parseMetadata, valueJson } from "../kv/item-json.ts";
-import { isHeaderText, maxContentTypeLength, maxKeyBytes, maxValueBytes } from "../kv/limits.ts";
-import type { Item, LeaseId, Revisions } from "../kv/model.ts";
+import {
+  isHeaderText,
+  maxContentTypeLength,
+  maxKeyBytes,
+  maxMetadataBytes,
+  maxTtlMs,
+  maxValueBytes,
+} from "../kv/limits.ts";
+import { type Item, type LeaseId, type LeaseTerms, noLease, type Revisions } from "../kv/model.ts";
 import { Checksum } from "../kv/store/checksum.ts";
 
 /** How long a key still lives. */
@@ -15,6 +24,8 @@ export interface Lifetime {
   readonly leftMs: number | null;
   /** The lease that the key shares with others. Null for a lifetime of its own. */
   readonly lease: LeaseId | null;
+  /** From these follows what is left at another time. Only an archive stores them. */
+  readonly terms?: Omit<LeaseTerms, "isOwn">;
 }
 
 /** A key of a backup. */
@@ -30,6 +41,8 @@ export interface Entry {
   readonly lifetime: Lifetime | null;
   /** Of the last change. Missing if the dump does not say it. */
   readonly revision?: number;
+  /** The time of that change. Only the changes in an archive have it. */
+  readonly timeMs?: number;
 }
 
 /** Whether the lifetime of a key is over, or unknown. */
@@ -37,37 +50,78 @@ export function hasEnded({ lifetime }: Entry): boolean {
   return lifetime !== null && (lifetime.leftMs ?? 0) <= 0;
 }
 
-const noMetadata = (): never => {
-  throw new Error("metadata that was parsed is JSON");
-};
-
-export function entryOf({ key, value, contentType, metadata }: Item, lifetime: Lifetime | null): Entry {
-  const parsed = parseMetadata(metadata, parseForJson);
-  return { key, value, contentType, metadata: metadataOfJson(parsed, noMetadata), lifetime };
+/** The lifetime that an item had at a cluster time, given its lease as `readLeases` returns it. */
+export function lifetimeOf({ lease }: Item, terms: LeaseTerms | null, timeMs: number): Lifetime | null {
+  if (lease === noLease) return null;
+  if (terms === null) return { leftMs: null, lease };
+  return { leftMs: leftMsAt(terms, timeMs), lease: terms.isOwn ? null : lease, terms };
 }
 
-/** The line without its end. */
-export function entryLine(entry: Entry, revisions: Revisions): string {
+export function entryOf({ key, value, contentType, metadata }: Item, lifetime: Lifetime | null): Entry {
+  return { key, value, contentType, metadata: normalMetadata(metadata) ?? metadata, lifetime };
+}
+
+/** Undefined for stored metadata that would exceed the limit in its usual form, as with many numbers like `1e20`. */
+function normalMetadata(stored: string): string | undefined {
+  return metadataText(parseMetadata(stored, parseForJson));
+}
+
+const beyondAscii = /[\u007f-\uffff]/g;
+
+/** With escapes, as the API stores it, or without them, as `KvNamespace` does. Undefined if neither fits. */
+function metadataText(value: unknown): string | undefined {
+  if (value === undefined || value === null) return "";
+  const plain = writeExactJson(value);
+  const escaped = plain?.replaceAll(beyondAscii, (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, "0")}`);
+  return [escaped, plain].find((text) => text !== undefined && utf8Bytes(text) <= maxMetadataBytes);
+}
+
+/** The text to store for the metadata in a dump. */
+export function dumpedMetadata(value: unknown, refuse: Refuse): string {
+  return metadataText(value) ?? refuse("metadata", `must be at most ${maxMetadataBytes} bytes of JSON`);
+}
+
+/**
+ * The line without its end.
+ *
+ * @param lagMs adds the times that only an archive has, so much later than the entry says them
+ */
+export function entryLine(entry: Entry, revisions: Revisions, lagMs?: number): string {
   const { key, value, contentType, metadata, lifetime } = entry;
-  if (value === null) return JSON.stringify({ ...keyJson(key), deleted: true, mod_revision: revisions.modRevision });
+  const times = lagMs === undefined ? {} : timesJson(entry, lagMs);
+  if (value === null) {
+    return JSON.stringify({ ...keyJson(key), deleted: true, mod_revision: revisions.modRevision, ...times });
+  }
   const { value: text, encoding } = valueJson(value);
   const line = JSON.stringify({
     ...keyJson(key),
     value: text,
     ...(encoding === "base64" && { encoding }),
     ...(contentType !== "" && { content_type: contentType }),
-    ...(lifetime !== null && { ttl_ms: lifetime.leftMs ?? 0 }),
+    ...(typeof lifetime?.leftMs === "number" && { ttl_ms: lifetime.leftMs }),
     ...(typeof lifetime?.lease === "string" && { lease: lifetime.lease }),
     create_revision: revisions.createRevision,
     mod_revision: revisions.modRevision,
     version: revisions.version,
+    ...times,
   });
-  return metadata === "" ? line : `${line.slice(0, -1)},"metadata":${metadata}}`;
+  if (metadata === "") return line;
+  const isNormal = normalMetadata(metadata) !== undefined;
+  return `${line.slice(0, -1)},${isNormal ? `"metadata":${metadata}` : `"metadata_text":${JSON.stringify(metadata)}`}}`;
+}
+
+function timesJson({ timeMs, lifetime }: Entry, lagMs: number): object {
+  const terms = lifetime?.terms;
+  return {
+    ...(timeMs !== undefined && { time_ms: timeMs + lagMs }),
+    ...(terms !== undefined && { granted_ms: terms.ttlMs, expires_at_ms: terms.expiresAtMs + lagMs }),
+  };
 }
 
 const entryFields = [
   ...(["key", "key_encoding", "value", "encoding", "content_type", "metadata", "ttl_ms", "lease"] as const),
   ...(["deleted", "create_revision", "mod_revision", "version"] as const),
+  ...(["metadata_text", "time_ms", "granted_ms", "expires_at_ms"] as const),
 ];
 
 /** Throws an `ApiError` that names the place and the mistake. */
@@ -75,16 +129,38 @@ export function readEntry(json: unknown, place: string): Entry {
   const fields = new Fields(json, place, entryFields);
   const isDeleted = fields.flag("deleted");
   if (fields.has("value") === isDeleted) fields.refuse("value", isDeleted ? "must be missing" : "is required");
-  const lease = fields.int64("lease") ?? null;
-  const hasEnd = lease !== null || fields.has("ttl_ms");
   return checkedEntry(fields, {
     key: fields.bytes("key", "key_encoding") ?? fields.refuse("key", "is required"),
     value: fields.bytes("value", "encoding") ?? null,
     contentType: fields.text("content_type") ?? "",
-    metadata: metadataOfJson(fields.value("metadata"), fields.refuse),
-    lifetime: hasEnd ? { leftMs: fields.has("ttl_ms") ? fields.number("ttl_ms") : null, lease } : null,
+    metadata: readMetadata(fields),
+    lifetime: readLifetime(fields),
     ...(fields.has("mod_revision") && { revision: fields.number("mod_revision") }),
+    ...(fields.has("time_ms") && { timeMs: fields.number("time_ms") }),
   });
+}
+
+function readMetadata(fields: Fields): string {
+  const text = fields.text("metadata_text");
+  if (text === undefined) return dumpedMetadata(fields.value("metadata"), fields.refuse);
+  const isValid = utf8Bytes(text) <= maxMetadataBytes && parseMetadata(text) !== undefined;
+  if (!isValid) fields.refuse("metadata_text", `must be at most ${maxMetadataBytes} bytes of JSON`);
+  return normalMetadata(text) ?? text;
+}
+
+function readLifetime(fields: Fields): Lifetime | null {
+  const lease = fields.int64("lease") ?? null;
+  if (!fields.has("ttl_ms")) return lease === null ? null : { leftMs: null, lease };
+  const leftMs = checkedTtlMs(fields, "ttl_ms", fields.number("ttl_ms"));
+  if (!fields.has("granted_ms")) return { leftMs, lease };
+  return { leftMs, lease, terms: { ttlMs: fields.number("granted_ms"), expiresAtMs: fields.number("expires_at_ms") } };
+}
+
+/** Refuses a lifetime that the store would refuse. */
+export function checkedTtlMs(fields: Pick<Fields, "refuse">, name: string, ttlMs: number): number {
+  if (ttlMs <= maxTtlMs) return ttlMs;
+  const unit = name === "ttl_ms" ? "milliseconds" : "seconds";
+  return fields.refuse(name, `must be in ${unit}, and give a lifetime of at most ${maxTtlMs / 1000} seconds`);
 }
 
 /** Refuses what the store would refuse. */

@@ -2,20 +2,22 @@
 
 import { prefixJson } from "../kv/item-json.ts";
 import { maxPageItems } from "../kv/limits.ts";
-import type { ListQuery, Query, QueryAnswer, Revisions } from "../kv/model.ts";
+import type { ListQuery, Revisions } from "../kv/model.ts";
 import { encodeQuery } from "../kv/query-codec.ts";
 import { Checksum } from "../kv/store/checksum.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError, errorJson } from "../cluster/errors.ts";
+import { type Ask, readLeases, readTimeMs } from "../cluster/past-lifetimes.ts";
 import { pause } from "../cluster/pause.ts";
 import type { Position } from "../cluster/position.ts";
 import { type Found, foundIn } from "../cluster/store.ts";
 import type { Target } from "../cluster/target.ts";
-import { ContentChecksum, type Entry, entryLine, entryOf, hexOf } from "./entry.ts";
-import { Lifetimes } from "./lifetimes.ts";
+import { ContentChecksum, type Entry, entryLine, entryOf, hexOf, lifetimeOf } from "./entry.ts";
 
 /** Rises when a reader of earlier exports would misunderstand new ones. */
 export const exportFormat = 1;
+/** That of the objects in an archive, whose lines also have times. */
+export const archiveFormat = 2;
 
 /** How many characters are written together. */
 const maxChunkLength = 64 * 1024;
@@ -24,6 +26,8 @@ export interface ExportRequest {
   readonly prefix: Uint8Array;
   /** 0 for the present one. */
   readonly revision: number;
+  /** The cluster time from which lifetimes count. Default: that of a past revision, and now for the present one. */
+  readonly atMs?: number;
 }
 
 /** The first line of an export. */
@@ -63,10 +67,11 @@ export class ExportWriter {
     );
   }
 
-  add(revisions: Revisions, entry: Entry): void {
+  /** @param lagMs see `entryLine` */
+  add(revisions: Revisions, entry: Entry, lagMs?: number): void {
     this.keys += 1;
     this.content.add(entry);
-    this.line(entryLine(entry, revisions));
+    this.line(entryLine(entry, revisions, lagMs));
   }
 
   get isLong(): boolean {
@@ -105,43 +110,44 @@ export class RevisionReader {
   readonly revision: number;
   /** The position of the node that answered last. */
   position: Position;
-  readonly lifetimes = new Lifetimes(this);
   private readonly cluster: ClusterClient;
   private readonly target: Target;
+  private readonly isPresent: boolean;
+  private atMs: number | undefined;
 
-  private constructor(cluster: ClusterClient, target: Target, revision: number, position: Position) {
+  private constructor(cluster: ClusterClient, target: Target, { revision, atMs }: ExportRequest, first: Found<"list">) {
     this.cluster = cluster;
     this.target = target;
-    this.revision = revision;
-    this.position = position;
+    this.revision = revision === 0 ? first.revision : revision;
+    this.position = first.position;
+    this.isPresent = this.revision === first.revision;
+    this.atMs = atMs;
   }
 
   /** Throws an `ApiError` if the revision can't be read. */
-  static async open(
-    cluster: ClusterClient,
-    target: Target,
-    { prefix, revision }: ExportRequest,
-  ): Promise<RevisionReader> {
+  static async open(cluster: ClusterClient, target: Target, request: ExportRequest): Promise<RevisionReader> {
     // Refuses a revision that is compacted or in the future before the response begins.
-    const { revision: present, position } = foundIn(
-      "list",
-      await cluster.query(target, encodeQuery(pageOf(prefix, revision, null, 1))),
-    );
-    return new RevisionReader(cluster, target, revision === 0 ? present : revision, position);
+    const query = encodeQuery(pageOf(request.prefix, request.revision, null, 1));
+    return new RevisionReader(cluster, target, request, foundIn("list", await cluster.query(target, query)));
   }
 
-  /** All keys with a prefix after a key, each with its revisions. */
+  /** All keys with a prefix after a key, each with its revisions and the lifetime that it had. */
   async *pages(prefix: Uint8Array, from: Uint8Array | null = null): AsyncGenerator<Page, void> {
     for (let after = from, isFirst = true; isFirst || after !== null; isFirst = false) {
-      const { items, next }: Found<"list"> = await this.ask("list", pageOf(prefix, this.revision, after));
-      const lifetimes = await this.lifetimes.of(items);
-      yield { entries: items.map((item, at) => [entryOf(item, lifetimes[at] ?? null), item]), next };
+      const { items, next }: Found<"list"> = foundIn("list", await this.ask(pageOf(prefix, this.revision, after)));
+      const leases = await readLeases(this.ask, items, this.revision);
+      if (leases.some(Boolean)) this.atMs ??= await readTimeMs(this.ask, this.isPresent ? 0 : this.revision);
+      const atMs = this.atMs ?? 0;
+      yield {
+        entries: items.map((item, at) => [entryOf(item, lifetimeOf(item, leases[at] ?? null, atMs)), item]),
+        next,
+      };
       after = next;
     }
   }
 
   /** Asks the nodes that do not lead first, so that the leader has its time for writes. */
-  async ask<Status extends QueryAnswer["status"]>(status: Status, query: Query): Promise<Found<Status>> {
+  readonly ask: Ask = async (query) => {
     const { node, leader, index } = this.position;
     const rank = (id: string): number => (id === leader ? 2 : id === node ? 0 : 1);
     const members = this.cluster.members(this.target).toSorted((one, other) => rank(one.id) - rank(other.id));
@@ -150,11 +156,16 @@ export class RevisionReader {
     const answer = await this.cluster.queryNodes(this.target, asked);
     // The index stays: this state has the revision.
     this.position = { ...answer.position, index };
-    return foundIn(status, answer);
-  }
+    return answer;
+  };
 }
 
-function pageOf(prefix: Uint8Array, revision: number, after: Uint8Array | null, limit = maxPageItems): ListQuery {
+export function pageOf(
+  prefix: Uint8Array,
+  revision: number,
+  after: Uint8Array | null,
+  limit = maxPageItems,
+): ListQuery {
   const all = { start: null, end: null, reverse: false, delimiter: new Uint8Array(0), keysOnly: false } as const;
   return { kind: "list", prefix, after, limit, revision, ...all };
 }

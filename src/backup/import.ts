@@ -32,6 +32,8 @@ export interface ImportOptions {
   readonly once: IdempotencyKey;
   /** Whether an earlier request may have had the same idempotency key. */
   readonly mayRepeat: boolean;
+  /** Is called with the entries of each call to the leader, after they are written or found to be. */
+  readonly settled?: (entries: readonly Entry[], areRemembered: boolean) => Promise<void>;
 }
 
 /** What became of the keys. */
@@ -55,6 +57,8 @@ export class Importer {
   readonly counts: ImportCounts = { created: 0, replaced: 0, skipped: 0, expired: 0, deleted: 0 };
   /** The number of keys whose fate is settled. */
   done = 0;
+  /** How many of them an earlier request has settled. */
+  remembered = 0;
   position: Position | undefined;
   private readonly cluster: ClusterClient;
   private readonly target: Target;
@@ -70,11 +74,6 @@ export class Importer {
     this.options = options;
     this.leases = new ImportLeases(cluster, target, options.once);
     this.mayBeWritten = options.mayRepeat;
-  }
-
-  /** Whether existing keys stay as they are. */
-  get replacesNothing(): boolean {
-    return this.options.ifAbsent;
   }
 
   async add(entries: readonly DumpedEntry[]): Promise<void> {
@@ -104,7 +103,12 @@ export class Importer {
     const chunks = this.window.take();
     if (chunks.length === 0) return;
     if (this.options.dryRun) await this.countChanges(chunks);
-    else await this.write(chunks);
+    else {
+      const { remembered } = this;
+      await this.write(chunks);
+      const wanted = chunks.flatMap((chunk) => this.wantedOf(chunk));
+      await this.options.settled?.(wanted, this.remembered > remembered);
+    }
     // Calls to nodes in the same process leave no time for others.
     await pause(0);
   }
@@ -201,6 +205,7 @@ export class Importer {
       const result = answer === undefined || answer instanceof ApiError ? undefined : decodeResult(answer.body);
       if (result?.status !== "txn" || result.txn.results.length === 0) return true;
       this.count(chunk, result.txn.results);
+      this.remembered += chunk.entries.length;
       return false;
     });
     this.mayBeWritten = open.length < chunks.length;
@@ -243,6 +248,7 @@ export class Importer {
   private countForgotten({ entries }: Chunk): void {
     const alive = entries.filter((entry) => !hasEnded(entry)).length;
     this.done += entries.length;
+    this.remembered += entries.length;
     this.counts.expired += entries.length - alive;
     this.counts.replaced += alive;
   }

@@ -2,29 +2,49 @@
 
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
+import { readLeases } from "../cluster/past-lifetimes.ts";
+import { foundIn } from "../cluster/store.ts";
 import type { Target } from "../cluster/target.ts";
-import { openWatch } from "../cluster/watch/store-watch.ts";
+import { openWatch, type StoreWatch } from "../cluster/watch/store-watch.ts";
+import { maxPageItems } from "../kv/limits.ts";
+import type { Item } from "../kv/model.ts";
 import { allKeys } from "../kv/operations.ts";
+import { isUnknownQuery } from "../kv/query-codec.ts";
+import { type KeyText, latin1FromBytes } from "../kv/store/key-text.ts";
 import { type Archive, type Backup, lastOf } from "./archive.ts";
 import { CompressedExport } from "./compressed-export.ts";
-import { entryOf } from "./entry.ts";
+import { entryOf, lifetimeOf } from "./entry.ts";
 import { RevisionReader } from "./export.ts";
+import type { Present } from "./present.ts";
+
+/** The last revisions may have no events. Then only a progress message ends the changes. */
+const progressMs = 1000;
 
 /**
- * Stores all changes since the last recorded revision. Returns false if some of them are no longer in the history, so that
- * only a new copy helps.
+ * Stores all changes since the last recorded revision, up to the present one. Returns false if some of them are no longer in
+ * the history, so that only a new copy helps.
  */
 export async function recordChanges(
   cluster: ClusterClient,
   target: Target,
   archive: Archive,
   backup: Backup,
+  present: Present,
 ): Promise<boolean> {
   const { revision: since } = lastOf(backup);
-  const reader = await RevisionReader.open(cluster, target, { prefix: new Uint8Array(0), revision: 0 });
-  if (reader.revision <= since) return reader.revision === since;
+  if (present.revision <= since) return present.revision === since;
   try {
-    await new Recorder(reader, target.group, archive, backup.id).record(cluster, target, since);
+    const reader = await RevisionReader.open(cluster, target, { prefix: allKeys.key, revision: present.revision });
+    const watch = await openWatch(cluster, target, {
+      ...allKeys,
+      from: { revision: since + 1, events: 0 },
+      progressMs,
+    });
+    try {
+      await new Recorder(reader, target.group, archive, backup, present).record(watch);
+    } finally {
+      await watch.close();
+    }
     return true;
   } catch (error) {
     if (error instanceof ApiError && error.code === "compacted") return false;
@@ -36,44 +56,73 @@ class Recorder {
   private readonly reader: RevisionReader;
   private readonly group: string;
   private readonly archive: Archive;
-  private readonly id: string;
+  private readonly backup: Backup;
+  private readonly present: Present;
+  /** The cluster times of the next revisions. */
+  private times = new Map<number, number>();
+  /** False for nodes of an earlier release. */
+  private hasTimes = true;
 
-  constructor(reader: RevisionReader, group: string, archive: Archive, id: string) {
+  constructor(reader: RevisionReader, group: string, archive: Archive, backup: Backup, present: Present) {
     this.reader = reader;
     this.group = group;
     this.archive = archive;
-    this.id = id;
+    this.backup = backup;
+    this.present = present;
   }
 
-  async record(cluster: ClusterClient, target: Target, from: number): Promise<void> {
-    const { revision: last } = this.reader;
-    const watch = await openWatch(cluster, target, { ...allKeys, from: { revision: from + 1, events: 0 } });
-    const timeMs = Date.now();
-    try {
-      for (let since = from, part = this.begin(since, timeMs); since < last;) {
-        const message = await watch.next();
-        if (message === undefined || message.type === "canceled") {
-          throw new ApiError(message?.reason === "compacted" ? "compacted" : "unavailable", "The changes ended early.");
-        }
-        if (message.type !== "events") continue;
-        const lifetimes = await this.reader.lifetimes.of(message.events.map(({ item }) => item));
-        for (const [at, { item }] of message.events.entries()) {
-          await part.add(entryOf(item, lifetimes[at] ?? null), item);
-        }
-        // An object ends with a whole revision.
-        const revision = Number(watch.id);
-        if (!Number.isInteger(revision) || watch.id.includes(".") || (revision < last && !part.isLarge)) continue;
-        const isFirst = await this.archive.putChanges(this.id, await part.finish(), { since, revision, timeMs });
-        if (!isFirst) throw new ApiError("overloaded", "Another backup of this group is in progress.");
-        since = revision;
-        if (since < last) part = this.begin(since, timeMs);
+  async record(watch: StoreWatch): Promise<void> {
+    const { revision: last, timeMs, lagMs } = this.present;
+    for (let since = lastOf(this.backup).revision; since < last;) {
+      const part = new CompressedExport({ group: this.group, since, revision: last, timeMs }, lagMs);
+      const changed = new Set<KeyText>();
+      let revision: number | null = null;
+      // An object ends with a whole revision.
+      while (revision === null || (revision < last && !part.isLarge)) {
+        const next = await this.nextItems(watch);
+        await this.add(part, next.items);
+        for (const { key } of next.items) changed.add(latin1FromBytes(key));
+        revision = next.reached;
       }
-    } finally {
-      await watch.close();
+      const keys = revision === last ? this.present.keys : null;
+      const changes = { since, revision, timeMs, keys, changedKeys: changed.size };
+      await this.archive.putChanges(this.backup.id, await part.finish(), changes);
+      since = revision;
     }
   }
 
-  private begin(since: number, timeMs: number): CompressedExport {
-    return new CompressedExport({ group: this.group, since, revision: this.reader.revision, timeMs });
+  /** `reached` is the revision that these items complete. Null if they end within one. */
+  private async nextItems(watch: StoreWatch): Promise<{ items: readonly Item[]; reached: number | null }> {
+    const { revision: last } = this.present;
+    const message = await watch.next();
+    if (message === undefined || message.type === "canceled") {
+      throw new ApiError(message?.reason === "compacted" ? "compacted" : "unavailable", "The changes ended early.");
+    }
+    if (message.type !== "events") {
+      return { items: [], reached: message.type === "progress" && message.revision >= last ? last : null };
+    }
+    const items = message.events.map(({ item }) => item).filter(({ modRevision }) => modRevision <= last);
+    if (items.length < message.events.length) return { items, reached: last };
+    return { items, reached: watch.id.includes(".") ? null : Math.min(last, Number(watch.id)) };
+  }
+
+  private async add(part: CompressedExport, items: readonly Item[]): Promise<void> {
+    const leases = await readLeases(this.reader.ask, items);
+    const { timeMs: nowMs, lagMs } = this.present;
+    for (const [at, item] of items.entries()) {
+      const timeMs = Math.min(await this.timeOf(item.modRevision), nowMs - lagMs);
+      await part.add({ ...entryOf(item, lifetimeOf(item, leases[at] ?? null, timeMs)), timeMs }, item);
+    }
+  }
+
+  /** Endless if the nodes do not say it. */
+  private async timeOf(revision: number): Promise<number> {
+    if (this.hasTimes && !this.times.has(revision)) {
+      const answer = await this.reader.ask({ kind: "times", first: revision, limit: maxPageItems });
+      this.hasTimes = !isUnknownQuery(answer.body);
+      const times = this.hasTimes ? foundIn("times", answer).times : [];
+      this.times = new Map(times.map((time) => [time.revision, time.timeMs]));
+    }
+    return this.times.get(revision) ?? Number.POSITIVE_INFINITY;
   }
 }

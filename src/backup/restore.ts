@@ -1,59 +1,161 @@
-/** Writes a state of a group from its archive to a group, object by object. */
+/** Writes a state from an archive to a group, and compares the group with it. */
 
-import { decodedChunks } from "../api/body-stream.ts";
-import { ApiError } from "../cluster/errors.ts";
-import { type KeyText, latin1FromBytes } from "../kv/store/key-text.ts";
-import type { Archive, Moment } from "./archive.ts";
-import { type DumpedEntry, DumpReader } from "./dump.ts";
-import type { Importer } from "./import.ts";
+import type { Position } from "../cluster/position.ts";
+import type { StoreClient } from "../cluster/store.ts";
+import { maxGetKeys } from "../kv/limits.ts";
+import type { Item, TxnOperation } from "../kv/model.ts";
+import { deleteOperation, oneKey, single } from "../kv/operations.ts";
+import { latin1FromBytes } from "../kv/store/key-text.ts";
+import { emptyTxn, type IdempotencyKey } from "../cluster/idempotency.ts";
+import type { Archive, Restored } from "./archive.ts";
+import type { BackupState, Selection } from "./backup-state.ts";
+import { Comparison } from "./comparison.ts";
+import { pageOf } from "./export.ts";
+import { type ImportCounts, Importer } from "./import.ts";
 
-/**
- * Begins with the first object that is not written yet.
- *
- * @param name of the restore, the same for each attempt. Null for one that is not repeated
- * @param written how many objects earlier attempts have written
- */
-export async function restoreMoment(
-  archive: Archive,
-  { backup, revision }: Moment,
-  importer: Importer,
-  name: string | null,
-  written: number,
-): Promise<void> {
-  const changes = backup.changes.filter(({ since }) => since < revision).map((one) => one.name);
-  const isWanted = importer.replacesNothing ? await lastStates(archive, changes, revision) : () => true;
-  for (const [number, object] of [...backup.parts, ...changes].entries()) {
-    if (number < written) continue;
-    await importer.beginPart(number);
-    for await (const entries of entriesOf(archive, object, revision)) await importer.add(entries.filter(isWanted));
-    await importer.flush();
-    if (name === null) continue;
-    await archive.putRestored(name, { id: backup.id, revision, parts: number + 1, counts: importer.counts });
+export interface RestoreOptions extends Selection {
+  /** Takes the place of `only` in the keys. */
+  readonly prefix: Uint8Array;
+  readonly ifAbsent: boolean;
+  /** Deletes the keys below the prefix that the state does not have. */
+  readonly exact: boolean;
+  readonly dryRun: boolean;
+  readonly once: IdempotencyKey;
+  /** Of the restore in the archive, the same for each attempt. Null for one that is not repeated. */
+  readonly name: string | null;
+}
+
+export interface RestoreResult extends ImportCounts {
+  /** The keys of the state that the group lacks, or has with another content. */
+  readonly differing: number;
+  /** The keys of the group below the prefix that the state does not have. */
+  readonly extra: number;
+  /** Whether an earlier request has written keys, and this one has not written them again. */
+  readonly remembered: boolean;
+}
+
+/** R2 takes one write a second to an object. */
+const progressEveryMs = 3000;
+
+export class Restore {
+  private readonly store: StoreClient;
+  private readonly archive: Archive;
+  private readonly options: RestoreOptions;
+  private readonly begun: Restored;
+  private readonly importer: Importer;
+  private readonly comparison: Comparison;
+  private extra = 0;
+
+  constructor(store: StoreClient, archive: Archive, options: RestoreOptions, begun: Restored) {
+    this.store = store;
+    this.archive = archive;
+    this.options = options;
+    this.begun = begun;
+    this.importer = new Importer(store.cluster, store.target, { ...options, mayRepeat: options.name !== null });
+    this.comparison = new Comparison(begun.startMs);
+    Object.assign(this.importer.counts, begun.counts);
   }
-}
 
-/** The entries of an object up to a revision. */
-async function* entriesOf(archive: Archive, object: string, revision: number): AsyncGenerator<DumpedEntry[], void> {
-  const stream = await archive.open(object);
-  if (stream === null) throw new ApiError("not_found", `The backup has lost its object ${object}.`);
-  const dump = new DumpReader(decodedChunks(stream, false, `The object ${object} is damaged.`), Date.now());
-  for await (const entries of dump.entries()) yield entries.filter((entry) => (entry.revision ?? 0) <= revision);
-}
+  get position(): Position | undefined {
+    return this.importer.position;
+  }
 
-/**
- * Selects the last state of each key, and no deleted keys. An import that replaces nothing would keep the first state. Holds
- * the keys in memory that have changed since the copy.
- */
-async function lastStates(
-  archive: Archive,
-  changes: readonly string[],
-  revision: number,
-): Promise<(entry: DumpedEntry) => boolean> {
-  const last = new Map<KeyText, number>();
-  for (const object of changes) {
-    for await (const entries of entriesOf(archive, object, revision)) {
-      for (const entry of entries) last.set(latin1FromBytes(entry.key), entry.revision ?? 0);
+  async run(state: BackupState): Promise<RestoreResult> {
+    const { importer, comparison, options } = this;
+    await this.write(state);
+    // All objects have been read and checked by now, so a damaged backup deletes nothing.
+    if (!options.dryRun || options.exact) await this.compare(state);
+    const remembered = this.begun.parts > 0 || importer.remembered > 0;
+    if (remembered && importer.done === importer.remembered) comparison.refuseIfUndone();
+    return { ...importer.counts, differing: comparison.differing, extra: this.extra, remembered };
+  }
+
+  /** Begins with the first object that is not known to be written. */
+  private async write(state: BackupState): Promise<void> {
+    const { importer, begun } = this;
+    const { name, ifAbsent } = this.options;
+    let storedMs = Date.now();
+    for (const [number, object] of state.objects.entries()) {
+      if (number < begun.parts) continue;
+      await importer.beginPart(number);
+      for await (const entries of state.entriesOf(object)) {
+        await importer.add(ifAbsent ? entries.filter(({ value }) => value !== null) : entries);
+      }
+      await importer.flush();
+      if (name === null || Date.now() - storedMs < progressEveryMs) continue;
+      // Without it a repeated request only takes longer, because the group remembers each command.
+      await this.archive.putRestored(name, { ...begun, parts: number + 1, counts: importer.counts }).catch(() => {});
+      storedMs = Date.now();
     }
   }
-  return ({ key, value, revision: own = 0 }) => value !== null && (last.get(latin1FromBytes(key)) ?? own) === own;
+
+  /** Walks through the keys of the group and those of the copy, which are both in order. */
+  private async compare(state: BackupState): Promise<void> {
+    const { comparison } = this;
+    const { only, prefix } = this.options;
+    const unchanged = state.unchanged();
+    let { value: next } = await unchanged.next();
+    const seen = new Set<object>();
+    for await (const items of this.pages()) {
+      const extra: Item[] = [];
+      for (const item of items) {
+        const key = latin1FromBytes(only) + latin1FromBytes(item.key.subarray(prefix.length));
+        for (; next !== undefined && next[0] < key; { value: next } = await unchanged.next()) {
+          comparison.add(next[1], null);
+        }
+        const changed = state.changed.get(key);
+        if (next?.[0] === key) {
+          comparison.add(next[1], item);
+          ({ value: next } = await unchanged.next());
+        } else if (changed === undefined) extra.push(item);
+        else {
+          comparison.add(changed, item);
+          seen.add(changed);
+        }
+      }
+      await this.settleExtra(extra);
+    }
+    for (; next !== undefined; { value: next } = await unchanged.next()) comparison.add(next[1], null);
+    for (const changed of state.changed.values()) if (!seen.has(changed)) comparison.add(changed, null);
+  }
+
+  /** Each page shows the present, because a short history may not keep one revision for as long as all pages take. */
+  private async *pages(): AsyncGenerator<readonly Item[], void> {
+    let after: Uint8Array | null = null;
+    do {
+      const page: { items: readonly Item[]; next: Uint8Array | null } = await this.store.query(
+        "list",
+        pageOf(this.options.prefix, 0, after),
+      );
+      yield page.items;
+      after = page.next;
+    } while (after !== null);
+  }
+
+  /** A key that was written after the restore began stays, so that a late repetition deletes nothing. */
+  private async settleExtra(items: readonly Item[]): Promise<void> {
+    const { exact, dryRun } = this.options;
+    const unwanted = exact ? items.filter(({ modRevision }) => modRevision <= this.begun.targetRevision) : [];
+    const deleted = dryRun ? unwanted.length : await this.delete(unwanted);
+    this.importer.counts.deleted += deleted;
+    this.extra += items.length - deleted;
+  }
+
+  /** Returns how many of the keys are gone. */
+  private async delete(items: readonly Item[]): Promise<number> {
+    let deleted = 0;
+    for (let from = 0; from < items.length; from += maxGetKeys) {
+      const success = items.slice(from, from + maxGetKeys).map(deletionOf);
+      const { txn, position } = await this.store.txn({ ...emptyTxn, success }, { harmless: true });
+      this.importer.position = position;
+      // A key that is missing was deleted by an earlier attempt.
+      deleted += txn.results.filter((result) => result.kind === "txn" && result.succeeded).length;
+    }
+    return deleted;
+  }
+}
+
+function deletionOf({ key, modRevision }: Item): TxnOperation {
+  const isUnchanged = { ...oneKey(key), target: "mod", result: "less", operand: modRevision + 1 } as const;
+  return { ...single(deleteOperation(oneKey(key))), compares: [isUnchanged] };
 }

@@ -12,11 +12,14 @@ import { headersWith, jsonResponse, uncached } from "../api/respond.ts";
 import { checkedBound } from "../api/routes/kv-list.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
+import { StoreClient } from "../cluster/store.ts";
 import type { Target } from "../cluster/target.ts";
 import { maxTtlMs } from "../kv/limits.ts";
+import { Comparison } from "./comparison.ts";
 import { DumpReader } from "./dump.ts";
 import { exportBytes, exportFormat, RevisionReader } from "./export.ts";
 import { Importer, maxImportKeyLength } from "./import.ts";
+import { raiseRevision } from "./succession.ts";
 
 const notText =
   "The body must be UTF-8. Save it as UTF-8, and send it again. " +
@@ -73,40 +76,71 @@ function streamOf(chunks: AsyncGenerator<Uint8Array, void>): ReadableStream<Uint
 }
 
 async function importKeys(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  const known = ["prefix", "if_absent", "dry_run", "lease_ttl"];
+  const known = ["prefix", "if_absent", "dry_run", "lease_ttl", "accept_loss"];
   const { request, headers, target, parameters } = groupRequest(c, known);
   const once = idempotencyOf(headers, maxImportKeyLength);
-  const dryRun = parameters.firmFlag("dry_run");
+  const [dryRun, ifAbsent] = [parameters.firmFlag("dry_run"), parameters.firmFlag("if_absent")];
+  const prefix = checkedBound("prefix", parameters.unambiguousBytes("prefix"));
+  const dump = new DumpReader(textChunks(request, notText), Date.now(), parameters.firmFlag("accept_loss"));
+  const store = new StoreClient(cluster, target).withTimeout(Math.max(target.timeoutMs, pageTimeoutMs));
+  const comparison = new Comparison(Date.now());
   const importer = new Importer(cluster, target, {
-    prefix: checkedBound("prefix", parameters.unambiguousBytes("prefix")),
-    ifAbsent: parameters.firmFlag("if_absent"),
+    prefix,
+    ifAbsent,
     dryRun,
     leaseTtlMs: leaseTtlMsOf(parameters),
     once: once ?? { key: crypto.randomUUID(), session: "" },
     mayRepeat: once !== null,
+    // Only an export can be verified.
+    settled: async (entries, areRemembered) => {
+      if (areRemembered || dump.format === "export") await comparison.read(store, entries);
+    },
   });
-  const dump = new DumpReader(textChunks(request, notText), Date.now());
+  let mayRaise = !dryRun && prefix === null;
   try {
-    for await (const entries of dump.entries()) await importer.add(entries);
+    for await (const entries of dump.entries()) {
+      if (mayRaise && entries.length > 0) await succeedExport(store, dump.revision);
+      mayRaise &&= entries.length === 0;
+      await importer.add(entries);
+    }
     await importer.flush();
   } catch (error) {
     throw error instanceof ApiError && !dryRun ? stopped(error, importer.done, once !== null) : error;
   }
-  const { format, keys, isVerified: verified, contentChecksum: content } = dump;
+  const remembered = importer.remembered > 0;
+  if (remembered && importer.remembered === importer.done && dump.format === "export") comparison.refuseIfUndone();
+  const { format, keys, contentChecksum: content, losses } = dump;
   const { deleted, ...counts } = importer.counts;
+  const { differing } = comparison;
   const body = {
     format,
     keys,
     ...counts,
     ...(deleted > 0 && { deleted }),
-    verified,
+    verified: dump.isVerified && differing + counts.expired === 0,
+    ...(differing > 0 && { differing }),
+    ...(remembered && { remembered }),
+    ...(losses.length > 0 && { warnings: losses }),
     content,
     ...(dryRun && { dry_run: true }),
   };
   return jsonResponse(200, body, importer.position);
 }
 
-function leaseTtlMsOf(parameters: Parameters): number | null {
+/**
+ * Raises the revisions above those of the group that an administrator restores from a file.
+ *
+ * @param revision of an export of all keys. Null for other dumps
+ */
+async function succeedExport(store: StoreClient, revision: number | null): Promise<void> {
+  const { cluster, target } = store;
+  const { access } = target;
+  if (revision === null || (access !== undefined && (access.role !== "admin" || access.reads !== null))) return;
+  const status = await store.query("status", { kind: "status" });
+  if (status.revision < revision) await raiseRevision(cluster, target, revision, status.keys === 0);
+}
+
+export function leaseTtlMsOf(parameters: Parameters): number | null {
   const text = parameters.text("lease_ttl");
   if (text === undefined) return null;
   const ttlMs = parseTtlMs(text);

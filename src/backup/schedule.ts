@@ -1,24 +1,30 @@
 /** Backs up the groups of a deployment when the Worker's cron trigger fires. */
 
 import { ClusterClient } from "../cluster/cluster-client.ts";
+import { ApiError } from "../cluster/errors.ts";
 import { GroupDirectory, type GroupPage } from "../cluster/groups/directory.ts";
 import { foundIn } from "../cluster/store.ts";
-import { groupTarget, type Target } from "../cluster/target.ts";
-import type { Env } from "../env.ts";
+import { groupTarget, systemTarget, type Target } from "../cluster/target.ts";
+import { type Env, systemGroup } from "../env.ts";
 import { encodeQuery } from "../kv/query-codec.ts";
 import type { MemberSpecification } from "../protocol/calls.ts";
 import { Archive, type Backup, lastOf } from "./archive.ts";
-import { copyGroup } from "./copy.ts";
+import { completeCopy, newCopy } from "./copy.ts";
+import { readEpoch } from "./open-archive.ts";
 import { type BackupPlan, readBackupPlan } from "./plan.ts";
+import { type Present, readPresent } from "./present.ts";
 import { recordChanges } from "./record.ts";
+import { readSetup } from "./succession.ts";
 
 const dayMs = 24 * 60 * 60 * 1000;
+/** A restore holds the keys in memory that have changed since the copy. So many make a new copy due. */
+const maxChangedKeys = 250_000;
 const pageGroups = 1000;
 /** How long the nodes may be unreachable before a backup stops. The next one continues it. */
 export const backupTimeoutMs = 30_000;
 
 /**
- * Backs up the groups of the plan that have changed, one after the other. Throws an `Error` that names the groups whose
+ * Backs up the system group and the groups of the plan that have changed, one after the other. Throws an `Error` that names the groups whose
  * backup failed, so that the platform shows the trigger as failed.
  */
 export async function runBackups(env: Env): Promise<void> {
@@ -29,10 +35,11 @@ export async function runBackups(env: Env): Promise<void> {
   const plan = readBackupPlan(env);
   const cluster = new ClusterClient();
   const failures: string[] = [];
-  for (const group of await plannedGroups(cluster, env, plan.groups)) {
+  for (const group of [systemGroup, ...(await plannedGroups(cluster, env, plan.groups))]) {
     try {
-      const target = groupTarget(env, group, backupTimeoutMs);
-      const archive = new Archive(bucket, group);
+      const target =
+        group === systemGroup ? systemTarget(env, backupTimeoutMs) : groupTarget(env, group, backupTimeoutMs);
+      const archive = new Archive(bucket, group, await readEpoch(cluster, target));
       if (await isStored(cluster, target, archive)) continue;
       await backUp(cluster, target, archive, plan);
     } catch (error) {
@@ -73,8 +80,8 @@ async function isStored(cluster: ClusterClient, target: Target, archive: Archive
 }
 
 /**
- * Records what has changed since the newest copy, and makes a new copy if one is due or begun. Deletes backups that are no
- * longer needed.
+ * Returns a backup with the present state. Completes an interrupted copy, records what has changed since the newest copy,
+ * and makes a new copy if one is due. Deletes backups that are no longer needed.
  */
 export async function backUp(
   cluster: ClusterClient,
@@ -82,16 +89,41 @@ export async function backUp(
   archive: Archive,
   { copyEveryDays, keepDays }: Pick<BackupPlan, "copyEveryDays" | "keepDays">,
 ): Promise<Backup> {
-  const [newest, ...others] = await archive.list();
-  const copied = [newest, ...others].find((backup) => backup?.after === null);
-  const isRecorded = copied !== undefined && (await recordChanges(cluster, target, archive, copied));
-  const isDue = copied === undefined || Date.now() - copied.timeMs >= copyEveryDays * dayMs;
-  if (!isRecorded || isDue || newest !== copied) await copyGroup(cluster, target, archive);
+  const present = await readPresent(cluster, target);
+  const copied = await newestCopy(cluster, target, archive, present);
+  // The changes end at the revision of the next copy, so no state is between the two.
+  const isRecorded = copied !== undefined && (await recordChanges(cluster, target, archive, copied, present));
+  const changedKeys = copied?.changes.reduce((sum, changes) => sum + changes.changedKeys, 0) ?? 0;
+  if (!isRecorded || present.timeMs - copied.timeMs >= copyEveryDays * dayMs || changedKeys > maxChangedKeys) {
+    await completeCopy(cluster, target, archive, await newCopy(archive, present), present);
+  }
   const backups = await archive.list();
+  const newest = backups.find(({ after }) => after === null) as Backup;
+  await archive.putSetup(newest.id, await readSetup(cluster, target));
   const horizonMs = Date.now() - keepDays * dayMs;
   for (const { id } of expired(backups, horizonMs)) await archive.delete(id);
   await archive.forgetRestores(horizonMs);
-  return backups[0] as Backup;
+  return newest;
+}
+
+/** Completes an interrupted copy if its revision can still be read, and deletes it otherwise. */
+async function newestCopy(
+  cluster: ClusterClient,
+  target: Target,
+  archive: Archive,
+  present: Present,
+): Promise<Backup | undefined> {
+  const backups = await archive.list();
+  const [newest] = backups;
+  if (newest === undefined) return undefined;
+  if (newest.after === null) return newest;
+  try {
+    return await completeCopy(cluster, target, archive, newest, present);
+  } catch (error) {
+    if (!(error instanceof ApiError) || !["compacted", "future_revision"].includes(error.code)) throw error;
+    await archive.delete(newest.id);
+    return backups.find(({ after }) => after === null);
+  }
 }
 
 /** The newest backup from before the time stays, because moments after the time need it. */

@@ -25,7 +25,12 @@ export interface TextDivider {
 /** Lines end with LF or CRLF. Empty ones count, but are left out. */
 export class Lines implements TextDivider {
   private rest = "";
-  private number = 0;
+  private number: number;
+
+  /** @param before the number of lines before the text */
+  constructor(before = 0) {
+    this.number = before;
+  }
 
   take(text: string): TextPart[] {
     // Only the new text is searched, because a line may arrive in very many pieces.
@@ -48,6 +53,8 @@ export class Lines implements TextDivider {
   }
 }
 
+/** The name of a list, with the blanks behind it. */
+const maxNameLength = 1024;
 const [quote, backslash, comma, colon] = [34, 92, 44, 58];
 const openers: ReadonlySet<number> = new Set([91, 123]);
 const closers: ReadonlySet<number> = new Set([93, 125]);
@@ -58,9 +65,12 @@ const closers: ReadonlySet<number> = new Set([93, 125]);
  */
 export class Values implements TextDivider {
   private readonly lists: RegExp;
+  /** The piece that is being read. Earlier ones are not searched again, because a value may arrive in very many. */
   private text = "";
   private at = 0;
-  /** Where the open value begins. -1 between values. */
+  /** What earlier pieces had of the open value. */
+  private begun = "";
+  /** Where the open value begins in the piece. -1 between values. */
   private start = -1;
   private depth = 0;
   /** The depth of the values. */
@@ -73,7 +83,7 @@ export class Values implements TextDivider {
   }
 
   take(text: string): TextPart[] {
-    this.text += text;
+    this.text = text;
     const found: TextPart[] = [];
     for (; this.at < this.text.length; this.at += 1) {
       const code = this.text.charCodeAt(this.at);
@@ -82,11 +92,13 @@ export class Values implements TextDivider {
         else if (code === quote) this.isInString = false;
       } else this.step(code, found);
     }
-    const done = this.start === -1 ? this.at : this.start;
-    this.text = this.text.slice(done);
-    this.at -= done;
-    if (this.start !== -1) this.start = 0;
-    checkLength(this.text.length, `Value ${this.number + 1}`);
+    // An escape may reach into the next piece.
+    this.at -= text.length;
+    if (this.start !== -1) {
+      this.begun += text.slice(this.start);
+      this.start = 0;
+    }
+    checkLength(this.begun.length, `Value ${this.number + 1}`);
     return found;
   }
 
@@ -110,9 +122,10 @@ export class Values implements TextDivider {
     if (openers.has(code)) {
       this.depth += 1;
       if (this.depth === 1) return;
-      if (this.depth === 2 && this.start !== -1 && this.lists.test(this.text.slice(this.start, this.at))) {
+      if (this.depth === 2 && this.start !== -1 && this.isAtList()) {
         this.level = 2;
         this.start = -1;
+        this.begun = "";
         this.number = 0;
         return;
       }
@@ -121,10 +134,16 @@ export class Values implements TextDivider {
     if (this.start === -1 && this.depth >= this.level && code > 32 && code !== colon) this.start = this.at;
   }
 
+  private isAtList(): boolean {
+    const length = this.begun.length + this.at - this.start;
+    return length <= maxNameLength && this.lists.test(this.begun + this.text.slice(this.start, this.at));
+  }
+
   private close(found: TextPart[]): void {
     if (this.start === -1) return;
     this.number += 1;
-    found.push({ number: this.number, text: this.text.slice(this.start, this.at) });
+    found.push({ number: this.number, text: this.begun + this.text.slice(this.start, this.at) });
+    this.begun = "";
     this.start = -1;
   }
 }

@@ -1,10 +1,21 @@
 /** Puts back the value that a key had at an earlier revision. */
 
-import type { Compare, Item, OperationResult, RangeOperation, TxnOperation, TxnResult } from "../kv/model.ts";
+import {
+  type Compare,
+  type Item,
+  noLease,
+  type OperationResult,
+  type PutOperation,
+  type RangeOperation,
+  type TxnOperation,
+  type TxnResult,
+} from "../kv/model.ts";
 import { conditional, oneKey, putOperation, rangeOperation, single } from "../kv/operations.ts";
+import { encodeQuery } from "../kv/query-codec.ts";
 import { decodeResult } from "../kv/result-codec.ts";
 import { ApiError, inDoubt } from "./errors.ts";
 import { type IdempotencyKey, keyOfRead, nameOfWrite } from "./idempotency.ts";
+import { type Ask, leftMsAt, readLeases, readTimeMs } from "./past-lifetimes.ts";
 import { encodeWrite, type StoreClient, type StoreOutcome } from "./store.ts";
 
 export interface Revert {
@@ -15,8 +26,8 @@ export interface Revert {
 }
 
 /**
- * Reads the value at `revision`, with its content type and metadata, and stores it again if `compares` hold. The value of a
- * revision never changes, so nothing can come between. An existing key keeps its lease.
+ * Reads the value at `revision`, with its content type, metadata and lifetime, and stores it again if `compares` hold. The
+ * value of a revision never changes, so nothing can come between.
  */
 export async function revertKeyTo(store: StoreClient, revert: Revert): Promise<StoreOutcome<"txn">> {
   const { key, revision, compares, idempotencyKey } = revert;
@@ -32,7 +43,12 @@ export async function revertKeyTo(store: StoreClient, revert: Revert): Promise<S
     if (remembered === undefined) throw found;
     // The earlier request has come as far as its write.
     if (remembered === "forgotten") throw inDoubt(found);
-    return await timed().recall("txn", conditional(restore(remembered), compares, key), { idempotencyKey }, found);
+    return await timed().recall(
+      "txn",
+      conditional(restore(remembered, null), compares, key),
+      { idempotencyKey },
+      found,
+    );
   }
   const { range, position } = found;
   const [item] = range.items;
@@ -40,7 +56,40 @@ export async function revertKeyTo(store: StoreClient, revert: Revert): Promise<S
     throw new ApiError("key_not_found", `The key did not exist at revision ${revision}.`, { position });
   }
   if (idempotencyKey !== null) await readOnce(timed(), read, idempotencyKey);
-  return await timed().txn(conditional(restore(item), compares, key), { idempotencyKey });
+  const lifetime = await lifetimeAt(timed(), item, revision);
+  // The fingerprint is that of the command for the time 0. It leaves out the lifetime, which may differ between attempts.
+  const build = (nowMs: number): TxnOperation =>
+    conditional(restore(item, nowMs === 0 ? null : lifetime), compares, key);
+  return await timed().command("txn", build, { idempotencyKey });
+}
+
+type PastLifetime = Partial<Pick<PutOperation, "lease" | "ttlMs">>;
+
+/** The lease that the item shared if it still exists, or else what was left of its lifetime. Null if that is unknown. */
+async function lifetimeAt(store: StoreClient, item: Item, revision: number): Promise<PastLifetime | null> {
+  if (item.lease === noLease) return {};
+  const ask: Ask = (query) => store.cluster.query(store.target, encodeQuery(query));
+  try {
+    const [terms = null] = await readLeases(ask, [item], revision);
+    if (terms === null) return null;
+    if (!terms.isOwn && (await mayJoin(store, item))) return { lease: item.lease };
+    return { ttlMs: leftMsAt(terms, await readTimeMs(ask, revision)) };
+  } catch (error) {
+    // An earlier attempt may have taken effect, and its result must still be found.
+    if (error instanceof ApiError && error.code === "compacted") return null;
+    throw error;
+  }
+}
+
+async function mayJoin(store: StoreClient, { lease: id }: Item): Promise<boolean> {
+  // A caller may list the keys of a lease if it may use the lease.
+  const withKeys = (store.target.access?.writes ?? null) !== null;
+  try {
+    return (await store.query("lease", { kind: "lease", id, withKeys })).lease !== null;
+  } catch (error) {
+    if (error instanceof ApiError && ["forbidden", "answer_too_large"].includes(error.code)) return false;
+    throw error;
+  }
 }
 
 /**
@@ -69,9 +118,13 @@ export function revertResult({ results: [restored] }: TxnResult): OperationResul
   throw new Error(`a revert was answered as a ${result?.kind}`);
 }
 
-/** A put that keeps the lease needs an existing key. */
-function restore({ key, value, contentType, metadata }: Item): TxnOperation {
+/** A key keeps its lease if it is still the one of then, or if the lifetime of then is unknown. */
+function restore({ key, value, contentType, metadata, lease }: Item, lifetime: PastLifetime | null): TxnOperation {
   const put = putOperation({ key, value: value ?? new Uint8Array(0), contentType, metadata });
-  const exists = { ...oneKey(key), target: "version", result: "greater", operand: 0 } as const;
-  return { ...single({ ...put, ignoreLease: true }), compares: [exists], failure: [put] };
+  if (lifetime !== null && lease === noLease) return single(put);
+  const keeps: Compare =
+    lifetime === null
+      ? { ...oneKey(key), target: "version", result: "greater", operand: 0 }
+      : { ...oneKey(key), target: "lease", result: "equal", operand: lease };
+  return { ...single({ ...put, ignoreLease: true }), compares: [keeps], failure: [{ ...put, ...lifetime }] };
 }

@@ -15,6 +15,10 @@ interface Backup {
   readonly time: string;
   /** Every state up to here can be restored. */
   readonly until: string;
+  readonly revision: number;
+  readonly until_revision: number;
+  /** Of the last state. Null if an earlier release has recorded it. */
+  readonly until_keys: number | null;
   readonly keys: number;
   readonly bytes: number;
 }
@@ -59,7 +63,7 @@ export function BackupsView({ session }: { readonly session: Session }): VNode {
             cells: [
               formatTime(backup.time),
               formatTime(backup.until),
-              formatCount(backup.keys),
+              formatCount(backup.until_keys ?? backup.keys),
               formatBytes(backup.bytes),
             ],
             actions: (
@@ -81,23 +85,39 @@ interface RestoreOptions {
   readonly close: () => void;
 }
 
+interface Restored {
+  readonly verified: boolean;
+  readonly differing: number;
+}
+
 function Restore({ session, backup, close }: RestoreOptions): VNode {
   const [into, setInto] = useState(`${session.group}-restored`);
-  const [moment, setMoment] = useState(backup.time);
+  const [moment, setMoment] = useState(backup.until);
+  const [only, setOnly] = useState("");
+  const [isExact, setExact] = useState(false);
+  const [completed, setCompleted] = useState(0);
   // A restore that was interrupted continues when it is sent again.
-  const once = useMemo(() => crypto.randomUUID(), [into, moment]);
+  const once = useMemo(() => crypto.randomUUID(), [into, moment, only, isExact, completed]);
   const perform = async (): Promise<void> => {
-    const time = new Date(moment);
-    if (Number.isNaN(time.getTime())) throw new Error("That is no time. Write it like 2030-01-31 18:00.");
-    const query = new URLSearchParams({ into, time: time.toISOString() });
-    await session.call(`restore?${query.toString()}`, { method: "POST", headers: { "idempotency-key": once } });
+    const query = new URLSearchParams({ into, ...momentQuery(moment), ...(only !== "" && { only }) });
+    if (isExact) query.set("exact", "true");
+    // The server takes a plus sign for ambiguous.
+    const path = `restore?${query.toString().replaceAll("+", "%20")}`;
+    const response = await session.call(path, { method: "POST", headers: { "idempotency-key": once } });
+    const { verified, differing } = (await response.json()) as Restored;
+    setCompleted(completed + 1);
+    if (differing > 0 || (isExact && !verified)) {
+      const cause = "Another program has written meanwhile, or the backup lacks the lifetime of a key.";
+      throw new Error(`The keys are written, but ${into} differs from the backup. ${cause}`);
+    }
     location.hash = linkTo("data", { group: into });
   };
+  const times = `${formatTime(backup.time)} to ${formatTime(backup.until)}`;
   return (
     <Dialog title="Restore a state" action="Restore" perform={perform} close={close}>
       <p>
-        The copy has {plural(backup.keys, "key")}. Best restore it into a new group, look at it, and then let your
-        programs use that one.
+        The last state has {plural(backup.until_keys ?? backup.keys, "key")}. Best restore it into a new group, look at
+        it, and then let your programs use that one.
       </p>
       <Field label="Into the group" value={into} onInput={setInto} required />
       <Field
@@ -105,8 +125,21 @@ function Restore({ session, backup, close }: RestoreOptions): VNode {
         value={moment}
         onInput={setMoment}
         required
-        hint={`Any time from ${formatTime(backup.time)} to ${formatTime(backup.until)}.`}
+        hint={`Any time from ${times}, or a revision from ${backup.revision} to ${backup.until_revision}.`}
       />
+      <Field label="Only keys that begin with" value={only} onInput={setOnly} hint="Empty for all keys." />
+      <label class="check">
+        <input type="checkbox" checked={isExact} onChange={(event) => setExact(event.currentTarget.checked)} /> Roll
+        back: delete
+        {only === "" ? " all keys" : " those keys"} in {into} that this state does not have
+      </label>
     </Dialog>
   );
+}
+
+function momentQuery(moment: string): Record<string, string> {
+  if (/^\d+$/.test(moment.trim())) return { revision: moment.trim() };
+  const time = new Date(moment);
+  if (Number.isNaN(time.getTime())) throw new Error("Enter a revision, or a time such as 2030-01-31 18:00.");
+  return { time: time.toISOString() };
 }

@@ -94,10 +94,11 @@ describe("a revert", () => {
     expect(await (await client.get("/v1/kv/a")).text()).toBe("two");
   });
 
-  test("keeps the lease of an existing key", async () => {
+  test("keeps the lease of a key that had it then", async () => {
     const put = await client.put("/v1/kv/a?ttl=1h", "four");
     const { lease } = await put.json<{ lease: string }>();
-    expect(await (await revert(5)).json()).toMatchObject({ lease });
+    expect(await (await revert(6)).json()).toMatchObject({ lease });
+    expect(await (await revert(5)).json()).not.toHaveProperty("lease");
   });
 
   test("has the conditions of a put", async () => {

@@ -1,5 +1,6 @@
 /** Lost responses: each call of each writing route fails in turn, and the state must be what the client is told. */
 
+import { numbersPerMs } from "../../src/protocol/membership.ts";
 import { expect, test } from "vitest";
 import { systemGroup } from "../../src/env.ts";
 import { internalPath, type SkipRequest } from "../../src/protocol/calls.ts";
@@ -97,10 +98,10 @@ class Trial {
     return [...kept, ...this.administered, this.worker.group.compactRevision].join("\n");
   }
 
-  /** How often each store has changed, which does not depend on random names. */
+  /** How often each store has changed, which depends neither on random names nor on the time of a restore. */
   revisions(): string {
     return ["default", "copy", systemGroup]
-      .map((name) => [...this.groups].find((group) => group.name === name)?.revision ?? 1)
+      .map((name) => ([...this.groups].find((group) => group.name === name)?.revision ?? 1) % numbersPerMs)
       .join();
   }
 

@@ -29,6 +29,21 @@ export class BackupClient extends TestClient {
     return await response.json<Json>();
   }
 
+  /** The answer to a `POST` without a body, which may be an error. */
+  async post(path: string, headers: Record<string, string> = {}): Promise<Json> {
+    return await (await this.send("POST", path, { headers })).json<Json>();
+  }
+
+  /** The lines of an export that are keys. */
+  async entries(group = "default", query = ""): Promise<Json[]> {
+    return linesOf(await this.export(query, group)).slice(1, -1);
+  }
+
+  /** The keys of a group as `key=value`. */
+  async pairs(group = "default"): Promise<string[]> {
+    return (await this.entries(group)).map(({ key, value }) => `${String(key)}=${String(value)}`);
+  }
+
   /** Writes `count` keys with this prefix, a hundred in each transaction. */
   async fill(count: number, prefix = "k"): Promise<void> {
     const lines = Array.from({ length: count }, (_, at) => {

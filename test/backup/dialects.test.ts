@@ -76,3 +76,35 @@ test.each([
   expect(error.message).toContain(message);
   expect(await failure(response)).toMatchObject({ status: 400, code: "invalid_body" });
 });
+
+const keysOnly = etcd.replaceAll(/,"value":"[^"]*"/g, "");
+
+test.each([
+  ["a limit", etcd.replace('"count":2', '"more":true,"count":5'), '"more":true'],
+  ["a count", etcd.replace('"count":2', '"count":3'), "has 2 keys, but its count is 3"],
+  ["keys without values", keysOnly, "--keys-only"],
+  ["replaced bytes", '{\n "k": "\uFFFDPNG"\n}', "U+FFFD"],
+  ["a missing start", '{"key":"k","value":"1"}\n{"end":{"keys":2}}', "ends an export of 2 keys"],
+])("a dump that shows its loss by %s is imported only on request", async (_, dump, sign) => {
+  const client = new BackupClient();
+  const refusal = { error: { code: "invalid_body", message: expect.stringContaining(sign) as string } };
+  await client.put("/v1/groups/copy/kv/k", "mine");
+  for (const query of ["?dry_run=true", ""]) {
+    expect(await (await client.import(dump, query)).json()).toMatchObject(refusal);
+  }
+  expect(await client.pairs("copy")).toEqual(["k=mine"]);
+  const { warnings } = await client.imported(dump, "?accept_loss=true");
+  expect(warnings).toContainEqual(expect.stringContaining(sign));
+});
+
+test.each([
+  ['[{"key":"a","value":"1","expiration":1900000000000}]', "Value 1.expiration must be in seconds"],
+  ['{"key":"a","value":"1","ttl_ms":90000000000000}', "Line 1.ttl_ms must be in milliseconds"],
+])("a dry run refuses the lifetime of %s", async (dump, message) => {
+  expect(await (await new BackupClient().import(dump, "?dry_run=true")).text()).toContain(message);
+});
+
+test.each(["key", "metadata", "end", "export"])("a key named %s does not decide the format", async (name) => {
+  const dump = JSON.stringify({ [name]: "1", other: "2" }, null, 2);
+  expect(await new BackupClient().imported(dump)).toMatchObject({ format: "workers-kv", created: 2 });
+});

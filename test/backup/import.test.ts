@@ -86,7 +86,10 @@ describe("an import", () => {
         "Line 254.checksum does not match the lines before",
       ],
       [lines.with(7, lines[7]?.slice(0, 20) ?? ""), "Line 8 must be JSON. Column 21: the text ends within a string."],
-      [lines.with(0, lines[0]?.replace(":1,", ":2,") ?? ""), "Line 1.format is 2, and this version reads format 1."],
+      [
+        lines.with(0, lines[0]?.replace(":1,", ":3,") ?? ""),
+        "Line 1.format is 3, and this version reads formats 1 and 2.",
+      ],
     ] as const;
     for (const [changed, message] of cases) {
       const dry = await client.import(changed.join("\n"), "?dry_run=true");

@@ -1,6 +1,9 @@
-/** `POST /v1/restore`: what it writes over the keys of a group. */
+/** `POST /v1/restore`: which state it writes, and what it says about it. */
 
-import { expect, test, vi } from "vitest";
+import { afterEach, describe, expect, test, vi } from "vitest";
+import { ExportWriter } from "../../src/backup/export.ts";
+import { runBackups } from "../../src/backup/schedule.ts";
+import { exactRules } from "../../src/kv/rules.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
 import { BackupClient, type Json } from "./backup-client.ts";
 import { fakeBucket } from "./fake-bucket.ts";
@@ -35,4 +38,159 @@ test("a new group is listed when it is restored", async () => {
       groups: [{ group: "default" }, { group: "rehearsal" }],
     });
   }, patience);
+});
+
+afterEach(() => void vi.useRealTimers());
+
+const once = { "idempotency-key": "restore-1" };
+
+/** A group with `a/1`, `a/2` and `b/1`, and its backup. */
+async function backedUp(): Promise<{ readonly client: BackupClient; readonly bucket: R2Bucket }> {
+  const bucket = fakeBucket();
+  const client = new BackupClient(new FakeNamespace(), { RAFT_BACKUPS: bucket });
+  for (const key of ["a/1", "a/2", "b/1"]) await client.put(`/v1/kv/${key}`, "old");
+  await client.post("/v1/backups");
+  return { client, bucket };
+}
+
+describe("a repeated restore", () => {
+  test("says that it is one, and what differs by now", async () => {
+    const { client } = await backedUp();
+    const first = await client.post("/v1/restore?into=copy&exact=true", once);
+    expect(first).toMatchObject({ created: 3, verified: true });
+    expect(first).not.toHaveProperty("remembered");
+    await client.put("/v1/groups/copy/kv/a/1", "new");
+    await client.put("/v1/groups/copy/kv/c", "new");
+    const again = await client.post("/v1/restore?into=copy&exact=true", once);
+    expect(again).toMatchObject({ created: 3, remembered: true, verified: false, differing: 1, extra: 1 });
+    expect(await client.pairs("copy")).toEqual(["a/1=new", "a/2=old", "b/1=old", "c=new"]);
+  });
+
+  test("is refused if its target was emptied, from a bucket and from a file", async () => {
+    const { client } = await backedUp();
+    const text = await client.export();
+    await client.post("/v1/restore?into=copy", once);
+    await client.imported(text, "", once, "file");
+    for (const group of ["copy", "file"]) await client.delete(`/v1/groups/${group}/kv?all=true`);
+    const refusal = { error: { code: "idempotency_key_reused" } };
+    expect(await client.post("/v1/restore?into=copy", once)).toMatchObject(refusal);
+    expect(await (await client.import(text, "", once, "file")).json()).toMatchObject(refusal);
+  });
+
+  test("writes to its object in the bucket once, however many objects it reads", async () => {
+    const { client, bucket } = await backedUp();
+    for (let hour = 0; hour < 5; hour += 1) {
+      await client.put(`/v1/kv/${hour}`, "1");
+      await client.post("/v1/backups");
+    }
+    vi.useFakeTimers({ toFake: ["Date"] });
+    const puts = vi.spyOn(bucket, "put");
+    expect(await client.post("/v1/restore?into=copy", once)).toMatchObject({ created: 8, verified: true });
+    expect(puts).toHaveBeenCalledTimes(1);
+  });
+});
+
+describe("a restore", () => {
+  test("rolls back one prefix or the whole group in place", async () => {
+    const { client } = await backedUp();
+    for (const key of ["a/1", "a/3", "b/1", "b/2"]) await client.put(`/v1/kv/${key}`, "new");
+    const rollBack = "/v1/restore?into=default&only=a/&exact=true";
+    expect(await client.post(`${rollBack}&dry_run=true`)).toMatchObject({ replaced: 2, deleted: 1, dry_run: true });
+    expect(await client.post(rollBack)).toMatchObject({ replaced: 2, deleted: 1, verified: true });
+    expect(await client.pairs()).toEqual(["a/1=old", "a/2=old", "b/1=new", "b/2=new"]);
+    expect(await client.post("/v1/restore?into=default")).toMatchObject({ verified: false, differing: 0, extra: 1 });
+    expect(await client.post("/v1/restore?into=default&exact=true")).toMatchObject({ deleted: 1, verified: true });
+    await client.post("/v1/restore?into=copy&only=a/&prefix=x/");
+    expect(await client.pairs("copy")).toEqual(["x/1=old", "x/2=old"]);
+  });
+
+  test("raises the revisions of its target, whose history and watches go on", async () => {
+    const { client } = await backedUp();
+    await client.put("/v1/groups/copy/kv/own", "1");
+    await client.post("/v1/groups/copy/backups");
+    for (let at = 0; at < 9; at += 1) await client.put("/v1/kv/a/1", "later");
+    await client.post("/v1/restore?into=copy");
+    const revisions = (await client.entries("copy", "?prefix=a/")).map((entry) => entry["create_revision"]);
+    expect(revisions).toEqual([client.group.revision + 1, client.group.revision + 1]);
+    expect(await client.entries("copy", "?revision=2")).toMatchObject([{ key: "own" }]);
+    expect(await client.post("/v1/groups/copy/backups")).toMatchObject({ keys: 1, until_keys: 4 });
+    await client.imported(await client.export(), "", {}, "file");
+    expect(client.nodes.group("file").revision).toBeGreaterThan(1e15);
+  });
+
+  test("works while its target follows earlier rules, and says that the revisions stay", async () => {
+    const { client } = await backedUp();
+    client.nodes.group("copy").rules = exactRules - 1;
+    expect(await client.post("/v1/restore?into=copy")).toMatchObject({ verified: true, revision_raised: false });
+  });
+
+  test("takes either a time or a revision", async () => {
+    const { client } = await backedUp();
+    const answer = await client.post("/v1/restore?into=copy&revision=4&time=2030-01-01T00:00:00Z");
+    expect(answer).toMatchObject({ error: { code: "invalid_parameter" } });
+  });
+
+  test("reads a backup of the first format, and puts no older value in place of a lost lifetime", async () => {
+    const bucket = fakeBucket();
+    const client = new BackupClient(new FakeNamespace(), { RAFT_BACKUPS: bucket });
+    const store = async (name: string, value: string, revision: number, facts: object): Promise<void> => {
+      const writer = new ExportWriter({ format: 1, group: "default", prefix: new Uint8Array(0), revision, timeMs: 0 });
+      const [key, bytes] = ["plan", value].map((text) => new TextEncoder().encode(text));
+      const lifetime = revision === 3 ? { leftMs: 0, lease: null } : null;
+      const entry = { key: key!, value: bytes!, contentType: "", metadata: "", lifetime };
+      writer.add({ createRevision: 2, modRevision: revision, version: 1 }, entry);
+      const lines = new Blob([writer.take(), writer.endLine()]).stream();
+      const body = await new Response(lines.pipeThrough(new CompressionStream("gzip"))).bytes();
+      await bucket.put(`default/20200101T000000Z/${name}.ndjson.gz`, body, { customMetadata: { ...facts } });
+    };
+    await store("keys-000001", "free", 2, { revision: "2", time: "1000", keys: "1", content: "0" });
+    await store("since-0000000000000002", "pro", 3, { since: "2", until: "3", time: "9000" });
+    const early = await client.post("/v1/restore?into=early&time=1970-01-01T00:00:05Z");
+    expect(early).toMatchObject({ revision: 2, time: "1970-01-01T00:00:01.000Z", verified: true });
+    expect(await client.post("/v1/restore?into=copy")).toMatchObject({ expired: 1, verified: false });
+    expect(await client.pairs("copy")).toEqual([]);
+    expect(await client.post("/v1/restore?into=copy&lease_ttl=1h")).toMatchObject({ verified: true });
+    expect(await client.pairs("copy")).toEqual(["plan=pro"]);
+  });
+});
+
+describe("a backup", () => {
+  test("stays apart from another copy of the same second", async () => {
+    vi.useFakeTimers({ toFake: ["Date"] });
+    const { client } = await backedUp();
+    await client.put("/v1/kv/c", "1");
+    await client.post("/v1/backups");
+    for (const key of ["d", "e"]) await client.put(`/v1/kv/${key}`, "1");
+    await client.send("POST", "/v1/compact", { body: JSON.stringify({ revision: client.group.revision }) });
+    await client.post("/v1/backups");
+    expect(await client.post("/v1/restore?into=copy")).toMatchObject({ created: 6, verified: true });
+  });
+
+  test("reaches the present after an interrupted copy, and is refused without one of its parts", async () => {
+    const bucket = fakeBucket();
+    const client = new BackupClient(new FakeNamespace(["n1"]), { RAFT_BACKUPS: bucket });
+    for (const key of "abcde") await client.put(`/v1/kv/${key}`, key.repeat(1024 * 1024));
+    const put = bucket.put.bind(bucket);
+    vi.spyOn(bucket, "put").mockImplementationOnce(put).mockRejectedValueOnce(new Error("ended"));
+    expect(await client.post("/v1/backups")).toHaveProperty("error");
+    await client.put("/v1/kv/later", "1");
+    const backup = await client.post("/v1/backups");
+    expect(backup).toMatchObject({ keys: 5, until_keys: 6, until_revision: client.group.revision });
+    await bucket.delete([`default/${String(backup["id"])}/keys-000001.ndjson.gz`]);
+    expect(await client.post("/v1/restore?into=copy")).toMatchObject({ error: { code: "not_found" } });
+  });
+
+  test("of the system group brings back a token", async () => {
+    const { client, bucket } = await backedUp();
+    const body = JSON.stringify({ name: "shop", role: "admin" });
+    const { id, token } = await (await client.send("POST", "/v1/tokens", { body })).json<Record<string, string>>();
+    const bearer = { authorization: `Bearer ${token}` };
+    await runBackups(client.nodes.env({ RAFT_BACKUPS: bucket }));
+    for (const path of ["/v1/groups/_system/restore?into=copy", "/v1/restore?into=_system"]) {
+      expect(await client.post(path, bearer)).toMatchObject({ error: { code: "forbidden" } });
+    }
+    const fresh = new BackupClient(new FakeNamespace(), { RAFT_BACKUPS: bucket });
+    expect(await fresh.post("/v1/groups/_system/restore?into=_system")).toMatchObject({ verified: true });
+    expect(await (await fresh.get("/v1/token", bearer)).json()).toMatchObject({ id });
+  });
 });

@@ -65,7 +65,7 @@ class BackupWorker {
 }
 
 describe("a backup", () => {
-  test("continues after each interruption, and can be restored with as many", async () => {
+  test("continues after each interruption up to the present, and is restored once", async () => {
     const worker = new BackupWorker("interrupted");
     await worker.fill(10);
     for (const writes of [0, 1, 1]) {
@@ -77,15 +77,20 @@ describe("a backup", () => {
     worker.writes = Number.POSITIVE_INFINITY;
     const backup = await worker.call("POST", "backups");
     expect(backup).toMatchObject({ keys: 11, complete: true });
+    expect(backup["until_revision"]).toBe((await worker.call("GET", "kv?limit=1"))["revision"]);
     expect(await worker.backups()).toEqual([backup]);
     await worker.fetch("DELETE", "kv/later");
     const headers = { "idempotency-key": "r" };
-    for (const writes of [0, 1, 1]) {
-      worker.writes = writes;
-      expect((await worker.fetch("POST", "restore?into=copy", null, headers)).status).toBe(500);
-    }
-    worker.writes = Number.POSITIVE_INFINITY;
-    expect(await worker.call("POST", "restore?into=copy", null, headers)).toMatchObject({ created: 11, replaced: 0 });
+    worker.writes = 0;
+    expect((await worker.fetch("POST", "restore?into=copy", null, headers)).status).toBe(500);
+    // The progress of a restore need not be stored.
+    worker.writes = 1;
+    const restored = { created: 11, replaced: 0, verified: true };
+    expect(await worker.call("POST", "restore?into=copy", null, headers)).toMatchObject(restored);
+    expect(await worker.call("POST", "restore?into=copy", null, headers)).toMatchObject({
+      ...restored,
+      remembered: true,
+    });
     expect(await worker.contentOf("copy")).toBe(backup["content"]);
     expect((await worker.call("GET", "groups/copy/kv/k12?format=json"))["version"]).toBe(1);
   });
@@ -135,6 +140,38 @@ describe("a backup", () => {
       revision: backup?.["revision"],
     });
     expect(await worker.call("POST", "restore?into=newest")).toMatchObject({ revision: backup?.["until_revision"] });
+  });
+
+  test("gives a new group its nodes, its settings and higher fencing tokens", async () => {
+    const worker = new BackupWorker("placed");
+    const nodes = ["weur", "weur", "eeur"].map((hint, at) => ({ id: `m${at}`, role: "voter", location_hint: hint }));
+    await worker.call("PUT", "groups/placed", JSON.stringify({ nodes, keep_revisions: 500 }));
+    await worker.fetch("PUT", "kv/k", "1");
+    await worker.call("POST", "backups");
+    const { token } = await worker.call("POST", "locks/job");
+    expect(await worker.call("POST", "restore?into=successor")).toMatchObject({ created: 1, verified: true });
+    expect(await worker.call("PUT", "groups/successor")).toMatchObject({ nodes, keep_revisions: 500 });
+    expect((await worker.call("POST", "groups/successor/locks/job"))["token"]).toBeGreaterThan(token as number);
+  });
+
+  test("does not reach a group that takes the name of its deleted one", async () => {
+    const worker = new BackupWorker("reused");
+    await worker.fetch("PUT", "kv/former", "secret");
+    await worker.call("POST", "backups");
+    await worker.call("POST", "restore?into=reused", null, { "idempotency-key": "r" });
+    await worker.call("DELETE", "groups/reused?confirm=reused");
+    expect(await worker.backups()).toHaveLength(1);
+    await worker.call("PUT", "groups/reused?recreate=true");
+    expect(await worker.backups()).toEqual([]);
+    expect((await worker.fetch("POST", "restore?into=reused")).status).toBe(404);
+    await worker.call("POST", "backups");
+    expect(await worker.backups()).toMatchObject([{ keys: 0 }]);
+    const grant = JSON.stringify({ name: "next", role: "admin", groups: ["reused"] });
+    const { token } = await worker.call("POST", "../../tokens", grant);
+    const next = { authorization: `Bearer ${String(token)}` };
+    expect((await worker.fetch("POST", "restore?into=reused&former=true", null, next)).status).toBe(403);
+    const restored = await worker.call("POST", "restore?into=reused&former=true", null, { "idempotency-key": "r" });
+    expect(restored).toMatchObject({ created: 1, verified: true });
   });
 
   test("is made by the trigger for each planned group, and kept for as long as the plan says", async () => {

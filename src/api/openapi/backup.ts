@@ -25,6 +25,7 @@ const backup = {
   revision: whole,
   until: text,
   until_revision: whole,
+  until_keys: nullable(whole),
   keys: whole,
   content: text,
   bytes: whole,
@@ -32,11 +33,27 @@ const backup = {
 };
 const counts = { created: whole, replaced: whole, skipped: whole, expired: whole };
 
+const former = { description: "`true`: the backups of deleted groups that had this name.", schema: truth };
+
 const schemas: Readonly<Record<string, Schema>> = {
   Backup: objectOf(backup),
   Restored: objectOf(
-    { backup: text, revision: whole, content: text, into: text, ...counts, deleted: whole, dry_run: truth },
-    ["content", "dry_run"],
+    {
+      backup: text,
+      revision: whole,
+      time: text,
+      content: text,
+      into: text,
+      ...counts,
+      deleted: whole,
+      verified: truth,
+      differing: whole,
+      extra: whole,
+      remembered: truth,
+      revision_raised: truth,
+      dry_run: truth,
+    },
+    ["content", "verified", "differing", "extra", "remembered", "revision_raised", "dry_run"],
   ),
   Import: objectOf(
     {
@@ -45,10 +62,13 @@ const schemas: Readonly<Record<string, Schema>> = {
       ...counts,
       deleted: whole,
       verified: truth,
+      differing: whole,
+      remembered: truth,
+      warnings: listOf(text),
       content: text,
       dry_run: truth,
     },
-    ["deleted", "dry_run"],
+    ["deleted", "differing", "remembered", "warnings", "dry_run"],
   ),
 };
 
@@ -84,6 +104,7 @@ export const backupDescription: ResourceDescription = {
           if_absent: { description: "`true`: leaves existing keys as they are.", schema: truth },
           dry_run: { description: "`true`: checks everything and writes nothing.", schema: truth },
           lease_ttl: { description: "Time to live of leases whose dump does not say it, as in etcd's." },
+          accept_loss: { description: "`true`: imports a dump that shows signs of loss.", schema: truth },
         },
         headers: idempotencyHeaders,
         body: { required: true, content: lines("An export or a dump.") },
@@ -99,7 +120,7 @@ export const backupDescription: ResourceDescription = {
       get: {
         id: "listBackups",
         summary: "Lists the backups of the group, the newest first.",
-        query: timeParameters,
+        query: { ...timeParameters, former },
         answers: {
           200: { description: "The backups.", content: json(objectOf({ backups: listOf(schemaOf("Backup")) })) },
         },
@@ -116,14 +137,18 @@ export const backupDescription: ResourceDescription = {
     "/restore": {
       post: {
         id: "restore",
-        summary: "Writes a backup of the group to a group.",
+        summary: "Writes a backup of the group to a group, and compares the two.",
         description: "With an `Idempotency-Key`, a repeated request continues where the earlier one stopped.",
         query: {
           ...timeParameters,
           into: { description: "The group to write to, best a new one.", required: true },
-          time: { description: "Restores the last state that was backed up before this time, in RFC 3339." },
+          time: { description: "Restores the state at this time, in RFC 3339." },
           revision: { description: "Restores the state at this revision.", schema: whole },
-          prefix: { description: "A prefix for all keys." },
+          only: { description: "Only keys with this prefix." },
+          prefix: { description: "The prefix of the new keys, in place of `only`." },
+          exact: { description: "`true`: deletes the keys below the prefix that the state lacks.", schema: truth },
+          lease_ttl: { description: "Time to live of leases whose backup does not say it." },
+          former,
           if_absent: { description: "`true`: leaves existing keys as they are.", schema: truth },
           dry_run: { description: "`true`: checks the backup and writes nothing.", schema: truth },
         },

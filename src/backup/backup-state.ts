@@ -1,0 +1,93 @@
+/** The keys that a group had at a moment of its backup. */
+
+import { leftMsAt } from "../cluster/past-lifetimes.ts";
+import type { LeaseId } from "../kv/model.ts";
+import { type KeyText, latin1FromBytes } from "../kv/store/key-text.ts";
+import type { Archive, Moment } from "./archive.ts";
+import { type Expected, expectedOf } from "./comparison.ts";
+import type { DumpedEntry } from "./dump.ts";
+import type { Lifetime } from "./entry.ts";
+
+export interface Selection {
+  /** Only keys with this prefix. */
+  readonly only: Uint8Array;
+  /** The lifetime of keys whose backup does not say it. Null: they are left out. */
+  readonly leaseTtlMs: number | null;
+}
+
+/** The last change of a key. */
+interface LastChange extends Expected {
+  readonly revision: number;
+}
+
+/** Holds the keys in memory that have changed since the copy. The others are read from its parts when they are needed. */
+export class BackupState {
+  /** The names of all objects that have keys of the state, the parts of the copy first. */
+  readonly objects: readonly string[];
+  readonly changed = new Map<KeyText, LastChange>();
+  private readonly archive: Archive;
+  private readonly moment: Moment;
+  private readonly selection: Selection;
+  private readonly only: KeyText;
+  /** What the latest change knew of each shared lease. */
+  private readonly leases = new Map<LeaseId, Lifetime>();
+
+  private constructor(archive: Archive, moment: Moment, selection: Selection) {
+    const { backup, revision } = moment;
+    this.archive = archive;
+    this.moment = moment;
+    this.selection = selection;
+    this.only = latin1FromBytes(selection.only);
+    this.objects = [...backup.parts, ...backup.changes.filter(({ since }) => since < revision).map(({ name }) => name)];
+  }
+
+  /** Throws an `ApiError` if the backup has lost an object, or one with changes is damaged. */
+  static async open(archive: Archive, moment: Moment, selection: Selection): Promise<BackupState> {
+    archive.requireParts(moment.backup);
+    const state = new BackupState(archive, moment, selection);
+    for (const object of state.objects.slice(moment.backup.parts.length)) {
+      for await (const entries of state.selected(object)) for (const entry of entries) state.addChange(entry);
+    }
+    return state;
+  }
+
+  /** The entries of an object that no later one replaces. Over all objects, each key comes once. */
+  async *entriesOf(object: string): AsyncGenerator<DumpedEntry[], void> {
+    const isLast = ({ key, revision }: DumpedEntry): boolean =>
+      (this.changed.get(latin1FromBytes(key))?.revision ?? revision) === revision;
+    for await (const entries of this.selected(object)) yield entries.filter(isLast).map((entry) => this.dated(entry));
+  }
+
+  /** The keys that have not changed since the copy, in their order. */
+  async *unchanged(): AsyncGenerator<readonly [KeyText, Expected], void> {
+    for (const part of this.moment.backup.parts) {
+      for await (const entries of this.entriesOf(part)) {
+        for (const entry of entries) yield [latin1FromBytes(entry.key), expectedOf(entry)];
+      }
+    }
+  }
+
+  private addChange(entry: DumpedEntry): void {
+    const { key, lifetime, revision = 0 } = entry;
+    if (lifetime?.terms !== undefined && lifetime.lease !== null) this.leases.set(lifetime.lease, lifetime);
+    this.changed.set(latin1FromBytes(key), { ...expectedOf(this.dated(entry)), revision });
+  }
+
+  private async *selected(object: string): AsyncGenerator<DumpedEntry[], void> {
+    const isSelected = ({ key, revision = 0 }: DumpedEntry): boolean =>
+      revision <= this.moment.revision && latin1FromBytes(key).startsWith(this.only);
+    for await (const entries of this.archive.entries(object)) yield entries.filter(isSelected);
+  }
+
+  /** Gives an entry the lifetime that it had at the moment. */
+  private dated(entry: DumpedEntry): DumpedEntry {
+    const { lifetime } = entry;
+    const prefixBytes = this.only.length;
+    if (lifetime === null) return { ...entry, prefixBytes };
+    const { terms } = (lifetime.lease === null ? undefined : this.leases.get(lifetime.lease)) ?? lifetime;
+    // An earlier release has written 0 for each lease that had ended when it made the backup.
+    const stated = lifetime.leftMs === 0 ? null : lifetime.leftMs;
+    const leftMs = terms === undefined ? (stated ?? this.selection.leaseTtlMs) : leftMsAt(terms, this.moment.timeMs);
+    return { ...entry, prefixBytes, lifetime: { lease: lifetime.lease, leftMs } };
+  }
+}

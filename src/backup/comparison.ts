@@ -1,0 +1,77 @@
+/** Compares the keys of a group with what was to be written to it. */
+
+import { ApiError } from "../cluster/errors.ts";
+import type { StoreClient } from "../cluster/store.ts";
+import { maxGetKeys } from "../kv/limits.ts";
+import { type Item, noLease } from "../kv/model.ts";
+import { ContentChecksum, type Entry, entryOf } from "./entry.ts";
+
+/** What a comparison needs of an entry. */
+export interface Expected {
+  /** Of the value, the content type and the metadata. Null for a deleted key. */
+  readonly content: string | null;
+  /** Null for a key without an end. 0 if its lifetime is unknown. */
+  readonly leftMs: number | null;
+}
+
+export function expectedOf(entry: Entry): Expected {
+  const leftMs = entry.lifetime === null ? null : (entry.lifetime.leftMs ?? 0);
+  return { content: entry.value && contentOf(entry), leftMs };
+}
+
+function contentOf(entry: Entry): string {
+  const content = new ContentChecksum(entry.key.length);
+  content.add(entry);
+  return content.text;
+}
+
+export class Comparison {
+  /** The keys that the group has as they were to be written. */
+  equal = 0;
+  /** The keys that are missing or different. */
+  differing = 0;
+  private readonly startMs: number;
+
+  /** @param startMs when the first key was written, at the earliest */
+  constructor(startMs: number) {
+    this.startMs = startMs;
+  }
+
+  /** @param item null if the group lacks the key */
+  add({ content, leftMs }: Expected, item: Item | null): void {
+    if (item === null) {
+      const hasExpired = leftMs !== null && leftMs > 0 && leftMs <= Date.now() - this.startMs;
+      if (content !== null && !hasExpired) this.differing += 1;
+    } else if (content === contentOf(entryOf(item, null)) && (leftMs === null) === (item.lease === noLease)) {
+      this.equal += 1;
+    } else this.differing += 1;
+  }
+
+  /** Reads the keys of these entries, and adds them. */
+  async read(store: StoreClient, entries: readonly Entry[]): Promise<void> {
+    const parts = Array.from({ length: Math.ceil(entries.length / maxGetKeys) }, (_, at) =>
+      entries.slice(at * maxGetKeys, (at + 1) * maxGetKeys),
+    );
+    await Promise.all(parts.map((part) => this.readPart(store, part)));
+  }
+
+  /** Throws for a repeated request that has written nothing, if the group has nothing left of the earlier one. */
+  refuseIfUndone(): void {
+    if (this.equal > 0 || this.differing === 0) return;
+    const cause =
+      "An earlier request with this Idempotency-Key has written these keys, but the group no longer has them.";
+    throw new ApiError("idempotency_key_reused", `${cause} To write them again, use another Idempotency-Key.`);
+  }
+
+  private async readPart(store: StoreClient, entries: readonly Entry[]): Promise<void> {
+    try {
+      const keys = entries.map(({ key }) => key);
+      const { items } = await store.query("many", { kind: "getMany", keys, withValues: true });
+      for (const [at, entry] of entries.entries()) this.add(expectedOf(entry), items[at] ?? null);
+    } catch (error) {
+      // The group has much larger values than the entries.
+      if (!(error instanceof ApiError) || error.code !== "answer_too_large" || entries.length === 1) throw error;
+      for (const entry of entries) await this.readPart(store, [entry]);
+    }
+  }
+}

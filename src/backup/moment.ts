@@ -1,0 +1,68 @@
+/** Finds the state in an archive that a revision or a time names. */
+
+import { ApiError } from "../cluster/errors.ts";
+import { type Archive, type Backup, lastOf, type Moment } from "./archive.ts";
+
+/** Without either, the newest state. */
+export interface WantedMoment {
+  readonly revision?: number | undefined;
+  readonly timeMs?: number | undefined;
+}
+
+/** Whether the moment is later than all that these backups have. */
+export function isBeyond(backup: Backup, { revision = 0, timeMs = 0 }: WantedMoment): boolean {
+  const last = lastOf(backup);
+  return revision > last.revision || timeMs > last.timeMs;
+}
+
+/**
+ * Null if no backup has the state. For a time after the newest backup it is the last state of that backup, with its own time.
+ *
+ * @param backups the complete ones, the newest first
+ */
+export async function findMoment(
+  archive: Archive,
+  backups: readonly Backup[],
+  { revision, timeMs = Number.POSITIVE_INFINITY }: WantedMoment,
+): Promise<Moment | null> {
+  if (revision !== undefined) {
+    const backup = backups.find((one) => one.revision <= revision && revision <= lastOf(one).revision);
+    return backup === undefined ? null : { backup, revision, timeMs: await timeOf(archive, backup, revision) };
+  }
+  const at = backups.findIndex((one) => one.timeMs <= timeMs);
+  const [backup, next] = [backups[at], backups[at - 1]];
+  if (backup === undefined) return null;
+  const last = lastOf(backup);
+  if (timeMs < last.timeMs) return await stateAt(archive, backup, timeMs);
+  if (next === undefined) return { backup, revision: last.revision, timeMs: last.timeMs };
+  if (timeMs === last.timeMs || next.revision === last.revision) return { backup, revision: last.revision, timeMs };
+  const [from, to] = [last.timeMs, next.timeMs].map((ms) => new Date(ms).toISOString());
+  const reason = "because the history was compacted before a backup read it";
+  throw new ApiError("not_found", `No backup has the states after ${from} and before ${to}, ${reason}.`);
+}
+
+async function timeOf(archive: Archive, backup: Backup, revision: number): Promise<number> {
+  const changes = backup.changes.find((one) => one.since < revision && revision <= one.revision);
+  if (changes === undefined) return backup.timeMs;
+  for await (const entries of archive.entries(changes.name)) {
+    const found = entries.find((entry) => (entry.revision ?? 0) >= revision);
+    if (found !== undefined) return found.timeMs ?? changes.timeMs;
+  }
+  return changes.timeMs;
+}
+
+async function stateAt(archive: Archive, backup: Backup, timeMs: number): Promise<Moment> {
+  const known = backup.changes.findLast((changes) => changes.timeMs <= timeMs) ?? backup;
+  let { revision } = known;
+  for (const changes of backup.changes.filter((one) => one.revision > known.revision)) {
+    for await (const entries of archive.entries(changes.name)) {
+      for (const entry of entries) {
+        // An earlier release has recorded no times.
+        if (entry.timeMs === undefined) return { backup, revision, timeMs: known.timeMs };
+        if (entry.timeMs > timeMs) return { backup, revision, timeMs };
+        revision = entry.revision ?? revision;
+      }
+    }
+  }
+  return { backup, revision, timeMs };
+}

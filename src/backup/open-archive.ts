@@ -1,0 +1,45 @@
+/** Opens the backups that belong to a group, and not to an earlier one of its name. */
+
+import { judged, requireRole, requireWholeDeployment } from "../cluster/access.ts";
+import type { ClusterClient } from "../cluster/cluster-client.ts";
+import { ApiError } from "../cluster/errors.ts";
+import { readMemberStatus } from "../cluster/groups/description.ts";
+import { GroupDirectory } from "../cluster/groups/directory.ts";
+import { permitWhole } from "../cluster/guard.ts";
+import { defaultGroup, type Target } from "../cluster/target.ts";
+import { systemGroup } from "../env.ts";
+import { epochOf } from "../protocol/membership.ts";
+import { Archive } from "./archive.ts";
+
+/**
+ * Throws for a caller that may not use the backups, which have all keys of their group.
+ *
+ * @param isFormer whether to open those of the deleted groups that had its name before
+ */
+export async function permittedArchive(cluster: ClusterClient, target: Target, isFormer = false): Promise<Archive> {
+  const { env, group } = target;
+  await judged(target, async (access) => {
+    requireRole(access, "admin", "use backups");
+    permitWhole(access);
+    if (isFormer) requireWholeDeployment(access);
+  });
+  if (env.RAFT_BACKUPS === undefined) {
+    throw new ApiError("misconfigured", "wrangler.toml has no bucket with the binding RAFT_BACKUPS.");
+  }
+  return new Archive(env.RAFT_BACKUPS, group, await readEpoch(cluster, target), isFormer);
+}
+
+/** The epoch of the last group with this name, which may be deleted. */
+export async function readEpoch(cluster: ClusterClient, target: Target): Promise<number> {
+  // These two can't be deleted.
+  if (target.group === defaultGroup || target.group === systemGroup) return 0;
+  try {
+    const { present, deleted } = await new GroupDirectory(cluster, target).find(target.group);
+    return present?.epoch ?? deleted?.epoch ?? 0;
+  } catch (error) {
+    // Backups must go on while the directory has no leader.
+    const status = error instanceof ApiError ? await readMemberStatus(cluster, target) : null;
+    if (status === null) throw error;
+    return epochOf(status.groupId);
+  }
+}

@@ -1,0 +1,187 @@
+/** `POST /restore`: writes a state from the backups of a group to a group. */
+
+import { type ApiContext, groupRequest, keepAliveOf } from "../api/group-request.ts";
+import { idempotencyOf } from "../api/idempotency.ts";
+import type { Parameters } from "../api/parameters.ts";
+import { parseMomentMs } from "../api/parse.ts";
+import { revisionOf } from "../api/read.ts";
+import { jsonResponse } from "../api/respond.ts";
+import { checkedBound } from "../api/routes/kv-list.ts";
+import type { ClusterClient } from "../cluster/cluster-client.ts";
+import { ApiError } from "../cluster/errors.ts";
+import type { GroupRegistrar } from "../cluster/groups/registrar.ts";
+import { type IdempotencyKey, nameOfWrite } from "../cluster/idempotency.ts";
+import { StoreClient } from "../cluster/store.ts";
+import { storeTarget } from "../cluster/target.ts";
+import { idempotencyWindowMs } from "../kv/limits.ts";
+import { type Archive, type Backup, lastOf, type Moment, type Restored } from "./archive.ts";
+import { BackupState } from "./backup-state.ts";
+import { maxImportKeyLength } from "./import.ts";
+import { findMoment, isBeyond, type WantedMoment } from "./moment.ts";
+import { permittedArchive, readEpoch } from "./open-archive.ts";
+import { readPresent } from "./present.ts";
+import { recordChanges } from "./record.ts";
+import { Restore, type RestoreOptions } from "./restore.ts";
+import { leaseTtlMsOf } from "./routes.ts";
+import { backupTimeoutMs } from "./schedule.ts";
+import { adoptSetup, raiseRevision } from "./succession.ts";
+
+const known = ["into", "time", "revision", "only", "prefix", "if_absent", "exact", "lease_ttl", "former", "dry_run"];
+/** A restore must not wait long for a source that may be lost. */
+const sourceTimeoutMs = 3000;
+
+/** @param registrar lists the groups that a restore creates */
+export async function restoreGroup(
+  cluster: ClusterClient,
+  registrar: GroupRegistrar,
+  c: ApiContext,
+): Promise<Response> {
+  const { headers, target, parameters } = groupRequest(c, known);
+  const given = idempotencyOf(headers, maxImportKeyLength);
+  const into = parameters.text("into");
+  if (into === undefined) {
+    throw new ApiError("invalid_parameter", "into must name the group to write to, best a new one.");
+  }
+  const [wanted, chosen] = [wantedMomentOf(parameters), optionsOf(parameters)];
+  const archive = await permittedArchive(cluster, target, parameters.firmFlag("former"));
+  const timeoutMs = Math.max(target.timeoutMs, parameters.has("timeout") ? 0 : backupTimeoutMs);
+  const written = storeTarget(c.env, into, timeoutMs, keepAliveOf(c), target.access, target.writes);
+  const store = new StoreClient(cluster, written);
+  const source = new StoreClient(cluster, { ...target, timeoutMs: Math.min(target.timeoutMs, sourceTimeoutMs) });
+  const { dryRun } = chosen;
+  const name = given === null || dryRun ? null : await nameOfRestore(store, archive, parameters, given);
+  // An earlier release has divided a restore into other commands, so they must have other keys.
+  const once = { key: `restore ${await nameOfWrite(given ?? { key: crypto.randomUUID(), session: "" })}` };
+  const options = { ...chosen, name, once: { ...once, session: given?.session ?? "" } };
+  const earlier = await earlierAttempt(archive, name);
+  const moment = earlier?.moment ?? (await requireMoment(source, archive, wanted));
+  const state = await BackupState.open(archive, moment, options);
+  try {
+    const begun = earlier?.begun ?? (await begin(store, source, archive, moment, options));
+    const restore = new Restore(store, archive, options, begun);
+    const { differing, extra, remembered, ...counts } = await restore.run(state);
+    const { backup, revision, timeMs } = moment;
+    const isCopy = revision === backup.revision && options.only.length === 0;
+    const body = {
+      backup: backup.id,
+      revision,
+      time: new Date(timeMs).toISOString(),
+      ...(isCopy && { content: backup.content }),
+      into,
+      ...counts,
+      ...(dryRun ? { dry_run: true } : { verified: differing + extra === 0, differing, extra }),
+      ...(remembered && { remembered }),
+      ...(!begun.isRaised && { revision_raised: false }),
+    };
+    return jsonResponse(200, body, restore.position);
+  } finally {
+    if (cluster.lastPosition(into) !== undefined) registrar.used(into, c.env, keepAliveOf(c));
+  }
+}
+
+function optionsOf(parameters: Parameters): Omit<RestoreOptions, "once" | "name"> {
+  const only = checkedBound("prefix", parameters.unambiguousBytes("only")) ?? new Uint8Array(0);
+  const prefix = checkedBound("prefix", parameters.unambiguousBytes("prefix")) ?? only;
+  const [ifAbsent, exact] = [parameters.firmFlag("if_absent"), parameters.firmFlag("exact")];
+  if (ifAbsent && exact) throw new ApiError("invalid_parameter", "exact can't be combined with if_absent.");
+  const dryRun = parameters.firmFlag("dry_run");
+  return { only, prefix, ifAbsent, exact, dryRun, leaseTtlMs: leaseTtlMsOf(parameters) };
+}
+
+function wantedMomentOf(parameters: Parameters): WantedMoment {
+  const [revision, text] = [revisionOf(parameters), parameters.text("time")];
+  if (text === undefined) return revision === 0 ? {} : { revision };
+  if (revision > 0) throw new ApiError("invalid_parameter", "time can't be combined with revision.");
+  const timeMs = parseMomentMs(text);
+  if (timeMs !== undefined) return { timeMs };
+  throw new ApiError("invalid_parameter", "time must be in RFC 3339, such as 2030-01-31T18:00:00Z.");
+}
+
+/** Differs for another request, another caller, and a group that has taken the name of a deleted one. */
+async function nameOfRestore(
+  { cluster, target }: StoreClient,
+  archive: Archive,
+  parameters: Parameters,
+  once: IdempotencyKey,
+): Promise<string> {
+  const request = known.map((name) => parameters.bytes(name)?.join());
+  const all = [...request, archive.epoch, await readEpoch(cluster, target), target.access?.scope ?? "", once.key];
+  return await nameOfWrite({ ...once, key: JSON.stringify(all) });
+}
+
+/** A backup that is made meanwhile must not change what a repeated request restores. */
+async function earlierAttempt(
+  archive: Archive,
+  name: string | null,
+): Promise<{ readonly begun: Restored; readonly moment: Moment } | null> {
+  const begun = name === null ? null : await archive.restored(name);
+  if (begun === null || begun.startMs < Date.now() - idempotencyWindowMs) return null;
+  const backup = (await archive.list()).find(({ id }) => id === begun.id);
+  if (backup === undefined) throw new ApiError("not_found", "The backup that this restore began with is deleted.");
+  return { begun, moment: { backup, revision: begun.revision, timeMs: begun.timeMs } };
+}
+
+async function requireMoment(source: StoreClient, archive: Archive, wanted: WantedMoment): Promise<Moment> {
+  const list = async (): Promise<readonly Backup[]> => (await archive.list()).filter(({ after }) => after === null);
+  let backups = await list();
+  const [newest] = backups;
+  if (newest !== undefined && !archive.isFormer && isBeyond(newest, wanted)) {
+    const present = await unlessLost(readPresent(source.cluster, source.target));
+    const isRecorded =
+      present && (await unlessLost(recordChanges(source.cluster, source.target, archive, newest, present)));
+    const { revision } = lastOf(newest);
+    if (isRecorded === true && present.revision === revision && wanted.timeMs !== undefined) {
+      return { backup: newest, revision, timeMs: Math.min(wanted.timeMs, present.timeMs) };
+    }
+    backups = await list();
+  }
+  const moment = await findMoment(archive, backups, wanted);
+  if (moment !== null) return moment;
+  const oldest = backups.at(-1);
+  const since = oldest && `${new Date(oldest.timeMs).toISOString()}, revision ${oldest.revision}`;
+  const sentence = since === undefined ? "" : ` The oldest state is of ${since}.`;
+  const hint = archive.epoch === 0 || archive.isFormer ? "" : " Backups of a deleted group need former=true.";
+  throw new ApiError("not_found", `No backup of this group has that state.${sentence}${hint}`);
+}
+
+/** Lets the target take the place of the source, and stores what each attempt of the restore has to know. */
+async function begin(
+  store: StoreClient,
+  source: StoreClient,
+  archive: Archive,
+  { backup, revision, timeMs }: Moment,
+  { name, dryRun }: RestoreOptions,
+): Promise<Restored> {
+  const startMs = Date.now();
+  const status = await store.query("status", { kind: "status" });
+  const backedUp = Math.max(...(await archive.list()).map((one) => lastOf(one).revision));
+  const isSource = store.target.group === source.target.group && !archive.isFormer && status.revision >= backedUp;
+  const isRaised = dryRun || isSource || (await succeed(store, source, archive, backup, backedUp, status.keys === 0));
+  const begun = { id: backup.id, revision, timeMs, startMs, targetRevision: status.revision, isRaised, parts: 0 };
+  if (name !== null) await archive.putRestored(name, begun);
+  return begun;
+}
+
+async function succeed(
+  { cluster, target }: StoreClient,
+  source: StoreClient,
+  archive: Archive,
+  backup: Backup,
+  backedUp: number,
+  isEmpty: boolean,
+): Promise<boolean> {
+  const setup = isEmpty ? await archive.setup(backup.id) : null;
+  if (setup !== null) await adoptSetup(cluster, target, setup);
+  const present = isEmpty || archive.isFormer ? null : await unlessLost(source.query("status", { kind: "status" }));
+  return await raiseRevision(cluster, target, Math.max(backedUp, present?.revision ?? 0), isEmpty);
+}
+
+/** Null if the source of a restore does not answer. */
+async function unlessLost<Value>(work: Promise<Value>): Promise<Value | null> {
+  try {
+    return await work;
+  } catch (error) {
+    if (error instanceof ApiError) return null;
+    throw error;
+  }
+}

@@ -1,0 +1,70 @@
+/** Prepares a group to take the place of another one. */
+
+import type { ClusterClient } from "../cluster/cluster-client.ts";
+import { placeGroup } from "../cluster/groups/creation.ts";
+import { outcomeIn } from "../cluster/store.ts";
+import type { Target } from "../cluster/target.ts";
+import { encodeCommand } from "../kv/command-codec.ts";
+import { maxRaisedRevision } from "../kv/limits.ts";
+import { decodeResult } from "../kv/result-codec.ts";
+import { internalPath, type MemberSpecification } from "../protocol/calls.ts";
+import { type ChangeRequest, type GroupSettings, numbersPerMs } from "../protocol/membership.ts";
+
+/** What a backup has of a group besides its keys. */
+export interface GroupSetup {
+  readonly nodes: readonly MemberSpecification[];
+  readonly settings: GroupSettings;
+}
+
+export async function readSetup(cluster: ClusterClient, target: Target): Promise<GroupSetup> {
+  const { members, settings = {} } = (await cluster.leaderStatus(target)).status;
+  const nodes = members.map(({ id, role, locationHint }) => ({
+    id,
+    role,
+    ...(locationHint !== undefined && { locationHint }),
+  }));
+  return { nodes, settings };
+}
+
+/** Gives a group the nodes and the settings of another one, as far as it still has those of the deployment. */
+export async function adoptSetup(
+  cluster: ClusterClient,
+  target: Target,
+  { nodes, settings }: GroupSetup,
+): Promise<void> {
+  const present = await readSetup(cluster, target);
+  if (Object.keys(present.settings).length === 0 && Object.keys(settings).length > 0) {
+    const change: ChangeRequest = { changes: [], force: false, settings };
+    await cluster.administer(target, internalPath.members, change);
+  }
+  // An interrupted move has left nodes of both kinds.
+  const isKnown = ({ id }: MemberSpecification): boolean => [...target.members, ...nodes].some((one) => one.id === id);
+  const hasDefaults = target.members.every(({ id }) => present.nodes.some((one) => one.id === id));
+  if (nodes.length > 0 && hasDefaults && present.nodes.every(isKnown)) {
+    await placeGroup(cluster, target, nodes, "replace");
+  }
+}
+
+/**
+ * Raises the revisions of a group, and with them its fencing tokens and entity tags, above those of another group. Returns
+ * false while its nodes run an earlier release.
+ *
+ * @param reached the last revision of the other group that is known
+ * @param isEmpty an empty group skips to a number that the present time gives, as after a recovery, because the other group
+ *   may have gone on. A group with keys does not, because that would end a history that is limited in revisions
+ */
+export async function raiseRevision(
+  cluster: ClusterClient,
+  target: Target,
+  reached: number,
+  isEmpty: boolean,
+): Promise<boolean> {
+  const revision = Math.min(maxRaisedRevision, Math.max(reached, isEmpty ? Date.now() * numbersPerMs : 0));
+  const command = encodeCommand({ body: { kind: "raise", revision }, idempotency: null });
+  // It changes no key, so it does not make a later error of the request ambiguous.
+  const answer = await cluster.propose({ ...target, writes: undefined }, command, true);
+  const result = decodeResult(answer.body);
+  if (result?.status === "refused" && result.refusal.reason === "malformed") return false;
+  outcomeIn("timer", result, answer);
+  return true;
+}

@@ -1,0 +1,53 @@
+/** A key keeps its lifetime and its metadata in an export and in a revert. */
+
+import { expect, test } from "vitest";
+import { ClusterClient } from "../../src/cluster/cluster-client.ts";
+import { StoreClient } from "../../src/cluster/store.ts";
+import { putOperation, single } from "../../src/kv/operations.ts";
+import { exactRules } from "../../src/kv/rules.ts";
+import { BackupClient } from "./backup-client.ts";
+
+test("an export of a past revision has a key that was renewed since", async () => {
+  const client = new BackupClient();
+  for (const value of "12") await client.put("/v1/kv/k?ttl=1h", value);
+  const text = await client.export("?revision=2");
+  expect(await client.imported(text)).toMatchObject({ created: 1, verified: true });
+  expect(await client.entries("copy")).toMatchObject([{ value: "1", ttl_ms: 3_600_000 }]);
+});
+
+test("a lifetime that earlier rules did not keep is unknown, and its import is not verified", async () => {
+  const client = new BackupClient();
+  client.group.rules = exactRules - 1;
+  for (const value of "12") await client.put("/v1/kv/k?ttl=1h", value);
+  const text = await client.export("?revision=2");
+  expect(await client.imported(text)).toMatchObject({ expired: 1, verified: false });
+  expect(await client.imported(text, "?lease_ttl=1h")).toMatchObject({ created: 1, verified: true });
+});
+
+test.each([
+  ["beyond ASCII", JSON.stringify({ name: "\u65e5".repeat(200) })],
+  ["that grows when it is written anew", `[${Array.from({ length: 200 }, () => "1e20").join()}]`],
+])("metadata %s survives an export", async (_, metadata) => {
+  const client = new BackupClient();
+  const put = putOperation({ key: Uint8Array.of(107), value: Uint8Array.of(49), metadata });
+  await new StoreClient(new ClusterClient(), client.nodes.target()).txn(single(put));
+  expect(await client.imported(await client.export())).toMatchObject({ created: 1, verified: true });
+  const header = (await client.get("/v1/groups/copy/kv/k")).headers.get("x-raft-metadata");
+  expect(JSON.parse(header ?? "")).toEqual(JSON.parse(metadata));
+});
+
+test("a revert gives a key the lifetime that it had", async () => {
+  const client = new BackupClient();
+  await client.post("/v1/leases?id=7&ttl=10m");
+  for (const query of ["", "?ttl=1h", "?lease=7"]) await client.put(`/v1/kv/k${query}`, "1");
+  await client.delete("/v1/kv/k");
+  const lifetimeAt = async (revision: number): Promise<unknown[]> => {
+    await client.post(`/v1/kv/k?revert=${revision}`);
+    return (await client.entries()).flatMap((entry) => [entry["ttl_ms"], entry["lease"]]);
+  };
+  expect(await lifetimeAt(3)).toEqual([3_600_000, undefined]);
+  expect(await lifetimeAt(2)).toEqual([undefined, undefined]);
+  expect(await lifetimeAt(4)).toEqual([600_000, "7"]);
+  await client.delete("/v1/leases/7");
+  expect(await lifetimeAt(4)).toEqual([600_000, undefined]);
+});
