@@ -37,6 +37,7 @@ import { streamRoutes } from "./api/routes/stream.ts";
 import { tokenRoutes } from "./api/routes/tokens.ts";
 import { txnRoutes } from "./api/routes/txn.ts";
 import { usageRoutes } from "./api/routes/usage.ts";
+import { userRoutes } from "./api/routes/users.ts";
 import { watchRoutes } from "./api/routes/watch.ts";
 
 export { finishDeletions } from "./cluster/groups/deletion.ts";
@@ -105,7 +106,7 @@ export function createApp(): Hono<ApiEnvironment> {
   ];
   const ofNodes = [clusterRoutes, memberRoutes, recoverRoutes];
   const resources = [...ofData, leaseRoutes, lockRoutes, electionRoutes, ...ofNodes].map((routes) => routes(cluster));
-  app.route("/v1", tokenRoutes(cluster, authorizer.tokens));
+  app.route("/v1", tokenRoutes(cluster, authorizer.tokens)).route("/v1", userRoutes(cluster));
   for (const group of ["/v1", "/v1/groups/:group"]) {
     for (const routes of [...resources, readiness, metrics]) app.route(group, routes);
   }

@@ -45,7 +45,7 @@ function changed(before: Rights, fields: Fields): Rights {
     name: nameIn(fields) ?? before.name,
     role: fields.choice("role", roles) ?? before.role,
     groups: textsIn(fields, "groups", maxGroups, checkGroup) ?? before.groups,
-    prefixes: textsIn(fields, "prefixes", maxPrefixes, checkPrefix) ?? before.prefixes,
+    prefixes: prefixesIn(fields) ?? before.prefixes,
     expiresAtMs: expiryIn(fields, before.expiresAtMs),
     quotas: fields.has("quotas") ? quotasIn(fields, before.quotas) : before.quotas,
   };
@@ -61,6 +61,10 @@ function nameIn(fields: Fields): string | undefined {
   return fields.refuse("name", `must have 1 to ${maxAuthorLength} characters`);
 }
 
+function prefixesIn(fields: Fields): readonly string[] | undefined {
+  return fields.value("prefixes") === "all" ? [] : textsIn(fields, "prefixes", maxPrefixes, checkPrefix);
+}
+
 /** A list that is empty by mistake must not mean "all". */
 function textsIn(
   fields: Fields,
@@ -70,7 +74,8 @@ function textsIn(
 ): readonly string[] | undefined {
   const list = fields.list(name);
   if (list === undefined) return undefined;
-  if (list.length === 0) fields.refuse(name, "must not be empty: leave it out for all");
+  if (list.length === 0)
+    fields.refuse(name, `must not be empty: write ${name === "groups" ? '["*"]' : '"all"'} for all`);
   if (list.length > most) fields.refuse(name, `must have at most ${most} entries`);
   return list.map((text, at) => {
     const mistake = typeof text === "string" && text.isWellFormed() ? mistakeIn(text) : "must be a string";
@@ -109,7 +114,28 @@ function quotasIn(fields: Fields, before: Quotas): Quotas {
 }
 
 export function tokenJson({ id, record }: StoredToken): Record<string, unknown> {
-  return { id, ...rightsJson(record), created_at: new Date(record.createdAtMs).toISOString() };
+  const { createdAtMs, createdBy, deletedGroups = [] } = record;
+  const lost = deletedGroups.filter((group) => !record.groups.includes(group));
+  return {
+    id,
+    ...rightsJson(record),
+    created_at: new Date(createdAtMs).toISOString(),
+    ...(createdBy !== undefined && { created_by: createdBy }),
+    ...(lost.length > 0 && { deleted_groups: lost }),
+  };
+}
+
+/** Names rights that are valid, but seldom what was meant. */
+export function warningOf({ groups, prefixes, quotas }: Rights): { readonly warning?: string } {
+  const starred = prefixes.find((prefix) => prefix.includes("*"));
+  const isUnbounded = (quotas.keys > 0 || quotas.bytes > 0) && groups.some((group) => group.endsWith("*"));
+  const warnings = [
+    ...(starred === undefined ? [] : [`The * in the prefix ${starred} is a character of the keys, not a pattern.`]),
+    ...(isUnbounded
+      ? ["Quotas count in each group, and this token may use any number of groups. Name them in groups."]
+      : []),
+  ];
+  return warnings.length === 0 ? {} : { warning: warnings.join(" ") };
 }
 
 export function rightsJson({ name, role, groups, prefixes, expiresAtMs, quotas }: Rights): Record<string, unknown> {

@@ -11,9 +11,11 @@ import {
   keyRange,
   latin1FromBytes,
 } from "../kv/store/key-text.ts";
+import { callerHeader } from "../protocol/stream.ts";
 import { ApiError } from "./errors.ts";
 import { logAccess } from "./log.ts";
 import type { Target } from "./target.ts";
+import { isTokenId } from "./tokens/secret.ts";
 
 /** A `reader` changes nothing. An `admin` also changes members and deletes history. */
 export const roles = ["reader", "writer", "admin"] as const;
@@ -51,8 +53,25 @@ export interface Access extends Grant {
   readonly origin: Origin;
   /** The groups that the caller could use until they were deleted. */
   readonly deletedGroups?: readonly string[];
-  /** Returns what the caller may do now. Throws an `ApiError` if that is nothing, or unknown. Missing: it never changes. */
-  renew?(): Promise<Access>;
+  /**
+   * Returns what the caller may do now. Throws an `ApiError` if that is nothing, or unknown. Missing: it never changes.
+   *
+   * @param maxAgeMs how old the caller's record may be
+   */
+  renew?(maxAgeMs?: number): Promise<Access>;
+}
+
+/** How old a record may be when a connection opens. So a client that was disconnected can't come back with its former rights. */
+export const openingAgeMs = 1000;
+
+/** Reads the caller's record again before a connection opens. `judged` then uses it, or the former one if it can't be read. */
+export async function refreshAccess({ access }: Pick<Target, "access">): Promise<void> {
+  await access?.renew?.(openingAgeMs).catch(() => undefined);
+}
+
+/** The header by which a node can later find the connections of a token. */
+export function callerHeaders(access: Access | undefined): Readonly<Record<string, string>> {
+  return access !== undefined && isTokenId(access.scope) ? { [callerHeader]: access.scope } : {};
 }
 
 /** What the caller may do at present in a group. Throws an `ApiError` if that is nothing. */

@@ -4,7 +4,7 @@ import { internalHeader, internalPath, type MemberSpecification, type ReadBounds
 import { decodeAnswer } from "../kv/query-codec.ts";
 import { encodeBase64Url } from "../bytes/base64.ts";
 import { endsAtHeader, limitedMark } from "../protocol/stream.ts";
-import { type Access, judged, requireRole } from "./access.ts";
+import { type Access, callerHeaders, judged, refreshAccess, requireRole } from "./access.ts";
 import { encodeLimitedStream } from "./access-codec.ts";
 import { notUnderstood } from "./errors.ts";
 import { GroupCalls, type NodeAttempt, nodeCall } from "./group-calls.ts";
@@ -187,7 +187,7 @@ export class ClusterClient {
    * `ApiError` if no node opens it within the target's time.
    */
   subscribe(target: Target, options: SubscribeOptions): Promise<MessageStream> {
-    return this.judged(target, (access) => {
+    return this.judgedAfresh(target, (access) => {
       permitWatch(access, options.request);
       const opening = openStream(this.nodes, this.leaders, target, options);
       if (access === undefined) return opening;
@@ -200,10 +200,11 @@ export class ClusterClient {
    * in its headers. Throws an `ApiError` if no node opens it.
    */
   subscribeSocket(target: Target, request: SubscribeRequest): Promise<Response> {
-    return this.judged(target, async (access) => {
+    return this.judgedAfresh(target, async (access) => {
       permitWatch(access, request.request);
       const ending = access === undefined ? {} : { [endsAtHeader]: String(endOf(access, maxWatchMs)) };
-      const open: Open<Response> = (member, call) => openNodeSocket(member, call, ending);
+      const open: Open<Response> = (member, call) =>
+        openNodeSocket(member, call, { ...ending, ...callerHeaders(access) });
       return (await openAtNode(this.nodes, this.leaders, target, request, open)).opened;
     });
   }
@@ -215,7 +216,7 @@ export class ClusterClient {
    * @param name a new stream replaces an earlier one of this name. Empty for none
    */
   openCommands(target: Target, name: string): Promise<Response> {
-    return this.judged(target, (access) => {
+    return this.judgedAfresh(target, (access) => {
       if (access === undefined) return this.openStreamOfCommands(target, name);
       const limited = { session: name, access, endsAtMs: endOf(access, maxCommandsMs) };
       return this.openStreamOfCommands(target, encodeLimitedStream(limited), limitedMark);
@@ -226,7 +227,10 @@ export class ClusterClient {
     let opened: Response | undefined;
     const body = encoder.encode(name);
     const call = { path: internalPath.stream, body, repeatable: true } as const;
-    const subscription = { [internalHeader.subscription]: mark + encodeBase64Url(body) };
+    const subscription = {
+      [internalHeader.subscription]: mark + encodeBase64Url(body),
+      ...callerHeaders(target.access),
+    };
     const { position } = await this.leaders.ask(target, call, async (member, attempt) => {
       const opening = await openNodeSocket(member, attempt, subscription);
       this.nodes.learn(opening, attempt);
@@ -266,6 +270,12 @@ export class ClusterClient {
   private judged<Value>(target: Target, work: (access: Access | undefined) => Promise<Value>): Promise<Value> {
     if (target.mustExist !== true) return judged(target, work);
     return judged(target, (access) => this.groups.require(target).then(() => work(access)));
+  }
+
+  /** For a connection, which outlives the judgement. */
+  private judgedAfresh<Value>(target: Target, work: (access: Access | undefined) => Promise<Value>): Promise<Value> {
+    if (target.access === undefined) return this.judged(target, work);
+    return refreshAccess(target).then(() => this.judged(target, work));
   }
 
   private read(target: Target, query: Uint8Array, send: () => Promise<NodeAnswer>): Promise<NodeAnswer> {

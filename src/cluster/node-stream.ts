@@ -22,8 +22,12 @@ const lookMs = 10_000;
 const maxSilentLooks = 3;
 
 /** Asks a node for a stream of messages. The call's time limits how long the stream takes to begin. */
-export async function openNodeStream(member: MemberSpecification, call: NodeCall): Promise<Opening<NodeStream>> {
-  const request = { method: "POST", headers: callHeaders(member, call), body: call.body };
+export async function openNodeStream(
+  member: MemberSpecification,
+  call: NodeCall,
+  more: Readonly<Record<string, string>> = {},
+): Promise<Opening<NodeStream>> {
+  const request = { method: "POST", headers: { ...callHeaders(member, call), ...more }, body: call.body };
   return await open(member, call, request, ({ status, body }, controller) => {
     return status === 200 && body !== null ? new NodeStream(body as ReadableStream<Uint8Array>, controller) : null;
   });

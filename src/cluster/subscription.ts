@@ -1,12 +1,14 @@
 /** A stream of a state machine's messages that continues at another node if its node fails. */
 
+import { callerHeaders, judged, refreshAccess } from "./access.ts";
 import { ApiError } from "./errors.ts";
 import type { GroupCalls } from "./group-calls.ts";
+import { permitWatch } from "./guard.ts";
 import type { LeaderCalls } from "./leader-calls.ts";
 import { type NodeStream, openNodeStream } from "./node-stream.ts";
 import { pause } from "./pause.ts";
 import type { Position } from "./position.ts";
-import { openAtNode, type Reached, type SubscribeRequest } from "./open-stream.ts";
+import { type Open, openAtNode, type Reached, type SubscribeRequest } from "./open-stream.ts";
 import type { Target } from "./target.ts";
 
 export interface SubscribeOptions extends SubscribeRequest {
@@ -50,10 +52,23 @@ export async function openStream(
   target: Target,
   options: SubscribeOptions,
 ): Promise<MessageStream> {
+  const openOne: Open<NodeStream> = (member, call) => openNodeStream(member, call, callerHeaders(target.access));
   const open: Reopen = (request, timeoutMs, avoid) =>
-    openAtNode(nodes, leaders, { ...target, timeoutMs }, { ...options, request }, openNodeStream, avoid);
+    openAtNode(nodes, leaders, { ...target, timeoutMs }, { ...options, request }, openOne, avoid);
+  // The node may have ended the stream because the caller's token has changed.
+  const reopen: Reopen = async (request, timeoutMs, avoid) => {
+    await refreshAccess(target);
+    return await judged(target, (access) => {
+      permitWatch(access, request);
+      return open(request, timeoutMs, avoid);
+    });
+  };
   options.signal?.throwIfAborted();
-  return new ResumingStream(await open(options.request, target.timeoutMs), options, open);
+  return new ResumingStream(
+    await open(options.request, target.timeoutMs),
+    options,
+    target.access === undefined ? open : reopen,
+  );
 }
 
 const ended: IteratorResult<Uint8Array, undefined> = { done: true, value: undefined };

@@ -37,13 +37,15 @@ interface Page {
 
 const roles = ["reader", "writer", "admin"];
 
+type OpenDialog = { readonly revokes: Token } | { readonly rotates: Token } | { readonly uses: Token } | "new";
+
 export function TokensView({ session }: { readonly session: Session }): VNode | null {
-  const [dialog, setDialog] = useState<{ readonly revokes: Token } | { readonly uses: Token } | "new" | null>(null);
-  const [secret, setSecret] = useState<string | null>(null);
+  const [dialog, setDialog] = useState<OpenDialog | null>(null);
+  const [secret, setSecret] = useState<{ readonly name: string; readonly token: string } | null>(null);
   const page = useLoaded(() => session.json<Page>("/v1/tokens?limit=1000"), "tokens");
-  const rotate = async ({ id }: Token): Promise<void> => {
+  const rotate = async ({ id, name }: Token): Promise<void> => {
     const { token } = await session.post<{ readonly token: string }>(`/v1/tokens/${id}/rotate`);
-    setSecret(token);
+    setSecret({ name, token });
   };
   return (
     <section>
@@ -59,8 +61,9 @@ export function TokensView({ session }: { readonly session: Session }): VNode | 
       </p>
       {secret !== null && (
         <div class="notice good" role="status">
-          Copy it now, because it is not shown again: <code class="secret">{secret}</code>{" "}
-          <Button onClick={() => navigator.clipboard.writeText(secret)}>Copy</Button>{" "}
+          Copy the secret of {secret.name} now, because it is not shown again:{" "}
+          <code class="secret">{secret.token}</code>{" "}
+          <Button onClick={() => navigator.clipboard.writeText(secret.token)}>Copy</Button>{" "}
           <Button onClick={() => setSecret(null)}>Done</Button>
         </div>
       )}
@@ -85,8 +88,8 @@ export function TokensView({ session }: { readonly session: Session }): VNode | 
                 <Button onClick={() => setDialog({ uses: token })} of={`of ${token.name}`}>
                   Usage
                 </Button>
-                <Button onClick={() => rotate(token)} of={`for ${token.name}`}>
-                  New secret
+                <Button onClick={() => setDialog({ rotates: token })} of={`for ${token.name}`}>
+                  New secret…
                 </Button>
                 <Button onClick={() => setDialog({ revokes: token })} of={token.name}>
                   Revoke…
@@ -100,14 +103,24 @@ export function TokensView({ session }: { readonly session: Session }): VNode | 
         <NewToken
           session={session}
           close={() => setDialog(null)}
-          done={(token) => {
-            setSecret(token);
+          done={(made) => {
+            setSecret(made);
             page.reload();
           }}
         />
       )}
       {dialog !== null && dialog !== "new" && "uses" in dialog && (
         <TokenUse session={session} token={dialog.uses} close={() => setDialog(null)} />
+      )}
+      {dialog !== null && dialog !== "new" && "rotates" in dialog && (
+        <Dialog
+          title={`Give ${dialog.rotates.name} a new secret?`}
+          action="New secret"
+          close={() => setDialog(null)}
+          perform={() => rotate(dialog.rotates)}
+        >
+          <p>The present secret stops working in one hour. Until then both work.</p>
+        </Dialog>
       )}
       {dialog !== null && dialog !== "new" && "revokes" in dialog && (
         <Dialog
@@ -116,11 +129,11 @@ export function TokensView({ session }: { readonly session: Session }): VNode | 
           kind="danger"
           close={() => setDialog(null)}
           perform={async () => {
-            await session.call(`/v1/tokens/${dialog.revokes.id}`, { method: "DELETE" });
+            await session.call(`/v1/tokens/${dialog.revokes.id}?disconnect=true`, { method: "DELETE" });
             page.reload();
           }}
         >
-          <p>Whoever uses it is refused within seconds.</p>
+          <p>Its open connections end at once, and its requests are refused within ten seconds.</p>
         </Dialog>
       )}
     </section>
@@ -189,7 +202,7 @@ function Share({ name, used, limit, format }: ShareOptions): VNode | null {
 
 interface NewOptions {
   readonly session: Session;
-  readonly done: (token: string) => void;
+  readonly done: (made: { readonly name: string; readonly token: string }) => void;
   readonly close: () => void;
 }
 
@@ -204,7 +217,7 @@ function NewToken({ session, done, close }: NewOptions): VNode | null {
   const [mostRequests, setMostRequests] = useState("");
   const perform = async (): Promise<void> => {
     const [ofGroups, ofPrefixes] = [wordsIn(groups), wordsIn(prefixes)];
-    const { token } = await session.post<{ readonly token: string }>("/v1/tokens", {
+    const made = await session.post<{ readonly name: string; readonly token: string }>("/v1/tokens", {
       name,
       role,
       ...(ofGroups.length > 0 && { groups: ofGroups }),
@@ -216,7 +229,7 @@ function NewToken({ session, done, close }: NewOptions): VNode | null {
         ...limitIn("requests_per_second", mostRequests),
       },
     });
-    done(token);
+    done(made);
   };
   return (
     <Dialog title="New token" action="Create" perform={perform} close={close}>

@@ -4,6 +4,7 @@ import { type Attempt, decodeAttempt } from "../protocol/attempt.ts";
 import { linesHeader } from "../protocol/batch.ts";
 import type { BundledCall } from "../protocol/bundle.ts";
 import { internalHeader, internalPath, type Refusal, refusalStatus, type CallOutcome } from "../protocol/calls.ts";
+import { parseJson } from "../protocol/json.ts";
 import { responseParts } from "../protocol/short-body.ts";
 import type { Ended } from "./membership/administration.ts";
 import { readChangeRequest, readTransferRequest } from "./membership/administrative-requests.ts";
@@ -70,6 +71,8 @@ async function serve({ request, path, body }: ClientCall, node: Node, sockets: C
       return await sockets.subscribers.open(request, body, node, freshnessOf(headers));
     case internalPath.stream:
       return await sockets.commands.open(request, node, freshnessOf(headers));
+    case internalPath.disconnect:
+      return disconnect(parseJson(body), node, sockets);
     case internalPath.query:
       return respond(await node.requests.query(body, freshnessOf(headers)), node, headers);
     case internalPath.confirm:
@@ -132,6 +135,13 @@ const leadsLaterTerm: Refused = {
   message: "this node leads in a later term; it did not propose the command",
   ambiguous: false,
 };
+
+function disconnect(caller: unknown, node: Node, { subscribers, commands }: ClientSockets): Response {
+  if (typeof caller !== "string") return badRequest("The body does not name a caller.", node.answeredBy());
+  commands.disconnect(caller);
+  subscribers.disconnect(caller);
+  return answer(null, node.answeredBy());
+}
 
 async function confirm(node: Node, timeoutMs: number): Promise<Response> {
   const refused = await node.requests.catchUpWith({ consistency: "linearizable", timeoutMs, bounds: {} });

@@ -31,6 +31,8 @@ export const internalPath = {
    * earlier one of the same name. Leader only.
    */
   stream: "/stream-commands",
+  /** Ends the streams and WebSockets of a client on any node: its `x-raft-caller` as JSON. The response is empty. */
+  disconnect: "/disconnect-caller",
   /** Reads. `x-raft-consistency` says how. Only the leader answers linearizable reads. */
   query: "/query",
   /** Confirms with a majority that the node leads, and wakes a quiescent group. The response is empty. Leader only. */

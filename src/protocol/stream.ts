@@ -60,6 +60,9 @@ export const limitedMark = "limited.";
  */
 export const endsAtHeader = "x-raft-ends-at-ms";
 
+/** Request for a stream or a WebSocket: the id of the client's token, for `internalPath.disconnect`. */
+export const callerHeader = "x-raft-caller";
+
 /** What a node does for a stream. */
 export interface StreamNode {
   /** The rules by which the state machine will apply the next commands (`StateMachine.rules`). */

@@ -13,6 +13,7 @@ import {
   text,
   textThat,
   timeParameters,
+  truth,
   whole,
 } from "./schema.ts";
 
@@ -28,17 +29,36 @@ const rights = {
   expires_at: moment,
   quotas: objectOf(quotas),
 };
-const shown = { id: text, ...rights, created_at: text };
+const occasional = {
+  created_by: textThat("The admin that created it, unless that was `API_TOKEN`."),
+  deleted_groups: { ...listOf(text), description: "Groups that it could use until they were deleted." },
+  warning: textThat("After a change: rights that are seldom what was meant."),
+  unreached: { ...listOf(text), description: "After `disconnect`: nodes and groups that may still have connections." },
+};
+const shown = { id: text, ...rights, created_at: text, ...occasional };
+const changeParameters = {
+  ...timeParameters,
+  disconnect: { description: "Also ends the token's open connections.", schema: truth },
+};
 const wanted = {
   ...rights,
+  prefixes: either(rights.prefixes, oneOf("all")),
   ttl: textThat("In place of `expires_at`: `30d`."),
   quotas: objectOf(quotas, Object.keys(quotas)),
 };
 
+const user = objectOf({
+  group: text,
+  name: text,
+  roles: listOf(text),
+  enabled: truth,
+  created_by: either(text, nothing),
+});
+
 const schemas: Readonly<Record<string, Schema>> = {
-  Token: objectOf(shown),
+  Token: objectOf(shown, Object.keys(occasional)),
   NewToken: {
-    ...objectOf({ token: text, ...shown }),
+    ...objectOf({ token: text, ...shown }, Object.keys(occasional)),
     description: "`token` is what clients send. It is not stored, and never shown again.",
   },
 };
@@ -99,7 +119,7 @@ export const tokensDescription: ResourceDescription = {
       patch: {
         id: "changeToken",
         summary: "Changes what a token may do. What the body leaves out stays as it is.",
-        query: timeParameters,
+        query: changeParameters,
         body: body(Object.keys(wanted)),
         answers: { 200: { description: "The token.", content: json(schemaOf("Token")) } },
         errors: ["invalid_parameter", "invalid_body", "not_found"],
@@ -107,16 +127,30 @@ export const tokensDescription: ResourceDescription = {
       delete: {
         id: "deleteToken",
         summary: "Revokes a token.",
-        query: timeParameters,
+        query: changeParameters,
         answers: { 200: { description: "It is deleted.", content: json({ type: "object" }) } },
         errors: ["invalid_parameter", "not_found"],
+      },
+    },
+    "/v1/users": {
+      get: {
+        id: "listUsers",
+        summary: "Lists the users of etcd's API in all groups.",
+        query: { ...timeParameters, cursor: { description: "The `cursor` of the page before." } },
+        answers: {
+          200: {
+            description: "A page.",
+            content: json(objectOf({ users: listOf(user), cursor: either(text, nothing) })),
+          },
+        },
+        errors: ["invalid_parameter"],
       },
     },
     "/v1/tokens/{token}/rotate": {
       post: {
         id: "rotateToken",
         summary: "Gives a token another secret. The earlier ones work until the overlap is over.",
-        query: timeParameters,
+        query: changeParameters,
         body: { required: false, content: json(objectOf({ overlap: text }, ["overlap"]), { overlap: "1h" }) },
         answers: { 200: { description: "The token.", content: json(schemaOf("NewToken")) } },
         errors: ["invalid_parameter", "invalid_body", "not_found"],

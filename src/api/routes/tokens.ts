@@ -6,6 +6,7 @@ import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { authorOf, logAccess } from "../../cluster/log.ts";
 import { systemTarget } from "../../cluster/target.ts";
+import { disconnectToken } from "../../cluster/tokens/disconnection.ts";
 import type { StoredSecret, TokenRecord } from "../../cluster/tokens/record.ts";
 import { digestOf, drawId, drawSecret, isTokenId, writeToken } from "../../cluster/tokens/secret.ts";
 import type { TokenDirectory } from "../../cluster/tokens/token-directory.ts";
@@ -20,7 +21,7 @@ import { ttlMsOf } from "../lifetime.ts";
 import { onlyMethods } from "../method.ts";
 import { Parameters, refuseParameters } from "../parameters.ts";
 import { jsonResponse } from "../respond.ts";
-import { changeRights, quotasJson, readRights, tokenJson } from "../token-request.ts";
+import { changeRights, quotasJson, readRights, tokenJson, warningOf } from "../token-request.ts";
 
 const defaultLimit = 100;
 const defaultOverlap = "1h";
@@ -87,10 +88,15 @@ async function create(cluster: ClusterClient, c: ApiContext): Promise<Response> 
   refuseIdempotency(c.req.raw.headers, "after a lost response, list the tokens and delete what you can't use");
   const rights = readRights(await readJsonBody(c.req.raw));
   const [id, secret] = [drawId(), drawSecret()];
-  const record: TokenRecord = { ...rights, createdAtMs: Date.now(), secrets: [await stored(secret)] };
+  const creator = by.by_token === null ? {} : { createdBy: by.by };
+  const record: TokenRecord = { ...rights, ...creator, createdAtMs: Date.now(), secrets: [await stored(secret)] };
   const position = await store.create(id, record);
   logAccess({ event: "token_created", name: record.name, token: id, ...by });
-  return jsonResponse(201, { token: writeToken({ id, secret }), ...tokenJson({ id, record }) }, position);
+  return jsonResponse(
+    201,
+    { token: writeToken({ id, secret }), ...tokenJson({ id, record }), ...warningOf(record) },
+    position,
+  );
 }
 
 async function list(cluster: ClusterClient, c: ApiContext): Promise<Response> {
@@ -115,16 +121,24 @@ async function show(cluster: ClusterClient, c: ApiContext): Promise<Response> {
 }
 
 async function change(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  const { store, by } = administration(cluster, c);
+  const { store, by, disconnect } = administration(cluster, c, ["disconnect"]);
   const body = await readJsonBody(c.req.raw);
-  const { position, ...token } = await store.change(idOf(c), (record) => changeRights(record, body));
+  let groups: readonly string[] = [];
+  const { position, ...token } = await store.change(idOf(c), (record) => {
+    ({ groups } = record);
+    return changeRights(record, body);
+  });
   logAccess({ event: "token_changed", name: token.record.name, token: token.id, ...by });
-  return jsonResponse(200, tokenJson(token), position);
+  return jsonResponse(
+    200,
+    { ...tokenJson(token), ...warningOf(token.record), ...(await disconnect(groups)) },
+    position,
+  );
 }
 
 /** The earlier secrets go on working for the time `overlap`. */
 async function rotate(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  const { store, by } = administration(cluster, c);
+  const { store, by, disconnect } = administration(cluster, c, ["disconnect"]);
   refuseIdempotency(c.req.raw.headers, "after a lost response, rotate again");
   const fields = new Fields(await readOptionalJsonBody(c.req.raw), "", ["overlap"]);
   const overlap = fields.words("overlap") ?? defaultOverlap;
@@ -145,23 +159,36 @@ async function rotate(cluster: ClusterClient, c: ApiContext): Promise<Response> 
   const until = new Date(untilMs).toISOString();
   return jsonResponse(
     200,
-    { token: writeToken({ id: token.id, secret }), ...tokenJson(token), earlier_until: until },
+    {
+      token: writeToken({ id: token.id, secret }),
+      ...tokenJson(token),
+      earlier_until: until,
+      ...(await disconnect(token.record.groups)),
+    },
     position,
   );
 }
 
 async function remove(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  const { store, by } = administration(cluster, c);
+  const { store, by, disconnect } = administration(cluster, c, ["disconnect"]);
   const id = idOf(c);
+  const found = await store.find(id);
+  if (found === undefined) {
+    // An earlier request may have deleted the token and left its connections.
+    await disconnect(["*"]);
+    throw unknownToken();
+  }
   const position = await store.delete(id);
-  logAccess({ event: "token_deleted", name: "", token: id, ...by });
-  return jsonResponse(200, { id, deleted: true }, position);
+  logAccess({ event: "token_deleted", name: found.record.name, token: id, ...by });
+  return jsonResponse(200, { id, deleted: true, ...(await disconnect(found.record.groups)) }, position);
 }
 
 interface Administration {
   readonly store: TokenStore;
   readonly parameters: Parameters;
   readonly by: ReturnType<typeof authorOf>;
+  /** Ends the token's connections to these groups if the request asks for that. Returns the fields for the response. */
+  readonly disconnect: (groups: readonly string[]) => Promise<object>;
 }
 
 /** Throws `forbidden` unless the caller administers the whole deployment. */
@@ -170,7 +197,12 @@ function administration(cluster: ClusterClient, c: ApiContext, known: readonly s
   requireWholeDeployment(access);
   const parameters = new Parameters(c.req.raw.url, ["timeout", ...known]);
   const target = systemTarget(c.env, timeoutMsOf(parameters.text("timeout")), keepAliveOf(c), writesOf(c.req.raw));
-  return { store: new TokenStore(cluster, target), parameters, by: authorOf(access) };
+  const disconnects = known.includes("disconnect") && parameters.firmFlag("disconnect");
+  const disconnect = async (groups: readonly string[]): Promise<object> => {
+    if (!disconnects) return {};
+    return { unreached: await disconnectToken(cluster, target, idOf(c), groups) };
+  };
+  return { store: new TokenStore(cluster, target), parameters, by: authorOf(access), disconnect };
 }
 
 function idOf(c: ApiContext): string {

@@ -22,6 +22,8 @@ export interface TokenRecord {
   readonly expiresAtMs: number | null;
   readonly quotas: Quotas;
   readonly createdAtMs: number;
+  /** The name of the admin that created it. Missing for `API_TOKEN`, and if an earlier release did. */
+  readonly createdBy?: string;
   /** The newest first. */
   readonly secrets: readonly StoredSecret[];
 }

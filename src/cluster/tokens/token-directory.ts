@@ -30,8 +30,8 @@ export class TokenDirectory {
    */
   async judge({ id, secret }: ReadToken, place: Place): Promise<Access> {
     const digest = await digestOf(secret);
-    const renew = async (): Promise<Access> => {
-      const token = await this.records.get(id, place);
+    const renew = async (maxAgeMs?: number): Promise<Access> => {
+      const token = await this.records.get(id, place, maxAgeMs);
       if (token === undefined) throw wrongToken();
       const { record, access } = token;
       const nowMs = Date.now();

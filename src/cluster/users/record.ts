@@ -15,6 +15,8 @@ export interface User {
   readonly roles: readonly string[];
   /** Null for a user that can't authenticate. */
   readonly password: StoredPassword | null;
+  /** The name of the admin that added it. Missing if an earlier release did. */
+  readonly createdBy?: string;
 }
 
 export interface Permission {

@@ -16,6 +16,13 @@ interface Found {
   readonly revision: number;
 }
 
+interface UsersPage {
+  readonly groups: readonly (GroupUsers & { readonly group: string })[];
+  readonly next: Uint8Array | null;
+}
+
+const pageGroups = 100;
+
 /** All methods throw an `ApiError` if the deployment's own group does not respond. */
 export class UserStore {
   private readonly store: StoreClient;
@@ -35,6 +42,19 @@ export class UserStore {
     const users = decodeUsers(item.value ?? new Uint8Array(0));
     if (users === undefined) throw notUnderstood({ position });
     return { users, revision: item.modRevision };
+  }
+
+  /** The users of some groups, in the order of the groups. `next` is the `after` of the next page, or null. */
+  async list(after: Uint8Array | null): Promise<UsersPage> {
+    const prefix = usersKey("");
+    const all = { start: null, end: null, reverse: false, keysOnly: false, delimiter: new Uint8Array(0) } as const;
+    const query = { kind: "list", prefix, after, limit: pageGroups, revision: 0, ...all } as const;
+    const { items, next } = await this.store.query("list", query);
+    const groups = items.flatMap(({ key, value }) => {
+      const users = value === null ? undefined : decodeUsers(value);
+      return users === undefined ? [] : [{ ...users, group: new TextDecoder().decode(key.subarray(prefix.length)) }];
+    });
+    return { groups, next };
   }
 
   /** Does nothing if `edit` returns what it was given. */

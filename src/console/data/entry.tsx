@@ -14,7 +14,7 @@ import { History } from "./history.tsx";
 import { Facts, Value } from "./item.tsx";
 import { shownName } from "./names.ts";
 import { copyItems, deleteItem, hasPath, type Item, readItem, saveItem } from "./store.ts";
-import { textIn } from "./values.ts";
+import { blobOf, textIn } from "./values.ts";
 
 interface Options {
   readonly session: Session;
@@ -173,7 +173,7 @@ function ReplaceDialog({ session, item, done, close }: ReplaceOptions): VNode | 
 
 /** A link to the API can't send the token. */
 function download({ name, value, contentType }: Item): void {
-  const address = URL.createObjectURL(new Blob([new Uint8Array(value ?? [])], { type: contentType }));
+  const address = URL.createObjectURL(blobOf(value ?? new Uint8Array(0), contentType));
   const link = document.createElement("a");
   link.href = address;
   link.download =

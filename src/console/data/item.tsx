@@ -4,7 +4,7 @@ import type { VNode } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { formatBytes, formatTime, plural } from "../format.ts";
 import type { Item } from "./store.ts";
-import { hexDump, indentJson, kindOf, textIn } from "./values.ts";
+import { blobOf, hexDump, indentJson, kindOf, textIn } from "./values.ts";
 
 export function Value({ item }: { readonly item: Item }): VNode | null {
   const value = item.value ?? new Uint8Array(0);
@@ -29,7 +29,7 @@ export function Value({ item }: { readonly item: Item }): VNode | null {
 
 function Picture({ value, type }: { readonly value: Uint8Array; readonly type: string }): VNode | null {
   const [isBroken, setBroken] = useState(false);
-  const address = useMemo(() => URL.createObjectURL(new Blob([new Uint8Array(value)], { type })), [value, type]);
+  const address = useMemo(() => URL.createObjectURL(blobOf(value, type)), [value, type]);
   useEffect(() => () => URL.revokeObjectURL(address), [address]);
   if (isBroken) return <p class="empty">The type is {type}, but no browser could show this value as a picture.</p>;
   return <img class="picture" src={address} alt="The value as a picture" onError={() => setBroken(true)} />;

@@ -19,9 +19,22 @@ export function textIn(value: Uint8Array): string | undefined {
   }
 }
 
+function imageTypeOf(contentType: string): string | undefined {
+  const type = contentType.split(";", 1)[0]?.trim().toLowerCase() ?? "";
+  return imageTypes.has(type) ? type : undefined;
+}
+
+/**
+ * Stored bytes as a picture or a download. A `Blob` must never have the stored type itself: a browser takes the last type of
+ * `image/png;,image/svg+xml`, and runs the scripts of a `Blob` in this page's origin.
+ */
+export function blobOf(value: Uint8Array, contentType: string): Blob {
+  return new Blob([new Uint8Array(value)], { type: imageTypeOf(contentType) ?? "application/octet-stream" });
+}
+
 export function kindOf({ value, contentType }: Pick<Entry, "value" | "contentType">): ValueKind {
   if (value === null) return "bytes";
-  if (imageTypes.has(contentType.split(";", 1)[0]?.trim().toLowerCase() ?? "")) return "image";
+  if (imageTypeOf(contentType) !== undefined) return "image";
   const text = textIn(value);
   if (text === undefined) return "bytes";
   return isJson(text) ? "json" : "text";

@@ -61,7 +61,8 @@ export async function addUser(
   const stored = options?.no_password === true ? null : await hashPassword(requirePassword(password));
   return await changeUsers(call, "user/add", name, (before) => {
     if (before.users.some((user) => user.name === name)) throw failed("user name already exists");
-    return { ...before, users: byName([...before.users, { name, roles: [], password: stored }]) };
+    const added = { name, roles: [], password: stored, createdBy: authorOf(call.target.access).by };
+    return { ...before, users: byName([...before.users, added]) };
   });
 }
 

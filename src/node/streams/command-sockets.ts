@@ -2,7 +2,7 @@
 
 import { decodeBase64Url } from "../../bytes/base64.ts";
 import { internalHeader } from "../../protocol/calls.ts";
-import { limitedMark, type MessageReader, type StreamEnd, streamEnds } from "../../protocol/stream.ts";
+import { callerHeader, limitedMark, type MessageReader, type StreamEnd, streamEnds } from "../../protocol/stream.ts";
 import { badRequest, headersOf, refuse } from "../answers.ts";
 import type { Freshness } from "../call-headers.ts";
 import type { Node } from "../node.ts";
@@ -16,6 +16,11 @@ const maxStreams = 10_000;
 
 /** Distinguishes these sockets from those of subscribers. */
 export const commandTag = "commands";
+
+/** The tags of a caller's sockets. The platform keeps them while the node is out of memory. */
+export function callerTags(caller: string | null): string[] {
+  return caller === null ? [] : [`caller ${caller}`];
+}
 
 const decoder = new TextDecoder();
 
@@ -55,7 +60,7 @@ export class CommandSockets {
     const own = reader.name ?? name;
     if (own !== "") for (const stream of this.streams.values()) if (stream.name === own) stream.finish("replaced");
     const { 0: client, 1: server } = new WebSocketPair();
-    this.host.ctx.acceptWebSocket(server, [commandTag]);
+    this.host.ctx.acceptWebSocket(server, [commandTag, ...callerTags(request.headers.get(callerHeader))]);
     this.host.subscribers.answerPings();
     this.serve(server, { name, term: driver.raft.term, answered: 0 }, reader).keep();
     this.follow(node);
@@ -83,6 +88,12 @@ export class CommandSockets {
   /** Called when a client has closed its end, which must be answered, or the connection has failed. */
   closed(socket: WebSocket): void {
     this.streams.get(socket)?.leave();
+  }
+
+  /** Lets the streams of a caller take no more commands. Each closes when its open commands are answered. */
+  disconnect(caller: string): void {
+    for (const socket of this.host.ctx.getWebSockets(callerTags(caller)[0]))
+      this.streams.get(socket)?.finish("expired");
   }
 
   private refusal({ driver }: Node): Refused | null {

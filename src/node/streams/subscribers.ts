@@ -2,7 +2,7 @@
 
 import { decodeBase64Url } from "../../bytes/base64.ts";
 import { internalHeader } from "../../protocol/calls.ts";
-import { endsAtHeader } from "../../protocol/stream.ts";
+import { callerHeader, endsAtHeader } from "../../protocol/stream.ts";
 import { answer, badRequest, headersOf, refuse } from "../answers.ts";
 import type { Freshness } from "../call-headers.ts";
 import type { Node } from "../node.ts";
@@ -16,7 +16,7 @@ import {
   type SocketHost,
   SocketOutlet,
 } from "./socket-outlet.ts";
-import { commandTag } from "./command-sockets.ts";
+import { callerTags, commandTag } from "./command-sockets.ts";
 import { SocketRoom } from "./socket-room.ts";
 import { OpeningSocket } from "./opening-socket.ts";
 import { Pacer, type PacerClock } from "./pacer.ts";
@@ -46,7 +46,8 @@ export class Subscribers {
   private readonly ctx: DurableObjectState;
   private readonly running: () => Node | null;
   private readonly sockets = new Map<WebSocket, { readonly outlet: SocketOutlet; readonly leave: () => void }>();
-  private readonly streams = new Set<StreamOutlet>();
+  /** Each with its `callerHeader`. */
+  private readonly streams = new Map<StreamOutlet, string | null>();
   private tickIsScheduled = false;
   private readonly pacer = new Pacer(clock);
   private readonly socketRoom = new SocketRoom(clock, this.pacer);
@@ -70,8 +71,8 @@ export class Subscribers {
     }
     const refused = (await node.requests.catchUpWith(freshness)) ?? node.requests.mayServe();
     if (refused !== null) return refuseWith(refused, node);
-    if (!isSocket) return this.openStream(asked, node, request.signal);
-    return this.openSocket(asked, node, request.headers.get(endsAtHeader));
+    if (!isSocket) return this.openStream(asked, node, request);
+    return this.openSocket(asked, node, request.headers);
   }
 
   /** Continues the WebSockets of the previous instance with a new node. */
@@ -101,6 +102,15 @@ export class Subscribers {
     this.gone(socket);
   }
 
+  /** Ends the streams and WebSockets of a caller as if this node had failed, so that the caller opens new ones. */
+  disconnect(caller: string): void {
+    for (const [outlet, own] of this.streams) if (own === caller) outlet.breakOff();
+    for (const socket of this.ctx.getWebSockets(callerTags(caller)[0])) {
+      this.sockets.get(socket)?.outlet.breakOff();
+      this.gone(socket);
+    }
+  }
+
   /** The platform answers the pings of all WebSockets from now on. */
   answerPings(): void {
     this.ctx.setWebSocketAutoResponse(new WebSocketRequestResponsePair(ping, pong));
@@ -112,7 +122,7 @@ export class Subscribers {
     return new SocketOutlet(to, lastPing, { credit: this.credit, room: this.socketRoom, ...host });
   }
 
-  private openStream(request: Uint8Array, node: Node, signal: AbortSignal): Response {
+  private openStream(request: Uint8Array, node: Node, { signal, headers }: Request): Response {
     // The writes of this kind of stream wait for the output gate. Those of a `ReadableStream` created here do not
     // (workerd 1.20261023).
     const { readable, writable } = new IdentityTransformStream();
@@ -127,7 +137,7 @@ export class Subscribers {
     } catch (error) {
       return refuseWith(failedRead(error), node);
     }
-    this.streams.add(outlet);
+    this.streams.set(outlet, headers.get(callerHeader));
     signal.addEventListener("abort", gone);
     // The client may have disconnected while the node was catching up. No later event reports that.
     if (signal.aborted) gone();
@@ -135,8 +145,9 @@ export class Subscribers {
     return answer(readable, node.answeredBy());
   }
 
-  /** @param endsAt the value of `endsAtHeader`, which the platform keeps as the tag of the socket */
-  private openSocket(request: Uint8Array, node: Node, endsAt: string | null): Response {
+  /** The platform keeps the value of `endsAtHeader` as the first tag of the socket. */
+  private openSocket(request: Uint8Array, node: Node, headers: Headers): Response {
+    const endsAt = headers.get(endsAtHeader);
     const { 0: client, 1: server } = new WebSocketPair();
     const opening = new OpeningSocket(server);
     try {
@@ -145,7 +156,7 @@ export class Subscribers {
       return refuseWith(failedRead(error), node);
     }
     opening.open(() => {
-      this.ctx.acceptWebSocket(server, endsAt === null ? [] : [endsAt]);
+      this.ctx.acceptWebSocket(server, endsAt === null ? [] : [endsAt, ...callerTags(headers.get(callerHeader))]);
       this.answerPings();
     });
     return new Response(null, { status: 101, webSocket: client, headers: headersOf(node.answeredBy()) });

@@ -1,0 +1,57 @@
+/** Ends the open connections of a token at the nodes that serve them. */
+
+import { internalPath } from "../../protocol/calls.ts";
+import { hasGroup, openingAgeMs } from "../access.ts";
+import type { ClusterClient } from "../cluster-client.ts";
+import { type GroupPage, GroupDirectory } from "../groups/directory.ts";
+import { pause } from "../pause.ts";
+import type { Target } from "../target.ts";
+
+/** For a connection that was judged just before the change, and is still on its way to a node. */
+const travelMs = 250;
+const maxNodeMs = 2000;
+const pageGroups = 1000;
+/** How many groups are called at the same time. */
+const parallelGroups = 16;
+
+/**
+ * Call it after the token's record has changed. Its clients then open new connections, which are judged by the new record.
+ * Returns the nodes that did not confirm as `group/node`, and the groups for which the target's time was too short.
+ *
+ * @param groups the names and patterns of the groups that the token could use
+ */
+export async function disconnectToken(
+  cluster: ClusterClient,
+  { env, members, timeoutMs, keepAlive }: Target,
+  id: string,
+  groups: readonly string[],
+): Promise<readonly string[]> {
+  // Until then an isolate may open a connection by the former record.
+  await pause(openingAgeMs + travelMs);
+  const deadlineMs = Date.now() + timeoutMs;
+  const directory = new GroupDirectory(cluster, { env, timeoutMs, keepAlive });
+  const waiting: string[] = [];
+  let after: string | null = null;
+  do {
+    // A call to any other group would create it.
+    const page: GroupPage = await directory.page("present", after, pageGroups);
+    waiting.push(...page.groups.filter((group) => hasGroup({ groups }, group)));
+    after = page.next;
+  } while (after !== null);
+  const unreached: string[] = [];
+  while (waiting.length > 0 && Date.now() < deadlineMs) {
+    const targets = waiting.splice(0, parallelGroups).map((group) => ({ env, members, group, timeoutMs: maxNodeMs }));
+    unreached.push(...(await Promise.all(targets.map((target) => disconnectInGroup(cluster, target, id)))).flat());
+  }
+  return [...unreached, ...waiting];
+}
+
+async function disconnectInGroup(cluster: ClusterClient, target: Target, id: string): Promise<readonly string[]> {
+  const ask = async (node: string): Promise<readonly string[]> => {
+    const { kind } = await cluster.askNode(target, node, internalPath.disconnect, id);
+    return kind === "answer" ? [] : [`${target.group}/${node}`];
+  };
+  // The statuses name the present members.
+  const nodes = await cluster.callAll(target, internalPath.status, maxNodeMs);
+  return (await Promise.all(nodes.map(({ member }) => ask(member.id)))).flat();
+}
