@@ -99,3 +99,7 @@ describe("the limit of the history", () => {
     expect(() => readHistoryLimit({ RAFT_HISTORY: given })).toThrow(message);
   });
 });
+
+test("an unknown field of a timing is refused by name", () => {
+  expect(() => read({ leaseRead: true })).toThrow("RAFT_TIMINGS.test.leaseRead is unknown");
+});

@@ -182,8 +182,82 @@ test.each([
   { rules: [{ role: "root" }] },
   { rules: [{ role: "reader", prefixes: [""] }] },
   { secret: "x" },
+  { rules: [{ role: "admin", expires_at: "2090-01-01T00:00:00Z" }] },
+  { rules: [{ claim: "groups", value: ["ops"], role: "admin" }] },
 ])("the settings %j let nobody in", async (settings) => {
   const token = await provider.sign({ groups: ["ops"] });
   const response = await clientWith(settings).get("/v1/kv", bearer(token));
   expect(await failure(response)).toMatchObject({ status: 503, code: "misconfigured" });
+});
+
+const logged = (): unknown[] => vi.mocked(console.log).mock.calls.map(([line]) => JSON.parse(String(line)) as unknown);
+
+test.each<[string, unknown, JWTPayload, boolean]>([
+  ["realm_access.roles", "kv", { realm_access: { roles: ["kv"] } }, true],
+  ["resource_access.my.app.roles", "kv", { resource_access: { "my.app": { roles: ["kv"] } } }, true],
+  ["https://example.com/roles", "kv", { "https://example.com/roles": ["kv"] }, true],
+  ["a.b", "kv", { "a.b": "other", a: { b: "kv" } }, false],
+  ["constructor.name", "Object", {}, false],
+  ["scope", "kv:write", { scope: "openid kv:write" }, true],
+  ["scp", "kv:write", { scp: "kv:write openid" }, true],
+  ["scope", "kv", { scope: "kv:write" }, false],
+  ["name", "ops", { name: "not ops" }, false],
+  ["email", "kim@example.com", { email: "Kim@Example.com", email_verified: true }, true],
+  ["email", "kim@example.com", { email: "\u212Aim@example.com" }, false],
+  ["email", "kim@example.com", { email: "kim@example.com", email_verified: false }, false],
+  ["email", "kim@example.com", { email: "kim@example.com", email_verified: "false" }, false],
+  ["phone_number", "+1", { phone_number: "+1", phone_number_verified: false }, false],
+])("a rule for %s = %s and the claims %j: %s", async (claim, value, claims, isMatch) => {
+  const response = await clientWith({ rules: [{ claim, value, role: "admin" }] }).get(
+    "/v1/token",
+    bearer(await provider.sign(claims)),
+  );
+  expect(response.status).toBe(isMatch ? 200 : 403);
+  if (!isMatch) expect(logged().at(-1)).toMatchObject({ reason: expect.stringContaining(claim) as string });
+});
+
+test("an unverified address is not the name of an author, and the log says why its rule was skipped", async () => {
+  client = clientWith({ rules: [...rules, { role: "reader" }] });
+  const token = await provider.sign({ email: "ann@example.com", email_verified: false });
+  expect(await (await client.get("/v1/token", bearer(token))).json()).toMatchObject({ name: "1", role: "reader" });
+  expect(logged().at(-1)).toMatchObject({ event: "claim_ignored", claim: "email" });
+});
+
+test.each<[string, JWTPayload, string?]>([
+  ["iss", { iss: `${issuer}/` }],
+  ["aud", { aud: ["other"] }],
+  ["aud", { aud: [], client_id: audience }],
+  ["nbf", { nbf: 4_000_000_000 }],
+  ["exp", {}, "-1m"],
+])("the response and the log name the claim %s of %j", async (claim, claims, expires) => {
+  const response = await client.get("/v1/kv", bearer(await provider.sign(claims, "1", expires)));
+  expect([response.status, await response.text()]).toEqual([401, expect.stringContaining(`claim ${claim}`)]);
+  expect(logged().at(-1)).toMatchObject({ event: "unauthorized", claim });
+});
+
+test("another claim can hold the audience", async () => {
+  client = clientWith({ audienceClaim: "client_id" });
+  const status = async (claims: JWTPayload): Promise<number> =>
+    (await client.get("/v1/kv", bearer(await provider.sign({ groups: ["ops"], ...claims })))).status;
+  expect([await status({ aud: [], client_id: audience }), await status({})]).toEqual([200, 401]);
+});
+
+test.each([
+  [{}, 200],
+  [{ origin: "http://localhost" }, 200],
+  [{ "sec-fetch-site": "none" }, 200],
+  [{ origin: "http://localhost:81" }, 403],
+  [{ origin: "null" }, 403],
+  [{ origin: "https://other.example", "sec-fetch-site": "cross-site" }, 403],
+  [{ "sec-fetch-site": "same-site" }, 403],
+])("with %j the sign-in of Cloudflare Access gets %i, and a token that the page sends 200", async (page, status) => {
+  const token = await provider.sign({ groups: ["ops"] });
+  for (const [path, body] of [
+    ["/v1/get", '{"keys":["a"]}'],
+    ["/v3/kv/put", '{"key":"YQ=="}'],
+  ] as const) {
+    const send = async (credential: object): Promise<number> =>
+      (await client.send("POST", path, { body, headers: { ...page, ...credential } })).status;
+    expect([await send({ "cf-access-jwt-assertion": token }), await send(bearer(token))]).toEqual([status, 200]);
+  }
 });

@@ -49,13 +49,18 @@ afterEach(() => {
 
 test("a token is created, shown, changed, rotated and deleted", async () => {
   const deployment = new Deployment();
-  const made = await deployment.create({ prefixes: ["a/"], quotas: { keys: 5 }, expires_at: "2090-01-01T00:00:00Z" });
+  const made = await deployment.create({
+    groups: ["default"],
+    prefixes: ["a/"],
+    quotas: { keys: 5 },
+    expires_at: "2090-01-01T00:00:00Z",
+  });
   const { token, id, ...rights } = made;
   expect(token).toMatch(new RegExp(`^dr_${id}_[0-9a-f]{40}$`));
   expect(rights).toEqual({
     name: "ann",
     role: "writer",
-    groups: ["*"],
+    groups: ["default"],
     prefixes: ["a/"],
     expires_at: "2090-01-01T00:00:00.000Z",
     quotas: { keys: 5, bytes: null, requests_per_second: null },

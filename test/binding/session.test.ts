@@ -52,3 +52,18 @@ test.each([{ role: "root" }, { prefixes: [] }, { prefixes: [""] }, { author: "" 
     expect(await call(props, read)).toMatch(/^invalid_parameter: The props of the binding are invalid/);
   },
 );
+
+test.each([
+  [{ role: "writer", prefix: "shop/" }, "prefix is unknown"],
+  [{ roles: "reader" }, "roles is unknown"],
+  [{ quotas: { keys: 1 } }, "quotas is unknown"],
+  [{ prefixes: "shop/" }, "prefixes must be"],
+  [{ prefixes: [null] }, "prefixes must be"],
+  [{ role: null }, "role must be"],
+  [{ author: 7 }, "author must"],
+  [{ group: ["a"] }, "group must be"],
+  ['{"role":"reader"}', "must be a table"],
+  [{ group: "_system" }, "invalid_group"],
+])("%j is refused by name", async (props, mistake) => {
+  expect(await call(props, read)).toContain(mistake);
+});

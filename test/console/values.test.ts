@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { bytesOfName, foldersOf, nameOf, shownName } from "../../src/console/data/names.ts";
-import { diffLines, hexDump, indentJson, kindOf, withLineEnds } from "../../src/console/data/values.ts";
+import { blobOf, diffLines, hexDump, indentJson, kindOf, withLineEnds } from "../../src/console/data/values.ts";
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
@@ -63,4 +63,14 @@ describe("a value", () => {
 test("a difference keeps common lines", () => {
   const lines = diffLines("a\nb\nc", "a\nx\nc\nd").map(({ sign, text }) => sign + text);
   expect(lines).toEqual([" a", "-b", "+x", " c", "+d"]);
+});
+
+test.each([
+  ["IMAGE/PNG; a=b", "image/png"],
+  ["image/png;,image/svg+xml", "image/png"],
+  ["image/png,text/html", "application/octet-stream"],
+  ["image/svg+xml", "application/octet-stream"],
+  ["text/html", "application/octet-stream"],
+])("a value of the type %s reaches the browser as %s", (stored, given) => {
+  expect(blobOf(bytes("<svg/>"), stored).type).toBe(given);
 });

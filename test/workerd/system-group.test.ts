@@ -9,8 +9,13 @@ import { StoreClient } from "../../src/cluster/store.ts";
 import { systemTarget } from "../../src/cluster/target.ts";
 import type { Env } from "../../src/env.ts";
 import { oneKey, putOperation, rangeOperation, single } from "../../src/kv/operations.ts";
+import { recoveryConfirmation } from "../../src/protocol/membership.ts";
+import { faults } from "./faults.ts";
 
-afterEach(() => reset());
+afterEach(async () => {
+  faults.clear();
+  await reset();
+});
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
@@ -22,4 +27,27 @@ test("the deployment's own group stores data, which a caller without limits can 
   const request = new Request("http://localhost/v1/groups/_system/kv/a");
   const answer = await createApp().fetch(request, { ...(env as unknown as Env), RAFT_OPEN: "loopback" });
   expect([answer.status, await answer.text()]).toEqual([200, "1"]);
+});
+
+test("after the loss of its majority it is recovered like any group, and tokens work again", async () => {
+  const call = async (line: string, body?: object, token = "first-admin"): Promise<Response> => {
+    const [method = "", path = ""] = line.split(" ");
+    const init = { method, headers: { authorization: `Bearer ${token}` }, ...(body && { body: JSON.stringify(body) }) };
+    const request = new Request(`http://localhost${path}`, init);
+    return await createApp().fetch(request, { ...(env as unknown as Env), API_TOKEN: "first-admin" });
+  };
+  const { token } = await (await call("POST /v1/tokens", { name: "app", role: "writer" })).json<{ token: string }>();
+  const { leader } = await (await call("GET /v1/groups/_system/readyz")).json<{ leader: string }>();
+  expect((await call("GET /readyz")).status).toBe(200);
+  const lost = ["n1", "n2", "n3"].filter((id) => id !== leader).map((id) => `_system/${id}`);
+  for (const object of lost) {
+    faults.cut(`_system/${leader}`, object);
+    faults.silent.add(object);
+  }
+  const unready = await call("GET /readyz?timeout=1500ms");
+  expect([unready.status, await unready.text()]).toEqual([503, expect.stringContaining("_system")]);
+  const recovery = { node: leader, confirm: recoveryConfirmation };
+  expect((await call("POST /v1/groups/_system/cluster/recover?timeout=2s", recovery)).status).toBe(200);
+  expect((await call("PUT /v1/kv/a", {}, token)).status).toBe(201);
+  expect((await call("GET /readyz")).status).toBe(200);
 });

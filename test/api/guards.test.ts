@@ -1,0 +1,198 @@
+/** Tests the guards around groups: their creation, their tokens, the system group, and the log of administration. */
+
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { ClusterClient } from "../../src/cluster/cluster-client.ts";
+import { StoreClient } from "../../src/cluster/store.ts";
+import { systemTarget } from "../../src/cluster/target.ts";
+import { type Env, systemGroup } from "../../src/env.ts";
+import { putOperation, single } from "../../src/kv/operations.ts";
+import { FakeNamespace } from "../cluster/fake-namespace.ts";
+import { faults } from "../cluster/faults.ts";
+import { TestClient } from "./client.ts";
+
+interface Reply {
+  readonly status: number;
+  /** The body, or its `error`. */
+  readonly body: Record<string, unknown>;
+}
+
+class Deployment {
+  readonly nodes = new FakeNamespace();
+  readonly client: TestClient;
+
+  constructor(env: Partial<Env> = {}) {
+    this.client = new TestClient(this.nodes, { API_TOKEN: "first-admin", RAFT_OPEN: "", ...env });
+  }
+
+  async call(line: string, body?: object, token = "first-admin"): Promise<Reply> {
+    const [method = "", path = ""] = line.split(" ");
+    const init = { headers: { authorization: `Bearer ${token}` }, ...(body && { body: JSON.stringify(body) }) };
+    const response = await this.client.send(method, path, init);
+    const answer = await response.json<{ error?: Reply["body"] }>();
+    return { status: response.status, body: answer.error ?? answer };
+  }
+
+  async token(rights: object): Promise<string> {
+    return String((await this.call("POST /v1/tokens", { name: "ann", role: "writer", ...rights })).body["token"]);
+  }
+
+  /** Writes to the system group, as an earlier release may have. */
+  async store(key: string, value: object): Promise<void> {
+    const encoder = new TextEncoder();
+    const put = putOperation({ key: encoder.encode(key), value: encoder.encode(JSON.stringify(value)) });
+    await new StoreClient(new ClusterClient(), systemTarget(this.nodes.env())).txn(single(put));
+  }
+
+  hasCalled(group: string): boolean {
+    return this.nodes.calls.some((call) => call.group === group);
+  }
+}
+
+let log = vi.spyOn(console, "log");
+beforeEach(() => (log = vi.spyOn(console, "log").mockReturnValue()));
+afterEach(() => log.mockRestore());
+
+const logged = (event: string): unknown[] =>
+  log.mock.calls.map(([line]) => JSON.parse(String(line)) as { event: string }).filter((line) => line.event === event);
+
+test("a token of another group is no password for this one", async () => {
+  const deployment = new Deployment();
+  const password = await deployment.token({ groups: ["mine"] });
+  const status = async (group: string, token = password): Promise<number> =>
+    (await deployment.call(`POST /v1/groups/${group}/v3/auth/authenticate`, { name: "x", password: token }, "")).status;
+  expect([await status("mine"), await status("other"), deployment.hasCalled("other")]).toEqual([200, 403, false]);
+  expect(await status(systemGroup, await deployment.token({ role: "admin" }))).toBe(403);
+});
+
+test("invalid names that an earlier release has registered are not listed", async () => {
+  const deployment = new Deployment();
+  await deployment.store("groups/present/not%20a%20name", {});
+  expect((await deployment.call("GET /v1/groups")).body["groups"]).toEqual([{ group: "default" }]);
+});
+
+test("without creation by use, only PUT creates a group", async () => {
+  const deployment = new Deployment({ RAFT_ACCESS: { createGroupsByUse: false } });
+  const uses = [
+    "GET kv/a",
+    "GET kv/a?node=n9",
+    "PUT kv/a",
+    "GET cluster",
+    "GET metrics",
+    "GET watch?key=a",
+    "GET export",
+  ];
+  for (const line of [
+    ...uses.map((use) => use.replace(" ", " /v1/groups/typo/")),
+    "DELETE /v1/groups/typo?confirm=typo",
+  ]) {
+    expect([line, (await deployment.call(line)).body["code"]]).toEqual([line, "group_not_found"]);
+  }
+  expect((await deployment.call("POST /v1/groups/typo/v3/kv/put", { key: "YQ==" })).status).toBe(404);
+  expect(deployment.hasCalled("typo")).toBe(false);
+  expect((await deployment.call("PUT /v1/kv/a")).status).toBe(201);
+  expect((await deployment.call("PUT /v1/groups/typo", {})).status).toBe(200);
+  expect((await deployment.call("PUT /v1/groups/typo/kv/a")).status).toBe(201);
+});
+
+test("the deletion of a group that was never used says so", async () => {
+  const deployment = new Deployment();
+  await deployment.call("PUT /v1/groups/prod/kv/a");
+  expect((await deployment.call("DELETE /v1/groups/prodd?confirm=prodd")).body["warning"]).toMatch(/spelling/);
+  expect((await deployment.call("DELETE /v1/groups/prod?confirm=prod")).body).not.toHaveProperty("warning");
+});
+
+test.each([
+  [{ RAFT_ACCESS: { createGroupByUse: false } }, "RAFT_ACCESS.createGroupByUse is unknown"],
+  [{ RAFT_ACCESS: { createGroupsByUse: "false" } }, "createGroupsByUse must be"],
+  [{ RAFT_ACCESS: { origins: ["*"] } }, "origins must be"],
+  [{ RAFT_ACESS: { createGroupsByUse: false } }, "vars.RAFT_ACESS is unknown"],
+  [{ RAFT_MEMBERS: [{ id: "n1", location_hint: "weur" }] }, "RAFT_MEMBERS[0].location_hint is unknown"],
+])("the settings %j are refused by name", async (env, mistake) => {
+  const { body } = await new Deployment(env).call("GET /v1/kv/a");
+  expect([body["code"], body["message"]]).toEqual(["misconfigured", expect.stringContaining(mistake)]);
+});
+
+test("a group that an earlier release has deleted leaves its tokens before it is created again", async () => {
+  const deployment = new Deployment();
+  const former = await deployment.token({ role: "admin", groups: ["acme", "other"] });
+  await deployment.store("groups/deleted/acme", { epoch: 0 });
+  const next = await deployment.token({ groups: ["acme"] });
+  expect((await deployment.call("PUT /v1/groups/acme?recreate=true", {}, former)).status).toBe(410);
+  expect((await deployment.call("PUT /v1/groups/acme?recreate=true", {})).status).toBe(200);
+  expect((await deployment.call("PUT /v1/groups/acme/kv/a", {}, next)).status).toBe(201);
+  expect((await deployment.call("GET /v1/groups/acme/kv/a", undefined, former)).body["code"]).toBe("group_deleted");
+  expect((await deployment.call("GET /v1/token", undefined, former)).body["groups"]).toEqual(["other"]);
+});
+
+describe("the system group", () => {
+  test("is open to API_TOKEN alone, and can't be deleted", async () => {
+    const deployment = new Deployment();
+    const admin = await deployment.token({ role: "admin" });
+    for (const rest of ["", "/cluster", "/cluster/members", "/readyz", "/kv"]) {
+      const line = `GET /v1/groups/${systemGroup}${rest}`;
+      const statuses = [(await deployment.call(line)).status, (await deployment.call(line, undefined, admin)).status];
+      expect([rest, statuses]).toEqual([rest, [200, 403]]);
+    }
+    expect((await deployment.call(`DELETE /v1/groups/${systemGroup}?confirm=${systemGroup}`)).status).toBe(400);
+    expect((await deployment.call("GET /v1/groups")).body["groups"]).toEqual([{ group: "default" }]);
+  });
+
+  test("shows in /readyz and the metrics, which do not wake it", async () => {
+    const deployment = new Deployment();
+    const system = deployment.nodes.group(systemGroup);
+    system.members = system.ids.map((id) => ({ id, role: "voter", promoting: false }));
+    const metrics = async (): Promise<string[]> => {
+      const response = await deployment.client.get("/metrics", { authorization: "Bearer first-admin" });
+      return (await response.text()).split("\n").filter((line) => /^durable_raft_system_(?:ready|.*n3)/.test(line));
+    };
+    system.faults.set("n3", faults.throwing);
+    expect((await deployment.call("GET /readyz")).status).toBe(200);
+    expect(await metrics()).toEqual(['durable_raft_system_node_up{node="n3"} 0', "durable_raft_system_ready 1"]);
+    expect(deployment.nodes.requests.filter(({ group }) => group === systemGroup)).toEqual([]);
+    system.faults.set("n2", faults.throwing);
+    system.elect(null);
+    const { status, body } = await deployment.call("GET /readyz?timeout=200ms");
+    expect([status, body["message"]]).toEqual([503, expect.stringContaining(systemGroup)]);
+    expect(await metrics()).toContain("durable_raft_system_ready 0");
+    expect((await deployment.call("GET /v1/groups/default/readyz")).status).toBe(200);
+  });
+});
+
+test("an act of administration is logged with its author, and without keys", async () => {
+  const deployment = new Deployment();
+  const token = await deployment.token({ role: "admin" });
+  await deployment.call("PUT /v1/kv/a", {}, token);
+  await deployment.call("POST /v1/import?prefix=secret", { key: "a", value: "1" }, token);
+  await deployment.call("POST /v3/kv/compaction", { revision: 2 }, token);
+  await deployment.call("PUT /v1/groups/eu", { keep_revisions: 500 });
+  const by = { by: "ann", by_token: token.slice(3, 19), group: "default", status: 200 };
+  expect(logged("administered")).toEqual([
+    { event: "administered", action: "POST /v1/import", ...by },
+    { event: "administered", action: "POST /v3/kv/compaction", ...by },
+    { event: "administered", action: "PUT /v1/groups/eu", group: "eu", status: 200, by: "API_TOKEN", by_token: null },
+  ]);
+});
+
+test("the tokens and users that an admin has made can be found", async () => {
+  const deployment = new Deployment();
+  const token = await deployment.token({ role: "admin" });
+  await deployment.call("POST /v1/groups/eu/v3/auth/user/add", { name: "root", options: { no_password: true } }, token);
+  expect((await deployment.call("POST /v1/tokens", { name: "b", role: "reader" }, token)).body["created_by"]).toBe(
+    "ann",
+  );
+  expect((await deployment.call("GET /v1/users")).body).toEqual({
+    users: [{ group: "eu", name: "root", roles: [], enabled: false, created_by: "ann" }],
+    cursor: null,
+  });
+});
+
+test("rights that are seldom meant get a warning, and prefixes can be removed", async () => {
+  const deployment = new Deployment();
+  const make = async (rights: object): Promise<Reply["body"]> =>
+    (await deployment.call("POST /v1/tokens", { name: "a", role: "writer", ...rights })).body;
+  expect((await make({ quotas: { keys: 1 } }))["warning"]).toMatch(/each group/);
+  expect(await make({ quotas: { keys: 1 }, groups: ["default"] })).not.toHaveProperty("warning");
+  const { id, warning } = await make({ prefixes: ["shop/*"] });
+  expect(warning).toMatch(/not a pattern/);
+  expect((await deployment.call(`PATCH /v1/tokens/${String(id)}`, { prefixes: "all" })).body["prefixes"]).toEqual([]);
+});
