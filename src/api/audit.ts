@@ -4,7 +4,7 @@ import type { Access } from "../cluster/access.ts";
 import { authorOf, logAccess } from "../cluster/log.ts";
 
 /** The resources whose changes are everyday work, or have log lines of their own. A change of any other is logged. */
-const unlogged = /^(?:kv|get|txn|batch|copy|move|leases|locks|elections|tokens)(?:\/|$)|^sessions$/;
+const unlogged = /^(?:kv|get|txn|batch|leases|locks|elections|tokens)(?:\/|$)|^sessions$/;
 /** Parameters that never hold a key. */
 const loggedParameters = ["into", "revision", "time", "force", "recreate", "dry_run"];
 

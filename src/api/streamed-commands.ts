@@ -4,9 +4,10 @@ import type { Access } from "../cluster/access.ts";
 import { decodeLimitedStream } from "../cluster/access-codec.ts";
 import { isCompacted } from "../cluster/batch.ts";
 import { ApiError, errorJson, notUnderstood, rateExceeded, storeRefusal } from "../cluster/errors.ts";
-import { type HasLeaseKeys, leaseKeysQuery, permitCommand, permitReads } from "../cluster/guard.ts";
+import { permitCommand, permitReads } from "../cluster/guard.ts";
 import { encodeKeyCheck, encodeProbe, type IdempotencyKey, isProbeResult, keyOfRead } from "../cluster/idempotency.ts";
 import { failureMessages, failureOf } from "../cluster/leader-search.ts";
+import { LeaseLookup } from "../cluster/lease-lookup.ts";
 import { finalRefusal } from "../cluster/proposals.ts";
 import { rateOf } from "../cluster/request-rate.ts";
 import { buildAt, encodeWrite } from "../cluster/store.ts";
@@ -241,7 +242,7 @@ class Commands implements StreamedCommands {
   private async permit(command: Uint8Array, node: StreamNode): Promise<Uint8Array> {
     const { access } = this.stream;
     if (access === null) return command;
-    return withOrigin(await permitCommand(access, command, hasLeaseKeysAt(node)), access.origin);
+    return withOrigin(await permitCommand(access, command, leaseLookupAt(node)), access.origin);
   }
 
   private keyOf({ id }: Command): IdempotencyKey {
@@ -345,15 +346,14 @@ function resultIn(outcome: CallOutcome, { expired }: Command): Written {
   return expired ?? new ApiError("idempotency_key_reused", message);
 }
 
-function hasLeaseKeysAt(node: StreamNode): HasLeaseKeys {
-  return async (id, ranges) => {
+function leaseLookupAt(node: StreamNode): LeaseLookup {
+  return new LeaseLookup(async (query) => {
     // The applied state may lack a key that is committed.
     const confirmed = await node.confirm();
-    const outcome = confirmed.done ? await node.query(leaseKeysQuery(id, ranges)) : confirmed;
-    const answer = outcome.done ? decodeAnswer(outcome.result) : undefined;
-    if (answer?.status === "leaseKeys") return answer.found;
-    throw errorIn(outcome) ?? notUnderstood();
-  };
+    const outcome = confirmed.done ? await node.query(query) : confirmed;
+    if (outcome.done) return outcome.result;
+    throw errorOf(outcome);
+  });
 }
 
 /** Reads each transaction at its revision. Returns the results by `at`. */

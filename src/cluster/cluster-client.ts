@@ -1,7 +1,6 @@
 /** Client of Raft groups, for the Worker in front: commands, reads, streams and administration. */
 
 import { internalHeader, internalPath, type MemberSpecification, type ReadBounds } from "../protocol/calls.ts";
-import { decodeAnswer } from "../kv/query-codec.ts";
 import { encodeBase64Url } from "../bytes/base64.ts";
 import { endsAtHeader, limitedMark } from "../protocol/stream.ts";
 import { type Access, callerHeaders, judged, refreshAccess, requireRole } from "./access.ts";
@@ -9,20 +8,12 @@ import { encodeLimitedStream } from "./access-codec.ts";
 import { notUnderstood } from "./errors.ts";
 import { GroupCalls, type NodeAttempt, nodeCall } from "./group-calls.ts";
 import { KnownGroups } from "./groups/known-groups.ts";
-import {
-  type HasLeaseKeys,
-  leaseKeysQuery,
-  permitCommand,
-  permitQuery,
-  permitWatch,
-  permitWhole,
-  proposePermitted,
-  scopedName,
-} from "./guard.ts";
+import { permitCommand, permitQuery, permitWatch, permitWhole, proposePermitted, scopedName } from "./guard.ts";
 import { JudgedStream } from "./judged-stream.ts";
 import { LeaderCalls, type NodeAnswer } from "./leader-calls.ts";
 import { Attempts, firstDiscoveryMs } from "./leader-search.ts";
 import { type GroupStatus, readLeaderStatus } from "./leader-status.ts";
+import { LeaseLookup } from "./lease-lookup.ts";
 import { sendLines } from "./lines.ts";
 import type { CallResult, NodeCall } from "./node-call.ts";
 import { type NodeQuery, queryNodes } from "./node-query.ts";
@@ -112,7 +103,7 @@ export class ClusterClient {
     };
     return this.judged(target, (access) => {
       if (access === undefined) return send(command, name, timeoutMs);
-      const permitted = permitCommand(access, command, this.hasLeaseKeys(target));
+      const permitted = permitCommand(access, command, this.leaseLookup(target));
       return permitted.then(async (body) => {
         const write = await scopedName(access, name);
         return await sendOneWithOrigin(access.origin, body, timeoutMs, (named, leftMs) => send(named, write, leftMs));
@@ -161,7 +152,7 @@ export class ClusterClient {
       return proposePermitted(
         access,
         commands,
-        this.hasLeaseKeys(target),
+        this.leaseLookup(target),
         async (bodies) => {
           return await sendWithOrigin(access.origin, bodies, target.timeoutMs, sender(await scopedName(access, name)));
         },
@@ -280,16 +271,11 @@ export class ClusterClient {
 
   private read(target: Target, query: Uint8Array, send: () => Promise<NodeAnswer>): Promise<NodeAnswer> {
     return this.judged(target, (access) => {
-      return access === undefined ? send() : permitQuery(access, query, this.hasLeaseKeys(target)).then(send);
+      return access === undefined ? send() : permitQuery(access, query, this.leaseLookup(target)).then(send);
     });
   }
 
-  private hasLeaseKeys(target: Target): HasLeaseKeys {
-    return async (id, ranges) => {
-      const { body, position } = await this.query({ ...target, access: undefined }, leaseKeysQuery(id, ranges));
-      const answer = decodeAnswer(body);
-      if (answer?.status === "leaseKeys") return answer.found;
-      throw notUnderstood({ position });
-    };
+  private leaseLookup(target: Target): LeaseLookup {
+    return new LeaseLookup(async (query) => (await this.query({ ...target, access: undefined }, query)).body);
   }
 }

@@ -198,7 +198,8 @@ function refusalSentence(refusal: StoreRefusal, revision?: number): string {
   }
   if (refusal.reason === "quota_exceeded") {
     const { unit, used, limit } = refusal;
-    return `The write would exceed the quota of this token: it uses ${used} of ${limit} ${unit}. Delete keys first.`;
+    const advice = { keys: "Delete keys", bytes: "Delete keys", leases: "Revoke some", sessions: "Close some" }[unit];
+    return `The write would exceed the quota of this token: it uses ${used} of ${limit} ${unit}. ${advice} first.`;
   }
   if (refusal.reason !== "compacted") return sentences[refusal.reason];
   // Released clients compare this sentence.

@@ -5,37 +5,38 @@ import type { Command, KeySpan, LeaseId, ListQuery, Operation, Query, TxnOperati
 import { noLease } from "../kv/model.ts";
 import { keysWithPrefix, oneKey } from "../kv/operations.ts";
 import { isOwnedBy } from "../kv/session-id.ts";
-import { decodeQuery, encodeQuery } from "../kv/query-codec.ts";
-import { bytesFromLatin1, type KeyRange, latin1FromBytes, prefixEnd } from "../kv/store/key-text.ts";
+import { decodeQuery } from "../kv/query-codec.ts";
+import { type KeyRange, keyRange, latin1FromBytes, prefixEnd } from "../kv/store/key-text.ts";
 import { decodeWatchStart } from "../kv/watch-codec.ts";
 import { ApiError, storeRefusal } from "./errors.ts";
+import type { LeaseLookup } from "./lease-lookup.ts";
 import type { BatchAnswer } from "./proposals.ts";
 import { type Access, covers, coversRange, forbidden, keysOutside, requireRole } from "./access.ts";
 
-/** Finds out whether a lease has keys in one of the ranges. False for an unknown lease. */
-export type HasLeaseKeys = (lease: LeaseId, ranges: readonly KeyRange[]) => Promise<boolean>;
+/** The leases that a command uses, each with the keys that it attaches. */
+type UsedLeases = Map<LeaseId, Uint8Array[]>;
 
 const beyond = {
   read: "read all of these keys",
   write: "write all of these keys",
   lease: "use this lease, because other keys depend on it",
+  owner: "use this lease, because it belongs to another token",
   whole: "do this, because it concerns all keys of the group",
   known: "send what this version can't check",
 } as const;
 
 /** Returns the command as the caller may propose it, still without its origin. Throws `forbidden` if it may not. */
-export async function permitCommand(
-  access: Access,
-  bytes: Uint8Array,
-  hasLeaseKeys: HasLeaseKeys,
-): Promise<Uint8Array> {
+export async function permitCommand(access: Access, bytes: Uint8Array, lookup: LeaseLookup): Promise<Uint8Array> {
   const command = decodeCommand(bytes);
   if (command === undefined) throw forbidden(access, beyond.known);
-  const leases = new Set<LeaseId>();
+  const leases: UsedLeases = new Map();
   permitBody(access, command, leases);
   // A key that joins a lease later depends on all who may use the lease: its writer has agreed to that.
   if (access.writes !== null) {
-    for (const lease of leases) await permitLease(access, access.writes, lease, hasLeaseKeys);
+    const { writes } = access;
+    for (const [lease, keys] of leases) {
+      await Promise.all([permitLease(access, writes, lease, lookup), permitOwner(access, writes, lease, keys, lookup)]);
+    }
   }
   return command.idempotency === null ? bytes : encodeCommand(await scoped(access, command));
 }
@@ -48,12 +49,12 @@ export async function permitCommand(
 export async function proposePermitted(
   access: Access,
   commands: readonly Uint8Array[],
-  hasLeaseKeys: HasLeaseKeys,
+  lookup: LeaseLookup,
   propose: (permitted: readonly Uint8Array[]) => Promise<BatchAnswer>,
   areLines = false,
 ): Promise<BatchAnswer> {
   const judgements = await Promise.all(
-    commands.map((command) => permitCommand(access, command, hasLeaseKeys).catch(refusalIn)),
+    commands.map((command) => permitCommand(access, command, lookup).catch(refusalIn)),
   );
   const unjudged = judgements.find((judgement) => judgement instanceof ApiError && judgement.code !== "forbidden");
   if (areLines && unjudged !== undefined) judgements.fill(unjudged, judgements.indexOf(unjudged));
@@ -73,14 +74,8 @@ function refusalIn(error: unknown): ApiError {
   throw error;
 }
 
-/** For `HasLeaseKeys`. */
-export function leaseKeysQuery(id: LeaseId, ranges: readonly KeyRange[]): Uint8Array {
-  const bounds = ranges.map(({ from, to }) => [bytesFromLatin1(from), bytesFromLatin1(to)] as const);
-  return encodeQuery({ kind: "leaseKeys", id, ranges: bounds });
-}
-
 /** Throws `forbidden` if the caller may not send the query. */
-export async function permitQuery(access: Access, bytes: Uint8Array, hasLeaseKeys: HasLeaseKeys): Promise<void> {
+export async function permitQuery(access: Access, bytes: Uint8Array, lookup: LeaseLookup): Promise<void> {
   const query = decodeQuery(bytes);
   const { reads } = access;
   switch (query?.kind) {
@@ -105,7 +100,10 @@ export async function permitQuery(access: Access, bytes: Uint8Array, hasLeaseKey
       for (const prefix of query.prefixes) permitRead(access, keysWithPrefix(prefix));
       return query.prefixes.length === 0 ? permitWhole(access) : undefined;
     case "lease":
-      return reads === null ? undefined : permitLeaseRead(access, reads, query, hasLeaseKeys);
+      return reads === null ? undefined : permitLeaseRead(access, reads, query, lookup);
+    case "sessions":
+      return query.owner === access.origin.author && query.owner !== "" ? undefined : permitAllSessions(access);
+    case "leaseOwner":
     case "leases":
     case "hash":
       return permitWhole(access);
@@ -120,7 +118,7 @@ export async function permitQuery(access: Access, bytes: Uint8Array, hasLeaseKey
 
 /** Throws `forbidden` if the caller may not read all that a transaction without writes reads. */
 export function permitReads(access: Access, txn: TxnOperation): void {
-  permitTxn(access, txn, new Set());
+  permitTxn(access, txn, new Map());
 }
 
 /** Throws `forbidden` if the caller may not see all events of the watch. */
@@ -137,7 +135,7 @@ export function permitWhole(access: Access | undefined): void {
 }
 
 /** Adds the leases to `leases` that the command uses. */
-function permitBody(access: Access, { body, idempotency }: Command, leases: Set<LeaseId>): void {
+function permitBody(access: Access, { body, idempotency }: Command, leases: UsedLeases): void {
   // The key is stored.
   if (idempotency !== null) requireRole(access, "writer", "use an Idempotency-Key without the right to write");
   switch (body.kind) {
@@ -145,11 +143,11 @@ function permitBody(access: Access, { body, idempotency }: Command, leases: Set<
       return permitTxn(access, body, leases);
     case "leaseRevoke":
       requireRole(access, "writer", "revoke leases");
-      leases.add(body.id);
+      leases.set(body.id, []);
       return;
     case "leaseKeepAlive":
       requireRole(access, "writer", "renew leases");
-      for (const id of body.ids) leases.add(id);
+      for (const id of body.ids) leases.set(id, []);
       return;
     case "leaseGrant":
       return requireRole(access, "writer", "grant leases");
@@ -158,23 +156,30 @@ function permitBody(access: Access, { body, idempotency }: Command, leases: Set<
     case "raise":
       requireRole(access, "admin", "raise the revision");
       return permitWhole(access);
+    case "trimSessions":
+      requireRole(access, "writer", "close sessions");
+      return body.ids.every((id) => isOwnedBy(access.origin.author, id)) ? undefined : permitAllSessions(access);
     case "compact":
     case "timer":
     case "trimIdempotency":
-    case "trimSessions":
     case "reclaim":
       requireRole(access, "admin", "delete history");
       return permitWhole(access);
   }
 }
 
-function permitTxn(access: Access, { compares, success, failure }: TxnOperation, leases: Set<LeaseId>): void {
+function permitAllSessions(access: Access): void {
+  requireRole(access, "admin", "use the sessions of others");
+  permitWhole(access);
+}
+
+function permitTxn(access: Access, { compares, success, failure }: TxnOperation, leases: UsedLeases): void {
   for (const compare of compares) permitRead(access, compare);
   for (const operation of success) permitOperation(access, operation, leases);
   for (const operation of failure) permitOperation(access, operation, leases);
 }
 
-function permitOperation(access: Access, operation: Operation, leases: Set<LeaseId>): void {
+function permitOperation(access: Access, operation: Operation, leases: UsedLeases): void {
   switch (operation.kind) {
     case "txn":
       return permitTxn(access, operation, leases);
@@ -185,7 +190,8 @@ function permitOperation(access: Access, operation: Operation, leases: Set<Lease
       permitRead(access, oneKey(operation.key));
       return permitWrite(access, oneKey(operation.key));
     case "put":
-      if (operation.lease !== noLease) leases.add(operation.lease);
+      if (operation.lease !== noLease)
+        leases.set(operation.lease, [...(leases.get(operation.lease) ?? []), operation.key]);
       if (operation.previous !== "none") permitRead(access, oneKey(operation.key));
       return permitWrite(access, oneKey(operation.key));
     case "delete":
@@ -207,9 +213,27 @@ async function permitLease(
   access: Access,
   ranges: readonly KeyRange[],
   lease: LeaseId,
-  hasLeaseKeys: HasLeaseKeys,
+  lookup: LeaseLookup,
 ): Promise<void> {
-  if (await hasLeaseKeys(lease, keysOutside(ranges))) throw forbidden(access, beyond.lease);
+  if (await lookup.hasKeys(lease, keysOutside(ranges))) throw forbidden(access, beyond.lease);
+}
+
+/**
+ * A lease of another author is usable only as far as its keys are the caller's own. With a further key, or while it has none,
+ * the caller could take it from its owner.
+ */
+async function permitOwner(
+  access: Access,
+  ranges: readonly KeyRange[],
+  lease: LeaseId,
+  attached: readonly Uint8Array[],
+  lookup: LeaseLookup,
+): Promise<void> {
+  const owner = await lookup.ownerOf(lease);
+  if (owner === "" || owner === access.origin.author) return;
+  for (const needed of attached.length === 0 ? [ranges] : attached.map((key) => [keyRange(oneKey(key))])) {
+    if (!(await lookup.hasKeys(lease, needed))) throw forbidden(access, beyond.owner);
+  }
 }
 
 /** The caller may know how long a key lives that it may read, but not which other keys have the same lease. */
@@ -217,10 +241,10 @@ async function permitLeaseRead(
   access: Access,
   ranges: readonly KeyRange[],
   { id, withKeys }: Extract<Query, { readonly kind: "lease" }>,
-  hasLeaseKeys: HasLeaseKeys,
+  lookup: LeaseLookup,
 ): Promise<void> {
-  if (withKeys) return await permitLease(access, ranges, id, hasLeaseKeys);
-  const isOfCaller = (await hasLeaseKeys(id, ranges)) || !(await hasLeaseKeys(id, keysOutside(ranges)));
+  if (withKeys) return await permitLease(access, ranges, id, lookup);
+  const isOfCaller = (await lookup.hasKeys(id, ranges)) || !(await lookup.hasKeys(id, keysOutside(ranges)));
   if (!isOfCaller) throw forbidden(access, beyond.lease);
 }
 

@@ -123,7 +123,7 @@ export class KeyValueMachine implements StateMachine {
     this.commands = new Commands(this.parts, this.sessions, this.compaction, this.deduplicator);
     this.growth = new Growth(this.parts, this.commands);
     this.spareData = new SpareData(this.parts, this.compaction, this.deduplicator, this.sessions);
-    this.queries = new Queries(this.parts, this.maxAnswerBytes, options.stepWork);
+    this.queries = new Queries(this.parts, this.sessions, this.maxAnswerBytes, options.stepWork);
     this.watches = new WatchHub(this.parts, options.watch ?? defaultWatchLimits);
   }
 

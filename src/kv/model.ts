@@ -157,7 +157,7 @@ export type CommandBody =
   | { readonly kind: "sessionOpen"; readonly ttlMs: number }
   /** Deletes the oldest idempotency keys with their results. Only leaders propose it, for a full store. */
   | { readonly kind: "trimIdempotency" }
-  /** Deletes the results of sessions up to a sequence, or with 0 ends them. Only leaders propose it, for a full store. */
+  /** Deletes the results of sessions up to a sequence, for a full store. With 0 it ends them, also for a client. */
   | { readonly kind: "trimSessions"; readonly ids: readonly string[]; readonly upTo: number }
   /** Gives up all history, including the events of the newest revision. Only leaders propose it, for a full store. */
   | { readonly kind: "reclaim" }
@@ -249,8 +249,15 @@ export interface RevisionTime {
   readonly timeMs: number;
 }
 
+export interface SessionStatus {
+  readonly id: string;
+  readonly ttlMs: number;
+  /** Until it expires without a further command. */
+  readonly remainingMs: number;
+}
+
 /** What a quota limits. */
-export type QuotaUnit = "keys" | "bytes";
+export type QuotaUnit = "keys" | "bytes" | "leases" | "sessions";
 
 /** Why a command or query was refused. A refused command has no effect. */
 export type StoreRefusal =
@@ -373,6 +380,10 @@ export type Query = (
   | { readonly kind: "pastLeases"; readonly keys: readonly KeyAtRevision[] }
   /** Reads the times of up to `maxPageItems` revisions from `first` on. Nodes of an earlier version refuse it. */
   | { readonly kind: "times"; readonly first: number; readonly limit: number }
+  /** Finds the author that has granted a lease. Nodes of an earlier version refuse it. */
+  | { readonly kind: "leaseOwner"; readonly id: LeaseId }
+  /** The sessions that an author has opened. Empty for all. Nodes of an earlier version refuse it. */
+  | { readonly kind: "sessions"; readonly owner: string }
   /** Reads the revision, the counters and the size of the store. */
   | { readonly kind: "status" }
   /** Computes a checksum of all keys and values at a revision. 0 for the present one. */
@@ -414,6 +425,9 @@ export type QueryAnswer =
       readonly nowMs: number;
       readonly times: readonly RevisionTime[];
     }
+  /** Empty for a lease without an owner, and for an unknown one. */
+  | { readonly status: "leaseOwner"; readonly revision: number; readonly owner: string }
+  | { readonly status: "sessions"; readonly revision: number; readonly sessions: readonly SessionStatus[] }
   /** False also for an unknown lease. */
   | { readonly status: "leaseKeys"; readonly revision: number; readonly found: boolean }
   | {

@@ -59,6 +59,8 @@ const kinds = [
   "rank",
   "pastLeases",
   "times",
+  "leaseOwner",
+  "sessions",
 ] as const satisfies readonly Query["kind"][];
 /** A flag in the byte of the kind. Nodes of an earlier version refuse such a query. */
 const hasUpdates = 128;
@@ -83,6 +85,12 @@ export function encodeQuery(query: Query): Uint8Array<ArrayBuffer> {
       break;
     case "leaseKeys":
       writeLease(writer, query.id).list(query.ranges, (to, bounds) => to.bytes(bounds[0]).bytes(bounds[1]));
+      break;
+    case "leaseOwner":
+      writeLease(writer, query.id);
+      break;
+    case "sessions":
+      writer.text(query.owner);
       break;
     case "hash":
       writeInteger(writer, query.revision);
@@ -143,6 +151,10 @@ function readKind(reader: ByteReader, kind: Query["kind"]): Query {
       validate(ranges.length <= maxLeaseRanges, "number of ranges");
       return { kind, id, ranges };
     }
+    case "leaseOwner":
+      return { kind, id: readLease(reader) };
+    case "sessions":
+      return { kind, owner: reader.text() };
     case "hash":
       return { kind, revision: readInteger(reader) };
     case "reads": {
@@ -238,6 +250,8 @@ const statuses = [
   "leaseKeys",
   "pastLeases",
   "times",
+  "leaseOwner",
+  "sessions",
 ] as const satisfies readonly QueryAnswer["status"][];
 /** The size of an answer without its items, at most. */
 const frameBytes = 64;
@@ -270,6 +284,12 @@ export function encodeAnswer(answer: QueryAnswer): Uint8Array<ArrayBuffer> {
       break;
     case "status":
       writer.u53(answer.compactRevision).u53(answer.keys).u53(answer.leases).u53(answer.sizeBytes);
+      break;
+    case "leaseOwner":
+      writer.text(answer.owner);
+      break;
+    case "sessions":
+      writer.list(answer.sessions, (to, { id, ttlMs, remainingMs }) => to.text(id).u53(ttlMs).u53(remainingMs));
       break;
     case "hash":
       writer.u53(answer.hash).u53(answer.compactRevision);
@@ -334,6 +354,12 @@ function readAnswer(reader: ByteReader): QueryAnswer {
     case "status": {
       const [compactRevision, keys, leases] = [reader.u53(), reader.u53(), reader.u53()];
       return { status, revision, compactRevision, keys, leases, sizeBytes: reader.u53() };
+    }
+    case "leaseOwner":
+      return { status, revision, owner: reader.text() };
+    case "sessions": {
+      const sessions = reader.list((from) => ({ id: from.text(), ttlMs: from.u53(), remainingMs: from.u53() }));
+      return { status, revision, sessions };
     }
     case "hash":
       return { status, revision, hash: reader.u53(), compactRevision: reader.u53() };

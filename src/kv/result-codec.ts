@@ -230,7 +230,7 @@ const reasons = [
   "number_above_max",
 ] as const satisfies readonly StoreRefusal["reason"][];
 
-const quotaUnits: readonly QuotaUnit[] = ["keys", "bytes"];
+const quotaUnits: readonly QuotaUnit[] = ["keys", "bytes", "leases", "sessions"];
 
 export function writeRefusal(writer: ByteWriter, refusal: StoreRefusal): void {
   writer.u8(reasons.indexOf(refusal.reason));

@@ -11,7 +11,17 @@ export function sessionId(index: number, timeMs: number, author: string): string
 
 /** Whether the author has opened this session. */
 export function isOwnedBy(author: string, id: string): boolean {
-  return id.split("-").slice(2).join("-") === ownerOf(author);
+  return ownerIn(id) === ownerOf(author);
+}
+
+/** A test of many ids for the same author. */
+export function ownedBy(author: string): (id: string) => boolean {
+  const owner = ownerOf(author);
+  return (id) => id.endsWith(owner) && ownerIn(id) === owner;
+}
+
+function ownerIn(id: string): string {
+  return id.split("-").slice(2).join("-");
 }
 
 function ownerOf(author: string): string {

@@ -101,7 +101,7 @@ test("the deletion of a group that was never used says so", async () => {
   expect((await deployment.call("DELETE /v1/groups/prod?confirm=prod")).body).not.toHaveProperty("warning");
 });
 
-test.each([
+test.each<[object, string]>([
   [{ RAFT_ACCESS: { createGroupByUse: false } }, "RAFT_ACCESS.createGroupByUse is unknown"],
   [{ RAFT_ACCESS: { createGroupsByUse: "false" } }, "createGroupsByUse must be"],
   [{ RAFT_ACCESS: { origins: ["*"] } }, "origins must be"],

@@ -173,6 +173,27 @@ const openSession: OperationDescription = {
   errors: ["invalid_body", "invalid_header", "too_many_sessions", ...repeated],
 };
 
+const listSessions: OperationDescription = {
+  id: "listSessions",
+  summary: "Lists the caller's sessions, or all for an admin.",
+  query: timeParameters,
+  answers: {
+    200: {
+      description: "An id ends with the name of its owner.",
+      content: json(objectOf({ sessions: listOf(objectOf({ id: text, ttl_ms: whole, remaining_ms: whole })) })),
+    },
+  },
+  errors: [],
+};
+
+const closeSession: OperationDescription = {
+  id: "closeSession",
+  summary: "Closes a session.",
+  query: timeParameters,
+  answers: { 200: { description: "It is closed.", content: json(objectOf({ id: text, closed: truth })) } },
+  errors: ["not_found"],
+};
+
 export const txnDescription: ResourceDescription = {
   name: "transactions",
   description: "Transactions, batches, compaction and sessions.",
@@ -182,6 +203,7 @@ export const txnDescription: ResourceDescription = {
     "/txn": { post: transact },
     "/batch": { post: writeAll },
     "/compact": { post: compact },
-    "/sessions": { post: openSession },
+    "/sessions": { get: listSessions, post: openSession },
+    "/sessions/{session}": { delete: closeSession },
   },
 };

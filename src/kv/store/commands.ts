@@ -21,7 +21,7 @@ import type { Deduplicator } from "./deduplicator.ts";
 import { wholeKeyRange } from "./key-text.ts";
 import { deletionLimits, maxDeletedKeyBytes, maxPendingDeletions } from "./large-deletions.ts";
 import { type Lease, minTtlMs } from "./leases.ts";
-import { refuseQuota } from "./quota.ts";
+import { refuseAnother, refuseQuota } from "./quota.ts";
 import { raiseNumbers } from "./schema.ts";
 import type { Sessions } from "./sessions.ts";
 import type { StoreParts } from "./store-parts.ts";
@@ -170,15 +170,20 @@ export class Commands {
     return { result: { status: "txn", txn: plan.result }, plan };
   }
 
-  private grant(chosen: LeaseId, wantedTtlMs: number, { timeMs }: CommandContext): CommandEffect {
-    const { meta, leases } = this.parts;
+  private grant(chosen: LeaseId, wantedTtlMs: number, at: CommandContext): CommandEffect {
+    const { meta, leases, leaseOwners } = this.parts;
+    const { timeMs } = at;
+    const owner = ownerOf(at);
     if (chosen !== noLease && leases.find(chosen) !== undefined) return refused({ reason: "lease_exists" });
     if (meta.leases >= maxLeases) return refused({ reason: "too_many_leases" });
+    const refusal = owner?.quota ? refuseAnother("leases", leaseOwners.count(owner.author), owner.quota) : null;
+    if (refusal !== null) return refused(refusal);
     const ttlMs = Math.max(wantedTtlMs, minTtlMs);
     const { id, sequence } =
       chosen === noLease ? leases.nextFreeId(meta.leaseSequence) : { id: chosen, sequence: meta.leaseSequence };
     meta.leaseSequence = sequence;
     leases.add({ id, ttlMs, expiresAtMs: timeMs + ttlMs, ownKey: null });
+    if (owner !== undefined) leaseOwners.add(id, owner.author);
     return { result: { status: "lease", id, ttlMs }, hasEffect: true };
   }
 
@@ -225,7 +230,13 @@ export class Commands {
     return { result: { status: "timer" }, hasEffect: expired.length > 0 || hasExpired || hasDeleted || hasCompacted };
   }
 
-  private openSession(ttlMs: number, { index, timeMs, origin }: CommandContext): CommandEffect {
+  private openSession(ttlMs: number, at: CommandContext): CommandEffect {
+    const { index, timeMs, origin } = at;
+    const owner = ownerOf(at);
+    const refusal = owner?.quota
+      ? refuseAnother("sessions", this.sessions.list(owner.author, timeMs).length, owner.quota)
+      : null;
+    if (refusal !== null) return refused(refusal);
     const id = sessionId(index, timeMs, origin?.author ?? noAuthor);
     if (!this.sessions.open(id, ttlMs, timeMs)) return refused({ reason: "too_many_sessions" });
     return { result: { status: "session", id }, hasEffect: true };
@@ -244,6 +255,7 @@ export class Commands {
     if (mayHaveUnwritten && !this.parts.pending.isEmpty) this.parts.pastLeases.keepEnded(lease);
     // The lease of a single key was removed with its key, unless a pending deletion had deleted the key.
     if (lease.ownKey === null || rows === 0) leases.remove(lease);
+    if (lease.ownKey === null) this.parts.leaseOwners.remove(lease.id);
     return rows;
   }
 
@@ -276,6 +288,11 @@ export class Commands {
     if (count > 0) largeDeletions.begin({ range: wholeKeyRange, lease: id }, count, at);
     return Math.min(count, this.parts.deletedRows);
   }
+}
+
+/** Undefined by rules that know no owners. */
+function ownerOf({ origin, rules }: CommandContext): Origin | undefined {
+  return follows(rules, exactRules) ? origin : undefined;
 }
 
 function isWriting(plan: TxnPlan | null): plan is TxnPlan {

@@ -76,6 +76,7 @@ export class Growth {
     }
     if (body.kind === "leaseKeepAlive") results += body.ids.length;
     if (body.kind === "leaseGrant" || body.kind === "sessionOpen") bytes += leaseBytes;
+    if (body.kind === "leaseGrant") bytes += ownerBytes(origin);
     if (origin !== undefined) bytes += tableRowBytes(origin.author.length);
     const result = Math.min(itemBytes, maxResultBytes) + results * resultBytes;
     return bytes + (deletesMany ? deletionBytes : 0) + rememberedBytes(idempotency, result);
@@ -110,7 +111,10 @@ export class Growth {
     const at = { index: 0, timeMs: this.parts.meta.timeMs, rules, origin };
     if (body.kind !== "txn") {
       const results = body.kind === "leaseKeepAlive" ? 1 + body.ids.length : 1;
-      return { ...this.forecastOther(body), rememberedBytes: rememberedBytes(idempotency, results * resultBytes) };
+      return {
+        ...this.forecastOther(body, origin),
+        rememberedBytes: rememberedBytes(idempotency, results * resultBytes),
+      };
     }
     const { plan } = this.commands.plan(body, at, maxResultBytes);
     const effects = plan?.effects ?? [];
@@ -122,9 +126,10 @@ export class Growth {
     };
   }
 
-  private forecastOther(body: Exclude<CommandBody, TxnOperation>): Forecast {
+  private forecastOther(body: Exclude<CommandBody, TxnOperation>, origin: Command["origin"]): Forecast {
     if (body.kind === "leaseRevoke") return this.forecastRevocation(body.id);
-    return body.kind === "leaseGrant" || body.kind === "sessionOpen" ? { ...nothing, putBytes: leaseBytes } : nothing;
+    if (body.kind === "leaseGrant") return { ...nothing, putBytes: leaseBytes + ownerBytes(origin) };
+    return body.kind === "sessionOpen" ? { ...nothing, putBytes: leaseBytes } : nothing;
   }
 
   private forecastRevocation(id: LeaseId): Forecast {
@@ -173,6 +178,11 @@ export class Growth {
     const rows = [...history.states(replaced).values()];
     return rows.reduce((sum, { key, valueBytes }) => sum + rowFrameBytes + key.length + valueBytes, 0);
   }
+}
+
+/** The owner of a lease is in a table, and in its index. */
+function ownerBytes(origin: Command["origin"]): number {
+  return origin === undefined ? 0 : 2 * indexRowBytes(new TextEncoder().encode(origin.author).length);
 }
 
 /** @param indexes how many rows it adds for the key and its lease */

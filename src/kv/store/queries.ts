@@ -23,17 +23,20 @@ import { readTxns } from "./read-txn.ts";
 import { usageOf } from "./quota.ts";
 import { Reading } from "./reading.ts";
 import { defaultStepWork, Pace, type Steps } from "./steps.ts";
+import type { Sessions } from "./sessions.ts";
 import type { StoreParts } from "./store-parts.ts";
 
 type Answer = WithoutRevision<QueryAnswer>;
 
 export class Queries {
   private readonly parts: StoreParts;
+  private readonly sessions: Sessions;
   private readonly maxAnswerBytes: number;
   private readonly stepWork: number;
 
   /** @param stepWork see `Pace` */
-  constructor(parts: StoreParts, maxAnswerBytes: number, stepWork = defaultStepWork) {
+  constructor(parts: StoreParts, sessions: Sessions, maxAnswerBytes: number, stepWork = defaultStepWork) {
+    this.sessions = sessions;
     this.parts = parts;
     this.maxAnswerBytes = Math.min(maxAnswerBytes, maxResponseBytes);
     this.stepWork = stepWork;
@@ -86,6 +89,10 @@ export class Queries {
         return { status: "leases", ids: this.parts.leases.ids() };
       case "lease":
         return this.lease(query.id, query.withKeys, budget, nowMs);
+      case "leaseOwner":
+        return { status: "leaseOwner", owner: this.parts.leaseOwners.of(query.id) };
+      case "sessions":
+        return { status: "sessions", sessions: this.sessions.list(query.owner, nowMs) };
       case "leaseKeys": {
         const lease = this.parts.leases.find(query.id);
         const ranges = query.ranges.map(([from, to]) => ({ from: latin1FromBytes(from), to: latin1FromBytes(to) }));

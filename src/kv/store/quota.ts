@@ -1,13 +1,15 @@
 /** Enforces the quota of a command when it takes effect. */
 
-import type { Quota, QuotaUnit, StoreRefusal } from "../model.ts";
+import { leastOwnedLimit, maxLeases, maxSessions, mostOwnedPart } from "../limits.ts";
+import type { Quota, StoreRefusal } from "../model.ts";
 import { exists } from "./key-state.ts";
 import { isWithin, keyRange, type KeyRange, type KeyText, latin1FromBytes, prefixEnd } from "./key-text.ts";
 import type { TxnPlan } from "./txn.ts";
 import { noUsage, sum, type Usage, type Usages, usageOfPut } from "./usage.ts";
 import type { Put } from "./writer.ts";
 
-const units: readonly QuotaUnit[] = ["keys", "bytes"];
+const units = ["keys", "bytes"] as const;
+const ofStore = { leases: maxLeases, sessions: maxSessions } as const;
 
 /**
  * Refuses writes that enlarge what a quota limits beyond the limit. Other writes are allowed even beyond it, so that a
@@ -24,6 +26,13 @@ export function refuseQuota(usages: Usages, effects: TxnPlan["effects"], quota: 
   // Counting the deleted keys takes longer, so it comes last.
   const freed = partsWithin(deletions, prefixes).reduce((all, part) => sum(all, usages.ofRange(part)), noUsage);
   return exceeded(used, sum(added, freed, -1), quota);
+}
+
+/** Refuses another lease or session to an author that holds `used` of them. */
+export function refuseAnother(unit: keyof typeof ofStore, used: number, { maxKeys }: Quota): StoreRefusal | null {
+  const most = ofStore[unit] * mostOwnedPart;
+  const limit = maxKeys === 0 ? most : Math.min(most, Math.max(leastOwnedLimit, maxKeys));
+  return used < limit ? null : { reason: "quota_exceeded", unit, used, limit };
 }
 
 /** The usage of all keys that begin with one of the prefixes. */

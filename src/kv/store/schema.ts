@@ -3,6 +3,7 @@
 import type { Sql, SqlRow } from "../../state-machine.ts";
 import { authorsVersion } from "./authors.ts";
 import { detailsIndex } from "./details.ts";
+import { ownersVersion } from "./lease-owners.ts";
 import { pastLeasesVersion } from "./past-leases.ts";
 import { leaseDeletionsIndex, pendingVersion } from "./pending-deletions.ts";
 
@@ -41,7 +42,7 @@ export interface Meta {
  * them cannot open the store.
  */
 export const schemaVersion = 2;
-const newestVersion = schemaVersion + pendingVersion + authorsVersion + pastLeasesVersion;
+const newestVersion = schemaVersion + pendingVersion + authorsVersion + pastLeasesVersion + ownersVersion;
 
 const columns: Readonly<Record<keyof Meta, string>> = {
   revision: "revision",
@@ -113,6 +114,8 @@ const statements = [
   ) WITHOUT ROWID`,
   "CREATE INDEX IF NOT EXISTS kv_leases_by_expiry ON kv_leases (expires_at_ms, id)",
   "CREATE TABLE IF NOT EXISTS kv_lease_keys (lease TEXT, key BLOB, PRIMARY KEY (lease, key)) WITHOUT ROWID",
+  "CREATE TABLE IF NOT EXISTS kv_lease_owners (lease TEXT PRIMARY KEY, owner TEXT NOT NULL) WITHOUT ROWID",
+  "CREATE INDEX IF NOT EXISTS kv_lease_owners_by_owner ON kv_lease_owners (owner)",
   `CREATE TABLE IF NOT EXISTS kv_past_leases (
     position INTEGER,
     lease TEXT,
@@ -153,6 +156,7 @@ export const storeTables = [
   "kv_authors",
   "kv_leases",
   "kv_lease_keys",
+  "kv_lease_owners",
   "kv_past_leases",
   "kv_remembered",
   "kv_sessions",
@@ -191,6 +195,7 @@ export function openStore(sql: Sql): Meta {
   if ((inUse & pendingVersion) === 0) for (const table of deletionTables) sql.exec(`DELETE FROM ${table}`);
   if ((inUse & authorsVersion) === 0) sql.exec("DELETE FROM kv_authors");
   if ((inUse & pastLeasesVersion) === 0) sql.exec("DELETE FROM kv_past_leases");
+  if ((inUse & ownersVersion) === 0) sql.exec("DELETE FROM kv_lease_owners");
   const [stored] = sql.exec<SqlRow & Meta>(selectMeta).toArray();
   if (stored !== undefined) return { ...stored };
   sql.exec(insertMeta, ...fields.map((field) => emptyStore[field]));

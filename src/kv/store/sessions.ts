@@ -2,10 +2,12 @@
 
 import type { Sql, SqlRow } from "../../state-machine.ts";
 import { repetitionWindowMs } from "../limits.ts";
-import type { Idempotency } from "../model.ts";
+import type { Idempotency, SessionStatus } from "../model.ts";
 import { exactRules, follows } from "../rules.ts";
 import { equalBytes } from "../../bytes/compare.ts";
+import { ownedBy } from "../session-id.ts";
 import { AppendedRows } from "./appended-rows.ts";
+import { noAuthor } from "./authors.ts";
 import { deletedResult, type EarlierResult } from "./idempotency-table.ts";
 
 export interface SessionLimits {
@@ -94,6 +96,15 @@ export class Sessions {
     this.sessions.set(id, { id, ttlMs, usedMs: nowMs, stored: null });
     this.earliest = undefined;
     return true;
+  }
+
+  /** The sessions that an author has opened, or all for `noAuthor`, in the order of their ids. */
+  list(author: string, nowMs: number): SessionStatus[] {
+    const isListed = author === noAuthor ? () => true : ownedBy(author);
+    return [...this.sessions.values()]
+      .filter((session) => isListed(session.id) && nowMs < expiryOf(session))
+      .map((session) => ({ id: session.id, ttlMs: session.ttlMs, remainingMs: expiryOf(session) - nowMs }))
+      .sort((one, other) => (one.id < other.id ? -1 : 1));
   }
 
   /** Renews a session. Returns false if it does not exist or has expired. */

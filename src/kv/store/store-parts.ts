@@ -8,6 +8,7 @@ import { History, historyColumns } from "./history.ts";
 import { type IndexLimits, KeyIndex } from "./key-index.ts";
 import { KeyHistory } from "./key-history.ts";
 import { LargeDeletions } from "./large-deletions.ts";
+import { LeaseOwners } from "./lease-owners.ts";
 import { Leases } from "./leases.ts";
 import { PastLeases } from "./past-leases.ts";
 import { PendingDeletions } from "./pending-deletions.ts";
@@ -24,6 +25,7 @@ export interface StoreParts {
   readonly index: KeyIndex;
   readonly present: PresentKeys;
   readonly leases: Leases;
+  readonly leaseOwners: LeaseOwners;
   readonly pastLeases: PastLeases;
   readonly writer: StoreWriter;
   readonly pending: PendingDeletions;
@@ -59,6 +61,7 @@ export function openParts(sql: Sql, limits: IndexLimits, maxReadKeys = defaultRe
     index,
     present,
     leases,
+    leaseOwners: new LeaseOwners(sql),
     pastLeases,
     writer,
     pending,

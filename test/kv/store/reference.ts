@@ -222,6 +222,8 @@ export class ReferenceStore {
           return { status: "usage", revision, ...usageOf(this.state.items, query.prefixes) };
         case "status":
         case "hash":
+        case "leaseOwner":
+        case "sessions":
           throw new Error("not a question for the reference");
       }
     } catch (error) {

@@ -1,0 +1,93 @@
+/** Tests that tokens which share a group can't take each other's leases and sessions, nor all of them. */
+
+import { beforeEach, expect, test, vi } from "vitest";
+import { leastOwnedLimit } from "../../src/kv/limits.ts";
+import { trimRules } from "../../src/kv/rules.ts";
+import { TestClient } from "./client.ts";
+
+interface Reply {
+  readonly status: number;
+  /** The body, or its `error`. */
+  readonly body: Record<string, unknown>;
+}
+
+type Caller = (line: string, body?: object) => Promise<Reply>;
+
+let client: TestClient;
+beforeEach(() => {
+  vi.spyOn(console, "log").mockReturnValue();
+  client = new TestClient(undefined, { API_TOKEN: "first-admin", RAFT_OPEN: "" });
+});
+
+function callerWith(token: string): Caller {
+  return async (line, body) => {
+    const [method = "", path = ""] = line.split(" ");
+    const init = { headers: { authorization: `Bearer ${token}` }, ...(body && { body: JSON.stringify(body) }) };
+    const response = await client.send(method, `/v1/${path}`, init);
+    const answer = await response.json<{ error?: Reply["body"] }>();
+    return { status: response.status, body: answer.error ?? answer };
+  };
+}
+
+const admin = callerWith("first-admin");
+
+async function tenant(name: string, more: object = {}): Promise<Caller> {
+  const { body } = await admin("POST tokens", { name, role: "writer", prefixes: [`${name}/`, "shared/"], ...more });
+  return callerWith(String(body["token"]));
+}
+
+async function statuses(caller: Caller, ...lines: readonly string[]): Promise<number[]> {
+  const all: number[] = [];
+  for (const line of lines) all.push((await caller(line)).status);
+  return all;
+}
+
+test("a lease of another token takes no key, and is neither renewed nor revoked", async () => {
+  const [a, b] = [await tenant("a"), await tenant("b")];
+  await b("POST leases?ttl=1h&id=7");
+  const attempts = ["PUT kv/a/x?lease=7", "POST locks/a%2Fl?lease=7", "POST leases/7/keepalive", "DELETE leases/7"];
+  expect(await statuses(a, ...attempts)).toEqual([403, 403, 403, 403]);
+  // A caller that may write all its keys may renew it, but still not add a key that would lock the owner out.
+  expect(await statuses(b, "PUT kv/shared/x?lease=7")).toEqual([201]);
+  expect(await statuses(a, "PUT kv/shared/x?lease=7", "POST leases/7/keepalive", "PUT kv/a/x?lease=7")).toEqual([
+    200, 200, 403,
+  ]);
+  // The owner ends with the lease.
+  expect(await statuses(b, "DELETE leases/7")).toEqual([200]);
+  expect(await statuses(admin, "POST leases?ttl=1h&id=7")).toEqual([201]);
+  expect(await statuses(a, "PUT kv/a/x?lease=7")).toEqual([201]);
+});
+
+test("a lease from before the owners goes on as it did", async () => {
+  const [a, b] = [await tenant("a"), await tenant("b")];
+  client.group.rules = trimRules;
+  await b("POST leases?ttl=1h&id=7");
+  client.group.rules = undefined;
+  expect(await statuses(a, "PUT kv/a/x?lease=7", "DELETE leases/7")).toEqual([201, 200]);
+});
+
+test.each([
+  ["leases", "POST leases?ttl=1m"],
+  ["sessions", "POST sessions"],
+])("a token with a quota has a limited number of %s, and gets room when they end", async (unit, line) => {
+  const [a, b] = [await tenant("a", { quotas: { keys: 1 } }), await tenant("b", { quotas: { keys: 1 } })];
+  const [first] = await Promise.all(Array.from({ length: leastOwnedLimit }, () => a(line)));
+  expect((await a(line)).body).toMatchObject({ code: "quota_exceeded", unit, used: leastOwnedLimit });
+  expect([await statuses(b, line), await statuses(admin, line)]).toEqual([[201], [201]]);
+  expect(await statuses(a, `DELETE ${unit}/${String(first?.body["id"])}`, line, line)).toEqual([200, 201, 429]);
+  client.group.advance(2 * 60 * 60 * 1000);
+  expect(await statuses(a, line)).toEqual([201]);
+});
+
+test("a session is listed and closed by its owner and by an admin alone", async () => {
+  const [a, b] = [await tenant("ann@example.com"), await tenant("b")];
+  const open = async (): Promise<string> => String((await a("POST sessions")).body["id"]);
+  const [one, other] = [await open(), await open()];
+  const listed = async (caller: Caller): Promise<unknown> => (await caller("GET sessions")).body["sessions"];
+  const both = [{ id: one, ttl_ms: 3_600_000 }, { id: other }];
+  expect([await listed(a), await listed(b), await listed(admin)]).toMatchObject([both, [], both]);
+  expect(await statuses(b, `DELETE sessions/${one}`)).toEqual([404]);
+  expect(await statuses(a, `DELETE sessions/${one}`, `DELETE sessions/${one}`)).toEqual([200, 404]);
+  expect(await statuses(admin, `DELETE sessions/${encodeURIComponent(other)}`)).toEqual([200]);
+  expect(await listed(admin)).toEqual([]);
+});
