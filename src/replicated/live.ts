@@ -32,6 +32,8 @@ const maxEventMessages = 16_384;
 const maxEventChars = 1024 * 1024;
 /** A connection with more unread bytes gets no further messages until it has read them. */
 const maxPendingBytes = 1024 * 1024;
+/** So many waiting connections continue with each commit. Each may need a read of its own. */
+const maxHurried = 8;
 
 export class Live {
   readonly presence: PresentConnections;
@@ -68,6 +70,9 @@ export class Live {
   /** Called after commands were applied and stored. */
   publish(): void {
     this.look();
+    // The turn of a waiting connection comes late on a busy node, whose calls meanwhile delete old messages.
+    const ready = [...this.waiting].filter(({ sink }) => sink.pendingBytes <= maxPendingBytes);
+    for (const viewer of ready.slice(0, maxHurried)) if (viewer.position < this.last) this.sendMessages(viewer);
     for (const viewer of this.viewers) this.proceed(viewer);
     for (const [viewer, index] of this.early) {
       if (!this.host.isBehind() || this.host.appliedIndex() >= index) this.open(viewer);

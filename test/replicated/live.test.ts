@@ -98,6 +98,17 @@ test("a reader that falls behind gets every message, as soon as it has room", ()
   expect(node.machine.hasPendingMessages()).toBe(false);
 });
 
+test("a reader that has room again keeps up with the calls of a node that has no other time for it", () => {
+  const node = newNode();
+  const { reader } = open(node);
+  reader.pendingBytes = 2_000_000;
+  post(node, 400);
+  reader.pendingBytes = 0;
+  post(node, 400);
+  post(node, 400);
+  expect(reader.posts).toHaveLength(1200);
+});
+
 test("a reader that falls behind too far is told, and goes on from the state", () => {
   const node = newNode();
   const { reader } = open(node);
