@@ -5,12 +5,13 @@ import { connect, type ConnectOptions, type RaftClient } from "../../src/client/
 import { live } from "../../src/live/index.ts";
 import { startLocalCluster } from "../lib/local-cluster.ts";
 import type { Options } from "./options.ts";
+import { workerdSeconds } from "./processor-time.ts";
 import { deleteFolder, newFolder } from "./scratch.ts";
 import { scaled } from "./section.ts";
 import { formatTable } from "./tables.ts";
 
 const documentedBytes = 30_000_000;
-const leastBytesPerSecond = 5_000_000;
+const leastMegabytesPerSecond = 5;
 const valueSizes = [1000, 50_000];
 const keptMessages = 1000;
 /** One request writes this much. */
@@ -26,8 +27,14 @@ interface Load {
   readonly count: number;
 }
 
-/** Each returns the milliseconds in which the reader has received all values. */
-const feeds: Readonly<Record<string, (load: Load) => Promise<number>>> = {
+interface Spent {
+  readonly seconds: number;
+  /** Of the reader and the server together. */
+  readonly processorSeconds: number;
+}
+
+/** Each returns the time in which the reader has received all values. */
+const feeds: Readonly<Record<string, (load: Load) => Promise<Spent>>> = {
   "watch, catching up": (load) => watchHistory(load, {}, 0),
   "watch, after its reader paused": (load) => watchHistory(load, {}, pauseMs),
   "watch without WebSocket, catching up": (load) => watchHistory(load, { fetch }, 0),
@@ -41,15 +48,18 @@ export async function measureFeeds({ settings, only }: Options): Promise<boolean
   const folder = newFolder();
   const entry = "scripts/bench/feed-object.ts";
   const cluster = await startLocalCluster({ entry, statePath: folder, objects: { SPEAKERS: "Speaker" } });
-  const rates = new Map<string, number[]>();
+  const rates = new Map<string, { rate: number; cell: string }[]>();
   try {
     for (const valueBytes of valueSizes) {
       const count = Math.ceil(scaled(documentedBytes, settings) / valueBytes);
       const load = { url: cluster.url.origin, name: `of-${valueBytes}`, valueBytes, count };
       await fill(load);
       for (const [name, measure] of Object.entries(feeds).filter(([one]) => one.includes(only))) {
-        const rate = (count * valueBytes * 1000) / (await measure(load));
-        rates.set(name, [...(rates.get(name) ?? []), rate]);
+        const { seconds, processorSeconds } = await measure(load);
+        const megabytes = (count * valueBytes) / 1e6;
+        const rate = megabytes / seconds;
+        const cell = `${rate.toFixed(1)} (${(megabytes / processorSeconds).toFixed(1)})`;
+        rates.set(name, [...(rates.get(name) ?? []), { rate, cell }]);
       }
     }
   } finally {
@@ -57,9 +67,20 @@ export async function measureFeeds({ settings, only }: Options): Promise<boolean
     deleteFolder(folder);
   }
   const head = ["feed", ...valueSizes.map((bytes) => `values of ${bytes / 1000} kB`)];
-  const lines = Array.from(rates, ([name, own]) => [name, ...own.map((rate) => (rate / 1e6).toFixed(1))]);
-  console.log(formatTable({ title: "Megabytes of values a second", head, lines }));
-  return [...rates.values()].every((own) => (own.at(-1) ?? 0) >= leastBytesPerSecond);
+  const lines = Array.from(rates, ([name, own]) => [name, ...own.map(({ cell }) => cell)]);
+  console.log("MB of values a second, and in brackets a second of processor time");
+  console.log(formatTable({ title: "Feeds", head, lines }));
+  return [...rates.values()].every((own) => (own.at(-1)?.rate ?? 0) >= leastMegabytesPerSecond);
+}
+
+/** Returns the function that stops them. */
+function startClocks(): (pausedMs?: number) => Spent {
+  const [startMs, server, own] = [performance.now(), workerdSeconds(), process.cpuUsage()];
+  return (pausedMs = 0) => {
+    const seconds = (performance.now() - startMs - pausedMs) / 1000;
+    const { user, system } = process.cpuUsage(own);
+    return { seconds, processorSeconds: workerdSeconds() - server + (user + system) / 1e6 };
+  };
 }
 
 function clientOf({ url, name }: Load, options: ConnectOptions = {}): RaftClient {
@@ -78,8 +99,8 @@ async function fill(load: Load): Promise<void> {
   for (const length of partsOf(load)) await raft.batch(Array.from({ length }, () => ({ put })));
 }
 
-async function watchHistory(load: Load, options: ConnectOptions, readerPauseMs: number): Promise<number> {
-  const startMs = performance.now();
+async function watchHistory(load: Load, options: ConnectOptions, readerPauseMs: number): Promise<Spent> {
+  const stop = startClocks();
   using watch = await clientOf(load, options).watch({ all: true, from: 1 });
   await sleep(readerPauseMs);
   for (let seen = 0; seen < load.count;) {
@@ -87,20 +108,20 @@ async function watchHistory(load: Load, options: ConnectOptions, readerPauseMs: 
     if (message?.type !== "changes") throw new Error(`the watch ended after ${seen} changes`);
     seen += message.changes.length;
   }
-  return performance.now() - startMs - readerPauseMs;
+  return stop(readerPauseMs);
 }
 
 /** Reads 100 values at a time, because the pace of single commands is not that of the connection. */
-async function readStream(load: Load): Promise<number> {
+async function readStream(load: Load): Promise<Spent> {
   const raft = clientOf(load, { stream: true });
   await raft.get("value");
   await sleep(pauseMs);
-  const startMs = performance.now();
+  const stop = startClocks();
   for (let read = 0; read < load.count; read += 100) {
     await raft.getMany(Array.from({ length: Math.min(100, load.count - read) }, () => "value"));
   }
   raft.close();
-  return performance.now() - startMs;
+  return stop();
 }
 
 async function say(address: string, load: Load): Promise<void> {
@@ -111,11 +132,11 @@ async function say(address: string, load: Load): Promise<void> {
 }
 
 /** One connection after the other reads all that the object keeps. */
-async function catchUpLive(load: Load): Promise<number> {
+async function catchUpLive(load: Load): Promise<Spent> {
   const address = `${load.url}/speaker/kept-${load.name}`;
   const kept = Math.min(load.count, keptMessages);
   await say(address, { ...load, count: kept });
-  const startMs = performance.now();
+  const stop = startClocks();
   for (let left = load.count; left > 0; left -= kept) {
     const done = Promise.withResolvers<void>();
     let seen = Math.max(0, kept - left);
@@ -128,10 +149,10 @@ async function catchUpLive(load: Load): Promise<number> {
     });
     await done.promise.finally(() => connection.close());
   }
-  return performance.now() - startMs;
+  return stop();
 }
 
-async function followLive(load: Load): Promise<number> {
+async function followLive(load: Load): Promise<Spent> {
   const address = `${load.url}/speaker/${load.name}`;
   const [begun, done] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   let seen = 0;
@@ -145,9 +166,9 @@ async function followLive(load: Load): Promise<number> {
   try {
     await begun.promise;
     await sleep(pauseMs);
-    const startMs = performance.now();
+    const stop = startClocks();
     await Promise.all([say(address, load), done.promise]);
-    return performance.now() - startMs;
+    return stop();
   } finally {
     connection.close();
   }
