@@ -75,7 +75,7 @@ export class Driver {
       if (!this.isInactive) this.guard(work);
     });
     this.raft = new Raft(stored.identity.node, options, stored, host.storage, () => host.random(), nowMs);
-    this.snapshots = new Snapshots(host, this.raft, nowMs);
+    this.snapshots = new Snapshots(host, this.raft, nowMs, () => this.replica.emptied());
     this.timer = new StateMachineTimerSource(this.raft);
     this.applier = new Applier(
       host,

@@ -128,6 +128,12 @@ export class LifecycleCalls {
     if ((requestedGroup(request) ?? identity.groupId) !== identity.groupId) {
       return notConfirmed("The request names the group as it was before its recovery.", node);
     }
+    if (node.driver.replica.isEmptied) {
+      return notConfirmed(
+        "This node has deleted its data, which differed from the majority's. Recover another one.",
+        node,
+      );
+    }
     lifecycle.stop();
     const recovered = lifecycle.rewrite(() => recover(lifecycle.openSurvivor(), positionOf(node)));
     node.recovered(recovered);

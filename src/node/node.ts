@@ -313,6 +313,7 @@ export class Node {
       machine: environment.machine,
       renewMachine: () => environment.renewMachine(),
       room: this.room,
+      storageShrank: () => this.store.expire(),
       roomWhenFull: () => this.room.roomWhenFull(),
       stagingRefusal: (sender) => this.room.stagingRefusal(sender),
       snapshotRefusal: (peer) => this.room.snapshotRefusal(peer),

@@ -145,6 +145,17 @@ export class Replica {
     if (hasApplied && !this.isDivergent) this.diverge(index, nowMs);
   }
 
+  /** Whether this node has no state, because it waits for a snapshot that did not fit beside it. */
+  get isEmptied(): boolean {
+    return this.record.isEmptied === true;
+  }
+
+  /** Called in the transaction that deletes the state. */
+  emptied(): void {
+    this.record = { ...this.record, isEmptied: true };
+    this.host.storage?.saveReplica(this.record);
+  }
+
   /** Called in the transaction in which a snapshot replaces the state. */
   replaced(): void {
     const { raft, observer } = this.host;
@@ -152,7 +163,7 @@ export class Replica {
     if (this.asked !== null) this.asked.part = null;
     const { divergence } = this.record;
     if (divergence?.isRebuilt !== false) return;
-    this.record = { ...this.record, divergence: { ...divergence, isRebuilt: true }, unchecked: "" };
+    this.record = { ...this.record, divergence: { ...divergence, isRebuilt: true }, unchecked: "", isEmptied: false };
     this.host.storage?.saveReplica(this.record);
     raft.suspend(false);
     observer?.rebuilt();

@@ -12,6 +12,8 @@ export interface ReceiverHost {
   transaction<T>(work: () => T): T;
   /** Returns why this node has no room for a snapshot of the sender's state, or for the next page; null if it has. */
   stagingRefusal(sender: NodeId | null): string | null;
+  /** Deletes this node's state if it is known to be wrong. Returns whether it has. */
+  giveUpState(tables: readonly string[]): boolean;
 }
 
 export type Taken = Omit<PageAnswer, "messages">;
@@ -55,7 +57,7 @@ export class SnapshotReceiver {
       if (sequence !== 0) return this.answer("staged", cutId);
       if (this.staging !== null) this.discard();
       const refusal = this.host.stagingRefusal(message.from);
-      if (refusal !== null) return this.answer("refused", cutId, refusal);
+      if (refusal !== null && !this.host.giveUpState(tables)) return this.answer("refused", cutId, refusal);
       this.host.transaction(() => this.host.snapshots.beginStaging(cutId, message.snapshot, tables));
       this.reload();
     }

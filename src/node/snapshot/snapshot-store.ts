@@ -83,4 +83,6 @@ export interface SnapshotStore {
   installStaging(): void;
   /** Deletes the incoming snapshot, if there is one. */
   discardStaging(): void;
+  /** Deletes all rows of the state machine's tables, which a snapshot is going to replace. Missing: that is impossible. */
+  emptyState?(tables: readonly string[]): void;
 }

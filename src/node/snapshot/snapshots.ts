@@ -31,6 +31,8 @@ export interface SnapshotsHost {
   snapshotRefusal?(peer: NodeId): string | null;
   /** How many bytes this node can still store if it is full, and otherwise infinite. Missing: it never is. */
   roomWhenFull?(): number;
+  /** Called when much was deleted, so that the next page meets the new size. */
+  storageShrank?(): void;
   /** Sends a page to a peer. One call of `answered` reports the outcome. */
   sendPart(to: NodeId, part: SnapshotPage): void;
   random(): number;
@@ -58,7 +60,8 @@ export class Snapshots {
   /** The room that this node had when it was first full during the present cut. */
   private firstRoom = Number.POSITIVE_INFINITY;
 
-  constructor(host: SnapshotsHost, raft: Raft, nowMs: number) {
+  /** @param emptying called in the transaction that deletes a state which differs from the majority's */
+  constructor(host: SnapshotsHost, raft: Raft, nowMs: number, emptying: () => void = () => {}) {
     const { storage, snapshots, limits } = host;
     this.host = host;
     this.raft = raft;
@@ -68,6 +71,15 @@ export class Snapshots {
       sendPart: (to: NodeId, part: SnapshotPage) => host.sendPart(to, part),
       random: () => host.random(),
       stagingRefusal: (sender: NodeId | null) => host.stagingRefusal?.(sender) ?? null,
+      giveUpState: (tables: readonly string[]): boolean => {
+        if (!raft.log.isSuspended || snapshots.emptyState === undefined) return false;
+        storage.transaction(() => {
+          snapshots.emptyState?.(tables);
+          emptying();
+        });
+        host.storageShrank?.();
+        return true;
+      },
     };
     this.compaction = new LogCompaction(storage, limits);
     this.sender = new SnapshotSender(work, limits, nowMs);
@@ -116,6 +128,8 @@ export class Snapshots {
    */
   refusal(peer: NodeId): string | null {
     if (this.sender.hasSentTo(peer, this.raft.log.firstIndex)) return null;
+    // Such a peer deletes its own state if both do not fit.
+    if (this.isDivergent(peer) && this.host.snapshots.emptyState !== undefined) return null;
     return this.host.snapshotRefusal?.(peer) ?? null;
   }
 

@@ -13,7 +13,7 @@ import {
   type Staging,
 } from "./snapshot-store.ts";
 import { cutPrefixes, TableCut } from "./table-cut.ts";
-import { dropAll, readShape } from "./table-shape.ts";
+import { quoted, dropAll, readShape } from "./table-shape.ts";
 import { TableStaging } from "./table-staging.ts";
 
 interface SnapshotRow extends SqlRow {
@@ -177,6 +177,10 @@ export class SqlSnapshots implements SnapshotStore {
     if (row === null) return;
     for (const table of tablesOf(row)) this.stagings.drop(table);
     this.sql.exec("DELETE FROM raft_staging");
+  }
+
+  emptyState(tables: readonly string[]): void {
+    for (const table of tables) this.sql.exec(`DELETE FROM ${quoted(table)}`);
   }
 
   private page(blocks: readonly RowBlock[], sizeBytes: number, end: PageEnd): Page {
