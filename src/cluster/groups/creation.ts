@@ -3,6 +3,7 @@
 import { internalPath, type MemberSpecification, type NodeStatus, type Refusal } from "../../protocol/calls.ts";
 import {
   type ChangeRequest,
+  epochOf,
   type Founding,
   type FoundRequest,
   numbersPerMs,
@@ -91,7 +92,9 @@ export async function foundGroup(
     !awaitsAll && voters.filter((id) => founded.includes(id)).length * 2 > voters.length;
   const { reason } = await callFounders(cluster, target, [...voters, ...learners], request, isEnough);
   try {
-    await cluster.leaderStatus(timed());
+    const { status } = await cluster.leaderStatus(timed());
+    // Nodes that have missed the deletion too still have a leader of the former group.
+    if (epochOf(status.groupId) < request.epoch) throw new ApiError("unavailable", reason);
   } catch (error) {
     // A node that the call has not reached still reports the deletion of the former group.
     throw error instanceof ApiError && error.code === "group_deleted" ? new ApiError("unavailable", reason) : error;

@@ -63,14 +63,24 @@ async function finish(
     });
     return (await Promise.all(asked)).flat();
   };
-  const remaining = await missed(unfinished.nodes.filter((id) => id !== memberRecord.node));
-  // The record names nodes that an interrupted call has not seen, so it is deleted last. A new group of the same name uses it.
+  const known = unfinished.nodes.filter((id) => id !== memberRecord.node);
+  // The record names nodes that the first call has not seen, so it is read each time and deleted last. The nodes of a new group
+  // of the same name keep their data, and that group uses the record.
+  const [unreached, recorded] = await Promise.all([missed(known), readRecord(cluster, target)]);
+  const remaining = [...unreached, ...(await missed(recorded?.filter((id) => !known.includes(id)) ?? []))];
   const keepsRecord = remaining.length > 0 || entry.present !== null;
-  const nodes = keepsRecord ? remaining : await missed([memberRecord.node]);
+  if (recorded === null && remaining.length === 0) remaining.push(memberRecord.node);
+  const nodes = keepsRecord || recorded === null ? remaining : await missed([memberRecord.node]);
   const next = { ...entry, unfinished: nodes.length === 0 ? null : { ...unfinished, nodes } };
   // If the entry has changed since, another call knows as much.
-  if (nodes.length < unfinished.nodes.length) await directory.replace(target.group, entry, next);
+  if (nodes.join() !== unfinished.nodes.join()) await directory.replace(target.group, entry, next);
   return remaining;
+}
+
+/** Null if the record does not respond. */
+async function readRecord(cluster: ClusterClient, target: Target): Promise<readonly string[] | null> {
+  const record = await cluster.askNode(target, memberRecord.node, memberRecord.path, []);
+  return record.kind === "answer" ? identifiersIn(parseJson(record.body)) : null;
 }
 
 /** Finds the present members, former ones, and the nodes on which the group would begin again. */
@@ -78,18 +88,17 @@ export async function findNodes(
   cluster: ClusterClient,
   target: Target,
 ): Promise<Required<DeletedGroup> & { readonly nodes: readonly string[] }> {
-  const [record, reports] = await Promise.all([
-    cluster.askNode(target, memberRecord.node, memberRecord.path, []),
+  const [recorded, reports] = await Promise.all([
+    readRecord(cluster, target),
     reportGroup(cluster, target).then(({ nodes }) => nodes, ignoreDeletion),
   ]);
-  const recorded = record.kind === "answer" ? identifiersIn(parseJson(record.body)) : [];
   const statuses = reports.flatMap(({ report }) => ("status" in report ? [report.status] : []));
   const members = [...target.members, ...cluster.members(target), ...statuses.flatMap((status) => status.members)];
   return {
     epoch: Math.max(0, ...statuses.map(({ groupId }) => epochOf(groupId))),
     generation: Math.max(0, ...statuses.map(({ generation }) => generation)),
     lastIndex: Math.max(0, ...statuses.map(({ log }) => log.lastIndex)),
-    nodes: [...new Set([...members.map(({ id }) => id), ...recorded])],
+    nodes: [...new Set([...members.map(({ id }) => id), ...(recorded ?? [])])],
   };
 }
 
