@@ -44,7 +44,8 @@ export function resolveSettings(
     url,
     token: flags.token ?? given(environment["RAFT_TOKEN"]) ?? own.token,
     group: flags.group ?? given(environment["RAFT_GROUP"]) ?? own.group,
-    user: flags.user ?? own.user,
+    // A stored user would sign in, and the token would go unused.
+    user: flags.user ?? (flags.token === undefined ? own.user : undefined),
     etcd: flags.etcd ?? own.etcd,
   };
 }

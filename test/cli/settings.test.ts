@@ -16,6 +16,11 @@ test("a flag is stronger than a variable, and a variable stronger than the file"
   expect(resolveSettings({ token: "flag" }, environment, stored)).toMatchObject({ token: "flag" });
 });
 
+test("a token by flag replaces a stored user", () => {
+  const withUser = { url: stored.url, servers: { [stored.url]: { user: "root:secret" } } };
+  expect(resolveSettings({ token: "flag" }, {}, withUser)).toMatchObject({ token: "flag", user: undefined });
+});
+
 test("a stored token goes to its own server alone", () => {
   expect(resolveSettings({ url: "https://b.example" }, {}, stored).token).toBeUndefined();
   expect(resolveSettings({}, { RAFT_URL: "http://a.example" }, stored).token).toBeUndefined();

@@ -128,7 +128,7 @@ describe(".env", () => {
     ]);
   });
 
-  test.each(String.raw`C:\tools\bin C:\new \\server\share ^\d+\t$ C:\dir\ say\"hi\"`.split(" "))(
+  test.each(String.raw`C:\tools\bin C:\new \\server\share ^\d+\t$ say\"hi\"`.split(" "))(
     "asks what the backslashes in %s mean",
     (value) => {
       const text = `A="${value}"\nB="b"\n`;
@@ -139,6 +139,13 @@ describe(".env", () => {
       ]);
     },
   );
+
+  test("keeps a backslash before the last quote of its line", () => {
+    expect(read('A="C:\\dir\\"\nB="b"\n', "env")).toEqual([
+      ["A", "C:\\dir\\"],
+      ["B", "b"],
+    ]);
+  });
 
   test("expands the escapes that the user chooses", () => {
     const text = String.raw`A="a\n\t\\\""`;
