@@ -39,8 +39,8 @@ export async function hold(store: Store, options: HoldOptions, body: (place: Pla
     await tenure.end();
   }
   if (!tenure.lost.aborted) return;
-  const code = options.kind === "lock" ? "lock_not_held" : "not_elected";
-  throw new RaftError(code, `The lease of ${options.name} has ended.`);
+  const place = options.kind === "lock" ? "lock" : "leadership";
+  throw new RaftError("lock_not_held", `The ${place} is lost: the lease or the key of ${options.name} has ended.`);
 }
 
 /** Renews a lease until it is ended or lost. */
