@@ -18,6 +18,8 @@ export interface Backup {
   readonly timeMs: number;
   /** Of its group. Null for a backup of an earlier release. */
   readonly epoch: number | null;
+  /** The cluster time of its revision, which tells it from that of another group. 0 for none. Null if it is unknown. */
+  readonly stampMs: number | null;
   /** The number of keys so far. */
   readonly keys: number;
   /** See `ContentChecksum`. */
@@ -40,12 +42,14 @@ export interface Changes {
   readonly timeMs: number;
   /** The number of keys in the group after them. Null if it is unknown. */
   readonly keys: number | null;
+  /** See `Backup.stampMs`. */
+  readonly stampMs: number | null;
   /** How many keys they concern. 0 if it is unknown. */
   readonly changedKeys: number;
 }
 
 /** What the metadata of a part says about the copy up to its end. */
-export type Progress = Pick<Backup, "revision" | "timeMs" | "epoch" | "keys" | "content" | "after">;
+export type Progress = Pick<Backup, "revision" | "timeMs" | "stampMs" | "epoch" | "keys" | "content" | "after">;
 
 /** A state that can be restored. */
 export interface Moment {
@@ -56,7 +60,7 @@ export interface Moment {
 }
 
 /** The last state of a backup. */
-export function lastOf(backup: Backup): Pick<Changes, "revision" | "timeMs" | "keys"> {
+export function lastOf(backup: Backup): Pick<Changes, "revision" | "timeMs" | "keys" | "stampMs"> {
   return backup.changes.at(-1) ?? backup;
 }
 
@@ -234,28 +238,53 @@ function lost(name: string): ApiError {
   return new ApiError("not_found", `The backup has lost its object ${name}.`);
 }
 
-function writeProgress({ revision, timeMs, epoch, keys, content, after }: Progress): Record<string, string> {
+function writeStamp(stampMs: number | null): Record<string, string> {
+  return stampMs === null ? {} : { stamp: String(stampMs) };
+}
+
+function readStamp(text: string | undefined): number | null {
+  return text === undefined ? null : Number(text);
+}
+
+function writeProgress({ revision, timeMs, stampMs, epoch, keys, content, after }: Progress): Record<string, string> {
   const numbers = { revision: String(revision), time: String(timeMs), keys: String(keys) };
   const known = { ...(epoch !== null && { epoch: String(epoch) }), ...(after && { after: encodeBase64Url(after) }) };
-  return { ...numbers, content, ...known };
+  return { ...numbers, content, ...known, ...writeStamp(stampMs) };
 }
 
 /** Null for an object that is no part of a copy. */
-function readProgress({ revision, time, epoch, keys, content, after }: Record<string, string>): Progress | null {
+function readProgress({ revision, time, stamp, epoch, keys, content, after }: Record<string, string>): Progress | null {
   if (revision === undefined || content === undefined) return null;
   const rest = after === undefined ? null : (decodeBase64Url(after) ?? null);
-  const numbers = { revision: Number(revision), timeMs: Number(time), keys: Number(keys) };
+  const numbers = { revision: Number(revision), timeMs: Number(time), stampMs: readStamp(stamp), keys: Number(keys) };
   return { ...numbers, epoch: epoch === undefined ? null : Number(epoch), content, after: rest };
 }
 
-function writeChanges({ since, revision, timeMs, keys, changedKeys }: Omit<Changes, "name">): Record<string, string> {
+function writeChanges({
+  since,
+  revision,
+  timeMs,
+  stampMs,
+  keys,
+  changedKeys,
+}: Omit<Changes, "name">): Record<string, string> {
   const counts = { changed: String(changedKeys), ...(keys !== null && { keys: String(keys) }) };
-  return { since: String(since), until: String(revision), time: String(timeMs), ...counts };
+  return { since: String(since), until: String(revision), time: String(timeMs), ...counts, ...writeStamp(stampMs) };
 }
 
 /** Null for an object without changes. */
-function readChanges(name: string, { since, until, time, keys, changed }: Record<string, string>): Changes | null {
+function readChanges(
+  name: string,
+  { since, until, time, stamp, keys, changed }: Record<string, string>,
+): Changes | null {
   if (since === undefined || until === undefined) return null;
   const counts = { keys: keys === undefined ? null : Number(keys), changedKeys: Number(changed ?? 0) };
-  return { name, since: Number(since), revision: Number(until), timeMs: Number(time), ...counts };
+  return {
+    name,
+    since: Number(since),
+    revision: Number(until),
+    timeMs: Number(time),
+    stampMs: readStamp(stamp),
+    ...counts,
+  };
 }

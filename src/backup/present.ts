@@ -1,14 +1,18 @@
 /** Reads the state that a backup is to reach. */
 
 import type { ClusterClient } from "../cluster/cluster-client.ts";
-import { readTimeMs } from "../cluster/past-lifetimes.ts";
-import { StoreClient } from "../cluster/store.ts";
+import { ApiError } from "../cluster/errors.ts";
+import { type Ask, readTimeMs } from "../cluster/past-lifetimes.ts";
+import { foundIn, StoreClient } from "../cluster/store.ts";
 import type { Target } from "../cluster/target.ts";
-import { encodeQuery } from "../kv/query-codec.ts";
+import { encodeQuery, isUnknownQuery } from "../kv/query-codec.ts";
+import type { Backup } from "./archive.ts";
 
 export interface Present {
   readonly revision: number;
   readonly keys: number;
+  /** See `Backup.stampMs`. */
+  readonly stampMs: number | null;
   /** On the wall clock, as all times of an archive are. */
   readonly timeMs: number;
   /**
@@ -20,7 +24,37 @@ export interface Present {
 
 export async function readPresent(cluster: ClusterClient, target: Target): Promise<Present> {
   const { revision, keys } = await new StoreClient(cluster, target).query("status", { kind: "status" });
-  const clusterMs = await readTimeMs((query) => cluster.query(target, encodeQuery(query)), 0);
   const timeMs = Date.now();
-  return { revision, keys, timeMs, lagMs: timeMs - clusterMs };
+  const ask = askLeader(cluster, target);
+  const clusterMs = await readTimeMs(ask, 0);
+  const lagMs = Date.now() - clusterMs;
+  return { revision, keys, timeMs, lagMs, stampMs: await readStampMs(ask, revision) };
+}
+
+export function askLeader(cluster: ClusterClient, target: Target): Ask {
+  return (query) => cluster.query(target, encodeQuery(query));
+}
+
+/**
+ * Whether a state of a backup is one of this group's history. A group of the same name in another deployment has the same
+ * revisions, and its changes would make a state that never existed. True if the backup or the nodes can't tell.
+ */
+export async function hasState(
+  ask: Ask,
+  { revision, stampMs }: Pick<Backup, "revision" | "stampMs">,
+): Promise<boolean> {
+  return stampMs === null || [null, stampMs].includes(await readStampMs(ask, revision));
+}
+
+/** -1 for a future revision. Null for a compacted one, and for nodes of an earlier release. */
+async function readStampMs(ask: Ask, revision: number): Promise<number | null> {
+  const answer = await ask({ kind: "times", first: revision, limit: 1 });
+  if (isUnknownQuery(answer.body)) return null;
+  try {
+    const [first] = foundIn("times", answer).times;
+    return first?.revision === revision ? first.timeMs : 0;
+  } catch (error) {
+    if (!(error instanceof ApiError) || !["compacted", "future_revision"].includes(error.code)) throw error;
+    return error.code === "compacted" ? null : -1;
+  }
 }

@@ -15,14 +15,14 @@ import { type Archive, type Backup, lastOf } from "./archive.ts";
 import { CompressedExport } from "./compressed-export.ts";
 import { entryOf, lifetimeOf } from "./entry.ts";
 import { RevisionReader } from "./export.ts";
-import type { Present } from "./present.ts";
+import { askLeader, hasState, type Present } from "./present.ts";
 
 /** The last revisions may have no events. Then only a progress message ends the changes. */
 const progressMs = 1000;
 
 /**
- * Stores all changes since the last recorded revision, up to the present one. Returns false if some of them are no longer in
- * the history, so that only a new copy helps.
+ * Stores all changes since the last recorded revision, up to the present one. Returns false if the history of the group
+ * does not have all of them, so that only a new copy helps.
  */
 export async function recordChanges(
   cluster: ClusterClient,
@@ -32,6 +32,7 @@ export async function recordChanges(
   present: Present,
 ): Promise<boolean> {
   const { revision: since } = lastOf(backup);
+  if (!(await hasState(askLeader(cluster, target), lastOf(backup)))) return false;
   if (present.revision <= since) return present.revision === since;
   try {
     const reader = await RevisionReader.open(cluster, target, { prefix: allKeys.key, revision: present.revision });
@@ -84,8 +85,8 @@ class Recorder {
         for (const { key } of next.items) changed.add(latin1FromBytes(key));
         revision = next.reached;
       }
-      const keys = revision === last ? this.present.keys : null;
-      const changes = { since, revision, timeMs, keys, changedKeys: changed.size };
+      const { keys, stampMs } = revision === last ? this.present : { keys: null, stampMs: null };
+      const changes = { since, revision, timeMs, stampMs, keys, changedKeys: changed.size };
       await this.archive.putChanges(this.backup.id, await part.finish(), changes);
       since = revision;
     }

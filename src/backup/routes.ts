@@ -120,7 +120,7 @@ async function importKeys(cluster: ClusterClient, c: ApiContext): Promise<Respon
     verified: dump.isVerified && differing + counts.expired === 0,
     ...(differing > 0 && { differing }),
     ...(remembered && { remembered }),
-    ...(losses.length > 0 && { warnings: losses }),
+    ...(losses.length > 0 && { losses }),
     content,
     ...(dryRun && { dry_run: true }),
   };

@@ -3,6 +3,7 @@
 import { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { GroupDirectory, type GroupPage } from "../cluster/groups/directory.ts";
+import type { Ask } from "../cluster/past-lifetimes.ts";
 import { foundIn } from "../cluster/store.ts";
 import { groupTarget, systemTarget, type Target } from "../cluster/target.ts";
 import { type Env, systemGroup } from "../env.ts";
@@ -12,7 +13,7 @@ import { Archive, type Backup, lastOf } from "./archive.ts";
 import { completeCopy, newCopy } from "./copy.ts";
 import { readEpoch } from "./open-archive.ts";
 import { type BackupPlan, readBackupPlan } from "./plan.ts";
-import { type Present, readPresent } from "./present.ts";
+import { askLeader, hasState, type Present, readPresent } from "./present.ts";
 import { recordChanges } from "./record.ts";
 import { readSetup } from "./succession.ts";
 
@@ -69,13 +70,13 @@ async function plannedGroups(cluster: ClusterClient, env: Env, names: readonly s
 async function isStored(cluster: ClusterClient, target: Target, archive: Archive): Promise<boolean> {
   const [newest] = await archive.list();
   if (newest?.after !== null) return false;
-  const { revision } = lastOf(newest);
-  const query = encodeQuery({ kind: "status" });
-  const ask = async (member: MemberSpecification): Promise<boolean> => {
-    const asked = { query, members: [member], consistency: "stale", once: true } as const;
-    return foundIn("status", await cluster.queryNodes(target, asked)).revision === revision;
+  const last = lastOf(newest);
+  const isAt = async (member: MemberSpecification): Promise<boolean> => {
+    const ask: Ask = (query) =>
+      cluster.queryNodes(target, { query: encodeQuery(query), members: [member], consistency: "stale", once: true });
+    return foundIn("status", await ask({ kind: "status" })).revision === last.revision && (await hasState(ask, last));
   };
-  const answers = await Promise.all(cluster.members(target).map((member) => ask(member).catch(() => false)));
+  const answers = await Promise.all(cluster.members(target).map((member) => isAt(member).catch(() => false)));
   return answers.every(Boolean);
 }
 
@@ -118,12 +119,13 @@ async function newestCopy(
   if (newest === undefined) return undefined;
   if (newest.after === null) return newest;
   try {
-    return await completeCopy(cluster, target, archive, newest, present);
+    const isOwn = await hasState(askLeader(cluster, target), newest);
+    if (isOwn) return await completeCopy(cluster, target, archive, newest, present);
   } catch (error) {
     if (!(error instanceof ApiError) || !["compacted", "future_revision"].includes(error.code)) throw error;
-    await archive.delete(newest.id);
-    return backups.find(({ after }) => after === null);
   }
+  await archive.delete(newest.id);
+  return backups.find(({ after }) => after === null);
 }
 
 /** The newest backup from before the time stays, because moments after the time need it. */

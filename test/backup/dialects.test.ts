@@ -93,8 +93,8 @@ test.each([
     expect(await (await client.import(dump, query)).json()).toMatchObject(refusal);
   }
   expect(await client.pairs("copy")).toEqual(["k=mine"]);
-  const { warnings } = await client.imported(dump, "?accept_loss=true");
-  expect(warnings).toContainEqual(expect.stringContaining(sign));
+  const { losses } = await client.imported(dump, "?accept_loss=true");
+  expect(losses).toContainEqual(expect.stringContaining(sign));
 });
 
 test.each([

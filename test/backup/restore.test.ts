@@ -180,6 +180,16 @@ describe("a backup", () => {
     expect(await client.post("/v1/restore?into=copy")).toMatchObject({ error: { code: "not_found" } });
   });
 
+  test("is not continued with the changes of another deployment's group", async () => {
+    const { bucket } = await backedUp();
+    const other = new BackupClient(new FakeNamespace(), { RAFT_BACKUPS: bucket });
+    other.group.tick(1000);
+    for (const key of "vwxyz") await other.put(`/v1/kv/${key}`, "1");
+    await other.post("/v1/backups");
+    await other.post("/v1/restore?into=copy");
+    expect(await other.pairs("copy")).toEqual(await other.pairs());
+  });
+
   test("of the system group brings back a token", async () => {
     const { client, bucket } = await backedUp();
     const body = JSON.stringify({ name: "shop", role: "admin" });

@@ -64,11 +64,11 @@ const schemas: Readonly<Record<string, Schema>> = {
       verified: truth,
       differing: whole,
       remembered: truth,
-      warnings: listOf(text),
+      losses: listOf(text),
       content: text,
       dry_run: truth,
     },
-    ["deleted", "differing", "remembered", "warnings", "dry_run"],
+    ["deleted", "differing", "remembered", "losses", "dry_run"],
   ),
 };
 

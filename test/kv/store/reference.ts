@@ -221,6 +221,8 @@ export class ReferenceStore {
         case "usage":
           return { status: "usage", revision, ...usageOf(this.state.items, query.prefixes) };
         case "status":
+        case "pastLeases":
+        case "times":
         case "hash":
         case "leaseOwner":
         case "sessions":
@@ -342,6 +344,8 @@ export class ReferenceStore {
         if (this.compactRevision > 0 && body.revision <= this.compactRevision) throw new RefusedError("compacted");
         this.compactRevision = Math.max(0, body.revision);
         return { result: { status: "compacted", revision: this.revision }, changed: true };
+      case "raise":
+        throw new Error("the reference skips no revisions");
       case "leaseGrant": {
         if (draft.leases.has(body.id)) throw new RefusedError("lease_exists");
         const id = body.id === "0" ? pick(draft) : body.id;
