@@ -4,7 +4,7 @@ import { readSequences, rebuilding, settingSequence } from "../node/snapshot/def
 import { triggerPrefix } from "../node/snapshot/own-names.ts";
 import { cutPrefixes } from "../node/snapshot/table-cut.ts";
 import { compareKey, quoted, toRead } from "../node/snapshot/table-shape.ts";
-import { type Exact, maxValues, readExact, sizeOf } from "../sql/exact.ts";
+import { type Exact, joined, maxValues, readExact, sizeOf } from "../sql/exact.ts";
 import type { Value } from "../sql/insert-rows.ts";
 import { folded } from "../sql/tokens.ts";
 import type { Sql } from "../state-machine.ts";
@@ -30,7 +30,7 @@ interface Open {
 }
 
 /** Beyond so many notes, statements go to the log in place of their rows, if they do the same on every node. */
-const manyNotes = 50_000;
+const manyNotes = 10_000;
 /** Their keys are in memory at once. */
 const maxNotes = 400_000;
 
@@ -240,18 +240,37 @@ export class RowCapture {
       const groups = table.collations.map((collation, at) => `k${at}${collation}`).join(", ");
       const columns = [{ name: "group_concat(DISTINCT what)", affinity: "other" } as const, ...keys];
       const source = `FROM ${notesTable} WHERE number = ? GROUP BY ${groups}`;
-      for (const [what, ...key] of readExact(sql, columns, source, [table.number])) {
-        bytes += this.addEdit(edits, key, (what as string).split(",")).reduce<number>(
-          (sum, value) => sum + sizeOf(value) + 2,
-          0,
-        );
+      const notes = readExact(sql, columns, source, [table.number]).map(([what, ...key]) => ({
+        key,
+        what: (what as string).split(","),
+      }));
+      if (notes.some(({ what }) => what.includes(noted.added))) bytes += this.addInserts(edits, maxChangeBytes - bytes);
+      for (const { key, what } of notes) {
+        bytes += this.addEdit(edits, key, what).reduce<number>((sum, value) => sum + sizeOf(value) + 2, 0);
         if (bytes > maxChangeBytes) return null;
       }
     }
     return all;
   }
 
-  /** Returns the values that the edit has. */
+  /** Reads all new rows with one statement, unless they have more than `maxBytes`. Returns their size. */
+  private addInserts({ table, inserted }: TableEdits, maxBytes: number): number {
+    const { name, number, key, collations, columns } = table;
+    const keys = key.map((column, at) => quoted(column) + (collations[at] ?? "")).join(", ");
+    const added = `SELECT ${key.map((_, at) => `k${at}`).join(", ")} FROM ${notesTable} WHERE number = ${number} AND what = '${noted.added}'`;
+    const source = `FROM ${quoted(name)} WHERE (${keys}) IN (${added})`;
+    const size = joined(
+      columns.map((column) => `ifnull(octet_length(${quoted(column)}), 0)`),
+      "+",
+    );
+    const [measured] = this.sql.exec<{ bytes: number }>(`SELECT total(${size}) AS bytes ${source}`).toArray();
+    const bytes = measured?.bytes ?? 0;
+    if (bytes > maxBytes) return bytes;
+    for (const row of readExact(this.sql, toRead(table, columns), `${source} ORDER BY ${keys}`)) inserted.push(row);
+    return bytes;
+  }
+
+  /** Adds what else has happened to a key. Returns the values that this has added. */
   private addEdit(edits: TableEdits, key: readonly Exact[], what: readonly string[]): readonly Exact[] {
     const { table } = edits;
     const read = (columns: readonly string[]): Exact[] | undefined => {
@@ -261,9 +280,15 @@ export class RowCapture {
     };
     const columns = table.looseColumns.filter((_, at) => what.some((digits) => digits[at] === "1"));
     const isRemoved = what.includes(noted.removed);
-    if (what.includes(noted.added) || (!isRemoved && columns.length + key.length > maxValues)) {
+    if (what.includes(noted.added)) {
+      if (!isRemoved && !what.includes(noted.inTheWay)) return [];
+      edits.deleted.push(key);
+      return key;
+    }
+    // One statement can't have so many values.
+    if (!isRemoved && columns.length + key.length > maxValues) {
       const row = read(table.columns);
-      if (isRemoved || what.includes(noted.inTheWay) || !what.includes(noted.added)) edits.deleted.push(key);
+      edits.deleted.push(key);
       if (row !== undefined) edits.inserted.push(row);
       return row ?? key;
     }

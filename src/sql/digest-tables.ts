@@ -61,7 +61,12 @@ export function digestRows(
     addRelated(hash, table, read.rows);
     work += read.work;
     const last = read.rows.at(-1);
-    if (last !== undefined && !read.isLast) return end(encodePosition(positionAfter(sql, shape, last)));
+    if (last === undefined || read.isLast) continue;
+    const next = positionAfter(sql, shape, last);
+    // Many integers above 2^53 are read as the same number, so the key alone would not advance.
+    const isStuck =
+      next.skipped === 0 && encodePosition({ ...next, skipped: position.skipped }) === encodePosition(position);
+    return end(encodePosition(isStuck ? { ...next, skipped: position.skipped + read.rows.length } : next));
   }
   return end("");
 }

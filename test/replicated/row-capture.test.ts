@@ -204,3 +204,12 @@ test("beside nodes of an earlier release a class gets only tables that those can
   });
   expect(counting.apply(write("run"))).toMatchObject({ kind: "returned" });
 });
+
+test("a digest comes to its end in a table whose keys no number can tell apart", () => {
+  const fill =
+    "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 300) INSERT INTO t SELECT (1 << 62) + i FROM n";
+  const { machine } = new ClassNode(new Any(["CREATE TABLE t (id INTEGER PRIMARY KEY)", fill]));
+  let part = machine.digest("", 20);
+  for (let left = 100; left > 0 && part.next !== ""; left -= 1) part = machine.digest(part.next, 20);
+  expect(part.next).toBe("");
+});
