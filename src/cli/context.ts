@@ -109,7 +109,7 @@ export function spanOf(
  */
 export async function reportChange({ connection, output }: Context, result: object, line?: string): Promise<void> {
   if (output.isJson) {
-    await output.json({ group: connection.group, ...result });
+    await output.json({ ...result, group: connection.group });
     return;
   }
   if (line !== undefined) await output.line(line);

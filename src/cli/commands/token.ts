@@ -153,7 +153,7 @@ function addRightsOptions(command: Command): void {
 /** `--groups` beside it takes patterns and lists, but a prefix is taken literally. */
 function warn({ prefixes, warning }: TokenJson, { output }: Context): void {
   if (warning !== undefined) output.note(warning, "yellow");
-  for (const text of prefixes.filter((one) => /[*,]/.test(one))) {
+  for (const text of prefixes.filter((one) => /[*,]/.test(one) && warning?.includes(one) !== true)) {
     const advice = "A prefix needs no *, and each one needs a --prefix of its own.";
     output.note(`The token may use only keys that begin with exactly ${JSON.stringify(text)}. ${advice}`, "yellow");
   }

@@ -61,7 +61,7 @@ async function runJson(body: string, { connection, output, notation }: Context):
     throw new CliError("txn with JSON does not use --etcd, --user, --hex or --base64.", exitCode.usage);
   }
   const result = await connection.call<{ readonly succeeded: boolean }>("/txn", { method: "POST", body });
-  await output.json({ group: connection.group, ...result });
+  await output.json({ ...result, group: connection.group });
   return result.succeeded;
 }
 
