@@ -74,8 +74,9 @@ function textsIn(
 ): readonly string[] | undefined {
   const list = fields.list(name);
   if (list === undefined) return undefined;
-  if (list.length === 0)
+  if (list.length === 0) {
     fields.refuse(name, `must not be empty: write ${name === "groups" ? '["*"]' : '"all"'} for all`);
+  }
   if (list.length > most) fields.refuse(name, `must have at most ${most} entries`);
   return list.map((text, at) => {
     const mistake = typeof text === "string" && text.isWellFormed() ? mistakeIn(text) : "must be a string";

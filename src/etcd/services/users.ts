@@ -171,6 +171,8 @@ export function revokePermission(
 /** Users may read the roles that they have. */
 export async function getRole(call: Call, { role }: RoleName): Promise<Sent<typeof messages.roleGetResponse>> {
   const { access, group } = call.target;
+  // Before the read, which may create the group: only a user has roles of its own.
+  if (access?.scope !== scopeOfUser(group, access?.name ?? "")) requireRole(access, "admin", "read other roles");
   const { users, ...response } = await read(call);
   const own = users.users.find(({ name }) => access?.scope === scopeOfUser(group, name));
   if (own?.roles.includes(role) !== true) requireRole(access, "admin", "read other roles");

@@ -92,8 +92,9 @@ export class CommandSockets {
 
   /** Lets the streams of a caller take no more commands. Each closes when its open commands are answered. */
   disconnect(caller: string): void {
-    for (const socket of this.host.ctx.getWebSockets(callerTags(caller)[0]))
+    for (const socket of this.host.ctx.getWebSockets(callerTags(caller)[0])) {
       this.streams.get(socket)?.finish("expired");
+    }
   }
 
   private refusal({ driver }: Node): Refused | null {
