@@ -98,10 +98,10 @@ async function untilReady(url: URL, timeoutMs: number): Promise<void> {
   }
 }
 
-/** Returns `ready`, or the reason why not. */
+/** Returns `ready`, or the reason why not. `/readyz` would also create the system group, which few local clusters need. */
 async function askReady(url: URL, signal: AbortSignal): Promise<string> {
   try {
-    const response = await fetch(new URL("/readyz", url), { signal });
+    const response = await fetch(new URL("/v1/groups/default/readyz", url), { signal });
     const text = await response.text();
     return response.ok ? "ready" : text;
   } catch (error) {
