@@ -213,7 +213,7 @@ test.each<[string, unknown, JWTPayload, boolean]>([
     bearer(await provider.sign(claims)),
   );
   expect(response.status).toBe(isMatch ? 200 : 403);
-  if (!isMatch) expect(logged().at(-1)).toMatchObject({ reason: expect.stringContaining(claim) as string });
+  expect((await response.text()).includes(`(${claim} `)).toBe(!isMatch);
 });
 
 test("an unverified address is not the name of an author, and the log says why its rule was skipped", async () => {
@@ -252,12 +252,11 @@ test.each([
   [{ "sec-fetch-site": "same-site" }, 403],
 ])("with %j the sign-in of Cloudflare Access gets %i, and a token that the page sends 200", async (page, status) => {
   const token = await provider.sign({ groups: ["ops"] });
-  for (const [path, body] of [
-    ["/v1/get", '{"keys":["a"]}'],
-    ["/v3/kv/put", '{"key":"YQ=="}'],
-  ] as const) {
-    const send = async (credential: object): Promise<number> =>
-      (await client.send("POST", path, { body, headers: { ...page, ...credential } })).status;
-    expect([await send({ "cf-access-jwt-assertion": token }), await send(bearer(token))]).toEqual([status, 200]);
-  }
+  const send = async (credential: object): Promise<number[]> => {
+    const headers = { ...page, ...credential };
+    const own = await client.send("POST", "/v1/get", { body: '{"keys":["a"]}', headers });
+    return [own.status, (await client.send("POST", "/v3/kv/put", { body: '{"key":"YQ=="}', headers })).status];
+  };
+  expect(await send({ "cf-access-jwt-assertion": token })).toEqual([status, status]);
+  expect(await send(bearer(token))).toEqual([200, 200]);
 });

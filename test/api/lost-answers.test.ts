@@ -55,7 +55,8 @@ class Trial {
   private readonly worker = new TestWorker(this.nodes, { RAFT_BACKUPS: fakeBucket() });
   private readonly groups = new Set<FakeGroup>();
   private readonly administered = new Set<string>();
-  private token = "";
+  /** Of the token or session that `before` has created. */
+  private id = "";
 
   /** A group is made when it is first called, because that takes most of the time. */
   constructor() {
@@ -69,7 +70,7 @@ class Trial {
 
   send({ method, path, body, headers = {} }: Operation, timeout = ""): Promise<Response> {
     const query = timeout === "" || path.startsWith("v3") ? "" : `${path.includes("?") ? "&" : "?"}timeout=${timeout}`;
-    const address = `/${path.replace("{token}", this.token)}${query}`;
+    const address = `/${path.replace(/\{(?:token|session)\}/, this.id)}${query}`;
     return this.worker.send(method, address, { headers, ...(body !== undefined && { body }) });
   }
 
@@ -77,7 +78,7 @@ class Trial {
     for (const operation of [...commonState, ...before]) {
       const response = await this.send(operation);
       if (!response.ok) throw new Error(`${operation.path}: ${await response.text()}`);
-      if (operation.path === "v1/tokens") this.token = (await response.json<{ id: string }>()).id;
+      if (/^v1\/(?:tokens|sessions)$/.test(operation.path)) this.id = (await response.json<{ id: string }>()).id;
     }
     // So that a renewal changes the state.
     this.worker.group.timeMs += 1000;
