@@ -4,7 +4,7 @@ import { type Item, type LeaseId, type LeaseTerms, noLease, type Query } from ".
 import { isUnknownQuery } from "../kv/query-codec.ts";
 import type { NodeAnswer } from "./cluster-client.ts";
 import { ApiError } from "./errors.ts";
-import { foundIn } from "./store.ts";
+import { foundIn, type StoreClient } from "./store.ts";
 
 /** Sends a query to a node that has the revisions in question. */
 export type Ask = (query: Query) => Promise<NodeAnswer>;
@@ -52,6 +52,18 @@ export async function readLeases(ask: Ask, items: readonly Item[], revision?: nu
   const open = new Set(leased.flatMap((item) => (found.get(item) === null ? [item.lease] : [])));
   const present = await readPresentLeases(ask, [...open]);
   return items.map((item) => found.get(item) ?? present.get(item.lease) ?? null);
+}
+
+/** Whether the granted lease of an item still exists, and the caller may add a key to it. */
+export async function mayJoin(store: StoreClient, { lease: id }: Item): Promise<boolean> {
+  // A caller may list the keys of a lease if it may use the lease.
+  const withKeys = (store.target.access?.writes ?? null) !== null;
+  try {
+    return (await store.query("lease", { kind: "lease", id, withKeys })).lease !== null;
+  } catch (error) {
+    if (error instanceof ApiError && ["forbidden", "answer_too_large"].includes(error.code)) return false;
+    throw error;
+  }
 }
 
 async function readPresentLeases(ask: Ask, ids: LeaseId[]): Promise<ReadonlyMap<LeaseId, LeaseTerms | null>> {

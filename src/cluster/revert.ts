@@ -15,7 +15,7 @@ import { encodeQuery } from "../kv/query-codec.ts";
 import { decodeResult } from "../kv/result-codec.ts";
 import { ApiError, inDoubt } from "./errors.ts";
 import { type IdempotencyKey, keyOfRead, nameOfWrite } from "./idempotency.ts";
-import { type Ask, leftMsAt, readLeases, readTimeMs } from "./past-lifetimes.ts";
+import { type Ask, leftMsAt, mayJoin, readLeases, readTimeMs } from "./past-lifetimes.ts";
 import { encodeWrite, type StoreClient, type StoreOutcome } from "./store.ts";
 
 export interface Revert {
@@ -77,17 +77,6 @@ async function lifetimeAt(store: StoreClient, item: Item, revision: number): Pro
   } catch (error) {
     // An earlier attempt may have taken effect, and its result must still be found.
     if (error instanceof ApiError && error.code === "compacted") return null;
-    throw error;
-  }
-}
-
-async function mayJoin(store: StoreClient, { lease: id }: Item): Promise<boolean> {
-  // A caller may list the keys of a lease if it may use the lease.
-  const withKeys = (store.target.access?.writes ?? null) !== null;
-  try {
-    return (await store.query("lease", { kind: "lease", id, withKeys })).lease !== null;
-  } catch (error) {
-    if (error instanceof ApiError && ["forbidden", "answer_too_large"].includes(error.code)) return false;
     throw error;
   }
 }

@@ -38,6 +38,8 @@ const samples: Readonly<Record<string, Sample>> = {
   deleteKey: { need: "write" },
   incrementKey: { need: "write" },
   revertKey: { need: "write", query: "revert=1" },
+  copyKeys: { need: "write", body: { key: "a/1", to: "a/2" } },
+  moveKeys: { need: "write", body: { prefix: "a/1", to: "a/2" } },
   listKeys: { need: "read", query: "prefix=a/" },
   deleteKeys: { need: "write", query: "prefix=a/" },
   getKeys: { need: "read", body: { keys: ["a/1"] } },

@@ -60,6 +60,8 @@ const restSamples: Readonly<Record<string, readonly Operation[]>> = {
   deleteKeys: [keyed("DELETE", "kv?prefix=a")],
   incrementKey: [keyed("POST", "kv/n/increment")],
   revertKey: [keyed("POST", "kv/a?revert=2")],
+  copyKeys: [keyed("POST", "copy", { key: "a", to: "b" }), rest("POST", "copy", { prefix: "a", to: "b", revision: 2 })],
+  moveKeys: [keyed("POST", "move", { key: "a", to: "b" }), rest("POST", "move", { prefix: "a", to: "b" })],
   getKeys: [],
   transact: [keyed("POST", "txn", '{"then":[{"put":{"key":"a","value":"b"}}]}')],
   writeAll: [keyed("POST", "batch", refill), rest("POST", "batch", '{"increment":{"key":"n"}}\n{"get":{"key":"n"}}')],

@@ -92,6 +92,8 @@ export const keyExamples: readonly Example[] = [
     headers: { "idempotency-key": ["b"] },
     body: '{"put":{"key":"x","value":"1"}}\n{"increment":{"key":"n"}}\n{"delete":{"prefix":"w"}}\n{"get":{"key":"a"}}\n',
   },
+  { method: "POST", path: "/v1/copy", body: { key: "a", to: "b", revision: 3, existing: "replace" } },
+  { method: "POST", path: "/v1/move", headers: { "idempotency-key": ["m"] }, body: { prefix: "a/", to: "b/" } },
   { method: "POST", path: "/v1/compact", body: { revision: 3 } },
   {
     method: "GET",

@@ -3,6 +3,7 @@
 import { backupDescription } from "./backup.ts";
 import { clusterDescription, membersDescription } from "./cluster.ts";
 import { electionsDescription, leasesDescription, locksDescription } from "./coordination.ts";
+import { copyDescription } from "./copy.ts";
 import { groupsDescription } from "./groups.ts";
 import { kvDescription } from "./kv.ts";
 import { probesDescription, workerDescription } from "./probes.ts";
@@ -24,6 +25,7 @@ import { type ErrorCode, statusOfCode } from "../../cluster/errors.ts";
 
 export const resources: readonly ResourceDescription[] = [
   kvDescription,
+  copyDescription,
   txnDescription,
   streamDescription,
   watchDescription,

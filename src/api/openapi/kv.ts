@@ -170,7 +170,7 @@ const revertKey: OperationDescription = {
   id: "revertKey",
   summary: "Puts back the value that the key had at a revision.",
   description:
-    "Also restores the content type and the metadata, and a deleted key. An existing key keeps its lease. The whole " +
+    "Also restores the content type, the metadata and the lifetime of then, and a deleted key. The whole " +
     "path is the key, even if it ends with `/increment`.",
   query: {
     ...timeParameters,

@@ -5,6 +5,7 @@ import type { ApiEnvironment } from "../group-request.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import { isIncrement } from "../key-path.ts";
 import { onlyMethods } from "../method.ts";
+import { copyRoutes } from "./copy.ts";
 import { deleteKey, deleteKeys, incrementKey, putKey } from "./kv-write.ts";
 import { revertKey } from "./kv-revert.ts";
 import { getKey, getKeys } from "./kv-read.ts";
@@ -27,5 +28,5 @@ export function kvRoutes(cluster: ClusterClient): Hono<ApiEnvironment> {
   routes.all("/kv/*", onlyMethods("GET, HEAD, PUT, DELETE, POST"));
   routes.post("/get", (c) => getKeys(cluster, c));
   routes.all("/get", onlyMethods("POST"));
-  return routes;
+  return routes.route("/", copyRoutes(cluster));
 }

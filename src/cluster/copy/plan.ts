@@ -1,0 +1,177 @@
+/** Reads a page of keys, and decides what a copy or a move does with each. */
+
+import { equalBytes } from "../../bytes/compare.ts";
+import { keyJson } from "../../kv/item-json.ts";
+import { maxGetKeys, maxKeyBytes, maxPageItems } from "../../kv/limits.ts";
+import { type Item, type LeaseId, noLease, type PutOperation } from "../../kv/model.ts";
+import { oneKey, putOperation, rangeOperation } from "../../kv/operations.ts";
+import { encodeQuery } from "../../kv/query-codec.ts";
+import { ApiError } from "../errors.ts";
+import { type Ask, leftMsAt, mayJoin, readLeases, readTimeMs } from "../past-lifetimes.ts";
+import type { StoreClient } from "../store.ts";
+import type { Copy } from "./request.ts";
+
+export type Step = { readonly source: Item } & (
+  | { readonly kind: "put"; readonly put: PutOperation }
+  | { readonly kind: "skipped" | "expired" }
+);
+
+export interface Plan {
+  readonly steps: readonly Step[];
+  /** The revision at which the sources were read. */
+  readonly revision: number;
+  readonly more: boolean;
+}
+
+/** The store with the time that the request has left. */
+export type TimedStore = () => StoreClient;
+
+type Lifetime = Partial<Pick<PutOperation, "lease" | "ttlMs">>;
+
+/** With its operations and the remembered result, a page fits into an entry of the log. */
+const maxPageBytes = 1_400_000;
+/** A transaction names a key and its new name up to three times each. */
+const namesPerKey = 3;
+const none = new Uint8Array(0);
+const listing = { kind: "list", start: null, end: null, reverse: false, delimiter: none } as const;
+
+/** @param limit the most keys */
+export async function planPage(store: TimedStore, copy: Copy, limit: number): Promise<Plan> {
+  const { items, revision, more } = await readSources(store(), copy, limit);
+  const names = items.map(({ key }) => newName(copy, key));
+  const [lifetimes, holders] = await Promise.all([
+    readLifetimes(store, copy, items, revision),
+    copy.existing === "replace" ? [] : readHolders(store(), names),
+  ]);
+  const taken = items.flatMap((source, at) => {
+    const holder = holders[at] ?? null;
+    return holder === null || (lifetimes[at] ?? null) === null ? [] : [{ source, holder }];
+  });
+  if (copy.existing === "refuse") await refuseTaken(store(), copy, taken);
+  if (copy.existing === "refuse" && copy.moves && more && copy.after === null) await refuseTakenLater(store, copy);
+  const steps = items.map((source, at): Step => {
+    const lifetime = lifetimes[at] ?? null;
+    if (lifetime === null) return { kind: "expired", source };
+    if ((holders[at] ?? null) !== null) return { kind: "skipped", source };
+    const { value, contentType, metadata } = source;
+    const put = putOperation({ key: names[at] ?? none, value: value ?? none, contentType, metadata, ...lifetime });
+    return { kind: "put", source, put };
+  });
+  if (!copy.isPrefix && steps[0]?.kind === "expired") {
+    throw new ApiError("key_not_found", "The lease of the key has ended, and the store has not kept its lifetime.");
+  }
+  return { steps, revision, more };
+}
+
+async function readSources(
+  store: StoreClient,
+  { from, to, isPrefix, revision, after }: Copy,
+  limit: number,
+): Promise<Omit<Plan, "steps"> & { readonly items: readonly Item[] }> {
+  if (!isPrefix) {
+    const { range, position, revision: newest } = await store.range(rangeOperation({ ...oneKey(from), revision }));
+    if (range.items.length > 0) return { items: range.items, revision: revision || newest, more: false };
+    const sentence = revision === 0 ? "There is no such key." : `The key did not exist at revision ${revision}.`;
+    throw new ApiError("key_not_found", sentence, { position });
+  }
+  const page = await store.query("list", { ...listing, prefix: from, after, limit, keysOnly: false, revision });
+  let bytes = 0;
+  const items = page.items.filter(({ key, valueBytes, contentType, metadata }, at) => {
+    bytes += namesPerKey * (2 * key.length + to.length) + valueBytes + contentType.length + metadata.length;
+    return at === 0 || bytes <= maxPageBytes;
+  });
+  return { items, revision: revision || page.revision, more: page.next !== null || items.length < page.items.length };
+}
+
+function newName({ from, to, isPrefix, revision }: Copy, key: Uint8Array): Uint8Array {
+  const name = withPrefix(key, from, to);
+  const facts = keyJson(key);
+  if (name.length > maxKeyBytes) {
+    const sentence = `The new name of ${JSON.stringify(facts.key)} would be longer than ${maxKeyBytes} bytes.`;
+    throw new ApiError("invalid_key", sentence, { facts: { ...facts } });
+  }
+  // A later page or a repetition would take the copy for a source.
+  if (isPrefix && revision === 0 && equalBytes(name.subarray(0, from.length), from)) {
+    const sentence = `The new name of ${JSON.stringify(facts.key)} would have the old prefix. Use a third prefix in between.`;
+    throw new ApiError("invalid_key", sentence, { facts: { ...facts } });
+  }
+  return name;
+}
+
+function withPrefix(key: Uint8Array, from: Uint8Array, to: Uint8Array): Uint8Array {
+  const name = new Uint8Array(to.length + key.length - from.length);
+  name.set(to);
+  name.set(key.subarray(from.length), to.length);
+  return name;
+}
+
+/** In the order of the items. Null for a lease that has ended and that the store has not kept. */
+async function readLifetimes(
+  store: TimedStore,
+  copy: Copy,
+  items: readonly Item[],
+  revision: number,
+): Promise<(Lifetime | null)[]> {
+  if (items.every(({ lease }) => lease === noLease)) return items.map(() => ({}));
+  const ask: Ask = (query) => store().cluster.query(store().target, encodeQuery(query));
+  const [leases, timeMs] = await Promise.all([readLeases(ask, items, revision), readTimeMs(ask, copy.revision)]);
+  const joins = new Map<LeaseId, Promise<boolean>>();
+  const lifetimeOf = async (item: Item, at: number): Promise<Lifetime | null> => {
+    const [{ lease }, terms = null] = [item, leases[at]];
+    if (lease === noLease) return {};
+    if (terms === null) return null;
+    // A present key stays with its lease in any case: with a time to live it would end while the lease is renewed.
+    if (!terms.isOwn && copy.revision === 0) return { lease };
+    if (!terms.isOwn && !joins.has(lease)) joins.set(lease, mayJoin(store(), item));
+    return !terms.isOwn && (await joins.get(lease)) === true ? { lease } : { ttlMs: leftMsAt(terms, timeMs) };
+  };
+  return await Promise.all(items.map(lifetimeOf));
+}
+
+/** The present keys with these names, in their order. */
+async function readHolders(
+  store: StoreClient,
+  names: readonly Uint8Array[],
+  withValues = false,
+): Promise<(Item | null)[]> {
+  const parts = Array.from({ length: Math.ceil(names.length / maxGetKeys) }, (_, at) => {
+    const keys = names.slice(at * maxGetKeys, (at + 1) * maxGetKeys);
+    return store.query("many", { kind: "getMany", keys, withValues });
+  });
+  return (await Promise.all(parts)).flatMap(({ items }) => items);
+}
+
+/** The copy of a prefix passes over the copies that it has already made, so it can be started again. */
+async function refuseTaken(
+  store: StoreClient,
+  { isPrefix, moves }: Copy,
+  taken: readonly { readonly source: Item; readonly holder: Item }[],
+): Promise<void> {
+  let other = taken.find(({ source, holder }) => moves || !isPrefix || source.valueBytes !== holder.valueBytes);
+  if (other === undefined) {
+    const names = taken.map(({ holder }) => holder.key);
+    const whole = await readHolders(store, names, true);
+    other = taken.find(({ source }, at) => !isCopyOf(source, whole[at] ?? null));
+  }
+  if (other !== undefined) throw takenError(other.holder.key);
+}
+
+/** Looks ahead as far as one page of the new prefix, so that a move rarely stops with half of its keys renamed. */
+async function refuseTakenLater(store: TimedStore, { from, to }: Copy): Promise<void> {
+  const query = { ...listing, prefix: to, after: null, limit: maxPageItems, keysOnly: true, revision: 0 };
+  const { items } = await store().query("list", query);
+  const names = items.map(({ key }) => withPrefix(key, to, from)).filter(({ length }) => length <= maxKeyBytes);
+  const source = (await readHolders(store(), names)).find((item) => item !== null);
+  if (source !== undefined) throw takenError(withPrefix(source.key, from, to));
+}
+
+function takenError(key: Uint8Array): ApiError {
+  const facts = { ...keyJson(key) };
+  return new ApiError("precondition_failed", `The key ${JSON.stringify(facts.key)} already exists.`, { facts });
+}
+
+function isCopyOf(source: Item, other: Item | null): boolean {
+  if (other === null || (source.lease === noLease) !== (other.lease === noLease)) return false;
+  const hasDetails = source.contentType === other.contentType && source.metadata === other.metadata;
+  return hasDetails && equalBytes(source.value ?? none, other.value ?? none);
+}
