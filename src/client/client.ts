@@ -4,6 +4,7 @@ import { Api } from "./api.ts";
 import { checked, invalid } from "./arguments.ts";
 import { bytesOf, textOf } from "./bytes.ts";
 import * as coordination from "./coordination.ts";
+import { copy, type CopyOptions, type CopyResult, type CopySource, type MoveOptions } from "./copy.ts";
 import { RaftError } from "./errors.ts";
 import { readHistory, revert } from "./history.ts";
 import type { CacheMode, CallOptions, Fetch } from "./http.ts";
@@ -137,13 +138,26 @@ export class RaftClient {
     return readHistory(this.api, key, options);
   }
 
-  /** Puts back the value that the key had at a revision, with its content type and metadata. */
+  /** Puts back the value that the key had at a revision, with its content type, metadata and lifetime. */
   revert(
     key: types.Bytes,
     revision: number,
     options: types.WriteOptions & types.Conditions & CallOptions = {},
   ): Promise<types.PutResult> {
     return revert(this.api, key, revision, options);
+  }
+
+  /**
+   * Copies a key, or all keys with a prefix, with content types, metadata and lifetimes. With a `revision` and the same name,
+   * it puts deleted keys back. A prefix takes pages of up to 250 keys, each at one revision.
+   */
+  copy(from: CopySource, to: types.Bytes, options: CopyOptions = {}): Promise<CopyResult> {
+    return copy(this.api, "/copy", from, to, options);
+  }
+
+  /** Like `copy`, but deletes each key at the revision at which it gets its new name. */
+  move(from: CopySource, to: types.Bytes, options: MoveOptions = {}): Promise<CopyResult> {
+    return copy(this.api, "/move", from, to, options);
   }
 
   /** Puts text or bytes. `putJson` takes any value. */

@@ -9,6 +9,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 
 export { connect, type ConnectOptions, type Opening, RaftClient } from "./client.ts";
+export type { CopyOptions, CopyResult, CopySource, MoveOptions } from "./copy.ts";
 export type { KeepOptions, KeptLease, KeptPlace, PlaceOptions } from "./kept-lease.ts";
 export type { Leadership, RaftObserver } from "./observer.ts";
 export { key, type Key } from "./key.ts";

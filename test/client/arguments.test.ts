@@ -40,6 +40,8 @@ const calls: Readonly<Record<Exclude<keyof RaftClient, "bookmark" | "close">, re
   getMany: [["a"]],
   list: [],
   history: ["a"],
+  copy: ["a", "b"],
+  move: ["a", "b"],
   watch: [],
   put: ["a", "1"],
   putJson: ["a", 1],

@@ -1,0 +1,80 @@
+/** Copies and moves keys, a page at a time. */
+
+import type { Api } from "./api.ts";
+import { checkArguments, checked, invalid, writeOptions } from "./arguments.ts";
+import { bytesOf, toBase64 } from "./bytes.ts";
+import { RaftError, sentenceOf } from "./errors.ts";
+import { type CallOptions, jsonWith } from "./http.ts";
+import { isObject, jsonText } from "./json.ts";
+import type { Bytes, WriteOptions } from "./types.ts";
+
+/** One key, or all keys with a prefix. */
+export type CopySource = Bytes | { readonly prefix: Bytes };
+
+export interface MoveOptions extends WriteOptions, CallOptions {
+  /** What happens if a new name is taken. By default the call throws `precondition_failed`, with the name in `facts.key`. */
+  readonly existing?: "refuse" | "skip" | "replace" | undefined;
+  /** Called after each page, with the sums so far. `timeoutMs` limits each page. */
+  readonly onProgress?: (done: CopyResult) => void;
+}
+
+export interface CopyOptions extends MoveOptions {
+  /** The revision at which the keys are read. Default: the latest for each page. */
+  readonly revision?: number | undefined;
+}
+
+export interface CopyResult {
+  /** The keys that were written. */
+  readonly keys: number;
+  /** The keys whose new names were taken. */
+  readonly skipped: number;
+  /** The keys that were left out, because the store has not kept their past lifetimes. */
+  readonly expired: number;
+  /** The revision of the store after the last page. */
+  readonly revision: number;
+}
+
+type PageJson = CopyResult & { readonly cursor: string | null };
+
+export async function copy(
+  api: Api,
+  path: "/copy" | "/move",
+  from: CopySource,
+  to: Bytes,
+  options: CopyOptions,
+): Promise<CopyResult> {
+  const known = ["existing", "onProgress", ...(path === "/copy" ? ["revision"] : []), ...writeOptions];
+  const { existing, revision, onProgress, idempotencyKey, ...call } = checked(options, known);
+  const isPrefix = isObject(from) && bytesOf(from) === undefined;
+  const name = isPrefix ? checked(from as { readonly prefix: Bytes }, ["prefix"]).prefix : from;
+  const names = { [isPrefix ? "prefix" : "key"]: encoded(name), to: encoded(to), key_encoding: "base64" };
+  let done: CopyResult = { keys: 0, skipped: 0, expired: 0, revision: 0 };
+  for (let [cursor, count]: [string | null, number] = ["", 1]; cursor !== null; count += 1) {
+    const wanted = { method: "POST", path, body: jsonText({ ...names, existing, revision, cursor }) } as const;
+    const once = idempotencyKey === undefined ? {} : { idempotencyKey: `${idempotencyKey}/${count}` };
+    const page: PageJson = await api
+      .write(wanted, { ...call, ...once }, (text) => jsonWith<PageJson>(text, "keys", "cursor", "revision"))
+      .catch(after(done.keys));
+    const [keys, skipped, expired] = [done.keys + page.keys, done.skipped + page.skipped, done.expired + page.expired];
+    done = { keys, skipped, expired, revision: page.revision };
+    ({ cursor } = page);
+    onProgress?.(done);
+  }
+  return done;
+}
+
+function encoded(key: unknown): string {
+  checkArguments({ key });
+  const bytes = bytesOf(key);
+  if (bytes === undefined) throw invalid("A key must be text or bytes.");
+  return toBase64(bytes);
+}
+
+/** The error of a later page must not claim that the call had no effect. */
+function after(keys: number): (error: unknown) => never {
+  return (error) => {
+    if (keys === 0 || !(error instanceof RaftError)) throw error;
+    const sentence = `${sentenceOf(error)} Keys done so far: ${keys}. The same call continues with the rest.`;
+    throw new RaftError(error.code, sentence, { ambiguous: true, facts: { ...error.facts, keys }, cause: error });
+  };
+}
