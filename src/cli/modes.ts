@@ -39,6 +39,8 @@ const keys = [...store, ...notation];
 const span = ["--prefix", "--from-key", "--all"];
 const state = ["--revision", "--stale"];
 const order = ["--limit", "--reverse", "--sort-by"];
+const taken = ["--overwrite", "--keep-existing"];
+const renaming = [...group, ...notation, "--prefix", ...taken];
 const hold = ["--ttl", "--wait"];
 const rights = ["--role", "--groups", "--prefix", "--ttl", "--max-keys", "--max-bytes", "--max-requests"];
 const rightsHints = { "--group": "--groups names the groups of a token." };
@@ -129,6 +131,8 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
     { name: "of a range", when: hasOperands(2), uses: [...keys, "--range", "--previous", "--yes"] },
     { name: "without an end", uses: [...keys, ...span, "--previous", "--yes"], oneOf: [span] },
   ],
+  cp: [{ uses: [...renaming, "--revision"], oneOf: [taken] }],
+  mv: [{ uses: renaming, oneOf: [taken] }],
   txn: [{ uses: [...keys, "--interactive", "--fail", "--yes"] }],
   watch: [{ uses: [...keys, "--prefix", "--from-key", "--from", "--previous"], oneOf: [span] }],
   log: [{ uses: [...keys, table] }],

@@ -7,6 +7,7 @@ import { addBackupCommands } from "./commands/backup.ts";
 import { addBenchCommand } from "./commands/bench.ts";
 import { addClusterCommands } from "./commands/cluster.ts";
 import { addCompletionCommands } from "./commands/completion.ts";
+import { addCopyCommands } from "./commands/copy.ts";
 import { addExportCommand } from "./commands/export.ts";
 import { addGroupCommand } from "./commands/group.ts";
 import { addImportCommand } from "./commands/import.ts";
@@ -54,6 +55,7 @@ export function createProgram(): Command {
   program.commandsGroup("Keys:");
   addReadCommands(program);
   addWriteCommands(program);
+  addCopyCommands(program);
   addTxnCommand(program);
   addWatchCommands(program);
   addRevertCommand(program);

@@ -3,6 +3,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import {
   type Change,
+  type Conditions,
+  type CopyOptions,
+  type CopyResult,
+  type CopySource,
   type Entry,
   type Operation,
   type OperationResult,
@@ -190,6 +194,18 @@ export class RaftStore implements Store {
       ({ cursor } = page);
     }
     return changes.reverse();
+  }
+
+  async revert(key: Uint8Array, revision: number, conditions: Conditions): Promise<number> {
+    // URLs lose the keys "." and "..".
+    const written = /^(?:%2e){1,2}$/.test(percent(key))
+      ? this.copy("copy", key, key, { revision, existing: conditions.ifAbsent === true ? "refuse" : "replace" })
+      : this.client.revert(key, revision, { ...conditions, signal: this.absent });
+    return (await written).revision;
+  }
+
+  async copy(verb: "copy" | "move", from: CopySource, to: Uint8Array, options: CopyOptions): Promise<CopyResult> {
+    return await this.client[verb](from, to, { ...options, signal: this.absent });
   }
 
   async compact(revision: number): Promise<void> {

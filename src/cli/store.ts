@@ -2,6 +2,10 @@
 
 import type {
   Change,
+  Conditions,
+  CopyOptions,
+  CopyResult,
+  CopySource,
   Entry,
   Operation,
   OperationResult,
@@ -122,6 +126,9 @@ export interface Store {
   follow(span: Span, options: FollowOptions): AsyncIterable<Change>;
   /** The changes of a key that the store still has, the latest last. */
   history(key: Uint8Array): Promise<readonly PastChange[]>;
+  /** Gives a key what it had at a revision, at which it must exist. Returns the revision of that write. */
+  revert(key: Uint8Array, revision: number, conditions: Conditions): Promise<number>;
+  copy(verb: "copy" | "move", from: CopySource, to: Uint8Array, options: CopyOptions): Promise<CopyResult>;
   compact(revision: number): Promise<void>;
   grantLease(ttlMs: number, id?: string): Promise<LeaseState>;
   renewLease(id: string, signal?: AbortSignal): Promise<LeaseState>;

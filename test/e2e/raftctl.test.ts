@@ -127,6 +127,8 @@ function describeStore(name: string, urlOf: () => string): void {
         .split("\n")
         .map((line) => JSON.parse(line) as { type: string; value?: string });
       expect(changes.map(({ type, value }) => value ?? type)).toEqual(["one", "two", "one", "delete"]);
+      expect((await ctl(["revert", "h"])).code).toBe(0);
+      expect((await ctl(["get", "h"])).output).toBe("one");
     });
 
     test("prints what it deletes", async () => {
@@ -336,4 +338,35 @@ test("a backup is complete, or is no backup", async () => {
   expect(refused).toMatchObject({ code: 1, output: "" });
   expect(refused.errors).toContain("The export was cut");
   expect((await run(["--group", "cut", "list"])).output).toBe("");
+});
+
+describe("a key travels whole", () => {
+  const metadata = '{"id":9007199254740993}';
+  const detailsOf = async (key: string): Promise<unknown> => {
+    const { headers } = await fetch(new URL(`/v1/kv/${key}`, cluster.url));
+    return [headers.get("content-type"), headers.get("x-raft-metadata"), headers.has("x-raft-lease")];
+  };
+  const put = (key: string): Promise<Result> =>
+    run(["put", key, "1", "--ttl", "1h", "--content-type", "text/csv", "--metadata", metadata]);
+
+  test("through cp, mv and the copy of a past revision", async () => {
+    await put("trip/a/1");
+    expect((await run(["cp", "trip/a/1", "trip/a/2"])).output).toBe("1 key copied\n");
+    const taken = await run(["mv", "trip/a/1", "trip/a/2"]);
+    expect([taken.code, taken.errors]).toEqual([3, expect.stringContaining("--overwrite")]);
+    const moved = await run(["mv", "--prefix", "trip/a/", "trip/b/", "--json"]);
+    const { revision, ...result } = JSON.parse(moved.output) as { readonly revision: number };
+    expect(result).toEqual({ group: "default", keys: 2, skipped: 0, expired: 0 });
+    expect((await run(["mv", "--prefix", "trip/a/", "trip/b/"])).code).toBe(3);
+    await run(["del", "--prefix", "trip/"]);
+    await run(["cp", "--prefix", "trip/b/", "trip/b/", "--revision", String(revision)]);
+    expect(await detailsOf("trip/b/2")).toEqual(["text/csv", metadata, true]);
+  });
+
+  test("through the revert of its deletion", async () => {
+    await put("undone");
+    await run(["del", "undone"]);
+    expect((await run(["revert", "undone"])).code).toBe(0);
+    expect(await detailsOf("undone")).toEqual(["text/csv", metadata, true]);
+  });
 });

@@ -10,7 +10,7 @@ import type { Store } from "../store.ts";
 export function addRevertCommand(program: Command): void {
   const revert = program
     .command("revert")
-    .description("give a key the value that it had at an earlier revision")
+    .description("give a key the value, type, metadata and lifetime of an earlier revision")
     .argument("<key>")
     .argument("[revision]", "default: before its last change", parseCount)
     .action(async (name: string, revision: number | undefined) => {
@@ -33,15 +33,12 @@ interface Reverted {
   readonly from: number;
 }
 
-/** Writes only if nobody else has changed the key meanwhile. */
+/** Writes only if no other client has changed the key meanwhile. */
 async function revertKey(store: Store, key: Uint8Array, wanted: number | undefined): Promise<Reverted> {
   const present = await only(store, key);
-  if (present === undefined && wanted === undefined) {
-    throw new CliError("The key does not exist.", exitCode.unmet, "`raftctl log` shows its earlier revisions.");
-  }
-  const revision = wanted ?? (present?.modRevision ?? 0) - 1;
+  const revision = wanted ?? (present?.modRevision ?? (await deletionOf(store, key))) - 1;
   const earlier = revision === 0 ? undefined : await only(store, key, revision);
-  if (earlier?.value === undefined || earlier.value === null) {
+  if (earlier === undefined) {
     throw new CliError(
       `The key did not exist at revision ${revision}.`,
       exitCode.unmet,
@@ -49,14 +46,17 @@ async function revertKey(store: Store, key: Uint8Array, wanted: number | undefin
     );
   }
   const condition = present === undefined ? { ifAbsent: true } : { ifRevision: present.modRevision };
-  const { contentType, metadata, value, modRevision } = earlier;
-  const content = { ...(contentType !== "" && { contentType }), ...(metadata !== null && { metadata }) };
-  const hasLease = present !== undefined && present.lease !== null;
-  const written = await store.put(key, value, { ...content, ...condition, ...(hasLease && { keepLease: true }) });
-  return { revision: written.revision, from: modRevision };
+  return { revision: await store.revert(key, revision, condition), from: earlier.modRevision };
+}
+
+/** The revision of the last change of a missing key. */
+async function deletionOf(store: Store, key: Uint8Array): Promise<number> {
+  const last = (await store.history(key)).at(-1);
+  if (last !== undefined) return last.entry.modRevision;
+  throw new CliError("The key does not exist, and the history has no change of it.", exitCode.unmet);
 }
 
 async function only(store: Store, key: Uint8Array, revision?: number): Promise<Entry | undefined> {
-  for await (const entry of store.entries({ key }, { revision })) return entry;
+  for await (const entry of store.entries({ key }, { revision, keysOnly: true })) return entry;
   return undefined;
 }

@@ -15,6 +15,7 @@ import {
   spanOf,
 } from "../context.ts";
 import { CliError, exitCode, sentenceOf } from "../exit.ts";
+import { hasRoundedNumber } from "../files/record.ts";
 import { canAsk, confirm, readPath } from "../input.ts";
 import type { Store } from "../store.ts";
 import { plural } from "../terminal/format.ts";
@@ -205,10 +206,22 @@ function putOptionsOf(flags: PutFlags): PutOptions {
   return metadata === undefined ? options : { ...options, metadata: parseMetadata(metadata) };
 }
 
+/** From Node 21 on, the reviver gets the source text of a number, and `rawJSON` writes it again. */
+const { parse, rawJSON } = JSON as unknown as {
+  readonly parse: (text: string, revive: (key: string, value: unknown, of?: { source: string }) => unknown) => Json;
+  readonly rawJSON?: (text: string) => unknown;
+};
+
 function parseMetadata(text: string): Json {
+  let metadata: Json;
   try {
-    return JSON.parse(text) as Json;
+    metadata = parse(text, (_, value, of) =>
+      typeof value === "number" && of !== undefined ? (rawJSON?.(of.source) ?? value) : value,
+    );
   } catch {
     throw new CliError(`--metadata takes JSON, such as '{"by":"me"}'.`, exitCode.usage);
   }
+  if (!hasRoundedNumber(metadata)) return metadata;
+  const hint = "Write it as a string, or use Node 22 or later.";
+  throw new CliError("--metadata has a number beyond 2^53, which this Node would round.", exitCode.usage, hint);
 }

@@ -2,6 +2,7 @@
 
 import {
   type Change,
+  type Conditions,
   type Entry,
   type Operation,
   type OperationResult,
@@ -191,6 +192,18 @@ export class EtcdStore implements Store {
 
   async history(key: Uint8Array): Promise<readonly PastChange[]> {
     return await watchedHistory(this, key);
+  }
+
+  /** etcd does not remember an ended lease, so the key keeps its present one. */
+  async revert(key: Uint8Array, revision: number, conditions: Conditions): Promise<number> {
+    const { results } = await this.txn({ success: [{ get: { key, revision } }] });
+    const value = results[0]?.entries[0]?.value ?? new Uint8Array(0);
+    const lease = conditions.ifRevision !== undefined && { keepLease: true };
+    return (await this.put(key, value, { ...conditions, ...lease })).revision;
+  }
+
+  copy(): Promise<never> {
+    return Promise.reject(new RaftError("unsupported", "etcd can't copy or move keys."));
   }
 
   async compact(revision: number): Promise<void> {

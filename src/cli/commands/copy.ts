@@ -1,0 +1,86 @@
+/** `cp` and `mv`: give keys another name. */
+
+import type { Command } from "commander";
+import { type CopyResult, RaftError } from "../../client/index.ts";
+import { toKey } from "../bytes.ts";
+import { contextOf, parseCount, reportChange, show } from "../context.ts";
+import { CliError, exitCode, exitCodeOf, sentenceOf } from "../exit.ts";
+import { plural } from "../terminal/format.ts";
+import { Progress } from "../terminal/progress.ts";
+
+interface CopyFlags {
+  readonly prefix?: boolean;
+  readonly revision?: number;
+  readonly overwrite?: boolean;
+  readonly keepExisting?: boolean;
+}
+
+type Verb = "copy" | "move";
+
+const forms = { copy: { doing: "copying", done: "copied" }, move: { doing: "moving", done: "moved" } } as const;
+
+export function addCopyCommands(program: Command): void {
+  addCommand(program, "cp", "copy")
+    .description("copy keys with their types, metadata and lifetimes")
+    .option("--revision <number>", "copy the keys of this revision; onto themselves, to put them back", parseCount);
+  addCommand(program, "mv", "move").description("rename keys with their types, metadata and lifetimes");
+}
+
+function addCommand(program: Command, name: string, verb: Verb): Command {
+  const command = program
+    .command(name)
+    .alias(verb)
+    .argument("<from>", "key or prefix")
+    .argument("<to>", "its new name")
+    .option("--prefix", "all keys that begin with FROM")
+    .option("--overwrite", "replace a key that has a new name")
+    .option("--keep-existing", "skip a key whose new name is taken");
+  return command.action((from: string, to: string, flags: CopyFlags) => copyKeys(command, verb, [from, to], flags));
+}
+
+async function copyKeys(command: Command, verb: Verb, names: [string, string], flags: CopyFlags): Promise<void> {
+  const context = contextOf(command);
+  const { connection, notation } = context;
+  const [from, to] = [toKey(names[0], notation), toKey(names[1], notation)];
+  const { prefix = false, revision, overwrite = false, keepExisting = false } = flags;
+  const progress = new Progress(forms[verb].doing);
+  const options = {
+    existing: overwrite ? "replace" : keepExisting ? "skip" : "refuse",
+    ...(revision !== undefined && { revision }),
+    onProgress: ({ keys, skipped }: CopyResult) => progress.update(keys + skipped),
+  } as const;
+  const result = await connection
+    .run((store) => store.copy(verb, prefix ? { prefix: from } : from, to, options))
+    .catch((error: unknown) => {
+      throw explain(error, prefix);
+    })
+    .finally(() => progress.end());
+  if (result.keys + result.skipped + result.expired === 0) {
+    throw new CliError(`No key begins with ${show(from, notation)}.`, exitCode.unmet);
+  }
+  await reportChange(context, result, summaryOf(verb, result));
+}
+
+function summaryOf(verb: Verb, { keys, skipped, expired }: CopyResult): string {
+  return [
+    `${plural(keys, "key")} ${forms[verb].done}`,
+    ...(skipped === 0 ? [] : [`${skipped} skipped`]),
+    ...(expired === 0 ? [] : [`${expired} left out, because the store has not kept their lifetimes`]),
+  ].join(", ");
+}
+
+/** Speaks of arguments and options where the server speaks of fields. */
+function explain(error: unknown, isPrefix: boolean): unknown {
+  if (!(error instanceof RaftError)) return error;
+  const hinted = (hint: string): CliError => new CliError(sentenceOf(error), exitCodeOf(error), hint);
+  if (error.code === "precondition_failed" && "key" in error.facts) {
+    return hinted("--overwrite replaces such keys, and --keep-existing skips them.");
+  }
+  if (error.code === "key_not_found" && !isPrefix) return hinted("--prefix takes all keys that begin with it.");
+  if (error.code !== "invalid_body") return error;
+  const sentence = sentenceOf(error)
+    .replace(/^to /, "TO ")
+    .replace(/\b(?:key|prefix)\b/, "FROM")
+    .replace("revision", "--revision");
+  return new CliError(sentence, exitCode.usage);
+}
