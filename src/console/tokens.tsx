@@ -37,7 +37,12 @@ interface Page {
 
 const roles = ["reader", "writer", "admin"];
 
-type OpenDialog = { readonly revokes: Token } | { readonly rotates: Token } | { readonly uses: Token } | "new";
+type OpenDialog =
+  | { readonly revokes: Token }
+  | { readonly rotates: Token }
+  | { readonly uses: Token }
+  | { readonly limits: Token }
+  | "new";
 
 export function TokensView({ session }: { readonly session: Session }): VNode | null {
   const [dialog, setDialog] = useState<OpenDialog | null>(null);
@@ -88,6 +93,9 @@ export function TokensView({ session }: { readonly session: Session }): VNode | 
                 <Button onClick={() => setDialog({ uses: token })} of={`of ${token.name}`}>
                   Usage
                 </Button>
+                <Button onClick={() => setDialog({ limits: token })} of={`of ${token.name}`}>
+                  Limits…
+                </Button>
                 <Button onClick={() => setDialog({ rotates: token })} of={`for ${token.name}`}>
                   New secret…
                 </Button>
@@ -111,6 +119,9 @@ export function TokensView({ session }: { readonly session: Session }): VNode | 
       )}
       {dialog !== null && dialog !== "new" && "uses" in dialog && (
         <TokenUse session={session} token={dialog.uses} close={() => setDialog(null)} />
+      )}
+      {dialog !== null && dialog !== "new" && "limits" in dialog && (
+        <ChangeLimits session={session} token={dialog.limits} done={page.reload} close={() => setDialog(null)} />
       )}
       {dialog !== null && dialog !== "new" && "rotates" in dialog && (
         <Dialog
@@ -212,9 +223,7 @@ function NewToken({ session, done, close }: NewOptions): VNode | null {
   const [groups, setGroups] = useState("");
   const [prefixes, setPrefixes] = useState("");
   const [ttl, setTtl] = useState("");
-  const [mostKeys, setMostKeys] = useState("");
-  const [mostMegabytes, setMostMegabytes] = useState("");
-  const [mostRequests, setMostRequests] = useState("");
+  const limits = useLimits();
   const perform = async (): Promise<void> => {
     const [ofGroups, ofPrefixes] = [wordsIn(groups), wordsIn(prefixes)];
     const made = await session.post<{ readonly name: string; readonly token: string }>("/v1/tokens", {
@@ -223,11 +232,7 @@ function NewToken({ session, done, close }: NewOptions): VNode | null {
       ...(ofGroups.length > 0 && { groups: ofGroups }),
       ...(ofPrefixes.length > 0 && { prefixes: ofPrefixes }),
       ...(ttl.trim() !== "" && { ttl: ttl.trim() }),
-      quotas: {
-        ...limitIn("keys", mostKeys),
-        ...limitIn("bytes", mostMegabytes, 1e6),
-        ...limitIn("requests_per_second", mostRequests),
-      },
+      quotas: limits.read(),
     });
     done(made);
   };
@@ -260,12 +265,46 @@ function NewToken({ session, done, close }: NewOptions): VNode | null {
       <Field label="Ends after" value={ttl} onInput={setTtl} hint="30d, 12h or 10m. Empty: never." />
       <details>
         <summary>Limits</summary>
-        <Field label="Keys" value={mostKeys} onInput={setMostKeys} hint="Empty: no limit." />
-        <Field label="Megabytes" value={mostMegabytes} onInput={setMostMegabytes} />
-        <Field label="Requests a second" value={mostRequests} onInput={setMostRequests} />
+        {limits.fields}
       </details>
     </Dialog>
   );
+}
+
+function ChangeLimits({ session, token, done, close }: UseOptions & { readonly done: () => void }): VNode | null {
+  const limits = useLimits(token.quotas);
+  const perform = async (): Promise<void> => {
+    // A limit that is left out stays as it is, and 0 removes it.
+    const quotas = { keys: 0, bytes: 0, requests_per_second: 0, ...limits.read() };
+    await session.post(`/v1/tokens/${token.id}`, { quotas }, "PATCH");
+    done();
+  };
+  return (
+    <Dialog title={`Limits of ${token.name}`} action="Save" perform={perform} close={close}>
+      {limits.fields}
+    </Dialog>
+  );
+}
+
+function useLimits(before?: Quotas): { readonly fields: VNode; readonly read: () => Partial<Quotas> } {
+  const shown = (limit: number | null = null, unit = 1): string => (limit === null ? "" : String(limit / unit));
+  const [keys, setKeys] = useState(shown(before?.keys));
+  const [megabytes, setMegabytes] = useState(shown(before?.bytes, 1e6));
+  const [requests, setRequests] = useState(shown(before?.requests_per_second));
+  return {
+    fields: (
+      <>
+        <Field label="Keys" value={keys} onInput={setKeys} hint="Empty: no limit." />
+        <Field label="Megabytes" value={megabytes} onInput={setMegabytes} />
+        <Field label="Requests a second" value={requests} onInput={setRequests} />
+      </>
+    ),
+    read: () => ({
+      ...limitIn("keys", keys),
+      ...limitIn("bytes", megabytes, 1e6),
+      ...limitIn("requests_per_second", requests),
+    }),
+  };
 }
 
 /** Throws for what is no number. */

@@ -124,7 +124,7 @@ describe.skipIf(browserPath === undefined)("the console", () => {
   });
 
   test("renames a folder with more keys than fit into one step", async () => {
-    const keys = Array.from({ length: 130 }, (_, at) => `old/${at}`);
+    const keys = Array.from({ length: 260 }, (_, at) => `old/${at}`);
     await Promise.all(keys.map((key) => put(key, `value of ${key}`)));
     const page = await open("#/data?prefix=old/");
     await page.getByRole("button", { name: "Rename all…" }).click();
@@ -134,6 +134,47 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     const left = await fetch(new URL("/v1/kv?prefix=old/", cluster.url));
     expect(await left.json()).toMatchObject({ items: [] });
     expect(await get(encodeURIComponent("new/ü/129"))).toBe("value of old/129");
+    await page.close();
+  });
+
+  test("keeps type, exact metadata and lifetime through an edit, a renaming and an undone deletion", async () => {
+    const metadata = '{ "id": 1234567890123456789, "share": 1.10 }';
+    const headers = { "content-type": "application/json", "x-raft-metadata": metadata };
+    await fetch(new URL("/v1/kv/trip/a?ttl=1h", cluster.url), { method: "PUT", body: "{}", headers });
+    const page = await open("#/data?prefix=trip/&key=trip/a");
+    const click = (name: string): Promise<void> => page.getByRole("button", { name, exact: true }).click();
+    await page.getByText("1234567890123456789").waitFor();
+    await click("Edit");
+    await page.getByRole("textbox", { name: "Value" }).fill('{"currency":"EUR",');
+    await page.getByText("This is not valid JSON").waitFor();
+    await click("Save anyway");
+    await click("Rename…");
+    await page.getByRole("textbox", { name: "New name" }).fill("trip/b");
+    await click("Rename");
+    await page.getByRole("heading", { name: "trip/b" }).waitFor();
+    await click("Delete all…");
+    await click("Delete");
+    await click("Put them back");
+    await page.getByText("Put back 1 key.").waitFor();
+    const stored = await fetch(new URL("/v1/kv/trip/b", cluster.url));
+    expect(Object.fromEntries(stored.headers)).toMatchObject({
+      ...headers,
+      "x-raft-lease": expect.any(String) as string,
+    });
+    expect(await stored.text()).toBe('{"currency":"EUR",');
+    await page.close();
+  });
+
+  test("puts back a folder of an earlier revision, and keeps what was written since", async () => {
+    for (const key of ["past/a", "past/b"]) await put(key, "then");
+    const deletion = await fetch(new URL("/v1/kv?prefix=past/", cluster.url), { method: "DELETE" });
+    const { revision } = (await deletion.json()) as { readonly revision: number };
+    await put("past/b", "now");
+    const page = await open(`#/data?prefix=past/&revision=${revision - 1}`);
+    await page.getByRole("button", { name: "Put all back…" }).click();
+    await page.getByRole("button", { name: "Put back", exact: true }).click();
+    await page.getByText("Put back 1 key. Kept the present value of 1 key.").waitFor();
+    expect([await get("past/a"), await get("past/b")]).toEqual(["then", "now"]);
     await page.close();
   });
 
@@ -185,7 +226,7 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     await page.close();
   });
 
-  test("makes a token with limits, and shows what it uses", async () => {
+  test("makes a token with limits, changes them, and shows what it uses", async () => {
     const page = await open("#/tokens");
     await page.getByRole("button", { name: "New token" }).click();
     await page.getByRole("textbox", { name: "Name" }).fill("trial");
@@ -199,8 +240,12 @@ describe.skipIf(browserPath === undefined)("the console", () => {
       body: "1",
       headers: { authorization: `Bearer ${secret}` },
     });
+    await page.getByRole("button", { name: "Limits… of trial" }).click();
+    await page.getByRole("textbox", { name: "Keys", exact: true }).fill("20");
+    await page.getByRole("button", { name: "Save" }).click();
+    await page.getByText("20 keys").waitFor();
     await page.getByRole("button", { name: "Usage of trial" }).click();
-    await expect.poll(() => page.getByText("1 of 10").count(), patience).toBe(1);
+    await expect.poll(() => page.getByText("1 of 20").count(), patience).toBe(1);
     await page.close();
   });
 

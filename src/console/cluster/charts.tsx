@@ -40,7 +40,7 @@ export function Charts({ rates }: { readonly rates: readonly Rates[] }): VNode |
       />
       <Chart
         lines={[line("Elections", ({ elections }) => elections)]}
-        unit="in the last 5 minutes"
+        unit={`since ${times[0] === undefined ? "this page was opened" : clockTime(times[0])}`}
         times={times}
         figureOf={(values) => String(values.reduce<number>((sum, value) => sum + (value ?? 0), 0))}
       />

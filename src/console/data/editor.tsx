@@ -44,6 +44,7 @@ export function Editor({ session, item, done, cancel }: Options): VNode | null {
   const [conflict, setConflict] = useState<Conflict | null>(null);
   const [problem, setProblem] = useState<unknown>();
   const [isBusy, setBusy] = useState(false);
+  const isBroken = isBrokenJson(text, item.contentType);
 
   const field = useRef<HTMLTextAreaElement>(null);
   const question = useRef<HTMLDivElement>(null);
@@ -80,6 +81,11 @@ export function Editor({ session, item, done, cancel }: Options): VNode | null {
         value={text}
         onInput={(event) => change({ text: event.currentTarget.value, seen })}
       />
+      {isBroken && (
+        <p class="notice bad" role="status">
+          This is not valid JSON, but the type of the key is {item.contentType}.
+        </p>
+      )}
       <Problem error={problem} />
       {conflict !== null ? (
         <div ref={question} class="conflict" role="alert" tabIndex={-1}>
@@ -121,7 +127,7 @@ export function Editor({ session, item, done, cancel }: Options): VNode | null {
       ) : (
         <div class="actions start">
           <button class="button main" disabled={isBusy}>
-            {isBusy ? "Saving…" : "Save"}
+            {isBusy ? "Saving…" : isBroken ? "Save anyway" : "Save"}
           </button>
           <Button
             onClick={() => {
@@ -135,6 +141,16 @@ export function Editor({ session, item, done, cancel }: Options): VNode | null {
       )}
     </form>
   );
+}
+
+function isBrokenJson(text: string, contentType: string): boolean {
+  if (!/^[^;]*[/+]json\s*(?:;|$)/i.test(contentType)) return false;
+  try {
+    JSON.parse(text);
+    return false;
+  } catch {
+    return true;
+  }
 }
 
 function storedText({ value }: Item): string {

@@ -13,7 +13,7 @@ import { useFollow } from "./follow.ts";
 import { History } from "./history.tsx";
 import { Facts, Value } from "./item.tsx";
 import { shownName } from "./names.ts";
-import { copyItems, deleteItem, hasPath, type Item, readItem, saveItem } from "./store.ts";
+import { copyItem, deleteItem, hasPath, type Item, readItem, saveItem } from "./store.ts";
 import { blobOf, textIn } from "./values.ts";
 
 interface Options {
@@ -112,15 +112,13 @@ export function EntryPanel({ session, name, revision, changed, close, show }: Op
           from={name}
           label="New name"
           moves={mode === "rename"}
-          copy={(to) => copyItems(session, [item], () => to, mode === "rename")}
+          copy={(to) => copyItem(session, name, to, mode === "rename")}
           close={() => setMode("view")}
           done={(to) => {
             changed();
             show(to);
           }}
-        >
-          {mode === "rename" && item.lease !== null && <p>The key has a lifetime, which the new name will not have.</p>}
-        </CopyDialog>
+        />
       )}
       {item !== undefined && mode === "replace" && (
         <ReplaceDialog session={session} item={item} done={done} close={() => setMode("view")} />

@@ -10,6 +10,7 @@ import { go } from "../route.ts";
 import type { Session } from "../session.ts";
 import { CopyDialog } from "./copy-dialog.tsx";
 import { shownName } from "./names.ts";
+import { type PastFolder, PutBackDialog } from "./put-back.tsx";
 import { copyFolder, countFolder, deleteFolder, type Item, listFolder, type Page } from "./store.ts";
 import type { Link } from "./view.tsx";
 
@@ -20,6 +21,10 @@ interface FolderOptions {
   readonly selected: string | null;
   readonly link: Link;
   readonly changed: () => void;
+  /** Gets the folder as it was before its deletion. */
+  readonly deleted: (folder: PastFolder) => void;
+  /** Gets a sentence on what was put back. */
+  readonly returned: (outcome: string) => void;
 }
 
 export function Folder(options: FolderOptions): VNode | null {
@@ -40,9 +45,9 @@ export function Folder(options: FolderOptions): VNode | null {
   );
 }
 
-function Keys({ session, prefix, revision, selected, link, changed }: FolderOptions): VNode | null {
+function Keys({ session, prefix, revision, selected, link, changed, deleted, returned }: FolderOptions): VNode | null {
   const [more, setMore] = useState<readonly Page[]>([]);
-  const [dialog, setDialog] = useState<"copy" | "rename" | "delete" | null>(null);
+  const [dialog, setDialog] = useState<"copy" | "rename" | "delete" | "back" | null>(null);
   const [problem, setProblem] = useState<unknown>();
   const first = useLoaded(() => listFolder(session, prefix, null, revision), "first");
   if (first.value === undefined) {
@@ -67,6 +72,11 @@ function Keys({ session, prefix, revision, selected, link, changed }: FolderOpti
   }
   return (
     <>
+      {prefix !== "" && revision > 0 && mayWrite(session.rights) && (
+        <div class="actions start">
+          <Button onClick={() => setDialog("back")}>Put all back…</Button>
+        </div>
+      )}
       <ul class="keys">
         {folders.map((folder) => (
           <li key={folder}>
@@ -95,8 +105,19 @@ function Keys({ session, prefix, revision, selected, link, changed }: FolderOpti
           </>
         )}
       </div>
+      {dialog === "back" && (
+        <PutBackDialog session={session} folder={{ prefix, revision }} close={() => setDialog(null)} done={returned} />
+      )}
       {dialog === "delete" && (
-        <DeleteFolder session={session} prefix={prefix} close={() => setDialog(null)} done={changed} />
+        <DeleteFolder
+          session={session}
+          prefix={prefix}
+          close={() => setDialog(null)}
+          done={(last) => {
+            changed();
+            if (last !== null) deleted({ prefix, revision: last });
+          }}
+        />
       )}
       {(dialog === "copy" || dialog === "rename") && (
         <CopyDialog
@@ -112,8 +133,8 @@ function Keys({ session, prefix, revision, selected, link, changed }: FolderOpti
           }}
         >
           <p>
-            All keys that begin with <code>{shownName(prefix)}</code>, some at a time. It stops at a name that is taken.
-            {dialog === "rename" && " Keys with a lifetime lose it."}
+            All keys that begin with <code>{shownName(prefix)}</code>, with their types, metadata and lifetimes, up to
+            250 at a time. It stops at a name that is taken.
           </p>
         </CopyDialog>
       )}
@@ -129,21 +150,19 @@ interface DeleteOptions {
   readonly session: Session;
   readonly prefix: string;
   readonly close: () => void;
-  readonly done: () => void;
+  readonly done: (lastRevision: number | null) => void;
 }
 
 function DeleteFolder({ session, prefix, close, done }: DeleteOptions): VNode | null {
   const count = useLoaded(() => countFolder(session, prefix), prefix);
   const perform = async (): Promise<void> => {
-    await deleteFolder(session, prefix);
-    done();
+    done(await deleteFolder(session, prefix));
   };
   return (
     <Dialog title="Delete all of these keys?" action="Delete" kind="danger" perform={perform} close={close}>
       <p>
         {count.value === undefined ? "All keys" : plural(count.value, "key")} that begin{count.value === 1 ? "s" : ""}{" "}
-        with <code>{shownName(prefix)}</code>, in one step. Earlier revisions stay readable until the history is
-        compacted.
+        with <code>{shownName(prefix)}</code>, in one step. You can put them back until the history is compacted.
       </p>
     </Dialog>
   );

@@ -43,9 +43,3 @@ export function foldersOf(prefix: string): { readonly name: string; readonly pre
   }
   return folders;
 }
-
-/** The name with another beginning. */
-export function withPrefix(name: string, from: string, to: string): string {
-  const rest = bytesOfName(name).subarray(bytesOfName(from).length);
-  return nameOf(Uint8Array.from([...bytesOfName(to), ...rest]));
-}

@@ -1,8 +1,8 @@
 /** Reads and writes keys of the group through the public API. */
 
-import { type Json, RaftError } from "../../client/index.ts";
+import { type CopyResult, type Json, RaftError } from "../../client/index.ts";
 import type { Session } from "../session.ts";
-import { bytesOfName, nameOf, withPrefix } from "./names.ts";
+import { bytesOfName, nameOf } from "./names.ts";
 
 /** A stored key as the page uses it. */
 export interface Item {
@@ -81,11 +81,25 @@ export async function listFolder(
 
 export async function readItem(session: Session, name: string, revision = 0): Promise<Item> {
   const at = revision === 0 ? "" : `&revision=${revision}`;
-  if (hasPath(name)) return itemOf(await session.json<ItemJson>(`${pathOf(name)}?format=json${at}`));
+  if (hasPath(name)) return itemOf(await readExactly<ItemJson>(session, `${pathOf(name)}?format=json${at}`));
   const key = percent(bytesOfName(name));
-  const { items } = await session.json<PageJson>(`kv?start=${key}&end=${key}%00&metadata=true${at}`);
+  const { items } = await readExactly<PageJson>(session, `kv?start=${key}&end=${key}%00&metadata=true${at}`);
   if (items[0] === undefined) throw new RaftError("key_not_found", "There is no such key.");
   return itemOf(items[0]);
+}
+
+/** Browsers pass the source text of a number to the reviver. TypeScript's library does not declare that yet. */
+const { parse, rawJSON } = JSON as unknown as {
+  readonly parse: (text: string, revive: (key: string, value: unknown, of?: { source: string }) => unknown) => unknown;
+  readonly rawJSON?: (text: string) => unknown;
+};
+
+/** `JSON.stringify` writes the integers of the metadata with the digits that they had. */
+async function readExactly<Value>(session: Session, path: string): Promise<Value> {
+  return parse(await (await session.call(path)).text(), (_, value, of) => {
+    const isRounded = Number.isInteger(value) && !Number.isSafeInteger(value);
+    return isRounded && of !== undefined ? (rawJSON?.(of.source) ?? value) : value;
+  }) as Value;
 }
 
 /** The first created keys of a folder, and the number of all. */
@@ -119,6 +133,9 @@ export async function saveItem(
   contentType: string,
   seen: Item | null,
 ): Promise<void> {
+  if (seen !== null && seen.metadata !== null && hasPath(name)) {
+    return await saveOver(session, seen, value, contentType);
+  }
   const before =
     seen === null
       ? { ifAbsent: true }
@@ -130,6 +147,23 @@ export async function saveItem(
   await session.client.put(bytesOfName(name), value, { contentType, ...before });
 }
 
+/** Only the header has the metadata as it was stored: a parser changes spaces, and the digits of numbers. */
+async function saveOver(session: Session, seen: Item, value: Uint8Array | string, contentType: string): Promise<void> {
+  const path = pathOf(seen.name);
+  const stored = await session.call(path).catch((error: unknown) => {
+    if (!(error instanceof RaftError && error.code === "key_not_found")) throw error;
+    throw new RaftError("precondition_failed", "There is no such key.");
+  });
+  await stored.body?.cancel();
+  const headers = {
+    "content-type": contentType,
+    "if-match": `"${seen.modRevision}"`,
+    "x-raft-metadata": stored.headers.get("x-raft-metadata") ?? JSON.stringify(seen.metadata),
+  };
+  const body = typeof value === "string" ? encoder.encode(value) : new Uint8Array(value);
+  await session.call(`${path}?keep_lease=true`, { method: "PUT", headers, body });
+}
+
 export async function deleteItem(session: Session, name: string, modRevision: number): Promise<void> {
   await session.client.delete(bytesOfName(name), { ifRevision: modRevision });
 }
@@ -138,43 +172,13 @@ export async function revertItem(session: Session, name: string, revision: numbe
   await session.client.revert(bytesOfName(name), revision);
 }
 
-/** Copies keys to free names, all or none. If they move, it deletes the old ones in the same step. */
-export async function copyItems(
-  session: Session,
-  items: readonly Item[],
-  nameFor: (name: string) => string,
-  moves: boolean,
-): Promise<void> {
-  const copies = items.map((item) => ({
-    item,
-    source: bytesOfName(item.name),
-    target: bytesOfName(nameFor(item.name)),
-  }));
-  const { succeeded } = await session.client.txn({
-    if: copies.flatMap(({ item, source, target }) => [
-      { key: source, target: "modRevision" as const, to: item.modRevision },
-      { key: target, exists: false },
-    ]),
-    success: copies.flatMap(({ item: { value, contentType, metadata, lease }, source, target }) => {
-      const put = {
-        key: target,
-        value: value ?? new Uint8Array(0),
-        contentType,
-        metadata: metadata as Json,
-        ...(lease !== null && !moves && { lease }),
-      };
-      return [{ put }, ...(moves ? [{ delete: { key: source } }] : [])];
-    }),
-  });
-  if (!succeeded) throw new Error("A new name is taken, or a key has changed meanwhile.");
+/** Copies or moves a key to a free name. */
+export async function copyItem(session: Session, from: string, to: string, moves: boolean): Promise<void> {
+  await session.client[moves ? "move" : "copy"](bytesOfName(from), bytesOfName(to));
 }
 
-/** With two conditions each, they fit into one transaction. */
-const itemsAtOnce = 60;
-const bytesAtOnce = 2_500_000;
-
 /**
- * Copies or moves all keys that begin with `from`, some at a time.
+ * Copies or moves all keys that begin with `from`.
  *
  * @param report called with the number of keys so far
  */
@@ -185,31 +189,21 @@ export async function copyFolder(
   moves: boolean,
   report: (done: number) => void,
 ): Promise<void> {
-  const nameFor = (name: string): string => withPrefix(name, from, to);
-  let [chunk, bytes, done]: [Item[], number, number] = [[], 0, 0];
-  const flush = async (): Promise<void> => {
-    if (chunk.length > 0) await copyItems(session, chunk, nameFor, moves);
-    done += chunk.length;
-    [chunk, bytes] = [[], 0];
-    report(done);
-  };
-  for await (const item of itemsBelow(session, from)) {
-    if (chunk.length === itemsAtOnce || bytes + item.valueBytes > bytesAtOnce) await flush();
-    chunk.push(item);
-    bytes += item.valueBytes;
-  }
-  await flush();
+  const onProgress = ({ keys }: CopyResult): void => report(keys);
+  await session.client[moves ? "move" : "copy"]({ prefix: bytesOfName(from) }, bytesOfName(to), { onProgress });
 }
 
-/** All keys of one revision. */
-async function* itemsBelow(session: Session, prefix: string): AsyncGenerator<Item> {
-  let [cursor, revision]: [string | null, number] = [null, 0];
-  do {
-    const at = cursor === null ? "" : `&cursor=${encodeURIComponent(cursor)}&revision=${revision}`;
-    const page: PageJson = await session.json(`kv?limit=${pageItems}&prefix=${percent(bytesOfName(prefix))}${at}`);
-    yield* page.items.map(itemOf);
-    ({ cursor, revision } = page);
-  } while (cursor !== null);
+/** @param replaces whether keys that exist now get their earlier values, too */
+export function putFolderBack(
+  session: Session,
+  name: string,
+  revision: number,
+  replaces: boolean,
+  report: (done: number) => void,
+): Promise<CopyResult> {
+  const prefix = bytesOfName(name);
+  const onProgress = ({ keys }: CopyResult): void => report(keys);
+  return session.client.copy({ prefix }, prefix, { revision, existing: replaces ? "replace" : "skip", onProgress });
 }
 
 export async function countFolder(session: Session, prefix: string): Promise<number> {
@@ -219,8 +213,10 @@ export async function countFolder(session: Session, prefix: string): Promise<num
   return results[0]?.count ?? 0;
 }
 
-export async function deleteFolder(session: Session, prefix: string): Promise<void> {
-  await session.client.deleteMany({ prefix: bytesOfName(prefix) });
+/** Returns the last revision that has the keys. Null if there were none. */
+export async function deleteFolder(session: Session, prefix: string): Promise<number | null> {
+  const { deleted, revision } = await session.client.deleteMany({ prefix: bytesOfName(prefix) });
+  return deleted === 0 ? null : revision - 1;
 }
 
 /** Browsers resolve the paths of the keys `.` and `..`, even if they are encoded (URL Standard). */

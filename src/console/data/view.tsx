@@ -11,6 +11,7 @@ import { Folder } from "./folder.tsx";
 import { useKeyFocus } from "./focus.ts";
 import { foldersOf, shownName } from "./names.ts";
 import { NewKey } from "./new-key.tsx";
+import { type PastFolder, UndoNotice } from "./put-back.tsx";
 import { TimeSlider } from "./time.tsx";
 
 export function DataView({ session, route }: { readonly session: Session; readonly route: Route }): VNode | null {
@@ -22,6 +23,14 @@ export function DataView({ session, route }: { readonly session: Session; readon
   const [isAdding, setAdding] = useState(false);
   const [turn, setTurn] = useState(0);
   const changed = (): void => setTurn((before) => before + 1);
+  const [deleted, setDeleted] = useState<(PastFolder & { readonly group: string }) | null>(null);
+  const [outcome, setOutcome] = useState<{ readonly prefix: string; readonly text: string } | null>(null);
+  const returned = (text: string): void => {
+    setDeleted(null);
+    setOutcome({ prefix, text });
+    changed();
+    go(link({ revision: 0 }));
+  };
   const link = (to: { prefix?: string; key?: string; revision?: number }): string => {
     const at = to.revision ?? revision;
     return linkTo("data", { group, prefix: to.prefix ?? prefix, key: to.key, revision: at === 0 ? "" : String(at) });
@@ -48,6 +57,14 @@ export function DataView({ session, route }: { readonly session: Session; readon
             revision={revision}
             choose={(at) => go(link({ revision: at, ...(name !== null && { key: name }) }))}
           />
+          {revision === 0 && deleted?.group === session.group && (
+            <UndoNotice key={deleted.revision} session={session} folder={deleted} done={returned} />
+          )}
+          {revision === 0 && outcome?.prefix === prefix && (
+            <p class="notice good" role="status">
+              {outcome.text} <Button onClick={() => setOutcome(null)}>Done</Button>
+            </p>
+          )}
           <Folder
             key={`${session.group} ${prefix} ${revision} ${turn}`}
             session={session}
@@ -56,6 +73,11 @@ export function DataView({ session, route }: { readonly session: Session; readon
             selected={name}
             link={link}
             changed={changed}
+            deleted={(folder) => {
+              setDeleted({ ...folder, group: session.group });
+              setOutcome(null);
+            }}
+            returned={returned}
           />
         </section>
         {name !== null && (
