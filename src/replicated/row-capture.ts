@@ -3,7 +3,7 @@
 import { readSequences, rebuilding, settingSequence } from "../node/snapshot/definitions.ts";
 import { triggerPrefix } from "../node/snapshot/own-names.ts";
 import { cutPrefixes } from "../node/snapshot/table-cut.ts";
-import { compareKey, quoted, toRead } from "../node/snapshot/table-shape.ts";
+import { compareKey, listed, quoted, toRead } from "../node/snapshot/table-shape.ts";
 import { type Exact, joined, maxValues, readExact, sizeOf } from "../sql/exact.ts";
 import type { Value } from "../sql/insert-rows.ts";
 import { folded } from "../sql/tokens.ts";
@@ -257,8 +257,8 @@ export class RowCapture {
   private addInserts({ table, inserted }: TableEdits, maxBytes: number): number {
     const { name, number, key, collations, columns } = table;
     const keys = key.map((column, at) => quoted(column) + (collations[at] ?? "")).join(", ");
-    const added = `SELECT ${key.map((_, at) => `k${at}`).join(", ")} FROM ${notesTable} WHERE number = ${number} AND what = '${noted.added}'`;
-    const source = `FROM ${quoted(name)} WHERE (${keys}) IN (${added})`;
+    const added = `SELECT ${collations.map((collation, at) => `k${at}${collation}`).join(", ")} FROM ${notesTable} WHERE number = ${number} AND what = '${noted.added}'`;
+    const source = `FROM ${quoted(name)} WHERE (${listed(key)}) IN (${added})`;
     const size = joined(
       columns.map((column) => `ifnull(octet_length(${quoted(column)}), 0)`),
       "+",
