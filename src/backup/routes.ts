@@ -23,7 +23,8 @@ import { raiseRevision } from "./succession.ts";
 
 const notText =
   "The body must be UTF-8. Save it as UTF-8, and send it again. " +
-  "A snapshot of etcd must be converted first, by scripts/etcd-snapshot.ts.";
+  "A snapshot of etcd must be converted first, by scripts/etcd-snapshot.ts. " +
+  "In place of a snapshot of Consul, send the output of `consul kv export`.";
 /** How long the nodes of a page may be unreachable before an export ends. */
 const pageTimeoutMs = 30_000;
 
