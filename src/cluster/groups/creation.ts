@@ -15,6 +15,7 @@ import { failureMessages } from "../leader-search.ts";
 import { readStatus } from "../node-status.ts";
 import { pause } from "../pause.ts";
 import type { Target } from "../target.ts";
+import { finishDeletion } from "./deletion.ts";
 import { type DeletedGroup, GroupDirectory } from "./directory.ts";
 
 /**
@@ -44,10 +45,15 @@ export async function createGroup(cluster: ClusterClient, target: Target, again:
     } else {
       // The nodes of a new group create themselves.
       await cluster.leaderStatus(timed());
+      // Nodes of the former group that are no founders would go on serving the isolates that know them.
+      await finishDeletion(cluster, { ...target, timeoutMs: Math.min(timed().timeoutMs, formerMs) }, directory, entry);
       return await directory.register([group]);
     }
   }
 }
+
+/** How long a creation waits for nodes of the deleted group. */
+const formerMs = 1000;
 
 /** How far the numbers of a group skip beyond those of the deleted one, for a clock that is behind them. */
 const skippedMs = 60_000;

@@ -18,7 +18,7 @@ export async function deleteGroup(cluster: ClusterClient, target: Target): Promi
   const directory = new GroupDirectory(cluster, target);
   for (;;) {
     const entry = await directory.find(target.group);
-    if (entry.deleted !== null) return await finish(cluster, target, directory, entry);
+    if (entry.deleted !== null) return await finishDeletion(cluster, target, directory, entry);
     const found = await findNodes(cluster, target);
     const epoch = Math.max(entry.present?.epoch ?? 0, found.epoch);
     const { voters = [], learners = [], generation = 0, startMs = 0 } = entry.present?.founding ?? {};
@@ -29,7 +29,8 @@ export async function deleteGroup(cluster: ClusterClient, target: Target): Promi
       lastIndex: Math.max(startMs * numbersPerMs, found.lastIndex),
     };
     const next: GroupEntry = { present: null, deleted, unfinished: { epoch, nodes } };
-    if (await directory.replace(target.group, entry, next)) return await finish(cluster, target, directory, next);
+    if (await directory.replace(target.group, entry, next))
+      return await finishDeletion(cluster, target, directory, next);
   }
 }
 
@@ -39,7 +40,8 @@ export async function finishDeletions(env: Env): Promise<void> {
   const target = systemTarget(env, finishTimeoutMs);
   const directory = new GroupDirectory(cluster, target);
   const { groups } = await directory.page("unfinished", null, mostFinished);
-  for (const group of groups) await finish(cluster, { ...target, group }, directory, await directory.find(group));
+  for (const group of groups)
+    await finishDeletion(cluster, { ...target, group }, directory, await directory.find(group));
 }
 
 /** For the nodes of one group. */
@@ -47,7 +49,8 @@ const finishTimeoutMs = 5000;
 /** Nodes that are lost for good must not hold up a cron trigger for its 15 minutes. */
 const mostFinished = 100;
 
-async function finish(
+/** Deletes the data of the nodes that a deletion has not reached yet. Returns those that do not respond. */
+export async function finishDeletion(
   cluster: ClusterClient,
   target: Target,
   directory: GroupDirectory,
