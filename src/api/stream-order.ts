@@ -106,6 +106,10 @@ export function limitOf({ isWrite, result: written }: Outcome): number | ApiErro
   if (isWrite !== true || written === undefined) return undefined;
   if (written instanceof ApiError) return written.ambiguous ? unplacedRead(written.code) : undefined;
   if (written.status === "txn") return hasWritten(written.txn) ? written.revision - 1 : undefined;
-  const isForgotten = written.status === "refused" && written.refusal.reason === "result_forgotten";
-  return isForgotten ? unplacedRead("result_forgotten") : undefined;
+  return isForgotten(written) ? unplacedRead("result_forgotten") : undefined;
+}
+
+export function isForgotten(written: Written | undefined): boolean {
+  if (written === undefined || written instanceof ApiError) return false;
+  return written.status === "refused" && written.refusal.reason === "result_forgotten";
 }

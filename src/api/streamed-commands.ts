@@ -24,7 +24,7 @@ import type { MessageReader, StreamedAnswers, StreamedCommands, StreamNode } fro
 import { parseJsonText } from "./json-fields.ts";
 import { resultJson } from "./operation-results.ts";
 import { mayHaveExpiry, OperationReader } from "./operations.ts";
-import { limitOf, type Outcome, StreamOrder, type Written } from "./stream-order.ts";
+import { isForgotten, limitOf, type Outcome, StreamOrder, type Written } from "./stream-order.ts";
 
 /** JSON can be six times as long as the text in it, and an isolate holds a message of a WebSocket several times. */
 const maxAnswerLength = 24 * 1024 * 1024;
@@ -175,7 +175,8 @@ class Commands implements StreamedCommands {
       const isDone = result !== undefined && !(result instanceof ApiError) && result.status === "txn";
       // A repeated command has its first result.
       if (isDone) order.revision = Math.max(order.revision, result.revision);
-      if (line.kind === "read") {
+      // The revision of a repeated read may be forgotten, and later writes of the stream are in the present one.
+      if (line.kind === "read" && !(isPinned === true && isForgotten(result))) {
         reads.push({ at, txn: line.txn, earliest: order.revision, isDecided: isDone && isPinned === true });
       }
       answers.push(line.kind === "mistake" ? line.error : (result ?? notUnderstood()));

@@ -13,6 +13,8 @@ import { buildAt, encodeWrite, outcomeIn, type StoreOutcome } from "./store.ts";
 import { Breaks, pause } from "./pause.ts";
 import type { Target } from "./target.ts";
 
+const maxFirstLineLength = 1_400_000;
+
 export interface BatchLine {
   /** The number of characters, which shows how long the line takes to encode. */
   readonly length: number;
@@ -110,17 +112,21 @@ class Batch {
     const breaks = new Breaks();
     const commands: Promise<Uint8Array>[] = [];
     for (const at of places) {
-      commands.push(this.encode(at));
+      commands.push(this.encode(at, at === places[0] ? places.slice(1) : []));
       if (breaks.areDueAfter((this.lines[at] as BatchLine).length)) await pause(0);
     }
     await this.send(places, await Promise.all(commands), this.name);
   }
 
-  private encode(at: number): Promise<Uint8Array> {
-    const { build, idempotencyKey: once } = this.lines[at] as BatchLine;
+  /** @param later the lines that follow the first one */
+  private encode(at: number, later: readonly number[]): Promise<Uint8Array> {
+    const { build, idempotencyKey: once, length } = this.lines[at] as BatchLine;
     const maxAnswerBytes = Math.floor(maxBatchAnswerBytes / this.lines.length);
     if (once === null) return encodeWrite(build, null, { maxAnswerBytes }, this.startMs);
-    const line = { isLine: true } as const;
+    // The keys must not make a long line too long for the log.
+    const laterKeys =
+      length > maxFirstLineLength ? [] : later.flatMap((place) => this.lines[place]?.idempotencyKey?.key ?? []);
+    const line = { isLine: true, laterKeys } as const;
     if (this.isRead[at] === true) return encodeKeyCheck(build(0), once, line);
     const isExpired = this.txns[at] instanceof ApiError;
     if (!isExpired) return encodeWrite(build, once, { maxAnswerBytes, ...line }, this.startMs);

@@ -190,8 +190,9 @@ function permitOperation(access: Access, operation: Operation, leases: UsedLease
       permitRead(access, oneKey(operation.key));
       return permitWrite(access, oneKey(operation.key));
     case "put":
-      if (operation.lease !== noLease)
+      if (operation.lease !== noLease) {
         leases.set(operation.lease, [...(leases.get(operation.lease) ?? []), operation.key]);
+      }
       if (operation.previous !== "none") permitRead(access, oneKey(operation.key));
       return permitWrite(access, oneKey(operation.key));
     case "delete":
@@ -264,7 +265,8 @@ async function scoped(access: Access, command: Command): Promise<Command> {
   // this error, also if their token has a new name.
   const { key, session } = idempotency;
   if (session !== "" && !isOwnedBy(access.origin.author, session)) throw storeRefusal({ reason: "session_expired" });
-  return { ...command, idempotency: { ...idempotency, key: await scopedName(access, key) } };
+  const laterKeys = await Promise.all(command.laterKeys?.map((later) => scopedName(access, later)) ?? []);
+  return { ...command, idempotency: { ...idempotency, key: await scopedName(access, key) }, laterKeys };
 }
 
 const encoder = new TextEncoder();

@@ -22,7 +22,7 @@ const probe: TxnOperation = { ...emptyTxn, success: [emptyTxn, emptyTxn] };
 export function encodeKeyCheck(
   txn: TxnOperation,
   once: IdempotencyKey,
-  line: Pick<Command, "isLine"> = {},
+  line: Pick<Command, "isLine" | "laterKeys"> = {},
 ): Promise<Uint8Array> {
   return encodeInPlaceOf(txn, once, { body: emptyTxn, ...line });
 }
@@ -36,7 +36,7 @@ export function encodeKeyCheck(
 export function encodeProbe(
   request: CommandBody,
   once: IdempotencyKey,
-  line: Pick<Command, "isLine"> = {},
+  line: Pick<Command, "isLine" | "laterKeys"> = {},
 ): Promise<Uint8Array> {
   return encodeInPlaceOf(request, once, { body: probe, ...line });
 }

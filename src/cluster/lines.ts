@@ -33,6 +33,6 @@ export async function sendLines(commands: readonly Uint8Array[], timeoutMs: numb
 export function withoutLine(bytes: Uint8Array): Uint8Array | undefined {
   const decoded = decodeCommand(bytes);
   if (decoded?.isLine !== true) return undefined;
-  const { isLine: _, ...command } = decoded;
+  const { isLine: _, laterKeys: __, ...command } = decoded;
   return encodeCommand(command);
 }

@@ -240,7 +240,7 @@ export function foundIn<Status extends QueryAnswer["status"]>(
 export async function encodeWrite(
   command: CommandBody | BuildCommand,
   once: IdempotencyKey | null,
-  options: Pick<Command, "maxAnswerBytes" | "isLine"> = {},
+  options: Pick<Command, "maxAnswerBytes" | "isLine" | "laterKeys"> = {},
   nowMs = Date.now(),
 ): Promise<Uint8Array<ArrayBuffer>> {
   const build = typeof command === "function" ? command : () => command;

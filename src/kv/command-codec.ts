@@ -45,6 +45,8 @@ const hasOrigin = 32;
 const isLineFlag = 16;
 /** The format's version and the kind, which begin each command. */
 const headBytes = 2;
+/** A batch has no more lines. */
+const maxLaterKeys = 1000;
 const answerLimitBytes = 4;
 /** The size of a command without its operations and texts, at most. */
 const frameBytes = 16;
@@ -74,13 +76,20 @@ export function withOrigin(command: Uint8Array, { author, quota }: Origin): Uint
   return writer.raw(command.subarray(headBytes)).finish();
 }
 
-function encodeUnnamed({ body, idempotency, maxAnswerBytes, isLine }: Command): Uint8Array<ArrayBuffer> {
+function encodeUnnamed({
+  body,
+  idempotency,
+  maxAnswerBytes,
+  isLine,
+  laterKeys = [],
+}: Command): Uint8Array<ArrayBuffer> {
   const kind = kindOf(body);
   const writer = new ByteWriter(frameBytes + bodyBytes(body) + idempotencyBytes(idempotency));
   const present = (idempotency === null ? 0 : hasIdempotency) | (maxAnswerBytes === undefined ? 0 : hasAnswerLimit);
   writer.u8(formatVersion).u8(kinds.indexOf(kind) | present | (isLine === true ? isLineFlag : 0));
   if (idempotency !== null) writer.text(idempotency.key).raw(idempotency.fingerprint).text(idempotency.session);
   if (maxAnswerBytes !== undefined) writer.u32(maxAnswerBytes);
+  if (isLine === true) writer.list(laterKeys, (to, key) => to.text(key));
   writeBody(writer, body);
   return writer.finish();
 }
@@ -162,8 +171,20 @@ function readCommand(reader: ByteReader): Command {
   const named = (head & hasOrigin) === 0 ? {} : { origin: readOrigin(reader) };
   const idempotency = (head & hasIdempotency) === 0 ? null : readIdempotency(reader);
   const limited = (head & hasAnswerLimit) === 0 ? {} : { maxAnswerBytes: reader.u32() };
-  const line = (head & isLineFlag) === 0 ? {} : { isLine: true as const };
+  const line = (head & isLineFlag) === 0 ? {} : readLine(reader);
   return { body: readBody(reader, kind), idempotency, ...named, ...limited, ...line };
+}
+
+function readLine(reader: ByteReader): Pick<Command, "isLine" | "laterKeys"> {
+  const laterKeys = reader.list(() => readIdempotencyKey(reader));
+  validate(laterKeys.length <= maxLaterKeys, "number of lines");
+  return { isLine: true, ...(laterKeys.length > 0 && { laterKeys }) };
+}
+
+function readIdempotencyKey(reader: ByteReader): string {
+  const key = reader.text();
+  validate(key.length >= 1 && isHeaderText(key, maxIdempotencyKeyLength), "idempotency key");
+  return key;
 }
 
 function readBody(reader: ByteReader, kind: Kind): CommandBody {
@@ -212,8 +233,7 @@ function readQuota(reader: ByteReader): Quota {
 }
 
 function readIdempotency(reader: ByteReader): Idempotency {
-  const key = reader.text();
-  validate(key.length >= 1 && isHeaderText(key, maxIdempotencyKeyLength), "idempotency key");
+  const key = readIdempotencyKey(reader);
   const fingerprint = reader.raw(fingerprintBytes);
   const session = reader.text();
   validate(isHeaderText(session, maxIdempotencyKeyLength), "session");

@@ -28,7 +28,7 @@ import { AutoCompaction, HistoryCompaction, type Retention } from "./store/compa
 import { Commands } from "./store/commands.ts";
 import { digestStore } from "./store/digest.ts";
 import { isUrgentCommand, isUrgentQuery } from "./urgent.ts";
-import { Growth } from "./store/growth.ts";
+import { Growth, rememberedBytes } from "./store/growth.ts";
 import { defaultIndexLimits, type IndexLimits } from "./store/key-index.ts";
 import { latin1FromBytes } from "./store/key-text.ts";
 import { maxPendingDeletions } from "./store/large-deletions.ts";
@@ -149,7 +149,7 @@ export class KeyValueMachine implements StateMachine {
     const { body, idempotency, origin } = command;
     const at = { index, timeMs, origin };
     if (idempotency !== null) {
-      if (idempotency.session !== "") return null;
+      if (idempotency.session !== "" || command.laterKeys !== undefined) return null;
       const known = this.deduplicator.findAnswer(idempotency, at, rules);
       if (known !== null) return this.answerOf(known);
     }
@@ -232,6 +232,8 @@ export class KeyValueMachine implements StateMachine {
     if (command === undefined) return 0;
     const maxResultBytes = this.maxResultBytes(command);
     if (!isNext) return this.growth.mostBytes(command, maxResultBytes, rules);
+    const forgotten = this.deduplicator.forgottenLines(command, timeMs);
+    if (forgotten.length > 0) return forgotten.reduce((sum, line) => sum + rememberedBytes(line, 0), 0);
     return this.isKnown(command.idempotency, timeMs) ? 0 : this.growth.nextBytes(command, maxResultBytes, rules);
   }
 
@@ -351,6 +353,7 @@ export class KeyValueMachine implements StateMachine {
     if (command === undefined) return encodeResult(this.refused({ reason: "malformed" }));
     const { body, idempotency, origin } = command;
     const at = { index, timeMs, rules, origin };
+    this.deduplicator.recall(this.deduplicator.forgottenLines(command, timeMs), timeMs);
     const known = idempotency === null ? null : this.deduplicator.findAnswer(idempotency, at, rules);
     if (known !== null) return this.answerOf(known);
     const { result, hasEffect, unread } = this.commands.execute(body, at, this.maxResultBytes(command));

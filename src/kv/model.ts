@@ -193,6 +193,11 @@ export interface Command {
    * `exactRules`.
    */
   readonly isLine?: true;
+  /**
+   * For the first line of a sequence, the idempotency keys of the others. The store forgets the oldest keys first. If it
+   * still knows a later line, the earlier ones were decided, and get `result_forgotten`.
+   */
+  readonly laterKeys?: readonly string[];
 }
 
 export type OperationResult =

@@ -2,10 +2,16 @@
 
 import type { Sql } from "../../state-machine.ts";
 import { idempotencyRings } from "../limits.ts";
-import type { Idempotency, StoreRefusal } from "../model.ts";
+import type { Command, Idempotency, StoreRefusal } from "../model.ts";
 import { firstRules } from "../rules.ts";
 import type { CommandContext } from "./commands.ts";
-import { deletedResult, type EarlierResult, type IdempotencyLimits, IdempotencyTable } from "./idempotency-table.ts";
+import {
+  anyFingerprint,
+  deletedResult,
+  type EarlierResult,
+  type IdempotencyLimits,
+  IdempotencyTable,
+} from "./idempotency-table.ts";
 import type { Meta } from "./schema.ts";
 import type { Sessions } from "./sessions.ts";
 
@@ -32,7 +38,7 @@ export class Deduplicator {
   private readonly firstTable: IdempotencyTable;
   private readonly sql: Sql;
   /** Commands of the present batch whose keys no table has. */
-  private readonly unknown = new Set<string>();
+  private unknown = new Set<string>();
 
   constructor(sql: Sql, meta: Meta, sessions: Sessions, limits: Pick<IdempotencyLimits, "commands" | "bytes">) {
     const { commands, bytes } = limits;
@@ -47,7 +53,7 @@ export class Deduplicator {
   readMany(commands: readonly Idempotency[]): void {
     this.unknown.clear();
     if (commands.length < 2) return;
-    for (let at = 0; at < commands.length; at += maxKeys) this.readKeys(commands.slice(at, at + maxKeys));
+    this.unknown = this.unknownAmong(commands);
   }
 
   /**
@@ -62,6 +68,22 @@ export class Deduplicator {
     if (rules === firstRules) return earlier ?? null;
     if (earlier === undefined) return this.table.hasRoom(timeMs) ? null : { reason: "too_many_keys" };
     return earlier.length === 0 ? { reason: "result_forgotten" } : earlier;
+  }
+
+  /** The lines of a sequence that the store has forgotten although it knows a later one (`Command.laterKeys`). */
+  forgottenLines({ idempotency: first, laterKeys }: Command, timeMs: number): Idempotency[] {
+    if (first === null || laterKeys === undefined || this.findEarlier(first, timeMs) !== undefined) return [];
+    const lines = [first.key, ...laterKeys].map((key) => ({ ...first, key, fingerprint: anyFingerprint }));
+    const unknown = this.unknownAmong(lines);
+    const areKnown = lines.map((line) => !unknown.has(nameOf(line)) && this.findEarlier(line, timeMs) !== undefined);
+    return lines.slice(0, Math.max(0, areKnown.lastIndexOf(true))).filter((_, at) => areKnown[at] === false);
+  }
+
+  /** Remembers the keys of these lines again, without results. */
+  recall(lines: readonly Idempotency[], timeMs: number): void {
+    if (lines.length === 0) return;
+    for (const line of lines) this.unknown.delete(nameOf(line));
+    this.table.insertKeys(lines.map(ofGroup), timeMs);
   }
 
   /** Stores a command with its result. */
@@ -87,11 +109,15 @@ export class Deduplicator {
     this.table.trim(nowMs);
   }
 
-  private readKeys(commands: readonly Idempotency[]): void {
-    const names = commands.map(nameOf);
-    const keys = commands.map(({ session, key }, at) => [session, key, names[at]]);
-    const [row] = this.sql.exec<{ found: string }>(unknownStatement, JSON.stringify(keys)).toArray();
-    for (const at of JSON.parse(row?.found ?? "[]") as number[]) this.unknown.add(names[at] ?? "");
+  /** The names of those commands whose keys no table has. */
+  private unknownAmong(commands: readonly Idempotency[]): Set<string> {
+    const unknown = new Set<string>();
+    for (let first = 0; first < commands.length; first += maxKeys) {
+      const keys = commands.slice(first, first + maxKeys).map((one) => [one.session, one.key, nameOf(one)] as const);
+      const [row] = this.sql.exec<{ found: string }>(unknownStatement, JSON.stringify(keys)).toArray();
+      for (const at of JSON.parse(row?.found ?? "[]") as number[]) unknown.add(keys[at]?.[2] ?? "");
+    }
+    return unknown;
   }
 
   private findEarlier(idempotency: Idempotency, timeMs: number, rules?: number): EarlierResult {

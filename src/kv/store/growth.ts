@@ -63,7 +63,7 @@ export class Growth {
   }
 
   /** The most that a command adds, whichever commands come before it. */
-  mostBytes({ body, idempotency, origin }: Command, maxResultBytes: number, rules: number): number {
+  mostBytes({ body, idempotency, origin, laterKeys }: Command, maxResultBytes: number, rules: number): number {
     // By earlier rules a deletion writes all its rows before it frees one. They take no more than the rows that it deletes.
     const deletionBytes = follows(rules, exactRules) ? this.stepBytes : this.stepBytes + 2 * this.parts.meta.sizeBytes;
     let [bytes, itemBytes, results, deletesMany] = [0, 0, 1, body.kind === "leaseRevoke"];
@@ -77,6 +77,7 @@ export class Growth {
     if (body.kind === "leaseKeepAlive") results += body.ids.length;
     if (body.kind === "leaseGrant" || body.kind === "sessionOpen") bytes += leaseBytes;
     if (body.kind === "leaseGrant") bytes += ownerBytes(origin);
+    if (laterKeys !== undefined) bytes += laterKeys.length * rememberedBytes(idempotency, 0);
     if (origin !== undefined) bytes += tableRowBytes(origin.author.length);
     const result = Math.min(itemBytes, maxResultBytes) + results * resultBytes;
     return bytes + (deletesMany ? deletionBytes : 0) + rememberedBytes(idempotency, result);
@@ -220,7 +221,7 @@ function resultBytesOf(txn: TxnOperation): number {
 }
 
 /** The key is in the table, and in its index. */
-function rememberedBytes(idempotency: Idempotency | null, result: number): number {
+export function rememberedBytes(idempotency: Idempotency | null, result: number): number {
   if (idempotency === null) return 0;
   const { key, session, fingerprint } = idempotency;
   const bytes = key.length + session.length + fingerprint.length + result;

@@ -35,6 +35,9 @@ export type EarlierResult = Uint8Array | "reused" | undefined;
 /** Replaces a deleted result. No real result is empty. */
 export const deletedResult = new Uint8Array(0);
 
+/** Stored with a key whose command is not known any more. */
+export const anyFingerprint = new Uint8Array(0);
+
 export interface IdempotencyLimits {
   /** The most commands in the table. */
   readonly commands: number;
@@ -67,7 +70,9 @@ export class IdempotencyTable {
     const statement = "SELECT time_ms, fingerprint, result FROM kv_remembered WHERE key = ?";
     const [row] = this.sql.exec<RememberedRow>(statement, idempotency.key).toArray();
     if (row === undefined || nowMs - row.time_ms >= idempotencyWindowMs) return undefined;
-    return equalBytes(new Uint8Array(row.fingerprint), idempotency.fingerprint) ? new Uint8Array(row.result) : "reused";
+    const isSame =
+      row.fingerprint.byteLength === 0 || equalBytes(new Uint8Array(row.fingerprint), idempotency.fingerprint);
+    return isSame ? new Uint8Array(row.result) : "reused";
   }
 
   /** True unless the next command would replace one that may still be repeated. */

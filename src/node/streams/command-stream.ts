@@ -102,10 +102,12 @@ export class CommandStream implements StreamNode {
     this.host.onClosed();
   }
 
-  /** Stores how the stream continues after its node has left memory. It does not if commands are unanswered. */
+  /** Stores how the stream continues after its node has left memory. It does not if commands are unanswered, or if it
+   * has refused one that the log has not decided: only this instance knows that a repetition of it must not come later. */
   keep(): void {
     const { opening: name, term, open } = this;
-    const kept: KeptStream = { name, term, answered: open.commands === 0 ? this.answered : null };
+    const continues = open.commands === 0 && !this.isStopped && this.host.reader.endsAtMs !== 0;
+    const kept: KeptStream = { name, term, answered: continues ? this.answered : null };
     this.host.outlet.keep(encoder.encode(JSON.stringify(kept)));
   }
 

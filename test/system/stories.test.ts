@@ -1,0 +1,125 @@
+/** Stories in which a fault, a full store or a pause meets a request at one particular moment. */
+
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import type { Sent } from "./client.ts";
+import { drawSettings } from "./settings.ts";
+import { SimulatedSystem } from "./simulated-system.ts";
+import { begin } from "./steps/step-kind.ts";
+import { TraceHash } from "./trace-hash.ts";
+
+vi.mock("cloudflare:workers", async () => await import("../fuzz/durable-object.ts"));
+
+const ids = ["n1", "n2", "n3"];
+let system: SimulatedSystem;
+
+beforeEach(() => {
+  const members = ids.map((id) => ({ id, role: "voter" }) as const);
+  const timing = { heartbeatMs: 50, electionMinMs: 150, electionMaxMs: 300, idleAfterMs: 400 };
+  const network = { latencyMs: 2, jitterMs: 1, slowShare: 0 };
+  system = new SimulatedSystem({ ...drawSettings(1), members, timing, network }, new TraceHash());
+});
+
+afterEach(() => system.close());
+
+async function wait<Result>(work: Promise<Result>): Promise<Result> {
+  if (!(await system.until(begin(work), 200_000))) throw new Error("there is no answer");
+  return await work;
+}
+
+function send(method: string, path: string, sent: Sent = {}, isolate = 0) {
+  return system.clientOf(isolate).ask({ kind: "other" }, method, path, sent);
+}
+
+async function ask(...request: Parameters<typeof send>) {
+  return (await wait(send(...request)))!;
+}
+
+function stop(...names: readonly string[]): void {
+  for (const name of names) Object.assign(system.deployment["objectNamed"](name), { isDown: true }).crash();
+}
+
+const large = "x".repeat(30_000);
+const linesOf = (...lines: readonly object[]): string => lines.map((line) => JSON.stringify(line)).join("\n");
+
+/** Writes to small disks until they have this many values, or are full. */
+async function fill(most = Infinity): Promise<void> {
+  for (const id of ids) system.deployment.object(id).resize(2_000_000);
+  for (let count = 0; count < most; count += 1) {
+    if ((await ask("PUT", `kv/fill/${count}`, { body: large })).status === 507) return;
+  }
+}
+
+test("a group is not created again by the leader of the deleted one", async () => {
+  await ask("PUT", "groups/t/kv/old", { body: "1" });
+  stop(...ids.map((id) => `t/${id}`));
+  expect(await ask("DELETE", "groups/t?confirm=t")).toMatchObject({ status: 202 });
+  const creation = send("PUT", "groups/t?recreate=true");
+  await system.pass(500);
+  system.heal();
+  if ((await wait(creation))?.status !== 200) await ask("PUT", "groups/t?recreate=true");
+  expect(await ask("GET", "groups/t/kv/old", {}, 1)).toMatchObject({ status: 404 });
+});
+
+test("a deletion reaches the nodes of a moved group, although their record was away at first", async () => {
+  await ask("PUT", "groups/t/kv/old", { body: "1" });
+  await ask("PUT", "groups/t", { body: JSON.stringify({ nodes: ["n4", "n5", "n6"].map((id) => ({ id })) }) });
+  expect(await ask("GET", "groups/t/kv/old")).toMatchObject({ status: 200 });
+  stop(...[...ids, "_members"].map((id) => `t/${id}`));
+  expect(await ask("DELETE", "groups/t?confirm=t", {}, 1)).toMatchObject({ status: 202 });
+  system.heal();
+  expect(await ask("DELETE", "groups/t?confirm=t", {}, 1)).toMatchObject({ status: 200 });
+  expect(await ask("GET", "groups/t/kv/old")).toMatchObject({ status: 410 });
+});
+
+test("a refused write of a stream does not follow later ones, also if its node has left memory in between", async () => {
+  const { body: session } = await ask("POST", "sessions");
+  await fill();
+  const open = () => wait(system.clientOf(0).openSocket(`stream?session=${String(session["id"])}`));
+  const messages = [
+    linesOf({ id: 1, put: { key: "k", value: large } }),
+    linesOf({ id: 2, delete: { prefix: "fill/" } }),
+    linesOf({ id: 3, put: { key: "k", value: "second" } }),
+  ];
+  // The client gets no answer over the first connection, and repeats everything.
+  for (const pauseMs of [15_000, 3000]) {
+    const socket = await open();
+    for (const message of messages) {
+      socket.send(message);
+      await system.pass(pauseMs);
+    }
+    socket.breakOff();
+  }
+  expect(await ask("GET", "kv/k")).toMatchObject({ text: "second" });
+});
+
+test("a batch whose first line is forgotten does not delete what its later lines have written", async () => {
+  await fill();
+  const body = linesOf({ delete: { prefix: "cart/" } }, { put: { key: "cart/tea", value: large } });
+  const repeat = () => ask("POST", "batch", { headers: { "idempotency-key": "once" }, body });
+  expect((await repeat()).text).toContain("store_full");
+  await ask("DELETE", "kv?prefix=fill/");
+  await system.pass(3 * 3_600_000);
+  await repeat();
+  await system.pass(22 * 3_600_000);
+  expect((await repeat()).text).toMatch(/result_forgotten.*\n.*"created":true/);
+  expect(await ask("GET", "kv/cart/tea")).toMatchObject({ status: 200 });
+});
+
+test("a node whose data differs is rebuilt although its disk has no room for two states", async () => {
+  const fail = system.timeline.fail.bind(system.timeline);
+  // In any other run, a difference is a failure.
+  system.timeline.fail = (error) => (String(error).includes('"divergence"') ? undefined : fail(error));
+  await fill(35);
+  await ask("PUT", "kv/a", { body: "right" });
+  await system.pass(200);
+  const odd = ids.find((id) => id !== system.leader)!;
+  const object = system.deployment.object(odd);
+  object.sql.exec("UPDATE kv_revisions SET value = CAST('wrong' AS BLOB) WHERE key = CAST('a' AS BLOB)");
+  object.crash();
+  for (let count = 0; count < 20; count += 1) {
+    await ask("PUT", "kv/tick", { body: "1" });
+    await system.pass(200);
+  }
+  expect(system.node(odd)?.driver.replica.divergence).toMatchObject({ state: "rebuilt" });
+  expect(await ask("GET", `kv/a?node=${odd}`)).toMatchObject({ text: "right" });
+});
