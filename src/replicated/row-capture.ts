@@ -336,10 +336,10 @@ function mayUseVaryingDefault({ tokens }: Statement, { tables }: WatchedSchema):
     if (tokens.some(({ key }) => key === "replace") || /\bREPLACE\b/i.test(definition)) return true;
     if (at < 0) return tokens.some(({ key }, place) => key === "into" && tokens[place + 2]?.key === ".");
     if (["select", "values", "with"].includes(tokens[at + 1]?.key ?? "")) return false;
-    const listed = tokens.slice(
+    const named = tokens.slice(
       at + 1,
       tokens.findIndex(({ key }, place) => place > at && key === ")"),
     );
-    return !varyingDefaults.every((column) => listed.some(({ value }) => value === folded(column)));
+    return !varyingDefaults.every((column) => named.some(({ value }) => value === folded(column)));
   });
 }
