@@ -46,6 +46,11 @@ const rights = ["--role", "--groups", "--prefix", "--ttl", "--max-keys", "--max-
 const rightsHints = { "--group": "--groups names the groups of a token." };
 const groupHints = { "--group": "Name the group as the argument." };
 const restore = [...group, "--into", "--prefix", "--keep-existing", "--dry-run", "--continue"];
+const fromBucket = [...restore, "--time", "--revision", "--only", "--former", "--lease-ttl"];
+const ofBucket = [
+  ["--time", "--revision"],
+  ["--dry-run", "--continue"],
+];
 const importing = [...keys, "--format", "--prefix", "--dry-run", "--encoding", "--duplicates", "--keep-existing"];
 const columns = ["--key", "--value", "--rows", "--skip-without-key"];
 const exporting = [...store, "--format", "--prefix", "--revision"];
@@ -159,7 +164,7 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
     { uses: exporting },
   ],
   backup: [
-    { name: "--list", when: has("--list"), uses: [...group, "--list", table], maxOperands: 0 },
+    { name: "--list", when: has("--list"), uses: [...group, "--list", "--former", table], maxOperands: 0 },
     { name: "to a file", when: hasOperands(1), uses: [...group, "--prefix", "--revision"] },
     { name: "to the bucket", uses: group, hints: { "--prefix": "Name a file.", "--revision": "Name a file." } },
   ],
@@ -175,13 +180,12 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
       hints: { "--time": "A file has one state.", "--revision": "A file has one state." },
     },
     {
-      name: "from the bucket",
-      uses: [...restore, "--time", "--revision"],
-      oneOf: [
-        ["--time", "--revision"],
-        ["--dry-run", "--continue"],
-      ],
+      name: "with --exact",
+      when: has("--exact"),
+      uses: [...fromBucket, "--exact", "--yes"],
+      oneOf: [...ofBucket, ["--exact", "--keep-existing"], ["--dry-run", "--yes"]],
     },
+    { name: "from the bucket", uses: fromBucket, oneOf: ofBucket },
   ],
 
   "lease grant": [{ uses: [...store, "--id"] }],

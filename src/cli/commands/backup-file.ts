@@ -13,6 +13,7 @@ export interface BackupFlags {
   readonly prefix?: string;
   readonly revision?: number;
   readonly list?: boolean;
+  readonly former?: boolean;
 }
 
 export interface RestoreFlags {
@@ -20,6 +21,10 @@ export interface RestoreFlags {
   readonly time?: string;
   readonly revision?: number;
   readonly prefix?: string;
+  readonly only?: string;
+  readonly exact?: boolean;
+  readonly former?: boolean;
+  readonly yes?: boolean;
   readonly keepExisting?: boolean;
   readonly leaseTtl?: number;
   readonly acceptLoss?: boolean;
@@ -38,6 +43,16 @@ export interface ImportResponse {
   readonly replaced: number;
   readonly skipped: number;
   readonly expired: number;
+  readonly deleted?: number;
+  /** The state that a restore from the bucket has taken. */
+  readonly revision?: number;
+  readonly time?: string;
+  /** What the comparison with the target has found. */
+  readonly verified?: boolean;
+  readonly differing?: number;
+  readonly extra?: number;
+  readonly remembered?: boolean;
+  readonly revision_raised?: boolean;
   /** Signs that the dump has lost something, if they were accepted. */
   readonly losses?: readonly string[];
 }

@@ -8,6 +8,7 @@ import { RaftError } from "../../client/index.ts";
 import { type Context, contextOf, parseCount, parseLifetime, parseName, reportChange } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { isStandard, withFile } from "../files/paths.ts";
+import { confirm } from "../input.ts";
 import { formatBytes, formatCount, plural } from "../terminal/format.ts";
 import { showElapsed } from "../terminal/progress.ts";
 import { type BackupFlags, type ImportResponse, importQuery, type RestoreFlags, save, send } from "./backup-file.ts";
@@ -18,6 +19,7 @@ interface StoredBackup {
   /** The last state that it has. */
   readonly until: string;
   readonly until_revision: number;
+  readonly until_keys?: number | null;
   readonly keys: number;
   readonly bytes: number;
   readonly complete: boolean;
@@ -35,9 +37,10 @@ export function addBackupCommands(program: Command): void {
     .option("--prefix <text>", "only keys that begin with it")
     .option("--revision <number>", "the state at this revision", parseCount)
     .option("--list", "print the backups in the bucket")
+    .option("--former", "with --list: those of deleted groups that had this name")
     .action(async (path: string | undefined, flags: BackupFlags) => {
       const context = contextOf(backup);
-      if (flags.list === true) await listBackups(context);
+      if (flags.list === true) await listBackups(flags, context);
       else if (path === undefined) await saveToBucket(context);
       else await saveToFile(path, flags, context);
     });
@@ -47,9 +50,13 @@ export function addBackupCommands(program: Command): void {
     .description("write the keys of a backup, or of a dump of etcd, Consul or Workers KV")
     .argument("[file]", "- is standard input; default: the newest state in the bucket of the server")
     .option("--into <group>", "group that gets the keys; for a file the default is --group", parseName)
-    .option("--time <time>", "take the last state before it from the bucket, such as 2030-01-31T18:00:00Z")
+    .option("--time <time>", "take the state at this time from the bucket, such as 2030-01-31T18:00:00Z")
     .option("--revision <number>", "take the state at this revision from the bucket", parseCount)
+    .option("--former", "take a backup of a deleted group that had this name")
+    .option("--only <prefix>", "take only keys that begin with it from the bucket")
     .option("--prefix <text>", "prefix of the new keys")
+    .option("--exact", "roll back: also delete the keys that the state in the bucket does not have")
+    .option("-y, --yes", "with --exact: do not ask")
     .option("--keep-existing", "do not replace keys that exist")
     .option("--dry-run", "only check the backup, and say what would change")
     .addOption(new Option("--lease-ttl <duration>", "lifetime of leases whose dump lacks it").argParser(parseLifetime))
@@ -57,6 +64,7 @@ export function addBackupCommands(program: Command): void {
     .option("--continue <id>", "go on with an interrupted restore")
     .action(async (path: string | undefined, flags: RestoreFlags) => {
       const target = contextOf(restore, flags.into);
+      if (flags.exact === true && flags.dryRun !== true && flags.into !== undefined) await confirmExact(flags, target);
       const id = flags.continue ?? randomUUID();
       const result =
         path === undefined
@@ -64,29 +72,53 @@ export function addBackupCommands(program: Command): void {
           : await withFile(path, async (file) => {
               return await untilComplete(await restoreFromFile(file, flags, target), id, target);
             });
-      const { format, created, replaced, skipped, expired } = result;
-      const counts = `${plural(created, "key")} created, ${replaced} replaced, ${skipped} skipped, ${expired} expired`;
-      await reportChange(
-        target,
-        result,
-        flags.dryRun === true ? `Nothing was written. A restore means: ${counts}` : counts,
-      );
-      for (const loss of result.losses ?? []) target.output.note(loss, "yellow");
-      if (format === "etcd" && expired > 0 && flags.leaseTtl === undefined) {
-        target.output.note("The dump does not say how long leases last. Give their keys a lifetime with --lease-ttl.");
-      }
+      await reportRestore(result, flags, target);
     });
 }
 
-async function listBackups({ connection, output }: Context): Promise<void> {
-  const { backups } = await connection.call<{ readonly backups: readonly StoredBackup[] }>("/backups");
+function flagOf(isSet: boolean | undefined): string | undefined {
+  return isSet === true ? "true" : undefined;
+}
+
+async function confirmExact({ only, prefix = only ?? "", yes }: RestoreFlags, { connection }: Context): Promise<void> {
+  const keys = prefix === "" ? "all keys" : `the keys that begin with ${JSON.stringify(prefix)}`;
+  await confirm(`This deletes ${keys} of ${connection.name}, unless the backup has them.`, yes);
+}
+
+async function reportRestore(result: ImportResponse, flags: RestoreFlags, target: Context): Promise<void> {
+  const { output } = target;
+  const { created, replaced, skipped, expired, deleted = 0, differing = 0, extra = 0 } = result;
+  const counts = [`${plural(created, "key")} created, ${replaced} replaced, ${skipped} skipped, ${expired} expired`];
+  if (deleted > 0) counts.push(`${deleted} deleted`);
+  if (result.time !== undefined) counts.push(`as of revision ${result.revision} at ${result.time}`);
+  if (result.verified === true && flags.dryRun !== true) counts.push("verified");
+  const means = flags.dryRun === true ? "Nothing was written. A restore means: " : "";
+  await reportChange(target, result, means + counts.join(", "));
+  for (const loss of result.losses ?? []) output.note(loss, "yellow");
+  if (expired > 0 && flags.leaseTtl === undefined && result.format !== "workers-kv") {
+    output.note("The dump does not say how long leases last. Give their keys a lifetime with --lease-ttl.");
+  }
+  if (result.remembered === true) output.note("An earlier attempt has written keys. They were not written again.");
+  if (result.revision_raised === false) {
+    output.note("The nodes run an earlier release, so fencing tokens may be lower than those of the source.", "yellow");
+  }
+  if (extra > 0) output.note(`The group also has ${plural(extra, "key")} that the backup does not have.`, "yellow");
+  const isWrong = flags.keepExisting !== true && (differing > 0 || (flags.exact === true && extra > 0));
+  if (!isWrong) return;
+  const sentence = `The restore has ended, but the group differs from the backup in ${plural(differing + extra, "key")}.`;
+  throw new CliError(sentence, exitCode.ambiguous);
+}
+
+async function listBackups({ former }: BackupFlags, { connection, output }: Context): Promise<void> {
+  const response = await connection.open("/backups", { query: { former: flagOf(former) } });
+  const { backups } = (await response.json()) as { readonly backups: readonly StoredBackup[] };
   if (output.isJson) {
     for (const one of backups) await output.json(one);
     return;
   }
-  const rows = backups.map(({ time, until, revision, until_revision, keys, bytes, complete }) => {
+  const rows = backups.map(({ time, until, revision, until_revision, until_keys, keys, bytes, complete }) => {
     const revisions = `${revision} to ${until_revision}`;
-    return [time, until, revisions, formatCount(keys), formatBytes(bytes), complete ? "" : "incomplete"];
+    return [time, until, revisions, formatCount(until_keys ?? keys), formatBytes(bytes), complete ? "" : "incomplete"];
   });
   await output.table([["FROM", "TO", "REVISIONS", "KEYS", "SIZE", ""], ...rows]);
 }
@@ -94,8 +126,9 @@ async function listBackups({ connection, output }: Context): Promise<void> {
 async function saveToBucket({ connection, output }: Context): Promise<void> {
   const request = connection.open("/backups", { method: "POST" });
   const stored = (await (await showElapsed("saving", request)).json()) as StoredBackup;
+  const keys = plural(stored.until_keys ?? stored.keys, "key");
   if (output.isJson) await output.json(stored);
-  else await output.line(`${plural(stored.keys, "key")} saved to the bucket, ${formatBytes(stored.bytes)}`);
+  else await output.line(`${keys} saved to the bucket, ${formatBytes(stored.bytes)}`);
 }
 
 async function saveToFile(path: string, flags: BackupFlags, context: Context): Promise<void> {
@@ -114,7 +147,15 @@ function restoreFromBucket(flags: RestoreFlags, { connection }: Context): Send {
     throw new CliError("Name a file, or the group that gets the backup with --into.", exitCode.usage);
   }
   const state = { into, time, revision: revision === undefined ? undefined : String(revision) };
-  const query = { ...state, ...importQuery(flags), dry_run: flags.dryRun === true ? "true" : undefined };
+  const query = {
+    ...state,
+    ...importQuery(flags),
+    only: flags.only,
+    exact: flagOf(flags.exact),
+    former: flagOf(flags.former),
+    lease_ttl: flags.leaseTtl === undefined ? undefined : `${flags.leaseTtl}ms`,
+    dry_run: flagOf(flags.dryRun),
+  };
   return async (id) => {
     const headers = flags.dryRun === true ? {} : { "idempotency-key": id };
     const response = await showElapsed("restoring", connection.open("/restore", { method: "POST", headers, query }));
