@@ -386,8 +386,11 @@ export class KeyValueMachine implements StateMachine {
 
 /** Undefined for an invalid command, and for one that needs later rules. */
 function allowedBy(rules: number | undefined, command: Command | undefined): Command | undefined {
-  if (command === undefined || rules === undefined || rules >= exactRules) return command;
-  const { origin, body, isLine } = command;
+  if (command === undefined) return undefined;
+  const { origin, body, isLine, idempotency } = command;
+  // A session that trims itself would have nowhere to keep the result.
+  if (body.kind === "trimSessions" && body.ids.includes(idempotency?.session ?? "")) return undefined;
+  if (rules === undefined || rules >= exactRules) return command;
   if (isLine === true || ["reclaim", "trimSessions", "raise"].includes(body.kind)) return undefined;
   if (rules < trimRules && body.kind === "trimIdempotency") return undefined;
   if (rules >= originRules) return command;

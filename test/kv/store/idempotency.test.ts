@@ -129,6 +129,13 @@ describe("a session", () => {
     expect(reasonOf(store.run(increase, 0, reused))).toBe("idempotency_key_reused");
   });
 
+  test("can't be ended by one of its own commands", () => {
+    const store = new TestStore();
+    const id = opened(store, 8000);
+    const end = store.run({ kind: "trimSessions", ids: [id], upTo: 0 }, 0, idempotency("k", { session: id }));
+    expect([reasonOf(end), store.rows("kv_sessions")]).toEqual(["malformed", 1]);
+  });
+
   test("that has expired or never existed refuses commands", () => {
     const store = new TestStore();
     const id = opened(store, 8000);

@@ -131,6 +131,7 @@ export class ReferenceStore {
     this.newestMs = timeMs;
     const isNew = origin !== undefined || (body.kind === "txn" && isLimited(body));
     if (isNew && refusesOrigins === true) return this.refuse("malformed");
+    if (body.kind === "trimSessions" && body.ids.includes(idempotency?.session ?? "")) return this.refuse("malformed");
     this.author = origin?.author ?? "";
     this.quota = origin?.quota ?? null;
     if (idempotency === null) return this.execute(body, index, timeMs).result;
@@ -138,8 +139,7 @@ export class ReferenceStore {
     const session = this.sessions.get(idempotency.session);
     if (idempotency.session !== "") {
       if (session === undefined || timeMs >= expiry(session)) return this.refuse("session_expired");
-      const unwrittenMs = Math.min(session.ttlMs / 8, refusesOrigins === true ? Infinity : 30_000);
-      if (timeMs - session.usedMs > unwrittenMs) session.usedMs = timeMs;
+      if (timeMs - session.usedMs > session.ttlMs / 8) session.usedMs = timeMs;
     }
     const first =
       session === undefined
