@@ -1,11 +1,13 @@
 /** Walks every route of the HTTP API and of etcd's API as callers who may not use it. */
 
-import { setTimeout as pause } from "node:timers/promises";
+import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { resources } from "../../src/api/openapi/document.ts";
+import { type Env, systemGroup } from "../../src/env.ts";
 import { methods } from "../../src/etcd/methods.ts";
 import { internalPath } from "../../src/protocol/calls.ts";
 import { recoveryConfirmation } from "../../src/protocol/membership.ts";
+import { fakeBucket } from "../backup/fake-bucket.ts";
 import { TestClient } from "./client.ts";
 
 /** What a route needs. A test that fails for a route without a line here asks: who may use it? */
@@ -48,6 +50,8 @@ const samples: Readonly<Record<string, Sample>> = {
   writeAll: { need: "write", body: put },
   compact: { need: "administer", body: { revision: 1 } },
   openSession: { need: "token" },
+  listSessions: { need: "token" },
+  closeSession: { need: "token" },
   openStream: { need: "token" },
   watch: { need: "read", query: "prefix=a/" },
   exportKeys: { need: "read", query: "prefix=a/" },
@@ -91,6 +95,7 @@ const samples: Readonly<Record<string, Sample>> = {
   describeApi: { need: "token" },
   whoAmI: { need: "token" },
   listTokens: { need: "deployment" },
+  listUsers: { need: "deployment" },
   createToken: { need: "deployment" },
   showToken: { need: "deployment" },
   changeToken: { need: "deployment" },
@@ -200,15 +205,25 @@ const changes = new Set<string>([
 interface Reply {
   /** 401, 403, or "open" for any other answer. */
   readonly answer: 401 | 403 | "open";
-  /** Whether the request has reached a node with a change. */
+  /** Whether the request has reached a node with a change, or has left another state. */
   readonly hasChanged: boolean;
 }
 
 class Walk {
-  private readonly client = new TestClient(undefined, { API_TOKEN: "first-admin", RAFT_OPEN: "" });
+  private readonly bucket = fakeBucket();
+  private readonly client: TestClient;
 
-  static async begin(): Promise<Walk> {
-    const walk = new Walk();
+  constructor(env: Partial<Env>) {
+    this.client = new TestClient(undefined, {
+      API_TOKEN: "first-admin",
+      RAFT_OPEN: "",
+      RAFT_BACKUPS: this.bucket,
+      ...env,
+    });
+  }
+
+  static async begin(env: Partial<Env> = {}): Promise<Walk> {
+    const walk = new Walk(env);
     const first = { authorization: "Bearer first-admin" };
     await walk.client.send("POST", "/v1/leases?ttl=60s&id=7", { headers: first });
     await walk.client.put("/v1/kv/a%2F1?lease=7", "1", first);
@@ -236,10 +251,29 @@ class Walk {
     return (await call("authenticate", { name: "eve", password: "p" })).token;
   }
 
-  async send({ method, path, body }: Route, token: string | undefined): Promise<Reply> {
-    const before = this.client.nodes.calls.length;
+  /** All that the deployment stores, when its work in the background has ended. A call creates the group that it reaches. */
+  async state(): Promise<string> {
+    const { nodes } = this.client;
+    for (let known = -1; known < nodes.calls.length;) {
+      known = nodes.calls.length;
+      for (let turn = 0; turn < 4; turn += 1) await nextTurn();
+    }
+    const groups = [...new Set(["default", systemGroup, ...nodes.calls.map(({ group }) => group)])];
+    const { objects } = await this.bucket.list({});
+    return JSON.stringify([groups.map((name) => [name, nodes.group(name).content()]), objects.map(({ key }) => key)]);
+  }
+
+  async send(route: Route, token: string | undefined): Promise<Reply> {
+    const [before, state] = [this.client.nodes.calls.length, await this.state()];
+    const answer = await this.ask(route, token);
+    const sent = this.client.nodes.calls.slice(before);
+    return { answer, hasChanged: sent.some((call) => changes.has(call.path)) || state !== (await this.state()) };
+  }
+
+  async ask({ method, path, body }: Route, token: string | undefined, more: object = {}): Promise<Reply["answer"]> {
     const leaving = new AbortController();
     const headers = {
+      ...more,
       ...(token !== undefined && { authorization: `Bearer ${token}` }),
       ...(path.includes("/stream") && { upgrade: "websocket" }),
     };
@@ -250,8 +284,7 @@ class Walk {
     });
     const answer = await Promise.race([asked, this.waitsForEvent(leaving.signal)]);
     leaving.abort();
-    const sent = this.client.nodes.calls.slice(before).filter(({ group }) => group === "default");
-    return { answer, hasChanged: sent.some((call) => changes.has(call.path)) };
+    return answer;
   }
 
   /** Settles when a request has a stream from a node, as only those have that may wait for an event. */
@@ -366,4 +399,50 @@ test("a user of etcd's API without a role may use no key", async () => {
     const isOpen = route.need === "nothing" || route.need === "token";
     expect([nameOf(route), answer]).toEqual([nameOf(route), isOpen ? "open" : 403]);
   }
+});
+
+describe("a request without rights changes no state, whichever group it names", () => {
+  const named = [...routes, ...etcdRoutes].filter(({ path }) => path.startsWith("/v1/groups/default"));
+  const unguarded = [
+    { method: "GET", path: "/v1/groups/default/version" },
+    { method: "GET", path: "/v1/groups/default/health" },
+    { method: "OPTIONS", path: "/v1/groups/default/v3/kv/put" },
+  ].map((route): Route => ({ ...route, need: "nothing", isOfGroup: true }));
+  const elsewhere = ["unused", "not%20a%20name", systemGroup].flatMap((group) =>
+    [...named, ...unguarded].map((route) => ({ ...route, path: route.path.replace("/default", `/${group}`) })),
+  );
+
+  test.each<[string, Issue]>([
+    ["no token", noToken],
+    ["a wrong token", () => Promise.resolve(`dr_${"0".repeat(16)}_${"0".repeat(40)}`)],
+    ["the token of another group", tokenWith({ role: "admin", groups: ["other"] })],
+    ["a user of another group", (walk) => walk.tokenOfUser()],
+  ])("with %s", async (_, issue) => {
+    const { walk, token } = await begin(issue);
+    const before = await walk.state();
+    for (const route of elsewhere) await walk.ask(route, token);
+    expect(await walk.state()).toBe(before);
+  });
+
+  test("with the token of a writer, on routes for admins", async () => {
+    const { walk, token } = await begin(tokenWith({ role: "writer" }));
+    for (const route of elsewhere.filter(({ need }) => need === "administer")) {
+      expect([nameOf(route), (await walk.send(route, token)).hasChanged]).toEqual([nameOf(route), false]);
+    }
+  });
+
+  test.each([
+    { origin: "http://localhost:3000", upgrade: "websocket" },
+    { origin: "https://other.example", "sec-fetch-site": "cross-site" },
+    { "sec-fetch-site": "same-site" },
+  ])("from a page with %j, to a server without a token", async (page) => {
+    const walk = await Walk.begin({ API_TOKEN: "", RAFT_OPEN: "loopback" });
+    const before = await walk.state();
+    const served: string[] = [];
+    for (const route of [...routes, ...etcdRoutes]) {
+      if ((await walk.ask(route, undefined, page)) === "open") served.push(nameOf(route));
+    }
+    for (const route of elsewhere) await walk.ask(route, undefined, page);
+    expect([served, await walk.state()]).toEqual([["GET /healthz"], before]);
+  });
 });

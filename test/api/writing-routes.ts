@@ -67,6 +67,7 @@ const restSamples: Readonly<Record<string, readonly Operation[]>> = {
   writeAll: [keyed("POST", "batch", refill), rest("POST", "batch", '{"increment":{"key":"n"}}\n{"get":{"key":"n"}}')],
   compact: [keyed("POST", "compact", { revision: 2 })],
   openSession: [rest("POST", "sessions")],
+  closeSession: [rest("DELETE", "sessions/{session}", undefined, { before: [rest("POST", "sessions")] })],
   importKeys: [keyed("POST", "import", dump), keyed("POST", "import?if_absent=true", '{"key":"a","value":"1"}')],
   makeBackup: [],
   restore: [keyed("POST", "restore?into=copy", undefined, backup)],

@@ -78,6 +78,7 @@ const positionHeaders: Readonly<Record<string, string>> = {
 const pathParameters: Readonly<Record<string, string>> = {
   id: "A node's id.",
   token: "The id of a token.",
+  session: "The id of a session.",
   lease: "A lease's id.",
   name: "1 to 256 bytes of UTF-8, percent-encoded, with a slash as %2F.",
   key: "Any bytes, percent-encoded. Slashes may stay plain.",
