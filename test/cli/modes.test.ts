@@ -60,7 +60,10 @@ describe.each(leaves.map((leaf) => [pathOf(leaf), leaf] as const))("%s", (path, 
   test("has a mode for each option of its own", () => {
     // Only a terminal leads into the live mode.
     const options = leaf.options.filter(({ long }) => `${path} ${long}` !== "status --interval");
-    const unused = options.filter((option) => !operandLists.some((operands) => accepts(operands, [option])));
+    // Another option may select the mode.
+    const isUsed = (option: Option): boolean =>
+      operandLists.some((operands) => options.some((other) => accepts(operands, [...new Set([option, other])])));
+    const unused = options.filter((option) => !isUsed(option));
     expect(unused.map(({ long }) => long)).toEqual([]);
   });
 
