@@ -1,5 +1,7 @@
 /** Fast replacements of `Headers`, `Request` and `Response`, with the parts that the product uses. */
 
+import { Buffer } from "node:buffer";
+
 import type { ClientSocket } from "./socket.ts";
 
 type HeadersSource = VirtualHeaders | Readonly<Record<string, string>> | Iterable<readonly [string, string]>;

@@ -29,8 +29,9 @@ export async function deleteGroup(cluster: ClusterClient, target: Target): Promi
       lastIndex: Math.max(startMs * numbersPerMs, found.lastIndex),
     };
     const next: GroupEntry = { present: null, deleted, unfinished: { epoch, nodes } };
-    if (await directory.replace(target.group, entry, next))
+    if (await directory.replace(target.group, entry, next)) {
       return await finishDeletion(cluster, target, directory, next);
+    }
   }
 }
 
@@ -40,8 +41,9 @@ export async function finishDeletions(env: Env): Promise<void> {
   const target = systemTarget(env, finishTimeoutMs);
   const directory = new GroupDirectory(cluster, target);
   const { groups } = await directory.page("unfinished", null, mostFinished);
-  for (const group of groups)
+  for (const group of groups) {
     await finishDeletion(cluster, { ...target, group }, directory, await directory.find(group));
+  }
 }
 
 /** For the nodes of one group. */

@@ -63,7 +63,11 @@ export class DraftView implements KeyView {
   }
 
   /** Counts the keys of a range and selects the first ones by a selector, like `PastView.parts`. */
-  *parts(present: Pick<PresentKeys, "select">, range: KeyRange, selector: Selector | null): Generator<SelectedPart, void> {
+  *parts(
+    present: Pick<PresentKeys, "select">,
+    range: KeyRange,
+    selector: Selector | null,
+  ): Generator<SelectedPart, void> {
     yield { count: this.count(range), states: [] };
     if (selector === null) return;
     const drafts = [...this.puts.values()];

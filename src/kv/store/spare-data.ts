@@ -75,7 +75,8 @@ export class SpareData {
   private findInSessions(nowMs: number): CommandBody | null {
     const { upTo, sessions } = this.sessions.settled(nowMs);
     const isMuch = (some: readonly SettledSession[], leastBytes = 0): boolean =>
-      some.reduce((sum, one) => sum + rowBytesOf(one) + one.bytes, 0) > Math.max(leastBytes, smallPart * this.parts.meta.sizeBytes);
+      some.reduce((sum, one) => sum + rowBytesOf(one) + one.bytes, 0) >
+      Math.max(leastBytes, smallPart * this.parts.meta.sizeBytes);
     const withResults = sessions.filter((session) => session.bytes > rowBytesOf(session));
     if (withResults.length > 0 && isMuch(sessions)) return { kind: "trimSessions", ids: firstOf(withResults), upTo };
     const idle = sessions.filter(({ isIdle }) => isIdle === 1);
