@@ -135,7 +135,8 @@ export async function send(
   try {
     const response = await connection.open("/import", {
       method: "POST",
-      body: Readable.toWeb(body) as ReadableStream,
+      // The types of Node, the web and Workers each declare a ReadableStream of their own.
+      body: Readable.toWeb(body) as never,
       headers: id === undefined ? {} : { "idempotency-key": id },
       query: {
         ...query,
