@@ -330,7 +330,7 @@ test("a backup is complete, or is no backup", async () => {
   expect(JSON.parse(copy.output)).toMatchObject({ value: "one", content_type: "text/plain", metadata: { by: "me" } });
   const piped = await run(["backup", "-", "--prefix", "saved/"]);
   const again = await run(["--group", "piped", "restore", "-"], { input: bytesIn(piped.output) });
-  expect(again.output).toBe("1 key created, 0 replaced, 0 skipped, 0 expired\n");
+  expect(again.output).toBe("1 key created, 0 replaced, 0 skipped, 0 expired, verified\n");
   const cut = join(folder, "cut.ndjson");
   const [header = "", first = ""] = gunzipSync(readFileSync(path)).toString().split("\n");
   writeFileSync(cut, `${header}\n${first}\n`);
