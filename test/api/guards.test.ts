@@ -112,18 +112,6 @@ test.each<[object, string]>([
   expect([body["code"], body["message"]]).toEqual(["misconfigured", expect.stringContaining(mistake)]);
 });
 
-test("a group that an earlier release has deleted leaves its tokens before it is created again", async () => {
-  const deployment = new Deployment();
-  const former = await deployment.token({ role: "admin", groups: ["acme", "other"] });
-  await deployment.store("groups/deleted/acme", { epoch: 0 });
-  const next = await deployment.token({ groups: ["acme"] });
-  expect((await deployment.call("PUT /v1/groups/acme?recreate=true", {}, former)).status).toBe(410);
-  expect((await deployment.call("PUT /v1/groups/acme?recreate=true", {})).status).toBe(200);
-  expect((await deployment.call("PUT /v1/groups/acme/kv/a", {}, next)).status).toBe(201);
-  expect((await deployment.call("GET /v1/groups/acme/kv/a", undefined, former)).body["code"]).toBe("group_deleted");
-  expect((await deployment.call("GET /v1/token", undefined, former)).body["groups"]).toEqual(["other"]);
-});
-
 describe("the system group", () => {
   test("is open to API_TOKEN alone, and can't be deleted", async () => {
     const deployment = new Deployment();

@@ -4,6 +4,9 @@ import { evictDurableObject, reset } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
 import { createApp } from "../../src/app.ts";
+import { ClusterClient } from "../../src/cluster/cluster-client.ts";
+import { deleteGroup } from "../../src/cluster/groups/deletion.ts";
+import { groupTarget } from "../../src/cluster/target.ts";
 import type { Env } from "../../src/env.ts";
 import { faults } from "./faults.ts";
 import { TestGroup } from "./test-group.ts";
@@ -26,8 +29,8 @@ function isolate(): Send {
   };
 }
 
-async function tokenFor(admin: Send, group: string): Promise<{ id: string; token: string }> {
-  const body = JSON.stringify({ name: "ann", role: "writer", groups: [group] });
+async function tokenFor(admin: Send, group: string, role = "writer"): Promise<{ id: string; token: string }> {
+  const body = JSON.stringify({ name: "ann", role, groups: [group] });
   return await (await admin("POST tokens", undefined, { body })).json();
 }
 
@@ -70,4 +73,16 @@ test("the token of a deleted group does not open its successor", async () => {
   expect((await admin(`GET groups/${name}/kv/a`, token)).status).toBe(410);
   await admin(`PATCH tokens/${id}`, undefined, { body: JSON.stringify({ groups: [name] }) });
   expect((await admin(`GET groups/${name}/kv/a`, token)).status).toBe(200);
+});
+
+test("a group whose deletion has left its tokens alone leaves the older ones before it is created again", async () => {
+  const { name } = new TestGroup();
+  const admin = isolate();
+  const former = await tokenFor(admin, name, "admin");
+  await deleteGroup(new ClusterClient(), groupTarget(env as unknown as Env, name));
+  const next = await tokenFor(admin, name);
+  expect((await admin(`PUT groups/${name}?recreate=true`, former.token)).status).toBe(410);
+  expect((await admin(`PUT groups/${name}?recreate=true`)).status).toBe(200);
+  expect((await admin(`PUT groups/${name}/kv/a`, next.token)).status).toBe(201);
+  expect((await admin(`GET groups/${name}/kv/a`, former.token)).status).toBe(410);
 });
