@@ -9,6 +9,9 @@ import { foundIn, type StoreClient } from "./store.ts";
 /** Sends a query to a node that has the revisions in question. */
 export type Ask = (query: Query) => Promise<NodeAnswer>;
 
+/** Nodes of an earlier release do not say whether a lease with one key is its own, or a granted one. */
+export type FoundLease = LeaseTerms & { readonly isGuessed?: boolean };
+
 /** How many keys one query has. With the longest keys it stays below 1 MB. */
 const queryKeys = 250;
 /** How many leases are read at the same time from nodes of an earlier release. */
@@ -39,7 +42,7 @@ export async function readTimeMs(ask: Ask, revision: number): Promise<number> {
  *
  * @param revision at which the items were read. Missing: each at its own
  */
-export async function readLeases(ask: Ask, items: readonly Item[], revision?: number): Promise<(LeaseTerms | null)[]> {
+export async function readLeases(ask: Ask, items: readonly Item[], revision?: number): Promise<(FoundLease | null)[]> {
   const leased = items.filter(({ lease }) => lease !== noLease);
   const found = new Map<Item, LeaseTerms | null>();
   for (let from = 0; from < leased.length; from += queryKeys) {
@@ -66,8 +69,8 @@ export async function mayJoin(store: StoreClient, { lease: id }: Item): Promise<
   }
 }
 
-async function readPresentLeases(ask: Ask, ids: LeaseId[]): Promise<ReadonlyMap<LeaseId, LeaseTerms | null>> {
-  const found = new Map<LeaseId, LeaseTerms | null>();
+async function readPresentLeases(ask: Ask, ids: LeaseId[]): Promise<ReadonlyMap<LeaseId, FoundLease | null>> {
+  const found = new Map<LeaseId, FoundLease | null>();
   const nowMs = ids.length === 0 ? 0 : await readTimeMs(ask, 0);
   while (ids.length > 0) {
     await Promise.all(ids.splice(0, together).map(async (id) => found.set(id, await readPresentLease(ask, id, nowMs))));
@@ -75,11 +78,11 @@ async function readPresentLeases(ask: Ask, ids: LeaseId[]): Promise<ReadonlyMap<
   return found;
 }
 
-async function readPresentLease(ask: Ask, id: LeaseId, nowMs: number, withKeys = true): Promise<LeaseTerms | null> {
+async function readPresentLease(ask: Ask, id: LeaseId, nowMs: number, withKeys = true): Promise<FoundLease | null> {
   try {
     const { lease, keys } = foundIn("lease", await ask({ kind: "lease", id, withKeys }));
     const isOwn = withKeys && keys.length === 1;
-    return lease && { ttlMs: lease.grantedTtlMs, expiresAtMs: nowMs + lease.remainingMs, isOwn };
+    return lease && { ttlMs: lease.grantedTtlMs, expiresAtMs: nowMs + lease.remainingMs, isOwn, isGuessed: isOwn };
   } catch (error) {
     // The lease has too many keys for an answer, or some that the reader may not see.
     if (!(error instanceof ApiError) || !["answer_too_large", "forbidden"].includes(error.code)) throw error;

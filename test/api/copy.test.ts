@@ -168,6 +168,13 @@ describe.each(["copy", "move"])("a %s", (verb) => {
   });
 });
 
+test("a copy puts no older value over a later write", async () => {
+  await fill({ draft: "1", live: "0" });
+  beforeWrites(1, () => fill({ draft: "2", live: "2" }));
+  await page("copy", { key: "draft", to: "live", existing: "replace" });
+  expect(await state()).toEqual({ draft: "2", live: "2" });
+});
+
 describe("a move", () => {
   test("takes along what was written after its reads, and brings back no key that was deleted", async () => {
     await fill({ "a/1": "1", "a/2": "2" });

@@ -120,6 +120,10 @@ async function readLifetimes(
     const [{ lease }, terms = null] = [item, leases[at]];
     if (lease === noLease) return {};
     if (terms === null) return null;
+    if (terms.isGuessed === true && copy.revision === 0) {
+      const sentence = "Nodes of an earlier release can't copy a key with a lifetime. Try again after the deploy.";
+      throw new ApiError("unavailable", sentence);
+    }
     // A present key stays with its lease in any case: with a time to live it would end while the lease is renewed.
     if (!terms.isOwn && copy.revision === 0) return { lease };
     if (!terms.isOwn && !joins.has(lease)) joins.set(lease, mayJoin(store(), item));

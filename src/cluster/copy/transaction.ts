@@ -31,11 +31,12 @@ export function transactionOf(copy: Copy, { steps, revision, more }: Plan): TxnO
   return { ...emptyTxn, success };
 }
 
-function operationOf({ moves, existing }: Copy, step: Step): TxnOperation {
+function operationOf({ moves, existing, revision }: Copy, step: Step): TxnOperation {
   if (step.kind === "skipped") return emptyTxn;
   const source = oneKey(step.source.key);
   const compares: Compare[] = [];
-  if (moves) compares.push({ ...source, target: "mod", result: "equal", operand: step.source.modRevision });
+  // Present keys are copied as they are when the command takes effect.
+  if (revision === 0) compares.push({ ...source, target: "mod", result: "equal", operand: step.source.modRevision });
   const failure = [rangeOperation({ ...source, countOnly: true, revision: Number.MAX_SAFE_INTEGER })];
   if (step.kind !== "put") return { ...single(emptyTxn), compares, failure };
   if (existing !== "replace") compares.push({ ...oneKey(step.put.key), target: "create", result: "equal", operand: 0 });
