@@ -2,9 +2,13 @@
 
 import type { GuardedStorage } from "./guarded-context.ts";
 import type { Scope } from "./replicated-class.ts";
+import type { KeyRange } from "./stored-values.ts";
+
+type ListOptions = { readonly [Name in keyof SyncKvListOptions]?: unknown } | null;
 
 /**
- * Each method has done its work when it returns, also one that returns a promise.
+ * Each method has done its work when it returns, also one that returns a promise. It throws its errors at once, so that a write
+ * that is not awaited can't fail unseen. Arguments are converted as workerd converts them (2026-12).
  *
  * @param present returns the scope of the present call, or throws an error
  */
@@ -15,10 +19,10 @@ export function classStorage(sql: GuardedStorage["sql"], present: () => Scope): 
     throw new Error("This method is one of the class's reads, so it may not write.");
   };
   const kv = {
-    get: (key: string) => present().parts.values.get(key),
-    put: (key: string, value: unknown) => writing().parts.values.put(key, value),
-    delete: (key: string) => writing().parts.values.delete(key),
-    list: (options?: SyncKvListOptions) => present().parts.values.list(options).values(),
+    get: (key: unknown) => present().parts.values.get(textOf(key)),
+    put: (key: unknown, value: unknown) => writing().parts.values.put([[textOf(key), value]]),
+    delete: (key: unknown) => writing().parts.values.delete(textOf(key)),
+    list: (options?: ListOptions) => present().parts.values.list(rangeOf(options)).values(),
   };
   const storage = {
     sql,
@@ -34,21 +38,17 @@ export function classStorage(sql: GuardedStorage["sql"], present: () => Scope): 
       }
     },
     sync: () => Promise.resolve(),
-    get: (keys: string | readonly string[]) => {
-      if (typeof keys === "string") return Promise.resolve(kv.get(keys));
-      const entries = keys.toSorted().map((key) => [key, kv.get(key)] as const);
-      return Promise.resolve(new Map(entries.filter(([, value]) => value !== undefined)));
-    },
-    put: (keys: string | Readonly<Record<string, unknown>>, value?: unknown) => {
-      if (typeof keys === "string") kv.put(keys, value);
-      else for (const [key, one] of Object.entries(keys)) if (one !== undefined) kv.put(key, one);
-      return Promise.resolve();
-    },
-    delete: (keys: string | readonly string[]) =>
-      Promise.resolve(typeof keys === "string" ? kv.delete(keys) : keys.filter(kv.delete).length),
-    list: (options?: SyncKvListOptions) => Promise.resolve(new Map(kv.list(options))),
+    get: (keys: unknown) =>
+      Promise.resolve(Array.isArray(keys) ? present().parts.values.getAll(keys.map(textOf)) : kv.get(keys)),
+    put: (keys: unknown, value?: unknown) => Promise.resolve(writing().parts.values.put(entriesOf(keys, value))),
+    delete: (keys: unknown) =>
+      Promise.resolve(Array.isArray(keys) ? keys.map(textOf).filter(kv.delete).length : kv.delete(keys)),
+    list: (options?: ListOptions) => Promise.resolve(new Map(kv.list(options))),
     getAlarm: () => Promise.resolve(present().parts.schedules.alarmMs),
-    setAlarm: (time: number | Date) => {
+    setAlarm: (time: unknown) => {
+      if (typeof time !== "number" && !(time instanceof Date)) {
+        throw new TypeError("setAlarm() takes a valid Date, or a time in milliseconds.");
+      }
       const { parts, command } = writing();
       if (command === undefined) throw new Error("setAlarm() can be used during a replicated call only.");
       return Promise.resolve(parts.schedules.setAlarm(Number(time), command));
@@ -57,4 +57,36 @@ export function classStorage(sql: GuardedStorage["sql"], present: () => Scope): 
   };
   // The platform's types let the caller choose those of the values.
   return storage as unknown as GuardedStorage;
+}
+
+function textOf(key: unknown): string {
+  if (typeof key === "symbol") throw new TypeError("Cannot convert a Symbol value to a string");
+  return String(key);
+}
+
+/** Reads the arguments of `put`: a key with its value, or an object of them with options. */
+function entriesOf(keys: unknown, value: unknown): readonly (readonly [string, unknown])[] {
+  if (Object(keys) !== keys || Array.isArray(keys)) return [[textOf(keys), value]];
+  if (value !== undefined && typeof value !== "object") {
+    throw new TypeError("put() takes a key and its value, or an object of keys and values. An object is not a key.");
+  }
+  return Object.entries(keys as object).filter(([, one]) => one !== undefined);
+}
+
+function rangeOf(options: ListOptions = null): KeyRange {
+  const { start, startAfter, end, prefix = "", reverse, limit } = options ?? {};
+  if (start !== undefined && startAfter !== undefined) {
+    throw new TypeError("list() cannot be called with both start and startAfter values.");
+  }
+  const most = limit === undefined ? null : Number(limit) | 0;
+  if (most !== null && most <= 0) throw new TypeError("List limit must be positive.");
+  const bound = (key: unknown): string | null => (key === undefined ? null : textOf(key));
+  return {
+    start: bound(start),
+    startAfter: bound(startAfter),
+    end: bound(end),
+    prefix: textOf(prefix),
+    reverse: Boolean(reverse),
+    limit: most,
+  };
 }

@@ -1,11 +1,21 @@
 /** Keeps the keys and values of `ctx.storage.put` in a table, so that every node has them. */
 
+import { compareBytes } from "../bytes/compare.ts";
 import type { Sql } from "../state-machine.ts";
 import { decodeValue, encodeValue } from "./values.ts";
 
 /** The log creates the table when it is first needed, because nodes of earlier releases don't. */
 export function createValues(sql: Sql): void {
   sql.exec("CREATE TABLE IF NOT EXISTS replicated_values (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID");
+}
+
+export interface KeyRange {
+  readonly start: string | null;
+  readonly startAfter: string | null;
+  readonly end: string | null;
+  readonly prefix: string;
+  readonly reverse: boolean;
+  readonly limit: number | null;
 }
 
 export class StoredValues {
@@ -21,11 +31,19 @@ export class StoredValues {
     return row && decodeValue(new Uint8Array(row.value));
   }
 
-  put(key: string, value: unknown): void {
-    if (value === undefined) throw new TypeError("put() called with undefined value.");
-    const bytes = encodeValue(value, "The value contains");
+  /** Returns the keys that have values, in the order of `list`. */
+  getAll(keys: readonly string[]): Map<string, unknown> {
+    const encoder = new TextEncoder();
+    const sorted = keys.toSorted((one, other) => compareBytes(encoder.encode(one), encoder.encode(other)));
+    return new Map(sorted.map((key) => [key, this.get(key)] as const).filter(([, value]) => value !== undefined));
+  }
+
+  /** Stores nothing if one of the values can't be stored. */
+  put(entries: readonly (readonly [string, unknown])[]): void {
+    if (entries.some(([, value]) => value === undefined)) throw new TypeError("put() called with undefined value.");
+    const rows = entries.map(([key, value]) => [key, encodeValue(value, "The value contains")] as const);
     if (!this.exists) createValues(this.sql);
-    this.sql.exec("INSERT OR REPLACE INTO replicated_values VALUES (?, ?)", key, bytes);
+    for (const row of rows) this.sql.exec("INSERT OR REPLACE INTO replicated_values VALUES (?, ?)", ...row);
   }
 
   /** Returns whether the key had a value. */
@@ -35,10 +53,8 @@ export class StoredValues {
     );
   }
 
-  list({ start = "", startAfter, end, prefix = "", reverse = false, limit = -1 }: SyncKvListOptions = {}): [
-    string,
-    unknown,
-  ][] {
+  list(range: Partial<KeyRange>): [string, unknown][] {
+    const { start = null, startAfter = null, end = null, prefix = "", reverse = false, limit = null } = range;
     if (!this.exists) return [];
     // No text has the byte 255.
     const select = `SELECT key, value FROM replicated_values
@@ -46,11 +62,11 @@ export class StoredValues {
       ORDER BY key ${reverse ? "DESC" : ""} LIMIT ?5`;
     const rows = this.sql.exec<{ key: string; value: ArrayBuffer }>(
       select,
-      startAfter ?? start,
+      startAfter ?? start ?? "",
       prefix,
-      startAfter ?? null,
-      end ?? null,
-      limit,
+      startAfter,
+      end,
+      limit ?? -1,
     );
     return rows.toArray().map(({ key, value }) => [key, decodeValue(new Uint8Array(value))]);
   }

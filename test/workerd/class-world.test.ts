@@ -141,6 +141,40 @@ test("values are stored and listed as in a plain object", async () => {
   expect(await lab("values", "").wait(use)).toEqual(plain);
 });
 
+test("keys and options of other types are converted or refused as in a plain object", async () => {
+  type Untyped = Record<"get" | "put" | "delete" | "list", (...args: unknown[]) => unknown>;
+  const use = async ({ storage }: Pick<Kept, "storage">): Promise<unknown> => {
+    const [loose, kv] = [storage, storage.kv] as unknown as [Untyped, Untyped];
+    const steps = [
+      ...[42, 10n, null, true, ["a", "b"], new Date(0), Symbol("key")].map((key) => () => loose.put(key, "paid")),
+      () => loose.put(5),
+      () => loose.put({ half: 1, bad: () => 1 }),
+      () => loose.put({ "😀": 1, "\uFFFF": 2 }),
+      () => kv.put(7, "seven"),
+      () => loose.get(42),
+      () => loose.get([42, 7, "😀", "\uFFFF"]),
+      ...[{ prefix: 4 }, { start: 4, end: 8 }, { limit: 1.5 }, { limit: 0 }, { start: "a", startAfter: "b" }].map(
+        (options) => () => loose.list(options),
+      ),
+      () => loose.delete(10),
+      () => loose.delete([true, 8]),
+      () => loose.list(null),
+    ];
+    const outcomes: unknown[] = [];
+    for (const step of steps) {
+      try {
+        const outcome = await step();
+        outcomes.push(outcome instanceof Map ? [...outcome] : outcome);
+      } catch {
+        outcomes.push("refused");
+      }
+    }
+    return outcomes;
+  };
+  const plain = await runInDurableObject(GATE.getByName("keys"), (_, state) => use(state));
+  expect(await lab("keys", "").wait(use)).toEqual(plain);
+});
+
 test("there is one alarm, which moves, and is tried again if it throws", async () => {
   const object = lab("alarm", "");
   const atMs = Date.now() + 3_600_000;
