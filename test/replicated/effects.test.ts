@@ -143,6 +143,25 @@ test("an effect that was refused leaves nothing behind, even if its method goes 
   expect(one.machine.nextTimerMs()).toBeNull();
 });
 
+test("a request that could never be sent is refused, and does not hold up those behind it", () => {
+  const one = node();
+  const circumstances = one.object.circumstances();
+  one.object.circumstances = () => ({ ...circumstances, hosts: ["example.com"] });
+  const fetch = "https://example.com/";
+  for (const wrong of [
+    { body: "without a method" },
+    { method: "NO METHOD" },
+    { headers: { note: "two\nlines" } },
+    { secretHeaders: { "no name": "KEY" } },
+  ]) {
+    expect(one.apply(write("ask", { fetch, ...wrong }))).toMatchObject({
+      error: { message: expect.stringContaining("This request can't be sent") as string },
+    });
+  }
+  one.apply(write("ask", { fetch, method: "POST", body: "good" }));
+  expect(due(one, "fetch https://example.com").effect).toMatchObject({ body: "good" });
+});
+
 test("refuses what can't be an effect", () => {
   const one = node();
   const refused = (effect: unknown, text: string): void => {
