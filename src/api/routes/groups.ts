@@ -11,11 +11,11 @@ import { createGroup, placeGroup } from "../../cluster/groups/creation.ts";
 import { deleteGroup } from "../../cluster/groups/deletion.ts";
 import { readMemberStatus } from "../../cluster/groups/description.ts";
 import { GroupDirectory } from "../../cluster/groups/directory.ts";
+import { hasWrites } from "../../cluster/groups/reconciliation.ts";
 import { permitWhole } from "../../cluster/guard.ts";
 import { failureMessages } from "../../cluster/leader-search.ts";
 import { authorOf, logAccess } from "../../cluster/log.ts";
 import { reportGroup } from "../../cluster/node-status.ts";
-import { StoreClient } from "../../cluster/store.ts";
 import { defaultGroup, systemTarget, type Target } from "../../cluster/target.ts";
 import type { TokenDirectory } from "../../cluster/tokens/token-directory.ts";
 import { TokenStore } from "../../cluster/tokens/token-store.ts";
@@ -28,8 +28,6 @@ import { jsonResponse } from "../respond.ts";
 const maxLimit = 1000;
 /** With the status of each group, which takes a call to a node. */
 const maxStatusLimit = 100;
-/** Long enough for the first election of a group. */
-const maxLookMs = 3000;
 
 /** @param tokens gets the changes that this isolate makes at once */
 export function groupRoutes(cluster: ClusterClient, tokens: TokenDirectory): Hono<ApiEnvironment> {
@@ -124,17 +122,6 @@ async function removeGroup(cluster: ClusterClient, tokens: TokenDirectory, c: Ap
 }
 
 const unknownGroup = "No group of this name was in use, so no data was deleted. Check the spelling.";
-
-/** The directory learns of a group only a moment after its first use. True if the group does not respond. */
-async function hasWrites(cluster: ClusterClient, target: Target): Promise<boolean> {
-  const store = new StoreClient(cluster, { ...target, timeoutMs: Math.min(target.timeoutMs, maxLookMs) });
-  try {
-    return (await store.query("status", { kind: "status" })).revision > 1;
-  } catch (error) {
-    if (error instanceof ApiError && error.code !== "group_not_found") return true;
-    throw error;
-  }
-}
 
 async function removeFromTokens(cluster: ClusterClient, tokens: TokenDirectory, target: Target): Promise<void> {
   const { env, group, timeoutMs, keepAlive, writes, access } = target;

@@ -17,6 +17,7 @@ import { pause } from "../pause.ts";
 import type { Target } from "../target.ts";
 import { finishDeletion } from "./deletion.ts";
 import { type DeletedGroup, GroupDirectory } from "./directory.ts";
+import { readLife } from "./reconciliation.ts";
 
 /**
  * Creates a group unless it exists. A repeated call continues after the last completed step.
@@ -36,6 +37,12 @@ export async function createGroup(cluster: ClusterClient, target: Target, again:
     if (deleted !== null) {
       // A deletion that follows this call's own decision is the later request.
       if (!again || hasDecided) throw new ApiError("group_deleted", failureMessages.group_deleted);
+      // A directory that has lost entries may not know of a later group, which a new one would erase.
+      const living = Math.max(epoch, (await readLife(cluster, timed())).epoch);
+      if (living > deleted.epoch) {
+        await directory.replace(group, entry, { ...entry, present: { ...present, epoch: living }, deleted: null });
+        continue;
+      }
       const next = { ...entry, present: successorOf(deleted, target.members), deleted: null };
       hasDecided = await directory.replace(group, entry, next);
     } else if (founding !== undefined || creating) {

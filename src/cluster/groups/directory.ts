@@ -3,7 +3,7 @@
 import { isIdentifier } from "../../env.ts";
 import type { Compare, Operation, Query } from "../../kv/model.ts";
 import { deleteOperation, oneKey, putOperation } from "../../kv/operations.ts";
-import { parseJson } from "../../protocol/json.ts";
+import { isObject, parseJson } from "../../protocol/json.ts";
 import type { Founding } from "../../protocol/membership.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { exactlyOnce, StoreClient } from "../store.ts";
@@ -136,6 +136,19 @@ export class GroupDirectory {
     // An earlier release has registered invalid names, too.
     return { groups: items.map(({ key }) => nameIn(key)).filter(isIdentifier), next: next && nameIn(next) };
   }
+}
+
+export const directoryPrefix = encoder.encode("groups/");
+
+/** Adds a key of the system group to the entry of its group. Returns false if it is not a key of the directory. */
+export function addToEntries(entries: Map<string, GroupEntry>, key: Uint8Array, value: Uint8Array | null): boolean {
+  const [, name, group = ""] = /^groups\/(\w+)\/(.+)$/.exec(decoder.decode(key)) ?? [];
+  const folder = folders.find((one) => one === name);
+  const json = value && parseJson(value);
+  if (folder === undefined || !isIdentifier(group) || !isObject(json)) return false;
+  if (!Number.isSafeInteger(json["epoch"] ?? (folder === "present" ? 0 : null))) return false;
+  entries.set(group, { present: null, deleted: null, unfinished: null, ...entries.get(group), [folder]: json });
+  return true;
 }
 
 /** Exists for a group that was deleted. */

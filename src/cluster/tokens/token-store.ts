@@ -11,7 +11,7 @@ import type { Compare } from "../../kv/model.ts";
 import { conditional, deleteOperation, oneKey, putOperation } from "../../kv/operations.ts";
 import { decodeRecord, encodeRecord, type TokenRecord } from "./record.ts";
 
-const prefix = "tokens/";
+export const tokenPrefix = "tokens/";
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 const nothing = new Uint8Array(0);
@@ -58,7 +58,7 @@ export class TokenStore {
   async list(after: Uint8Array | null, limit: number): Promise<TokenPage> {
     const page = {
       kind: "list",
-      prefix: encoder.encode(prefix),
+      prefix: encoder.encode(tokenPrefix),
       after,
       limit,
       revision: 0,
@@ -68,7 +68,9 @@ export class TokenStore {
     const { items, next, position } = await this.store.query("list", { ...page, ...all });
     const tokens = items.flatMap(({ key, value, createRevision }) => {
       const record = decodeRecord(value ?? nothing);
-      return record === undefined ? [] : [{ id: decoder.decode(key).slice(prefix.length), record, createRevision }];
+      return record === undefined
+        ? []
+        : [{ id: decoder.decode(key).slice(tokenPrefix.length), record, createRevision }];
     });
     return { tokens, next, position };
   }
@@ -127,7 +129,7 @@ export class TokenStore {
   }
 }
 
-function withoutGroup(record: TokenRecord, group: string): TokenRecord {
+export function withoutGroup(record: TokenRecord, group: string): TokenRecord {
   const deletedGroups = [...new Set([...(record.deletedGroups ?? []), group])];
   return { ...record, groups: record.groups.filter((name) => name !== group), deletedGroups };
 }
@@ -137,7 +139,7 @@ function ignoreUnknown(error: unknown): void {
 }
 
 function keyOf(id: string): Uint8Array {
-  return encoder.encode(`${prefix}${id}`);
+  return encoder.encode(`${tokenPrefix}${id}`);
 }
 
 export function unknownToken(): ApiError {

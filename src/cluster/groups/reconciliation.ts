@@ -1,0 +1,72 @@
+/** Brings the directory up to an entry from a backup, as far as the nodes of the group agree. */
+
+import { epochOf } from "../../protocol/membership.ts";
+import type { ClusterClient } from "../cluster-client.ts";
+import { ApiError } from "../errors.ts";
+import { reportGroup } from "../node-status.ts";
+import { StoreClient } from "../store.ts";
+import type { Target } from "../target.ts";
+import { GroupDirectory, type GroupEntry } from "./directory.ts";
+
+/** Grows with each creation and each deletion of a group with this name. -1 for an unknown name. */
+export function stageOf({ present, deleted }: Partial<GroupEntry>): number {
+  return Math.max(present ? 2 * (present.epoch ?? 0) : -1, deleted ? 2 * deleted.epoch + 1 : -1);
+}
+
+/** Returns the entry that the directory has afterwards. It never goes back, and never calls a group with data deleted. */
+export async function reconcile(cluster: ClusterClient, target: Target, saved: GroupEntry): Promise<GroupEntry> {
+  const directory = new GroupDirectory(cluster, target);
+  for (;;) {
+    const entry = await directory.find(target.group);
+    if (stageOf(entry) >= stageOf(saved)) return entry;
+    const next = await confirmed(cluster, target, saved);
+    if (stageOf(next) <= stageOf(entry)) return entry;
+    const merged = { ...next, unfinished: entry.unfinished ?? next.unfinished };
+    if (await directory.replace(target.group, entry, merged)) return merged;
+  }
+}
+
+/** Leaves out a `founding` and an unfinished deletion that the nodes don't confirm, because both would erase data. */
+async function confirmed(cluster: ClusterClient, target: Target, saved: GroupEntry): Promise<GroupEntry> {
+  const savedEpoch = Math.floor(stageOf(saved) / 2);
+  const { epoch, hasDeleted } = await readLife(cluster, target);
+  const living = { present: { epoch: Math.max(epoch, savedEpoch) }, deleted: null, unfinished: null };
+  const deleted = { present: null, deleted: { ...saved.deleted, epoch: savedEpoch }, unfinished: null };
+  // Such a deletion is of an earlier group than the one on the nodes.
+  const unfinished = (saved.unfinished?.epoch ?? epoch) < epoch ? saved.unfinished : null;
+  if (2 * epoch >= stageOf(saved)) return { ...living, unfinished };
+  if (hasDeleted) return { ...deleted, unfinished: saved.unfinished };
+  // The nodes are those of a new deployment, or they don't respond.
+  return stageOf(saved) === stageOf(deleted) && !(await hasWrites(cluster, target)) ? deleted : living;
+}
+
+/** The highest epoch of a group that a node runs, or -1, and whether a node has deleted its group. */
+export async function readLife(
+  cluster: ClusterClient,
+  target: Target,
+): Promise<{ readonly epoch: number; readonly hasDeleted: boolean }> {
+  try {
+    const reports = (await reportGroup(cluster, target)).nodes.map(({ report }) => report);
+    return {
+      epoch: Math.max(-1, ...reports.map((report) => ("status" in report ? epochOf(report.status.groupId) : -1))),
+      hasDeleted: reports.some((report) => "reason" in report && report.reason === "deleted"),
+    };
+  } catch (error) {
+    if (error instanceof ApiError && error.code === "group_deleted") return { epoch: -1, hasDeleted: true };
+    throw error;
+  }
+}
+
+/** Long enough for the first election of a group. */
+const maxLookMs = 3000;
+
+/** The directory learns of a group only a moment after its first use. True if the group does not respond. */
+export async function hasWrites(cluster: ClusterClient, target: Target): Promise<boolean> {
+  const store = new StoreClient(cluster, { ...target, timeoutMs: Math.min(target.timeoutMs, maxLookMs) });
+  try {
+    return (await store.query("status", { kind: "status" })).revision > 1;
+  } catch (error) {
+    if (error instanceof ApiError && error.code !== "group_not_found") return true;
+    throw error;
+  }
+}
