@@ -64,6 +64,12 @@ export async function refuseBody(request: Request, message: string): Promise<voi
   if (bytes.length > 0) throw new ApiError("invalid_body", message);
 }
 
+/** The same, but accepts the empty JSON that some clients send with each `POST`. */
+export async function refuseFields(request: Request, message: string): Promise<void> {
+  const text = new TextDecoder().decode(await readBody(request));
+  if (!/^(?:\{\s*\}|null|""|)$/.test(text.trim())) throw new ApiError("invalid_body", message);
+}
+
 /** Returns all bytes of a stream, with the same limit. */
 export async function readStream(
   stream: ReadableStream<Uint8Array> | null,

@@ -1,6 +1,7 @@
 /** `/backups` and `POST /restore`: the backups of a group in the bucket of the deployment. */
 
 import { Hono } from "hono";
+import { refuseFields } from "../api/body.ts";
 import { type ApiContext, type ApiEnvironment, groupRequest } from "../api/group-request.ts";
 import { onlyMethods } from "../api/method.ts";
 import { jsonResponse } from "../api/respond.ts";
@@ -30,7 +31,8 @@ async function listBackups(cluster: ClusterClient, c: ApiContext): Promise<Respo
 }
 
 async function makeBackup(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  const { target } = groupRequest(c);
+  const { request, target } = groupRequest(c);
+  await refuseFields(request, "A backup takes no body: it has all keys of the group.");
   const archive = await permittedArchive(cluster, target);
   const patient = { ...target, timeoutMs: Math.max(target.timeoutMs, backupTimeoutMs) };
   const backup = await backUp(cluster, patient, archive, readBackupPlan(target.env));

@@ -7,12 +7,15 @@ import type { Archive, Moment } from "./archive.ts";
 import { type Expected, expectedOf } from "./comparison.ts";
 import type { DumpedEntry } from "./dump.ts";
 import type { Lifetime } from "./entry.ts";
+import type { SystemRestore } from "./system-restore.ts";
 
 export interface Selection {
   /** Only keys with this prefix. */
   readonly only: Uint8Array;
   /** The lifetime of keys whose backup does not say it. Null: they are left out. */
   readonly leaseTtlMs: number | null;
+  /** Null unless the target is the system group. */
+  readonly system: SystemRestore | null;
 }
 
 /** The last change of a key. */
@@ -76,7 +79,10 @@ export class BackupState {
   private async *selected(object: string): AsyncGenerator<DumpedEntry[], void> {
     const isSelected = ({ key, revision = 0 }: DumpedEntry): boolean =>
       revision <= this.moment.revision && latin1FromBytes(key).startsWith(this.only);
-    for await (const entries of this.archive.entries(object)) yield entries.filter(isSelected);
+    for await (const entries of this.archive.entries(object)) {
+      const selected = entries.filter(isSelected);
+      yield this.selection.system?.adapt(selected) ?? selected;
+    }
   }
 
   /** Gives an entry the lifetime that it had at the moment. */

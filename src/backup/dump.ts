@@ -44,8 +44,6 @@ export class DumpReader {
   format: DumpFormat | null = null;
   /** The number of entries so far. */
   keys = 0;
-  /** True if the dump ended with the checksum of all its lines. */
-  isVerified = false;
   /** The number of the last line or value that was read. */
   place = 0;
   /** The revision of an export of all keys of a group. Null for other dumps. */
@@ -60,6 +58,9 @@ export class DumpReader {
   private readonly chunks: AsyncIterable<string>;
   private readonly nowMs: number;
   private section: Section | null = null;
+  /** The number of entries since the last line that begins or ends an export. */
+  private unframedKeys = 0;
+  private hasUncheckedLines = false;
   private content = new ContentChecksum(0);
 
   /** @param acceptsLoss whether to read on after a sign that the dump lacks keys or has damaged values */
@@ -67,6 +68,11 @@ export class DumpReader {
     this.acceptsLoss = acceptsLoss;
     this.chunks = chunks;
     this.nowMs = nowMs;
+  }
+
+  /** At the end: true if each line belongs to an export that ended with the checksum of its lines. */
+  get isVerified(): boolean {
+    return this.format === "export" && this.section === null && !this.hasUncheckedLines;
   }
 
   /** What the last line of an export with the same keys has as `content`. */
@@ -172,17 +178,24 @@ export class DumpReader {
     const [name = ""] = isObject(json) ? Object.keys(json) : [];
     const frame = isObject(json) ? json[name] : undefined;
     if (isObject(frame) && name === "export") {
+      if (this.section !== null) {
+        this.lose(`${place} begins an export, but the one before it was cut: it has no last line with "end".`);
+        this.hasUncheckedLines = true;
+      }
       this.section = new Section(new Fields(frame, place, headerFields));
       this.content = new ContentChecksum(this.section.prefixBytes);
       this.format = "export";
       this.revision = this.section.wholeRevision;
-      this.isVerified = false;
+      this.unframedKeys = 0;
     } else if (isObject(frame) && name === "end") {
-      if (this.section === null && Number(frame["keys"]) > this.keys) {
-        this.lose(`${place} ends an export of ${String(frame["keys"])} keys, but only ${this.keys} are before it.`);
+      if (this.section === null && Number(frame["keys"]) > this.unframedKeys) {
+        this.lose(
+          `${place} ends an export of ${String(frame["keys"])} keys, but only ${this.unframedKeys} are before it.`,
+        );
       }
+      this.hasUncheckedLines ||= this.section === null;
       this.section?.finish(new Fields(frame, place, endFields), this.content);
-      this.isVerified = this.section !== null;
+      this.unframedKeys = 0;
       this.section = null;
       return null;
     } else if (isObject(frame) && name === "error") {
@@ -193,6 +206,8 @@ export class DumpReader {
     if (name === "export") return null;
     const entry = readEntry(json, place);
     this.section?.check(entry, place);
+    this.unframedKeys += 1;
+    this.hasUncheckedLines ||= this.section === null;
     return entry;
   }
 

@@ -2,7 +2,7 @@
 
 import { prefixJson } from "../kv/item-json.ts";
 import { maxPageItems } from "../kv/limits.ts";
-import type { ListQuery, Revisions } from "../kv/model.ts";
+import type { Item, ListQuery, Revisions } from "../kv/model.ts";
 import { encodeQuery } from "../kv/query-codec.ts";
 import { Checksum } from "../kv/store/checksum.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
@@ -10,7 +10,7 @@ import { ApiError, errorJson } from "../cluster/errors.ts";
 import { type Ask, readLeases, readTimeMs } from "../cluster/past-lifetimes.ts";
 import { pause } from "../cluster/pause.ts";
 import type { Position } from "../cluster/position.ts";
-import { type Found, foundIn } from "../cluster/store.ts";
+import { type Found, foundIn, type StoreClient } from "../cluster/store.ts";
 import type { Target } from "../cluster/target.ts";
 import { ContentChecksum, type Entry, entryLine, entryOf, hexOf, lifetimeOf } from "./entry.ts";
 
@@ -168,6 +168,19 @@ export function pageOf(
 ): ListQuery {
   const all = { start: null, end: null, reverse: false, delimiter: new Uint8Array(0), keysOnly: false } as const;
   return { kind: "list", prefix, after, limit, revision, ...all };
+}
+
+/** Each page shows the present, because a short history may not keep one revision for as long as all pages take. */
+export async function* pagesOf(store: StoreClient, prefix: Uint8Array): AsyncGenerator<readonly Item[], void> {
+  let after: Uint8Array | null = null;
+  do {
+    const page: { items: readonly Item[]; next: Uint8Array | null } = await store.query(
+      "list",
+      pageOf(prefix, 0, after),
+    );
+    yield page.items;
+    after = page.next;
+  } while (after !== null);
 }
 
 /** The bytes of an export. Its last line is the end, or the error that cut it. */

@@ -1,5 +1,6 @@
 /** `POST /restore`: writes a state from the backups of a group to a group. */
 
+import { refuseFields } from "../api/body.ts";
 import { type ApiContext, groupRequest, keepAliveOf } from "../api/group-request.ts";
 import { idempotencyOf } from "../api/idempotency.ts";
 import type { Parameters } from "../api/parameters.ts";
@@ -9,6 +10,7 @@ import { jsonResponse } from "../api/respond.ts";
 import { checkedBound } from "../api/routes/kv-list.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
+import { directoryPrefix } from "../cluster/groups/directory.ts";
 import type { GroupRegistrar } from "../cluster/groups/registrar.ts";
 import { type IdempotencyKey, nameOfWrite } from "../cluster/idempotency.ts";
 import { StoreClient } from "../cluster/store.ts";
@@ -25,6 +27,7 @@ import { Restore, type RestoreOptions } from "./restore.ts";
 import { leaseTtlMsOf } from "./routes.ts";
 import { backupTimeoutMs } from "./schedule.ts";
 import { adoptSetup, raiseRevision } from "./succession.ts";
+import { SystemRestore } from "./system-restore.ts";
 
 const known = ["into", "time", "revision", "only", "prefix", "if_absent", "exact", "lease_ttl", "former", "dry_run"];
 /** A restore must not wait long for a source that may be lost. */
@@ -36,7 +39,8 @@ export async function restoreGroup(
   registrar: GroupRegistrar,
   c: ApiContext,
 ): Promise<Response> {
-  const { headers, target, parameters } = groupRequest(c, known);
+  const { request, headers, target, parameters } = groupRequest(c, known);
+  await refuseFields(request, "A restore takes no body: give its parameters in the query.");
   const given = idempotencyOf(headers, maxImportKeyLength);
   const into = parameters.text("into");
   if (into === undefined) {
@@ -52,9 +56,16 @@ export async function restoreGroup(
   const name = given === null || dryRun ? null : await nameOfRestore(store, archive, parameters, given);
   // An earlier release has divided a restore into other commands, so they must have other keys.
   const once = { key: `restore ${await nameOfWrite(given ?? { key: crypto.randomUUID(), session: "" })}` };
-  const options = { ...chosen, name, once: { ...once, session: given?.session ?? "" } };
+  const system = SystemRestore.of(store, chosen.prefix.join() !== chosen.only.join());
+  const options = { ...chosen, system, name, once: { ...once, session: given?.session ?? "" } };
   const earlier = await earlierAttempt(archive, name);
   const moment = earlier?.moment ?? (await requireMoment(source, archive, wanted));
+  if (system !== null) {
+    const directory = await BackupState.open(archive, moment, { ...options, only: directoryPrefix, system: null });
+    for (const object of directory.objects)
+      for await (const entries of directory.entriesOf(object)) system.read(entries);
+    await system.settle(dryRun ? null : options.only);
+  }
   const state = await BackupState.open(archive, moment, options);
   try {
     const begun = earlier?.begun ?? (await begin(store, source, archive, moment, options));
@@ -67,6 +78,7 @@ export async function restoreGroup(
       revision,
       time: new Date(timeMs).toISOString(),
       ...(isCopy && { content: backup.content }),
+      from: target.group,
       into,
       ...counts,
       ...(dryRun ? { dry_run: true } : { verified: differing + extra === 0, differing, extra }),
@@ -79,7 +91,12 @@ export async function restoreGroup(
   }
 }
 
-function optionsOf(parameters: Parameters): Omit<RestoreOptions, "once" | "name"> {
+function optionsOf(parameters: Parameters): Omit<RestoreOptions, "once" | "name" | "system"> {
+  // An empty one may come from a variable that was never set.
+  for (const name of parameters.has("only") ? ["only", "prefix"] : []) {
+    if (parameters.text(name) === "")
+      throw new ApiError("invalid_parameter", `${name} is empty. Give a prefix, or leave it out.`);
+  }
   const only = checkedBound("prefix", parameters.unambiguousBytes("only")) ?? new Uint8Array(0);
   const prefix = checkedBound("prefix", parameters.unambiguousBytes("prefix")) ?? only;
   const [ifAbsent, exact] = [parameters.firmFlag("if_absent"), parameters.firmFlag("exact")];

@@ -10,7 +10,7 @@ import { emptyTxn, type IdempotencyKey } from "../cluster/idempotency.ts";
 import type { Archive, Restored } from "./archive.ts";
 import type { BackupState, Selection } from "./backup-state.ts";
 import { Comparison } from "./comparison.ts";
-import { pageOf } from "./export.ts";
+import { pagesOf } from "./export.ts";
 import { type ImportCounts, Importer } from "./import.ts";
 
 export interface RestoreOptions extends Selection {
@@ -73,13 +73,14 @@ export class Restore {
   /** Begins with the first object that is not known to be written. */
   private async write(state: BackupState): Promise<void> {
     const { importer, begun } = this;
-    const { name, ifAbsent } = this.options;
+    const { name } = this.options;
     let storedMs = Date.now();
     for (const [number, object] of state.objects.entries()) {
       if (number < begun.parts) continue;
       await importer.beginPart(number);
       for await (const entries of state.entriesOf(object)) {
-        await importer.add(ifAbsent ? entries.filter(({ value }) => value !== null) : entries);
+        // A key that the source has deleted is like any other that the state lacks: only `exact` deletes it.
+        await importer.add(entries.filter(({ value }) => value !== null));
       }
       await importer.flush();
       if (name === null || Date.now() - storedMs < progressEveryMs) continue;
@@ -92,13 +93,14 @@ export class Restore {
   /** Walks through the keys of the group and those of the copy, which are both in order. */
   private async compare(state: BackupState): Promise<void> {
     const { comparison } = this;
-    const { only, prefix } = this.options;
+    const { only, prefix, system } = this.options;
     const unchanged = state.unchanged();
     let { value: next } = await unchanged.next();
     const seen = new Set<object>();
-    for await (const items of this.pages()) {
+    for await (const items of pagesOf(this.store, prefix)) {
       const extra: Item[] = [];
       for (const item of items) {
+        if (system?.spares(item.key) === true) continue;
         const key = latin1FromBytes(only) + latin1FromBytes(item.key.subarray(prefix.length));
         for (; next !== undefined && next[0] < key; { value: next } = await unchanged.next()) {
           comparison.add(next[1], null);
@@ -107,7 +109,7 @@ export class Restore {
         if (next?.[0] === key) {
           comparison.add(next[1], item);
           ({ value: next } = await unchanged.next());
-        } else if (changed === undefined) extra.push(item);
+        } else if (changed === undefined || changed.content === null) extra.push(item);
         else {
           comparison.add(changed, item);
           seen.add(changed);
@@ -117,19 +119,6 @@ export class Restore {
     }
     for (; next !== undefined; { value: next } = await unchanged.next()) comparison.add(next[1], null);
     for (const changed of state.changed.values()) if (!seen.has(changed)) comparison.add(changed, null);
-  }
-
-  /** Each page shows the present, because a short history may not keep one revision for as long as all pages take. */
-  private async *pages(): AsyncGenerator<readonly Item[], void> {
-    let after: Uint8Array | null = null;
-    do {
-      const page: { items: readonly Item[]; next: Uint8Array | null } = await this.store.query(
-        "list",
-        pageOf(this.options.prefix, 0, after),
-      );
-      yield page.items;
-      after = page.next;
-    } while (after !== null);
   }
 
   /** A key that was written after the restore began stays, so that a late repetition deletes nothing. */

@@ -20,6 +20,7 @@ import { DumpReader } from "./dump.ts";
 import { exportBytes, exportFormat, RevisionReader } from "./export.ts";
 import { Importer, maxImportKeyLength } from "./import.ts";
 import { raiseRevision } from "./succession.ts";
+import { SystemRestore } from "./system-restore.ts";
 
 const notText =
   "The body must be UTF-8. Save it as UTF-8, and send it again. " +
@@ -97,13 +98,16 @@ async function importKeys(cluster: ClusterClient, c: ApiContext): Promise<Respon
       if (areRemembered || dump.format === "export") await comparison.read(store, entries);
     },
   });
+  const system = SystemRestore.of(store, prefix !== null);
+  const merged = dryRun ? null : new Uint8Array(0);
   let mayRaise = !dryRun && prefix === null;
   try {
     for await (const entries of dump.entries()) {
       if (mayRaise && entries.length > 0) await succeedExport(store, dump.revision);
       mayRaise &&= entries.length === 0;
-      await importer.add(entries);
+      await importer.add(system === null ? entries : await system.take(entries, merged));
     }
+    await system?.settle(merged);
     await importer.flush();
   } catch (error) {
     throw error instanceof ApiError && !dryRun ? stopped(error, importer.done, once !== null) : error;

@@ -104,6 +104,52 @@ describe("a restore", () => {
     expect(await client.pairs("copy")).toEqual(["x/1=old", "x/2=old"]);
   });
 
+  test("deletes a key that the source has deleted only with exact", async () => {
+    const { client } = await backedUp();
+    await client.delete("/v1/kv/a/1");
+    await client.post("/v1/backups");
+    for (const group of ["default", "copy"]) {
+      await client.put(`/v1/groups/${group}/kv/a/1`, "own");
+      const restore = `/v1/restore?into=${group}`;
+      expect(await client.post(`${restore}&exact=true&dry_run=true`)).toMatchObject({ deleted: 1 });
+      expect(await client.post(restore)).toMatchObject({ deleted: 0, verified: false, differing: 0, extra: 1 });
+      expect(await client.pairs(group)).toContain("a/1=own");
+      expect(await client.post(`${restore}&exact=true`)).toMatchObject({ from: "default", deleted: 1, verified: true });
+    }
+  });
+
+  test("refuses options in a body, and an empty prefix", async () => {
+    const { client } = await backedUp();
+    await client.put("/v1/kv/a/1", "new");
+    const rollBack = "/v1/restore?into=default&exact=true";
+    for (const path of [rollBack, "/v1/backups"]) {
+      for (const body of ['{"dry_run":true}', "only=b/"]) {
+        expect((await client.send("POST", path, { body })).status).toBe(400);
+      }
+    }
+    for (const query of ["&only=", "&only=a/&prefix="]) {
+      expect(await client.post(rollBack + query)).toMatchObject({ error: { code: "invalid_parameter" } });
+    }
+    expect(await client.pairs()).toContain("a/1=new");
+    expect((await client.send("POST", rollBack, { body: "{}" })).status).toBe(200);
+  });
+
+  test("of a file is verified only if each line belongs to a whole export", async () => {
+    const { client } = await backedUp();
+    const [a, b] = [await client.export("?prefix=a/"), await client.export("?prefix=b/")];
+    const lines = a.split(/(?<=\n)/);
+    expect(await client.imported(a + b)).toMatchObject({ keys: 3, verified: true });
+    for (const text of [lines.slice(0, 2).join("") + b, b + lines.slice(2).join("")]) {
+      expect((await client.import(text)).status).toBe(400);
+      expect(await client.imported(text, "?accept_loss=true")).toMatchObject({
+        verified: false,
+        losses: { length: 1 },
+      });
+    }
+    const line = '{"key":"b/1","value":"altered"}\n';
+    for (const text of [line + b, b + line]) expect(await client.imported(text)).toMatchObject({ verified: false });
+  });
+
   test("raises the revisions of its target, whose history and watches go on", async () => {
     const { client } = await backedUp();
     await client.put("/v1/groups/copy/kv/own", "1");

@@ -191,3 +191,66 @@ describe("a backup", () => {
     await expect(runBackups({ ...worker.env, RAFT_BACKUP_PLAN: { groups: "a" } })).rejects.toThrow("must be a list");
   });
 });
+
+describe("a restore of the system group", () => {
+  /** Each call is made by a new isolate, which remembers no token. */
+  const call = (method: string, path: string, body: BodyInit | null = null, headers = {}): Promise<Response> =>
+    new BackupWorker("_system").fetch(method, path, body, headers);
+  const read = async (path: string): Promise<string> =>
+    new TextDecoder().decode(await (await call("GET", path)).bytes());
+  const remove = (group: string): Promise<Response> => call("DELETE", `groups/${group}?confirm=${group}`);
+  const recreate = (group: string): Promise<Response> => call("PUT", `groups/${group}?recreate=true`);
+
+  test("undoes neither a deletion nor a creation, and gives the new group nothing of the former one", async () => {
+    for (const group of ["again", "gone", "back"]) await call("PUT", `groups/${group}`);
+    await call("POST", "groups/again/backups");
+    await remove("back");
+    await call("PUT", "kv/users/again", "{}");
+    const grant = JSON.stringify({ name: "former", role: "admin", groups: ["again", "default"] });
+    const { token } = await (await call("POST", "../../tokens", grant)).json<Json>();
+    await call("POST", "backups");
+    const file = await read("export");
+    for (const group of ["again", "gone"]) await remove(group);
+    for (const group of ["again", "back"]) await recreate(group);
+    const directory = async (): Promise<readonly string[]> =>
+      (await read("export?prefix=groups/")).split("\n").slice(1);
+    const before = (await directory()).slice(0, -2);
+    for (const [path, body] of [
+      ["restore?into=_system"],
+      ["restore?into=_system&exact=true"],
+      ["import", file],
+    ] as const) {
+      expect(await (await call("POST", path, body)).json()).toMatchObject({ verified: true });
+      expect((await directory()).slice(0, -2)).toEqual(before);
+      expect((await call("GET", "kv/users/again")).status).toBe(404);
+      const own = await call("GET", "../../token", null, { authorization: `Bearer ${String(token)}` });
+      expect(await own.json()).toMatchObject({ groups: ["default"] });
+    }
+    expect(await read("groups/again/backups")).toContain('"backups":[]');
+  });
+
+  test("asks the nodes about the groups that the directory has lost", async () => {
+    const groups = ["renewed", "ended", "stays-deleted", "stays"];
+    for (const group of groups) await call("PUT", `groups/${group}`);
+    for (const group of ["renewed", "stays-deleted"]) await remove(group);
+    const file = await read("export");
+    await recreate("renewed");
+    await remove("ended");
+    await call("DELETE", "kv?prefix=groups/");
+    await call("POST", "import", file);
+    const statuses = groups.map(async (group) => (await call("GET", `groups/${group}`)).status);
+    expect(await Promise.all(statuses)).toEqual([200, 410, 410, 200]);
+  });
+
+  test("may be followed by recreate=true, which keeps a group that the directory calls deleted", async () => {
+    await remove("living");
+    await recreate("living");
+    await call("PUT", "groups/living/kv/order", "paid");
+    for (const isListed of [true, false]) {
+      await call("PUT", "kv/groups/deleted/living", '{"epoch":0}');
+      if (!isListed) await call("DELETE", "kv/groups/present/living");
+      expect((await recreate("living")).status).toBe(200);
+      expect(await read("groups/living/kv/order")).toBe("paid");
+    }
+  });
+});

@@ -43,6 +43,7 @@ const schemas: Readonly<Record<string, Schema>> = {
       revision: whole,
       time: text,
       content: text,
+      from: text,
       into: text,
       ...counts,
       deleted: whole,

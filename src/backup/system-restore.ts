@@ -1,0 +1,103 @@
+/** Keeps a restore or an import of the system group from undoing the deletion or the creation of a group. */
+
+import { ApiError } from "../cluster/errors.ts";
+import { addToEntries, directoryPrefix, type GroupEntry } from "../cluster/groups/directory.ts";
+import { reconcile, stageOf } from "../cluster/groups/reconciliation.ts";
+import type { StoreClient } from "../cluster/store.ts";
+import { decodeRecord, encodeRecord } from "../cluster/tokens/record.ts";
+import { tokenPrefix, withoutGroup } from "../cluster/tokens/token-store.ts";
+import { usersKey } from "../cluster/users/record.ts";
+import { systemGroup } from "../env.ts";
+import { latin1FromBytes } from "../kv/store/key-text.ts";
+import type { Entry } from "./entry.ts";
+import { pagesOf } from "./export.ts";
+
+const [groupsPrefix, usersPrefix] = [latin1FromBytes(directoryPrefix), latin1FromBytes(usersKey(""))];
+/** How many groups are asked at the same time. */
+const maxAsked = 16;
+
+/**
+ * The directory describes other groups, which a restore does not take back. So its keys are merged instead of written, and
+ * what the backup grants in a group that was deleted since is left out.
+ */
+export class SystemRestore {
+  private readonly store: StoreClient;
+  private readonly saved = new Map<string, GroupEntry>();
+  private readonly current = new Map<string, GroupEntry>();
+  private isSettled = false;
+
+  private constructor(store: StoreClient) {
+    this.store = store;
+  }
+
+  /** Null for other groups. */
+  static of(store: StoreClient, renamesKeys: boolean): SystemRestore | null {
+    if (store.target.group !== systemGroup) return null;
+    if (renamesKeys) throw new ApiError("invalid_parameter", "prefix can't be used for the system group.");
+    return new SystemRestore(store);
+  }
+
+  /** Takes the directory of the backup from its entries. */
+  read(entries: readonly Entry[]): void {
+    for (const { key, value } of entries) if (addToEntries(this.saved, key, value)) this.isSettled = false;
+  }
+
+  /**
+   * Compares the directory with what `read` has taken.
+   *
+   * @param merged the prefix of the keys to merge into the directory. Null for none
+   */
+  async settle(merged: Uint8Array | null): Promise<void> {
+    if (this.isSettled) return;
+    const { cluster, target } = this.store;
+    const { saved, current } = this;
+    current.clear();
+    for await (const items of pagesOf(this.store, directoryPrefix)) {
+      for (const { key, value } of items) addToEntries(current, key, value);
+    }
+    const isMerged = (group: string, entry: GroupEntry): boolean =>
+      merged !== null &&
+      `${groupsPrefix}${entry.deleted ? "deleted" : "present"}/${group}`.startsWith(latin1FromBytes(merged));
+    const behind = [...saved].filter(
+      ([group, entry]) => isMerged(group, entry) && stageOf(current.get(group) ?? {}) < stageOf(entry),
+    );
+    for (let from = 0; from < behind.length; from += maxAsked) {
+      const merges = behind.slice(from, from + maxAsked).map(async ([group, entry]) => {
+        current.set(group, await reconcile(cluster, { ...target, group }, entry));
+      });
+      await Promise.all(merges);
+    }
+    this.isSettled = true;
+  }
+
+  /** For a dump that is read only once. An export has the directory before tokens and users. */
+  async take<Kind extends Entry>(entries: readonly Kind[], merged: Uint8Array | null): Promise<Kind[]> {
+    this.read(entries);
+    if (entries.some(({ key }) => !latin1FromBytes(key).startsWith(groupsPrefix))) await this.settle(merged);
+    return this.adapt(entries);
+  }
+
+  /** Whether the restore neither writes nor deletes this key. */
+  spares(key: Uint8Array): boolean {
+    const text = latin1FromBytes(key);
+    if (text.startsWith(groupsPrefix)) return true;
+    return text.startsWith(usersPrefix) && this.wasDeletedSince(text.slice(usersPrefix.length));
+  }
+
+  /** The entries as they are to be written. */
+  adapt<Kind extends Entry>(entries: readonly Kind[]): Kind[] {
+    return entries
+      .filter(({ key }) => !this.spares(key))
+      .map((entry) => {
+        const { key, value } = entry;
+        const record = value !== null && latin1FromBytes(key).startsWith(tokenPrefix) ? decodeRecord(value) : undefined;
+        const lost = record?.groups.filter((group) => this.wasDeletedSince(group)) ?? [];
+        if (record === undefined || lost.length === 0) return entry;
+        return { ...entry, value: encodeRecord(lost.reduce(withoutGroup, record)) };
+      });
+  }
+
+  private wasDeletedSince(group: string): boolean {
+    return stageOf(this.current.get(group) ?? {}) > Math.max(0, stageOf(this.saved.get(group) ?? {}));
+  }
+}
