@@ -4,17 +4,29 @@ import { quoted } from "../node/snapshot/table-shape.ts";
 import type { Value } from "../sql/insert-rows.ts";
 import { folded } from "../sql/tokens.ts";
 import type { Sql, SqlRow } from "../state-machine.ts";
+import { ClassPragmas } from "./class-pragmas.ts";
 import type { DeferredCall } from "./deferred-calls.ts";
 import { withinFence } from "./fence.ts";
 import { ReadCursor } from "./read-cursor.ts";
+import { hasActions, withViews } from "./reach.ts";
 import { type Change, changeOf } from "./recorder.ts";
 import { failureOf, isStorageFailure, type Scope, StorageFailure } from "./replicated-class.ts";
 import type { RowCapture } from "./row-capture.ts";
-import { mayVary, readStatements, type Statement } from "./statement.ts";
-import type { WatchedTable } from "./watched-schema.ts";
+import { mayVary, readStatements, type Statement, tableAfter } from "./statement.ts";
+import type { Runner } from "./steps.ts";
+import type { WatchedSchema, WatchedTable } from "./watched-schema.ts";
 
-/** Only the end of its rows closes a cursor. One with more unread rows than these is left to the garbage collector. */
-const mostUnreadRows = 10_000;
+/** Only the end of its rows or an error closes a cursor. One with more unread rows than these is made to fail. */
+const manyUnreadRows = 10_000;
+/** One that reads no table any more can't fail, and may have no end. */
+const mostUnreadRows = 1_000_000;
+
+export interface SqlHost {
+  /** Not recorded. */
+  readonly sql: Sql;
+  readonly capture: RowCapture;
+  readonly runner: Runner;
+}
 
 export class ClassSql implements Sql {
   /** Set when the storage has failed, even if the method caught the error. */
@@ -31,25 +43,24 @@ export class ClassSql implements Sql {
   readonly deferred: DeferredCall[] = [];
   private readonly statements = new Set<Statement>();
   private readonly cursors: Iterable<unknown>[] = [];
-  private defersChecks = false;
+  private readonly pragmas: ClassPragmas;
+  private readonly runner: Runner;
   private isSpoiled = false;
   private readonly sql: Sql;
   private readonly capture: RowCapture;
   private readonly changes: Scope["changes"];
   private readonly rewrite: (statement: Statement) => Statement;
 
-  /**
-   * @param sql is not recorded
-   * @param rewrite changes each definition before it runs
-   */
+  /** @param rewrite changes each definition before it runs */
   constructor(
-    sql: Sql,
-    capture: RowCapture,
+    { sql, capture, runner }: SqlHost,
     changes: Scope["changes"],
     rewrite = (statement: Statement): Statement => statement,
   ) {
     this.sql = sql;
     this.capture = capture;
+    this.runner = runner;
+    this.pragmas = new ClassPragmas(sql);
     this.changes = changes;
     this.rewrite = rewrite;
   }
@@ -114,7 +125,8 @@ export class ClassSql implements Sql {
   /** Call it when the code has ended, in any way. */
   close(): void {
     this.closeCursors();
-    if (this.defersChecks) this.sql.exec("PRAGMA defer_foreign_keys = OFF");
+    this.pragmas.close();
+    this.capture.lastWrite.forget();
   }
 
   /** @param bindings null for a statement that is not the last of its text, and whose rows nothing reads */
@@ -126,34 +138,63 @@ export class ClassSql implements Sql {
     const values = (bindings ?? []).map(valueOf);
     const open = (chosen = text): SqlStorageCursor<Row> =>
       this.sql.exec<Row>(chosen, ...values) as SqlStorageCursor<Row>;
-    if (kind === "read") return bindings === null ? new ReadCursor(open()) : this.keep(open());
+    if (kind === "read") {
+      if (this.writes.length > 0 && (mayVary(tokens) || capture.watch().hasVaryingCode)) {
+        capture.lastWrite.restore(true);
+      }
+      return bindings === null ? new ReadCursor(open()) : this.keep(open());
+    }
     // Statistics would make a node choose other plans than the rest.
     if (kind === "upkeep" || (kind === "pragma" && tokens.some(({ value }) => value === "optimize"))) {
       return new ReadCursor(open("SELECT 1 WHERE 0"));
     }
-    if (kind === "pragma") {
-      this.defersChecks ||= tokens.some(({ value }) => value === "defer_foreign_keys");
-      return new ReadCursor(open());
-    }
+    if (kind === "pragma") return new ReadCursor(open(this.pragmas.take(statement)));
     if (kind === "define") {
       if (changes !== "tables") {
         throw new Error(
           "Tables can be changed in onCreate() and onMigrate() only, so that all nodes have the same ones.",
         );
       }
-      refuseVaryingRows(statement);
+      refuseVaryingRows(statement, () => capture.watch());
       // SQLite drops nothing while rows are still to be read.
       if (tokens[0]?.key === "drop") this.closeCursors();
       const chosen = this.rewrite(statement);
-      return capture.define(chosen, values, () => new ReadCursor(open(chosen.text)));
+      return this.define(chosen, values, () => new ReadCursor(open(chosen.text)));
     }
     if (changes === "nothing") throw new Error("This method is one of the class's reads, so it may not write.");
     this.refuseSearchSettings(statement);
+    this.pragmas.allowWrite(statement, capture.watch());
     const change = changeOf(text, values);
     this.writes.push(change);
     const [cursor, notes] = capture.write(statement, change, () => new ReadCursor(open()));
     cursor.rowsWritten -= notes;
     return cursor;
+  }
+
+  /** `DROP TABLE` runs the actions of foreign keys, and so the triggers of other tables. Nothing would note what those write. */
+  private define<Result>(statement: Statement, values: readonly Value[], run: () => Result): Result {
+    const { capture, pragmas } = this;
+    const define = (): Result =>
+      capture.define(
+        statement,
+        values,
+        pragmas.frameOf(statement, () => capture.watch()),
+        run,
+      );
+    const dropped = pragmas.hasForeignKeys ? tableAfter("drop", statement) : undefined;
+    if (dropped === undefined) return define();
+    const schema = capture.watch();
+    const table = schema.tables.find(({ name }) => folded(name) === dropped);
+    const triggers = schema.entries.filter(({ type }) => type === "trigger");
+    const own = triggers.filter((entry) => folded(entry.tbl_name) === dropped);
+    if (table === undefined || own.length === triggers.length || !hasActions(dropped, schema, "delete")) {
+      return define();
+    }
+    return this.runner.attempt(() => {
+      for (const { name } of own) this.exec(`DROP TRIGGER ${quoted(name)}`);
+      this.exec(`DELETE FROM ${quoted(table.name)}`);
+      return define();
+    });
   }
 
   private keep<Row extends SqlRow>(cursor: SqlStorageCursor<Row>): SqlStorageCursor<Row> {
@@ -165,14 +206,11 @@ export class ClassSql implements Sql {
 
   /** An open cursor would keep the node from dropping tables, as snapshots and migrations do. */
   private closeCursors(): void {
-    for (const cursor of this.cursors.splice(0)) {
-      try {
-        const rows = cursor[Symbol.iterator]();
-        for (let left = mostUnreadRows; left > 0 && rows.next().done !== true;) left -= 1;
-      } catch {
-        // The class has not asked for the row that failed.
-      }
-    }
+    const long = this.cursors.splice(0).filter((cursor) => !skipRows(cursor, manyUnreadRows));
+    if (long.length === 0) return;
+    // When SQLite undoes a definition, it aborts all statements that read tables.
+    this.runner.undone(() => this.sql.exec("CREATE VIEW raft_watch_abort AS SELECT 1"));
+    for (const cursor of long) skipRows(cursor, mostUnreadRows);
   }
 
   private refuseSearchSettings({ tokens }: Statement): void {
@@ -188,10 +226,10 @@ export class ClassSql implements Sql {
   /** SQLite checks deferred foreign keys when it commits, and this transaction is undone before. */
   private checkForeignKeys(changed: readonly WatchedTable[]): void {
     const { hasForeignKeys, tables } = this.capture.watch();
-    if (!hasForeignKeys) return;
+    if (!hasForeignKeys || this.pragmas.hasIgnoredKeys) return;
     const names = changed.map(({ name }) => folded(name));
     for (const { name, parents, definition } of tables) {
-      const isDeferred = parents.length > 0 && (this.defersChecks || /\bDEFERRED\b/i.test(definition));
+      const isDeferred = parents.length > 0 && (this.pragmas.hasDeferred || /\bDEFERRED\b/i.test(definition));
       if (!isDeferred || ![folded(name), ...parents].some((one) => names.includes(one))) continue;
       if (this.sql.exec("SELECT 1 FROM pragma_foreign_key_check(?) LIMIT 1", name).toArray().length === 0) continue;
       throw new Error(`FOREIGN KEY constraint failed in ${quoted(name)}: SQLITE_CONSTRAINT`);
@@ -199,12 +237,24 @@ export class ClassSql implements Sql {
   }
 }
 
-function refuseVaryingRows({ tokens }: Statement): void {
+/** Returns whether the cursor has ended. */
+function skipRows(cursor: Iterable<unknown>, most: number): boolean {
+  try {
+    const rows = cursor[Symbol.iterator]();
+    for (let left = most; left > 0; left -= 1) if (rows.next().done === true) return true;
+    return false;
+  } catch {
+    // The class has not asked for the row that failed.
+    return true;
+  }
+}
+
+function refuseVaryingRows({ tokens }: Statement, schema: () => WatchedSchema): void {
   const selects =
     tokens[1]?.key === "table" &&
     tokens[0]?.key === "create" &&
     tokens.some(({ key, depth }) => key === "as" && depth === 0);
-  if (!selects || !mayVary(tokens)) return;
+  if (!selects || !mayVary(withViews(tokens, schema()))) return;
   throw new Error("CREATE TABLE … AS could compute other rows on each node. Create the table, and then insert them.");
 }
 

@@ -63,7 +63,7 @@ export class Methods {
 
   /** Runs `onCreate` or `onMigrate`. */
   *changeTables(code: Code, moment: Moment, rewrite?: (statement: Statement) => Statement): Steps<void> {
-    const sql = new ClassSql(this.host.sql, this.host.capture, "tables", rewrite);
+    const sql = new ClassSql(this.host, "tables", rewrite);
     const { recorder } = this.host;
     const { length } = recorder;
     try {
@@ -85,7 +85,7 @@ export class Methods {
   }
 
   private sqlFor(changes: Scope["changes"]): ClassSql {
-    return new ClassSql(this.host.sql, this.host.capture, changes);
+    return new ClassSql(this.host, changes);
   }
 
   /** Refuses a method that does not do the same twice. */
@@ -108,12 +108,15 @@ export class Methods {
   }
 
   /**
-   * Where changes cause others, the leader first repeats the record as the other nodes will. So one that they could not repeat
+   * Where changes cause others, or conflicts are computed, the leader first repeats the record as the other nodes will. So one that they could not repeat
    * fails its call, and never reaches the log.
    */
   private *write(invocation: Invocation): Steps<Uint8Array> {
     const { capture, recorder } = this.host;
-    if (!capture.watch().hasReactions) return yield* this.call(invocation);
+    const { hasReactions, tables } = capture.watch();
+    if (!hasReactions && !tables.some(({ hasComputedConflicts }) => hasComputedConflicts)) {
+      return yield* this.call(invocation);
+    }
     const { length } = recorder;
     const call = this.call(invocation);
     const { changes, result } = yield* undone(

@@ -29,15 +29,17 @@ export class Recorder {
   private readonly texts = new Set<string>();
   /** About how many bytes the present record has in the log. */
   bytes = 0;
+  /** Is called before each change by the library. */
+  beforeWrite = (): void => undefined;
 
   /** Returns the same database, whose changes are recorded. It is for the library's statements, which do the same on every node. */
   watch(sql: Sql): Sql {
     return {
       exec: <Row extends SqlRow>(statement: string, ...values: Value[]): SqlCursor<Row> => {
+        const isChange = this.changes !== null && readStatements(statement)[0]?.kind !== "read";
+        if (isChange) this.beforeWrite();
         const cursor = sql.exec<Row>(statement, ...values);
-        if (this.changes !== null && readStatements(statement)[0]?.kind !== "read") {
-          this.add(changeOf(statement, values));
-        }
+        if (isChange) this.add(changeOf(statement, values));
         return cursor;
       },
     };

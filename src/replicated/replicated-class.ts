@@ -93,6 +93,8 @@ export function isStorageFailure(error: unknown): boolean {
   const failure = failureOf(error);
   // A class can misuse its full-text index.
   if (String(error).includes("SQLITE_CORRUPT_VTAB")) return false;
+  // A statement that compiles to too many steps fails so. If memory really runs out, the platform itself ends the object.
+  if (failure === "SQLITE_NOMEM") return false;
   return error instanceof StorageFailure || (failure.startsWith("SQLITE_") && !sameOnAllNodes.includes(failure));
 }
 

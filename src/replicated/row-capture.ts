@@ -8,7 +8,10 @@ import { type Exact, joined, maxValues, readExact, sizeOf } from "../sql/exact.t
 import type { Value } from "../sql/insert-rows.ts";
 import { folded } from "../sql/tokens.ts";
 import type { Sql } from "../state-machine.ts";
+import type { Frame } from "./class-pragmas.ts";
 import { createFence } from "./fence.ts";
+import { LastWrite } from "./last-write.ts";
+import { mayCascadeInOtherOrder, replacedUnseen } from "./reach.ts";
 import { type Change, changeOf, maxChangeBytes, type Recorder, repeat } from "./recorder.ts";
 import { statementsOf, type TableEdits, withoutChecks, withoutTriggers } from "./row-edits.ts";
 import { mayVary, readStatements, type Statement } from "./statement.ts";
@@ -33,6 +36,7 @@ interface Open {
 const manyNotes = 10_000;
 /** Their keys are in memory at once. */
 const maxNotes = 400_000;
+const maxRowid = String(2n ** 63n - 1n);
 
 /**
  * Triggers note the key of each changed row in a table, so that whatever SQLite undoes loses its notes, too. At the end the rows
@@ -41,6 +45,7 @@ const maxNotes = 400_000;
 export class RowCapture {
   /** Whether the class has had a virtual table, if only in a transaction that was undone. */
   hasHadSearches = false;
+  readonly lastWrite: LastWrite;
   private readonly sql: Sql;
   private readonly recorder: Recorder;
   /** Null while the library's triggers may not fit the tables. */
@@ -52,6 +57,8 @@ export class RowCapture {
     this.sql = sql;
     this.recorder = recorder;
     createFence(sql);
+    this.lastWrite = new LastWrite(sql);
+    recorder.beforeWrite = () => this.lastWrite.hold();
     const keys = Array.from({ length: 32 }, (_, at) => `k${at}`);
     sql.exec(`CREATE TABLE IF NOT EXISTS ${notesTable} (number, what, ${keys.join(", ")})`);
   }
@@ -78,7 +85,7 @@ export class RowCapture {
   /** Whether a table has handed out the last rowid, which SQLite reports as a full disk, and the transaction has survived that. */
   get isOutOfRowids(): boolean {
     if (this.open === null || this.sql.exec(`SELECT 1 FROM ${notesTable} LIMIT 1`).toArray().length === 0) return false;
-    return [...readSequences(this.sql, this.watch().counting).values()].includes(String(2n ** 63n - 1n));
+    return [...readSequences(this.sql, this.watch().counting).values()].includes(maxRowid);
   }
 
   /** Call it when a transaction begins. Returns the function to call if the transaction is undone. */
@@ -98,7 +105,13 @@ export class RowCapture {
    */
   write<Result>(statement: Statement, change: Change, run: () => Result): readonly [Result, number] {
     const open = this.open ?? this.begin();
+    const schema = this.watch();
+    const listedTables = replacedUnseen(statement, schema);
+    for (const table of listedTables) this.listKeys(table);
+    this.lastWrite.restore(schema.hasVaryingCode || mayVary(statement.tokens));
     const count = (succeeded: boolean): number => {
+      this.lastWrite.written();
+      for (const table of listedTables) this.noteMissing(table);
       const [row] = this.sql.exec<{ notes: number }>(`SELECT max(rowid) AS notes FROM ${notesTable}`).toArray();
       const notes = row?.notes ?? 0;
       const isRelevant = succeeded || notes > open.notes;
@@ -117,13 +130,15 @@ export class RowCapture {
   }
 
   /** Runs a statement that changes definitions, which every node repeats. */
-  define<Result>({ text, tokens }: Statement, values: readonly Value[], run: () => Result): Result {
+  define<Result>({ text, tokens }: Statement, values: readonly Value[], frame: Frame, run: () => Result): Result {
+    this.lastWrite.hold();
     this.record(false);
     this.hasHadSearches ||= tokens[1]?.key === "virtual";
     const change = changeOf(text, values);
     // It deletes the rows first, and so runs the actions of foreign keys. No triggers note what those do.
     const schema = tokens[0]?.key === "drop" && tokens[1]?.key === "table" ? this.watch() : null;
-    const changes = schema === null ? [change] : withoutTriggers([change], schema, false);
+    const framed = [...frame.before.map((one) => changeOf(one)), change, ...frame.after.map((one) => changeOf(one))];
+    const changes = schema === null ? framed : withoutTriggers(framed, schema, false);
     const position = changes.indexOf(change);
     this.unwatch();
     repeat(changes.slice(0, position), this.sql);
@@ -146,7 +161,7 @@ export class RowCapture {
     if (open === null) return [];
     const schema = this.watch();
     const statements = (): readonly Change[] | null =>
-      indexes && schema.searches.length > 0 ? null : repeatable(open.last, schema);
+      (indexes && schema.searches.length > 0) || this.mayHaveDrawnRowids(schema) ? null : repeatable(open.last, schema);
     const instead = open.notes > manyNotes ? statements() : null;
     const edits = instead !== null || open.notes > maxNotes ? null : this.readEdits(schema);
     const changes =
@@ -194,14 +209,45 @@ export class RowCapture {
       }
     } finally {
       sql.exec("PRAGMA defer_foreign_keys = OFF");
+      sql.exec("PRAGMA legacy_alter_table = OFF");
     }
     for (const search of this.watch().searches) sql.exec(rebuilding(search));
   }
 
   private begin(): Open {
     const { counting } = this.watch();
+    this.lastWrite.hold();
     this.sql.exec(`INSERT INTO ${notesTable} (rowid) VALUES (1)`);
     return { sequences: readSequences(this.sql, counting), notes: 1, last: null };
+  }
+
+  /** Lists all keys of a table in front of the notes, where they do not count. */
+  private listKeys({ name, number, key }: WatchedTable): void {
+    this.lastWrite.hold();
+    this.sql.exec(`INSERT INTO ${notesTable} (rowid, number, k0)
+      SELECT (SELECT min(min(rowid), 0) FROM ${notesTable}) - row_number() OVER (), ${number}, ${listed(key)} FROM ${quoted(name)}`);
+  }
+
+  /** Notes the listed keys whose rows are gone. */
+  private noteMissing({ name, number, key }: WatchedTable): void {
+    const isListed = `rowid < 0 AND number = ${number}`;
+    this.lastWrite.hold();
+    this.sql.exec(`INSERT INTO ${notesTable} (number, what, k0) SELECT number, '${noted.removed}', k0 FROM ${notesTable}
+      WHERE ${isListed} AND k0 NOT IN (SELECT ${listed(key)} FROM ${quoted(name)})`);
+    this.sql.exec(`DELETE FROM ${notesTable} WHERE ${isListed}`);
+  }
+
+  /** SQLite draws the rowids of a table that has the highest one. */
+  private mayHaveDrawnRowids({ tables }: WatchedSchema): boolean {
+    const finds = (source: string): boolean =>
+      this.sql.exec(`SELECT 1 FROM ${source} = ${maxRowid} LIMIT 1`).toArray().length > 0;
+    const hasHighest = ({ name, number, key }: WatchedTable): boolean =>
+      key.length === 1 &&
+      finds(`${quoted(name)} WHERE ${listed(key)}`) &&
+      this.sql
+        .exec(`SELECT 1 FROM ${notesTable} WHERE number = ${number} AND what = '${noted.added}' LIMIT 1`)
+        .toArray().length > 0;
+    return finds(`${notesTable} WHERE k0`) || tables.some(hasHighest);
   }
 
   /** SQLite refuses to drop a column that a trigger names. A snapshot's triggers are there only in transactions that are undone. */
@@ -319,13 +365,18 @@ function repeatable(last: Written | null, schema: WatchedSchema): readonly Chang
       change === null ||
       schema.hasVaryingCode ||
       mayVary(statement.tokens) ||
-      mayUseVaryingDefault(statement, schema)
+      mayUseVaryingDefault(statement, schema) ||
+      mayCascadeInOtherOrder(statement, schema) ||
+      // A node that sends a snapshot would not see these rows go.
+      replacedUnseen(statement, schema).length > 0
     ) {
       return null;
     }
     changes.push(change);
   }
-  return withoutChecks(changes.toReversed(), schema);
+  // The triggers of the class expect their full-text indexes, which a migration otherwise builds at its end.
+  const builds = schema.hasTriggers ? schema.searches.map((search) => changeOf(rebuilding(search))) : [];
+  return withoutChecks([...builds, ...changes.toReversed()], schema);
 }
 
 function mayUseVaryingDefault({ tokens }: Statement, { tables }: WatchedSchema): boolean {

@@ -56,6 +56,18 @@ export function createsTrigger([first, second, third]: readonly Token[]): boolea
   return first?.key === "create" && (isTemporary ? third : second)?.key === "trigger";
 }
 
+/** The table of `DROP TABLE` or `ALTER TABLE`, as SQLite compares names. Undefined for other statements. */
+export function tableAfter(verb: "drop" | "alter", { tokens }: Statement): string | undefined {
+  if (tokens[0]?.key !== verb || tokens[1]?.key !== "table") return undefined;
+  const at = tokens[2]?.key === "if" && tokens[3]?.key === "exists" ? 4 : 2;
+  return tokens[tokens[at + 1]?.key === "." ? at + 2 : at]?.value;
+}
+
+/** Whether SQL resolves conflicts with `REPLACE`, which is also the name of a function. */
+export function replaces(tokens: readonly Token[]): boolean {
+  return tokens.some(({ key }, at) => key === "replace" && tokens[at + 1]?.key !== "(");
+}
+
 /** What is not known here, SQLite or the platform refuses. */
 function kindOf(tokens: readonly Token[]): Statement["kind"] {
   const first = tokens[0]?.key ?? "";

@@ -14,7 +14,7 @@ import { joined } from "../sql/exact.ts";
 import { folded, tokensOf } from "../sql/tokens.ts";
 import type { Sql } from "../state-machine.ts";
 import { modeTable } from "./fence.ts";
-import { mayVary } from "./statement.ts";
+import { mayVary, replaces } from "./statement.ts";
 
 export interface WatchedTable extends TableShape {
   /** Its position among the tables, which is the same on every node. */
@@ -33,6 +33,9 @@ export interface WatchedSchema {
   readonly hasForeignKeys: boolean;
   /** Whether a change of a row can cause others. */
   readonly hasReactions: boolean;
+  readonly hasTriggers: boolean;
+  /** Whether a constraint or a trigger resolves conflicts with `REPLACE`. */
+  readonly hasReplacements: boolean;
   /** Whether a trigger, a view or the action of a foreign key may do something else on another node. */
   readonly hasVaryingCode: boolean;
   /** The tables with `AUTOINCREMENT`. */
@@ -65,6 +68,8 @@ export function readWatchedSchema(sql: Sql): WatchedSchema {
     tables,
     hasForeignKeys,
     hasReactions: hasForeignKeys || hasTriggers || searches.length > 0,
+    hasTriggers,
+    hasReplacements: entries.some((entry) => /replace/i.test(entry.sql) && replaces(tokensOf(entry.sql))),
     hasVaryingCode:
       entries.some((entry) => ["trigger", "view"].includes(entry.type) && mayVary(tokensOf(entry.sql))) ||
       (hasIndirectDefaults && tables.some(({ varyingDefaults }) => varyingDefaults.length > 0)),
@@ -76,6 +81,11 @@ export function readWatchedSchema(sql: Sql): WatchedSchema {
 
 export function refersToItself({ name, parents }: WatchedTable): boolean {
   return parents.includes(folded(name));
+}
+
+/** The tables that refer to this one, whose name is as SQLite compares it. */
+export function childrenOf(parent: string, { tables }: WatchedSchema): readonly WatchedTable[] {
+  return tables.filter(({ parents }) => parents.includes(parent));
 }
 
 /** Returns the value of an option of a virtual table, as SQLite compares names. */
@@ -153,7 +163,8 @@ function indexing(sql: Sql, search: SchemaEntry, tables: readonly WatchedTable[]
   if (content === undefined) return [];
   const found = sql.exec<{ name: string }>("SELECT name FROM pragma_table_info(?)", search.name).toArray();
   const columns = found.map(({ name }) => name);
-  const values = (row: string): string => listed([optionOf(search, "content_rowid") ?? "rowid", ...columns], row);
+  const indexed = [optionOf(search, "content_rowid") ?? "rowid", ...columns];
+  const values = (row: string): string => listed(indexed, row);
   const name = quoted(search.name);
   const add = `INSERT INTO ${name} (rowid, ${listed(columns)}) VALUES (${values("NEW.")});`;
   const remove = `INSERT INTO ${name} (${name}, rowid, ${listed(columns)}) VALUES ('delete', ${values("OLD.")});`;
@@ -161,6 +172,7 @@ function indexing(sql: Sql, search: SchemaEntry, tables: readonly WatchedTable[]
   return [
     `AFTER INSERT ${on} BEGIN ${add} END`,
     `AFTER DELETE ${on} BEGIN ${remove} END`,
-    `AFTER UPDATE OF ${listed([optionOf(search, "content_rowid") ?? "rowid", ...columns])} ${on} BEGIN ${remove} ${add} END`,
+    // `UPDATE OF` would miss generated columns.
+    `AFTER UPDATE ${on} AND (${joined(indexed.map(differs), "OR")}) BEGIN ${remove} ${add} END`,
   ];
 }

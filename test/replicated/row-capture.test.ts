@@ -213,3 +213,173 @@ test("a digest comes to its end in a table whose keys no number can tell apart",
   for (let left = 100; left > 0 && part.next !== ""; left -= 1) part = machine.digest(part.next, 20);
   expect(part.next).toBe("");
 });
+
+const series = (count: number): string =>
+  `WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < ${count})`;
+const family = (action: string): readonly string[] => [
+  `CREATE TABLE users (id INTEGER PRIMARY KEY, name, boss REFERENCES users ${action})`,
+  `CREATE TABLE posts (author REFERENCES users ${action})`,
+  "CREATE TABLE log (what)",
+  "CREATE TRIGGER logs AFTER DELETE ON posts BEGIN INSERT INTO log VALUES (OLD.author); END",
+  "INSERT INTO users VALUES (1, 'ann', NULL), (2, 'bob', 1)",
+  "INSERT INTO posts VALUES (1), (2)",
+];
+const rebuild = [
+  "CREATE TABLE next (id INTEGER PRIMARY KEY, name NOT NULL)",
+  "INSERT INTO next SELECT id, name FROM users",
+  "DROP TABLE users",
+  "ALTER TABLE next RENAME TO users",
+];
+const legacy = (...statements: readonly string[]): readonly string[] => [
+  "CREATE TABLE t (a)",
+  "CREATE VIEW v AS SELECT * FROM t",
+  "CREATE TRIGGER adds INSTEAD OF INSERT ON v BEGIN INSERT INTO t VALUES (NEW.a); END",
+  "PRAGMA legacy_alter_table = ON",
+  ...statements,
+];
+
+test.each<[string, readonly string[], readonly string[]]>([
+  ...["", "ON DELETE CASCADE", "ON DELETE SET NULL", "ON DELETE RESTRICT"].map(
+    (action): [string, string[], string[]] => [
+      `a table that is rebuilt without foreign keys ${action}`,
+      [...family(action), "PRAGMA foreign_keys=OFF", ...rebuild, "PRAGMA foreign_keys=ON"],
+      ["INSERT INTO posts VALUES (3)", "DELETE FROM users WHERE id = 2"],
+    ],
+  ),
+  [
+    "writes without foreign keys",
+    [
+      ...family("ON DELETE CASCADE ON UPDATE CASCADE"),
+      "PRAGMA main.foreign_keys(0)",
+      "INSERT INTO posts VALUES (7)",
+      "UPDATE users SET name = 'x' WHERE id = 1",
+    ],
+    [],
+  ],
+  ["a dropped table whose children have triggers", [...family("ON DELETE CASCADE"), ...rebuild], []],
+  ["a legacy rename", legacy("ALTER TABLE t RENAME TO old", "CREATE TABLE t (a)"), ["INSERT INTO v VALUES (1)"]],
+  [
+    "a table that is rebuilt under a view",
+    legacy("CREATE TABLE n (a)", "DROP TABLE t", "ALTER TABLE n RENAME TO t", "PRAGMA legacy_alter_table = 0"),
+    ["INSERT INTO v VALUES (1)"],
+  ],
+  [
+    "rows that are replaced by way of their rowids",
+    [
+      "CREATE TABLE t (id INTEGER PRIMARY KEY, v)",
+      "CREATE UNIQUE INDEX ring ON t (id % 3)",
+      "CREATE TABLE u (id INTEGER PRIMARY KEY, v, a AS (id % 2), b AS (a + 1) UNIQUE ON CONFLICT REPLACE)",
+    ],
+    [1, 2, 3, 4].flatMap((v) => [`REPLACE INTO t (v) VALUES (${v}), (0)`, `INSERT INTO u (v) VALUES (${v})`]),
+  ],
+  [
+    "rows that are replaced by way of their defaults",
+    [
+      "CREATE TABLE t (a, b NOT NULL DEFAULT (abs(1)), v, UNIQUE (a, b))",
+      "CREATE TABLE u (a NOT NULL DEFAULT 1, b AS (a + 1) UNIQUE, v)",
+    ],
+    [1, 2].flatMap((v) => [`REPLACE INTO t VALUES (1, NULL, ${v})`, `REPLACE INTO u VALUES (NULL, ${v})`]),
+  ],
+  [
+    "many cascades that run triggers",
+    [
+      ...family("ON DELETE CASCADE"),
+      "CREATE TABLE likes (author REFERENCES users ON DELETE CASCADE)",
+      "CREATE TRIGGER counts AFTER DELETE ON likes BEGIN INSERT INTO log VALUES ('like'); END",
+      `${series(5100)} INSERT INTO likes SELECT 1 FROM s`,
+    ],
+    ["DELETE FROM users"],
+  ],
+  [
+    "a large migration with a new full-text index",
+    [
+      "CREATE TABLE t (a)",
+      `${series(10_001)} INSERT INTO t SELECT 'word' FROM s`,
+      "CREATE VIRTUAL TABLE f USING fts5(a, content = 't')",
+      "INSERT INTO f (f) VALUES ('rebuild')",
+      "CREATE TRIGGER u AFTER UPDATE ON t BEGIN INSERT INTO f (f, rowid, a) VALUES ('delete', OLD.rowid, OLD.a); END",
+      "UPDATE t SET a = 'other'",
+    ],
+    [],
+  ],
+])("all nodes have the rows of a plain SQLite after %s", (_, schema, calls) => {
+  const plain = new NodeSql();
+  for (const statement of schema) plain.exec(statement);
+  const nodes = [0, 1].map(() => new ClassNode(new Any(schema), { isEmpty: true })) as [ClassNode, ClassNode];
+  const [leader, other] = nodes;
+  expect(leader.apply(write("run"), {}, [other])).toEqual({ kind: "returned", value: [] });
+  const others = [other, bySnapshot(leader, new Any(schema))];
+  for (const call of calls) {
+    const value = perform(plain, (work) => plain.transaction(work), [call]);
+    expect(leader.apply(write("run", call), {}, others)).toEqual({ kind: "returned", value });
+  }
+  const rows = exactRows(plain);
+  for (const { sql } of [leader, ...others]) {
+    expect(exactRows(sql)).toEqual(rows);
+    expect(sql.exec("PRAGMA legacy_alter_table").toArray()).toEqual([{ legacy_alter_table: 0 }]);
+  }
+});
+
+test.each([
+  "DELETE FROM users",
+  "INSERT OR REPLACE INTO users (id) VALUES (1)",
+  "UPDATE users SET name = 'x', (id) = (id + 5)",
+  "INSERT INTO log VALUES (1)",
+])("without foreign keys, %s is refused before it runs their actions", (statement) => {
+  const trigger = "CREATE TRIGGER clears AFTER INSERT ON log BEGIN SELECT 1; DELETE FROM users; END";
+  const node = new ClassNode(new Any([...family("ON DELETE CASCADE ON UPDATE CASCADE"), trigger]));
+  const before = exactRows(node.sql);
+  expect(node.apply(write("run", "PRAGMA foreign_keys = OFF", statement))).toMatchObject({
+    value: ["done", expect.stringContaining("the rows that refer to users") as string],
+  });
+  expect(exactRows(node.sql)).toEqual(before);
+  expect(node.apply(write("select", "PRAGMA foreign_keys"))).toMatchObject({ value: [{ foreign_keys: 1 }] });
+});
+
+test("a full-text index follows a generated column", () => {
+  const node = new ClassNode(
+    new Any([
+      "CREATE TABLE t (data, title AS (data ->> 'title'))",
+      "CREATE VIRTUAL TABLE f USING fts5(title, content = 't')",
+      `INSERT INTO t VALUES ('{"title":"apple"}')`,
+    ]),
+  );
+  node.apply(write("run", `UPDATE t SET data = '{"title":"pear"}'`));
+  const select = "SELECT (SELECT count(*) FROM f('apple')) AS apples, (SELECT count(*) FROM f('pear')) AS pears";
+  expect(node.sql.exec(select).toArray()).toEqual([{ apples: 0, pears: 1 }]);
+});
+
+test("a table can't be created from views that draw values", () => {
+  const views = ["CREATE VIEW a AS SELECT random() AS n", "CREATE VIEW b AS SELECT * FROM a"];
+  expect(failureOf(...views, "CREATE TABLE t AS SELECT * FROM b")).toContain("could compute other rows");
+});
+
+test("all nodes have the rowids that SQLite has drawn for many rows", () => {
+  const schema = ["CREATE TABLE t (id INTEGER PRIMARY KEY, v)", "INSERT INTO t VALUES (9223372036854775807, 0)"];
+  const [leader, other] = [new ClassNode(new Any(schema)), new ClassNode(new Any(schema))];
+  leader.apply(write("run", `${series(10_001)} INSERT INTO t (v) SELECT i FROM s`), {}, [other]);
+  const select = "SELECT quote(id) FROM t WHERE v = 1";
+  expect(leader.sql.exec(select).toArray()).toHaveLength(1);
+  expect(other.sql.exec(select).toArray()).toEqual(leader.sql.exec(select).toArray());
+});
+
+test("the last rowid and the count of changes are those of the class, whatever the library writes", () => {
+  class Sending extends Any {
+    add(): unknown {
+      const { sql, parts } = this.scope;
+      const last = "SELECT last_insert_rowid() AS id, changes() AS count";
+      return ["INSERT INTO t VALUES (41), (42)", "UPDATE t SET id = 0 WHERE 0"].flatMap((statement) => {
+        sql.exec(statement);
+        parts.values.put("key", statement);
+        return sql.exec(last).toArray();
+      });
+    }
+  }
+  const node = new ClassNode(new Sending(["CREATE TABLE t (id INTEGER PRIMARY KEY)"]));
+  expect(node.apply(write("add"))).toMatchObject({
+    value: [
+      { id: 42, count: 2 },
+      { id: 42, count: 0 },
+    ],
+  });
+});

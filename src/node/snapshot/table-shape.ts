@@ -20,6 +20,10 @@ export interface TableShape {
   readonly affinities: ReadonlyMap<string, Affinity>;
   /** For a trigger: conditions of which one holds for each row `t` that is in the way of the row `NEW`. */
   readonly conflicts: readonly string[];
+  /** Whether those conditions miss rows: a unique index computes something from the rowid, which `NEW` does not have yet. */
+  readonly hasHiddenConflicts: boolean;
+  /** Whether a unique index has more than the values that a statement gives to columns. */
+  readonly hasComputedConflicts: boolean;
   /** The columns on which those conditions depend. */
   readonly uniqueColumns: ReadonlySet<string>;
   /** The text after the name in `CREATE TABLE`. */
@@ -58,6 +62,7 @@ export function readShape(sql: Sql, name: string): TableShape {
   const collates = !hasRowid && tokens.some((token) => token.key === "collate");
   const collationOf = (column: string): string => primary.find((part) => part.name === column)?.collation ?? "";
   const unique = readConflicts(parts, all, entries);
+  const fromRowid = dependents(alias, all, tokens);
   return {
     name,
     key,
@@ -66,6 +71,8 @@ export function readShape(sql: Sql, name: string): TableShape {
     columns: [...new Set([...key, ...all.filter(({ hidden }) => hidden === 0).map((column) => column.name)])],
     affinities: new Map(all.map((column) => [column.name, affinityOf(column.type)])),
     conflicts: [...(hasRowid ? [`${listed(key, "t.")} = ${listed(key, "NEW.")}`] : []), ...unique.conflicts],
+    hasHiddenConflicts: unique.computed.some((column) => fromRowid.has(column)),
+    hasComputedConflicts: unique.computed.length > 0,
     uniqueColumns: new Set([...key, ...unique.columns]),
     definition: created.slice(tokens[2]?.end),
     indexes: entries.filter(({ type }) => type === "index").map((entry) => entry.sql),
@@ -137,20 +144,41 @@ function readUniqueParts(sql: Sql, table: string): readonly IndexPart[] {
   return sql.exec<IndexPart>(select, table).toArray();
 }
 
-/** One condition for each unique index, written so that SQLite searches that index. */
+/** Returns this column, and the generated columns that are computed from it. */
+function dependents(column: string | undefined, all: readonly Column[], tokens: readonly Token[]): ReadonlySet<string> {
+  const definitions: Token[][] = [];
+  for (const token of tokens) {
+    if ((token.key === "(" && token.depth === 0) || (token.key === "," && token.depth === 1)) definitions.push([]);
+    else definitions.at(-1)?.push(token);
+  }
+  const found = new Set(column === undefined ? [] : [column]);
+  for (const source of found) {
+    for (const [at, { name, hidden }] of all.entries()) {
+      if (hidden > 0 && definitions[at]?.some(({ value }) => value === folded(source)) === true) found.add(name);
+    }
+  }
+  return found;
+}
+
+/** Conditions for each unique index, written so that SQLite searches that index. */
 function readConflicts(
   parts: readonly IndexPart[],
   all: readonly Column[],
   entries: readonly SchemaEntry[],
-): { readonly conflicts: readonly string[]; readonly columns: readonly string[] } {
+): {
+  readonly conflicts: readonly string[];
+  readonly columns: readonly string[];
+  readonly computed: readonly string[];
+} {
   const used = new Set<Column>();
+  const computed: string[] = [];
   const use = (text: string): readonly Column[] => {
     const names = new Set(tokensOf(text).map(({ value }) => value));
     const columns = all.filter(({ name }) => names.has(folded(name)));
     for (const column of columns) used.add(column);
     return columns;
   };
-  const conflicts = [...Map.groupBy(parts, (part) => part.index_name)].map(([index, ofIndex]) => {
+  const conflicts = [...Map.groupBy(parts, (part) => part.index_name)].flatMap(([index, ofIndex]) => {
     const { terms, where } = readIndex(entries.find(({ name }) => name === index)?.sql ?? "");
     const same = ofIndex.map(({ name, collation }, at) => {
       const term = name === null ? (terms[at] ?? "") : quoted(name);
@@ -158,25 +186,51 @@ function readConflicts(
       const list = columns.map((column) => `${newValue(column)} AS ${quoted(column.name)}`).join(", ") || "1";
       const [only] = columns;
       const value = name !== null && only !== undefined ? newValue(only) : `(SELECT ${term} FROM (SELECT ${list}))`;
-      return `(${term}) = ${value} COLLATE ${quoted(collation)}`;
+      const isPlain = (column: Column): boolean => name !== null && column.hidden === 0 && !getsLateDefault(column);
+      computed.push(...columns.filter((column) => !isPlain(column)).map((column) => column.name));
+      // A generated column can be computed from any other.
+      const sources = columns.some(({ hidden }) => hidden > 0)
+        ? all.filter(getsDefault)
+        : columns.filter(getsLateDefault);
+      const nulls = sources.map((column) => `NEW.${quoted(column.name)} IS NULL`);
+      return { condition: `(${term}) = ${value} COLLATE ${quoted(collation)}`, nulls };
     });
     use(where);
-    return joined([...same, ...(where === "" ? [] : [`(${where})`])], "AND");
+    const partial = where === "" ? [] : [`(${where})`];
+    const exact = joined([...same.map(({ condition }) => condition), ...partial], "AND");
+    const nulls = [...new Set(same.flatMap((part) => part.nulls))];
+    if (nulls.length === 0) return [exact];
+    // The value that takes the place of a null is not known yet, so all rows that agree in the other terms count.
+    const known = same.filter((part) => part.nulls.length === 0).map(({ condition }) => condition);
+    return [exact, joined([`(${joined(nulls, "OR")})`, ...known, ...partial], "AND")];
   });
-  if (![...used].some(({ hidden }) => hidden > 0)) return { conflicts, columns: [...used].map(({ name }) => name) };
+  if (![...used].some(({ hidden }) => hidden > 0)) {
+    return { conflicts, columns: [...used].map(({ name }) => name), computed };
+  }
   // Before an update, SQLite computes a generated column from those columns only that a trigger mentions.
   const columns = all.map(({ name }) => name);
   const mention = joined(
     columns.map((name) => `NEW.${quoted(name)} IS NEW.${quoted(name)}`),
     "AND",
   );
-  return { conflicts: conflicts.map((conflict) => `${conflict} AND (${mention})`), columns };
+  return { conflicts: conflicts.map((conflict) => `${conflict} AND (${mention})`), columns, computed };
 }
 
 /** With `OR REPLACE`, a column that can't be null gets its default instead. */
-function newValue({ name, is_required: isRequired, fallback }: Column): string {
-  const isConstant = tokensOf(fallback ?? "null").every(({ kind }) => kind === "string" || kind === "other");
-  return isRequired === 1 && isConstant ? `ifnull(NEW.${quoted(name)}, ${fallback})` : `NEW.${quoted(name)}`;
+function getsDefault({ is_required: isRequired, fallback }: Column): boolean {
+  return isRequired === 1 && fallback !== null;
+}
+
+/** Whether that default is more than a literal. */
+function getsLateDefault(column: Column): boolean {
+  return (
+    getsDefault(column) && tokensOf(column.fallback ?? "").some(({ kind }) => kind === "word" || kind === "quoted")
+  );
+}
+
+function newValue(column: Column): string {
+  const value = `NEW.${quoted(column.name)}`;
+  return getsDefault(column) && !getsLateDefault(column) ? `ifnull(${value}, ${column.fallback})` : value;
 }
 
 /** Returns the indexed expressions of `CREATE INDEX` and its condition, without the names of tables. */
