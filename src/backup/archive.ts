@@ -20,6 +20,8 @@ export interface Backup {
   readonly epoch: number | null;
   /** The cluster time of its revision, which tells it from that of another group. 0 for none. Null if it is unknown. */
   readonly stampMs: number | null;
+  /** Whether the backup before it is of another history, such as that of a lost deployment. */
+  readonly beginsHistory: boolean;
   /** The number of keys so far. */
   readonly keys: number;
   /** See `ContentChecksum`. */
@@ -49,7 +51,10 @@ export interface Changes {
 }
 
 /** What the metadata of a part says about the copy up to its end. */
-export type Progress = Pick<Backup, "revision" | "timeMs" | "stampMs" | "epoch" | "keys" | "content" | "after">;
+export type Progress = Pick<
+  Backup,
+  "revision" | "timeMs" | "stampMs" | "epoch" | "beginsHistory" | "keys" | "content" | "after"
+>;
 
 /** A state that can be restored. */
 export interface Moment {
@@ -246,18 +251,26 @@ function readStamp(text: string | undefined): number | null {
   return text === undefined ? null : Number(text);
 }
 
-function writeProgress({ revision, timeMs, stampMs, epoch, keys, content, after }: Progress): Record<string, string> {
+function writeProgress(progress: Progress): Record<string, string> {
+  const { revision, timeMs, stampMs, epoch, beginsHistory, keys, content, after } = progress;
   const numbers = { revision: String(revision), time: String(timeMs), keys: String(keys) };
   const known = { ...(epoch !== null && { epoch: String(epoch) }), ...(after && { after: encodeBase64Url(after) }) };
-  return { ...numbers, content, ...known, ...writeStamp(stampMs) };
+  return { ...numbers, content, ...known, ...writeStamp(stampMs), ...(beginsHistory && { begins: "true" }) };
 }
 
 /** Null for an object that is no part of a copy. */
-function readProgress({ revision, time, stamp, epoch, keys, content, after }: Record<string, string>): Progress | null {
+function readProgress(metadata: Record<string, string>): Progress | null {
+  const { revision, time, stamp, epoch, begins, keys, content, after } = metadata;
   if (revision === undefined || content === undefined) return null;
   const rest = after === undefined ? null : (decodeBase64Url(after) ?? null);
   const numbers = { revision: Number(revision), timeMs: Number(time), stampMs: readStamp(stamp), keys: Number(keys) };
-  return { ...numbers, epoch: epoch === undefined ? null : Number(epoch), content, after: rest };
+  return {
+    ...numbers,
+    epoch: epoch === undefined ? null : Number(epoch),
+    beginsHistory: begins === "true",
+    content,
+    after: rest,
+  };
 }
 
 function writeChanges({

@@ -11,9 +11,13 @@ import type { Present } from "./present.ts";
 const noBytes = new Uint8Array(0);
 
 /** A copy of the present state that has no keys yet. */
-export async function newCopy(archive: Archive, { revision, timeMs, stampMs }: Present): Promise<Backup> {
+export async function newCopy(
+  archive: Archive,
+  { revision, timeMs, stampMs }: Present,
+  beginsHistory: boolean,
+): Promise<Backup> {
   const empty = { keys: 0, content: "0", after: null, bytes: 0, parts: [], changes: [] };
-  return { id: await archive.newId(timeMs), revision, timeMs, stampMs, epoch: archive.epoch, ...empty };
+  return { id: await archive.newId(timeMs), revision, timeMs, stampMs, epoch: archive.epoch, beginsHistory, ...empty };
 }
 
 /**
@@ -27,7 +31,7 @@ export async function completeCopy(
   begun: Backup,
   { lagMs }: Present,
 ): Promise<Backup> {
-  const { id, revision, timeMs, stampMs, epoch } = begun;
+  const { id, revision, timeMs, stampMs, epoch, beginsHistory } = begun;
   const reader = await RevisionReader.open(cluster, target, { prefix: noBytes, revision, atMs: timeMs - lagMs });
   const header = { group: target.group, revision, timeMs };
   let { keys, bytes } = begun;
@@ -42,7 +46,16 @@ export async function completeCopy(
     }
     if (next !== null && !part.isLarge) continue;
     const compressed = await part.finish();
-    const progress: Progress = { revision, timeMs, stampMs, epoch, keys, content: content.text, after: next };
+    const progress: Progress = {
+      revision,
+      timeMs,
+      stampMs,
+      epoch,
+      beginsHistory,
+      keys,
+      content: content.text,
+      after: next,
+    };
     parts.push(await archive.putPart(id, parts.length + 1, compressed, progress));
     bytes += compressed.length;
     if (next !== null) part = new CompressedExport(header, lagMs);

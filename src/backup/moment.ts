@@ -16,7 +16,8 @@ export function isBeyond(backup: Backup, { revision = 0, timeMs = 0 }: WantedMom
 }
 
 /**
- * Null if no backup has the state. For a time after the newest backup it is the last state of that backup, with its own time.
+ * Null if no backup has the state. For a time after the last backup of a history it is the last state of that backup, with
+ * its own time.
  *
  * @param backups the complete ones, the newest first
  */
@@ -34,10 +35,12 @@ export async function findMoment(
   if (backup === undefined) return null;
   const last = lastOf(backup);
   if (timeMs < last.timeMs) return await stateAt(archive, backup, timeMs);
-  if (next === undefined) return { backup, revision: last.revision, timeMs: last.timeMs };
+  // An earlier release has not marked the beginning of a history.
+  const hasEnded = next === undefined || next.beginsHistory || next.revision < last.revision;
+  if (hasEnded) return { backup, revision: last.revision, timeMs: last.timeMs };
   if (timeMs === last.timeMs || next.revision === last.revision) return { backup, revision: last.revision, timeMs };
   const [from, to] = [last.timeMs, next.timeMs].map((ms) => new Date(ms).toISOString());
-  const reason = "because the history was compacted before a backup read it";
+  const reason = "because the history was compacted or lost before a backup read it. Give one of these times";
   throw new ApiError("not_found", `No backup has the states after ${from} and before ${to}, ${reason}.`);
 }
 

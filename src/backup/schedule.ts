@@ -41,7 +41,7 @@ export async function runBackups(env: Env): Promise<void> {
       const target =
         group === systemGroup ? systemTarget(env, backupTimeoutMs) : groupTarget(env, group, backupTimeoutMs);
       const archive = new Archive(bucket, group, await readEpoch(cluster, target));
-      if (await isStored(cluster, target, archive)) continue;
+      if ((await isStored(cluster, target, archive)) || (await awaitsRestore(cluster, target, archive))) continue;
       await backUp(cluster, target, archive, plan);
     } catch (error) {
       failures.push(`${group}: ${error instanceof Error ? error.message : String(error)}`);
@@ -81,6 +81,15 @@ async function isStored(cluster: ClusterClient, target: Target, archive: Archive
 }
 
 /**
+ * Whether a group that was never written has backups of a lost one, as in a new deployment. Its empty state must neither
+ * become the newest one, nor make those backups expire.
+ */
+async function awaitsRestore(cluster: ClusterClient, target: Target, archive: Archive): Promise<boolean> {
+  const { revision } = foundIn("status", await askLeader(cluster, target)({ kind: "status" }));
+  return revision <= 1 && (await archive.list()).some((backup) => lastOf(backup).revision > revision);
+}
+
+/**
  * Returns a backup with the present state. Completes an interrupted copy, records what has changed since the newest copy,
  * and makes a new copy if one is due. Deletes backups that are no longer needed.
  */
@@ -96,7 +105,8 @@ export async function backUp(
   const isRecorded = copied !== undefined && (await recordChanges(cluster, target, archive, copied, present));
   const changedKeys = copied?.changes.reduce((sum, changes) => sum + changes.changedKeys, 0) ?? 0;
   if (!isRecorded || present.timeMs - copied.timeMs >= copyEveryDays * dayMs || changedKeys > maxChangedKeys) {
-    await completeCopy(cluster, target, archive, await newCopy(archive, present), present);
+    const begins = copied !== undefined && !isRecorded && !(await hasState(askLeader(cluster, target), lastOf(copied)));
+    await completeCopy(cluster, target, archive, await newCopy(archive, present, begins), present);
   }
   const backups = await archive.list();
   const newest = backups.find(({ after }) => after === null) as Backup;

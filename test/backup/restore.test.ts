@@ -236,6 +236,22 @@ describe("a backup", () => {
     expect(await other.pairs("copy")).toEqual(await other.pairs());
   });
 
+  test("of a lost deployment stays the newest until the new one writes, and then answers for the time between", async () => {
+    vi.useFakeTimers({ toFake: ["Date"] });
+    const { client, bucket } = await backedUp();
+    const time = new Date(Date.now() + 30_000).toISOString();
+    vi.setSystemTime(Date.now() + 60_000);
+    const other = new BackupClient(new FakeNamespace(), { RAFT_BACKUPS: bucket });
+    const trigger = (): Promise<void> => runBackups(other.nodes.env({ RAFT_BACKUPS: bucket }));
+    await trigger();
+    await other.post("/v1/restore?into=newest");
+    other.group.tick(60_000);
+    for (const key of "vwxyz") await other.put(`/v1/kv/${key}`, "1");
+    await trigger();
+    expect(await other.post(`/v1/restore?into=before&time=${time}`)).toMatchObject({ verified: true });
+    for (const group of ["newest", "before"]) expect(await other.pairs(group)).toEqual(await client.pairs());
+  });
+
   test("of the system group brings back a token", async () => {
     const { client, bucket } = await backedUp();
     const body = JSON.stringify({ name: "shop", role: "admin" });
