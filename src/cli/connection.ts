@@ -52,6 +52,11 @@ export class Connection {
     return this.settings.group ?? (this.speaksEtcd ? undefined : defaultGroup);
   }
 
+  /** The parameter `timeout` of a request. */
+  get serverTimeout(): string {
+    return `${Math.min(this.timeoutMs, maxServerMs)}ms`;
+  }
+
   /** What messages call the store. */
   get name(): string {
     const { group } = this;
@@ -112,7 +117,7 @@ export class Connection {
     const { url, token, group } = this.settings;
     const scope = global || group === undefined ? "/v1" : `/v1/groups/${encodeURIComponent(group)}`;
     // The server says more about its failure than a connection that ends.
-    const parameters = new URLSearchParams(global ? {} : { timeout: `${Math.min(this.timeoutMs, maxServerMs)}ms` });
+    const parameters = new URLSearchParams(global ? {} : { timeout: this.serverTimeout });
     for (const [name, value] of Object.entries(query)) if (value !== undefined) parameters.set(name, value);
     const search = parameters.size === 0 ? "" : `?${parameters.toString().replaceAll("+", "%20")}`;
     const init = {

@@ -246,10 +246,16 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
   "token list": [{ uses: [...deployment, table] }],
   "token create": [{ uses: [...deployment, ...rights], hints: rightsHints }],
   "token update": [
-    { uses: [...deployment, ...rights, "--all-keys", table], oneOf: [["--prefix", "--all-keys"]], hints: rightsHints },
+    {
+      uses: [...deployment, ...rights, "--all-keys", "--disconnect", table],
+      oneOf: [["--prefix", "--all-keys"]],
+      hints: rightsHints,
+    },
   ],
-  "token rotate": [{ uses: [...deployment, "--overlap"] }],
-  "token revoke": [{ uses: deployment, hints: { "--group": "A token ends in all groups at once." } }],
+  "token rotate": [{ uses: [...deployment, "--overlap", "--disconnect"] }],
+  "token revoke": [
+    { uses: [...deployment, "--disconnect"], hints: { "--group": "A token ends in all groups at once." } },
+  ],
   bench: [{ uses: [...store, "--clients", "--duration", "--size", table] }],
 
   login: [

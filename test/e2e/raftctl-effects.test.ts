@@ -48,6 +48,30 @@ describe("a group that is named", () => {
   });
 });
 
+test.each([
+  ["--into other --exact --yes", "name the group whose backup to take"],
+  ["--group other --into other --exact --yes --only ''", "--only is empty"],
+  ["--into other --only a/ --prefix ''", "--prefix is empty"],
+  ["--group default --into other --exact", "of group other at .*, unless the backup of default has them"],
+])("restore %s does not guess", async (options, sentence) => {
+  expect(await raftctl.run(`raftctl restore ${options}`)).toMatchObject({
+    code: 2,
+    errors: expect.stringMatching(sentence),
+  });
+});
+
+test("the deletion of a misspelled group is told apart", async () => {
+  expect((await raftctl.run("raftctl group delete ohter --yes")).errors).toContain("Check the spelling.");
+});
+
+test("--disconnect reaches the server with each change of a token", async () => {
+  await raftctl.run("raftctl token create leaked --role reader --groups default");
+  for (const command of ["update", "rotate", "revoke"]) {
+    const { code, output } = await raftctl.run(`raftctl token ${command} leaked --disconnect --json`);
+    expect([code, JSON.parse(output)]).toMatchObject([0, { unreached: [] }]);
+  }
+});
+
 test("two keys are still a range, with a warning", async () => {
   await Promise.all(["r/a", "r/b", "r/c"].map((key) => raft.put(key, "")));
   const { output, errors } = await raftctl.run("raftctl del r/a r/c");

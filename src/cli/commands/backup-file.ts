@@ -45,6 +45,7 @@ export interface ImportResponse {
   readonly expired: number;
   readonly deleted?: number;
   /** The state that a restore from the bucket has taken. */
+  readonly from?: string;
   readonly revision?: number;
   readonly time?: string;
   /** What the comparison with the target has found. */

@@ -63,12 +63,19 @@ export function addBackupCommands(program: Command): void {
     .option("--accept-loss", "restore a dump that shows signs of missing keys or damaged values")
     .option("--continue <id>", "go on with an interrupted restore")
     .action(async (path: string | undefined, flags: RestoreFlags) => {
-      const target = contextOf(restore, flags.into);
-      if (flags.exact === true && flags.dryRun !== true && flags.into !== undefined) await confirmExact(flags, target);
+      if (flags.only !== undefined && (flags.only === "" || flags.prefix === "")) {
+        const empty = flags.only === "" ? "--only" : "--prefix";
+        throw new CliError(`${empty} is empty.`, exitCode.usage, "Give a prefix, or leave it out.");
+      }
+      const [source, target] = [contextOf(restore), contextOf(restore, flags.into)];
+      if (flags.exact === true && flags.into !== undefined) {
+        const isNamed = restore.optsWithGlobals<{ readonly group?: string }>().group !== undefined;
+        await confirmExact(flags, source, target, isNamed);
+      }
       const id = flags.continue ?? randomUUID();
       const result =
         path === undefined
-          ? await untilComplete(restoreFromBucket(flags, contextOf(restore)), id, target)
+          ? await untilComplete(restoreFromBucket(flags, source), id, target)
           : await withFile(path, async (file) => {
               return await untilComplete(await restoreFromFile(file, flags, target), id, target);
             });
@@ -80,9 +87,17 @@ function flagOf(isSet: boolean | undefined): string | undefined {
   return isSet === true ? "true" : undefined;
 }
 
-async function confirmExact({ only, prefix = only ?? "", yes }: RestoreFlags, { connection }: Context): Promise<void> {
+/** @param isNamed whether the command line names the source */
+async function confirmExact(flags: RestoreFlags, source: Context, target: Context, isNamed: boolean): Promise<void> {
+  const { only, prefix = only ?? "", yes, dryRun } = flags;
+  const [from, into] = [source.connection.group, target.connection.group];
+  if (!isNamed && from !== into) {
+    const advice = `To roll ${into} back to a backup of its own, add --group ${into}.`;
+    throw new CliError("With --exact, name the group whose backup to take with --group.", exitCode.usage, advice);
+  }
+  if (dryRun === true) return;
   const keys = prefix === "" ? "all keys" : `the keys that begin with ${JSON.stringify(prefix)}`;
-  await confirm(`This deletes ${keys} of ${connection.name}, unless the backup has them.`, yes);
+  await confirm(`This deletes ${keys} of ${target.connection.name}, unless the backup of ${from} has them.`, yes);
 }
 
 async function reportRestore(result: ImportResponse, flags: RestoreFlags, target: Context): Promise<void> {
@@ -97,6 +112,11 @@ async function reportRestore(result: ImportResponse, flags: RestoreFlags, target
   for (const loss of result.losses ?? []) output.note(loss, "yellow");
   if (expired > 0 && flags.leaseTtl === undefined && result.format !== "workers-kv") {
     output.note("The dump does not say how long leases last. Give their keys a lifetime with --lease-ttl.");
+  }
+  if (result.from !== undefined) {
+    const isEmpty = created + replaced + skipped + expired === 0;
+    if (isEmpty) output.note(`The backup of ${result.from} has no such keys at that moment.`, "yellow");
+    else if (!output.isJson) output.note(`from the backup of ${result.from}`);
   }
   if (result.remembered === true) output.note("An earlier attempt has written keys. They were not written again.");
   if (result.revision_raised === false) {

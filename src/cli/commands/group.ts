@@ -18,6 +18,11 @@ interface GroupJson {
   readonly nodes?: readonly { readonly id: string; readonly role: string; readonly location_hint: string | null }[];
 }
 
+interface Deletion {
+  readonly remaining: readonly string[];
+  readonly warning?: string;
+}
+
 interface PutFlags {
   readonly nodes?: readonly object[];
   readonly keep?: number;
@@ -69,11 +74,12 @@ export function addGroupCommand(program: Command): void {
       const { connection, output } = contextOf(remove);
       await confirm(`This deletes all data of the group ${name} for good.`, yes);
       const options = { method: "DELETE", query: { confirm: name }, global: true };
-      const request = connection.call<{ readonly remaining: readonly string[] }>(pathOf(name), options);
+      const request = connection.call<Deletion>(pathOf(name), options);
       const result = await showElapsed("deleting the group", request);
       if (output.isJson) await output.json(result);
       else if (result.remaining.length === 0) await output.line(`group ${name} deleted`);
       else await output.line(`${result.remaining.join(", ")} did not respond: repeat the command to delete their data`);
+      if (result.warning !== undefined) output.note(result.warning, "yellow");
     });
 }
 

@@ -17,7 +17,16 @@ interface Rights {
   readonly maxRequests?: number;
 }
 
-interface TokenJson {
+interface Disconnecting {
+  readonly disconnect?: boolean;
+}
+
+interface Disconnected {
+  /** The nodes and groups that may still have connections of the token. */
+  readonly unreached?: readonly string[];
+}
+
+interface TokenJson extends Disconnected {
   readonly id: string | null;
   readonly name: string | null;
   readonly role: string;
@@ -76,12 +85,14 @@ export function addTokenCommand(program: Command): void {
     .description("change what a token may do")
     .argument("<token>", "its name or id")
     .addOption(new Option("--role <role>", "what it may do").choices(roles))
-    .action(async (named: string, flags: Rights) => {
+    .action(async (named: string, flags: Rights & Disconnecting) => {
       const context = contextOf(update);
-      const path = pathOf(await idOf(named, context));
-      const updated = await call<TokenJson>(context, path, { method: "PATCH", body: bodyOf(flags) });
+      const id = await idOf(named, context);
+      const options = { method: "PATCH", body: bodyOf(flags), query: queryOf(flags, context) };
+      const updated = await call<TokenJson>(context, pathOf(id), options);
       warn(updated, context);
       await print([updated], context);
+      requireDisconnected(updated, `token update ${id}`);
     });
   addRightsOptions(update);
   update.option("--all-keys", "remove its prefixes");
@@ -90,22 +101,42 @@ export function addTokenCommand(program: Command): void {
     .description("replace the secret of a token, and print the new one")
     .argument("<token>", "its name or id")
     .option("--overlap <duration>", "how long the earlier secret still works", parseDuration)
-    .action(async (named: string, { overlap }: { readonly overlap?: number }) => {
+    .action(async (named: string, flags: Disconnecting & { readonly overlap?: number }) => {
+      const { overlap } = flags;
       const context = contextOf(rotate);
       const id = await idOf(named, context);
       const body = overlap === undefined ? {} : { overlap: `${overlap}ms` };
-      await printSecret(await call(context, `${pathOf(id)}/rotate`, { body }), context);
+      const rotated = await call<TokenJson>(context, `${pathOf(id)}/rotate`, { body, query: queryOf(flags, context) });
+      await printSecret(rotated, context);
+      requireDisconnected(rotated, `token update ${id}`);
     });
   const revoke = token
     .command("revoke")
     .description("end a token")
     .argument("<token>", "its name or id")
-    .action(async (named: string) => {
+    .action(async (named: string, flags: Disconnecting) => {
       const context = contextOf(revoke);
       const id = await idOf(named, context);
-      const result = await call<unknown>(context, pathOf(id), { method: "DELETE" });
+      const result = await call<Disconnected>(context, pathOf(id), {
+        method: "DELETE",
+        query: queryOf(flags, context),
+      });
       await (context.output.isJson ? context.output.json(result) : context.output.line(`token ${id} revoked`));
+      requireDisconnected(result, `token revoke ${id}`);
     });
+  for (const command of [update, rotate, revoke]) command.option("--disconnect", "also end its open connections now");
+}
+
+/** The server's time limit decides how many groups a disconnection reaches. */
+function queryOf({ disconnect }: Disconnecting, { connection }: Context): Readonly<Record<string, string>> {
+  return disconnect === true ? { disconnect: "true", timeout: connection.serverTimeout } : {};
+}
+
+/** @param command disconnects again and changes nothing else */
+function requireDisconnected({ unreached = [] }: Disconnected, command: string): void {
+  if (unreached.length === 0) return;
+  const sentence = `The token may still have connections to ${unreached.join(", ")}.`;
+  throw new CliError(sentence, exitCode.ambiguous, `To try again: raftctl ${command} --disconnect`);
 }
 
 interface TokenPage {
