@@ -22,7 +22,6 @@ import { wholeKeyRange } from "./key-text.ts";
 import { deletionLimits, maxDeletedKeyBytes, maxPendingDeletions } from "./large-deletions.ts";
 import { type Lease, minTtlMs } from "./leases.ts";
 import { refuseAnother, refuseQuota } from "./quota.ts";
-import { raiseNumbers } from "./schema.ts";
 import type { Sessions } from "./sessions.ts";
 import type { StoreParts } from "./store-parts.ts";
 import { performTxn, planTxn, type TxnPlan } from "./txn.ts";
@@ -139,7 +138,7 @@ export class Commands {
         this.sessions.trim(body.ids, body.upTo);
         return { result: { status: "timer" }, hasEffect: true };
       case "raise":
-        return { result: { status: "timer" }, hasEffect: raiseNumbers(this.parts.meta, body.revision) };
+        return { result: { status: "timer" }, hasEffect: this.compaction.raise(body.revision) };
       case "reclaim":
         this.compaction.reclaim();
         return { result: { status: "timer" }, hasEffect: true };

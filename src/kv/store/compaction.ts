@@ -2,6 +2,7 @@
 
 import type { StoreRefusal } from "../model.ts";
 import type { Change } from "./history.ts";
+import { raiseNumbers } from "./schema.ts";
 import type { StoreParts } from "./store-parts.ts";
 import { refuseRevision } from "./txn-path.ts";
 
@@ -26,7 +27,7 @@ const formerStepLimits: StepLimits = { rows: 1024, bytes: Number.POSITIVE_INFINI
 export class HistoryCompaction {
   private readonly parts: StoreParts;
   private readonly beforeDelete: () => void;
-  /** The last row before the compacted revision. */
+  /** The last row before the compacted revision. It must equal what a node that starts finds with `lastPosition`. */
   private lastCompacted: number;
 
   /** @param beforeDelete is called before rows are deleted */
@@ -84,6 +85,13 @@ export class HistoryCompaction {
     meta.revision += 1;
     meta.lastPosition += 1;
     this.compact(meta.revision);
+  }
+
+  /** Skips to a revision. If no row follows the compacted revision, the skipped positions count as compacted. */
+  raise(revision: number): boolean {
+    const isRaised = raiseNumbers(this.parts.meta, revision);
+    this.lastCompacted = this.lastPosition();
+    return isRaised;
   }
 
   /** Continues the deletion by one step. Returns false if there was nothing to do. */

@@ -8,7 +8,7 @@ import { Random } from "../../sim/random.ts";
 import { extent } from "../../support/extent.ts";
 import { TestStore } from "./harness.ts";
 import { RandomLog } from "./random-log.ts";
-import { put, range, txn } from "./requests.ts";
+import { put, range, remove, txn } from "./requests.ts";
 import type { Timed } from "./store-over.ts";
 
 /** A node with its own merges, batches, restarts and snapshots. */
@@ -95,6 +95,20 @@ test("restarts, merges, snapshots and batches change no outcome", { timeout: 120
   for (let seed = 1; seed <= seeds; seed += 1) compare(seed, outcomes);
   const limits = ["too_many_operations", "answer_too_large", "quota_exceeded", "too_many_sessions", "result_forgotten"];
   expect([...limits, "txn"].filter((limit) => (outcomes.get(limit) ?? 0) <= seeds / 2)).toEqual([]);
+});
+
+test("a restart after skipped revisions does not change what is left to compact", () => {
+  const stores = [new TestStore(), new TestStore()] as const;
+  const before = [
+    txn([put("a", "1")]),
+    txn([remove("a")]),
+    { kind: "reclaim" },
+    { kind: "raise", revision: 5000 },
+  ] as const;
+  for (const store of stores) for (const body of before) store.run(body);
+  stores[1].restart();
+  for (const store of stores) for (const kind of ["timer", "reclaim"] as const) store.run({ kind });
+  expect(stores[1].state()).toEqual(stores[0].state());
 });
 
 function putAll(stores: readonly TestStore[], prefix: string, count: number, padding = ""): void {

@@ -78,6 +78,7 @@ export class RandomLog {
       { kind: "leaseRevoke", id: this.lease() },
       { kind: "leaseKeepAlive", ids: [this.lease()] },
       { kind: "sessionOpen", ttlMs: 600_000 },
+      { kind: "raise", revision: this.revision + random.pick([0, 1, 5000]) },
     ]);
   }
 
