@@ -3,10 +3,11 @@
 import { equalBytes } from "../bytes/compare.ts";
 import { ByteWriter } from "../bytes/writer.ts";
 import type { Target } from "../cluster/target.ts";
-import { callIdBytes, encodeTimer } from "./call-codec.ts";
-import { propose, read, write } from "./object-calls.ts";
+import { encodeTimer } from "./call-codec.ts";
+import { propose, read } from "./object-calls.ts";
+import { sendPages } from "./page-calls.ts";
 import { type ExportAnswer, exportMethod, type ExportRange } from "./table-export.ts";
-import { exportedParts, importMethod, type TablePage } from "./table-import.ts";
+import { exportedParts } from "./table-import.ts";
 import { type Page, pageOf } from "./table-pages.ts";
 import { decodeValue, encodeValue } from "./values.ts";
 
@@ -21,8 +22,6 @@ const digestBytes = 32;
 /** An isolate has 128 MB, and holds an export up to three times. */
 const maxExportBytes = 32_000_000;
 const mostRounds = 10;
-const callBytes = 1_000_000;
-const keptMs = 5 * 60_000;
 
 /** Reads all rows, and then again those that have changed, until one read has seen them all at one moment. */
 export async function exportObject(target: Target): Promise<Uint8Array> {
@@ -42,7 +41,7 @@ export async function exportObject(target: Target): Promise<Uint8Array> {
   throw new Error("The object changes faster than it can be exported. Try again when it has fewer writes.");
 }
 
-/** Checks the bytes and the tables before it changes anything. An export of up to a megabyte takes effect at once. */
+/** Checks the bytes, and lets the object try every row, before it changes anything. */
 export async function restoreObject(target: Target, bytes: Uint8Array, create: () => Promise<void>): Promise<void> {
   const { version, pages } = await decodeExport(bytes);
   await create();
@@ -51,17 +50,13 @@ export async function restoreObject(target: Target, bytes: Uint8Array, create: (
   const tables = [...new Map([values, ...ordered].map((page) => [page.table, page])).values()];
   const empty = tables.map(({ table: name, key, columns }) => pageOf({ name, key, columns }, null, null, []));
   const copy = Date.now();
-  const all = [...empty.map((page) => ({ ...page, isCheck: true })), ...empty.toReversed(), ...ordered];
-  let [batch, size]: [TablePage[], number] = [[], 0];
-  for (const page of all) {
-    if (size > 0 && size + page.exact.length > callBytes) {
-      await send(target, batch);
-      [batch, size] = [[], 0];
-    }
-    batch.push({ ...page, copy, version });
-    size += page.exact.length;
-  }
-  await send(target, batch);
+  const send = (some: readonly Page[], isCheck: boolean): Promise<void> =>
+    sendPages(
+      target,
+      some.map((page) => ({ ...page, copy, version, isCheck })),
+    );
+  await send(ordered, true);
+  await send([...empty.toReversed(), ...ordered], false);
 }
 
 function nameOf({ bounds, digest }: ExportRange): string {
@@ -86,12 +81,6 @@ async function readAll(
     if (answer.rest.length === 0) return answers;
     request = { ranges: answer.rest, version: answer.version, isAll: false };
   }
-}
-
-async function send(target: Target, pages: readonly TablePage[]): Promise<void> {
-  const id = crypto.getRandomValues(new Uint8Array(callIdBytes));
-  const result = await write(target, { id, keptMs: target.timeoutMs + keptMs, method: importMethod, args: pages });
-  if (result.kind === "threw") throw result.error;
 }
 
 async function encodeExport(content: Content): Promise<Uint8Array> {

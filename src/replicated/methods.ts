@@ -12,7 +12,7 @@ import type { RowCapture } from "./row-capture.ts";
 import { enterSameWorld, type Moment } from "./same-world.ts";
 import type { Statement } from "./statement.ts";
 import { attempt, MustAwait, type Runner, type Steps, undone } from "./steps.ts";
-import { importMethod, importPage, type TablePage } from "./table-import.ts";
+import { importMethod, importPages, type TablePage } from "./table-import.ts";
 import { decodeValue, encodeValue } from "./values.ts";
 
 /** SQLite's rows have at most 2 MB. */
@@ -146,10 +146,7 @@ export class Methods {
   }
 
   private importing(command: CommandContext): Code {
-    const { recorder, capture, sql } = this.host;
-    const run = (...pages: readonly unknown[]): void => {
-      for (const page of pages) importPage(recorder.watch(sql), capture, page as TablePage, command);
-    };
+    const run = (...pages: readonly unknown[]): number => importPages(this.host, pages as TablePage[], command);
     return { run, isAsync: false };
   }
 

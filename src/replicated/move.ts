@@ -2,20 +2,17 @@
 
 import { env as workerEnvironment } from "cloudflare:workers";
 import { groupTarget } from "../cluster/target.ts";
-import { callIdBytes } from "./call-codec.ts";
 import { groupEnvironment } from "./deployment.ts";
-import { write } from "./object-calls.ts";
 import { groupOf } from "./object-names.ts";
+import { sendPages } from "./page-calls.ts";
 import type { Replicated } from "./replicated.ts";
 import { TableCopy } from "./table-copy.ts";
-import { importMethod, type TablePage } from "./table-import.ts";
 
 const movedKey = "durable-raft:moved";
 /** So many times the tables are compared while calls go on. Then few changes are left. */
 const mostUpdates = 5;
 const fewPages = 5;
 const timeoutMs = 25_000;
-const keptMs = 5 * 60_000;
 /** The copies of the objects in this isolate. */
 const running = new WeakMap<DurableObjectState, Promise<void>>();
 
@@ -46,12 +43,7 @@ async function move<Class extends Replicated>(
   env: object,
 ): Promise<void> {
   const target = groupTarget(groupEnvironment(namespace, env), await groupOf(name), timeoutMs);
-  const send = async (page: TablePage): Promise<void> => {
-    const id = crypto.getRandomValues(new Uint8Array(callIdBytes));
-    const result = await write(target, { id, keptMs, method: importMethod, args: [page] });
-    if (result.kind === "threw") throw result.error;
-  };
-  const copy = new TableCopy(ctx.storage.sql, Date.now(), send);
+  const copy = new TableCopy(ctx.storage.sql, Date.now(), (page) => sendPages(target, [page]));
   for (let updates = 0; updates < mostUpdates; updates += 1) {
     if ((await copy.update()) <= fewPages) break;
   }

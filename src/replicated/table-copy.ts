@@ -3,7 +3,8 @@
 import { isVirtual, machineTables } from "../node/snapshot/definitions.ts";
 import { readSchema, readShape, type TableShape } from "../node/snapshot/table-shape.ts";
 import type { Sql } from "../state-machine.ts";
-import { orderedBy, type TablePage } from "./table-import.ts";
+import { orderedBy } from "./key-ranges.ts";
+import type { TablePage } from "./table-import.ts";
 import { digestOf, type Page, pageOf, readPage, type Row } from "./table-pages.ts";
 import { optionOf } from "./watched-schema.ts";
 
@@ -18,6 +19,8 @@ interface Range {
 
 /** Other calls come in between after this much was read. */
 const breakAfterBytes = 2_000_000;
+/** A table whose unique values collide so often in one update does not fit the replicated one. */
+const mostRestarts = 5;
 
 export class TableCopy {
   private readonly sql: Sql;
@@ -42,6 +45,7 @@ export class TableCopy {
     const isNew = ({ name }: TableShape): boolean => !this.ranges.some(({ table }) => table.name === name);
     let open = [...this.ranges, ...tablesOf(this.sql).filter(isNew).map(whole)];
     let [sent, readBytes] = [0, 0];
+    const restarts = new Map<string, number>();
     for (let before = open.shift(); before !== undefined; before = open.shift()) {
       const { table } = before;
       for (let after = before.after, isOver = false; !isOver;) {
@@ -51,8 +55,9 @@ export class TableCopy {
         const digest = digestOf(page);
         const isSame = after === before.after && isOver && digest === before.digest;
         if (!isSame) sent += 1;
-        const again = isSame ? null : await this.sendRange(table, page);
+        const again = isSame ? null : await this.sendRange(table, page, restarts.get(table.name) ?? 0);
         if (again !== null) {
+          restarts.set(table.name, (restarts.get(table.name) ?? 0) + 1);
           const isOther = (range: Range): boolean => range.table !== table;
           ranges = ranges.filter(isOther);
           open = [whole(again), ...open.filter(isOther)];
@@ -71,14 +76,14 @@ export class TableCopy {
   }
 
   /** Returns the table in the form in which it has to be sent again from its beginning, or null. */
-  private async sendRange(table: TableShape, page: Page): Promise<TableShape | null> {
+  private async sendRange(table: TableShape, page: Page, restarts: number): Promise<TableShape | null> {
     try {
       await this.send({ ...page, copy: this.copy });
       return null;
     } catch (error) {
       const hasRowids = table.hasHiddenKey && String(error).includes(`has no column ${table.key[0]}.`);
       if (hasRowids) return byPrimaryKey(this.sql, table, error);
-      if (!String(error).includes("UNIQUE constraint failed")) throw error;
+      if (restarts === mostRestarts || !String(error).includes("UNIQUE constraint failed")) throw error;
       // A row has a unique value that an old row of a later range still has there.
       await this.send({ ...pageOf(table, null, null, []), copy: this.copy });
       return table;

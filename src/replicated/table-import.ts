@@ -1,18 +1,22 @@
 /** Takes rows of another object's tables into a replicated one, a range of keys at a time. */
 
+import { ByteWriter } from "../bytes/writer.ts";
 import { settingSequence } from "../node/snapshot/definitions.ts";
 import { decodePage } from "../node/snapshot/page-codec.ts";
-import { compareKey, quoted, readShape, type TableShape, toRead } from "../node/snapshot/table-shape.ts";
-import { type Exact, insertExact, readExact } from "../sql/exact.ts";
-import type { Value } from "../sql/insert-rows.ts";
+import { quoted, readShape, toRead } from "../node/snapshot/table-shape.ts";
+import { type Exact, insertExact } from "../sql/exact.ts";
 import type { Sql } from "../state-machine.ts";
+import { orderedBy, rangeOf, readFirstRows } from "./key-ranges.ts";
 import type { CommandContext } from "./parts.ts";
-import { changeOf } from "./recorder.ts";
-import { tableVersionIn } from "./replicated-class.ts";
+import { type Change, changeOf, type Recorder } from "./recorder.ts";
+import { failureOf, tableVersionIn } from "./replicated-class.ts";
 import type { RowCapture } from "./row-capture.ts";
+import { withoutChecks, withoutTriggers } from "./row-edits.ts";
+import type { Runner } from "./steps.ts";
 import { createValues } from "./stored-values.ts";
+import type { WatchedTable } from "./watched-schema.ts";
 
-/** The name by which a copy calls `importPage`. No class can have a method of this name. */
+/** The name by which a copy calls `importPages`. No class can have a method of this name. */
 export const importMethod = "#import";
 
 /** The tables of the library that belong to an export. Schedules come last, so that none runs before its rows are there. */
@@ -40,11 +44,34 @@ export interface TablePage {
   readonly exact?: Uint8Array;
   /** The digits of the last rowid that the table has handed out, if it has `AUTOINCREMENT`. */
   readonly sequence?: string | null;
-  /** The version that the tables must have. */
+  /** How many parts, which were sent before, come in front of `exact`. */
+  readonly parts?: number;
+  /** The version that the tables must have. A restore has it, and empties all tables before it sends rows. */
   readonly version?: number;
-  /** Whether to check only that the table fits. */
+  /** Whether to check only that the table would take these rows. */
   readonly isCheck?: boolean;
 }
+
+/** Some bytes of a page that is too large for one call. */
+export interface PagePart {
+  readonly copy: number;
+  readonly position: number;
+  readonly bytes: Uint8Array;
+}
+
+export interface ImportHost {
+  /** Not recorded. */
+  readonly sql: Sql;
+  readonly recorder: Recorder;
+  readonly capture: RowCapture;
+  readonly runner: Pick<Runner, "undone">;
+}
+
+type Clock = Pick<CommandContext, "clusterMs" | "timeMs">;
+
+/** A call ends when it has recorded or deleted so much. The next slice or page must still fit into its record. */
+const fullRecordBytes = 3_000_000;
+const mostDeletedBytes = 20_000_000;
 
 /** Every node has this table, because snapshots hold all of them. */
 export function createImports(sql: Sql): void {
@@ -54,43 +81,134 @@ export function createImports(sql: Sql): void {
 }
 
 /**
- * Replaces the rows of the range. The triggers and foreign keys of the class do not see it.
- *
- * @param sql is recorded
+ * Replaces the rows in the range of each page, unseen by the triggers and foreign keys of the class. Returns how many pages it has
+ * taken. The next one can have lost some of its old rows, and has to be sent again.
  */
-export function importPage(
-  sql: Sql,
-  capture: RowCapture,
-  page: TablePage,
-  now: Pick<CommandContext, "clusterMs" | "timeMs">,
-): void {
-  const { copy, table: name, key, columns, sequence } = page;
+export function importPages(host: ImportHost, pages: readonly (TablePage | PagePart)[], now: Clock): number {
+  const sql = host.recorder.watch(host.sql);
+  const recordedBytes = host.recorder.bytes;
+  let deletedBytes = 0;
+  const goesOn = (bytes: number): boolean => {
+    deletedBytes += bytes;
+    return deletedBytes < mostDeletedBytes && host.recorder.bytes - recordedBytes < fullRecordBytes;
+  };
+  for (const [at, page] of pages.entries()) {
+    requireLatest(sql, page.copy);
+    if ("position" in page) keepPart(sql, page);
+    // Workers of earlier releases send nothing again.
+    else if (page.exact === undefined) importPage(host, page, now, () => true);
+    else if (!goesOn(0) || !importPage(host, withParts(sql, page, page.exact), now, goesOn)) return at;
+  }
+  return pages.length;
+}
+
+/** @param goesOn gets the size of the rows that were just deleted */
+function importPage(host: ImportHost, page: TablePage, now: Clock, goesOn: (bytes: number) => boolean): boolean {
+  const { sql, capture, recorder } = host;
+  const { table: name, sequence } = page;
   if (page.version !== undefined && page.version !== tableVersionIn({ sql })) {
     throw new Error(
       `The export has tables of version ${page.version}, and this object of version ${tableVersionIn({ sql })}.`,
     );
   }
-  requireLatest(sql, copy);
-  if (exportedParts.includes(name)) return page.isCheck === true ? undefined : importPart(sql, page, now);
+  if (exportedParts.includes(name)) {
+    if (page.isCheck !== true) importPart(recorder.watch(sql), page, now);
+    return true;
+  }
   const { tables, counting } = capture.watch();
   const table = tables.find((one) => one.name === name);
   if (table === undefined) throw new Error(`The replicated class has no table ${name}. Create it in onCreate().`);
-  const missing = columns.find((column) => !table.columns.includes(column));
-  if (missing !== undefined) throw new Error(`The table ${name} of the replicated class has no column ${missing}.`);
-  if (page.isCheck === true) return;
-  const { after, upTo, rows } = contentOf(page);
-  const range = rangeOf(orderedBy(table, key), after, upTo);
-  const deleted = readExact(sql, toRead(table, table.key), `FROM ${quoted(name)} ${range.condition}`, range.values);
-  const counts = sequence !== undefined && counting.includes(name) && /^-?\d+$/.test(sequence ?? "0");
-  const more = counts ? settingSequence(name, sequence).map((statement) => changeOf(statement)) : [];
-  capture.edit({ table, deleted, columns, inserted: [...rows], updated: [] }, more);
+  const { range, columns, rows } = fitted(page, table);
+  if (page.isCheck === true) {
+    host.runner.undone(() => insert(capture, table, columns, rows, " ON CONFLICT DO NOTHING"));
+    return true;
+  }
+  while (range !== null) {
+    const old = readFirstRows(sql, orderedBy(table, range.key), range.after, range.upTo, toRead(table, table.key));
+    capture.edit({ table, deleted: old.rows, columns, inserted: [], updated: [] }, []);
+    const hasRoom = goesOn(old.bytes);
+    if (!old.hasMore) break;
+    if (!hasRoom) return false;
+  }
+  for (const change of insert(capture, table, columns, rows)) recorder.add(change);
+  if (sequence !== undefined && counting.includes(name) && /^-?\d+$/.test(sequence ?? "0")) {
+    for (const statement of settingSequence(name, sequence)) recorder.watch(sql).exec(statement);
+  }
+  return true;
 }
 
-function importPart(
-  sql: Sql,
+/** Returns the rows of a page for this table, and the range that they replace. */
+function fitted(
   page: TablePage,
-  { clusterMs, timeMs }: Pick<CommandContext, "clusterMs" | "timeMs">,
-): void {
+  table: WatchedTable,
+): {
+  readonly range: { readonly key: readonly string[]; readonly after: Row | null; readonly upTo: Row | null } | null;
+  readonly columns: readonly string[];
+  readonly rows: readonly Row[];
+} {
+  const { key, columns } = page;
+  const { after, upTo, rows } = contentOf(page);
+  const [missing, ...more] = columns.filter((column) => !table.columns.includes(column));
+  if (missing === undefined) return { range: { key, after, upTo }, columns, rows };
+  // An earlier release has created this table without rowids. A move starts again by the primary key, which an export can't.
+  const dropsRowids = page.version !== undefined && missing === key[0] && /^(?:rowid|_rowid_|oid)$/.test(missing);
+  if (!dropsRowids || more.length > 0) {
+    throw new Error(
+      `The table ${table.name} of the replicated class has no column ${dropsRowids ? more[0] : missing}.`,
+    );
+  }
+  const range = after === null && upTo === null ? { key: table.key, after, upTo } : null;
+  return { range, columns: columns.slice(1), rows: rows.map((row) => row.slice(1)) };
+}
+
+/** Returns the changes that it has made. `OR ABORT` overrides the table's own `ON CONFLICT`, which would drop rows unseen. */
+function insert(
+  capture: RowCapture,
+  table: WatchedTable,
+  columns: readonly string[],
+  rows: readonly Row[],
+  upsert = "",
+): readonly Change[] {
+  const inserts: Change[] = [];
+  const sql: Sql = {
+    exec: (statement, ...values) => {
+      inserts.push(changeOf(statement + upsert, values));
+      return Object.assign([], { toArray: () => [], rowsWritten: 0 });
+    },
+  };
+  insertExact(sql, { table: quoted(table.name), columns: columns.map(quoted), insertion: "INSERT OR ABORT" }, rows);
+  const changes = withoutChecks(withoutTriggers(inserts, capture.watch(), true), capture.watch());
+  try {
+    capture.repeat(changes);
+  } catch (error) {
+    const cause = error instanceof Error ? error.cause : undefined;
+    if (failureOf(cause) !== "SQLITE_CONSTRAINT") throw error;
+    throw new Error(`The table ${table.name} of the replicated class refuses a row. ${String(cause)}`, {
+      cause: error,
+    });
+  }
+  return changes;
+}
+
+/** The log creates the table when it is first needed, because nodes of earlier releases don't. */
+function keepPart(sql: Sql, { position, bytes }: PagePart): void {
+  sql.exec("CREATE TABLE IF NOT EXISTS replicated_import_parts (position INTEGER PRIMARY KEY, bytes BLOB NOT NULL)");
+  sql.exec("DELETE FROM replicated_import_parts WHERE position >= ?", position);
+  sql.exec("INSERT INTO replicated_import_parts VALUES (?, ?)", position, bytes);
+}
+
+function withParts(sql: Sql, page: TablePage, rest: Uint8Array): TablePage {
+  if ((page.parts ?? 0) === 0) return page;
+  const select = "SELECT bytes FROM replicated_import_parts ORDER BY position";
+  const parts = sql.exec<{ bytes: ArrayBuffer }>(select).toArray();
+  if (parts.length !== page.parts) throw new Error("Another copy of these tables is under way.");
+  sql.exec("DELETE FROM replicated_import_parts");
+  const writer = new ByteWriter();
+  for (const { bytes } of parts) writer.raw(new Uint8Array(bytes));
+  return { ...page, exact: writer.raw(rest).finish() };
+}
+
+function importPart(sql: Sql, page: TablePage, { clusterMs, timeMs }: Clock): void {
   const { after, upTo, rows } = contentOf(page);
   if (page.table === "replicated_values") createValues(sql);
   const shape = readShape(sql, page.table);
@@ -118,23 +236,4 @@ function requireLatest(sql: Sql, copy: number): void {
   const [latest] = sql.exec<{ copy: number }>("SELECT copy FROM replicated_imports").toArray();
   if (latest !== undefined && latest.copy > copy) throw new Error("A later copy of these tables has begun.");
   if (latest?.copy !== copy) sql.exec("INSERT OR REPLACE INTO replicated_imports VALUES (1, ?)", copy);
-}
-
-/** The same table, ordered by these columns. */
-export function orderedBy(shape: TableShape, key: readonly string[]): TableShape {
-  return key.join() === shape.key.join() ? shape : { ...shape, key, collations: key.map(() => "") };
-}
-
-/** The condition for the keys behind `after`, up to `upTo`. */
-export function rangeOf(
-  shape: TableShape,
-  after: Row | null,
-  upTo: Row | null,
-): { readonly condition: string; readonly values: readonly Value[] } {
-  const values: Value[] = [];
-  const conditions = [
-    ...(after === null ? [] : [compareKey(shape, ">", after, values)]),
-    ...(upTo === null ? [] : [compareKey(shape, "<=", upTo, values)]),
-  ];
-  return { condition: conditions.length === 0 ? "" : `WHERE ${conditions.join(" AND ")}`, values };
 }

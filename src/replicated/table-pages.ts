@@ -2,17 +2,14 @@
 
 import { countingTables, readSequences } from "../node/snapshot/definitions.ts";
 import { encodePage } from "../node/snapshot/page-codec.ts";
-import { quoted, readSchema, type TableShape, toRead } from "../node/snapshot/table-shape.ts";
-import { type Exact, joined, readExact } from "../sql/exact.ts";
+import { readSchema, type TableShape, toRead } from "../node/snapshot/table-shape.ts";
+import type { Exact } from "../sql/exact.ts";
 import type { Sql } from "../state-machine.ts";
-import { rangeOf, type TablePage } from "./table-import.ts";
+import { readFirstRows } from "./key-ranges.ts";
+import type { TablePage } from "./table-import.ts";
 
 export type Row = readonly Exact[];
 export type Page = Omit<TablePage, "copy"> & { readonly exact: Uint8Array };
-
-/** A page has one row at least, and a row has 2 MB at most. */
-const pageBytes = 200_000;
-const pageRows = 5000;
 
 /** Returns the first page of a range. `last` is the key of its last row if the range has more. */
 export function readPage(
@@ -21,20 +18,9 @@ export function readPage(
   after: Row | null,
   upTo: Row | null,
 ): { readonly page: Page; readonly last: Row | null } {
-  const { name, key, collations, columns } = table;
-  const { condition, values } = rangeOf(table, after, upTo);
-  const source = `FROM ${quoted(name)} ${condition} ORDER BY ${key.map((column, at) => quoted(column) + (collations[at] ?? "")).join(", ")} LIMIT ?`;
-  const size = joined(
-    columns.map((column) => `ifnull(octet_length(${quoted(column)}), 0)`),
-    "+",
-  );
-  const sizes = sql.exec<{ size: number }>(`SELECT ${size} AS size ${source}`, ...values, pageRows + 1).toArray();
-  let [count, bytes] = [0, 0];
-  for (; count < Math.min(sizes.length, pageRows) && bytes < pageBytes; count += 1) {
-    bytes += (sizes[count]?.size ?? 0) + 5 * columns.length;
-  }
-  const rows = readExact(sql, toRead(table, columns), source, [...values, count]);
-  const last = count < sizes.length ? (rows.at(-1)?.slice(0, key.length) ?? null) : null;
+  const { name, key, columns } = table;
+  const { rows, hasMore } = readFirstRows(sql, table, after, upTo, toRead(table, columns));
+  const last = hasMore ? (rows.at(-1)?.slice(0, key.length) ?? null) : null;
   const page = pageOf(table, after, last ?? upTo, rows);
   if ((last ?? upTo) !== null || countingTables(readSchema(sql, name)).length === 0) return { page, last };
   return { page: { ...page, sequence: readSequences(sql, [name]).get(name) ?? null }, last };

@@ -57,9 +57,12 @@ export function readExact(
     const rest = readExact(sql, columns.slice(maxValues), source, values);
     return readExact(sql, columns.slice(0, maxValues), source, values).map((row, at) => row.concat(rest[at] ?? []));
   }
-  const names = columns.map((_, at) => `c${at}`);
+  // A name in `ORDER BY` or `GROUP BY` could mean a column of the result in place of the table's.
+  let prefix = "c";
+  while (new RegExp(`${prefix}\\d`, "i").test(source)) prefix += "c";
+  const names = columns.map((_, at) => `${prefix}${at}`);
   const read = (form: (column: ReadColumn) => string): Value[][] => {
-    const list = columns.map((column, at) => `${form(column)} AS c${at}`).join(", ");
+    const list = columns.map((column, at) => `${form(column)} AS ${names[at]}`).join(", ");
     const rows = sql.exec(`SELECT ${list} ${source}`, ...values).toArray();
     return rows.map((row) => names.map((name) => row[name] ?? null));
   };

@@ -8,7 +8,7 @@ export interface RowTarget {
   /** As SQL names them. */
   readonly table: string;
   readonly columns: readonly string[];
-  readonly insertion: "INSERT" | "INSERT OR REPLACE";
+  readonly insertion: "INSERT" | "INSERT OR ABORT" | "INSERT OR REPLACE";
 }
 
 /** How the values of a column follow from the first one. */

@@ -3,7 +3,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { TableCopy } from "../../src/replicated/table-copy.ts";
-import { createImports, importMethod, importPage, type TablePage } from "../../src/replicated/table-import.ts";
+import { createImports, importMethod, importPages, type TablePage } from "../../src/replicated/table-import.ts";
 import { Recorder } from "../../src/replicated/recorder.ts";
 import { RowCapture } from "../../src/replicated/row-capture.ts";
 import { decodeValue, encodeValue } from "../../src/replicated/values.ts";
@@ -24,7 +24,14 @@ const content = (sql: Sql): unknown => [
 ];
 
 function take(sql: NodeSql, page: TablePage): void {
-  sql.transaction(() => importPage(sql, new RowCapture(sql, new Recorder()), page, { clusterMs: 0, timeMs: 0 }));
+  const recorder = new Recorder();
+  const host = {
+    sql,
+    recorder,
+    capture: new RowCapture(sql, recorder),
+    runner: { undone: () => expect.unreachable() },
+  };
+  expect(sql.transaction(() => importPages(host, [page], { clusterMs: 0, timeMs: 0 }))).toBe(1);
 }
 
 /** A plain object's database, the replicated one, and the copy between them. `meanwhile` runs before each page. */
@@ -99,6 +106,34 @@ test("a unique value can move to another row during the copy", async () => {
   await copy.update();
   expect(content(replicated)).toEqual(content(plain));
   expect(await copy.update()).toBe(0);
+});
+
+test.each(["IGNORE", "REPLACE"])("a table with ON CONFLICT %s loses no row when a unique value moves", async (way) => {
+  const { plain, replicated, copy } = pair();
+  for (const sql of [plain, replicated]) sql.exec(`CREATE TABLE seats (seat UNIQUE ON CONFLICT ${way}, note)`);
+  for (const seat of [1, 2, 3]) plain.exec("INSERT INTO seats VALUES (?, zeroblob(200000))", seat);
+  await copy.update();
+  for (const change of ["seat = 4 WHERE rowid = 3", "seat = 3 WHERE rowid = 1"])
+    plain.exec(`UPDATE seats SET ${change}`);
+  await copy.update();
+  expect(exactRows(replicated)).toEqual(exactRows(plain));
+});
+
+test("a copy ends with an error if only the replicated table wants unique values", async () => {
+  const { plain, replicated, copy } = pair();
+  replicated.exec("CREATE UNIQUE INDEX texts ON items (text)");
+  for (const a of [1, 2]) put(plain, a, "x", "same");
+  await expect(copy.update()).rejects.toThrow("UNIQUE constraint failed: items.text");
+});
+
+test.each(["c0", "C1", "size"])("a key can have the name %s, like a column of the library's queries", async (key) => {
+  const { plain, replicated, copy } = pair();
+  for (const sql of [plain, replicated]) sql.exec(`CREATE TABLE named (${key} INTEGER PRIMARY KEY, text)`);
+  for (let at = 0; at < 12; at += 1) {
+    plain.exec("INSERT INTO named VALUES (?, ?)", at, String((at * 5) % 12).repeat(90_000 - at * 7000));
+  }
+  await copy.update();
+  expect(exactRows(replicated)).toEqual(exactRows(plain));
 });
 
 test("a page of an earlier copy is refused, and so are tables that the class lacks", async () => {

@@ -13,6 +13,7 @@ const parts = [
   "attendance",
   "calls",
   "effects",
+  "import_parts",
   "imports",
   "messages",
   "pieces",

@@ -132,6 +132,57 @@ test("an export has one moment's rows, and restores them into another object and
   expect(await use((stub) => stub.count())).toBe(0);
 });
 
+/** A class whose one method runs SQL. */
+function classWith(definition: string) {
+  return class extends Replicated {
+    protected override onCreate(): void {
+      this.sql.exec(definition);
+    }
+
+    add(statement: string): void {
+      this.sql.exec(statement);
+    }
+  };
+}
+
+const exec = (statement: string, name = "a"): Promise<unknown> => use((stub) => stub.add(statement as never), name);
+const series = (count: number): string =>
+  `WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < ${count})`;
+
+test("a restore takes rows that are larger than a call, and replaces more keys than a call can name", async () => {
+  deployment.firstClass = classWith("CREATE TABLE files (path TEXT PRIMARY KEY, bytes BLOB) WITHOUT ROWID");
+  await exec("INSERT INTO files VALUES ('a', zeroblob(150000)), ('b', randomblob(1950000))");
+  const exported = await use((stub) => stub.$admin.export());
+  const rows = rowsOf("a/n1");
+  for (const from of [0, 45])
+    await exec(`${series(45)} INSERT INTO files SELECT printf('%0100000d', i + ${from}), 0 FROM s`);
+  await use((stub) => stub.$admin.restore(exported));
+  await pass(1000);
+  expect(rows).toHaveLength(2);
+  for (const id of nodes) expect(rowsOf(`a/${id}`)).toEqual(rows);
+});
+
+test("a restore changes nothing if a table refuses one of its last rows", async () => {
+  deployment.firstClass = classWith("CREATE TABLE files (size, bytes)");
+  await exec(`${series(6)} INSERT INTO files SELECT i, zeroblob(250000) FROM s`);
+  const exported = await use((stub) => stub.$admin.export());
+  deployment.firstClass = classWith("CREATE TABLE files (size CHECK (size < 6), bytes)");
+  await exec("INSERT INTO files VALUES (0, 0)", "b");
+  await expect(use((stub) => stub.$admin.restore(exported), "b")).rejects.toThrow("CHECK constraint failed");
+  await pass(1000);
+  expect(rowsOf("b/n1")).toEqual(["files: 1 0 0"]);
+});
+
+test("an export restores an object whose tables the former release has created without rowids", async () => {
+  for (const cents of [0, 2, 4]) await use((stub) => stub.add(cents, 150_000), "b");
+  const exported = await use((stub) => stub.$admin.export(), "b");
+  deployment.firstClass = ledgerOn(former.Replicated);
+  await use((stub) => stub.add(9));
+  for (const id of nodes) change(id, { nodeClass: Ledger });
+  await use((stub) => stub.$admin.restore(exported));
+  expect(await use((stub) => stub.count())).toBe(3);
+});
+
 test("a lost node is replaced, and an object that has lost its majority is recovered", async () => {
   await use((stub) => stub.add(1));
   change("n3", { isDown: true });
