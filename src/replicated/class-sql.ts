@@ -8,7 +8,7 @@ import { ClassPragmas } from "./class-pragmas.ts";
 import type { DeferredCall } from "./deferred-calls.ts";
 import { withinFence } from "./fence.ts";
 import { ReadCursor } from "./read-cursor.ts";
-import { hasActions, withViews } from "./reach.ts";
+import { hasActions, readsSearch, withViews } from "./reach.ts";
 import { type Change, changeOf } from "./recorder.ts";
 import { failureOf, isStorageFailure, type Scope, StorageFailure } from "./replicated-class.ts";
 import type { RowCapture } from "./row-capture.ts";
@@ -254,7 +254,7 @@ function refuseVaryingRows({ tokens }: Statement, schema: () => WatchedSchema): 
     tokens[1]?.key === "table" &&
     tokens[0]?.key === "create" &&
     tokens.some(({ key, depth }) => key === "as" && depth === 0);
-  if (!selects || !mayVary(withViews(tokens, schema()))) return;
+  if (!selects || !(mayVary(withViews(tokens, schema())) || readsSearch(tokens, schema()))) return;
   throw new Error("CREATE TABLE … AS could compute other rows on each node. Create the table, and then insert them.");
 }
 

@@ -9,6 +9,8 @@ import { createsTrigger, type Statement } from "./statement.ts";
 export const modeTable = "raft_watch_mode";
 /** The schema as a class sees it. */
 const schemaView = "raft_watch_schema";
+/** A view has no rowid, so this one has a column in its place. */
+const numberedView = "raft_watch_schema_numbered";
 
 /** The name of what a statement changes follows one of these. SQLite also takes a string there. */
 const beforeNames = new Set(
@@ -25,8 +27,9 @@ const fenced = new WeakMap<Statement, Statement>();
 
 export function createFence(sql: Sql): void {
   sql.exec(`CREATE TABLE IF NOT EXISTS ${modeTable} (deleting INTEGER, indexes INTEGER NOT NULL)`);
-  sql.exec(`CREATE VIEW IF NOT EXISTS ${schemaView} AS SELECT * FROM sqlite_schema
-    WHERE NOT ${isOwnNameIn("name")} AND NOT ${isOwnNameIn("tbl_name")}`);
+  const source = `FROM sqlite_schema WHERE NOT ${isOwnNameIn("name")} AND NOT ${isOwnNameIn("tbl_name")}`;
+  sql.exec(`CREATE VIEW IF NOT EXISTS ${schemaView} AS SELECT * ${source}`);
+  sql.exec(`CREATE VIEW IF NOT EXISTS ${numberedView} AS SELECT *, rowid AS rowid ${source}`);
 }
 
 /** Returns the statement to run in place of this one. Throws an error for one that a class must not run. */
@@ -61,10 +64,8 @@ function refuseSettings({ tokens }: Statement): void {
 /** Code that lists all tables, to empty or to compare them, must find those of the class only. */
 function withOwnSchema({ text, tokens }: Statement): string {
   const names = tokens.filter(({ kind, value }) => kind !== "string" && /^sqlite_(?:master|schema)$/.test(value));
-  return names.reduceRight(
-    (changed, { start, end }) => changed.slice(0, start) + schemaView + changed.slice(end),
-    text,
-  );
+  const view = tokens.some(({ kind, value }) => kind !== "string" && value === "rowid") ? numberedView : schemaView;
+  return names.reduceRight((changed, { start, end }) => changed.slice(0, start) + view + changed.slice(end), text);
 }
 
 /** What a trigger does on the leader is among the changed rows, so it must not run again when a node repeats them. */

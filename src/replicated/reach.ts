@@ -18,6 +18,18 @@ export function withViews(tokens: readonly Token[], { entries }: WatchedSchema):
   return [...found].flat();
 }
 
+/** Whether SQL reads a full-text index. During a migration those of the nodes differ. */
+export function readsSearch(tokens: readonly Token[], schema: WatchedSchema): boolean {
+  const searches = schema.searches.map(folded);
+  return (
+    searches.length > 0 &&
+    withViews(tokens, schema).some(({ value }, at, all) => {
+      const isTarget = all[at - 1]?.key === "into" || (all[at - 1]?.key === "(" && all[at - 3]?.key === "into");
+      return !isTarget && searches.includes(value);
+    })
+  );
+}
+
 /** Whether foreign keys change other rows when a row of this table is deleted, or gets another key. */
 export function hasActions(parent: string, schema: WatchedSchema, event: "delete" | "update"): boolean {
   return childrenOf(parent, schema).some(({ definition }) => {
@@ -69,7 +81,7 @@ export function replacedUnseen(statement: Statement, schema: WatchedSchema): rea
 }
 
 /** Returns the tokens of the statement, and of each statement in the triggers of the tables to which they write. */
-function withTriggers({ tokens }: Statement, { entries }: WatchedSchema): readonly (readonly Token[])[] {
+export function withTriggers({ tokens }: Statement, { entries }: WatchedSchema): readonly (readonly Token[])[] {
   const found = [tokens];
   const triggers = new Set(entries.filter(({ type }) => type === "trigger"));
   for (const some of found) {

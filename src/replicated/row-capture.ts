@@ -11,10 +11,11 @@ import type { Sql } from "../state-machine.ts";
 import type { Frame } from "./class-pragmas.ts";
 import { createFence } from "./fence.ts";
 import { LastWrite } from "./last-write.ts";
-import { mayCascadeInOtherOrder, replacedUnseen } from "./reach.ts";
+import { mayCascadeInOtherOrder, readsSearch, replacedUnseen, withTriggers } from "./reach.ts";
 import { type Change, changeOf, maxChangeBytes, type Recorder, repeat } from "./recorder.ts";
 import { statementsOf, type TableEdits, withoutChecks, withoutTriggers } from "./row-edits.ts";
 import { mayVary, readStatements, type Statement } from "./statement.ts";
+import { decodeValue } from "./values.ts";
 import { noted, notesTable, readWatchedSchema, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
 
 /** A statement that has written, with those before it. */
@@ -160,13 +161,15 @@ export class RowCapture {
     const { open, sql } = this;
     if (open === null) return [];
     const schema = this.watch();
-    const statements = (): readonly Change[] | null =>
-      (indexes && schema.searches.length > 0) || this.mayHaveDrawnRowids(schema) ? null : repeatable(open.last, schema);
-    const instead = open.notes > manyNotes ? statements() : null;
+    const statements = (trustsDates: boolean): readonly Change[] | null =>
+      (indexes && schema.searches.length > 0) || this.mayHaveDrawnRowids(schema)
+        ? null
+        : repeatable(open.last, schema, trustsDates);
+    const instead = open.notes > manyNotes ? statements(false) : null;
     const edits = instead !== null || open.notes > maxNotes ? null : this.readEdits(schema);
     const changes =
       edits === null
-        ? (instead ?? statements())
+        ? (instead ?? statements(true))
         : [...statementsOf(edits, schema, indexes), ...this.sequences(open, edits)];
     if (changes === null) {
       throw new RangeError(
@@ -223,17 +226,20 @@ export class RowCapture {
 
   /** Lists all keys of a table in front of the notes, where they do not count. */
   private listKeys({ name, number, key }: WatchedTable): void {
+    const place = `(SELECT min(min(rowid), 0) FROM ${notesTable}) - row_number() OVER ()`;
     this.lastWrite.hold();
-    this.sql.exec(`INSERT INTO ${notesTable} (rowid, number, k0)
-      SELECT (SELECT min(min(rowid), 0) FROM ${notesTable}) - row_number() OVER (), ${number}, ${listed(key)} FROM ${quoted(name)}`);
+    this.sql.exec(`INSERT INTO ${notesTable} (rowid, number, ${keyColumns(key)})
+      SELECT ${place}, ${number}, ${listed(key)} FROM ${quoted(name)}`);
   }
 
   /** Notes the listed keys whose rows are gone. */
-  private noteMissing({ name, number, key }: WatchedTable): void {
+  private noteMissing({ name, number, key, collations }: WatchedTable): void {
     const isListed = `rowid < 0 AND number = ${number}`;
+    const same = collations.map((collation, at) => `n.k${at}${collation}`).join(", ");
     this.lastWrite.hold();
-    this.sql.exec(`INSERT INTO ${notesTable} (number, what, k0) SELECT number, '${noted.removed}', k0 FROM ${notesTable}
-      WHERE ${isListed} AND k0 NOT IN (SELECT ${listed(key)} FROM ${quoted(name)})`);
+    this.sql.exec(`INSERT INTO ${notesTable} (number, what, ${keyColumns(key)})
+      SELECT number, '${noted.removed}', ${keyColumns(key)} FROM ${notesTable} AS n WHERE ${isListed}
+      AND NOT EXISTS (SELECT 1 FROM ${quoted(name)} AS t WHERE (${listed(key, "t.")}) = (${same}))`);
     this.sql.exec(`DELETE FROM ${notesTable} WHERE ${isListed}`);
   }
 
@@ -356,15 +362,25 @@ export class RowCapture {
   }
 }
 
-/** Returns these statements if they name nothing by which a node could get other rows, and null otherwise. */
-function repeatable(last: Written | null, schema: WatchedSchema): readonly Change[] | null {
+function keyColumns(key: readonly string[]): string {
+  return key.map((_, at) => `k${at}`).join(", ");
+}
+
+/**
+ * Returns these statements if they name nothing by which a node could get other rows, and null otherwise.
+ *
+ * @param trustsDates whether a function such as `date` counts as the clock only where the statement says `'now'`. A column could
+ * say so, too, so this is for rows that the log can't take
+ */
+function repeatable(last: Written | null, schema: WatchedSchema, trustsDates: boolean): readonly Change[] | null {
   const changes: Change[] = [];
   for (let written = last; written !== null; written = written.before) {
     const { statement, change } = written;
     if (
       change === null ||
       schema.hasVaryingCode ||
-      mayVary(statement.tokens) ||
+      mayVary(statement.tokens, trustsDates ? (decodeValue(change.bindings) as Value[]) : undefined) ||
+      readsSearch(withTriggers(statement, schema).flat(), schema) ||
       mayUseVaryingDefault(statement, schema) ||
       mayCascadeInOtherOrder(statement, schema) ||
       // A node that sends a snapshot would not see these rows go.

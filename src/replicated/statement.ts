@@ -78,16 +78,34 @@ function kindOf(tokens: readonly Token[]): Statement["kind"] {
   return kinds.get(main?.key ?? "") ?? "read";
 }
 
-const functions = new Set(
-  "random randomblob date time datetime julianday unixepoch strftime timediff changes total_changes last_insert_rowid".split(
-    " ",
-  ),
-);
-const sources = /^(?:current_(?:date|time|timestamp)$|sqlite_|pragma_|raft_watch_schema$)/;
+const functions = new Set("random randomblob changes total_changes last_insert_rowid".split(" "));
+const dates = new Set("date time datetime julianday unixepoch strftime timediff".split(" "));
+const sources = /^(?:current_(?:date|time|timestamp)$|sqlite_|pragma_|raft_watch_schema)/;
+const now = /^(?:now|subsec(?:ond)?)$/i;
 
-/** Whether SQL names anything by which it might do something else on another node: the clock, chance, or the node's past. */
-export function mayVary(tokens: readonly Token[]): boolean {
+/**
+ * Whether SQL names anything by which it might do something else on another node: the clock, chance, or the node's past.
+ *
+ * @param bindings if they are given, a function such as `date` counts only without a time, or if `'now'` is among the values
+ */
+export function mayVary(tokens: readonly Token[], bindings?: readonly unknown[]): boolean {
+  const mayBeNow =
+    bindings === undefined ||
+    [...bindings, ...tokens.map(({ value }) => value)].some((value) => typeof value === "string" && now.test(value));
   return tokens.some(({ kind, value }, at) => {
-    return kind !== "other" && (sources.test(value) || (functions.has(value) && tokens[at + 1]?.key === "("));
+    if (kind === "other") return false;
+    if (sources.test(value)) return true;
+    if (tokens[at + 1]?.key !== "(") return false;
+    return functions.has(value) || (dates.has(value) && (mayBeNow || lacksTime(tokens, at)));
   });
+}
+
+/** @param at the place of the name of a function such as `date` */
+function lacksTime(tokens: readonly Token[], at: number): boolean {
+  if (tokens[at]?.value !== "strftime") return tokens[at + 2]?.key === ")";
+  const inner = tokens[at].depth + 1;
+  const next = tokens.find(
+    ({ key, depth }, place) => place > at + 1 && (depth < inner || (key === "," && depth === inner)),
+  );
+  return next?.key !== ",";
 }

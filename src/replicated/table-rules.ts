@@ -1,8 +1,8 @@
 /** Refuses tables that not every node could keep, before they reach the log. */
 
 import { DefinedSnapshots } from "../node/snapshot/defined-snapshots.ts";
-import { isVirtual } from "../node/snapshot/definitions.ts";
-import { listed, quoted } from "../node/snapshot/table-shape.ts";
+import { isVirtual, machineTables } from "../node/snapshot/definitions.ts";
+import { listed, quoted, type SchemaEntry } from "../node/snapshot/table-shape.ts";
 import { simpleConfiguration } from "../raft/configuration.ts";
 import { folded, tokensOf } from "../sql/tokens.ts";
 import type { Sql } from "../state-machine.ts";
@@ -23,7 +23,11 @@ export function requireCopies(sql: Sql, capture: RowCapture, runner: Runner): vo
   const schema = capture.watch();
   const definitions = schema.entries.map((entry) => entry.sql).join(";");
   if (rehearsed.has(definitions)) return;
-  for (const table of schema.tables) refuseVaryingChecks(table);
+  for (const table of schema.tables) {
+    refuseVaryingChecks(table);
+    refuseRepeatedKeys(sql, table);
+  }
+  for (const search of schema.entries.filter(isVirtual)) requireRowNumbers(sql, search);
   try {
     runner.undone(() => rehearse(sql, schema));
   } catch (error) {
@@ -69,6 +73,30 @@ export function requireContent({ entries, tables }: WatchedSchema): void {
   }
 }
 
+/** A full-text index whose rows lack numbers, or share them, depends on its past. One that a node has built anew would differ. */
+function requireRowNumbers(sql: Sql, search: SchemaEntry): void {
+  const [table = "", column = "rowid"] = [optionOf(search, "content"), optionOf(search, "content_rowid")];
+  const select = `SELECT 1 FROM pragma_table_xinfo(?1) AS c WHERE c.name = ?2 COLLATE NOCASE
+    AND NOT (c.pk > 0 AND NOT EXISTS (SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk'))
+    AND NOT (c."notnull" AND EXISTS (SELECT 1 FROM pragma_index_list(?1) AS i WHERE i."unique" AND NOT i.partial
+      AND (SELECT group_concat(cid) FROM pragma_index_info(i.name)) = CAST(c.cid AS TEXT)))`;
+  if (sql.exec(select, table, column).toArray().length === 0) return;
+  throw new Error(
+    `The content_rowid of ${search.name} must be the rowid of ${table}, or a column that is NOT NULL and UNIQUE. ` +
+      "Otherwise the index could differ from node to node.",
+  );
+}
+
+/** Rows are found by their keys, with one collation for each column. */
+function refuseRepeatedKeys(sql: Sql, { name, hasHiddenKey }: WatchedTable): void {
+  const select = `SELECT 1 FROM pragma_index_list(?) AS i, pragma_index_xinfo(i.name) AS c
+    WHERE i.origin = 'pk' AND c.key = 1 GROUP BY c.cid HAVING count(*) > 1`;
+  if (hasHiddenKey || sql.exec(select, name).toArray().length === 0) return;
+  throw new Error(
+    `The primary key of ${name} has a column twice, so other nodes could not find its rows. Name it once.`,
+  );
+}
+
 /** Each node checks a row again when it stores it. SQLite itself refuses `'now'` there. */
 function refuseVaryingChecks({ name, definition }: WatchedTable): void {
   let checkDepth = Number.POSITIVE_INFINITY;
@@ -96,11 +124,9 @@ export function withoutRowids(statement: Statement, sql: Sql, runner: Runner): S
   if (tokens[0]?.key !== "create" || tokens[1]?.key !== "table" || options.some(({ key }) => key === "without")) {
     return statement;
   }
-  const count = (): number => {
-    const select =
-      "SELECT 1 FROM sqlite_schema AS s, pragma_index_list(s.name) AS i WHERE s.type = 'table' AND i.origin = 'pk'";
-    return sql.exec(select).toArray().length;
-  };
+  // The platform refuses pragmas about its own tables.
+  const select = "SELECT 1 FROM pragma_index_list(?) WHERE origin = 'pk'";
+  const count = (): number => machineTables(sql).filter((name) => sql.exec(select, name).toArray().length > 0).length;
   const before = count();
   const hasOwnKey = runner.undone(() => {
     sql.exec(text);

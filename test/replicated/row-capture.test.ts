@@ -140,13 +140,15 @@ test("a migration rebuilds a table that is larger than the log takes, and a call
   const deployed = ({ sql }: ClassNode): ClassNode => new ClassNode(new Any(first, second), { version: 2, sql });
   const [leader, other] = [deployed(one), deployed(two)];
   leader.index = one.index;
-  expect(leader.apply(write("run", "UPDATE t SET text = text || 'x'"), {}, [other])).toEqual({
+  expect(leader.apply(write("run", "UPDATE t SET text = text || length(strftime('%w', at))"), {}, [other])).toEqual({
     kind: "returned",
     value: ["done"],
   });
-  expect(leader.apply(write("run", "UPDATE t SET text = text || random()"), {}, [other])).toMatchObject({
-    error: { name: "RangeError" },
-  });
+  for (const value of ["random()", "date()", "date('NOW')", "strftime('%s')"]) {
+    expect(leader.apply(write("run", `UPDATE t SET text = text || ${value}`), {}, [other])).toMatchObject({
+      error: { name: "RangeError" },
+    });
+  }
   const rows = ({ sql }: ClassNode): unknown[] =>
     sql.exec("SELECT id, length(text) AS length, at, note FROM t").toArray();
   expect(rows(other)).toEqual(rows(leader));
@@ -174,7 +176,7 @@ test("a class can drop a column while its node sends a snapshot", () => {
 
 test("a class finds only its own tables in the schema", () => {
   const node = new ClassNode(new Any(["CREATE TABLE t (a)"]));
-  expect(node.apply(write("select", "SELECT sqlite_master.name FROM sqlite_master"))).toEqual({
+  expect(node.apply(write("select", "SELECT sqlite_master.name FROM sqlite_master ORDER BY rowid"))).toEqual({
     kind: "returned",
     value: [{ name: "t" }],
   });
@@ -188,6 +190,7 @@ test.each([
   ["CREATE TABLE t (a CHECK (a < CURRENT_TIMESTAMP))", "could fail on another node"],
   ["CREATE TABLE t AS SELECT random()", "could compute other rows"],
   ["CREATE TABLE t (a REFERENCES missing)", "can't be copied to other nodes"],
+  ["CREATE TABLE t (a, PRIMARY KEY (a, a COLLATE NOCASE)) WITHOUT ROWID", "has a column twice"],
   ["CREATE TABLE t (rowid, oid, _rowid_)", "all three names"],
 ])("a class learns at once that it can't have %s", (statement, reason) => {
   expect(failureOf(statement)).toMatch(new RegExp(`onCreate\\(\\) failed: .*${reason}`));
@@ -281,14 +284,18 @@ test.each<[string, readonly string[], readonly string[]]>([
     [1, 2].flatMap((v) => [`REPLACE INTO t VALUES (1, NULL, ${v})`, `REPLACE INTO u VALUES (NULL, ${v})`]),
   ],
   [
+    "rows that are replaced by way of a comparison",
+    ["CREATE TABLE t (k PRIMARY KEY, u, active TEXT) WITHOUT ROWID", "CREATE UNIQUE INDEX i ON t (u, active = 1)"],
+    ["REPLACE INTO t VALUES (1, 1, 1)", "REPLACE INTO t VALUES (2, 1, 1)"],
+  ],
+  [
     "many cascades that run triggers",
     [
       ...family("ON DELETE CASCADE"),
       "CREATE TABLE likes (author REFERENCES users ON DELETE CASCADE)",
       "CREATE TRIGGER counts AFTER DELETE ON likes BEGIN INSERT INTO log VALUES ('like'); END",
-      `${series(5100)} INSERT INTO likes SELECT 1 FROM s`,
     ],
-    ["DELETE FROM users"],
+    [`${series(5100)} INSERT INTO likes SELECT 1 FROM s`, "DELETE FROM users", "DELETE FROM log WHERE rowid > 5"],
   ],
   [
     "a large migration with a new full-text index",
@@ -297,8 +304,13 @@ test.each<[string, readonly string[], readonly string[]]>([
       `${series(10_001)} INSERT INTO t SELECT 'word' FROM s`,
       "CREATE VIRTUAL TABLE f USING fts5(a, content = 't')",
       "INSERT INTO f (f) VALUES ('rebuild')",
+      "CREATE TABLE found (id)",
+      "INSERT INTO found SELECT rowid FROM f('word')",
       "CREATE TRIGGER u AFTER UPDATE ON t BEGIN INSERT INTO f (f, rowid, a) VALUES ('delete', OLD.rowid, OLD.a); END",
       "UPDATE t SET a = 'other'",
+      "CREATE TABLE counted AS SELECT count(*) FROM found",
+      "DROP TABLE found",
+      "DELETE FROM t WHERE rowid > 3",
     ],
     [],
   ],
@@ -349,6 +361,16 @@ test("a full-text index follows a generated column", () => {
   expect(node.sql.exec(select).toArray()).toEqual([{ apples: 0, pears: 1 }]);
 });
 
+test.each([
+  ["n INTEGER PRIMARY KEY", true],
+  ["n INTEGER NOT NULL UNIQUE", true],
+  ["n INTEGER UNIQUE", false],
+  ["n INTEGER NOT NULL, UNIQUE (n, a)", false],
+])("whether a full-text index can number its rows by %s: %s", (column, isAllowed) => {
+  const search = "CREATE VIRTUAL TABLE f USING fts5(a, content = 't', content_rowid = 'n')";
+  expect(failureOf(`CREATE TABLE t (a, ${column})`, search)).toMatch(isAllowed ? /^undefined$/ : /NOT NULL and UNIQUE/);
+});
+
 test("a table can't be created from views that draw values", () => {
   const views = ["CREATE VIEW a AS SELECT random() AS n", "CREATE VIEW b AS SELECT * FROM a"];
   expect(failureOf(...views, "CREATE TABLE t AS SELECT * FROM b")).toContain("could compute other rows");
@@ -370,7 +392,7 @@ test("the last rowid and the count of changes are those of the class, whatever t
       const last = "SELECT last_insert_rowid() AS id, changes() AS count";
       return ["INSERT INTO t VALUES (41), (42)", "UPDATE t SET id = 0 WHERE 0"].flatMap((statement) => {
         sql.exec(statement);
-        parts.values.put("key", statement);
+        parts.values.put([["key", statement]]);
         return sql.exec(last).toArray();
       });
     }

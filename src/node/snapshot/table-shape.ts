@@ -20,7 +20,10 @@ export interface TableShape {
   readonly affinities: ReadonlyMap<string, Affinity>;
   /** For a trigger: conditions of which one holds for each row `t` that is in the way of the row `NEW`. */
   readonly conflicts: readonly string[];
-  /** Whether those conditions miss rows: a unique index computes something from the rowid, which `NEW` does not have yet. */
+  /**
+   * Whether those conditions can miss rows. `NEW` has neither its rowid yet nor the affinities of its columns, and a unique index
+   * can compute something from the one, or compare by the others.
+   */
   readonly hasHiddenConflicts: boolean;
   /** Whether a unique index has more than the values that a statement gives to columns. */
   readonly hasComputedConflicts: boolean;
@@ -62,6 +65,9 @@ export function readShape(sql: Sql, name: string): TableShape {
   const collates = !hasRowid && tokens.some((token) => token.key === "collate");
   const collationOf = (column: string): string => primary.find((part) => part.name === column)?.collation ?? "";
   const unique = readConflicts(parts, all, entries);
+  const terms = entries
+    .filter((entry) => tokensOf(entry.sql)[1]?.key === "unique")
+    .flatMap((entry) => readIndex(entry.sql).terms);
   const fromRowid = dependents(alias, all, tokens);
   return {
     name,
@@ -71,7 +77,7 @@ export function readShape(sql: Sql, name: string): TableShape {
     columns: [...new Set([...key, ...all.filter(({ hidden }) => hidden === 0).map((column) => column.name)])],
     affinities: new Map(all.map((column) => [column.name, affinityOf(column.type)])),
     conflicts: [...(hasRowid ? [`${listed(key, "t.")} = ${listed(key, "NEW.")}`] : []), ...unique.conflicts],
-    hasHiddenConflicts: unique.computed.some((column) => fromRowid.has(column)),
+    hasHiddenConflicts: terms.some(compares) || unique.computed.some((column) => fromRowid.has(column)),
     hasComputedConflicts: unique.computed.length > 0,
     uniqueColumns: new Set([...key, ...unique.columns]),
     definition: created.slice(tokens[2]?.end),
@@ -142,6 +148,13 @@ function readUniqueParts(sql: Sql, table: string): readonly IndexPart[] {
     FROM pragma_index_list(?) AS i, pragma_index_xinfo(i.name) AS c
     WHERE i."unique" = 1 AND c.key = 1 ORDER BY i.name, c.seqno`;
   return sql.exec<IndexPart>(select, table).toArray();
+}
+
+/** Whether an expression compares values, other than with null. */
+function compares(expression: string): boolean {
+  const keys = tokensOf(expression).map(({ value, kind }) => (kind === "string" ? "''" : value));
+  const text = keys.join(" ").replaceAll(/- >(?: >)?|\bis (?:not )?null\b/g, "");
+  return /[<=>]|\b(?:is|in|between|case|min|max|nullif)\b/.test(text);
 }
 
 /** Returns this column, and the generated columns that are computed from it. */
