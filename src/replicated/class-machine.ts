@@ -37,7 +37,7 @@ import { Recorder } from "./recorder.ts";
 import type { Parts, ReplicatedClass } from "./replicated-class.ts";
 import { RowCapture } from "./row-capture.ts";
 import { Schedules } from "./schedules.ts";
-import { MustAwait, Runner, type Steps, undone } from "./steps.ts";
+import { MustAwait, quiet, Runner, type Steps, undone } from "./steps.ts";
 import { StoredValues } from "./stored-values.ts";
 import { exportMethod, exportRanges, type ExportRequest } from "./table-export.ts";
 
@@ -275,8 +275,8 @@ export class ClassMachine implements StateMachine {
 
   private async prepareLater(awaited: Awaited): Promise<void> {
     try {
-      // The turn of the node ends first, because all that is written from here on is undone.
-      await Promise.resolve();
+      // The turn of the node ends first, because all that is written from here on is undone. So does what the first run has started.
+      await quiet();
       awaited.outcome = { prepared: await this.runner.later(undone(this.prepareAll(awaited.commands, awaited.next))) };
     } catch (error) {
       awaited.outcome = { error };
@@ -315,7 +315,7 @@ export class ClassMachine implements StateMachine {
     const { state } = this;
     const isTimer = decodeCommand(command)?.kind === "timer";
     const mistake = this.object.mistake();
-    const migration = mistake === null ? yield* state.advance(place.rules) : null;
+    const migration = mistake === null ? yield* state.advance(place) : null;
     if (isTimer && place.timeMs >= state.nextMigrationMs) {
       return migration === null ? [encodeNoMigration()] : encodeRecord(migration);
     }

@@ -1,6 +1,6 @@
 /** The version of a class's tables, which all nodes change at one place of the log, and the object's time. */
 
-import type { Sql } from "../state-machine.ts";
+import type { NextEntry, Sql } from "../state-machine.ts";
 import type { MigrationRecord } from "./log-record.ts";
 import type { Methods, MethodsHost } from "./methods.ts";
 import { type Change, maxChangeBytes } from "./recorder.ts";
@@ -85,10 +85,8 @@ export class ClassState {
    *
    * A migration of large tables can take longer than an election. Then this node leads no more, and need not make it again when
    * it does.
-   *
-   * @param rules the lowest of the members
    */
-  *advance(rules: number): Steps<MigrationRecord | null> {
+  *advance({ rules, timeMs: clusterMs }: NextEntry): Steps<MigrationRecord | null> {
     const { object, capture } = this.host;
     const isInDeploy = rules <= rulesBefore;
     const common = isInDeploy || rules === maxVersion ? rules : rules - rulesBefore;
@@ -96,7 +94,7 @@ export class ClassState {
     if (this.hasFailedInDeploy && !isInDeploy) [this.failure, this.hasFailedInDeploy] = [null, false];
     if (to <= this.version || this.failure !== null) return null;
     let record = this.prepared?.version === to ? this.prepared : null;
-    if (record === null) record = yield* this.prepare(to, isInDeploy);
+    if (record === null) record = yield* this.prepare(to, isInDeploy, clusterMs);
     else capture.repeatMigration(record.changes);
     if (record === null) return null;
     this.version = to;
@@ -136,11 +134,11 @@ export class ClassState {
   }
 
   /** Runs the code of the class, undoes it, and repeats its record as the other nodes will. */
-  private *prepare(to: number, isInDeploy: boolean): Steps<MigrationRecord | null> {
+  private *prepare(to: number, isInDeploy: boolean, clusterMs: number): Steps<MigrationRecord | null> {
     const { sql, capture, runner } = this.host;
     const progress = { from: this.version };
     try {
-      const changes = yield* undone(this.change(progress, to, isInDeploy));
+      const changes = yield* undone(this.change(progress, to, isInDeploy, clusterMs));
       runner.attempt(() => {
         capture.repeatMigration(changes);
         requireCopies(sql, capture, runner);
@@ -156,14 +154,19 @@ export class ClassState {
     }
   }
 
-  private *change(progress: { from: number }, to: number, isInDeploy: boolean): Steps<readonly Change[]> {
+  private *change(
+    progress: { from: number },
+    to: number,
+    isInDeploy: boolean,
+    clusterMs: number,
+  ): Steps<readonly Change[]> {
     const { sql, object, recorder, runner } = this.host;
     const rewrite = isInDeploy ? (statement: Statement): Statement => withoutRowids(statement, sql, runner) : undefined;
     const changes = recorder.begin();
     try {
       for (let { from } = progress; from < to; from += 1) {
         progress.from = from;
-        yield* this.methods.changeTables(object.migration(from), this.now(), rewrite);
+        yield* this.methods.changeTables(object.migration(from), { ...this.now(), clusterMs }, rewrite);
         if (recorder.bytes > maxChangeBytes) throw new RangeError(`It wrote more than ${maxChangeBytes} bytes.`);
       }
       requireContent(this.host.capture.watch());

@@ -18,6 +18,10 @@ export function classStorage(sql: GuardedStorage["sql"], present: () => Scope): 
     if (scope.changes !== "nothing") return scope;
     throw new Error("This method is one of the class's reads, so it may not write.");
   };
+  const promise = <Value>(value: Value): Promise<Value> => {
+    present().promised();
+    return Promise.resolve(value);
+  };
   const kv = {
     get: (key: unknown) => present().parts.values.get(textOf(key)),
     put: (key: unknown, value: unknown) => writing().parts.values.put([[textOf(key), value]]),
@@ -30,6 +34,7 @@ export function classStorage(sql: GuardedStorage["sql"], present: () => Scope): 
     transactionSync: <Result>(work: () => Result) => present().attempt(work),
     transaction: async (work: (transaction: object) => unknown): Promise<unknown> => {
       const rollback = present().begin();
+      present().promised();
       try {
         return await work({ ...storage, rollback });
       } catch (error) {
@@ -39,21 +44,21 @@ export function classStorage(sql: GuardedStorage["sql"], present: () => Scope): 
     },
     sync: () => Promise.resolve(),
     get: (keys: unknown) =>
-      Promise.resolve(Array.isArray(keys) ? present().parts.values.getAll(keys.map(textOf)) : kv.get(keys)),
-    put: (keys: unknown, value?: unknown) => Promise.resolve(writing().parts.values.put(entriesOf(keys, value))),
+      promise(Array.isArray(keys) ? present().parts.values.getAll(keys.map(textOf)) : kv.get(keys)),
+    put: (keys: unknown, value?: unknown) => promise(writing().parts.values.put(entriesOf(keys, value))),
     delete: (keys: unknown) =>
-      Promise.resolve(Array.isArray(keys) ? keys.map(textOf).filter(kv.delete).length : kv.delete(keys)),
-    list: (options?: ListOptions) => Promise.resolve(new Map(kv.list(options))),
-    getAlarm: () => Promise.resolve(present().parts.schedules.alarmMs),
+      promise(Array.isArray(keys) ? keys.map(textOf).filter(kv.delete).length : kv.delete(keys)),
+    list: (options?: ListOptions) => promise(new Map(kv.list(options))),
+    getAlarm: () => promise(present().parts.schedules.alarmMs),
     setAlarm: (time: unknown) => {
       if (typeof time !== "number" && !(time instanceof Date)) {
         throw new TypeError("setAlarm() takes a valid Date, or a time in milliseconds.");
       }
-      const { parts, command } = writing();
-      if (command === undefined) throw new Error("setAlarm() can be used during a replicated call only.");
-      return Promise.resolve(parts.schedules.setAlarm(Number(time), command));
+      const { parts, clock } = writing();
+      if (clock === undefined) throw new Error("setAlarm() can be used during a replicated call only.");
+      return promise(parts.schedules.setAlarm(Number(time), clock));
     },
-    deleteAlarm: () => Promise.resolve(writing().parts.schedules.deleteAlarm()),
+    deleteAlarm: () => promise(writing().parts.schedules.deleteAlarm()),
   };
   // The platform's types let the caller choose those of the values.
   return storage as unknown as GuardedStorage;

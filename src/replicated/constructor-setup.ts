@@ -38,6 +38,7 @@ export class ConstructorSetup {
     const [field] = Object.entries(object).find(([name, value]) => !Object.is(value, before.get(name))) ?? [];
     // Private fields can't be seen. Callbacks that leave the storage empty were there to fill some.
     const isEmpty =
+      parts.schedules.alarmMs === null &&
       sql.exec("SELECT 1 FROM sqlite_schema LIMIT 1").toArray().length + parts.values.list({ limit: 1 }).length === 0;
     if (field === undefined && !isEmpty) return;
     throw new TypeError(

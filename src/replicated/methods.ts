@@ -4,7 +4,7 @@ import type { Sql } from "../state-machine.ts";
 import { type CallResult, decodeResult, encodeResult } from "./call-codec.ts";
 import { ClassSql } from "./class-sql.ts";
 import type { DeferredCall } from "./deferred-calls.ts";
-import type { CommandContext } from "./parts.ts";
+import type { Clock, CommandContext } from "./parts.ts";
 import { maxChangeBytes, type Recorder } from "./recorder.ts";
 import { differenceOf, type Run } from "./rehearsal.ts";
 import { type Code, type Parts, type ReplicatedClass, type Scope, StorageFailure } from "./replicated-class.ts";
@@ -35,13 +35,15 @@ interface Invocation {
   readonly sql: ClassSql;
   /** Missing for a read. */
   readonly command?: CommandContext;
+  /** For a migration, which has no command. */
+  readonly clock?: Clock | undefined;
 }
 
 export class Methods {
   /** The calls of bindings by code that has returned. Their taker removes them. */
   readonly deferred: DeferredCall[] = [];
   private readonly host: MethodsHost;
-  /** The code that has returned a promise before, by its name. */
+  /** The code that has returned or used a promise before, by its name. */
   private readonly awaiting = new Set<string>();
 
   constructor(host: MethodsHost) {
@@ -62,12 +64,12 @@ export class Methods {
   }
 
   /** Runs `onCreate` or `onMigrate`. */
-  *changeTables(code: Code, moment: Moment, rewrite?: (statement: Statement) => Statement): Steps<void> {
+  *changeTables(code: Code, moment: Moment & Clock, rewrite?: (statement: Statement) => Statement): Steps<void> {
     const sql = new ClassSql(this.host, "tables", rewrite);
     const { recorder } = this.host;
     const { length } = recorder;
     try {
-      yield* this.invoke(code, { method: "", args: [], moment, sql }, "tables");
+      yield* this.invoke(code, { method: "", args: [], moment, sql, clock: moment }, "tables");
       // An async migrator whose promise was dropped fails without a word, and undoes all its work.
       if (sql.hasUndoneError && recorder.length === length) throw sql.lastError;
       this.deferred.push(...sql.deferred);
@@ -152,29 +154,45 @@ export class Methods {
 
   private *invoke(
     code: Code,
-    { method, args, moment, sql, command }: Invocation,
+    { method, args, moment, sql, command, clock = command }: Invocation,
     changes: Scope["changes"],
   ): Steps<unknown> {
     const { object, parts, runner } = this.host;
     // What follows its first `await` would run outside of the call.
     if (!runner.canAwait && (code.isAsync || this.awaiting.has(method))) throw new MustAwait();
     const leaveWorld = enterSameWorld(moment);
+    let promises = 0;
+    const progress = (): number => sql.count + promises;
     const leaveScope = object.enter({
       sql,
       parts,
       changes,
       deferred: sql.deferred,
+      promised: () => void (promises += 1),
+      ...(clock && { clock }),
       begin: () => sql.begin(),
       attempt: (work) => sql.attempt(() => runner.attempt(work)),
       ...(command && { command }),
     });
     try {
-      let value = code.run(...args);
+      let value: unknown;
+      try {
+        value = code.run(...args);
+      } finally {
+        // What the code has started and does not await belongs to its call.
+        const isAtWork = promises > 0 && changes !== "nothing";
+        if (isAtWork) this.awaiting.add(method);
+        if (!isPromise(value) && (isAtWork || runner.canAwait)) {
+          // Classes of earlier releases can reach the outside from such code.
+          if (!isAtWork) leaveWorld();
+          yield { progress };
+        }
+      }
       if (isPromise(value)) {
         const promise = Promise.resolve(value);
         promise.catch(() => undefined);
         this.awaiting.add(method);
-        value = yield { promise, progress: () => sql.count };
+        value = yield { promise, progress };
       }
       sql.finish();
       return value;

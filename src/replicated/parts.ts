@@ -36,3 +36,6 @@ export interface Part {
   /** Called on each node after commands were applied and stored. */
   publish?(): void;
 }
+
+/** One moment, by the time of the cluster and by that of the object. */
+export type Clock = Pick<CommandContext, "clusterMs" | "timeMs">;

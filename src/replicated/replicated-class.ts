@@ -6,7 +6,7 @@ import type { DeferredCall } from "./deferred-calls.ts";
 import type { EffectQueue, Effects } from "./effects.ts";
 import type { LiveHost } from "./live.ts";
 import type { Messages } from "./messages.ts";
-import type { CommandContext } from "./parts.ts";
+import type { Clock, CommandContext } from "./parts.ts";
 import type { PresentConnections } from "./presence.ts";
 import type { Schedules } from "./schedules.ts";
 import type { Transactions } from "./steps.ts";
@@ -18,7 +18,11 @@ export interface Scope {
   readonly changes: "rows" | "tables" | "nothing";
   /** The command that runs the method. Missing: a method that only reads, or changes the tables, records nothing. */
   readonly command?: CommandContext;
+  /** Missing for a method that only reads. */
+  readonly clock?: Clock;
   readonly parts: Parts;
+  /** Call it for each promise that the storage gives to the code. */
+  readonly promised: () => void;
   /** Undoes all that `work` writes if it throws. */
   readonly attempt: ReplicatedClass["attempt"];
   /** Begins a transaction that awaits. Returns the function that undoes it. */
@@ -30,7 +34,7 @@ export interface Scope {
 /** A method of the class. */
 export interface Code {
   run(...args: readonly unknown[]): unknown;
-  /** Whether it is declared as `async`. Other code can return a promise, too. */
+  /** Whether it is known to go on after it has returned. Other code can return a promise, too. */
   readonly isAsync: boolean;
 }
 

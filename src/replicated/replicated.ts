@@ -4,6 +4,7 @@ import { DurableObject } from "cloudflare:workers";
 import type { Env } from "../env.ts";
 import type { SqlValue } from "../state-machine.ts";
 import { log } from "../node/metrics/log-lines.ts";
+import { hasAsyncCode } from "./async-code.ts";
 import { ClassMachine } from "./class-machine.ts";
 import { ClassObject } from "./class-object.ts";
 import { classStorage } from "./class-storage.ts";
@@ -270,7 +271,8 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     if (this.#access !== null) return this.#access;
     throw new Error(
       this.#isBuilt
-        ? "The storage can be used in onCreate(), onMigrate() and replicated calls only: call this method through replicas()."
+        ? "The storage can be used in onCreate(), onMigrate() and replicated calls only: call this method through replicas(). " +
+            "If a method has started this code, declare it as async and await the code."
         : `The constructor of ${this.constructor.name} runs on every node, so it can't use the storage. ` +
             "Move that to onCreate(), and read values in the methods that need them.",
     );
@@ -300,7 +302,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       if (!this.#defines("alarm")) throw new TypeError("setAlarm() needs a method alarm() in the class.");
       return method.call(this, { retryCount, isRetry: retryCount !== 0, scheduledTime: Date.now() });
     };
-    return { run, isAsync: isAsync(method) };
+    return { run, isAsync: hasAsyncCode(this.constructor, Replicated) };
   }
 
   #asReplicatedClass(): ReplicatedClass {
@@ -313,14 +315,15 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
         if (name === alarmMethod) return this.#alarmCode();
         const method: unknown = isCallable(this, name) ? Reflect.get(this, name) : undefined;
         if (typeof method !== "function") return undefined;
-        return { run: (...args) => method.apply(this, args) as unknown, isAsync: isAsync(method) };
+        const mayGoOn = !reads.includes(name) && hasAsyncCode(this.constructor, Replicated);
+        return { run: (...args) => method.apply(this, args) as unknown, isAsync: mayGoOn || isAsync(method) };
       },
       migration: (from) => ({
         run: () => {
           this.#setup.runStatements(this.#present().sql);
           return from === 0 ? this.onCreate() : this.onMigrate(from);
         },
-        isAsync: this.#setup.awaits || isAsync(Reflect.get(this, from === 0 ? "onCreate" : "onMigrate")),
+        isAsync: this.#setup.awaits || hasAsyncCode(this.constructor, Replicated),
       }),
       mistake: () => this.#mistake,
       enter: (scope) => {

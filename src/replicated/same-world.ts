@@ -36,7 +36,7 @@ export function enterSameWorld({ timeMs, seed }: Moment): () => void {
     ...refusals.map(([name, refuse]) => replace(globalThis, name, refuse)),
   ];
   return () => {
-    for (const restore of undo.toReversed()) restore();
+    for (const restore of undo.splice(0).toReversed()) restore();
   };
 }
 

@@ -1,7 +1,7 @@
 /** Runs methods of a replicated object at a later time, once each. */
 
 import type { Sql } from "../state-machine.ts";
-import type { CommandContext, Part } from "./parts.ts";
+import type { Clock, CommandContext, Part } from "./parts.ts";
 import { decodeValue, encodeValue } from "./values.ts";
 
 /** So many methods run in one command of the timer, so that other calls come in between. */
@@ -69,10 +69,10 @@ export class Schedules implements Part {
     return this.sql.exec<{ time_ms: number }>(select, alarmId).toArray()[0]?.time_ms ?? null;
   }
 
-  setAlarm(atMs: number, command: CommandContext): void {
+  setAlarm(atMs: number, clock: Clock): void {
     if (!Number.isFinite(atMs)) throw new TypeError("setAlarm() takes a valid Date, or a time in milliseconds.");
     this.deleteAlarm();
-    this.insert(alarmId, atMs - command.timeMs, alarmMethod, encodeValue([0], ""), command);
+    this.insert(alarmId, atMs - clock.timeMs, alarmMethod, encodeValue([0], ""), clock);
   }
 
   deleteAlarm(): void {
@@ -114,11 +114,11 @@ export class Schedules implements Part {
     command.run(row.method, args, row.time_ms);
   }
 
-  private insert(id: number, inMs: number, method: string, args: Uint8Array, command: CommandContext): void {
+  private insert(id: number, inMs: number, method: string, args: Uint8Array, clock: Clock): void {
     const waitMs = Math.min(Math.max(0, Math.ceil(inMs)), longestWaitMs);
     // Timers run by the cluster's time, of which a node's clock knows nothing.
     const insert = "INSERT INTO replicated_schedules VALUES (?, ?, ?, ?, ?)";
-    this.sql.exec(insert, id, command.clusterMs + waitMs, command.timeMs + waitMs, method, args);
+    this.sql.exec(insert, id, clock.clusterMs + waitMs, clock.timeMs + waitMs, method, args);
   }
 }
 

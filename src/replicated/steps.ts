@@ -6,7 +6,9 @@ export type Steps<Result> = Generator<Step, Result, unknown>;
 type Step =
   | { readonly attempt: Steps<unknown> }
   /** `progress` grows while the code behind the promise is at work. */
-  | { readonly promise: PromiseLike<unknown>; readonly progress: () => number };
+  | { readonly promise: PromiseLike<unknown>; readonly progress: () => number }
+  /** Lets code go on that nothing awaits, until it has stopped making progress. */
+  | { readonly progress: () => number };
 
 export interface Transactions {
   /** Undoes all writes of `work` if it throws. */
@@ -22,6 +24,8 @@ export class MustAwait extends Error {
 
 /** A library that is asynchronous in form takes some dozens of microtasks from one statement to the next. */
 const mostIdleMicrotasks = 100_000;
+/** Code that nothing awaits counts as ended after so many. Each call that can have such code pays for them. */
+const quietMicrotasks = 1000;
 
 /** Undoes all that the steps write if they throw. */
 export function* attempt<Result>(steps: Steps<Result>): Steps<Result> {
@@ -90,7 +94,7 @@ export class Runner {
       const step = next.value;
       let result: unknown;
       try {
-        if ("promise" in step) throw new MustAwait();
+        if ("progress" in step) throw new MustAwait();
         result = this.attempt(() => this.now(step.attempt));
       } catch (error) {
         if (!(error instanceof MustAwait)) {
@@ -109,7 +113,7 @@ export class Runner {
     let next = steps.next();
     while (next.done !== true) {
       const step = next.value;
-      const taken = "promise" in step ? settled(step.promise, step.progress) : this.attemptLater(step.attempt);
+      const taken = "attempt" in step ? this.attemptLater(step.attempt) : waitFor(step);
       next = await taken.then(
         (result) => steps.next(result),
         (error: unknown) => steps.throw(error),
@@ -140,6 +144,23 @@ export class Runner {
         this.canAwait = canAwait;
       }
     });
+  }
+}
+
+/** Waits with microtasks, until `progress` has stood still for long. */
+export async function quiet(progress = (): number => 0): Promise<void> {
+  for (let [idle, seen] = [0, progress()]; idle < quietMicrotasks; idle += 1) {
+    await Promise.resolve();
+    if (progress() !== seen) [idle, seen] = [0, progress()];
+  }
+}
+
+/** Also after an error, or the rest of the code would write into the next call. */
+async function waitFor(step: Exclude<Step, { attempt: unknown }>): Promise<unknown> {
+  try {
+    return "promise" in step ? await settled(step.promise, step.progress) : undefined;
+  } finally {
+    await quiet(step.progress);
   }
 }
 

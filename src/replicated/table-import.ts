@@ -7,7 +7,7 @@ import { quoted, readShape, toRead } from "../node/snapshot/table-shape.ts";
 import { type Exact, insertExact } from "../sql/exact.ts";
 import type { Sql } from "../state-machine.ts";
 import { orderedBy, rangeOf, readFirstRows } from "./key-ranges.ts";
-import type { CommandContext } from "./parts.ts";
+import type { Clock } from "./parts.ts";
 import { type Change, changeOf, type Recorder } from "./recorder.ts";
 import { failureOf, tableVersionIn } from "./replicated-class.ts";
 import type { RowCapture } from "./row-capture.ts";
@@ -67,7 +67,11 @@ export interface ImportHost {
   readonly runner: Pick<Runner, "undone">;
 }
 
-type Clock = Pick<CommandContext, "clusterMs" | "timeMs">;
+interface Range {
+  readonly key: readonly string[];
+  readonly after: Row | null;
+  readonly upTo: Row | null;
+}
 
 /** A call ends when it has recorded or deleted so much. The next slice or page must still fit into its record. */
 const fullRecordBytes = 3_000_000;
@@ -123,13 +127,7 @@ function importPage(host: ImportHost, page: TablePage, now: Clock, goesOn: (byte
     host.runner.undone(() => insert(capture, table, columns, rows, " ON CONFLICT DO NOTHING"));
     return true;
   }
-  while (range !== null) {
-    const old = readFirstRows(sql, orderedBy(table, range.key), range.after, range.upTo, toRead(table, table.key));
-    capture.edit({ table, deleted: old.rows, columns, inserted: [], updated: [] }, []);
-    const hasRoom = goesOn(old.bytes);
-    if (!old.hasMore) break;
-    if (!hasRoom) return false;
-  }
+  if (range !== null && !deleteRange(host, table, range, goesOn)) return false;
   for (const change of insert(capture, table, columns, rows)) recorder.add(change);
   if (sequence !== undefined && counting.includes(name) && /^-?\d+$/.test(sequence ?? "0")) {
     for (const statement of settingSequence(name, sequence)) recorder.watch(sql).exec(statement);
@@ -137,12 +135,26 @@ function importPage(host: ImportHost, page: TablePage, now: Clock, goesOn: (byte
   return true;
 }
 
+/** Returns whether the range is empty now. */
+function deleteRange(
+  { sql, capture }: ImportHost,
+  table: WatchedTable,
+  { key, after, upTo }: Range,
+  goesOn: (bytes: number) => boolean,
+): boolean {
+  for (;;) {
+    const { rows, bytes, hasMore } = readFirstRows(sql, orderedBy(table, key), after, upTo, toRead(table, table.key));
+    capture.edit({ table, deleted: rows, columns: table.columns, inserted: [], updated: [] }, []);
+    if (!goesOn(bytes) || !hasMore) return !hasMore;
+  }
+}
+
 /** Returns the rows of a page for this table, and the range that they replace. */
 function fitted(
   page: TablePage,
   table: WatchedTable,
 ): {
-  readonly range: { readonly key: readonly string[]; readonly after: Row | null; readonly upTo: Row | null } | null;
+  readonly range: Range | null;
   readonly columns: readonly string[];
   readonly rows: readonly Row[];
 } {

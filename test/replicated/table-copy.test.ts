@@ -113,8 +113,9 @@ test.each(["IGNORE", "REPLACE"])("a table with ON CONFLICT %s loses no row when 
   for (const sql of [plain, replicated]) sql.exec(`CREATE TABLE seats (seat UNIQUE ON CONFLICT ${way}, note)`);
   for (const seat of [1, 2, 3]) plain.exec("INSERT INTO seats VALUES (?, zeroblob(200000))", seat);
   await copy.update();
-  for (const change of ["seat = 4 WHERE rowid = 3", "seat = 3 WHERE rowid = 1"])
+  for (const change of ["seat = 4 WHERE rowid = 3", "seat = 3 WHERE rowid = 1"]) {
     plain.exec(`UPDATE seats SET ${change}`);
+  }
   await copy.update();
   expect(exactRows(replicated)).toEqual(exactRows(plain));
 });

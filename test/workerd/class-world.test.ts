@@ -103,6 +103,35 @@ test("a method that waits for the outside is refused, and nothing has left", asy
   ]);
 });
 
+test("writes that a method starts and does not await belong to its call", async () => {
+  const object = lab("floating", "CREATE TABLE t (a)");
+  const count = async ({ storage }: Kept): Promise<void> => {
+    for (let wait = 0; wait < 20; wait += 1) await storage.get("other");
+    await storage.put("n", ((await storage.get<number>("n")) ?? 0) + 1);
+  };
+  const insert = async ({ sql }: Kept): Promise<void> => {
+    for (let wait = 0; wait < 100; wait += 1) await Promise.resolve();
+    sql.exec("INSERT INTO t VALUES (1)");
+  };
+  const start = (kept: Kept): void => kept.ctx.waitUntil(Promise.all([count(kept), insert(kept)]));
+  const fail = (kept: Kept): never => {
+    start(kept);
+    throw new Error("no");
+  };
+  const calls = [object.run(start), object.run(fail), object.wait(fail), object.wait(start), object.run(start)];
+  const outcomes = (await Promise.allSettled(calls)).map(({ status }) => status === "fulfilled");
+  expect(outcomes).toEqual([true, false, false, true, true]);
+  expect(
+    await object.read(({ storage, sql }) => [storage.kv.get("n"), sql.exec("SELECT * FROM t").toArray().length]),
+  ).toEqual([3, 3]);
+});
+
+test("the code that creates the tables can set the alarm", async () => {
+  const object = lab("first-alarm", ({ storage }) => storage.setAlarm(Date.now() + 50));
+  const rings = (): Promise<unknown> => object.read(({ storage }) => storage.kv.get("rings"));
+  await expect.poll(rings, { timeout: 10_000 }).toEqual([0]);
+});
+
 test("a call of a binding happens once, and only if its method has taken effect", async () => {
   const object = lab("bindings", "");
   const seen: string[] = [];

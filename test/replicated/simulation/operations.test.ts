@@ -154,8 +154,9 @@ test("a restore takes rows that are larger than a call, and replaces more keys t
   await exec("INSERT INTO files VALUES ('a', zeroblob(150000)), ('b', randomblob(1950000))");
   const exported = await use((stub) => stub.$admin.export());
   const rows = rowsOf("a/n1");
-  for (const from of [0, 45])
+  for (const from of [0, 45]) {
     await exec(`${series(45)} INSERT INTO files SELECT printf('%0100000d', i + ${from}), 0 FROM s`);
+  }
   await use((stub) => stub.$admin.restore(exported));
   await pass(1000);
   expect(rows).toHaveLength(2);

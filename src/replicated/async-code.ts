@@ -1,0 +1,25 @@
+/** Finds out whether the methods of a class can start work that goes on after they have returned. */
+
+const known = new WeakMap<object, boolean>();
+
+/**
+ * Nothing shows that a method has started a promise, until its code runs after the call. So this reads the source of the class.
+ * A wrong yes only makes calls a little slower.
+ *
+ * @param base the class at which the search ends
+ */
+export function hasAsyncCode(subclass: object, base: object): boolean {
+  if (subclass === base) return false;
+  let found = known.get(subclass);
+  if (found === undefined) {
+    const source = Function.prototype.toString.call(subclass);
+    // It runs outside of calls.
+    const onRequest: unknown = Reflect.get(Reflect.get(subclass, "prototype") as object, "onRequest");
+    const rest = typeof onRequest === "function" ? source.replace(String(onRequest), "") : source;
+    found =
+      /\basync\b|\.then\(|\bwaitUntil\(|\bblockConcurrencyWhile\(|\bqueueMicrotask\(/.test(rest) ||
+      hasAsyncCode(Object.getPrototypeOf(subclass) as object, base);
+    known.set(subclass, found);
+  }
+  return found;
+}
