@@ -21,7 +21,7 @@ import { BackupState } from "./backup-state.ts";
 import { maxImportKeyLength } from "./import.ts";
 import { findMoment, isBeyond, type WantedMoment } from "./moment.ts";
 import { permittedArchive, readEpoch } from "./open-archive.ts";
-import { readPresent } from "./present.ts";
+import { askLeader, hasState, readPresent } from "./present.ts";
 import { recordChanges } from "./record.ts";
 import { Restore, type RestoreOptions } from "./restore.ts";
 import { leaseTtlMsOf } from "./routes.ts";
@@ -59,11 +59,12 @@ export async function restoreGroup(
   const system = SystemRestore.of(store, chosen.prefix.join() !== chosen.only.join());
   const options = { ...chosen, system, name, once: { ...once, session: given?.session ?? "" } };
   const earlier = await earlierAttempt(archive, name);
-  const moment = earlier?.moment ?? (await requireMoment(source, archive, wanted));
+  const moment = earlier?.moment ?? (await requireMoment(source, store, archive, wanted, chosen.exact));
   if (system !== null) {
     const directory = await BackupState.open(archive, moment, { ...options, only: directoryPrefix, system: null });
-    for (const object of directory.objects)
+    for (const object of directory.objects) {
       for await (const entries of directory.entriesOf(object)) system.read(entries);
+    }
     await system.settle(dryRun ? null : options.only);
   }
   const state = await BackupState.open(archive, moment, options);
@@ -94,8 +95,9 @@ export async function restoreGroup(
 function optionsOf(parameters: Parameters): Omit<RestoreOptions, "once" | "name" | "system"> {
   // An empty one may come from a variable that was never set.
   for (const name of parameters.has("only") ? ["only", "prefix"] : []) {
-    if (parameters.text(name) === "")
+    if (parameters.text(name) === "") {
       throw new ApiError("invalid_parameter", `${name} is empty. Give a prefix, or leave it out.`);
+    }
   }
   const only = checkedBound("prefix", parameters.unambiguousBytes("only")) ?? new Uint8Array(0);
   const prefix = checkedBound("prefix", parameters.unambiguousBytes("prefix")) ?? only;
@@ -138,27 +140,56 @@ async function earlierAttempt(
   return { begun, moment: { backup, revision: begun.revision, timeMs: begun.timeMs } };
 }
 
-async function requireMoment(source: StoreClient, archive: Archive, wanted: WantedMoment): Promise<Moment> {
+/** Takes an earlier state than that of the wanted time only if the history of the source is lost. */
+async function requireMoment(
+  source: StoreClient,
+  store: StoreClient,
+  archive: Archive,
+  wanted: WantedMoment,
+  exact: boolean,
+): Promise<Moment> {
   const list = async (): Promise<readonly Backup[]> => (await archive.list()).filter(({ after }) => after === null);
+  const isInPlace = store.target.group === source.target.group && !archive.isFormer;
+  const patient = source.withTimeout(store.target.timeoutMs);
   let backups = await list();
+  let { timeMs } = wanted;
   const [newest] = backups;
   if (newest !== undefined && !archive.isFormer && isBeyond(newest, wanted)) {
-    const present = await unlessLost(readPresent(source.cluster, source.target));
-    const isRecorded =
-      present && (await unlessLost(recordChanges(source.cluster, source.target, archive, newest, present)));
-    const { revision } = lastOf(newest);
-    if (isRecorded === true && present.revision === revision && wanted.timeMs !== undefined) {
-      return { backup: newest, revision, timeMs: Math.min(wanted.timeMs, present.timeMs) };
+    // A group that is to take the keys is not lost.
+    const present = await (isInPlace
+      ? readPresent(source.cluster, patient.target)
+      : unlessLost(readPresent(source.cluster, source.target)));
+    if (present !== null) {
+      const last = lastOf(newest);
+      if (timeMs !== undefined) timeMs = Math.min(timeMs, present.timeMs);
+      if (await recordChanges(source.cluster, patient.target, archive, newest, present)) {
+        if (present.revision === last.revision && timeMs !== undefined)
+          return { backup: newest, revision: last.revision, timeMs };
+      } else if (
+        present.revision > last.revision &&
+        (await hasState(askLeader(source.cluster, patient.target), last))
+      ) {
+        throw noStateAfter(last, "because the history was compacted before a backup read it");
+      }
     }
     backups = await list();
   }
   const moment = await findMoment(archive, backups, wanted);
-  if (moment !== null) return moment;
+  if (moment !== null) {
+    const rollsBackFurther = isInPlace && exact && moment.timeMs < (timeMs ?? 0);
+    if (!rollsBackFurther || (await store.query("status", { kind: "status" })).keys === 0) return moment;
+    throw noStateAfter(moment, "and the group may have later keys");
+  }
   const oldest = backups.at(-1);
   const since = oldest && `${new Date(oldest.timeMs).toISOString()}, revision ${oldest.revision}`;
   const sentence = since === undefined ? "" : ` The oldest state is of ${since}.`;
   const hint = archive.epoch === 0 || archive.isFormer ? "" : " Backups of a deleted group need former=true.";
   throw new ApiError("not_found", `No backup of this group has that state.${sentence}${hint}`);
+}
+
+function noStateAfter({ revision, timeMs }: Pick<Moment, "revision" | "timeMs">, reason: string): ApiError {
+  const last = `The last one before it is of ${new Date(timeMs).toISOString()}, revision ${revision}.`;
+  return new ApiError("not_found", `No backup has that state, ${reason}. ${last}`);
 }
 
 /** Lets the target take the place of the source, and stores what each attempt of the restore has to know. */

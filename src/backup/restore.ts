@@ -109,7 +109,7 @@ export class Restore {
         if (next?.[0] === key) {
           comparison.add(next[1], item);
           ({ value: next } = await unchanged.next());
-        } else if (changed === undefined || changed.content === null) extra.push(item);
+        } else if (typeof changed?.content !== "string") extra.push(item);
         else {
           comparison.add(changed, item);
           seen.add(changed);

@@ -3,6 +3,8 @@
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { ExportWriter } from "../../src/backup/export.ts";
 import { runBackups } from "../../src/backup/schedule.ts";
+import { ApiError } from "../../src/cluster/errors.ts";
+import { StoreClient } from "../../src/cluster/store.ts";
 import { exactRules } from "../../src/kv/rules.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
 import { BackupClient, type Json } from "./backup-client.ts";
@@ -117,6 +119,26 @@ describe("a restore", () => {
       expect(await client.post(`${restore}&exact=true`)).toMatchObject({ from: "default", deleted: 1, verified: true });
     }
   });
+
+  test.each(["compacted", "unreachable", "of another history"])(
+    "to a time takes no earlier state in place of a group that is %s",
+    async (fault) => {
+      vi.useFakeTimers({ toFake: ["Date"] });
+      const { client: first, bucket } = await backedUp();
+      vi.setSystemTime(Date.now() + 60_000);
+      const client =
+        fault === "of another history" ? new BackupClient(new FakeNamespace(), { RAFT_BACKUPS: bucket }) : first;
+      for (const value of ["open", "paid"]) await client.put("/v1/kv/order", value);
+      if (fault === "compacted") {
+        await client.send("POST", "/v1/compact", { body: JSON.stringify({ revision: client.group.revision }) });
+      } else if (fault === "unreachable") {
+        vi.spyOn(StoreClient.prototype, "query").mockRejectedValueOnce(new ApiError("unavailable", "No leader."));
+      }
+      const answer = await client.post(`/v1/restore?into=default&exact=true&time=${new Date().toISOString()}`);
+      expect(answer).toMatchObject({ error: { code: fault === "unreachable" ? "unavailable" : "not_found" } });
+      expect(await client.pairs()).toContain("order=paid");
+    },
+  );
 
   test("refuses options in a body, and an empty prefix", async () => {
     const { client } = await backedUp();

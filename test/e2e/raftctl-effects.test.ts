@@ -54,10 +54,9 @@ test.each([
   ["--into other --only a/ --prefix ''", "--prefix is empty"],
   ["--group default --into other --exact", "of group other at .*, unless the backup of default has them"],
 ])("restore %s does not guess", async (options, sentence) => {
-  expect(await raftctl.run(`raftctl restore ${options}`)).toMatchObject({
-    code: 2,
-    errors: expect.stringMatching(sentence),
-  });
+  const { code, errors } = await raftctl.run(`raftctl restore ${options}`);
+  expect(errors).toMatch(new RegExp(sentence));
+  expect(code).toBe(2);
 });
 
 test("the deletion of a misspelled group is told apart", async () => {

@@ -118,6 +118,9 @@ async function reportRestore(result: ImportResponse, flags: RestoreFlags, target
     if (isEmpty) output.note(`The backup of ${result.from} has no such keys at that moment.`, "yellow");
     else if (!output.isJson) output.note(`from the backup of ${result.from}`);
   }
+  if (Date.parse(result.time ?? "") < Date.parse(flags.time ?? "")) {
+    output.note(`No backup has the state of ${flags.time}. This is the last one before it.`, "yellow");
+  }
   if (result.remembered === true) output.note("An earlier attempt has written keys. They were not written again.");
   if (result.revision_raised === false) {
     output.note("The nodes run an earlier release, so fencing tokens may be lower than those of the source.", "yellow");
