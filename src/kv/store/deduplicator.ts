@@ -111,6 +111,8 @@ export class Deduplicator {
 
   /** The names of those commands whose keys no table has. */
   private unknownAmong(commands: readonly Idempotency[]): Set<string> {
+    // Earlier commands of the same batch count.
+    this.sessions.write();
     const unknown = new Set<string>();
     for (let first = 0; first < commands.length; first += maxKeys) {
       const keys = commands.slice(first, first + maxKeys).map((one) => [one.session, one.key, nameOf(one)] as const);

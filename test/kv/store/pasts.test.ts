@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import type { StoreOptions } from "../../../src/kv/machine.ts";
-import type { CommandResult } from "../../../src/kv/model.ts";
+import { type CommandResult, fingerprintBytes } from "../../../src/kv/model.ts";
 import { insertRows } from "../../../src/sql/insert-rows.ts";
 import { Random } from "../../sim/random.ts";
 import { extent } from "../../support/extent.ts";
@@ -109,6 +109,20 @@ test("a restart after skipped revisions does not change what is left to compact"
   stores[1].restart();
   for (const store of stores) for (const kind of ["timer", "reclaim"] as const) store.run({ kind });
   expect(stores[1].state()).toEqual(stores[0].state());
+});
+
+test("the size of a batch does not change whether the first line of a sequence counts as forgotten", () => {
+  const stores = [new TestStore(), new TestStore()] as const;
+  const [opened] = stores.map((store) => store.run({ kind: "sessionOpen", ttlMs: 60_000 }));
+  const session = opened?.status === "session" ? opened.id : "none";
+  const line = (key: string, laterKeys: string[]): Timed => {
+    const idempotency = { key, session, fingerprint: new Uint8Array(fingerprintBytes) };
+    return { command: { body: txn([put(key, "")]), idempotency, isLine: true, laterKeys }, timeMs: stores[0].nowMs };
+  };
+  const lines = [line("job/2", []), line("job", ["job/2"])];
+  const together = stores[0].apply(lines);
+  expect(together).toMatchObject([{ status: "txn" }, { refusal: { reason: "result_forgotten" } }]);
+  expect(lines.flatMap((one) => stores[1].apply([one]))).toEqual(together);
 });
 
 function putAll(stores: readonly TestStore[], prefix: string, count: number, padding = ""): void {

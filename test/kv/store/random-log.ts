@@ -45,7 +45,10 @@ export class RandomLog {
     if (!random.chance(0.4)) return command;
     const session = random.chance(0.4) ? (this.sessions.at(-random.between(1, 2)) ?? "") : "";
     const idempotency = { key: `key ${sent.length}`, session, fingerprint: new Uint8Array(fingerprintBytes) };
-    sent.push({ ...command, idempotency, ...(random.chance(0.5) && { isLine: true }) });
+    // A first line names later ones, of which the store may know some.
+    const later = sent.slice(-2).flatMap((earlier) => earlier.idempotency?.key ?? []);
+    const line = { isLine: true, ...(later.length > 0 && random.chance(0.3) && { laterKeys: later }) } as const;
+    sent.push({ ...command, idempotency, ...(random.chance(0.5) && line) });
     return sent.at(-1)!;
   }
 
