@@ -71,6 +71,18 @@ test("a deletion reaches the nodes of a moved group, although their record was a
   expect(await ask("GET", "groups/t/kv/old")).toMatchObject({ status: 410 });
 });
 
+test("a group is not created again while the nodes of the deleted one may serve beside it", async () => {
+  const moved = ["n4", "n5", "n6"];
+  await ask("PUT", "groups/t", { body: JSON.stringify({ nodes: moved.map((id) => ({ id })) }) });
+  expect(await ask("PUT", "groups/t/kv/old")).toMatchObject({ status: 201 });
+  stop(...moved.map((id) => `t/${id}`));
+  expect(await ask("DELETE", "groups/t?confirm=t", {}, 1)).toMatchObject({ status: 202 });
+  expect(await ask("PUT", "groups/t?recreate=true", {}, 1)).toMatchObject({ status: 503 });
+  system.heal();
+  expect(await ask("PUT", "groups/t?recreate=true", {}, 1)).toMatchObject({ status: 200 });
+  expect(await ask("GET", "groups/t/kv/old")).toMatchObject({ status: 404 });
+});
+
 test("a refused write of a stream does not follow later ones, also if its node has left memory in between", async () => {
   const { body: session } = await ask("POST", "sessions");
   await fill();

@@ -16,7 +16,7 @@ import { readStatus } from "../node-status.ts";
 import { pause } from "../pause.ts";
 import type { Target } from "../target.ts";
 import { finishDeletion } from "./deletion.ts";
-import { type DeletedGroup, GroupDirectory } from "./directory.ts";
+import { type DeletedGroup, GroupDirectory, type GroupEntry } from "./directory.ts";
 import { readLife } from "./reconciliation.ts";
 
 /**
@@ -28,6 +28,7 @@ export async function createGroup(cluster: ClusterClient, target: Target, again:
   const { group } = target;
   const deadlineMs = Date.now() + target.timeoutMs;
   const timed = (): Target => ({ ...target, timeoutMs: Math.max(1, deadlineMs - Date.now()) });
+  const briefly = (): Target => ({ ...target, timeoutMs: Math.min(timed().timeoutMs, formerMs) });
   const directory = new GroupDirectory(cluster, target);
   let hasDecided = false;
   for (;;) {
@@ -43,6 +44,7 @@ export async function createGroup(cluster: ClusterClient, target: Target, again:
         await directory.replace(group, entry, { ...entry, present: { ...present, epoch: living }, deleted: null });
         continue;
       }
+      await awaitFormerNodes(cluster, briefly(), directory, entry);
       const next = { ...entry, present: successorOf(deleted, target.members), deleted: null };
       hasDecided = await directory.replace(group, entry, next);
     } else if (founding !== undefined || creating) {
@@ -53,7 +55,7 @@ export async function createGroup(cluster: ClusterClient, target: Target, again:
       // The nodes of a new group create themselves.
       await cluster.leaderStatus(timed());
       // Nodes of the former group that are no founders would go on serving the isolates that know them.
-      await finishDeletion(cluster, { ...target, timeoutMs: Math.min(timed().timeoutMs, formerMs) }, directory, entry);
+      await finishDeletion(cluster, briefly(), directory, entry);
       return await directory.register([group]);
     }
   }
@@ -61,6 +63,23 @@ export async function createGroup(cluster: ClusterClient, target: Target, again:
 
 /** How long a creation waits for nodes of the deleted group. */
 const formerMs = 1000;
+
+/**
+ * Nodes that have missed the deletion may still serve the former group, and acknowledge writes beside the new one. A founder among
+ * them is replaced by the new group itself.
+ */
+async function awaitFormerNodes(
+  cluster: ClusterClient,
+  target: Target,
+  directory: GroupDirectory,
+  entry: GroupEntry,
+): Promise<void> {
+  const remaining = await finishDeletion(cluster, target, directory, entry);
+  const others = remaining.filter((node) => !target.members.some(({ id }) => id === node));
+  if (others.length === 0) return;
+  const sentence = `The deletion has not reached ${others.join(", ")} yet. Repeat the request when they respond.`;
+  throw new ApiError("unavailable", sentence);
+}
 
 /** How far the numbers of a group skip beyond those of the deleted one, for a clock that is behind them. */
 const skippedMs = 60_000;
