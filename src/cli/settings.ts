@@ -40,12 +40,13 @@ export function resolveSettings(
 ): Settings {
   const url = normalizeUrl(flags.url ?? given(environment["RAFT_URL"]) ?? stored.url ?? defaultUrl);
   const own = stored.servers[url] ?? {};
+  const token = flags.token ?? given(environment["RAFT_TOKEN"]);
   return {
     url,
-    token: flags.token ?? given(environment["RAFT_TOKEN"]) ?? own.token,
+    token: token ?? own.token,
     group: flags.group ?? given(environment["RAFT_GROUP"]) ?? own.group,
     // A stored user would sign in, and the token would go unused.
-    user: flags.user ?? (flags.token === undefined ? own.user : undefined),
+    user: flags.user ?? (token === undefined ? own.user : undefined),
     etcd: flags.etcd ?? own.etcd,
   };
 }

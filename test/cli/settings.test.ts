@@ -16,9 +16,10 @@ test("a flag is stronger than a variable, and a variable stronger than the file"
   expect(resolveSettings({ token: "flag" }, environment, stored)).toMatchObject({ token: "flag" });
 });
 
-test("a token by flag replaces a stored user", () => {
+test("a token by flag or variable replaces a stored user", () => {
   const withUser = { url: stored.url, servers: { [stored.url]: { user: "root:secret" } } };
   expect(resolveSettings({ token: "flag" }, {}, withUser)).toMatchObject({ token: "flag", user: undefined });
+  expect(resolveSettings({}, { RAFT_TOKEN: "set" }, withUser)).toMatchObject({ token: "set", user: undefined });
 });
 
 test("a stored token goes to its own server alone", () => {

@@ -20,6 +20,7 @@ export interface Place {
 const renewalShare = 1 / 4;
 const retryShare = 1 / 8;
 const watchRetryMs = 1000;
+const shutOut: ReadonlySet<string> = new Set(["unauthorized", "forbidden", "group_deleted"]);
 
 /** Runs `body` while this process has the place. Throws if it was lost before the end, even if `body` has succeeded. */
 export async function hold(store: Store, options: HoldOptions, body: (place: Place) => Promise<void>): Promise<void> {
@@ -51,6 +52,8 @@ export class Tenure {
   onRenewal = (): void => {};
   private readonly store: Store;
   private readonly lease: string;
+  /** Null until this process has the place. */
+  private place: { readonly key: string; readonly token: number } | null = null;
   private readonly loss = new AbortController();
   private readonly ended = new AbortController();
 
@@ -74,24 +77,27 @@ export class Tenure {
   async end(): Promise<void> {
     this.check();
     this.ended.abort();
+    // Without a response, the time has shown that the work ended within the term.
+    if (!this.lost.aborted && !(await this.readPlace().catch(() => ({ isHeld: true }))).isHeld) this.loss.abort();
     await this.store.revokeLease(this.lease).catch((error: unknown) => {
       // Without a response the lease ends by itself.
       if (isGone(error)) this.loss.abort();
     });
   }
 
-  /** A renewal notices a revocation late, and a deleted key never. */
+  /** A renewal notices the end of the place only after a part of the lifetime. */
   async watch(key: string, token: number): Promise<void> {
     const { signal } = this.ended;
+    this.place = { key, token };
     while (!this.isOver) {
       try {
-        const { results, revision } = await this.store.txn({ success: [{ get: { key, keysOnly: true } }] }, signal);
-        if (results[0]?.entries[0]?.createRevision !== token) this.revoked();
+        const { isHeld, revision } = await this.readPlace(signal);
+        if (!isHeld) return this.revoked();
         for await (const { type } of this.store.follow({ key }, { from: revision + 1, signal })) {
           if (type === "delete") this.revoked();
         }
-      } catch {
-        // The renewals show whether the store still serves.
+      } catch (error) {
+        this.failed(error);
       }
       await this.pause(watchRetryMs);
     }
@@ -99,6 +105,19 @@ export class Tenure {
 
   private get isOver(): boolean {
     return this.ended.signal.aborted || this.lost.aborted;
+  }
+
+  /** A watch can fall silent, so each renewal and the end read the key. */
+  private async readPlace(signal?: AbortSignal): Promise<{ readonly isHeld: boolean; readonly revision: number }> {
+    if (this.place === null) return { isHeld: true, revision: 0 };
+    const { key, token } = this.place;
+    const { results, revision } = await this.store.txn({ success: [{ get: { key, keysOnly: true } }] }, signal);
+    return { isHeld: results[0]?.entries[0]?.createRevision === token, revision };
+  }
+
+  /** After any other error the place is safe for the rest of its term. Without rights nobody could tell us of its end. */
+  private failed(error: unknown): void {
+    if (isGone(error) || (error instanceof RaftError && shutOut.has(error.code))) this.revoked();
   }
 
   private async keep(): Promise<void> {
@@ -118,9 +137,9 @@ export class Tenure {
   private async renew(term: Term): Promise<void> {
     try {
       await this.store.renewLease(this.lease, this.ended.signal);
+      if (!(await this.readPlace(this.ended.signal)).isHeld) return this.revoked();
     } catch (error) {
-      if (isGone(error)) this.revoked();
-      return;
+      return this.failed(error);
     }
     // The guard may have ended the work by now.
     this.check();
