@@ -34,8 +34,9 @@ export async function permitCommand(access: Access, bytes: Uint8Array, lookup: L
   // A key that joins a lease later depends on all who may use the lease: its writer has agreed to that.
   if (access.writes !== null) {
     const { writes } = access;
+    const permit = command.body.kind === "leaseKeepAlive" ? permitRenewal : permitLease;
     for (const [lease, keys] of leases) {
-      await Promise.all([permitLease(access, writes, lease, lookup), permitOwner(access, writes, lease, keys, lookup)]);
+      await Promise.all([permit(access, writes, lease, lookup), permitOwner(access, writes, lease, keys, lookup)]);
     }
   }
   return command.idempotency === null ? bytes : encodeCommand(await scoped(access, command));
@@ -217,6 +218,18 @@ async function permitLease(
   lookup: LeaseLookup,
 ): Promise<void> {
   if (await lookup.hasKeys(lease, keysOutside(ranges))) throw forbidden(access, beyond.lease);
+}
+
+/** The owner renews a lease that has keys of its own in any case. Otherwise a key that someone else attaches would end those. */
+async function permitRenewal(
+  access: Access,
+  ranges: readonly KeyRange[],
+  lease: LeaseId,
+  lookup: LeaseLookup,
+): Promise<void> {
+  if (!(await lookup.hasKeys(lease, keysOutside(ranges)))) return;
+  const [owner, hasOwn] = await Promise.all([lookup.ownerOf(lease), lookup.hasKeys(lease, ranges)]);
+  if (owner === "" || owner !== access.origin.author || !hasOwn) throw forbidden(access, beyond.lease);
 }
 
 /**

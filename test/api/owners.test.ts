@@ -58,6 +58,14 @@ test("a lease of another token takes no key, and is neither renewed nor revoked"
   expect(await statuses(a, "PUT kv/a/x?lease=7")).toEqual([201]);
 });
 
+test("the owner renews its lease whatever keys others attach, and can't delete those", async () => {
+  const a = await tenant("a");
+  await a("POST leases?ttl=1h&id=7");
+  await a("PUT kv/a/x?lease=7");
+  await admin("PUT kv/archive/x?lease=7");
+  expect(await statuses(a, "POST leases/7/keepalive", "DELETE leases/7")).toEqual([200, 403]);
+});
+
 test("a lease from before the owners goes on as it did", async () => {
   const [a, b] = [await tenant("a"), await tenant("b")];
   client.group.rules = trimRules;

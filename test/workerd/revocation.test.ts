@@ -51,6 +51,8 @@ test("a revocation ends the connections of that token alone, in whichever isolat
   const [leakedStream, stream] = (await open("stream")) as [TestSocket, TestSocket];
   const events = await other(`GET ${base}/watch?key=a`, leaked.token);
   const allEvents = events.text();
+  // The connections outlive the right to open them.
+  await admin(`PATCH tokens/${leaked.id}`, undefined, { body: JSON.stringify({ groups: ["another"] }) });
   const revoked = await admin(`DELETE tokens/${leaked.id}?disconnect=true`);
   expect(await revoked.json()).toEqual({ id: leaked.id, deleted: true, unreached: [] });
   await Promise.all([leakedWatch.end(), leakedStream.end()]);

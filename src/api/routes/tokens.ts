@@ -123,15 +123,11 @@ async function show(cluster: ClusterClient, c: ApiContext): Promise<Response> {
 async function change(cluster: ClusterClient, c: ApiContext): Promise<Response> {
   const { store, by, disconnect } = administration(cluster, c, ["disconnect"]);
   const body = await readJsonBody(c.req.raw);
-  let groups: readonly string[] = [];
-  const { position, ...token } = await store.change(idOf(c), (record) => {
-    ({ groups } = record);
-    return changeRights(record, body);
-  });
+  const { position, ...token } = await store.change(idOf(c), (record) => changeRights(record, body));
   logAccess({ event: "token_changed", name: token.record.name, token: token.id, ...by });
   return jsonResponse(
     200,
-    { ...tokenJson(token), ...warningOf(token.record), ...(await disconnect(groups)) },
+    { ...tokenJson(token), ...warningOf(token.record), ...(await disconnect(token.reach)) },
     position,
   );
 }
@@ -163,7 +159,7 @@ async function rotate(cluster: ClusterClient, c: ApiContext): Promise<Response> 
       token: writeToken({ id: token.id, secret }),
       ...tokenJson(token),
       earlier_until: until,
-      ...(await disconnect(token.record.groups)),
+      ...(await disconnect(token.reach)),
     },
     position,
   );
@@ -180,7 +176,7 @@ async function remove(cluster: ClusterClient, c: ApiContext): Promise<Response> 
   }
   const position = await store.delete(id);
   logAccess({ event: "token_deleted", name: found.record.name, token: id, ...by });
-  return jsonResponse(200, { id, deleted: true, ...(await disconnect(found.record.groups)) }, position);
+  return jsonResponse(200, { id, deleted: true, ...(await disconnect(found.reach)) }, position);
 }
 
 interface Administration {

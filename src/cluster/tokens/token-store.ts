@@ -23,6 +23,8 @@ export interface StoredToken {
 
 interface Found extends StoredToken {
   readonly revision: number;
+  /** The groups in which it may have connections: those of an earlier record are not known. */
+  readonly reach: readonly string[];
 }
 
 export interface TokenPage {
@@ -52,7 +54,7 @@ export class TokenStore {
     if (item === null) return undefined;
     const record = decodeRecord(item.value ?? nothing);
     if (record === undefined) throw notUnderstood({ position });
-    return { id, record, revision: item.modRevision };
+    return { id, record, revision: item.modRevision, reach: item.version > 1 ? ["*"] : record.groups };
   }
 
   async list(after: Uint8Array | null, limit: number): Promise<TokenPage> {
@@ -83,7 +85,10 @@ export class TokenStore {
   }
 
   /** Throws `not_found` for an unknown id. */
-  async change(id: string, edit: (record: TokenRecord) => TokenRecord): Promise<StoredToken & { position: Position }> {
+  async change(
+    id: string,
+    edit: (record: TokenRecord) => TokenRecord,
+  ): Promise<StoredToken & Pick<Found, "reach"> & { position: Position }> {
     for (;;) {
       const found = await this.find(id);
       if (found === undefined) throw unknownToken();
@@ -91,7 +96,7 @@ export class TokenStore {
       const unchanged: Compare = { ...oneKey(keyOf(id)), target: "mod", result: "equal", operand: found.revision };
       const put = putOperation({ key: keyOf(id), value: encodeRecord(record) });
       const { txn, position } = await this.store.txn(conditional(put, [unchanged], keyOf(id)));
-      if (txn.succeeded) return { id, record, position };
+      if (txn.succeeded) return { id, record, reach: found.reach, position };
     }
   }
 
