@@ -22,8 +22,9 @@ export interface Release {
   readonly default: ReturnType<typeof createApp>;
 }
 
-export async function loadRelease(commit: Commit): Promise<Release> {
-  return (await load(commit)) as Release;
+/** @param isolate each name gives a copy of the script, with memory of its own */
+export async function loadRelease(commit: Commit, isolate = ""): Promise<Release> {
+  return (await load(commit, isolate)) as Release;
 }
 
 /** What 75fb1e0 exports for replicated classes. */
@@ -34,11 +35,11 @@ export async function loadReplicated(): Promise<{
   return (await load("75fb1e0-replicated")) as Awaited<ReturnType<typeof loadReplicated>>;
 }
 
-async function load(commit: string): Promise<unknown> {
+async function load(commit: string, isolate = ""): Promise<unknown> {
   const packed = readFileSync(resolve(import.meta.dirname, `${commit}.js.br`));
   const platform = pathToFileURL(resolve(projectPath, "test/released/platform.ts")).href;
   const script = brotliDecompressSync(packed).toString().replaceAll('"cloudflare:workers"', JSON.stringify(platform));
-  const path = join(tmpdir(), `durable-raft-${commit}-${process.pid}.mjs`);
+  const path = join(tmpdir(), `durable-raft-${commit}-${process.pid}${isolate}.mjs`);
   writeFileSync(path, script);
   try {
     return (await import(/* @vite-ignore */ pathToFileURL(path).href)) as unknown;

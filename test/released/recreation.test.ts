@@ -1,6 +1,6 @@
 /** Creates a deleted group again during a deploy, and after a Worker of the former release has begun that. */
 
-import { afterEach, beforeAll, beforeEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import { internalPath } from "../../src/protocol/calls.ts";
 import { drawSettings } from "../system/settings.ts";
@@ -19,11 +19,9 @@ const recreate = "?recreate=true&timeout=5s";
 let release: Release;
 let system: SimulatedSystem;
 
-beforeAll(async () => {
-  release = await loadRelease("75fb1e0");
-});
-
-beforeEach(async () => {
+beforeEach(async ({ task }) => {
+  // The former Worker remembers groups, which must not be those of another test.
+  release = await loadRelease("75fb1e0", task.id);
   const members = ids.map((id) => ({ id, role: "voter" }) as const);
   system = new SimulatedSystem({ ...drawSettings(1), members }, new TraceHash());
   Object.assign(system.deployment.isolates[former]!, { app: release.default });
