@@ -13,7 +13,8 @@ import { buildAt, encodeWrite, outcomeIn, type StoreOutcome } from "./store.ts";
 import { Breaks, pause } from "./pause.ts";
 import type { Target } from "./target.ts";
 
-const maxFirstLineLength = 1_400_000;
+/** The keys of later lines must not make the first one too long for the log. */
+const maxFirstLineBytes = 1_700_000;
 
 export interface BatchLine {
   /** The number of characters, which shows how long the line takes to encode. */
@@ -112,20 +113,23 @@ class Batch {
     const breaks = new Breaks();
     const commands: Promise<Uint8Array>[] = [];
     for (const at of places) {
-      commands.push(this.encode(at, at === places[0] ? places.slice(1) : []));
+      commands.push(at === places[0] ? this.encodeFirst(at, places.slice(1)) : this.encode(at, []));
       if (breaks.areDueAfter((this.lines[at] as BatchLine).length)) await pause(0);
     }
     await this.send(places, await Promise.all(commands), this.name);
   }
 
-  /** @param later the lines that follow the first one */
-  private encode(at: number, later: readonly number[]): Promise<Uint8Array> {
-    const { build, idempotencyKey: once, length } = this.lines[at] as BatchLine;
+  /** @param later the lines that follow it */
+  private async encodeFirst(at: number, later: readonly number[]): Promise<Uint8Array> {
+    const laterKeys = later.flatMap((place) => this.lines[place]?.idempotencyKey?.key ?? []);
+    const command = await this.encode(at, laterKeys);
+    return command.length > maxFirstLineBytes ? await this.encode(at, []) : command;
+  }
+
+  private encode(at: number, laterKeys: readonly string[]): Promise<Uint8Array> {
+    const { build, idempotencyKey: once } = this.lines[at] as BatchLine;
     const maxAnswerBytes = Math.floor(maxBatchAnswerBytes / this.lines.length);
     if (once === null) return encodeWrite(build, null, { maxAnswerBytes }, this.startMs);
-    // The keys must not make a long line too long for the log.
-    const laterKeys =
-      length > maxFirstLineLength ? [] : later.flatMap((place) => this.lines[place]?.idempotencyKey?.key ?? []);
     const line = { isLine: true, laterKeys } as const;
     if (this.isRead[at] === true) return encodeKeyCheck(build(0), once, line);
     const isExpired = this.txns[at] instanceof ApiError;

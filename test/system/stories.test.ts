@@ -104,18 +104,25 @@ test("a refused write of a stream does not follow later ones, also if its node h
   expect(await ask("GET", "kv/k")).toMatchObject({ text: "second" });
 });
 
-test("a batch whose first line is forgotten does not delete what its later lines have written", async () => {
-  await fill();
-  const body = linesOf({ delete: { prefix: "cart/" } }, { put: { key: "cart/tea", value: large } });
-  const repeat = () => ask("POST", "batch", { headers: { "idempotency-key": "once" }, body });
-  expect((await repeat()).text).toContain("store_full");
-  await ask("DELETE", "kv?prefix=fill/");
-  await system.pass(3 * 3_600_000);
-  await repeat();
-  await system.pass(22 * 3_600_000);
-  expect((await repeat()).text).toMatch(/result_forgotten.*\n.*"created":true/);
-  expect(await ask("GET", "kv/cart/tea")).toMatchObject({ status: 200 });
-});
+test.each([
+  ["short", 0],
+  ["long", 1_500_000],
+])(
+  "a batch whose first line is %s and forgotten does not delete what its later lines have written",
+  async (_, blanks) => {
+    await fill();
+    const lines = linesOf({ delete: { prefix: "cart/" } }, { put: { key: "cart/tea", value: large } });
+    const body = lines.replace("{", `{${" ".repeat(blanks)}`);
+    const repeat = () => ask("POST", "batch", { headers: { "idempotency-key": "once" }, body });
+    expect((await repeat()).text).toContain("store_full");
+    await ask("DELETE", "kv?prefix=fill/");
+    await system.pass(3 * 3_600_000);
+    await repeat();
+    await system.pass(22 * 3_600_000);
+    expect((await repeat()).text).toMatch(/result_forgotten.*\n.*"created":true/);
+    expect(await ask("GET", "kv/cart/tea")).toMatchObject({ status: 200 });
+  },
+);
 
 test("a node whose data differs is rebuilt although its disk has no room for two states", async () => {
   const fail = system.timeline.fail.bind(system.timeline);

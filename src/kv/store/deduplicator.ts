@@ -72,7 +72,7 @@ export class Deduplicator {
 
   /** The lines of a sequence that the store has forgotten although it knows a later one (`Command.laterKeys`). */
   forgottenLines({ idempotency: first, laterKeys }: Command, timeMs: number): Idempotency[] {
-    if (first === null || laterKeys === undefined || this.findEarlier(first, timeMs) !== undefined) return [];
+    if (first === null || laterKeys === undefined) return [];
     const lines = [first.key, ...laterKeys].map((key) => ({ ...first, key, fingerprint: anyFingerprint }));
     const unknown = this.unknownAmong(lines);
     const areKnown = lines.map((line) => !unknown.has(nameOf(line)) && this.findEarlier(line, timeMs) !== undefined);

@@ -108,6 +108,19 @@ describe("an idempotency key", () => {
   });
 });
 
+test("a forgotten line in the middle of a sequence does not run again, although the first one is known", () => {
+  const store = new TestStore();
+  const line = (key: string, timeMs: number, laterKeys: string[] = []): CommandResult => {
+    const command = { body: increase, idempotency: idempotency(key), isLine: true, laterKeys } as const;
+    return store.apply([{ command, timeMs: store.nowMs + timeMs }])[0]!;
+  };
+  line("middle", 0);
+  line("last", day / 2);
+  line("first", 0);
+  line("first", 0.75 * day, ["middle", "last"]);
+  expect([reasonOf(line("middle", 0)), valueOf(store, "n")]).toEqual(["result_forgotten", "3"]);
+});
+
 describe("a session", () => {
   function opened(store: TestStore, ttlMs = 8000): string {
     const result = store.run({ kind: "sessionOpen", ttlMs });
