@@ -15,6 +15,7 @@ import type { GroupRegistrar } from "../cluster/groups/registrar.ts";
 import { type IdempotencyKey, nameOfWrite } from "../cluster/idempotency.ts";
 import { StoreClient } from "../cluster/store.ts";
 import { storeTarget } from "../cluster/target.ts";
+import { systemGroup } from "../env.ts";
 import { idempotencyWindowMs } from "../kv/limits.ts";
 import { type Archive, type Backup, lastOf, type Moment, type Restored } from "./archive.ts";
 import { BackupState } from "./backup-state.ts";
@@ -50,6 +51,12 @@ export async function restoreGroup(
   const archive = await permittedArchive(cluster, target, parameters.firmFlag("former"));
   const timeoutMs = Math.max(target.timeoutMs, parameters.has("timeout") ? 0 : backupTimeoutMs);
   const written = storeTarget(c.env, into, timeoutMs, keepAliveOf(c), target.access, target.writes);
+  if (into === systemGroup && target.group !== systemGroup) {
+    throw new ApiError(
+      "invalid_parameter",
+      `${systemGroup} takes only a backup of its own, not one of ${target.group}.`,
+    );
+  }
   const store = new StoreClient(cluster, written);
   const source = new StoreClient(cluster, { ...target, timeoutMs: Math.min(target.timeoutMs, sourceTimeoutMs) });
   const { dryRun } = chosen;

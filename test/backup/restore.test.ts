@@ -283,6 +283,9 @@ describe("a backup", () => {
     for (const path of ["/v1/groups/_system/restore?into=copy", "/v1/restore?into=_system"]) {
       expect(await client.post(path, bearer)).toMatchObject({ error: { code: "forbidden" } });
     }
+    expect(await client.post("/v1/restore?into=_system&exact=true")).toMatchObject({
+      error: { code: "invalid_parameter" },
+    });
     const fresh = new BackupClient(new FakeNamespace(), { RAFT_BACKUPS: bucket });
     expect(await fresh.post("/v1/groups/_system/restore?into=_system")).toMatchObject({ verified: true });
     expect(await (await fresh.get("/v1/token", bearer)).json()).toMatchObject({ id });
