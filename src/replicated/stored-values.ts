@@ -41,7 +41,10 @@ export class StoredValues {
   /** Stores nothing if one of the values can't be stored. */
   put(entries: readonly (readonly [string, unknown])[]): void {
     if (entries.some(([, value]) => value === undefined)) throw new TypeError("put() called with undefined value.");
-    const rows = entries.map(([key, value]) => [key, encodeValue(value, "The value contains")] as const);
+    // Like the platform, the clone keeps the fields of an object and drops its class.
+    const rows = entries.map(
+      ([key, value]) => [key, encodeValue(structuredClone(value), "The value contains")] as const,
+    );
     if (!this.exists) createValues(this.sql);
     for (const row of rows) this.sql.exec("INSERT OR REPLACE INTO replicated_values VALUES (?, ?)", ...row);
   }

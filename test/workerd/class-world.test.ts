@@ -177,6 +177,7 @@ test("keys and options of other types are converted or refused as in a plain obj
     const steps = [
       ...[42, 10n, null, true, ["a", "b"], new Date(0), Symbol("key")].map((key) => () => loose.put(key, "paid")),
       () => loose.put(5),
+      () => loose.put("instance", Object.assign(Object.create({ inherited: 1 }) as object, { own: 2 })),
       () => loose.put({ half: 1, bad: () => 1 }),
       () => loose.put({ "😀": 1, "\uFFFF": 2 }),
       () => kv.put(7, "seven"),
