@@ -12,7 +12,7 @@ import { hasActions, readsSearch, withViews } from "./reach.ts";
 import { type Change, changeOf } from "./recorder.ts";
 import { failureOf, isStorageFailure, type Scope, StorageFailure } from "./replicated-class.ts";
 import type { RowCapture } from "./row-capture.ts";
-import { mayVary, readStatements, type Statement, tableAfter } from "./statement.ts";
+import { mayVary, readStatements, replaces, type Statement, tableAfter } from "./statement.ts";
 import type { Runner } from "./steps.ts";
 import type { WatchedSchema, WatchedTable } from "./watched-schema.ts";
 
@@ -110,6 +110,14 @@ export class ClassSql implements Sql {
     return hasVaryingCode || hasDefaults || [...this.statements].some(({ tokens }) => mayVary(tokens));
   }
 
+  /** Whether a change of a row may have caused others: by a trigger, a foreign key, or `REPLACE` on a second unique key. */
+  get mayHaveCausedChanges(): boolean {
+    const { hasReactions, hasReplacements, tables } = this.capture.watch();
+    if (hasReactions) return true;
+    if (tables.every(({ conflicts }) => conflicts.length === 1)) return false;
+    return hasReplacements || [...this.statements].some(({ tokens }) => replaces(tokens));
+  }
+
   /** Records the changed rows. Call it when the code has returned. */
   finish(): void {
     if (this.changes === "nothing") return;
@@ -171,7 +179,7 @@ export class ClassSql implements Sql {
     return cursor;
   }
 
-  /** `DROP TABLE` runs the actions of foreign keys, and so the triggers of other tables. Nothing would note what those write. */
+  /** `DROP TABLE` runs the actions of foreign keys, and nothing would note what they do. So its rows are deleted before. */
   private define<Result>(statement: Statement, values: readonly Value[], run: () => Result): Result {
     const { capture, pragmas } = this;
     const define = (): Result =>
@@ -185,11 +193,8 @@ export class ClassSql implements Sql {
     if (dropped === undefined) return define();
     const schema = capture.watch();
     const table = schema.tables.find(({ name }) => folded(name) === dropped);
-    const triggers = schema.entries.filter(({ type }) => type === "trigger");
-    const own = triggers.filter((entry) => folded(entry.tbl_name) === dropped);
-    if (table === undefined || own.length === triggers.length || !hasActions(dropped, schema, "delete")) {
-      return define();
-    }
+    const own = schema.entries.filter((entry) => entry.type === "trigger" && folded(entry.tbl_name) === dropped);
+    if (table === undefined || !hasActions(dropped, schema, "delete")) return define();
     return this.runner.attempt(() => {
       for (const { name } of own) this.exec(`DROP TRIGGER ${quoted(name)}`);
       this.exec(`DELETE FROM ${quoted(table.name)}`);

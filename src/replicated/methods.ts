@@ -17,6 +17,7 @@ import { decodeValue, encodeValue } from "./values.ts";
 
 /** SQLite's rows have at most 2 MB. */
 const maxResultBytes = 1_500_000;
+const undo = new Error("undo");
 
 export interface MethodsHost {
   /** Not recorded. */
@@ -59,8 +60,8 @@ export class Methods {
   /** Returns the encoded result, or the error of a method that threw and therefore has no effect. */
   *run(method: string, args: readonly unknown[], moment: Moment, command: CommandContext): Steps<Uint8Array> {
     const invocation = { method, args, moment, command, sql: this.sqlFor("rows") };
-    const steps = this.host.object.checksMethods ? this.runTwice(invocation) : this.write(invocation);
-    return yield* caught(method, this.deferring(invocation.sql, attempt(steps)));
+    const steps = this.host.object.checksMethods ? attempt(this.runTwice(invocation)) : this.write(invocation);
+    return yield* caught(method, this.deferring(invocation.sql, steps));
   }
 
   /** Runs `onCreate` or `onMigrate`. */
@@ -105,28 +106,32 @@ export class Methods {
     const { length } = recorder;
     // The method may change its arguments.
     const args = decodeValue(encodeValue(invocation.args, "")) as readonly unknown[];
-    const result = yield* caught(invocation.method, attempt(this.write({ ...invocation, args })));
+    const result = yield* caught(invocation.method, this.write({ ...invocation, args }));
     return { changes: [...invocation.sql.writes, ...recorder.since(length)], result };
   }
 
   /**
-   * Where changes cause others, or conflicts are computed, the leader first repeats the record as the other nodes will. So one that they could not repeat
-   * fails its call, and never reaches the log.
+   * Has no effect if it throws. Where changes cause others, the leader first repeats the record as the other nodes will. So one that
+   * they could not repeat fails its call, and never reaches the log.
    */
   private *write(invocation: Invocation): Steps<Uint8Array> {
-    const { capture, recorder } = this.host;
-    const { hasReactions, tables } = capture.watch();
-    if (!hasReactions && !tables.some(({ hasComputedConflicts }) => hasComputedConflicts)) {
-      return yield* this.call(invocation);
-    }
+    const { capture, recorder, runner } = this.host;
     const { length } = recorder;
     const call = this.call(invocation);
-    const { changes, result } = yield* undone(
-      (function* (): Steps<Run> {
-        return { result: yield* call, changes: recorder.since(length) };
-      })(),
-    );
-    capture.repeat(changes);
+    const doubtful: Run[] = [];
+    function* orUndo(): Steps<Uint8Array> {
+      const result = yield* call;
+      if (!invocation.sql.mayHaveCausedChanges) return result;
+      doubtful.push({ result, changes: recorder.since(length) });
+      throw undo;
+    }
+    try {
+      return yield* attempt(orUndo());
+    } catch (error) {
+      if (error !== undo) throw error;
+    }
+    const [{ changes, result }] = doubtful as [Run];
+    runner.attempt(() => capture.repeat(changes));
     for (const change of changes) recorder.add(change);
     return result;
   }

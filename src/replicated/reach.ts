@@ -59,13 +59,10 @@ export function actingParents(statement: Statement, schema: WatchedSchema): read
   });
 }
 
-/** The actions of foreign keys run in the order in which a node has created its tables, and triggers can tell. */
+/** The actions of foreign keys run in the order in which a node has created its tables. Triggers and constraints can tell. */
 export function mayCascadeInOtherOrder(statement: Statement, schema: WatchedSchema): boolean {
-  const children = schema.tables.filter(({ parents }) => parents.length > 0).map(({ name }) => folded(name));
-  const isWatched = schema.entries.some(
-    (entry) => entry.type === "trigger" && children.includes(folded(entry.tbl_name)),
-  );
-  return children.length > 1 && isWatched && actingParents(statement, schema).length > 0;
+  const children = schema.tables.filter(({ parents }) => parents.length > 0);
+  return children.length > 1 && actingParents(statement, schema).length > 0;
 }
 
 /** The tables in which the statement may replace rows that no trigger can note. */

@@ -21,6 +21,7 @@ const rehearsedBytes = 1_000_000;
 /** Call it after the class has created or changed its tables. Throws an error that says what to change. */
 export function requireCopies(sql: Sql, capture: RowCapture, runner: Runner): void {
   const schema = capture.watch();
+  for (const table of schema.tables) requireGeneratedValues(sql, table);
   const definitions = schema.entries.map((entry) => entry.sql).join(";");
   if (rehearsed.has(definitions)) return;
   for (const table of schema.tables) {
@@ -85,6 +86,23 @@ function requireRowNumbers(sql: Sql, search: SchemaEntry): void {
     `The content_rowid of ${search.name} must be the rowid of ${table}, or a column that is NOT NULL and UNIQUE. ` +
       "Otherwise the index could differ from node to node.",
   );
+}
+
+/** SQLite adds a generated column without computing it. A node that receives the rows computes it for each of them. */
+function requireGeneratedValues(sql: Sql, { name }: WatchedTable): void {
+  const columns = sql.exec<{ name: string }>("SELECT name FROM pragma_table_xinfo(?) WHERE hidden = 2", name).toArray();
+  for (const column of columns) {
+    try {
+      sql.exec(`SELECT count(${quoted(column.name)}) FROM ${quoted(name)} NOT INDEXED`).toArray();
+    } catch (error) {
+      if (isStorageFailure(error)) throw error;
+      throw new Error(
+        `The column ${column.name} can't be computed for every row of ${name}, so the rows can't be copied to other nodes. ` +
+          `Mend them in the migration, or let the expression take them. ${String(error)}`,
+        { cause: error },
+      );
+    }
+  }
 }
 
 /** Rows are found by their keys, with one collation for each column. */

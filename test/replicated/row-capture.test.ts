@@ -298,6 +298,18 @@ test.each<[string, readonly string[], readonly string[]]>([
     [`${series(5100)} INSERT INTO likes SELECT 1 FROM s`, "DELETE FROM users", "DELETE FROM log WHERE rowid > 5"],
   ],
   [
+    "many cascades whose order decides about a constraint",
+    [
+      "CREATE TABLE users (id INTEGER PRIMARY KEY)",
+      ...["topics", "posts"].map(
+        (name) => `CREATE TABLE ${name} (id INTEGER PRIMARY KEY REFERENCES users ON DELETE CASCADE)`,
+      ),
+      "CREATE TABLE links (post REFERENCES posts ON DELETE CASCADE, topic NOT NULL REFERENCES topics ON DELETE SET NULL)",
+      ...["users", "topics", "posts"].map((name) => `INSERT INTO ${name} VALUES (1)`),
+    ],
+    [`${series(10_001)} INSERT INTO links SELECT 1, 1 FROM s`, "DELETE FROM users"],
+  ],
+  [
     "a large migration with a new full-text index",
     [
       "CREATE TABLE t (a)",
@@ -369,6 +381,15 @@ test.each([
 ])("whether a full-text index can number its rows by %s: %s", (column, isAllowed) => {
   const search = "CREATE VIRTUAL TABLE f USING fts5(a, content = 't', content_rowid = 'n')";
   expect(failureOf(`CREATE TABLE t (a, ${column})`, search)).toMatch(isAllowed ? /^undefined$/ : /NOT NULL and UNIQUE/);
+});
+
+test("a migration can't add a column that fails for a row, however far back that is", () => {
+  const rows = [
+    "CREATE TABLE t (data)",
+    `${series(4)} INSERT INTO t SELECT json_quote(hex(zeroblob(200000))) FROM s`,
+    "INSERT INTO t VALUES ('')",
+  ];
+  expect(failureOf(...rows, "ALTER TABLE t ADD kind AS (data ->> 'kind')")).toContain("for every row of t");
 });
 
 test("a table can't be created from views that draw values", () => {

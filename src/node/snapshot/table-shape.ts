@@ -25,8 +25,6 @@ export interface TableShape {
    * can compute something from the one, or compare by the others.
    */
   readonly hasHiddenConflicts: boolean;
-  /** Whether a unique index has more than the values that a statement gives to columns. */
-  readonly hasComputedConflicts: boolean;
   /** The columns on which those conditions depend. */
   readonly uniqueColumns: ReadonlySet<string>;
   /** The text after the name in `CREATE TABLE`. */
@@ -78,7 +76,6 @@ export function readShape(sql: Sql, name: string): TableShape {
     affinities: new Map(all.map((column) => [column.name, affinityOf(column.type)])),
     conflicts: [...(hasRowid ? [`${listed(key, "t.")} = ${listed(key, "NEW.")}`] : []), ...unique.conflicts],
     hasHiddenConflicts: terms.some(compares) || unique.computed.some((column) => fromRowid.has(column)),
-    hasComputedConflicts: unique.computed.length > 0,
     uniqueColumns: new Set([...key, ...unique.columns]),
     definition: created.slice(tokens[2]?.end),
     indexes: entries.filter(({ type }) => type === "index").map((entry) => entry.sql),
