@@ -3,7 +3,8 @@
 import { Replicated } from "../../src/replicated/replicated.ts";
 
 export class Cart extends Replicated {
-  static override readonly reads = ["total", "items"];
+  static override readonly reads = ["total", "items", "next"];
+  #rows: Iterator<unknown> | undefined;
 
   protected override onCreate(): void {
     this.sql.exec("CREATE TABLE items (sku TEXT PRIMARY KEY, count INTEGER NOT NULL, added TEXT NOT NULL)");
@@ -32,6 +33,17 @@ export class Cart extends Replicated {
     const [first] = this.sql.exec<{ sku: string }>("DELETE FROM items WHERE count > 0 RETURNING sku");
     this.add("after");
     return first?.sku;
+  }
+
+  /** Reads only the first row of a statement. */
+  first(statement: string): unknown {
+    this.#rows = this.sql.exec(statement)[Symbol.iterator]();
+    return this.#rows.next().value;
+  }
+
+  /** Reads on in the statement of `first`. */
+  next(): unknown {
+    return this.#rows?.next().value;
   }
 
   total(): number {

@@ -32,6 +32,22 @@ test("a statement can return rows that its method does not read", async () => {
   expect(await cart.items()).toEqual(new Map([["after", 1]]));
 });
 
+test("a statement that is too long for the platform is its caller's error", async () => {
+  const cart = replicas(CART, brisk).get("u7");
+  const numbers = Array.from({ length: 12_000 }, (_, at) => at).join();
+  expect(await cart.first(`SELECT 1 WHERE 5 IN (${numbers})`).then(String, String)).toContain("SQLITE_NOMEM");
+  expect(await cart.add("book")).toMatchObject({ total: 1 });
+});
+
+test("a statement ends with its call, however many rows are unread, because it would keep the node from dropping tables", async () => {
+  const cart = replicas(CART, brisk).get("u8");
+  await cart.add("book");
+  const endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i FROM n CROSS JOIN items";
+  expect(await cart.first(endless)).toEqual({ i: 1 });
+  // The platform has no values for a statement that was aborted.
+  expect(await cart.next()).toEqual({ i: null });
+});
+
 test("all nodes have the same rows, and an object without its leader goes on", async () => {
   const cart = replicas(CART, brisk).get("u3");
   await Promise.all(Array.from({ length: 20 }, (_, at) => cart.add(`sku-${at % 3}`)));
