@@ -22,7 +22,7 @@ import { BackupState } from "./backup-state.ts";
 import { maxImportKeyLength } from "./import.ts";
 import { findMoment, isBeyond, type WantedMoment } from "./moment.ts";
 import { permittedArchive, readEpoch } from "./open-archive.ts";
-import { askLeader, hasState, readPresent } from "./present.ts";
+import { askLeader, hasState, type Present, readPresent } from "./present.ts";
 import { recordChanges } from "./record.ts";
 import { Restore, type RestoreOptions } from "./restore.ts";
 import { leaseTtlMsOf } from "./routes.ts";
@@ -163,20 +163,15 @@ async function requireMoment(
   const [newest] = backups;
   if (newest !== undefined && !archive.isFormer && isBeyond(newest, wanted)) {
     // A group that is to take the keys is not lost.
-    const present = await (isInPlace
-      ? readPresent(source.cluster, patient.target)
-      : unlessLost(readPresent(source.cluster, source.target)));
+    const present = isInPlace
+      ? await readPresent(patient.cluster, patient.target)
+      : await unlessLost(readPresent(source.cluster, source.target));
     if (present !== null) {
-      const last = lastOf(newest);
+      const isRecorded = await catchUp(patient, archive, newest, present);
+      const { revision } = lastOf(newest);
       if (timeMs !== undefined) timeMs = Math.min(timeMs, present.timeMs);
-      if (await recordChanges(source.cluster, patient.target, archive, newest, present)) {
-        if (present.revision === last.revision && timeMs !== undefined)
-          return { backup: newest, revision: last.revision, timeMs };
-      } else if (
-        present.revision > last.revision &&
-        (await hasState(askLeader(source.cluster, patient.target), last))
-      ) {
-        throw noStateAfter(last, "because the history was compacted before a backup read it");
+      if (isRecorded && present.revision === revision && timeMs !== undefined) {
+        return { backup: newest, revision, timeMs };
       }
     }
     backups = await list();
@@ -192,6 +187,19 @@ async function requireMoment(
   const sentence = since === undefined ? "" : ` The oldest state is of ${since}.`;
   const hint = archive.epoch === 0 || archive.isFormer ? "" : " Backups of a deleted group need former=true.";
   throw new ApiError("not_found", `No backup of this group has that state.${sentence}${hint}`);
+}
+
+/** Records the changes since a backup. Returns false if it is of another history, and throws if they are compacted. */
+async function catchUp(
+  { cluster, target }: StoreClient,
+  archive: Archive,
+  backup: Backup,
+  present: Present,
+): Promise<boolean> {
+  if (await recordChanges(cluster, target, archive, backup, present)) return true;
+  const last = lastOf(backup);
+  if (present.revision <= last.revision || !(await hasState(askLeader(cluster, target), last))) return false;
+  throw noStateAfter(last, "because the history was compacted before a backup read it");
 }
 
 function noStateAfter({ revision, timeMs }: Pick<Moment, "revision" | "timeMs">, reason: string): ApiError {
