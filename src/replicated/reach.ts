@@ -1,4 +1,4 @@
-/** Tells from its text what a statement may reach through views, triggers and foreign keys. In doubt, it does reach it. */
+/** Tells from its text what a statement may reach through views, triggers and foreign keys, erring on the side of more. */
 
 import { folded, type Token, tokensOf } from "../sql/tokens.ts";
 import { replaces, type Statement } from "./statement.ts";
