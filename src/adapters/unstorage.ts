@@ -217,7 +217,8 @@ async function watchItems(
     }
   };
   report().catch((error: unknown) => {
-    if (!signal.aborted) throw error;
+    // Nobody awaits this, and a rejection would end a process of Node.js.
+    if (!signal.aborted) console.error("durable-raft: the watch of the storage has ended.", error);
   });
 }
 

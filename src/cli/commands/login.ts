@@ -24,15 +24,17 @@ export function addLoginCommands(program: Command): void {
       const flags = login.optsWithGlobals<Partial<Settings> & { readonly endpoints?: string }>();
       const url = normalizeUrl(given ?? flags.url ?? flags.endpoints ?? (await askForUrl(connection.settings.url)));
       const token = flags.token ?? (flags.user === undefined ? await askForToken() : undefined);
-      const server: ServerSettings = { token, group: flags.group, user: flags.user, etcd: flags.etcd };
-      // A wrong token is refused now, and not by the next command.
-      await new Connection({ ...server, url }, connection.timeoutMs).run((store) => store.check());
       const path = settingsPath();
       const { servers } = readSettings(path);
+      // With a new token, later commands must not go to another group.
+      const group = flags.group ?? servers[url]?.group;
+      const server: ServerSettings = { token, group, user: flags.user, etcd: flags.etcd };
+      // A wrong token is refused now, and not by the next command.
+      await new Connection({ ...server, url }, connection.timeoutMs).run((store) => store.check());
       writeSettings(path, { url, servers: { ...servers, [url]: server } });
       const place = token === undefined ? "" : ` ${path} has its token, and only you can read it.`;
       if (output.isJson) await output.json({ url });
-      else output.note(`raftctl now calls ${url}.${place}`);
+      else output.note(`raftctl now calls ${group === undefined ? "" : `the group ${group} at `}${url}.${place}`);
     });
 
   const logout = program
