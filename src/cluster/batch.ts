@@ -9,12 +9,13 @@ import type { ClusterClient, NodeAnswer } from "./cluster-client.ts";
 import { ApiError, type ErrorCode, notUnderstood } from "./errors.ts";
 import { permitReads } from "./guard.ts";
 import { encodeKeyCheck, encodeProbe, type IdempotencyKey, isProbeResult } from "./idempotency.ts";
+import { maxFirstLineBytes } from "./lines.ts";
 import { buildAt, encodeWrite, outcomeIn, type StoreOutcome } from "./store.ts";
 import { Breaks, pause } from "./pause.ts";
 import type { Target } from "./target.ts";
 
-/** The keys of later lines must not make the first one too long for the log. */
-const maxFirstLineBytes = 1_700_000;
+/** A full store answers a repeated command of this size. It may refuse a longer one although it has decided it. */
+const shortCommandBytes = 4096;
 
 export interface BatchLine {
   /** The number of characters, which shows how long the line takes to encode. */
@@ -50,6 +51,8 @@ class Batch {
   private readonly startMs = Date.now();
   /** An error for a line whose moment of expiry has passed. */
   private readonly txns: readonly (TxnOperation | ApiError)[];
+  /** Whether an earlier attempt may have decided the lines that this one was refused. */
+  private mayBeDecided = false;
   private readonly isRead: readonly boolean[];
   private readonly results = new Map<number, LineResult | ApiError>();
 
@@ -116,7 +119,11 @@ class Batch {
       commands.push(at === places[0] ? this.encodeFirst(at, places.slice(1)) : this.encode(at, []));
       if (breaks.areDueAfter((this.lines[at] as BatchLine).length)) await pause(0);
     }
-    await this.send(places, await Promise.all(commands), this.name);
+    const encoded = await Promise.all(commands);
+    await this.send(places, encoded, this.name);
+    const answers = places.map((at) => this.results.get(at));
+    const refused = answers.findIndex((answer) => answer instanceof ApiError && answer.code === "store_full");
+    this.mayBeDecided = this.name !== undefined && (encoded[refused]?.length ?? 0) > shortCommandBytes;
   }
 
   /** @param later the lines that follow it */
@@ -218,7 +225,7 @@ class Batch {
     const found = this.results.get(at);
     // A full store serves reads. No later line was proposed, so the read needs no command.
     return found instanceof ApiError
-      ? found.code !== "store_full" || found.ambiguous
+      ? found.code !== "store_full" || found.ambiguous || this.mayBeDecided
       : found?.result?.status === "refused";
   }
 

@@ -10,6 +10,7 @@ import { type KeyRange, keyRange, latin1FromBytes, prefixEnd } from "../kv/store
 import { decodeWatchStart } from "../kv/watch-codec.ts";
 import { ApiError, storeRefusal } from "./errors.ts";
 import type { LeaseLookup } from "./lease-lookup.ts";
+import { asFirstLine } from "./lines.ts";
 import type { BatchAnswer } from "./proposals.ts";
 import { type Access, covers, coversRange, forbidden, keysOutside, requireRole } from "./access.ts";
 
@@ -57,6 +58,10 @@ export async function proposePermitted(
   const judgements = await Promise.all(
     commands.map((command) => permitCommand(access, command, lookup).catch(refusalIn)),
   );
+  const first = judgements.findIndex((judgement) => judgement instanceof Uint8Array);
+  if (areLines && first > 0) {
+    judgements[first] = await permitCommand(access, asFirstLine(commands, first), lookup).catch(refusalIn);
+  }
   const unjudged = judgements.find((judgement) => judgement instanceof ApiError && judgement.code !== "forbidden");
   if (areLines && unjudged !== undefined) judgements.fill(unjudged, judgements.indexOf(unjudged));
   const permitted = judgements.filter((judgement) => judgement instanceof Uint8Array);

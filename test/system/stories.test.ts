@@ -124,6 +124,37 @@ test.each([
   },
 );
 
+test("a batch whose first line is forbidden knows its forgotten lines all the same", async () => {
+  const { body: made } = await ask("POST", "tokens", { body: '{"name":"t","role":"writer","prefixes":["cart/"]}' });
+  const headers = { authorization: `Bearer ${String(made["token"])}`, "idempotency-key": "once" };
+  await fill();
+  const body = linesOf(
+    { delete: { key: "other" } },
+    { delete: { prefix: "cart/" } },
+    { put: { key: "cart/tea", value: large } },
+  );
+  expect((await ask("POST", "batch", { headers, body })).text).toMatch(/forbidden.*\n.*\n.*store_full/);
+  await ask("DELETE", "kv?prefix=fill/");
+  for (const hours of [3, 22]) {
+    await system.pass(hours * 3_600_000);
+    await ask("POST", "batch", { headers, body });
+    expect(await ask("GET", "kv/cart/tea")).toMatchObject({ status: 200 });
+  }
+});
+
+test("a read of a batch that a full store refuses to repeat does not see the later lines", async () => {
+  await fill(20);
+  const body = linesOf(
+    { put: { key: "blob", value: large.repeat(10) } },
+    { get: { key: "k" } },
+    { put: { key: "k", value: "later" } },
+  );
+  const repeat = () => ask("POST", "batch", { headers: { "idempotency-key": "once" }, body });
+  expect((await repeat()).text).not.toContain("error");
+  await fill();
+  expect((await repeat()).text).not.toContain('"later"');
+});
+
 test("a node whose data differs is rebuilt although its disk has no room for two states", async () => {
   const fail = system.timeline.fail.bind(system.timeline);
   // In any other run, a difference is a failure.
