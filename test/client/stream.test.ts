@@ -48,7 +48,11 @@ function stubFetch(answer: (address: URL) => Response): URL[] {
   return asked;
 }
 
-afterEach(() => void vi.unstubAllGlobals());
+afterEach(() => {
+  // A spy on a stub would bring the stub back when another file restores it.
+  vi.restoreAllMocks();
+  vi.unstubAllGlobals();
+});
 
 test("a write whose answer was lost may have taken effect, if its session has ended since", async () => {
   stubFetch(() => new Response(null, { status: 500 }));
