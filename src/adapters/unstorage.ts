@@ -218,6 +218,7 @@ async function watchItems(
   };
   report().catch((error: unknown) => {
     // Nobody awaits this, and a rejection would end a process of Node.js.
+    // oxlint-disable-next-line no-console
     if (!signal.aborted) console.error("durable-raft: the watch of the storage has ended.", error);
   });
 }

@@ -96,13 +96,14 @@ class Batch {
     }
   }
 
-  /** Whether an earlier request with the same idempotency key has come as far as the log. */
-  private async hasBegun(): Promise<boolean> {
+  /** Whether an earlier request with the same idempotency key has come as far as the log with one of these lines. */
+  private async hasBegun(places: readonly number[] = [...this.lines.keys()]): Promise<boolean> {
     const { name } = this;
     if (name === undefined) return false;
-    const probes = this.lines.flatMap(({ build, idempotencyKey: once }) =>
-      once === null ? [] : encodeProbe(build(0), once),
-    );
+    const probes = places.flatMap((at) => {
+      const { build, idempotencyKey: once } = this.lines[at] as BatchLine;
+      return once === null ? [] : encodeProbe(build(0), once);
+    });
     const { answers } = await this.cluster.proposeLines(this.remainingTarget, await Promise.all(probes), name);
     return answers.some((answer) => {
       if (answer instanceof ApiError) throw answer;
@@ -123,7 +124,10 @@ class Batch {
     await this.send(places, encoded, this.name);
     const answers = places.map((at) => this.results.get(at));
     const refused = answers.findIndex((answer) => answer instanceof ApiError && answer.code === "store_full");
-    this.mayBeDecided = this.name !== undefined && (encoded[refused]?.length ?? 0) > shortCommandBytes;
+    if ((encoded[refused]?.length ?? 0) <= shortCommandBytes) return;
+    this.mayBeDecided = await this.hasBegun(places.slice(refused, refused + 1)).catch(
+      (error: unknown) => !(error instanceof ApiError && error.code === "store_full"),
+    );
   }
 
   /** @param later the lines that follow it */

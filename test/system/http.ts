@@ -1,7 +1,6 @@
 /** Fast replacements of `Headers`, `Request` and `Response`, with the parts that the product uses. */
 
-import { Buffer } from "node:buffer";
-
+import { concatenate } from "../../src/api/body.ts";
 import type { ClientSocket } from "./socket.ts";
 
 type HeadersSource = VirtualHeaders | Readonly<Record<string, string>> | Iterable<readonly [string, string]>;
@@ -72,7 +71,7 @@ class Message {
     if (this.bytes !== null) return this.bytes;
     const chunks: Uint8Array[] = [];
     for await (const chunk of this.stream ?? []) chunks.push(chunk.slice());
-    return new Uint8Array(Buffer.concat(chunks));
+    return concatenate(chunks);
   }
 
   async arrayBuffer(): Promise<ArrayBuffer> {
