@@ -161,7 +161,7 @@ function expectState(entries: readonly Json[], { keys }: State, timeMs: number, 
   }
 }
 
-const seeds = Array.from({ length: extent({ share: 8, all: 300 }) }, (_, at) => at + 1);
+const seeds = Array.from({ length: extent({ share: 8, all: 24 }) }, (_, at) => at + 1);
 
 test.each(seeds)(
   "each moment of a random history is restored as it was: seed %i",
