@@ -277,7 +277,13 @@ export class Node {
       id: this.stored.identity.node,
       nowMs: () => this.nowMs(),
       ownSize: () => this.store.read(this.nowMs()),
-      peers: () => members(this.driver.raft.configuration).filter((id) => id !== this.driver.raft.id),
+      peers: () => {
+        const { id: own, configuration, leadership, log } = this.driver.raft;
+        const isBehind = (id: NodeId): boolean => (leadership?.peers.get(id)?.nextIndex ?? Infinity) < log.firstIndex;
+        return members(configuration).filter(
+          (id) => id !== own && !(isBehind(id) && this.room.snapshotRefusal(id) !== null),
+        );
+      },
       sizeOf: (peer) => environment.sizeOf(peer),
       sentBytes: (peer) => this.driver.raft.leadership?.peers.get(peer)?.inflightBytes ?? 0,
       ask: (peer) => void this.probe(peer),

@@ -155,6 +155,21 @@ test("a read of a batch that a full store refuses to repeat does not see the lat
   expect((await repeat()).text).not.toContain('"later"');
 });
 
+test("a full member that has no room for its snapshot does not keep the others from writing", async () => {
+  await fill();
+  const away = system.deployment.object(ids.find((id) => id !== system.leader)!);
+  await system.pass(5000);
+  Object.assign(away, { isDown: true, alarmLagMs: 200_000 }).crash();
+  for (const prefix of ["fill/1", "fill/2"]) await ask("DELETE", `kv?prefix=${prefix}`);
+  await system.pass(70_000);
+  for (let count = 0; count < 30; count += 1) await ask("PUT", "kv/k", { body: large });
+  Object.assign(away, { isDown: false, alarmLagMs: 0 });
+  await ask("PUT", "kv/k");
+  await system.pass(3000);
+  expect((await ask("GET", "cluster")).text).toContain("no room for a snapshot");
+  expect(await ask("PUT", "kv/new", { body: "1" })).toMatchObject({ status: 201 });
+});
+
 test("a node whose data differs is rebuilt although its disk has no room for two states", async () => {
   const fail = system.timeline.fail.bind(system.timeline);
   // In any other run, a difference is a failure.

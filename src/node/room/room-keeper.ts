@@ -31,7 +31,7 @@ export interface RoomHost {
   /** Only measures it. */
   refreshSize(): void;
   readonly id: NodeId;
-  /** The other members, learners included. */
+  /** The other members, learners included. Not those that get no entries, because they have no room for their snapshot. */
   peers(): readonly NodeId[];
   /** Null if it is unknown. */
   sizeOf(peer: NodeId): StoreSize | null;
