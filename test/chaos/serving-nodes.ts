@@ -10,7 +10,7 @@ export async function untilReady(nodes: readonly Pick<NodeHandle, "id" | "url">[
   const deadlineMs = performance.now() + timeoutMs;
   for (const { id, url } of nodes) {
     for (;;) {
-      const answer = await send("GET", `${url}/readyz`);
+      const answer = await send("GET", `${url}/v1/groups/default/readyz`);
       if (typeof answer === "object" && answer.status === 200) break;
       if (performance.now() > deadlineMs) {
         const why = typeof answer === "object" ? answer.text : "no answer";

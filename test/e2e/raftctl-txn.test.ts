@@ -137,9 +137,9 @@ describe.skipIf(!canCompare)(`raftctl txn beside etcdctl txn${reason}`, () => {
   });
 
   test("a random line is refused, or does what it does in etcdctl", async () => {
-    // raftctl also takes a negative number as data where it cannot begin a range.
+    // raftctl also takes a negative number or an unknown flag in quotes as data where it cannot begin a range.
     const lines = randomLines(extent({ share: 100, all: 400 })).filter(
-      (line) => !/^(?:put .*|\w+ )-5(?: |$)/.test(line),
+      (line) => !/^(?:put .*|\w+ )-5(?: |$)|^put .*"--prefix"/.test(line),
     );
     const taken = lines.filter((line) => {
       try {
