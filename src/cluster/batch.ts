@@ -6,7 +6,7 @@ import { decodeAnswer, encodeQuery } from "../kv/query-codec.ts";
 import { decodeResult } from "../kv/result-codec.ts";
 import { maxBatchAnswerBytes } from "../protocol/batch.ts";
 import type { ClusterClient, NodeAnswer } from "./cluster-client.ts";
-import { ApiError, type ErrorCode, notUnderstood } from "./errors.ts";
+import { ApiError, type ErrorCode, inDoubt, notUnderstood } from "./errors.ts";
 import { permitReads } from "./guard.ts";
 import { encodeKeyCheck, encodeProbe, type IdempotencyKey, isProbeResult } from "./idempotency.ts";
 import { maxFirstLineBytes } from "./lines.ts";
@@ -51,8 +51,6 @@ class Batch {
   private readonly startMs = Date.now();
   /** An error for a line whose moment of expiry has passed. */
   private readonly txns: readonly (TxnOperation | ApiError)[];
-  /** Whether an earlier attempt may have decided the lines that this one was refused. */
-  private mayBeDecided = false;
   private readonly isRead: readonly boolean[];
   private readonly results = new Map<number, LineResult | ApiError>();
 
@@ -125,9 +123,14 @@ class Batch {
     const answers = places.map((at) => this.results.get(at));
     const refused = answers.findIndex((answer) => answer instanceof ApiError && answer.code === "store_full");
     if ((encoded[refused]?.length ?? 0) <= shortCommandBytes) return;
-    this.mayBeDecided = await this.hasBegun(places.slice(refused, refused + 1)).catch(
+    const mayBeDecided = await this.hasBegun(places.slice(refused, refused + 1)).catch(
       (error: unknown) => !(error instanceof ApiError && error.code === "store_full"),
     );
+    if (!mayBeDecided) return;
+    for (const at of places.slice(refused)) {
+      const answer = this.results.get(at);
+      if (answer instanceof ApiError) this.results.set(at, inDoubt(answer));
+    }
   }
 
   /** @param later the lines that follow it */
@@ -229,7 +232,7 @@ class Batch {
     const found = this.results.get(at);
     // A full store serves reads. No later line was proposed, so the read needs no command.
     return found instanceof ApiError
-      ? found.code !== "store_full" || found.ambiguous || this.mayBeDecided
+      ? found.code !== "store_full" || found.ambiguous
       : found?.result?.status === "refused";
   }
 

@@ -152,7 +152,7 @@ test("a read of a batch that a full store refuses to repeat does not see the lat
   const repeat = () => ask("POST", "batch", { headers: { "idempotency-key": "once" }, body });
   expect((await repeat()).text).not.toContain("error");
   await fill();
-  expect((await repeat()).text).not.toContain('"later"');
+  expect((await repeat()).text).toMatch(/^(?:.*"store_full".*"ambiguous":true.*\n){3}$/);
 });
 
 test("a full member that has no room for its snapshot does not keep the others from writing", async () => {
