@@ -84,8 +84,8 @@ export class ChaosRun {
     this.hasBegun = true;
     this.tell("all processes are running");
     this.untilMs = performance.now() + options.durationMs;
-    const others = [...this.watchers, ...this.lockClients];
-    const clients = Promise.all([load.run(options.clients), ...others.map((client) => client.run())]);
+    const writers = Promise.all([load.run(options.clients), ...this.lockClients.map((client) => client.run())]);
+    const clients = Promise.all([writers, ...this.watchers.map((watcher) => watcher.run())]);
     const faults = this.nemesis.run();
     const failure = new Promise<never>((_done, reject) => {
       for (const work of [clients, faults]) work.catch(reject);
@@ -95,14 +95,14 @@ export class ChaosRun {
     await faults;
     load.stop();
     for (const client of this.lockClients) client.stop();
-    const verdicts = broken.length > 0 ? broken : await this.checkEnd();
+    const verdicts = broken.length > 0 ? broken : await this.checkEnd(writers);
     for (const watcher of this.watchers) watcher.stop();
     await clients;
     return verdicts;
   }
 
   /** Restarts all processes and ends all faults. */
-  private async checkEnd(): Promise<readonly Verdict[]> {
+  private async checkEnd(writers: Promise<unknown>): Promise<readonly Verdict[]> {
     const { cluster, load, record, watchers } = this;
     const healedAtMs = performance.now();
     await cluster.startAll();
@@ -110,6 +110,8 @@ export class ChaosRun {
     this.tell(
       `all nodes know a leader, ${((performance.now() - healedAtMs) / 1000).toFixed(1)} s after the last fault`,
     );
+    // A write is recorded when it ends, and others may have read its value before.
+    await writers;
     await readEverything(cluster, load.rounds, record);
     const held = await heldLocks(cluster);
     const behind = await watchersBehind(cluster, watchers);
