@@ -92,7 +92,11 @@ test("three different stores are reported, and stay as they are", async () => {
   faults.cut(group.object("n2"), group.object("n3"));
   for (const id of ["n2", "n3"]) await change(group, id, changedValue.replace("wrong", id));
   faults.clear();
-  expect((await nodeWith(client, "disputed")).divergence?.nodes).toEqual(group.ids);
+  // The first check of the next leader does not wait for a node that it has not heard since the cut.
+  await eventually("a dispute of all nodes", async () => {
+    const { divergence } = await nodeWith(client, "disputed");
+    return divergence?.nodes?.join() === group.ids.join() ? divergence : null;
+  });
   for (const id of group.ids) expect(await group.metric(id, "durable_raft_divergent")).toBe(0);
   expect(await client.put("later", "value")).toBe(201);
 });
