@@ -3,6 +3,8 @@
 import type { Command, Option } from "commander";
 import { CliError, exitCode } from "./exit.ts";
 import { type Given, modes, table } from "./modes.ts";
+import { emptyVariableWarnings } from "./settings.ts";
+import { findOption } from "./words.ts";
 
 /** An option as the user wrote it. */
 export interface Written {
@@ -27,6 +29,8 @@ const switches: Readonly<Record<string, { readonly flag: string; readonly on: st
 const off = "off";
 /** It holds for every command. */
 const universal = "--no-color";
+/** An empty value is often an unset variable of a script. It is refused, except for these, for which it has a meaning. */
+const mayBeEmpty = ["--prefix", "--token", "--content-type", "--key", "--value"];
 const exclusive = [
   ["--hex", "--base64"],
   ["--token", "--user"],
@@ -45,7 +49,9 @@ export function checkOptionsOf(program: Command): void {
     for (const child of command.commands) listen(child);
   };
   listen(program);
-  program.hook("preAction", (_, command) => checkOptions(command, command.args, written));
+  program.hook("preAction", (_, command) => {
+    for (const warning of checkOptions(command, command.args, written)) process.stderr.write(`raftctl: ${warning}\n`);
+  });
 }
 
 /** Such as `lease grant`. */
@@ -54,7 +60,8 @@ export function pathOf(command: Command): string {
   return parent === null ? "" : `${pathOf(parent)} ${command.name()}`.trim();
 }
 
-export function checkOptions(command: Command, operands: readonly string[], written: readonly Written[]): void {
+/** Returns warnings about what the user may not have meant. */
+export function checkOptions(command: Command, operands: readonly string[], written: readonly Written[]): string[] {
   const path = pathOf(command);
   const found = byMeaning(command, written);
   const given: Given = {
@@ -76,6 +83,17 @@ export function checkOptions(command: Command, operands: readonly string[], writ
   }
   const surplus = operands[maxOperands];
   if (surplus !== undefined) throw new CliError(`${subject} does not use ${JSON.stringify(surplus)}.`, exitCode.usage);
+  // `login` and `logout` take their settings from the command line alone.
+  const unset = /^log(?:in|out)$/.test(path) ? [] : uses.filter((flag) => !given.options.has(flag));
+  return [...checkEmptyValues(command, written), ...emptyVariableWarnings(unset, command.optsWithGlobals())];
+}
+
+function checkEmptyValues(command: Command, written: readonly Written[]): string[] {
+  const empty = written.filter(({ flag, value }) => value === "" && findOption(command, flag)?.required === true);
+  return empty.map(({ flag }) => {
+    if (mayBeEmpty.includes(flag)) return `The value of ${flag} is empty.`;
+    throw new CliError(`The value of ${flag} is empty.`, exitCode.usage, "Give it a value, or leave the option out.");
+  });
 }
 
 interface Meaning {

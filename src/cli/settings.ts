@@ -28,6 +28,8 @@ export interface StoredSettings {
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
+const variables = { "--url": "RAFT_URL", "--group": "RAFT_GROUP", "--token": "RAFT_TOKEN" } as const;
+
 export function settingsPath({ XDG_CONFIG_HOME: folder = "" }: Environment = process.env): string {
   return join(folder === "" ? join(homedir(), ".config") : folder, "raftctl", "settings.json");
 }
@@ -51,7 +53,31 @@ export function resolveSettings(
   };
 }
 
-/** An empty variable counts as missing, as most shells cannot tell. */
+/**
+ * `RAFT_GROUP=$UNSET` selects another group than the script meant, so the user is told what replaces an empty variable.
+ *
+ * @param unset the options that the command uses, and that were not given
+ */
+export function emptyVariableWarnings(
+  unset: readonly string[],
+  { endpoints, ...flags }: Partial<Settings> & { readonly endpoints?: string },
+  environment: Environment = process.env,
+  stored?: StoredSettings,
+): string[] {
+  const empty = Object.entries(variables).filter(([flag, name]) => {
+    return unset.includes(flag) && environment[name]?.trim() === "";
+  });
+  if (empty.length === 0) return [];
+  const named = { ...(endpoints !== undefined && { url: endpoints }), ...flags };
+  const { url, group = "default", token, user } = resolveSettings(named, environment, stored);
+  const hasLogin = flags.user === undefined && (token ?? user) !== undefined;
+  const replacements = { RAFT_URL: url, RAFT_GROUP: `the group ${group}`, RAFT_TOKEN: hasLogin && "the stored login" };
+  return empty.flatMap(([, name]) => {
+    return replacements[name] === false ? [] : [`${name} is empty, so ${replacements[name]} is used.`];
+  });
+}
+
+/** An empty variable counts as missing. */
 function given(variable: string | undefined): string | undefined {
   return variable === undefined || variable.trim() === "" ? undefined : variable.trim();
 }

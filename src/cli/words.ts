@@ -44,7 +44,7 @@ export function prepareWords(program: Command, given: readonly string[]): string
     const isOn = option?.required === false && value !== undefined ? parseSwitch(value) : undefined;
     if (isOn === undefined) words.push(word);
     else if (isOn) words.push(flag);
-    if (option?.required === true && value === undefined) words.push(...left.splice(0, 1));
+    if (option?.required === true && value === undefined) words.push(...takeValue(command, option, left));
   }
   // It would print the version of raftctl and succeed, without running the command.
   if (asksVersion && operands.length > 0) {
@@ -53,7 +53,24 @@ export function prepareWords(program: Command, given: readonly string[]): string
   return words;
 }
 
-function findOption(command: Command | null, flag: string): Option | undefined {
+/** In `--prefix $UNSET --dry-run`, commander would take the second option as the value of the first. */
+function takeValue(command: Command, { long }: Option, left: string[]): string[] {
+  const [next = ""] = left;
+  // Other words that begin with a dash can be values, such as tokens.
+  const isOption = /^(?:--|-h|--[a-z][a-z\d]*(?:-[a-z\d]+)*)(?:=|$)/.test(next) || isShortForm(command, next);
+  if (!isOption) return left.splice(0, 1);
+  const hint = `If ${next} is the value, write ${long}=${next}`;
+  throw new CliError(`${long} needs a value, but is followed by ${next}.`, exitCode.usage, hint);
+}
+
+/** Such as `-wjson`, or several switches in one word. */
+function isShortForm(command: Command, word: string): boolean {
+  if (!/^-[a-z]+$/.test(word)) return false;
+  const options = Array.from(word.slice(1), (letter) => findOption(command, `-${letter}`));
+  return options.every((option) => option !== undefined) || options[0]?.argChoices?.includes(word.slice(2)) === true;
+}
+
+export function findOption(command: Command | null, flag: string): Option | undefined {
   if (command === null) return undefined;
   return command.options.find(({ long, short }) => flag === long || flag === short) ?? findOption(command.parent, flag);
 }

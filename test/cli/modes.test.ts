@@ -83,6 +83,30 @@ describe.each(leaves.map((leaf) => [pathOf(leaf), leaf] as const))("%s", (path, 
       );
     }
   });
+
+  test("takes no option as the value of another one", () => {
+    const options = [...globals, ...leaf.options];
+    const others = [...options.flatMap(({ long, short }) => [long, short]), "--", "--dry-runn", "--ttl=1", "-wjson"];
+    for (const { long = "" } of options.filter(({ required }) => required)) {
+      for (const next of others.filter((word) => word !== undefined)) {
+        expect(() => prepareWords(program, [...path.split(" "), long, next])).toThrow(`${long} needs a value`);
+      }
+    }
+  });
+
+  test("takes no empty value in silence", () => {
+    for (const { long: flag = "" } of [...globals, ...leaf.options].filter(({ required }) => required)) {
+      if (flag === "--write-out" || flag === "--order" || flag === "--consistency") continue;
+      const said = (operands: readonly string[]): string => {
+        try {
+          return checkOptions(leaf, operands, [{ flag, value: "" }]).join();
+        } catch (error) {
+          return sentenceOf(error);
+        }
+      };
+      for (const operands of operandLists) expect(said(operands)).toMatch(/is empty|does not use/);
+    }
+  });
 });
 
 test.each([
@@ -121,12 +145,15 @@ test.each([
   "member list -w table",
   "token create a --role reader --prefix a/ --prefix b/",
   "lock t --ttl 5s echo deploy",
+  "import a.csv --prefix=--dry-run",
+  "incr a --min -5 --token -x_Yz",
+  "import a.csv --prefix -tmp --separator -",
   "lock t --ttl 5s -- echo --group prod --version",
 ])("%s is accepted", (line) => {
   expect(verdictOf(line.split(" "))).toBe("accepted");
 });
 
 test("a switch with a value is read as etcdctl reads it, unless it is data", () => {
-  const words = ["put", "--if-absent=1", "--previous=false", "--metadata", "--hex=true", "--", "--hex=true"];
+  const words = ["put", "--if-absent=1", "--previous=false", "--metadata=--hex=true", "--", "--hex=true"];
   expect(prepareWords(program, words)).toEqual(["put", "--if-absent", ...words.slice(3)]);
 });

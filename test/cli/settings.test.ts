@@ -4,7 +4,13 @@ import { chmodSync, mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { normalizeUrl, readSettings, resolveSettings, writeSettings } from "../../src/cli/settings.ts";
+import {
+  emptyVariableWarnings,
+  normalizeUrl,
+  readSettings,
+  resolveSettings,
+  writeSettings,
+} from "../../src/cli/settings.ts";
 
 const stored = { url: "https://a.example", servers: { "https://a.example": { token: "stored", group: "shop" } } };
 
@@ -14,6 +20,18 @@ test("a flag is stronger than a variable, and a variable stronger than the file"
   const environment = { RAFT_TOKEN: "variable", RAFT_GROUP: "" };
   expect(resolveSettings({}, environment, stored)).toMatchObject({ token: "variable", group: "shop" });
   expect(resolveSettings({ token: "flag" }, environment, stored)).toMatchObject({ token: "flag" });
+});
+
+test("the user is told what replaces an empty variable", () => {
+  const all = ["--url", "--group", "--token"];
+  const empty = { RAFT_URL: "", RAFT_GROUP: " ", RAFT_TOKEN: "" };
+  expect(emptyVariableWarnings(all, {}, empty, stored)).toEqual([
+    "RAFT_URL is empty, so https://a.example is used.",
+    "RAFT_GROUP is empty, so the group shop is used.",
+    "RAFT_TOKEN is empty, so the stored login is used.",
+  ]);
+  expect(emptyVariableWarnings(["--token"], {}, empty, { servers: {} })).toEqual([]);
+  expect(emptyVariableWarnings(all, {}, {}, stored)).toEqual([]);
 });
 
 test("a token by flag or variable replaces a stored user", () => {
