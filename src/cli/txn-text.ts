@@ -203,7 +203,8 @@ function putOf({ line, operands: [key = "", value], flags }: Parts): PutOperatio
   return { put } as PutOperation;
 }
 
-const sorts = {
+/** The values of etcdctl's `--sort-by`. */
+export const sorts = {
   KEY: "key",
   VERSION: "version",
   CREATE: "createRevision",

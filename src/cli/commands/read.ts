@@ -7,6 +7,7 @@ import { toKey } from "../bytes.ts";
 import { CliError, exitCode } from "../exit.ts";
 import type { EntriesOptions, Store } from "../store.ts";
 import { formatBytes, formatDuration } from "../terminal/format.ts";
+import { sorts } from "../txn-text.ts";
 import { entryJson } from "./entry-json.ts";
 import { noSuchKey, printEntry, printValue } from "./print-entry.ts";
 
@@ -28,15 +29,6 @@ interface ListFlags extends ReadFlags {
   readonly long?: boolean;
   readonly values?: boolean;
 }
-
-/** The orders of etcdctl. */
-const sorts = {
-  KEY: "key",
-  VERSION: "version",
-  CREATE: "createRevision",
-  MODIFY: "modRevision",
-  VALUE: "value",
-} as const;
 
 function addReadOptions(command: Command): Command {
   return command
