@@ -1,6 +1,6 @@
 /** A driver for unstorage, the storage layer of Nitro and Nuxt. */
 
-import { checked } from "../client/arguments.ts";
+import { checked, invalid } from "../client/arguments.ts";
 import {
   connect,
   type ConnectOptions,
@@ -97,11 +97,7 @@ export function raftDriver(options: RaftDriverOptions = {}): RaftDriver {
   const decoder = new TextDecoder();
   const textOf = (entry: Entry | null | undefined) => (entry?.value ? decoder.decode(entry.value) : null);
   const put: RaftDriver["setItemRaw"] = async (key, value, { ttl = defaultTtl, ifAbsent = false } = {}) => {
-    await raft.put(base + key, value, {
-      ifAbsent,
-      ...namespace.mark,
-      ...(ttl > 0 && { ttlMs: Math.ceil(ttl * 1000) }),
-    });
+    await raft.put(base + key, value, { ifAbsent, ...namespace.mark, ...lifetimeOf(ttl) });
   };
   return {
     name: "durable-raft",
@@ -135,6 +131,13 @@ export function raftDriver(options: RaftDriverOptions = {}): RaftDriver {
       raft.close();
     },
   };
+}
+
+/** A lifetime such as "1h" must not make the item permanent. */
+function lifetimeOf(seconds: number): PutOptions {
+  const ttlMs = Math.ceil(seconds * 1000);
+  if (Number.isNaN(ttlMs)) throw invalid("`ttl` must be a number of seconds.");
+  return ttlMs > 0 ? { ttlMs } : {};
 }
 
 const advice =
@@ -211,13 +214,18 @@ async function watchItems(
       for await (const message of watch) {
         for (const { type, entry, previous } of message.type === "changes" ? message.changes : []) {
           if (namespace.ownerOf(type === "put" ? entry : (previous ?? entry)) === "other") continue;
-          callback(type === "put" ? "update" : "remove", entry.key.slice(base.length));
+          try {
+            callback(type === "put" ? "update" : "remove", entry.key.slice(base.length));
+          } catch (error) {
+            // oxlint-disable-next-line no-console -- Later changes must still be reported.
+            console.error("durable-raft: a callback of the storage's watch has failed.", error);
+          }
         }
       }
     }
   };
   report().catch((error: unknown) => {
-    // Nobody awaits this, and a rejection would end a process of Node.js.
+    // No caller awaits this promise, and an unhandled rejection would end a Node.js process.
     // oxlint-disable-next-line no-console
     if (!signal.aborted) console.error("durable-raft: the watch of the storage has ended.", error);
   });

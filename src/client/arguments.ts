@@ -21,7 +21,7 @@ const rules: readonly Rule[] = [
     holds: (value) => typeof value === "string" || bytesOf(value) !== undefined,
   },
   {
-    names: ["ifAbsent", "ifPresent", "previous", "all", "stream"],
+    names: ["ifAbsent", "ifPresent", "previous", "all", "stream", "ownsPrefix"],
     expected: "true or false",
     holds: (value) => typeof value === "boolean",
   },
@@ -31,6 +31,12 @@ const rules: readonly Rule[] = [
     holds: (value) => typeof value === "number" && value > 0,
   },
   { names: ["waitMs"], expected: "a number, 0 or more", holds: (value) => typeof value === "number" && value >= 0 },
+  {
+    // Null would become the name "null", which all callers with this mistake would share.
+    names: ["group", "base"],
+    expected: "text",
+    holds: (value) => typeof value === "string" || typeof value === "bigint" || Number.isFinite(value),
+  },
   { names: ["name", "after"], expected: "text", holds: (value) => typeof value === "string" },
   {
     // `fetch` throws for other headers as it does for a lost connection.

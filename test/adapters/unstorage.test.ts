@@ -98,3 +98,25 @@ test("Nitro's name of the driver is the only foreign option that passes", () => 
   expect(raftDriver({ driver: "durable-raft/unstorage" } as never).name).toBe("durable-raft");
   expect(() => raftDriver({ prefix: "app:" } as never)).toThrow("Unknown option `prefix`");
 });
+
+test("a base or a lifetime that would be misread is refused", async () => {
+  expect(() => driverOf({ base: null as never })).toThrow("`base` must be text");
+  expect(() => driverOf({ base: "app", ownsPrefix: "false" as never })).toThrow("`ownsPrefix` must be true or false");
+  await expect(driverOf({}).setItem("a", "1", { ttl: "1h" as never })).rejects.toThrow("`ttl` must be a number");
+  await expect(driverOf({ ttl: Number.NaN }).setItem("a", "1")).rejects.toThrow("`ttl` must be a number");
+  expect(await storedKeys()).toEqual([]);
+});
+
+test("a watch goes on after its callback has thrown", async () => {
+  const logged = vi.spyOn(console, "error").mockImplementation(() => {});
+  const driver = driverOf({ base: "app:" });
+  const callback = vi.fn<() => never>(() => {
+    throw new Error("mine");
+  });
+  await driver.watch(callback);
+  await driver.setItem("a", "1");
+  await driver.setItem("b", "1");
+  await vi.waitFor(() => expect(callback).toHaveBeenCalledTimes(2), patience);
+  driver.dispose();
+  logged.mockRestore();
+});

@@ -115,6 +115,10 @@ test.each([
   { attempts: 0 },
   { fetch: {} },
   { cache: "no" },
+  { group: null },
+  { group: Number.NaN },
+  { group: { name: "a" } },
+  { group: false },
 ])("connect refuses %j", (options) => expect(() => connect(options as never)).toThrow(RaftError));
 
 test.each(["", ".."])("the group %j is not taken for the default one", async (group) => {
