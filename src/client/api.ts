@@ -1,6 +1,7 @@
 /** The state of a client: its server, the names of its writes, and what it has seen. */
 
 import { callOptions, checked } from "./arguments.ts";
+import { toHex } from "./bytes.ts";
 import { type ApiRequest, type CallOptions, decoded, jsonWith, request, type Server } from "./http.ts";
 import { Pipeline, type Ways } from "./pipeline.ts";
 import type { ReadOptions, WriteOptions } from "./types.ts";
@@ -110,10 +111,7 @@ export class Api {
   }
 
   nextKey(): string {
-    if (this.name === "") {
-      const bytes = crypto.getRandomValues(new Uint8Array(12));
-      this.name = Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
-    }
+    this.name ||= toHex(crypto.getRandomValues(new Uint8Array(12)));
     this.writes += 1;
     return `${this.name}-${this.writes}`;
   }

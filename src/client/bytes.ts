@@ -46,5 +46,10 @@ export function percent(value: Bytes): string {
     if (/\p{Surrogate}/u.test(value)) throw new RaftError("invalid_parameter", "A text has half a surrogate pair.");
     return encodeURIComponent(value);
   }
-  return Array.from(bytesOf(value) ?? [], (byte) => `%${byte.toString(16).padStart(2, "0")}`).join("");
+  return toHex(bytesOf(value) ?? [], "%");
+}
+
+/** @param before precedes the digits of each byte */
+export function toHex(bytes: Iterable<number>, before = ""): string {
+  return Array.from(bytes, (byte) => before + byte.toString(16).padStart(2, "0")).join("");
 }

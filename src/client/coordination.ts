@@ -12,7 +12,7 @@ import type { Bytes, Held, Holder, HoldOptions, PlaceName } from "./types.ts";
 export type PlaceKind = "locks" | "elections";
 
 /** How the paths and codes of the two differ. */
-const words = {
+export const words = {
   locks: {
     first: "holder",
     hold: "",

@@ -1,7 +1,7 @@
 /** Copies and moves keys, a page at a time. */
 
 import type { Api } from "./api.ts";
-import { checkArguments, checked, invalid, writeOptions } from "./arguments.ts";
+import { checkArguments, checked, writeOptions } from "./arguments.ts";
 import { bytesOf, toBase64 } from "./bytes.ts";
 import { RaftError, sentenceOf } from "./errors.ts";
 import { type CallOptions, jsonWith } from "./http.ts";
@@ -65,9 +65,8 @@ export async function copy(
 
 function encoded(key: unknown): string {
   checkArguments({ key });
-  const bytes = bytesOf(key);
-  if (bytes === undefined) throw invalid("A key must be text or bytes.");
-  return toBase64(bytes);
+  // The check has refused all else.
+  return toBase64(bytesOf(key) as Uint8Array);
 }
 
 /** The error of a later page must not claim that the call had no effect. */

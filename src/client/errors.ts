@@ -46,6 +46,11 @@ export function mayPass({ code }: RaftError): boolean {
   return passingCodes.includes(code);
 }
 
+/** Whether the client has lost its access, so that it can neither renew a lock nor see its release. */
+export function isShutOut(error: unknown): error is RaftError {
+  return error instanceof RaftError && ["unauthorized", "forbidden", "group_deleted"].includes(error.code);
+}
+
 /**
  * The error of a call whose time is over, or whose signal was aborted.
  *

@@ -24,27 +24,23 @@ export function jsonText(value: unknown): string {
 const namingFields = ["target", "sort"];
 /** Fields that can be bytes. Those of a group share one encoding. */
 const encodings = [
-  { fields: ["key", "prefix", "start", "end"], encoding: "key_encoding" },
-  { fields: ["value", "to"], encoding: "encoding" },
-];
+  ["key_encoding", ["key", "prefix", "start", "end"]],
+  ["encoding", ["value", "to"]],
+] as const;
 
 /** Returns operations, compares and options in the form of the API. */
 export function toApi(given: object): JsonObject {
-  const fields = new Map<string, unknown>(Object.entries(given));
-  for (const { fields: group, encoding } of encodings) {
-    const present = group.flatMap((name) => {
-      const bytes = bytesOf(fields.get(name));
-      return bytes === undefined ? [] : [{ name, bytes }];
-    });
-    if (present.every(({ name }) => typeof fields.get(name) === "string")) continue;
-    for (const { name, bytes } of present) fields.set(name, toBase64(bytes));
-    fields.set(encoding, "base64");
+  const fields: Record<string, unknown> = { ...given };
+  for (const [encoding, group] of encodings) {
+    if (!group.some((name) => isObject(fields[name]) && bytesOf(fields[name]) !== undefined)) continue;
+    for (const name of group) {
+      const bytes = bytesOf(fields[name]);
+      if (bytes !== undefined) fields[name] = toBase64(bytes);
+    }
+    fields[encoding] = "base64";
   }
-  return Object.fromEntries(Array.from(fields, ([name, value]) => [apiName(name), apiValue(name, value)]));
-}
-
-function apiName(name: string): string {
-  return names[name] ?? snakeCase(name);
+  const entries = Object.entries(fields);
+  return Object.fromEntries(entries.map(([name, value]) => [names[name] ?? snakeCase(name), apiValue(name, value)]));
 }
 
 function snakeCase(name: string): string {

@@ -2,10 +2,11 @@
 
 import type { Api } from "./api.ts";
 import { checkArguments, checked } from "./arguments.ts";
-import { grantLease, hold, holder, keepAlive, type PlaceKind, renewPlace, revokeLease } from "./coordination.ts";
-import { mayPass, RaftError } from "./errors.ts";
+import { grantLease, hold, holder, keepAlive, type PlaceKind, renewPlace, revokeLease, words } from "./coordination.ts";
+import { isShutOut, mayPass, RaftError } from "./errors.ts";
 import { Limit, pause } from "./limit.ts";
 import type { Bytes, Held, HoldOptions } from "./types.ts";
+import { RaftWatch } from "./watch.ts";
 
 export interface KeepOptions {
   /** How long the lease lives if this client fails. At least 1,000, default 60,000. */
@@ -46,6 +47,8 @@ const ticks = 30;
 const retryMs = 1000;
 /** The result of the work waits no longer than this for the check that its place still exists. */
 const confirmMs = 2000;
+/** Work that is shorter than this does not pay for a watch. */
+const unwatchedMs = 100;
 
 export async function withLease<Result>(
   api: Api,
@@ -54,6 +57,7 @@ export async function withLease<Result>(
 ): Promise<Result> {
   checkArguments({ work });
   return await keeping(api, checked(options, ["ttlMs", "signal"]), "lease_not_found", (keeper) => {
+    keeper.begin();
     return work({ lease: keeper.lease, signal: keeper.signal });
   });
 }
@@ -72,7 +76,6 @@ async function keeping<Result>(
   const { id } = await grantLease(api, ttlMs, { signal });
   const keeper = new Keeper(api, { lease: id, ttlMs, lost }, clock, signal);
   try {
-    keeper.check();
     return await work(keeper);
   } finally {
     // Its error replaces the outcome of the work.
@@ -91,25 +94,21 @@ export async function withPlace<Result>(
   checkArguments({ name, work });
   const { waitMs = Infinity, value = "", ...options } = checked(given, ["ttlMs", "waitMs", "value", "signal"]);
   const endMs = Date.now() + waitMs;
-  return await keeping(api, options, missingCodes[kind], async (keeper) => {
+  return await keeping(api, options, words[kind].missing, async (keeper) => {
     const { lease, signal } = keeper;
     for (;;) {
       const pollMs = Math.max(0, Math.min(maxPollMs, endMs - Date.now()));
       const place = await take(api, kind, name, { lease, value, waitMs: Math.floor(pollMs), signal });
       if (place?.held === true) {
-        keeper.place = { kind, name, token: place.token };
-        keeper.check();
+        keeper.begin({ kind, name, token: place.token, key: place.key });
         return await work({ lease, signal, token: place.token, key: place.key });
       }
       if (Date.now() < endMs) continue;
       const ahead = place?.ahead ?? null;
-      throw new RaftError(behindCodes[kind], "Another client was first.", { facts: { ahead } });
+      throw new RaftError(words[kind].behind, "Another client was first.", { facts: { ahead } });
     }
   });
 }
-
-const behindCodes = { locks: "lock_held", elections: "not_elected" } as const;
-const missingCodes = { locks: "lock_not_held", elections: "not_elected" } as const;
 
 /** The lease keeps the place in the queue through an outage. Undefined if there was one. */
 async function take(
@@ -134,9 +133,17 @@ interface Kept {
   readonly lost: string;
 }
 
+interface Place {
+  readonly kind: PlaceKind;
+  readonly name: string;
+  readonly token: number;
+  readonly key: string;
+}
+
 class Keeper {
   /** Set once it is held. Others can end a place and leave its lease. */
-  place: { readonly kind: PlaceKind; readonly name: string; readonly token: number } | undefined;
+  private place: Place | undefined;
+  private isWorking = false;
   private readonly api: Api;
   private readonly kept: Kept;
   private readonly end: Limit;
@@ -171,8 +178,20 @@ class Keeper {
     return this.end.signal;
   }
 
+  private get isKept(): boolean {
+    return !this.stopped.signal.aborted && this.lost === undefined;
+  }
+
+  /** Call it before the work. Throws if the lease is lost. */
+  begin(place?: Place): void {
+    this.place = place;
+    this.check();
+    this.isWorking = true;
+    if (place !== undefined) void this.watch(place);
+  }
+
   /** Throws if the lease is lost. */
-  check(): void {
+  private check(): void {
     this.readClock();
     if (this.lost !== undefined) throw this.lost;
   }
@@ -184,8 +203,10 @@ class Keeper {
     this.end.release();
     const { api, place, lease } = this;
     if (place !== undefined && this.lost === undefined) {
-      // Without a response, the clock has decided.
-      const first = await holder(api, place.kind, place.name, { timeoutMs: confirmMs }).catch(() => undefined);
+      const first = await holder(api, place.kind, place.name, { timeoutMs: confirmMs }).catch((error: unknown) => {
+        // Without a response, the clock has decided.
+        if (isShutOut(error)) this.loseIfEarly(error);
+      });
       if (first !== undefined && first?.token !== place.token) this.loseIfEarly();
     }
     // Without a response the lease ends by itself.
@@ -201,7 +222,7 @@ class Keeper {
   }
 
   private readClock(): void {
-    if (!this.stopped.signal.aborted && this.renewed.elapsedMs >= this.kept.ttlMs * safeShare) this.lose();
+    if (this.isKept && this.renewed.elapsedMs >= this.kept.ttlMs * safeShare) this.lose();
   }
 
   private isEnd(error: unknown): error is RaftError {
@@ -211,7 +232,7 @@ class Keeper {
   private async keep(): Promise<void> {
     const { ttlMs } = this.kept;
     let asked = this.renewed;
-    while (!this.stopped.signal.aborted && this.lost === undefined) {
+    while (this.isKept) {
       await pause(ttlMs / ticks, this.stopped.signal);
       this.readClock();
       if (asked.elapsedMs < ttlMs * renewedShare) continue;
@@ -219,6 +240,30 @@ class Keeper {
       // An answer may take long, and the time must be watched meanwhile.
       void this.renew(asked);
     }
+  }
+
+  /** A renewal notices a release only after a part of the lifetime. It still does if this watch fails. */
+  private async watch({ key }: Place): Promise<void> {
+    const { signal } = this.stopped;
+    await pause(unwatchedMs, signal);
+    while (this.isKept) {
+      try {
+        const watch = await new RaftWatch(this.api.server, { key, signal }).start();
+        // The place may have ended before the watch began.
+        void this.renew(new Clock());
+        for await (const message of watch) {
+          if (message.type === "changes" && message.changes.some(({ type }) => type === "delete")) this.failed();
+        }
+      } catch (error) {
+        if (isShutOut(error)) this.failed(error);
+      }
+      await pause(this.kept.ttlMs / ticks, signal);
+    }
+  }
+
+  /** After the work, `release` decides. */
+  private failed(cause?: RaftError): void {
+    if (this.isKept) this.lose(cause);
   }
 
   private async renew(sent: Clock): Promise<void> {
@@ -229,7 +274,8 @@ class Keeper {
       // A late answer says only that the lease lived when the request was sent.
       if (sent.elapsedMs < this.renewed.elapsedMs) this.renewed = sent;
     } catch (error) {
-      if (this.isEnd(error) && !this.stopped.signal.aborted) this.lose(error);
+      // While it waits for its turn, the caller gets such an error as it is.
+      if (this.isEnd(error) || (this.isWorking && isShutOut(error))) this.failed(error);
     }
   }
 

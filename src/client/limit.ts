@@ -47,9 +47,6 @@ export class Limit {
 
 /** Ends early when the signal is aborted. */
 export async function pause(ms: number, signal: AbortSignal | undefined): Promise<void> {
-  await ended(new Limit(signal, ms).signal);
-}
-
-async function ended(signal: AbortSignal): Promise<void> {
-  if (!signal.aborted) await new Promise((resolve) => signal.addEventListener("abort", resolve));
+  const limit = new Limit(signal, ms);
+  if (!limit.isOver) await new Promise((resolve) => limit.signal.addEventListener("abort", resolve));
 }

@@ -14,10 +14,17 @@ class LockServer {
   released = 0;
   /** The token of the holder. An operator can end its place without its lease. */
   holder: number | null = 9;
+  /** The code with which all further requests are refused. */
+  refuses: string | undefined;
+  /** Watches are silent, unless a test writes to them. */
+  watch: ReadableStreamDefaultController<string> | undefined;
+  watches = 0;
 
   readonly fetch: Fetch = async (input, { method }) => {
     const { pathname } = new URL(input);
     if (!this.isReachable) throw new TypeError("fetch failed");
+    if (this.refuses !== undefined) return refusal(this.refuses);
+    if (pathname.endsWith("/watch")) return this.openWatch();
     const place = { name: "l", token: this.holder, lease: "7", key: "locks/l/7" };
     const hasEnded = Date.now() >= this.leaseEndMs;
     const isHeld = !hasEnded && this.holder === 9;
@@ -35,6 +42,13 @@ class LockServer {
     if (this.answerMs > 0) await new Promise((resolve) => setTimeout(resolve, this.answerMs));
     return Response.json({ id: "7", ttl_ms: ttlMs });
   };
+
+  private openWatch(): Response {
+    this.watches += 1;
+    const events = new ReadableStream<string>({ start: (controller) => void (this.watch = controller) });
+    this.watch?.enqueue('event: created\nid: 9\ndata: {"revision":9}\n\n');
+    return new Response(events.pipeThrough(new TextEncoderStream()));
+  }
 }
 
 function refusal(code: string): Response {
@@ -126,6 +140,43 @@ test("so is one whose place was ended without its lease", async () => {
   server.holder = null;
   await vi.advanceTimersByTimeAsync(11_000);
   expect(await outcome).toMatchObject({ code: "lock_not_held" });
+});
+
+test("a release that the watch reports ends the work at once", async () => {
+  const server = new LockServer();
+  const { outcome } = holdUntilLost(server);
+  await vi.advanceTimersByTimeAsync(1000);
+  server.watch?.enqueue('event: delete\nid: 10\ndata: {"type":"delete","key":"locks/l/7","mod_revision":10}\n\n');
+  expect(await outcome).toMatchObject({ code: "lock_not_held" });
+});
+
+test("short work opens no watch, and a release before the watch is noticed", async () => {
+  const server = new LockServer();
+  await connect({ fetch: server.fetch }).withLock("l", async () => {});
+  const { outcome } = holdUntilLost(server);
+  await vi.advanceTimersByTimeAsync(50);
+  expect(server.watches).toBe(0);
+  server.holder = null;
+  await vi.advanceTimersByTimeAsync(100);
+  expect(await outcome).toMatchObject({ code: "lock_not_held" });
+});
+
+describe.each(["unauthorized", "forbidden", "group_deleted"])("a client that gets %s", (code) => {
+  test("ends its work at the next renewal", async () => {
+    const server = new LockServer();
+    const { leftMs, outcome } = holdUntilLost(server);
+    await vi.advanceTimersByTimeAsync(1000);
+    server.refuses = code;
+    await vi.advanceTimersByTimeAsync(ttlMs);
+    expect(await leftMs).toBeGreaterThan(ttlMs / 2);
+    expect(await outcome).toMatchObject({ code: "lock_not_held", cause: { code } });
+  });
+
+  test("after its work cannot know that it had the lock", async () => {
+    const server = new LockServer();
+    const outcome = connect({ fetch: server.fetch }).withLock("l", async () => (server.refuses = code));
+    await expect(outcome).rejects.toMatchObject({ code: "lock_not_held", cause: { code } });
+  });
 });
 
 type Work = (held: KeptLease) => Promise<string>;
