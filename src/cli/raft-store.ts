@@ -152,7 +152,7 @@ export class RaftStore implements Store {
       const options = { lease, value, waitMs: pollMs, signal };
       try {
         const place = await (kind === "lock" ? this.client.lock(name, options) : this.client.campaign(name, options));
-        if (place.held) return place;
+        if (place.held) return { token: place.token, keys: [place.key] };
       } catch (error) {
         // The lease keeps the place in the queue through an outage.
         if (!(error instanceof RaftError) || !mayPass(error) || performance.now() >= endMs) throw error;

@@ -61,12 +61,15 @@ export interface Candidacy {
   readonly value: Uint8Array;
   /** Ends the wait. */
   readonly signal: AbortSignal;
+  /** Called with a sentence if the place does not exclude all other clients. */
+  warn(sentence: string): void;
 }
 
 export interface Won {
-  /** The fencing token, which is the revision that created the key. */
+  /** The fencing token, which is the revision that created the keys. */
   readonly token: number;
-  readonly key: string;
+  /** One in each queue that the place is in. */
+  readonly keys: readonly string[];
 }
 
 export function behind(kind: Candidacy["kind"]): RaftError {

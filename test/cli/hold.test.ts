@@ -12,7 +12,7 @@ function storeWith(...reads: readonly (number | RaftError)[]): Store {
     grantLease: (ttlMs: number) => Promise.resolve({ id: "1", ttlMs }),
     renewLease: () => Promise.resolve(),
     revokeLease: () => Promise.resolve(),
-    enter: () => Promise.resolve({ token: 7, key: "locks/job/1" }),
+    enter: () => Promise.resolve({ token: 7, keys: ["locks/job/1"] }),
     txn: () => {
       const read = reads[Math.min(count++, reads.length - 1)];
       if (read instanceof RaftError) return Promise.reject(read);
@@ -30,6 +30,7 @@ test("work that ends after its lock was released is no success", async () => {
   await expect(run(storeWith(7))).resolves.toBeUndefined();
   await expect(run(storeWith(7, new RaftError("unavailable", "")))).resolves.toBeUndefined();
   await expect(run(storeWith(7, 8))).rejects.toMatchObject({ code: "lock_not_held" });
+  await expect(run(storeWith(7, new RaftError("unauthorized", "")))).rejects.toMatchObject({ code: "lock_not_held" });
 });
 
 test.each([

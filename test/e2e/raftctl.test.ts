@@ -321,6 +321,35 @@ test("a command ends when its lock is lost", async () => {
   expect(errors).toContain("The lock is lost");
 });
 
+test("a name is one lock, whichever API the holders use", async () => {
+  const ask = (path: string, body = "") => fetch(new URL(path, cluster.url), { method: "POST", body });
+  const inside = (...words: readonly string[]) => [
+    "--",
+    process.execPath,
+    program,
+    ...words,
+    "--wait",
+    "0",
+    "--",
+    "true",
+  ];
+  const nested = await Promise.all([
+    run(["--etcd", "lock", "one/a", ...inside("lock", "one/a")]),
+    run(["lock", "one/b", ...inside("--etcd", "lock", "one/b")]),
+    run(["--etcd", "lock", "one/c", ...inside("lock", "one/d")]),
+  ]);
+  expect(nested.map(({ code }) => code)).toEqual([125, 125, 0]);
+  // Clients of etcd, and earlier releases of raftctl, have the other queue alone.
+  await ask("/v3/lock/lock", JSON.stringify({ name: btoa("two") }));
+  expect((await run(["--etcd", "lock", "two", "--wait", "0", "--", "true"])).code).toBe(125);
+  const release = (token: string) =>
+    fetch(new URL(`/v1/locks/three?token=${token}`, cluster.url), { method: "DELETE" });
+  const holder = await run(["--etcd", "lock", "three", "--", "sh", "-c", "echo $RAFT_LOCK_TOKEN; sleep 30"], {
+    onOutput: (token) => void release(token.trim()),
+  });
+  expect(holder.code).toBe(125);
+});
+
 test("a backup is complete, or is no backup", async () => {
   await run(["put", "saved/1", "one", "--content-type", "text/plain", "--metadata", '{"by":"me"}']);
   const path = join(folder, "backup.ndjson.gz");

@@ -89,7 +89,8 @@ async function hold(
   const waiting = new AbortController();
   const stopWaiting = (): void => waiting.abort();
   interrupted.addEventListener("abort", stopWaiting);
-  const options = { kind, name, ttlMs: ttl, waitMs: wait, value: Buffer.from(value), signal: waiting.signal };
+  const warn = (sentence: string): void => context.output.note(sentence, "yellow");
+  const options = { kind, name, ttlMs: ttl, waitMs: wait, value: Buffer.from(value), signal: waiting.signal, warn };
   const endWait = startElapsed(`waiting for ${name}`);
   const body = async (place: Place): Promise<void> => {
     endWait();

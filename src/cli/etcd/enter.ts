@@ -1,4 +1,4 @@
-/** Takes a lock or campaigns in etcd. */
+/** Takes a lock or campaigns over etcd's API. */
 
 import { RaftError } from "../../client/index.ts";
 import { behind, type Candidacy, type Store, type Won } from "../store.ts";
@@ -14,18 +14,55 @@ interface PlaceResponse {
 /** How long a free place takes. */
 const minWaitMs = 2000;
 const longestTimerMs = 2 ** 31 - 1;
+/** The HTTP API has no lock with a longer name. */
+const maxNameBytes = 256;
 
+/** In durable-raft a name has two queues, that of etcdctl and that of the HTTP API. The place must be first in both. */
 export async function enter(store: Store, gateway: EtcdGateway, candidacy: Candidacy): Promise<Won> {
   const { kind, name, lease, value, waitMs, signal } = candidacy;
-  if (waitMs === 0 && (await store.count({ prefix: `${name}/` })) > 0) throw behind(kind);
+  const queues = (await gateway.isDurableRaft()) ? await enterBoth(store, candidacy) : [name];
+  if (queues.length === 1 && waitMs === 0 && (await store.count({ prefix: `${name}/` })) > 0) throw behind(kind);
   const limit = waitMs > longestTimerMs ? [] : [AbortSignal.timeout(Math.ceil(Math.max(waitMs, minWaitMs)))];
-  const isLock = kind === "lock";
-  const wanted = { name: encode(name), lease, ...(!isLock && { value: encode(value) }) };
-  const path = isLock ? "lock/lock" : "election/campaign";
-  const answer = await gateway.wait<PlaceResponse>(path, wanted, AbortSignal.any([signal, ...limit]));
-  if (answer === undefined) throw behind(kind);
-  for await (const { key, createRevision } of store.entries({ key: decode(answer.leader?.key ?? answer.key) })) {
-    return { key, token: createRevision };
+  const path = kind === "lock" ? "lock/lock" : "election/campaign";
+  const keys: Uint8Array[] = [];
+  for (const queue of queues) {
+    const wanted = { name: encode(queue), lease, ...(kind !== "lock" && { value: encode(value) }) };
+    const answer = await gateway.wait<PlaceResponse>(path, wanted, AbortSignal.any([signal, ...limit]));
+    if (answer === undefined) throw behind(kind);
+    keys.push(decode(answer.leader?.key ?? answer.key));
   }
-  throw new RaftError("lock_not_held", "The lease ended before the lock was taken.");
+  const { results } = await store.txn({ success: keys.map((key) => ({ get: { key, keysOnly: true } })) });
+  const entries = results.flatMap((result) => result.entries);
+  const token = entries[0]?.createRevision;
+  if (token === undefined || entries.filter(({ createRevision }) => createRevision === token).length < keys.length) {
+    throw new RaftError("lock_not_held", "The lease or the key ended before the lock was taken.");
+  }
+  return { token, keys: entries.map(({ key }) => key) };
+}
+
+/**
+ * Puts the keys that the calls for a lock will find, and returns the names of their queues. One revision creates both, so all
+ * places have the same order in both queues: no two wait for each other, and the fencing tokens rise.
+ */
+async function enterBoth(store: Store, candidacy: Candidacy): Promise<string[]> {
+  const { kind, name, lease, value, waitMs } = candidacy;
+  if (name === "" || Buffer.byteLength(name) > maxNameBytes) return [name];
+  const shared = `${kind}s/${name.replaceAll("%", "%25").replaceAll("/", "%2F")}`;
+  const alone = (reason: string): string[] => {
+    candidacy.warn(`This ${kind} does not exclude clients of the HTTP API, or raftctl with a token: ${reason}.`);
+    return [name];
+  };
+  if (shared.startsWith(`${name}/`)) return alone(`their keys begin with ${name}/`);
+  const queues = [name, shared];
+  const success = queues.map((queue) => {
+    return { put: { key: `${queue}/${BigInt(lease).toString(16)}`, value: kind === "lock" ? "" : value, lease } };
+  });
+  const areEmpty = queues.map((queue) => ({ prefix: `${queue}/`, exists: false }));
+  try {
+    if ((await store.txn({ if: waitMs === 0 ? areEmpty : [], success })).succeeded) return queues;
+  } catch (error) {
+    if (!(error instanceof RaftError) || error.code !== "forbidden") throw error;
+    return alone(`the user needs the right to read and write ${queues.join("/ and ")}/`);
+  }
+  throw behind(kind);
 }

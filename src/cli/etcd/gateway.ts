@@ -83,6 +83,20 @@ export class EtcdGateway {
     }
   }
 
+  /** Whether the server also has the HTTP API of durable-raft. etcd has no groups and no `/healthz`. */
+  async isDurableRaft(): Promise<boolean> {
+    const { url, group, timeoutMs } = this.server;
+    if (group !== undefined) return true;
+    try {
+      const response = await fetch(`${url}/healthz`, { signal: AbortSignal.timeout(timeoutMs) });
+      const text = await response.text();
+      if (response.status >= 500) throw new Error(`The response has status ${response.status}.`);
+      return response.ok && (parse(text) as Json | undefined)?.["status"] === "ok";
+    } catch (error) {
+      throw this.unreachable(error, false);
+    }
+  }
+
   private async send(path: string, body: Json, signal: AbortSignal, writes: boolean): Promise<Response> {
     this.authorization ??= this.authenticate();
     const token = await this.authorization;

@@ -1,8 +1,8 @@
 /** Keeps a lock or a leadership in either store, and says in time when it is lost. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { RaftError } from "../../client/index.ts";
-import type { Candidacy, Store } from "../store.ts";
+import { isShutOut, RaftError } from "../../client/errors.ts";
+import type { Candidacy, Store, Won } from "../store.ts";
 import { elapsedMs, now, type Term, tickMs, untilLossMs } from "./term.ts";
 
 export interface HoldOptions extends Omit<Candidacy, "lease"> {
@@ -20,7 +20,6 @@ export interface Place {
 const renewalShare = 1 / 4;
 const retryShare = 1 / 8;
 const watchRetryMs = 1000;
-const shutOut: ReadonlySet<string> = new Set(["unauthorized", "forbidden", "group_deleted"]);
 
 /** Runs `body` while this process has the place. Throws if it was lost before the end, even if `body` has succeeded. */
 export async function hold(store: Store, options: HoldOptions, body: (place: Place) => Promise<void>): Promise<void> {
@@ -29,11 +28,11 @@ export async function hold(store: Store, options: HoldOptions, body: (place: Pla
   const tenure = new Tenure(store, lease, { renewed, ttlMs });
   try {
     const signal = AbortSignal.any([options.signal, tenure.lost]);
-    const { token, key } = await store.enter({ ...options, lease, signal });
+    const won = await store.enter({ ...options, lease, signal });
     tenure.check();
     signal.throwIfAborted();
-    void tenure.watch(key, token);
-    await body({ token, tenure });
+    tenure.begin(won);
+    await body({ token: won.token, tenure });
   } catch (error) {
     if (!tenure.lost.aborted) throw error;
   } finally {
@@ -53,7 +52,7 @@ export class Tenure {
   private readonly store: Store;
   private readonly lease: string;
   /** Null until this process has the place. */
-  private place: { readonly key: string; readonly token: number } | null = null;
+  private place: Won | null = null;
   private readonly loss = new AbortController();
   private readonly ended = new AbortController();
 
@@ -78,17 +77,23 @@ export class Tenure {
     this.check();
     this.ended.abort();
     // Without a response, the time has shown that the work ended within the term.
-    if (!this.lost.aborted && !(await this.readPlace().catch(() => ({ isHeld: true }))).isHeld) this.loss.abort();
+    const unread = (error: unknown) => ({ isHeld: !isShutOut(error) });
+    if (!this.lost.aborted && !(await this.readPlace().catch(unread)).isHeld) this.loss.abort();
     await this.store.revokeLease(this.lease).catch((error: unknown) => {
       // Without a response the lease ends by itself.
       if (isGone(error)) this.loss.abort();
     });
   }
 
+  /** Call it when this process has the place. */
+  begin(place: Won): void {
+    this.place = place;
+    for (const key of place.keys) void this.watch(key);
+  }
+
   /** A renewal notices the end of the place only after a part of the lifetime. */
-  async watch(key: string, token: number): Promise<void> {
+  private async watch(key: string): Promise<void> {
     const { signal } = this.ended;
-    this.place = { key, token };
     while (!this.isOver) {
       try {
         const { isHeld, revision } = await this.readPlace(signal);
@@ -110,14 +115,15 @@ export class Tenure {
   /** A watch can fall silent, so each renewal and the end read the key. */
   private async readPlace(signal?: AbortSignal): Promise<{ readonly isHeld: boolean; readonly revision: number }> {
     if (this.place === null) return { isHeld: true, revision: 0 };
-    const { key, token } = this.place;
-    const { results, revision } = await this.store.txn({ success: [{ get: { key, keysOnly: true } }] }, signal);
-    return { isHeld: results[0]?.entries[0]?.createRevision === token, revision };
+    const { keys, token } = this.place;
+    const success = keys.map((key) => ({ get: { key, keysOnly: true } }));
+    const { results, revision } = await this.store.txn({ success }, signal);
+    return { isHeld: results.every(({ entries }) => entries[0]?.createRevision === token), revision };
   }
 
-  /** After any other error the place is safe for the rest of its term. Without rights nobody could tell us of its end. */
+  /** After any other error the place is safe for the rest of its term. */
   private failed(error: unknown): void {
-    if (isGone(error) || (error instanceof RaftError && shutOut.has(error.code))) this.revoked();
+    if (isGone(error) || isShutOut(error)) this.revoked();
   }
 
   private async keep(): Promise<void> {
