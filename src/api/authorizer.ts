@@ -5,7 +5,7 @@ import type { Access } from "../cluster/access.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { logAccess } from "../cluster/log.ts";
-import type { KeepAlive } from "../cluster/target.ts";
+import type { KeepAlive } from "../cluster/node-call.ts";
 import { readToken, resemblesToken } from "../cluster/tokens/secret.ts";
 import { TokenDirectory } from "../cluster/tokens/token-directory.ts";
 import { UserDirectory } from "../cluster/users/user-directory.ts";

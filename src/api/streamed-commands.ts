@@ -6,9 +6,8 @@ import { isCompacted } from "../cluster/batch.ts";
 import { ApiError, errorJson, notUnderstood, rateExceeded, storeRefusal } from "../cluster/errors.ts";
 import { permitCommand, permitReads } from "../cluster/guard.ts";
 import { encodeKeyCheck, encodeProbe, type IdempotencyKey, isProbeResult, keyOfRead } from "../cluster/idempotency.ts";
-import { failureMessages, failureOf } from "../cluster/leader-search.ts";
 import { LeaseLookup } from "../cluster/lease-lookup.ts";
-import { finalRefusal } from "../cluster/proposals.ts";
+import { failureMessages, finalError, handlingOf } from "../cluster/refusals.ts";
 import { rateOf } from "../cluster/request-rate.ts";
 import { buildAt, encodeWrite } from "../cluster/store.ts";
 import { isHeaderText, maxIdempotencyKeyLength, maxResponseBytes } from "../kv/limits.ts";
@@ -206,7 +205,9 @@ class Commands implements StreamedCommands {
     if (line.kind === "mistake") return { line };
     try {
       const rate = access === null ? undefined : rateOf(access);
-      if (access !== null && rate !== undefined && !node.takeRequest(rate)) throw rateExceeded(access.quotas);
+      if (access !== null && rate !== undefined && !node.takeRequest(rate)) {
+        throw rateExceeded(access.quotas.requestsPerSecond);
+      }
       if (access !== null && (line.kind === "read" || line.expired !== undefined)) permitReads(access, line.txn);
       if (line.kind === "write") return { line, command: await this.permit(await this.encode(line, areLines), node) };
       if (pinId === undefined) return { line };
@@ -411,7 +412,7 @@ function revisionIn(outcome: CallOutcome): number | ApiError {
 
 /** A write without a result ends the stream, unless the node has refused this one alone. */
 function lossIn(outcome: CallOutcome): StreamedAnswers["lost"] {
-  if (outcome.done || finalRefusal(outcome) !== undefined) return null;
+  if (outcome.done || finalError(outcome) !== undefined) return null;
   return { code: outcome.code === "timeout" ? "timeout" : "moved", ambiguous: outcome.ambiguous };
 }
 
@@ -420,9 +421,9 @@ function errorIn(outcome: CallOutcome): ApiError | undefined {
 }
 
 function errorOf(refused: Refused): ApiError {
-  const final = finalRefusal(refused);
+  const final = finalError(refused);
   if (final !== undefined) return new ApiError(final.code, final.message, { ambiguous: refused.ambiguous });
-  const code = failureOf(refused.code);
+  const code = handlingOf(refused.code).failure;
   return new ApiError(code, failureMessages[code], { ambiguous: refused.ambiguous });
 }
 

@@ -1,7 +1,7 @@
 /** Compresses an export of all keys while it is written. */
 
-import { pause } from "../cluster/pause.ts";
 import type { Revisions } from "../kv/model.ts";
+import { pause } from "../support/time.ts";
 import type { Entry } from "./entry.ts";
 import { archiveFormat, type ExportHeader, ExportWriter } from "./export.ts";
 

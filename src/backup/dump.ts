@@ -2,9 +2,9 @@
 
 import { Fields, parseJsonText } from "../api/json-fields.ts";
 import { ApiError } from "../cluster/errors.ts";
-import { Breaks, pause } from "../cluster/pause.ts";
 import { Checksum } from "../kv/store/checksum.ts";
 import { isObject } from "../protocol/json.ts";
+import { Breaks, pause } from "../support/time.ts";
 import { type Dialect, listsOfKeys, readDialect } from "./dialects.ts";
 import { ContentChecksum, type Entry, hexOf, readEntry } from "./entry.ts";
 import { archiveFormat, exportFormat } from "./export.ts";

@@ -8,10 +8,10 @@ import { Checksum } from "../kv/store/checksum.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError, errorJson } from "../cluster/errors.ts";
 import { type Ask, readLeases, readTimeMs } from "../cluster/past-lifetimes.ts";
-import { pause } from "../cluster/pause.ts";
 import type { Position } from "../cluster/position.ts";
 import { type Found, foundIn, type StoreClient } from "../cluster/store.ts";
 import type { Target } from "../cluster/target.ts";
+import { pause } from "../support/time.ts";
 import { ContentChecksum, type Entry, entryLine, entryOf, hexOf, lifetimeOf } from "./entry.ts";
 
 /** Rises when a reader of earlier exports would misunderstand new ones. */

@@ -5,7 +5,6 @@ import { ByteWriter } from "../bytes/writer.ts";
 import type { ClusterClient, NodeAnswer } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { emptyTxn, type IdempotencyKey, nameOfWrite } from "../cluster/idempotency.ts";
-import { pause } from "../cluster/pause.ts";
 import type { Position } from "../cluster/position.ts";
 import { outcomeIn, StoreClient } from "../cluster/store.ts";
 import type { Target } from "../cluster/target.ts";
@@ -14,6 +13,7 @@ import { maxGetKeys, maxIdempotencyKeyLength, maxKeyBytes } from "../kv/limits.t
 import type { CommandResult, Operation, OperationResult } from "../kv/model.ts";
 import { deleteOperation, hasWritten, oneKey, putOperation, single } from "../kv/operations.ts";
 import { decodeResult } from "../kv/result-codec.ts";
+import { pause } from "../support/time.ts";
 import type { DumpedEntry } from "./dump.ts";
 import { type Entry, hasEnded } from "./entry.ts";
 import { type Chunk, ChunkWindow } from "./import-chunks.ts";

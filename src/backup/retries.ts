@@ -2,7 +2,7 @@
 
 import type { NodeAnswer } from "../cluster/cluster-client.ts";
 import { ApiError, notUnderstood } from "../cluster/errors.ts";
-import { pause } from "../cluster/pause.ts";
+import { pause } from "../support/time.ts";
 
 /** How long no command may succeed before the attempts end. An election around the world takes half a minute. */
 const patienceMs = 60_000;

@@ -14,7 +14,6 @@ import {
 import { callerHeader } from "../protocol/stream.ts";
 import { ApiError } from "./errors.ts";
 import { logAccess } from "./log.ts";
-import type { Target } from "./target.ts";
 import { isTokenId } from "./tokens/secret.ts";
 
 /** A `reader` changes nothing. An `admin` also changes members and deletes history. */
@@ -65,7 +64,7 @@ export interface Access extends Grant {
 export const openingAgeMs = 1000;
 
 /** Reads the caller's record again before a connection opens. `judged` then uses it, or the former one if it can't be read. */
-export async function refreshAccess({ access }: Pick<Target, "access">): Promise<void> {
+export async function refreshAccess({ access }: { readonly access?: Access | undefined }): Promise<void> {
   await access?.renew?.(openingAgeMs).catch(() => undefined);
 }
 
@@ -84,7 +83,7 @@ async function presentAccess(access: Access, group: string): Promise<Access> {
 
 /** Calls `work` with what the caller may do at present. Undefined: everything. */
 export function judged<Value>(
-  { access, group }: Pick<Target, "access" | "group">,
+  { access, group }: { readonly access?: Access | undefined; readonly group: string },
   work: (access: Access | undefined) => Promise<Value>,
 ): Promise<Value> {
   return access === undefined ? work(access) : presentAccess(access, group).then(work);

@@ -5,13 +5,13 @@ import { hasWritten, onlyReads } from "../kv/operations.ts";
 import { decodeAnswer, encodeQuery } from "../kv/query-codec.ts";
 import { decodeResult } from "../kv/result-codec.ts";
 import { maxBatchAnswerBytes } from "../protocol/batch.ts";
+import { Breaks, pause } from "../support/time.ts";
 import type { ClusterClient, NodeAnswer } from "./cluster-client.ts";
 import { ApiError, type ErrorCode, inDoubt, notUnderstood } from "./errors.ts";
 import { permitReads } from "./guard.ts";
 import { encodeKeyCheck, encodeProbe, type IdempotencyKey, isProbeResult } from "./idempotency.ts";
 import { maxFirstLineBytes } from "./lines.ts";
 import { buildAt, encodeWrite, outcomeIn, type StoreOutcome } from "./store.ts";
-import { Breaks, pause } from "./pause.ts";
 import type { Target } from "./target.ts";
 
 /** A full store answers a repeated command of this size. It may refuse a longer one although it has decided it. */

@@ -17,6 +17,7 @@ import {
   objectName,
 } from "../protocol/calls.ts";
 import { ShortBodyReaders } from "../protocol/short-body.ts";
+import { BoundedMap } from "../support/bounded-map.ts";
 import { chunkReader } from "./chunk-reader.ts";
 import {
   type CallResult,
@@ -44,7 +45,7 @@ const maxBundledBytes = 64 * 1024;
 const maxBundledMs = 25_000;
 /** How long an object that runs an earlier release gets no bundles. */
 const unsupportedMs = 60_000;
-/** Limits the memory of an isolate that serves many groups. The oldest is removed first. */
+/** Limits the memory of an isolate that serves many groups. */
 const maxLanes = 10_000;
 
 export interface WaitingCall {
@@ -71,17 +72,18 @@ interface Lane {
  * alive, and each caller has a timer of its own. A lost bundle is for each caller what a lost call is: unreachable.
  */
 export class CallBundler {
-  private readonly lanes = new Map<string, Lane>();
+  private readonly lanes = new BoundedMap<string, Lane>(maxLanes);
   /** Until when an object gets no bundles. */
-  private readonly unsupported = new Map<string, number>();
+  private readonly unsupported = new BoundedMap<string, number>(maxLanes);
   private readonly readers = new ShortBodyReaders();
 
   async call(member: MemberSpecification, call: NodeCall): Promise<CallResult> {
     const object = objectName(call.group, member.id);
-    if (call.keepAlive === undefined || !isBundled(call) || this.isUnsupported(object)) {
+    if (call.keepAlive === undefined || !isBundled(call) || Date.now() < (this.unsupported.get(object) ?? 0)) {
       return callNode(member, call, this.readers);
     }
-    const lane = this.laneOf(`${call.path} ${object}`);
+    const name = `${call.path} ${object}`;
+    const lane = this.lanes.ensure(name, () => ({ name, latest: null, waiting: [], carrier: null }));
     const nowMs = Date.now();
     const isBusy = lane.latest !== null && nowMs - lane.latest.leftAtMs < maxBusyMs;
     if (!isBusy && lane.waiting.length === 0) {
@@ -94,16 +96,6 @@ export class CallBundler {
     const result = await answer;
     if (!isBadRequest(result)) return result;
     return await callNode(member, { ...call, timeoutMs: nowMs + call.timeoutMs - Date.now() }, this.readers);
-  }
-
-  private laneOf(name: string): Lane {
-    const known = this.lanes.get(name);
-    if (known !== undefined) return known;
-    const oldest = this.lanes.keys().next();
-    if (this.lanes.size >= maxLanes && oldest.done !== true) this.lanes.delete(oldest.value);
-    const lane: Lane = { name, latest: null, waiting: [], carrier: null };
-    this.lanes.set(name, lane);
-    return lane;
   }
 
   /** Makes a request of this lane. Its answer lets the waiting calls leave. */
@@ -139,14 +131,6 @@ export class CallBundler {
     const rest = await sendBundle(member, call, calls);
     if (isBadRequest(rest)) this.unsupported.set(objectName(call.group, member.id), Date.now() + unsupportedMs);
     for (const { settle } of calls) settle(rest);
-  }
-
-  private isUnsupported(object: string): boolean {
-    const untilMs = this.unsupported.get(object);
-    if (untilMs === undefined) return false;
-    if (Date.now() < untilMs) return true;
-    this.unsupported.delete(object);
-    return false;
   }
 }
 

@@ -5,30 +5,28 @@ import { encodeBase64Url } from "../bytes/base64.ts";
 import { endsAtHeader, limitedMark } from "../protocol/stream.ts";
 import { type Access, callerHeaders, judged, refreshAccess, requireRole } from "./access.ts";
 import { encodeLimitedStream } from "./access-codec.ts";
-import { notUnderstood } from "./errors.ts";
+import { type NodeQuery, type Open, openAtNode, queryNodes, type SubscribeRequest } from "./any-node.ts";
+import { ApiError, notUnderstood } from "./errors.ts";
 import { GroupCalls, type NodeAttempt, nodeCall } from "./group-calls.ts";
 import { KnownGroups } from "./groups/known-groups.ts";
-import { permitCommand, permitQuery, permitWatch, permitWhole, proposePermitted, scopedName } from "./guard.ts";
+import { permitQuery, permitWatch, permitWhole, proposePermitted, scopedName } from "./guard.ts";
 import { JudgedStream } from "./judged-stream.ts";
-import { LeaderCalls, type NodeAnswer } from "./leader-calls.ts";
+import { type GroupStatus, LeaderCalls, type NodeAnswer } from "./leader-calls.ts";
 import { Attempts, firstDiscoveryMs } from "./leader-search.ts";
-import { type GroupStatus, readLeaderStatus } from "./leader-status.ts";
 import { LeaseLookup } from "./lease-lookup.ts";
 import { sendLines } from "./lines.ts";
 import type { CallResult, NodeCall } from "./node-call.ts";
-import { type NodeQuery, queryNodes } from "./node-query.ts";
-import { type Send, sendOneWithOrigin, sendWithOrigin } from "./origin.ts";
+import { type Send, sendWithOrigin } from "./origin.ts";
 import type { Position } from "./position.ts";
 import { type BatchAnswer, proposeAll } from "./proposals.ts";
-import { type Open, openAtNode, type SubscribeRequest } from "./open-stream.ts";
 import { type MessageStream, openStream, type SubscribeOptions } from "./subscription.ts";
 import { openNodeSocket } from "./node-stream.ts";
 import type { Target } from "./target.ts";
 
+export type { SubscribeRequest } from "./any-node.ts";
 export type { NodeAttempt } from "./group-calls.ts";
 export type { NodeAnswer } from "./leader-calls.ts";
 export type { BatchAnswer } from "./proposals.ts";
-export type { SubscribeRequest } from "./open-stream.ts";
 export type { MessageStream, SubscribeOptions } from "./subscription.ts";
 
 /** Paths of the leader for changes of its group. */
@@ -51,7 +49,7 @@ function endOf({ expiresAtMs }: Access, longestMs: number): number {
 export class ClusterClient {
   private readonly nodes = new GroupCalls();
   private readonly leaders = new LeaderCalls(this.nodes);
-  private readonly groups = new KnownGroups(this);
+  private readonly groups = new KnownGroups((target, query) => this.query(target, query));
 
   /** The position of the group in the last response to this isolate, without the node that returned it. */
   lastPosition(group: string): Position | undefined {
@@ -71,7 +69,7 @@ export class ClusterClient {
 
   /** The linearizable status of the group, with its members and its leader. */
   leaderStatus(target: Target): Promise<GroupStatus> {
-    return this.judged(target, () => readLeaderStatus(this.nodes, this.leaders, target));
+    return this.judged(target, () => this.leaders.status(target));
   }
 
   /** Sends a change of the group to its leader. */
@@ -95,20 +93,19 @@ export class ClusterClient {
   }
 
   /** Replicates a command. Set `repeatable` if it has an idempotency key, and `name` to the key's `nameOfWrite`. */
-  propose(target: Target, command: Uint8Array, repeatable: boolean, name?: string): Promise<NodeAnswer> {
-    const { timeoutMs } = target;
-    const send = (body: Uint8Array, write: string | undefined, leftMs: number): Promise<NodeAnswer> => {
-      const call = { path: internalPath.propose, body, repeatable, attempts: new Attempts(write) };
-      return this.leaders.ask({ ...target, timeoutMs: leftMs }, call);
-    };
-    return this.judged(target, (access) => {
-      if (access === undefined) return send(command, name, timeoutMs);
-      const permitted = permitCommand(access, command, this.leaseLookup(target));
-      return permitted.then(async (body) => {
-        const write = await scopedName(access, name);
-        return await sendOneWithOrigin(access.origin, body, timeoutMs, (named, leftMs) => send(named, write, leftMs));
-      });
-    });
+  async propose(target: Target, command: Uint8Array, repeatable: boolean, name?: string): Promise<NodeAnswer> {
+    const { answers } = await this.replicate(
+      target,
+      [command],
+      name,
+      false,
+      async ([body = command], timed, attempts) => ({
+        answers: [await this.leaders.ask(timed, { path: internalPath.propose, body, repeatable, attempts })],
+      }),
+    );
+    const [answer = notUnderstood()] = answers;
+    if (answer instanceof ApiError) throw answer;
+    return answer;
   }
 
   /**
@@ -140,24 +137,28 @@ export class ClusterClient {
     kind: { readonly repeatable: boolean; readonly areLines: boolean },
     name: string | undefined,
   ): Promise<BatchAnswer> {
+    return this.replicate(target, commands, name, kind.areLines, (bodies, timed, attempts) => {
+      return proposeAll(this.nodes, this.leaders, timed, bodies, { ...kind, attempts });
+    });
+  }
+
+  /** Every write passes here: it is checked against the caller's rights, gets its origin, and is then sent by `call`. */
+  private replicate(
+    target: Target,
+    commands: readonly Uint8Array[],
+    name: string | undefined,
+    areLines: boolean,
+    call: (commands: readonly Uint8Array[], target: Target, attempts: Attempts) => Promise<BatchAnswer>,
+  ): Promise<BatchAnswer> {
     const sender = (write: string | undefined): Send => {
-      const send: Send = (bodies, timeoutMs) => {
-        const repetition = { ...kind, attempts: new Attempts(write) };
-        return proposeAll(this.nodes, this.leaders, { ...target, timeoutMs }, bodies, repetition);
-      };
-      return kind.areLines ? (bodies, timeoutMs) => sendLines(bodies, timeoutMs, send) : send;
+      const send: Send = (bodies, timeoutMs) => call(bodies, { ...target, timeoutMs }, new Attempts(write));
+      return areLines ? (bodies, timeoutMs) => sendLines(bodies, timeoutMs, send) : send;
     };
     return this.judged(target, (access) => {
       if (access === undefined) return sender(name)(commands, target.timeoutMs);
-      return proposePermitted(
-        access,
-        commands,
-        this.leaseLookup(target),
-        async (bodies) => {
-          return await sendWithOrigin(access.origin, bodies, target.timeoutMs, sender(await scopedName(access, name)));
-        },
-        kind.areLines,
-      );
+      const send = async (bodies: readonly Uint8Array[]): Promise<BatchAnswer> =>
+        await sendWithOrigin(access.origin, bodies, target.timeoutMs, sender(await scopedName(access, name)));
+      return proposePermitted(access, commands, this.leaseLookup(target), send, areLines);
     });
   }
 
@@ -246,13 +247,13 @@ export class ClusterClient {
     const timeoutMs = Math.min(target.timeoutMs, limitMs);
     const call = nodeCall(target, path, null, "stale", timeoutMs);
     // The status of any node includes members that wrangler.toml does not list.
-    if (path !== internalPath.status && this.nodes.reportedMembers(target.group) === undefined) {
+    if (path !== internalPath.status && this.nodes.view(target).members === undefined) {
       await this.leaders.askAll(target, Math.min(timeoutMs, firstDiscoveryMs));
     }
     const asked = await this.nodes.callEach(this.members(target), call);
     const told = this.members(target).filter(({ id }) => !asked.some(({ member }) => member.id === id));
     const all = [...asked, ...(await this.nodes.callEach(told, call))];
-    if (all.every(({ attempt }) => attempt.kind === "unreachable")) this.nodes.forgetMembers(target.group);
+    if (all.every(({ attempt }) => attempt.kind === "unreachable")) this.nodes.view(target).forgetMembers();
     const members = this.members(target);
     return all.filter(({ member }) => members.some(({ id }) => id === member.id));
   }

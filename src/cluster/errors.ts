@@ -4,7 +4,6 @@ import type { MembershipRefusalCode } from "../protocol/membership.ts";
 import { maxLeases, maxOperations, maxReadKeys, maxResponseBytes, maxSessions, maxTxnDepth } from "../kv/limits.ts";
 import type { StoreRefusal } from "../kv/model.ts";
 import { maxReadOperations } from "../kv/operation-codec.ts";
-import type { Quotas } from "./access.ts";
 import type { Position } from "./position.ts";
 
 type StoreRefusalCode = Exclude<StoreRefusal["reason"], "malformed">;
@@ -156,7 +155,7 @@ export function inDoubt(error: ApiError): ApiError {
 const inconclusive: ReadonlySet<StoreRefusal["reason"]> = new Set(["session_expired", "result_forgotten"]);
 
 /** The error for a request beyond the rate of its token. */
-export function rateExceeded({ requestsPerSecond: limit }: Quotas, position?: Position): ApiError {
+export function rateExceeded(limit: number, position?: Position): ApiError {
   const facts = { unit: "requests_per_second", limit };
   const details = position === undefined ? { facts } : { facts, position };
   return new ApiError("quota_exceeded", `This token may send ${limit} requests a second.`, details);
@@ -234,13 +233,6 @@ const sentences = {
 export function sentenceOf(reason: string): string {
   return /[.!?]$/.test(reason) ? reason : `${reason}.`;
 }
-
-/** For a command that is larger than an entry of the log. */
-export function tooLargeSentence(reason: string): string {
-  return `${sentenceOf(reason)} Split the request.`;
-}
-
-export const overloadedSentence = "This group has more requests than it can answer in time. Try again later.";
 
 /** A response without a known meaning: the nodes run another version than this Worker. */
 export function notUnderstood(details: Pick<ErrorDetails, "position" | "ambiguous"> = {}): ApiError {

@@ -1,13 +1,13 @@
 /** Calls nodes, and learns the position, leader and members of their group from the responses. */
 
 import { isIdentifier } from "../env.ts";
-import { type Consistency, internalPath, type MemberSpecification, objectName } from "../protocol/calls.ts";
+import { type Consistency, internalPath, type MemberSpecification } from "../protocol/calls.ts";
+import { BoundedMap } from "../support/bounded-map.ts";
 import { CallBundler } from "./call-bundler.ts";
 import { ApiError } from "./errors.ts";
-import { GroupViews, LatencyTracker } from "./group-views.ts";
+import { GroupView } from "./group-view.ts";
 import { firstDiscoveryMs } from "./leader-search.ts";
-import type { CallResult, NodeCall } from "./node-call.ts";
-import { readStatus } from "./node-status.ts";
+import { type CallResult, type NodeCall, readStatus } from "./node-call.ts";
 import type { Opening } from "./node-stream.ts";
 import type { Position } from "./position.ts";
 import type { Target } from "./target.ts";
@@ -18,19 +18,25 @@ export interface NodeAttempt {
   readonly attempt: CallResult;
 }
 
+/** Limits the memory of an isolate that serves many groups. */
+const maxGroups = 10_000;
+
 export class GroupCalls {
-  private readonly views = new GroupViews();
-  private readonly latencies = new LatencyTracker();
+  private readonly views = new BoundedMap<string, GroupView>(maxGroups);
   private readonly bundler = new CallBundler();
 
-  /** The position of the group in the last response to this isolate. */
+  view({ group }: Pick<Target, "group">): GroupView {
+    return this.views.ensure(group, () => new GroupView());
+  }
+
+  /** The position of a group in its last response. The name may be anything that a client has sent. */
   lastPosition(group: string): Position | undefined {
-    return this.views.position(group);
+    return this.views.get(group)?.position;
   }
 
   /** The nodes of a group, as the group last reported them. For an unknown group, the nodes in wrangler.toml. */
-  members({ group, members }: Target): readonly MemberSpecification[] {
-    return this.reportedMembers(group) ?? members;
+  members(target: Target): readonly MemberSpecification[] {
+    return this.view(target).members ?? target.members;
   }
 
   /** The member with this id. If it is unknown here, it may have joined since, so this asks all nodes. */
@@ -48,34 +54,9 @@ export class GroupCalls {
     throw new ApiError("invalid_parameter", `node must be a member of this group: ${ids.join(", ")}.`);
   }
 
-  /** The nodes of a group, as the group last reported them. */
-  reportedMembers(group: string): readonly MemberSpecification[] | undefined {
-    return this.views.members(group);
-  }
-
-  /** No known member responds: start again with the nodes in wrangler.toml. */
-  forgetMembers(group: string): void {
-    this.views.forgetMembers(group);
-  }
-
-  /** Whether a node has named a leader, even one that is not a known member. */
-  isLeaderNamed({ group }: Target): boolean {
-    return this.views.leader(group) !== null;
-  }
-
   knownLeader(target: Target): MemberSpecification | undefined {
-    const leader = this.views.leader(target.group);
-    return leader === null ? undefined : this.members(target).find((member) => member.id === leader);
-  }
-
-  /** Sorts nodes of a group by latency, the nearest first. */
-  nearest({ group }: Target, members: readonly MemberSpecification[]): MemberSpecification[] {
-    return this.latencies.sort(members, ({ id }) => objectName(group, id));
-  }
-
-  /** Forgets this node as leader. Does nothing if another leader is known by now. */
-  forgetLeader({ group }: Target, node: string): void {
-    this.views.forgetLeader(group, node);
+    const { leader } = this.view(target);
+    return this.members(target).find(({ id }) => id === leader);
   }
 
   async call(member: MemberSpecification, call: NodeCall): Promise<CallResult> {
@@ -83,7 +64,7 @@ export class GroupCalls {
     const attempt = await this.bundler.call(member, call);
     // Other responses wait for further nodes, so they do not measure the latency.
     if (call.path === internalPath.status && attempt.kind === "answer") {
-      this.latencies.answered(objectName(call.group, member.id), Date.now() - startMs);
+      this.view(call).responded(member.id, Date.now() - startMs);
     }
     this.learn(attempt, call);
     return attempt;
@@ -96,10 +77,11 @@ export class GroupCalls {
   /** Reads the members from each status, and from refusals of nodes that were removed. */
   learn(attempt: CallResult | Opening<unknown>, { group, path }: Pick<NodeCall, "group" | "path">): void {
     if (attempt.kind === "unreachable" || attempt.kind === "overloaded") return;
-    this.views.see(group, attempt.position);
+    const view = this.view({ group });
+    view.see(attempt.position);
     const members = membersIn(attempt, path);
     const { generation, index } = attempt.position;
-    if (members !== undefined) this.views.learn(group, { members, index: Number(index), generation });
+    if (members !== undefined) view.learn({ members, index: Number(index), generation });
   }
 }
 

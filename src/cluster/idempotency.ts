@@ -1,5 +1,6 @@
 /** Idempotency keys of commands, and commands that only ask what the store remembers under one. */
 
+import { encodeHex, sha256 } from "../bytes/digest.ts";
 import { decodeCommand, encodeCommand } from "../kv/command-codec.ts";
 import type { Command, CommandBody, CommandResult, TxnOperation } from "../kv/model.ts";
 
@@ -64,18 +65,15 @@ async function encodeInPlaceOf(
 
 /** Identifies a request among those with the same idempotency key. Workers of all releases must compute the same one. */
 export async function fingerprintOf(body: CommandBody): Promise<Uint8Array> {
-  return new Uint8Array(await crypto.subtle.digest("SHA-256", encodeCommand({ body, idempotency: null })));
+  return await sha256(encodeCommand({ body, idempotency: null }));
 }
-
-const encoder = new TextEncoder();
 
 /** A name that all requests with this key share. Undefined without a key. */
 export async function nameOfWrite(once: IdempotencyKey): Promise<string>;
 export async function nameOfWrite(once: IdempotencyKey | null): Promise<string | undefined>;
 export async function nameOfWrite(once: IdempotencyKey | null): Promise<string | undefined> {
   if (once === null) return undefined;
-  const digest = await crypto.subtle.digest("SHA-256", encoder.encode(`${once.session}\n${once.key}`));
-  return Array.from(new Uint8Array(digest, 0, 16), (byte) => byte.toString(16).padStart(2, "0")).join("");
+  return encodeHex((await sha256(`${once.session}\n${once.key}`)).subarray(0, 16));
 }
 
 /** The key under which the store remembers a read that belongs to a request. */

@@ -1,13 +1,13 @@
 /** Calls the leader of a group, and finds it first if necessary. */
 
-import { internalPath, type MemberSpecification, type Refusal } from "../protocol/calls.ts";
+import { isUrgentCommand, isUrgentQuery } from "../kv/urgent.ts";
+import { internalPath, type MemberSpecification, type NodeStatus } from "../protocol/calls.ts";
+import { Deadline } from "../support/time.ts";
 import { type GroupCalls, nodeCall } from "./group-calls.ts";
-import { Discoveries } from "./discoveries.ts";
-import { type Failure, failureOf, type LeaderCall, LeaderSearch } from "./leader-search.ts";
-import { isMembershipRefusal, overloadedSentence, sentenceOf, tooLargeSentence } from "./errors.ts";
-import type { CallResult, NodeCall } from "./node-call.ts";
-import { OverloadPauses } from "./overload-pauses.ts";
+import { type LeaderCall, LeaderSearch } from "./leader-search.ts";
+import { type CallResult, type NodeCall, readStatus } from "./node-call.ts";
 import type { Position } from "./position.ts";
+import { type Failure, handlingOf, overloadedSentence } from "./refusals.ts";
 import type { Target } from "./target.ts";
 
 /** The result that a node returned. */
@@ -16,6 +16,11 @@ export interface NodeAnswer {
   readonly position: Position;
   /** True when an earlier attempt of the same write may still take effect. */
   readonly ambiguous: boolean;
+}
+
+export interface GroupStatus {
+  readonly status: NodeStatus;
+  readonly position: Position;
 }
 
 /** The leader, or the reason why none was found. */
@@ -32,8 +37,6 @@ type Send = (member: MemberSpecification, call: NodeCall) => Promise<CallResult>
 
 export class LeaderCalls {
   private readonly nodes: GroupCalls;
-  private readonly pauses = new OverloadPauses();
-  private readonly discoveries = new Discoveries();
   private readonly callNode: Send = (member, call) => this.nodes.call(member, call);
 
   constructor(nodes: GroupCalls) {
@@ -47,13 +50,36 @@ export class LeaderCalls {
    */
   async ask(target: Target, call: LeaderCall, send: Send = this.callNode): Promise<NodeAnswer> {
     const search = new LeaderSearch(target, call);
-    if (this.pauses.includes(target.group, call)) throw search.error("overloaded", overloadedSentence);
+    const isPaused = this.nodes.view(target).isOverloaded(kindOf(call)) && isOrdinary(call);
+    if (isPaused) throw search.error("overloaded", overloadedSentence);
     for (;;) {
       const leader = this.nodes.knownLeader(target) ?? (await this.discover(search));
       const answer = leader && (await this.attempt(leader, search, send));
       if (answer !== undefined) return answer;
-      await search.next(this.nodes.isLeaderNamed(target));
+      await search.next(this.nodes.view(target).leader !== null);
     }
+  }
+
+  /**
+   * Reads the status of a group linearizably, because one node may lack committed membership changes. The leader confirms that
+   * it leads and has applied all committed entries. Its status after that can only be newer. Throws as `ask` does.
+   */
+  async status(target: Target): Promise<GroupStatus> {
+    const { nodes } = this;
+    for (const deadline = new Deadline(target.timeoutMs); ;) {
+      const { position } = await this.confirm(target, deadline.remainingMs);
+      const leader = nodes.members(target).find(({ id }) => id === position.node);
+      const call = nodeCall(target, internalPath.status, null, "stale", deadline.remainingMs);
+      const attempt = leader && (await nodes.call(leader, call));
+      const status = attempt?.kind === "answer" ? readStatus(attempt.body) : undefined;
+      if (attempt?.kind === "answer" && status !== undefined) return { status, position: attempt.position };
+      // That node has failed since, so another one leads or soon will.
+      nodes.view(target).forgetLeader(position.node);
+    }
+  }
+
+  private confirm(target: Target, timeoutMs: number): Promise<NodeAnswer> {
+    return this.ask({ ...target, timeoutMs }, { path: internalPath.confirm, body: null, repeatable: true });
   }
 
   /**
@@ -62,8 +88,7 @@ export class LeaderCalls {
    * whether there is a new group of the same name. Throws as `ask` does.
    */
   async wakeFor({ failure, target, remainingMs }: LeaderSearch): Promise<void> {
-    if (failure !== "no_leader" && failure !== "group_deleted") return;
-    await this.ask({ ...target, timeoutMs: remainingMs }, { path: internalPath.confirm, body: null, repeatable: true });
+    if (failure === "no_leader" || failure === "group_deleted") await this.confirm(target, remainingMs);
   }
 
   /**
@@ -73,15 +98,8 @@ export class LeaderCalls {
    * This costs a write only time. If the write went to a random node instead, its outcome would be unknown if that node were
    * down.
    */
-  async discover(search: LeaderSearch): Promise<MemberSpecification | undefined> {
-    const { group } = search.target;
-    const discovery = this.discoveries.begin(group, 2 * search.discoveryMs);
-    if (discovery === undefined) return undefined;
-    try {
-      return await this.findLeader(search);
-    } finally {
-      this.discoveries.end(group, discovery);
-    }
+  discover(search: LeaderSearch): Promise<MemberSpecification | undefined> {
+    return this.nodes.view(search.target).discover(2 * search.discoveryMs, () => this.findLeader(search));
   }
 
   private async findLeader(search: LeaderSearch): Promise<MemberSpecification | undefined> {
@@ -98,7 +116,7 @@ export class LeaderCalls {
     if (failure === "group_deleted") throw search.exhausted();
     if (leader !== undefined && !isSuspect) return leader;
     await this.requestElection(answered, search);
-    if (isSuspect) this.nodes.forgetLeader(search.target, leader.id);
+    if (isSuspect) this.nodes.view(search.target).forgetLeader(leader.id);
     // The next leader that is named gets a call, even if it is the same node.
     search.suspect = null;
     return undefined;
@@ -131,7 +149,7 @@ export class LeaderCalls {
         const isUseful = leader?.id !== suspect || answered.some((other) => isVoter(other) && other.id !== suspect);
         const isGone = deletions * 2 > asked;
         const isOver = isKnownToNone || isGone || answered.length + failures === asked;
-        if (failures === asked || isGone) this.nodes.forgetMembers(target.group);
+        if (failures === asked || isGone) this.nodes.view(target).forgetMembers();
         if (!isOver && !(leader !== undefined && isUseful)) return;
         // A new group of the same name begins on the nodes in wrangler.toml, so only they know that there is none.
         const isDeleted = isGone && leader === undefined && members === target.members;
@@ -167,7 +185,8 @@ export class LeaderCalls {
     const { target, call, attemptMs: timeoutMs } = search;
     if (timeoutMs <= 0) throw search.exhausted();
     const asked = nodeCall(target, call.path, call.body, "linearizable", timeoutMs);
-    const which = search.nextAttempt(this.nodes.lastPosition(target.group) ?? { term: "0", index: "0" });
+    const view = this.nodes.view(target);
+    const which = search.nextAttempt(view.position ?? { term: "0", index: "0" });
     const { areLines = false, bounds = {} } = call;
     const sent = send(leader, { ...asked, ...(which && { which }), areLines, bounds });
     const attempt = await (target.writes?.track(call.path, sent) ?? sent);
@@ -175,64 +194,36 @@ export class LeaderCalls {
       case "answer":
         return { body: attempt.body, position: attempt.position, ambiguous: search.ambiguous };
       case "overloaded":
-        this.pauses.start(target.group, call);
+        view.overloaded(kindOf(call));
         throw search.undelivered();
       case "unreachable":
-        this.nodes.forgetLeader(target, leader.id);
+        view.forgetLeader(leader.id);
         search.suspect = leader.id;
         if (attempt.reason === "timeout") search.failedAttempt("timeout", true, "The leader did not respond in time.");
         else search.failedAttempt("unavailable", true);
         return undefined;
-      case "refusal":
-        search.position = attempt.position;
-        this.handleRefusal(attempt.refusal, leader, search);
-        return undefined;
-    }
-  }
-
-  /** Returns if another attempt may follow. */
-  private handleRefusal(
-    { code, message, ambiguous }: Refusal,
-    leader: MemberSpecification,
-    search: LeaderSearch,
-  ): void {
-    switch (code) {
-      case "not_leader":
-      case "removed":
-      case "joining":
-      case "fenced":
-      case "deleted":
+      case "refusal": {
+        const { code } = attempt.refusal;
+        const { leader: shown } = handlingOf(code);
         // Its position has updated the view already, unless that was of an earlier term.
-        this.nodes.forgetLeader(search.target, leader.id);
-        search.suspect = leader.id;
-        search.failedAttempt("no_leader", ambiguous);
-        return;
-      case "timeout":
-        this.nodes.forgetLeader(search.target, leader.id);
-        search.failedAttempt("timeout", ambiguous);
-        return;
-      case "slow_read":
-        search.slowRead(message);
-        return;
-      case "overloaded":
-        this.pauses.start(search.target.group, search.call);
-        throw search.error("overloaded", overloadedSentence);
-      case "store_full":
-        throw search.error("store_full", sentenceOf(message));
-      case "too_large":
-        throw search.error("too_large", tooLargeSentence(message));
-      case "future_index":
-        throw search.futureIndex();
-      case "quota_exceeded":
-        throw search.tooFrequent();
-      case "read_failed":
-        throw search.error("read_failed", sentenceOf(message));
-      case "bad_request":
-        throw search.error("unavailable", "The leader runs another version, which does not support this call.");
-      default:
-        if (isMembershipRefusal(code)) throw search.error(code, sentenceOf(message));
-        // A newer node may refuse with a code that is unknown here.
-        search.failedAttempt(failureOf(code), ambiguous);
+        if (shown !== undefined) view.forgetLeader(leader.id);
+        if (shown === "other") search.suspect = leader.id;
+        if (code === "overloaded") view.overloaded(kindOf(call));
+        search.failedLeader(attempt);
+        return undefined;
+      }
     }
   }
+}
+
+/** A leader limits its reads and its writes separately. */
+function kindOf({ path }: LeaderCall): "reads" | "writes" {
+  return path === internalPath.query ? "reads" : "writes";
+}
+
+/** Whether an overloaded leader refuses the call. */
+function isOrdinary({ path, body }: LeaderCall): boolean {
+  if (path === internalPath.query) return body === null || !isUrgentQuery(body);
+  if (path === internalPath.propose) return body === null || !isUrgentCommand(body);
+  return path === internalPath.proposeAll;
 }

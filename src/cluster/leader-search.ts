@@ -2,10 +2,11 @@
 
 import type { Attempt } from "../protocol/attempt.ts";
 import { internalPath, type ReadBounds } from "../protocol/calls.ts";
-import { ApiError, type ErrorCode, overloadedSentence, rateExceeded, sentenceOf } from "./errors.ts";
+import { Backoff, Deadline, pause } from "../support/time.ts";
+import { ApiError, type ErrorCode, rateExceeded, sentenceOf } from "./errors.ts";
 import { type CallResult, isRetried } from "./node-call.ts";
-import { pause } from "./pause.ts";
 import type { Position } from "./position.ts";
+import { type Failure, failureMessages, type FinalError, handlingOf, overloadedSentence } from "./refusals.ts";
 import type { Target } from "./target.ts";
 
 /** A call to the leader. */
@@ -48,8 +49,7 @@ export class Attempts {
   }
 }
 
-/** Why the last attempt failed. */
-export type Failure = "no_leader" | "timeout" | "unavailable" | "group_deleted";
+type Refused = Extract<CallResult, { readonly kind: "refusal" }>;
 
 const firstBackoffMs = 10;
 /** An election after a crash or a restart takes some 200 ms. */
@@ -70,22 +70,8 @@ const patienceFactor = 4;
 /** No attempt is shorter than a slow commit around the world. */
 const minAttemptMs = 1000;
 
-export const failureMessages = {
-  no_leader: "No reachable node knows a leader. An election may be in progress, or too few nodes are reachable.",
-  timeout: "The leader did not get a majority for the request in time.",
-  unavailable: "No node responded in time.",
-  group_deleted: "This group was deleted.",
-} as const;
-
 /** Calls that change nothing. */
 const harmlessPaths: ReadonlySet<string> = new Set([internalPath.query, internalPath.subscribe, internalPath.stream]);
-
-/** Why an attempt failed that a node refused with this code. */
-export function failureOf(code: string): Failure {
-  if (code === "not_leader" || code === "superseded") return "no_leader";
-  if (code === "deleted") return "group_deleted";
-  return code === "timeout" ? "timeout" : "unavailable";
-}
 
 export class LeaderSearch {
   readonly target: Target;
@@ -103,16 +89,16 @@ export class LeaderSearch {
   private anyAmbiguous = false;
   /** How many leaders were called without a pause. */
   private hops = 0;
-  private backoffMs = firstBackoffMs;
+  private readonly backoff = new Backoff(firstBackoffMs, maxBackoffMs);
   private patienceMs = firstDiscoveryMs;
-  private readonly deadlineMs: number;
+  private readonly deadline: Deadline;
   private readonly attempts: Attempts;
 
   /** The timeout starts here, after the client has sent its body. */
   constructor(target: Target, call: LeaderCall) {
     this.target = target;
     this.call = call;
-    this.deadlineMs = Date.now() + target.timeoutMs;
+    this.deadline = new Deadline(target.timeoutMs);
     this.attempts = call.attempts ?? new Attempts();
   }
 
@@ -131,7 +117,7 @@ export class LeaderSearch {
   }
 
   get remainingMs(): number {
-    return this.deadlineMs - Date.now();
+    return this.deadline.remainingMs;
   }
 
   /** How long the next attempt may take; zero or less after the deadline. */
@@ -172,41 +158,36 @@ export class LeaderSearch {
     if (!this.call.repeatable) throw this.exhausted();
   }
 
-  /** Records that a node did not serve a request which other nodes may serve. Throws if every node would refuse it. */
-  failedNode(attempt: Exclude<CallResult, { kind: "answer" }>): void {
-    if (attempt.kind !== "refusal") {
-      this.failedAttempt("unavailable", false);
-      return;
-    }
-    const { code, message } = attempt.refusal;
-    this.position = attempt.position;
-    if (code === "quota_exceeded") throw this.tooFrequent();
-    if (code === "future_index") throw this.futureIndex();
-    if (code === "too_large" || code === "read_failed") throw this.error(code, sentenceOf(message));
-    if (code === "slow_read") return this.slowRead(message);
-    this.failedAttempt(failureOf(code), false);
-    if (code !== "not_leader" && code !== "deleted") this.reason = sentenceOf(message);
+  /** Records a refusal by the node that was called as the leader. Throws if no further attempt may follow. */
+  failedLeader({ refusal, position }: Refused): void {
+    this.position = position;
+    const { failure, leader, final } = handlingOf(refusal.code);
+    if (final !== undefined) throw this.finalError(final(refusal.message));
+    const reason = refusal.code === "slow_read" ? refusal.message : undefined;
+    // The discovery that follows finds out whether the whole group was deleted.
+    this.failedAttempt(leader === "other" ? "no_leader" : failure, refusal.ambiguous, reason);
   }
 
-  /** Records that a node did not finish a long read in time. */
-  slowRead(message: string): void {
-    this.failedAttempt("timeout", false);
-    this.reason = message;
+  /** Records that a node did not serve a request which other nodes may serve. Throws if every node would refuse it. */
+  failedNode(attempt: Exclude<CallResult, { kind: "answer" }>): void {
+    if (attempt.kind !== "refusal") return this.failedAttempt("unavailable", false);
+    const { code, message } = attempt.refusal;
+    this.position = attempt.position;
+    const { failure, final, isLocal } = handlingOf(code);
+    if (final !== undefined && isLocal !== true) throw this.finalError(final(message));
+    this.failedAttempt(failure, false, code === "not_leader" || code === "deleted" ? undefined : sentenceOf(message));
   }
 
   /**
-   * Waits before the next attempt. A newly named leader is called at once, up to once a member. Otherwise there is a pause
-   * with jitter, so that requests which failed together do not return together. Throws after the deadline.
+   * Waits before the next attempt. A newly named leader is called at once, up to once a member. Throws after the deadline.
    */
   async next(leaderNamed: boolean): Promise<void> {
     if (leaderNamed && this.hops < this.target.members.length) {
       this.hops += 1;
       return;
     }
-    const waitMs = this.backoffMs * (0.5 + Math.random() / 2);
     const passedMs = this.target.timeoutMs - this.remainingMs;
-    const longestMs = Math.min(maxLateBackoffMs, Math.max(maxBackoffMs, passedMs * backoffShare));
-    this.backoffMs = Math.min(longestMs, this.backoffMs * 2);
+    const waitMs = this.backoff.nextMs(Math.min(maxLateBackoffMs, Math.max(maxBackoffMs, passedMs * backoffShare)));
     if (this.remainingMs <= waitMs) throw this.exhausted();
     await pause(waitMs);
   }
@@ -216,15 +197,20 @@ export class LeaderSearch {
     return this.error(this.failure, this.reason ?? failureMessages[this.failure]);
   }
 
+  private finalError({ code, message }: FinalError): ApiError {
+    if (code === "quota_exceeded") return this.tooFrequent();
+    return code === "future_index" ? this.futureIndex() : this.error(code, message);
+  }
+
   /** The error for a request beyond the rate of its caller. */
-  tooFrequent(): ApiError {
+  private tooFrequent(): ApiError {
     const { access, rate } = this.target;
     rate?.giveBack();
-    return access === undefined ? this.exhausted() : rateExceeded(access.quotas, this.position);
+    return access === undefined ? this.exhausted() : rateExceeded(access.quotas.requestsPerSecond, this.position);
   }
 
   /** The error for an index that no response can have contained. The client must not retry: it would do so for ever. */
-  futureIndex(): ApiError {
+  private futureIndex(): ApiError {
     const position = this.position === undefined ? "" : `: it is at ${this.position.index}`;
     return this.error(
       "future_index",

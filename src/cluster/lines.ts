@@ -2,6 +2,7 @@
 
 import { decodeCommand, encodeCommand } from "../kv/command-codec.ts";
 import { isMalformed } from "../kv/result-codec.ts";
+import { Deadline } from "../support/time.ts";
 import { ApiError } from "./errors.ts";
 import type { Send } from "./origin.ts";
 import type { BatchAnswer } from "./proposals.ts";
@@ -11,7 +12,7 @@ import type { BatchAnswer } from "./proposals.ts";
  * commands with the same keys, unless that would put them behind a later line that the store has decided.
  */
 export async function sendLines(commands: readonly Uint8Array[], timeoutMs: number, send: Send): Promise<BatchAnswer> {
-  const deadlineMs = Date.now() + timeoutMs;
+  const deadline = new Deadline(timeoutMs);
   const answers = [...(await send(commands, timeoutMs)).answers];
   const plain = new Map<number, Uint8Array>();
   for (const [place, answer] of answers.entries()) {
@@ -21,7 +22,7 @@ export async function sendLines(commands: readonly Uint8Array[], timeoutMs: numb
     if (unknown !== undefined) plain.set(place, unknown);
     else if (plain.size > 0 && mayBeDecided && withoutLine(command) !== undefined) plain.clear();
   }
-  const leftMs = deadlineMs - Date.now();
+  const leftMs = deadline.remainingMs;
   if (plain.size === 0 || leftMs <= 0) return { answers };
   const places = [...plain.keys()];
   const later = await send([...plain.values()], leftMs);

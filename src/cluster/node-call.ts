@@ -9,16 +9,19 @@ import {
   internalOrigin,
   internalPath,
   type MemberSpecification,
+  type NodeStatus,
   objectName,
+  type ReadBounds,
   type Refusal,
   refusalStatus,
-  type ReadBounds,
 } from "../protocol/calls.ts";
 import { parseJson } from "../protocol/json.ts";
 import { readBody, requestParts, ShortBodyReaders } from "../protocol/short-body.ts";
 import type { DeletedRefusal, memberRecord } from "../protocol/membership.ts";
 import { type Position, readPosition } from "./position.ts";
-import type { KeepAlive } from "./target.ts";
+
+/** Keeps work alive that the platform would end with the request which has begun it. */
+export type KeepAlive = (work: Promise<unknown>) => void;
 
 export type CallResult =
   | { readonly kind: "answer"; readonly body: Uint8Array; readonly position: Position }
@@ -160,6 +163,14 @@ export function readAnswer(status: number, headers: Headers, body: Uint8Array): 
   const { epoch } = refusal as Partial<DeletedRefusal>;
   const deleted = code === "deleted" && typeof epoch === "number" && { epoch };
   return { kind: "refusal", refusal: { code, message, ambiguous, members, ...deleted }, position };
+}
+
+/** Reads the status of a node, which may run another version. Undefined if a field is missing that this version needs. */
+export function readStatus(bytes: Uint8Array): NodeStatus | undefined {
+  const status = parseJson(bytes) as Partial<NodeStatus> | null | undefined;
+  const log: Partial<NodeStatus["log"]> = status?.log ?? {};
+  const numbers = [status?.term, log.firstIndex, log.lastIndex, log.commitIndex, log.appliedIndex];
+  return numbers.every(Number.isSafeInteger) ? (status as NodeStatus) : undefined;
 }
 
 /** Interprets an error that a stub has thrown. */

@@ -1,21 +1,12 @@
-/** Reads the status of nodes, which other versions may have written, and finds the best informed node of a group. */
+/** Collects the statuses of the nodes of a group, and finds the best informed one. */
 
 import { internalPath, type MemberSpecification, type NodeStatus } from "../protocol/calls.ts";
 import type { ClusterClient } from "./cluster-client.ts";
 import { ApiError } from "./errors.ts";
-import { failureMessages } from "./leader-search.ts";
-import type { CallResult } from "./node-call.ts";
-import { parseJson } from "../protocol/json.ts";
+import { type CallResult, readStatus } from "./node-call.ts";
 import type { Position } from "./position.ts";
+import { failureMessages } from "./refusals.ts";
 import type { Target } from "./target.ts";
-
-/** Undefined if a field is missing that this version needs. */
-export function readStatus(bytes: Uint8Array): NodeStatus | undefined {
-  const status = parseJson(bytes) as Partial<NodeStatus> | null | undefined;
-  const log: Partial<NodeStatus["log"]> = status?.log ?? {};
-  const numbers = [status?.term, log.firstIndex, log.lastIndex, log.commitIndex, log.appliedIndex];
-  return numbers.every(Number.isSafeInteger) ? (status as NodeStatus) : undefined;
-}
 
 /** Limits how long one silent node delays the report on the others. */
 const maxStatusMs = 1000;

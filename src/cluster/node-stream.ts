@@ -2,11 +2,11 @@
 
 import { internalHeader, internalOrigin, type MemberSpecification } from "../protocol/calls.ts";
 import { encodeBase64Url } from "../bytes/base64.ts";
+import { pause } from "../support/time.ts";
 import { type ChunkReader, chunkReader } from "./chunk-reader.ts";
 import { type CallResult, callHeaders, type NodeCall, readAnswer, readError, stubOf } from "./node-call.ts";
 import { type Position, readPosition } from "./position.ts";
 import { PartsReader } from "../bytes/parts.ts";
-import { pause } from "./pause.ts";
 
 /** The outcome of opening a stream at a node. */
 export type Opening<Opened> =

@@ -3,18 +3,14 @@
 import { decodeCommand, withOrigin } from "../kv/command-codec.ts";
 import type { Origin } from "../kv/model.ts";
 import { isMalformed } from "../kv/result-codec.ts";
-import { ApiError, notUnderstood } from "./errors.ts";
-import type { NodeAnswer } from "./leader-calls.ts";
-import { pause } from "./pause.ts";
+import { Backoff, Deadline } from "../support/time.ts";
+import { ApiError } from "./errors.ts";
 import type { BatchAnswer } from "./proposals.ts";
 
 type Answer = BatchAnswer["answers"][number];
 
 /** Proposes commands within a time. */
 export type Send = (commands: readonly Uint8Array[], timeoutMs: number) => Promise<BatchAnswer>;
-
-const firstPauseMs = 50;
-const maxPauseMs = 1000;
 
 /**
  * The leader accepts origins after it has heard from every member that its code knows them: in a new group within
@@ -27,37 +23,21 @@ export async function sendWithOrigin(
   timeoutMs: number,
   send: Send,
 ): Promise<BatchAnswer> {
-  const deadlineMs = Date.now() + timeoutMs;
+  const deadline = new Deadline(timeoutMs);
   const named = commands.map((command) => withOrigin(command, origin));
   const answers = [...(await send(named, timeoutMs)).answers];
   if (refused(answers).length === 0) return { answers };
   const needsOrigin = origin.quota !== null || commands.some(opensSession);
   const next = needsOrigin ? named : commands;
-  let pauseMs = firstPauseMs;
+  const backoff = new Backoff(50, 1000);
   for (let open = refused(answers); open.length > 0; open = refused(answers)) {
-    if (needsOrigin) await pause(Math.min(pauseMs, Math.max(0, deadlineMs - Date.now())));
-    const leftMs = deadlineMs - Date.now();
+    if (needsOrigin) await backoff.wait(deadline);
+    const leftMs = deadline.remainingMs;
     const later = leftMs > 0 ? (await send(partOf(next, open), leftMs)).answers : [];
     for (const [at, place] of open.entries()) answers[place] = later[at] ?? unknownOrigin(answers[place]);
     if (!needsOrigin) break;
-    pauseMs = Math.min(maxPauseMs, pauseMs * 2);
   }
   return { answers };
-}
-
-/** The same for one command. Throws its error. */
-export async function sendOneWithOrigin(
-  origin: Origin,
-  command: Uint8Array,
-  timeoutMs: number,
-  send: (named: Uint8Array, timeoutMs: number) => Promise<NodeAnswer>,
-): Promise<NodeAnswer> {
-  const sendAll: Send = async (commands, leftMs) => {
-    return { answers: await Promise.all(commands.map((named) => send(named, leftMs))) };
-  };
-  const [answer] = (await sendWithOrigin(origin, [command], timeoutMs, sendAll)).answers;
-  if (answer === undefined || answer instanceof ApiError) throw answer ?? notUnderstood();
-  return answer;
 }
 
 function opensSession(command: Uint8Array): boolean {

@@ -4,12 +4,13 @@ import { decodeOutcomes, maxBatchBytes, maxBatchCommands } from "../protocol/bat
 import { MalformedError } from "../bytes/reader.ts";
 import { internalPath, type CallOutcome } from "../protocol/calls.ts";
 import { encodeParts } from "../bytes/parts.ts";
-import { ApiError, type ErrorCode, notUnderstood, overloadedSentence, sentenceOf, tooLargeSentence } from "./errors.ts";
+import { Backoff, Deadline } from "../support/time.ts";
+import { ApiError, type ErrorCode, notUnderstood } from "./errors.ts";
 import type { GroupCalls } from "./group-calls.ts";
 import type { LeaderCalls, NodeAnswer } from "./leader-calls.ts";
-import { type Failure, failureMessages, failureOf, type LeaderCall, leaderError } from "./leader-search.ts";
+import { type LeaderCall, leaderError } from "./leader-search.ts";
 import type { Position } from "./position.ts";
-import { pause } from "./pause.ts";
+import { type Failure, failureMessages, finalError, handlingOf } from "./refusals.ts";
 import type { Target } from "./target.ts";
 
 /** The result or the error of each command of a batch, in the order of the commands. */
@@ -18,9 +19,6 @@ export interface BatchAnswer {
 }
 
 type Repetition = Pick<LeaderCall, "repeatable" | "areLines" | "attempts">;
-
-const firstPauseMs = 10;
-const maxPauseMs = 250;
 
 export async function proposeAll(
   nodes: GroupCalls,
@@ -31,9 +29,10 @@ export async function proposeAll(
 ): Promise<BatchAnswer> {
   refuseTooLarge(commands);
   const batch = new Batch(commands, repetition);
-  const deadlineMs = Date.now() + target.timeoutMs;
-  for (let pauseMs = firstPauseMs; batch.open.length > 0; pauseMs = Math.min(maxPauseMs, pauseMs * 2)) {
-    const timeoutMs = deadlineMs - Date.now();
+  const deadline = new Deadline(target.timeoutMs);
+  const backoff = new Backoff(10, 250);
+  while (batch.open.length > 0) {
+    const timeoutMs = deadline.remainingMs;
     if (timeoutMs <= 0) {
       batch.giveUp();
       break;
@@ -42,13 +41,13 @@ export async function proposeAll(
       const answer = await leaders.ask({ ...target, timeoutMs }, batch.call());
       batch.take(answer);
       // This node returned no result for some commands, so look for the leader again.
-      if (batch.open.length > 0) nodes.forgetLeader(target, answer.position.node);
+      if (batch.open.length > 0) nodes.view(target).forgetLeader(answer.position.node);
     } catch (error) {
       // A request beyond the caller's rate is refused as a whole.
       if (!(error instanceof ApiError) || error.code === "quota_exceeded") throw error;
       batch.fail(error);
     }
-    if (batch.open.length > 0) await pause(Math.min(pauseMs * (0.5 + Math.random() / 2), deadlineMs - Date.now()));
+    if (batch.open.length > 0) await backoff.wait(deadline);
   }
   return { answers: batch.answers() };
 }
@@ -127,12 +126,12 @@ class Batch {
       return;
     }
     const { code, ambiguous } = outcome;
-    const final = finalRefusal(outcome);
+    const final = finalError(outcome);
     if (final !== undefined) {
       this.settle(place, this.error(place, final.code, final.message, ambiguous));
       return;
     }
-    this.failure = failureOf(code);
+    this.failure = handlingOf(code).failure;
     if (ambiguous) this.doubtful.add(place);
     if (!ambiguous || this.repeatable) return;
     this.settle(place, this.error(place, this.failure, failureMessages[this.failure]));
@@ -146,23 +145,6 @@ class Batch {
     const call = { path: internalPath.proposeAll, repeatable: this.repeatable };
     const { position } = this;
     return leaderError(call, code, message, { ambiguous: ambiguous || this.doubtful.has(place), position });
-  }
-}
-
-/** Why the leader has refused a command that another attempt would not help. Undefined for another refusal. */
-export function finalRefusal({
-  code,
-  message,
-}: Extract<CallOutcome, { readonly done: false }>): { readonly code: ErrorCode; readonly message: string } | undefined {
-  switch (code) {
-    case "overloaded":
-      return { code, message: overloadedSentence };
-    case "too_large":
-      return { code, message: tooLargeSentence(message) };
-    case "store_full":
-      return { code, message: sentenceOf(message) };
-    default:
-      return undefined;
   }
 }
 

@@ -1,5 +1,6 @@
 /** Remembers records of the deployment's own group for a few seconds, so that a request need not read them. */
 
+import { BoundedMap } from "../support/bounded-map.ts";
 import type { ClusterClient } from "./cluster-client.ts";
 import { systemTarget, type Target } from "./target.ts";
 
@@ -26,16 +27,16 @@ export type ReadRecord<Value> = (cluster: ClusterClient, target: Target, id: str
 export class RecordCache<Value> {
   private readonly cluster: ClusterClient;
   private readonly readRecord: ReadRecord<Value>;
-  private readonly maxRemembered: number;
-  private readonly known = new Map<string, Known<Value>>();
+  private readonly known: BoundedMap<string, Known<Value>>;
   /** Apart from the known ones, so that guesses do not displace them. */
-  private readonly unknown = new Map<string, Known<Value>>();
+  private readonly unknown: BoundedMap<string, Known<Value>>;
 
   /** @param maxRemembered the most records that are remembered, and the most unknown ids */
   constructor(cluster: ClusterClient, readRecord: ReadRecord<Value>, maxRemembered: number) {
     this.cluster = cluster;
     this.readRecord = readRecord;
-    this.maxRemembered = maxRemembered;
+    this.known = new BoundedMap(maxRemembered);
+    this.unknown = new BoundedMap(maxRemembered);
   }
 
   /** Undefined for an unknown id. Throws an `ApiError` if the record can't be read. */
@@ -64,13 +65,7 @@ export class RecordCache<Value> {
     const last = this.known.get(id) ?? this.unknown.get(id);
     if (last !== undefined && last.readAtMs > readAtMs) return last;
     this.forget(id);
-    this.remember(value === undefined ? this.unknown : this.known, id, known);
+    (value === undefined ? this.unknown : this.known).set(id, known);
     return known;
-  }
-
-  private remember(records: Map<string, Known<Value>>, id: string, known: Known<Value>): void {
-    const oldest = records.keys().next();
-    if (records.size >= this.maxRemembered && oldest.done !== true) records.delete(oldest.value);
-    records.set(id, known);
   }
 }

@@ -15,6 +15,8 @@ import type {
 } from "../kv/model.ts";
 import { onlyReads, returnsMany } from "../kv/operations.ts";
 import { decodeResult } from "../kv/result-codec.ts";
+import type { Consistency, ReadBounds } from "../protocol/calls.ts";
+import { Deadline } from "../support/time.ts";
 import type { ClusterClient, NodeAnswer } from "./cluster-client.ts";
 import { ApiError, notUnderstood, storeRefusal } from "./errors.ts";
 import { permitReads } from "./guard.ts";
@@ -27,7 +29,6 @@ import {
   nameOfWrite,
 } from "./idempotency.ts";
 import { drawLeaseId } from "./lease-id.ts";
-import { askNodes, type ReadOptions } from "./node-query.ts";
 import type { Position } from "./position.ts";
 import type { Target } from "./target.ts";
 
@@ -169,12 +170,12 @@ export class StoreClient {
     repetition: Repetition,
   ): Promise<StoreOutcome<Status>> {
     const once = keyOf(repetition);
-    const startMs = Date.now();
+    const deadline = new Deadline(this.target.timeoutMs);
     if (once !== null) {
       const check = await encodeKeyCheck(txn, once);
       outcomeOf("txn", await this.cluster.propose(this.target, check, true, await nameOfWrite(once)));
     }
-    const timeoutMs = Math.max(1, this.target.timeoutMs - (Date.now() - startMs));
+    const { timeoutMs } = deadline;
     const reads = { kind: "reads", reads: [{ txn, revision: 0 }], maxAnswerBytes: maxResponseBytes } as const;
     const { body, position } = await this.cluster.query({ ...this.target, timeoutMs }, encodeQuery(reads));
     const answer = decodeAnswer(body);
@@ -194,6 +195,39 @@ export class StoreClient {
     const harmless = repetition.harmless === true;
     const bytes = await encodeWrite(command, once, {}, nowMs);
     return await this.cluster.propose(this.target, bytes, harmless || once !== null, await nameOfWrite(once));
+  }
+}
+
+export interface ReadOptions {
+  /** Default `linearizable`. */
+  readonly consistency?: Consistency | undefined;
+  /** The node to read from. Missing: any. */
+  readonly node?: string | undefined;
+  readonly bounds?: ReadBounds | undefined;
+}
+
+/** Reads with the given consistency. Throws an `ApiError` if no node can. */
+export async function askNodes(
+  cluster: ClusterClient,
+  target: Target,
+  { consistency = "linearizable", node, bounds = {} }: ReadOptions,
+  query: Uint8Array,
+): Promise<NodeAnswer> {
+  const asked = { query, consistency, bounds };
+  if (node !== undefined) {
+    return await cluster.queryNodes(target, { ...asked, members: [await cluster.findMember(target, node)] });
+  }
+  if (consistency === "linearizable") return await cluster.query(target, query, bounds);
+  const members = cluster.members(target);
+  if (bounds.maxStalenessMs === undefined) return await cluster.queryNodes(target, { ...asked, members });
+  const deadline = new Deadline(target.timeoutMs);
+  try {
+    return await cluster.queryNodes(target, { ...asked, members, once: true });
+  } catch (error) {
+    // No node is certain to be recent enough. The leader is, and it can be found or elected in the remaining time.
+    const timeoutMs = deadline.remainingMs;
+    if (timeoutMs <= 0 || (error instanceof ApiError && error.code === "future_index")) throw error;
+    return await cluster.query({ ...target, timeoutMs }, query, bounds);
   }
 }
 

@@ -1,14 +1,14 @@
 /** A stream of a state machine's messages that continues at another node if its node fails. */
 
+import { Backoff } from "../support/time.ts";
 import { callerHeaders, judged, refreshAccess } from "./access.ts";
+import { type Open, openAtNode, type Reached, type SubscribeRequest } from "./any-node.ts";
 import { ApiError } from "./errors.ts";
 import type { GroupCalls } from "./group-calls.ts";
 import { permitWatch } from "./guard.ts";
 import type { LeaderCalls } from "./leader-calls.ts";
 import { type NodeStream, openNodeStream } from "./node-stream.ts";
-import { pause } from "./pause.ts";
 import type { Position } from "./position.ts";
-import { type Open, openAtNode, type Reached, type SubscribeRequest } from "./open-stream.ts";
 import type { Target } from "./target.ts";
 
 export interface SubscribeOptions extends SubscribeRequest {
@@ -41,8 +41,6 @@ export const maxBreakMs = 30_000;
 
 /** If a node's stream fails sooner and without a message, the next one opens only after a pause. */
 const leastLifeMs = 1000;
-const firstPauseMs = 50;
-const maxPauseMs = 1000;
 
 type Reopen = (request: Uint8Array, timeoutMs: number, avoid?: string) => Promise<Reached<NodeStream>>;
 
@@ -84,7 +82,7 @@ class ResumingStream implements MessageStream {
   private openedMs = Date.now();
   /** Since when no node has served the stream for at least `leastLifeMs` or with a message. Null while one does. */
   private brokenSinceMs: number | null = null;
-  private pauseMs = firstPauseMs;
+  private readonly backoff = new Backoff(50, 1000);
 
   constructor(first: Reached<NodeStream>, options: SubscribeOptions, reopen: Reopen) {
     this.position = first.position;
@@ -135,10 +133,9 @@ class ResumingStream implements MessageStream {
     const nowMs = Date.now();
     if (this.brokenSinceMs === null || nowMs - this.openedMs >= leastLifeMs) {
       this.brokenSinceMs = nowMs;
-      this.pauseMs = firstPauseMs;
+      this.backoff.reset();
     } else {
-      await pause(this.pauseMs * (0.5 + Math.random() / 2));
-      this.pauseMs = Math.min(maxPauseMs, this.pauseMs * 2);
+      await this.backoff.wait();
     }
     const timeoutMs = this.brokenSinceMs + maxBreakMs - Date.now();
     if (timeoutMs <= 0) throw new ApiError("unavailable", "No node serves this stream.", { position: this.position });

@@ -3,7 +3,7 @@
 import { internalPath, type NodeStatus } from "../protocol/calls.ts";
 import type { ClusterClient } from "./cluster-client.ts";
 import { ApiError } from "./errors.ts";
-import { readStatus } from "./node-status.ts";
+import { readStatus } from "./node-call.ts";
 import { StoreClient } from "./store.ts";
 import type { Target } from "./target.ts";
 

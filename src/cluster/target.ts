@@ -12,11 +12,9 @@ import {
 import type { MemberSpecification } from "../protocol/calls.ts";
 import { type Access, forbidden, requireGroup } from "./access.ts";
 import { ApiError } from "./errors.ts";
+import type { KeepAlive } from "./node-call.ts";
 import { rateOf, RequestRate } from "./request-rate.ts";
 import type { SentWrites } from "./sent-writes.ts";
-
-/** Keeps work alive that the platform would end with the request which has begun it. */
-export type KeepAlive = (work: Promise<unknown>) => void;
 
 export interface Target {
   readonly env: Env;

@@ -1,5 +1,7 @@
 /** Limits how many requests a second each caller may send to this node. */
 
+import { BoundedMap } from "../support/bounded-map.ts";
+
 interface Bucket {
   /** How many requests may come at once. */
   readonly room: number;
@@ -10,8 +12,7 @@ interface Bucket {
 const maxBuckets = 10_000;
 
 export class RequestRates {
-  /** In the order of their use, the latest last. */
-  private readonly buckets = new Map<string, Bucket>();
+  private readonly buckets = new BoundedMap<string, Bucket>(maxBuckets);
 
   /**
    * Counts a request. Returns false if its caller has sent too many within a second.
@@ -23,9 +24,6 @@ export class RequestRates {
     const before = this.buckets.get(rate) ?? { room: perSecond, atMs: nowMs };
     const room = Math.min(perSecond, before.room + ((nowMs - before.atMs) / 1000) * perSecond);
     if (room < 1) return false;
-    this.buckets.delete(rate);
-    const oldest = this.buckets.keys().next();
-    if (this.buckets.size >= maxBuckets && oldest.done !== true) this.buckets.delete(oldest.value);
     this.buckets.set(rate, { room: room - 1, atMs: nowMs });
     return true;
   }

@@ -2,13 +2,13 @@
 
 import { describe, expect, test } from "vitest";
 import type { Authorizer } from "../../src/api/authorizer.ts";
+import { readStatus } from "../../src/cluster/node-call.ts";
 import { type Call, memberIdOf } from "../../src/etcd/call.ts";
 import { methods } from "../../src/etcd/methods.ts";
 import type { UnaryMethod } from "../../src/etcd/method.ts";
 import { statusOf } from "../../src/etcd/status.ts";
 import type { ClusterClient, NodeAnswer } from "../../src/cluster/cluster-client.ts";
 import { ApiError, type ErrorCode } from "../../src/cluster/errors.ts";
-import { readStatus } from "../../src/cluster/node-status.ts";
 import type { Position } from "../../src/cluster/position.ts";
 import type { StoreClient } from "../../src/cluster/store.ts";
 import { internalPath, type MemberStatus, type NodeStatus } from "../../src/protocol/calls.ts";

@@ -1,8 +1,10 @@
 /** `/groups`: lists, creates, changes and deletes groups. */
 
 import { Hono } from "hono";
+import { failureMessages } from "../../cluster/refusals.ts";
 import { internalPath, type NodeStatus } from "../../protocol/calls.ts";
 import type { ChangeRequest } from "../../protocol/membership.ts";
+import { Deadline } from "../../support/time.ts";
 import { type ApiContext, type ApiEnvironment, groupRequest } from "../group-request.ts";
 import { judged, requireRole, requireWholeDeployment } from "../../cluster/access.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
@@ -13,7 +15,6 @@ import { readMemberStatus } from "../../cluster/groups/description.ts";
 import { GroupDirectory } from "../../cluster/groups/directory.ts";
 import { hasWrites } from "../../cluster/groups/reconciliation.ts";
 import { permitWhole } from "../../cluster/guard.ts";
-import { failureMessages } from "../../cluster/leader-search.ts";
 import { authorOf, logAccess } from "../../cluster/log.ts";
 import { reportGroup } from "../../cluster/node-status.ts";
 import { defaultGroup, systemTarget, type Target } from "../../cluster/target.ts";
@@ -82,8 +83,8 @@ async function putGroup(cluster: ClusterClient, tokens: TokenDirectory, c: ApiCo
   administered(target);
   const again = parameters.firmFlag("recreate");
   const { nodes, changeSettings } = await readGroup(request);
-  const deadlineMs = Date.now() + target.timeoutMs;
-  const timed = (): Target => ({ ...target, timeoutMs: Math.max(1, deadlineMs - Date.now()) });
+  const deadline = new Deadline(target.timeoutMs);
+  const timed = (): Target => ({ ...target, timeoutMs: deadline.timeoutMs });
   if (again) {
     // The deletion may have ended early, or an earlier release may have made it.
     await removeFromTokens(cluster, tokens, target);

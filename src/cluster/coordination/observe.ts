@@ -1,8 +1,8 @@
 /** Reports the first place of a queue, and each change of it or its value. */
 
 import type { KeySpan, WatchEvent } from "../../kv/model.ts";
+import { pause } from "../../support/time.ts";
 import { ApiError } from "../errors.ts";
-import { pause } from "../pause.ts";
 import type { Position } from "../position.ts";
 import type { StoreClient } from "../store.ts";
 import { openWatch } from "../watch/store-watch.ts";

@@ -1,7 +1,7 @@
 /** Waits until a place is the first one in its queue. */
 
+import { pause } from "../../support/time.ts";
 import { ApiError } from "../errors.ts";
-import { pause } from "../pause.ts";
 import type { StoreClient } from "../store.ts";
 import { openWatch } from "../watch/store-watch.ts";
 import type { QueuePlace, Rank, WaitQueue } from "./wait-queue.ts";

@@ -9,11 +9,11 @@ import {
   numbersPerMs,
   type RequestedChange,
 } from "../../protocol/membership.ts";
+import { Deadline, pause } from "../../support/time.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { ApiError, sentenceOf } from "../errors.ts";
-import { failureMessages } from "../leader-search.ts";
-import { readStatus } from "../node-status.ts";
-import { pause } from "../pause.ts";
+import { readStatus } from "../node-call.ts";
+import { failureMessages } from "../refusals.ts";
 import type { Target } from "../target.ts";
 import { finishDeletion } from "./deletion.ts";
 import { type DeletedGroup, GroupDirectory, type GroupEntry } from "./directory.ts";
@@ -26,8 +26,8 @@ import { readLife } from "./reconciliation.ts";
  */
 export async function createGroup(cluster: ClusterClient, target: Target, again: boolean): Promise<void> {
   const { group } = target;
-  const deadlineMs = Date.now() + target.timeoutMs;
-  const timed = (): Target => ({ ...target, timeoutMs: Math.max(1, deadlineMs - Date.now()) });
+  const deadline = new Deadline(target.timeoutMs);
+  const timed = (): Target => ({ ...target, timeoutMs: deadline.timeoutMs });
   const briefly = (): Target => ({ ...target, timeoutMs: Math.min(timed().timeoutMs, formerMs) });
   const directory = new GroupDirectory(cluster, target);
   let hasDecided = false;
@@ -189,9 +189,9 @@ export async function placeGroup(
   wanted: readonly MemberSpecification[],
   mode: "add" | "replace",
 ): Promise<NodeStatus> {
-  const deadlineMs = Date.now() + target.timeoutMs;
+  const deadline = new Deadline(target.timeoutMs);
   for (;;) {
-    const timed = { ...target, timeoutMs: Math.max(1, deadlineMs - Date.now()) };
+    const timed = { ...target, timeoutMs: deadline.timeoutMs };
     const { status } = await cluster.leaderStatus(timed);
     const changes = nextChanges(status, wanted, mode);
     if (changes === null) return status;

@@ -9,6 +9,7 @@ import type { ClusterClient } from "../cluster-client.ts";
 import { exactlyOnce, StoreClient } from "../store.ts";
 import { defaultGroup, systemTarget, type Target } from "../target.ts";
 import { usersKey } from "../users/record.ts";
+import { directoryKey } from "./known-groups.ts";
 
 /** What the directory has of a group. Null for what it has not. */
 export interface GroupEntry {
@@ -66,7 +67,7 @@ export class GroupDirectory {
   }
 
   async find(group: string): Promise<GroupEntry> {
-    const keys = folders.map((folder) => keyOf(folder, group));
+    const keys = folders.map((folder) => directoryKey(folder, group));
     const { items } = await this.store.query("many", { kind: "getMany", keys, withValues: true });
     const values = items.map((item) => (item?.value ? parseJson(item.value) : null));
     // Only this class writes these values.
@@ -76,12 +77,12 @@ export class GroupDirectory {
   /** Changes the entry of a group, unless it has changed since it was read. Returns whether it did. */
   async replace(group: string, before: GroupEntry, after: GroupEntry): Promise<boolean> {
     const compares = folders.map((folder): Compare => {
-      const [span, value] = [oneKey(keyOf(folder, group)), before[folder]];
+      const [span, value] = [oneKey(directoryKey(folder, group)), before[folder]];
       if (value === null) return { ...span, target: "version", result: "equal", operand: 0 };
       return { ...span, target: "value", result: "equal", operand: jsonBytes(value) };
     });
     const success = folders.map((folder): Operation => {
-      const [key, value] = [keyOf(folder, group), after[folder]];
+      const [key, value] = [directoryKey(folder, group), after[folder]];
       return value === null ? deleteOperation(oneKey(key)) : putOperation({ key, value: jsonBytes(value) });
     });
     // A new group of the same name must not have the users of the deleted one.
@@ -96,7 +97,7 @@ export class GroupDirectory {
     const missing = await this.missing(groups.filter(isIdentifier));
     if (missing.length === 0) return;
     const add = (group: string): Operation => {
-      const [present, deleted] = [keyOf("present", group), keyOf("deleted", group)];
+      const [present, deleted] = [directoryKey("present", group), directoryKey("deleted", group)];
       const compares = [present, deleted].map((key): Compare => ({
         ...oneKey(key),
         target: "version",
@@ -110,7 +111,7 @@ export class GroupDirectory {
 
   /** The groups that are neither known nor deleted, as far as any node knows: this does not wake the system group. */
   private async missing(groups: readonly string[]): Promise<readonly string[]> {
-    const keys = groups.flatMap((group) => [keyOf("present", group), keyOf("deleted", group)]);
+    const keys = groups.flatMap((group) => [directoryKey("present", group), directoryKey("deleted", group)]);
     const query = { kind: "getMany", keys, withValues: false } as const;
     const { items } = await this.store.query("many", query, { consistency: "stale" });
     return groups.filter((_, at) => (items[2 * at] ?? items[2 * at + 1] ?? null) === null);
@@ -119,10 +120,10 @@ export class GroupDirectory {
   private async stored(folder: Folder, after: string | null, limit: number): Promise<GroupPage> {
     const query: Query = {
       kind: "list",
-      prefix: keyOf(folder, ""),
+      prefix: directoryKey(folder, ""),
       start: null,
       end: null,
-      after: after === null ? null : keyOf(folder, after),
+      after: after === null ? null : directoryKey(folder, after),
       reverse: false,
       delimiter: new Uint8Array(0),
       limit,
@@ -132,7 +133,7 @@ export class GroupDirectory {
     // Only a cron trigger reads this folder. It need not wake the system group each time.
     const consistency = folder === "unfinished" ? "stale" : "linearizable";
     const { items, next } = await this.store.query("list", query, { consistency });
-    const nameIn = (key: Uint8Array): string => decoder.decode(key.subarray(keyOf(folder, "").length));
+    const nameIn = (key: Uint8Array): string => decoder.decode(key.subarray(directoryKey(folder, "").length));
     // An earlier release has registered invalid names, too.
     return { groups: items.map(({ key }) => nameIn(key)).filter(isIdentifier), next: next && nameIn(next) };
   }
@@ -153,11 +154,7 @@ export function addToEntries(entries: Map<string, GroupEntry>, key: Uint8Array, 
 
 /** Exists for a group that was deleted. */
 export function deletedKey(group: string): Uint8Array {
-  return keyOf("deleted", group);
-}
-
-function keyOf(folder: Folder, group: string): Uint8Array {
-  return encoder.encode(`groups/${folder}/${group}`);
+  return directoryKey("deleted", group);
 }
 
 function jsonBytes(value: object): Uint8Array {

@@ -1,30 +1,43 @@
 /** Refuses groups that the directory does not have, in a deployment that creates none by use. */
 
-import type { ClusterClient } from "../cluster-client.ts";
-import { ApiError } from "../errors.ts";
-import type { Target } from "../target.ts";
-import { GroupDirectory } from "./directory.ts";
+import { decodeAnswer, encodeQuery } from "../../kv/query-codec.ts";
+import { BoundedMap } from "../../support/bounded-map.ts";
+import { ApiError, notUnderstood } from "../errors.ts";
+import type { NodeAnswer } from "../leader-calls.ts";
+import { systemTarget, type Target } from "../target.ts";
 
 /** Limits the memory of an isolate that serves many groups. */
 const maxGroups = 10_000;
 
-export class KnownGroups {
-  private readonly cluster: ClusterClient;
-  /** A name never leaves the directory. The nodes of a deleted group refuse its requests themselves. */
-  private readonly known = new Set<string>();
+const encoder = new TextEncoder();
 
-  constructor(cluster: ClusterClient) {
-    this.cluster = cluster;
+/** The key of a group's entry in the system group. */
+export function directoryKey(folder: "present" | "deleted" | "unfinished", group: string): Uint8Array {
+  return encoder.encode(`groups/${folder}/${group}`);
+}
+
+type Read = (target: Target, query: Uint8Array) => Promise<NodeAnswer>;
+
+export class KnownGroups {
+  private readonly read: Read;
+  /** A name never leaves the directory. The nodes of a deleted group refuse its requests themselves. */
+  private readonly known = new BoundedMap<string, true>(maxGroups);
+
+  /** @param read makes a linearizable read */
+  constructor(read: Read) {
+    this.read = read;
   }
 
   /** Throws `group_not_found` without a call to a node of the group, because that call would create it. */
   async require({ group, env, timeoutMs, keepAlive }: Target): Promise<void> {
     if (this.known.has(group)) return;
-    const { present, deleted } = await new GroupDirectory(this.cluster, { env, timeoutMs, keepAlive }).find(group);
-    if (present === null && deleted === null) {
+    const keys = [directoryKey("present", group), directoryKey("deleted", group)];
+    const query = encodeQuery({ kind: "getMany", keys, withValues: false });
+    const answer = decodeAnswer((await this.read(systemTarget(env, timeoutMs, keepAlive), query)).body);
+    if (answer?.status !== "many") throw notUnderstood();
+    if (answer.items.every((item) => item === null)) {
       throw new ApiError("group_not_found", `There is no group ${group}. PUT /v1/groups/${group} creates it.`);
     }
-    if (this.known.size >= maxGroups) this.known.clear();
-    this.known.add(group);
+    this.known.set(group, true);
   }
 }

@@ -1,8 +1,10 @@
 /** Adds groups to the directory after their first use by this isolate. */
 
+import { BoundedMap } from "../../support/bounded-map.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { type Env, systemGroup } from "../../env.ts";
-import { defaultGroup, type KeepAlive } from "../target.ts";
+import type { KeepAlive } from "../node-call.ts";
+import { defaultGroup } from "../target.ts";
 import { GroupDirectory } from "./directory.ts";
 
 /** Limits the memory of an isolate that serves many groups. The oldest is removed first, and registered again when used. */
@@ -20,7 +22,7 @@ const pauseMs = 10_000;
 export class GroupRegistrar {
   private readonly cluster: ClusterClient;
   /** From when a group needs another attempt. Endless for one that is registered. */
-  private readonly dueMs = new Map<string, number>();
+  private readonly dueMs = new BoundedMap<string, number>(maxGroups);
   private pausedUntilMs = 0;
 
   constructor(cluster: ClusterClient) {
@@ -31,7 +33,7 @@ export class GroupRegistrar {
   used(group: string, env: Env, keepAlive: KeepAlive | undefined): void {
     if (group === defaultGroup || group === systemGroup) return;
     if (Date.now() < Math.max(this.pausedUntilMs, this.dueMs.get(group) ?? 0)) return;
-    this.remember(group, Date.now() + attemptMs);
+    this.dueMs.set(group, Date.now() + attemptMs);
     const work = this.register(group, new GroupDirectory(this.cluster, { env, timeoutMs, keepAlive }));
     keepAlive?.(work);
   }
@@ -39,18 +41,11 @@ export class GroupRegistrar {
   private async register(group: string, directory: GroupDirectory): Promise<void> {
     try {
       await directory.register([group]);
-      this.remember(group, Number.POSITIVE_INFINITY);
+      this.dueMs.set(group, Number.POSITIVE_INFINITY);
     } catch {
       // No request depends on the directory.
       this.pausedUntilMs = Date.now() + pauseMs;
       this.dueMs.delete(group);
     }
-  }
-
-  private remember(group: string, dueMs: number): void {
-    this.dueMs.delete(group);
-    const [oldest] = this.dueMs.keys();
-    if (this.dueMs.size >= maxGroups && oldest !== undefined) this.dueMs.delete(oldest);
-    this.dueMs.set(group, dueMs);
   }
 }

@@ -1,10 +1,10 @@
 /** Ends the open connections of a token at the nodes that serve them. */
 
 import { internalPath } from "../../protocol/calls.ts";
+import { pause } from "../../support/time.ts";
 import { hasGroup, openingAgeMs } from "../access.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { type GroupPage, GroupDirectory } from "../groups/directory.ts";
-import { pause } from "../pause.ts";
 import type { Target } from "../target.ts";
 
 /** For a connection that was judged just before the change, and is still on its way to a node. */

@@ -2,8 +2,8 @@
 
 import type { ClusterClient } from "../cluster-client.ts";
 import { ApiError, notUnderstood } from "../errors.ts";
-import { failureMessages } from "../leader-search.ts";
 import { deletedKey } from "../groups/directory.ts";
+import { failureMessages } from "../refusals.ts";
 import { StoreClient } from "../store.ts";
 import type { Target } from "../target.ts";
 import type { Compare } from "../../kv/model.ts";

@@ -1,11 +1,12 @@
 /** etcd's Cluster service: a group's members with the ids and addresses that etcd's clients use. */
 
+import type { GroupStatus } from "../../cluster/leader-calls.ts";
+import { readStatus } from "../../cluster/node-call.ts";
 import { isIdentifier } from "../../env.ts";
 import { internalPath, type MemberStatus, type NodeStatus } from "../../protocol/calls.ts";
 import type { ChangeRequest, RequestedChange } from "../../protocol/membership.ts";
 import { ApiError, notUnderstood } from "../../cluster/errors.ts";
-import type { GroupStatus } from "../../cluster/leader-status.ts";
-import { readStatus, reportGroup } from "../../cluster/node-status.ts";
+import { reportGroup } from "../../cluster/node-status.ts";
 import { type Call, header, memberIdOf } from "../call.ts";
 import type {
   MemberMessage,

@@ -1,0 +1,69 @@
+/** Pauses and deadlines of requests. */
+
+export function pause(durationMs: number): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, durationMs));
+}
+
+/** The end of a timeout that starts now, for a request of several steps. */
+export class Deadline {
+  private readonly endMs: number;
+
+  constructor(timeoutMs: number) {
+    this.endMs = Date.now() + timeoutMs;
+  }
+
+  /** Zero or less after the deadline. */
+  get remainingMs(): number {
+    return this.endMs - Date.now();
+  }
+
+  /** The timeout of the next step. It is positive, so that a late step fails with its own error. */
+  get timeoutMs(): number {
+    return Math.max(1, this.remainingMs);
+  }
+}
+
+/** Pauses between attempts, which double up to a limit. Jitter keeps requests that failed together from returning together. */
+export class Backoff {
+  private readonly firstMs: number;
+  private readonly maxMs: number;
+  private currentMs: number;
+
+  constructor(firstMs: number, maxMs: number) {
+    this.firstMs = firstMs;
+    this.maxMs = maxMs;
+    this.currentMs = firstMs;
+  }
+
+  /** Returns the next pause. `maxMs` limits the one after it. */
+  nextMs(maxMs = this.maxMs): number {
+    const pauseMs = this.currentMs * (0.5 + Math.random() / 2);
+    this.currentMs = Math.min(maxMs, this.currentMs * 2);
+    return pauseMs;
+  }
+
+  /** Waits for the next pause, but not beyond the deadline. */
+  wait(deadline?: Deadline): Promise<void> {
+    return pause(Math.max(0, Math.min(this.nextMs(), deadline?.remainingMs ?? Number.POSITIVE_INFINITY)));
+  }
+
+  reset(): void {
+    this.currentMs = this.firstMs;
+  }
+}
+
+/** So many characters or bytes are worked on between two breaks. */
+const breakAfter = 64 * 1024;
+
+/** Decides when a long computation has to pause, so that other requests of this isolate come between its parts. */
+export class Breaks {
+  private size = 0;
+
+  /** Call it after each part, with the size of the part. If it returns true, wait for `pause(0)`. */
+  areDueAfter(size: number): boolean {
+    this.size += size;
+    if (this.size < breakAfter) return false;
+    this.size = 0;
+    return true;
+  }
+}
