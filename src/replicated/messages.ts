@@ -21,8 +21,10 @@ export interface SendingTime {
 /** A connection that comes back later is told that it has missed something. */
 const keptMessages = 1000;
 const keptMs = 3_600_000;
-/** So many old messages are deleted at most: by each new one, and by each timer, which a full object also has for this. */
-const deletedAtOnce = { message: 3, timer: 100 } as const;
+/** Unless a message has expired, only one of this many new ones deletes old ones: that costs each node more than the insertion. */
+const deletionInterval = 16;
+/** So many old messages are deleted at most: by such a message, and by each timer, which a full object also has for this. */
+const deletedAtOnce = { message: 3 * deletionInterval, timer: 100 } as const;
 
 const maxMessageLength = 65_536;
 export const maxTopicLength = 256;
@@ -60,7 +62,13 @@ export class Messages {
       event,
       body,
     );
-    this.deleteOld(timeMs, "message");
+    if (this.isDeletionDue(timeMs)) this.deleteOld(timeMs, "message");
+  }
+
+  private isDeletionDue(timeMs: number): boolean {
+    const select = `SELECT time_ms < ? OR (SELECT max(number) FROM replicated_messages) % ? = 0 AS due
+      FROM replicated_messages ORDER BY number LIMIT 1`;
+    return this.sql.exec<{ due: number }>(select, timeMs - keptMs, deletionInterval).toArray()[0]?.due === 1;
   }
 
   hasOld(timeMs: number): boolean {

@@ -14,11 +14,14 @@ function filled(times: readonly number[]): Messages {
 }
 
 test("the newest thousand messages of an hour are kept", () => {
-  const messages = filled(Array.from({ length: 1500 }, () => 0));
-  expect(messages.last).toBe(1500);
-  expect([messages.hasAllAfter(500), messages.hasAllAfter(499)]).toEqual([true, false]);
+  const messages = filled(Array.from({ length: 1400 }, () => 0));
+  for (let last = 1401; last <= 1504; last += 1) {
+    messages.send("topic", last, { timeMs: 0 });
+    // They are deleted 16 at a time.
+    expect([messages.hasAllAfter(last - 1000), messages.hasAllAfter(last - 1016)]).toEqual([true, false]);
+  }
   messages.send("topic", "later", { timeMs: 2 * hourMs });
-  expect([messages.hasAllAfter(503), messages.hasAllAfter(502)]).toEqual([true, false]);
+  expect([messages.hasAllAfter(552), messages.hasAllAfter(551)]).toEqual([true, false]);
 });
 
 test("the last message stays, however old, so that its number is not given again", () => {
