@@ -43,7 +43,7 @@ const feeds: Readonly<Record<string, (load: Load) => Promise<Spent>>> = {
   "live, after a pause, with the writes": followLive,
 };
 
-/** Returns false if one is too slow with the large values. With small ones the processor is the limit. */
+/** Returns false if one is too slow. Small values with their writes do not count: three nodes store each in one thread. */
 export async function measureFeeds({ settings, only }: Options): Promise<boolean> {
   const folder = newFolder();
   const entry = "scripts/bench/feed-object.ts";
@@ -70,7 +70,8 @@ export async function measureFeeds({ settings, only }: Options): Promise<boolean
   const lines = Array.from(rates, ([name, own]) => [name, ...own.map(({ cell }) => cell)]);
   console.log("MB of values a second, and in brackets a second of processor time");
   console.log(formatTable({ title: "Feeds", head, lines }));
-  return [...rates.values()].every((own) => (own.at(-1)?.rate ?? 0) >= leastMegabytesPerSecond);
+  const counted = [...rates].flatMap(([name, own]) => (feeds[name] === followLive ? own.slice(1) : own));
+  return counted.every(({ rate }) => rate >= leastMegabytesPerSecond);
 }
 
 /** Returns the function that stops them. */

@@ -98,6 +98,7 @@ export class LiveConnection {
     this.options = options;
     address.protocol = address.protocol.replace("http", "ws");
     address.searchParams.set("key", crypto.randomUUID());
+    address.searchParams.set("lines", "true");
     this.timer = setInterval(() => this.look(), lookMs);
     this.open();
   }
@@ -144,7 +145,8 @@ export class LiveConnection {
       // The handlers are synchronous, so a message is read when it arrives.
       this.pinger?.read(text);
       this.pauseMs = firstPauseMs;
-      if (text !== "pong") this.take(frameIn(text));
+      if (text === "pong") return;
+      for (const line of text.split("\n")) if (isCurrent() && !this.isClosed) this.takeLine(line);
     });
     // An error is followed by a close.
     socket.addEventListener("error", () => undefined);
@@ -180,6 +182,17 @@ export class LiveConnection {
     const [oldest] = this.unanswered.values();
     const isStuck = oldest !== undefined && nowMs - Math.max(oldest.sinceMs, this.openedMs) >= lookMs;
     if (isStuck) this.reopen();
+  }
+
+  /** The error of a handler is reported like that of any listener, and must not cost the lines that follow. */
+  private takeLine(line: string): void {
+    try {
+      this.take(frameIn(line));
+    } catch (error) {
+      queueMicrotask(() => {
+        throw error;
+      });
+    }
   }
 
   private take(frame: Frame): void {

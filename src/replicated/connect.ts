@@ -55,6 +55,7 @@ async function requestOf(parameters: URLSearchParams, options: ConnectOptions): 
     isPresent: present,
     state,
     after: Number.isSafeInteger(after) && after >= 0 ? after : null,
+    ...(parameters.has("lines") && { takesLines: true }),
   };
 }
 

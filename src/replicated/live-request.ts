@@ -14,6 +14,8 @@ export interface LiveRequest {
   readonly state: string | null;
   /** The last message that the client has seen; null for a new one. */
   readonly after: number | null;
+  /** Whether the client takes several frames in one message of the WebSocket, one a line. Missing for earlier releases. */
+  readonly takesLines?: boolean;
 }
 
 const encoder = new TextEncoder();

@@ -34,6 +34,8 @@ const maxEventChars = 1024 * 1024;
 const maxPendingBytes = 1024 * 1024;
 /** So many waiting connections continue with each commit. Each may need a read of its own. */
 const maxHurried = 8;
+/** Frames are joined up to this length. */
+const maxJoinedChars = 32 * 1024;
 
 export class Live {
   readonly presence: PresentConnections;
@@ -191,10 +193,9 @@ export class Live {
     if (sink.pendingBytes > maxPendingBytes) return;
     const frames = this.framesAfter(viewer.position);
     if (frames === null) return this.sendStateAgain(viewer);
-    for (const { number, topic, text } of frames) {
-      if (topics.has(topic)) sink.write(text);
-      viewer.position = number;
-    }
+    const texts = frames.filter(({ topic }) => topics.has(topic)).map(({ text }) => text);
+    for (const text of viewer.request.takesLines === true ? joined(texts) : texts) sink.write(text);
+    viewer.position = frames.at(-1)?.number ?? viewer.position;
   }
 
   /** Messages were deleted while the connection was full. */
@@ -257,6 +258,17 @@ interface Frame {
   readonly topic: string;
   /** JSON, encoded once for all connections. */
   readonly text: string;
+}
+
+/** A message of a WebSocket costs its reader more than a short frame does, above all if it is compressed. */
+function joined(texts: readonly string[]): string[] {
+  const messages: string[] = [];
+  for (const text of texts) {
+    const last = messages.at(-1);
+    if (last === undefined || last.length + text.length >= maxJoinedChars) messages.push(text);
+    else messages[messages.length - 1] = `${last}\n${text}`;
+  }
+  return messages;
 }
 
 function frameOf({ number, topic, event, body }: SentMessage): Frame {

@@ -164,3 +164,22 @@ test("live refuses a handler that it would never call, and reports a server that
   expect(onError.mock.calls).toMatchObject([[{ name: "LiveError" }]]);
   connection.close();
 });
+
+test("live passes on each line of a message, also after a handler has thrown, until it is closed", async () => {
+  const reported = vi.spyOn(globalThis, "queueMicrotask").mockImplementation(() => {});
+  const seen: unknown[] = [];
+  const connection = live("http://localhost", {
+    onMessage: (message) => {
+      seen.push(message);
+      if (message === 1) throw new Error("mine");
+      if (message === 3) connection.close();
+    },
+  });
+  await vi.advanceTimersByTimeAsync(10);
+  const data = [1, 2, 3, 4].map((number) => JSON.stringify({ type: "message", number, message: number })).join("\n");
+  Line.last.dispatchEvent(new MessageEvent("message", { data }));
+  const [rethrow] = reported.mock.calls.flat();
+  reported.mockRestore();
+  expect(seen).toEqual([1, 2, 3]);
+  expect(rethrow).toThrow("mine");
+});

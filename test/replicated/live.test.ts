@@ -36,11 +36,15 @@ class Feed extends TestClass {
 class Reader implements Sink {
   pendingBytes = 0;
   readonly frames: { readonly type: string; readonly [field: string]: unknown }[] = [];
+  /** The number of frames in each message. */
+  readonly lines: number[] = [];
   isOver = false;
   private readonly waiting: (() => void)[] = [];
 
   write(message: Uint8Array | string): void {
-    this.frames.push(JSON.parse(String(message)) as Reader["frames"][number]);
+    const lines = String(message).split("\n");
+    this.lines.push(lines.length);
+    for (const line of lines) this.frames.push(JSON.parse(line) as Reader["frames"][number]);
   }
 
   end(): void {
@@ -96,6 +100,17 @@ test("a reader that falls behind gets every message, as soon as it has room", ()
   reader.read();
   expect(reader.posts).toEqual(Array.from({ length: 300 }, (_, place) => `${place + 1}`));
   expect(node.machine.hasPendingMessages()).toBe(false);
+});
+
+test("only a client that asks for it gets several frames in one message", () => {
+  const node = newNode();
+  const [earlier, present] = [open(node).reader, open(node, { takesLines: true }).reader];
+  const texts = Array.from({ length: 100 }, (_, place) => `${place}\n`.padEnd(1000, "x"));
+  for (const text of texts) node.apply(write("post", text));
+  post(node, 1, "sport");
+  expect([earlier.posts, present.posts]).toEqual([texts, texts]);
+  expect(new Set(earlier.lines)).toEqual(new Set([1]));
+  expect(present.lines).toEqual([1, 30, 30, 30, 10]);
 });
 
 test("a reader that has room again keeps up with the calls of a node that has no other time for it", () => {
