@@ -57,6 +57,8 @@ export default defineConfig({
                 COUNTERS: { className: "Counter", useSQLite: true },
                 DRIZZLE: { className: "WithDrizzle", useSQLite: true },
                 FETCHING: { className: "WithFetch", useSQLite: true },
+                UNAWAITING: { className: "Unawaiting", useSQLite: true },
+                QUEUEING: { className: "Queueing", useSQLite: true },
                 KYSELY: { className: "WithKysely", useSQLite: true },
                 HABITS: { className: "Habits", useSQLite: true },
                 LAB: { className: "Lab", useSQLite: true },

@@ -44,6 +44,11 @@ export interface NextEntry extends Pick<CommittedCommand, "index" | "timeMs"> {
   readonly most: number;
   /** The newest rules that every member knows (`StateMachine.rules`). */
   readonly rules: number;
+  /**
+   * Announces that `prepare` returns no entries yet. Returns the function to call after this turn, when they are ready. The leader
+   * then calls `prepare` again at once.
+   */
+  readonly postpone?: () => () => void;
 }
 
 /** What the leader knows beside the state when it chooses or judges a command. */

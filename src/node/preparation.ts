@@ -6,6 +6,10 @@ import type { Applier } from "./applier.ts";
 import { PreparationPace } from "./preparation-pace.ts";
 
 export class Preparation {
+  /** Whether the machine is preparing commands between two turns. */
+  isPostponed = false;
+  /** Is called when it has finished. */
+  onReady = (): void => undefined;
   private readonly raft: Raft;
   private readonly applier: Applier;
   private readonly pace = new PreparationPace();
@@ -28,7 +32,7 @@ export class Preparation {
 
   /** Whether commands have to wait. A due timer goes first, or it would wait for as long as there are calls. */
   mustWait(nowMs: number): boolean {
-    return this.isNeeded && (this.isBehind || this.raft.timerIsDue(nowMs));
+    return this.isNeeded && (this.isPostponed || this.isBehind || this.raft.timerIsDue(nowMs));
   }
 
   /**
@@ -46,9 +50,18 @@ export class Preparation {
       timeMs: raft.clusterTime.read(nowMs),
       most,
       rules: raft.commonRules,
+      postpone: () => this.postpone(),
     });
     pace.prepared({ count: prepared.length, term, index: log.lastIndex + prepared.flat().length });
     return prepared;
+  }
+
+  private postpone(): () => void {
+    this.isPostponed = true;
+    return () => {
+      this.isPostponed = false;
+      this.onReady();
+    };
   }
 }
 

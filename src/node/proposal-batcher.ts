@@ -75,6 +75,11 @@ export class ProposalBatcher {
     this.countBytes();
   }
 
+  /** Called when the whole batch was put back, so that its callers count for the next one. */
+  postponed(): void {
+    this.callers += this.lastCallers;
+  }
+
   /** Called when all commands of one caller were added. */
   called(): void {
     if (this.waiting.length > 0) this.callers += 1;

@@ -37,6 +37,8 @@ export class Proposals {
   private readonly pace = new CommandPace();
   /** Whether a command had to wait for room or for a backlog when commands were last proposed. */
   private isHeldUp = false;
+  /** The time of the last turn. */
+  private turnMs = 0;
 
   /** @param schedule schedules a call of `waited` (see `ProposalBatcher`) */
   constructor(
@@ -55,6 +57,7 @@ export class Proposals {
     this.preparation = preparation;
     this.limits = limits;
     this.batcher = new ProposalBatcher(schedule);
+    preparation.onReady = () => turns.take(this.turnMs, () => this.proposeBatch(this.turnMs));
   }
 
   /** See `Driver.propose`. */
@@ -96,6 +99,7 @@ export class Proposals {
 
   /** Called in each turn, before the core is asked what to do. */
   proposeDue(nowMs: number): void {
+    this.turnMs = nowMs;
     if (this.batcher.isDue(this.batchUnderWay)) this.proposeBatch(nowMs);
   }
 
@@ -125,7 +129,7 @@ export class Proposals {
 
   /** Schedules the next batch if commands are waiting. */
   ensureProposed(): void {
-    this.batcher.ensureTaken(this.batchUnderWay);
+    if (!this.preparation.isPostponed) this.batcher.ensureTaken(this.batchUnderWay);
   }
 
   /** Refuses the collected commands. */
@@ -143,6 +147,7 @@ export class Proposals {
       return entries === undefined || !this.proposeNext(queued, entries, nowMs);
     });
     if (refused >= 0) this.batcher.putBack(open.slice(Math.min(refused + 1, prepared.length)));
+    if (open.length > 0 && prepared.length === 0) this.batcher.postponed();
   }
 
   /** Returns whether the command is in the log. */

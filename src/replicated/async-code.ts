@@ -4,7 +4,7 @@ const known = new WeakMap<object, boolean>();
 
 /**
  * Nothing shows that a method has started a promise, until its code runs after the call. So this reads the source of the class.
- * A wrong yes only makes calls a little slower.
+ * A wrong yes only makes calls a little slower. After a wrong no, the leader runs the calls again (`noteAsyncCode`).
  *
  * @param base the class at which the search ends
  */
@@ -22,4 +22,9 @@ export function hasAsyncCode(subclass: object, base: object): boolean {
     known.set(subclass, found);
   }
   return found;
+}
+
+/** Call it when a library has continued the work of a method, which the source of the class does not show. */
+export function noteAsyncCode(subclass: object): void {
+  known.set(subclass, true);
 }

@@ -54,7 +54,7 @@ interface Prepared {
   readonly deferred: readonly DeferredCall[];
 }
 
-/** Commands whose methods await. They run between two turns of the node, and the next turn finds their outcome. */
+/** Commands whose outcome is known between two turns of the node. The next turn finds it. */
 interface Awaited {
   readonly commands: readonly Uint8Array[];
   readonly next: NextEntry;
@@ -140,7 +140,7 @@ export class ClassMachine implements StateMachine {
     return commands.some(({ command }) => isOfMigration(command));
   }
 
-  /** Runs the commands one after the other, and undoes what they have changed. Returns nothing while their methods await. */
+  /** Runs the commands one after the other, and undoes what they have changed. Returns nothing while their code may go on. */
   prepare(commands: readonly Uint8Array[], next: NextEntry): readonly (readonly Uint8Array[])[] {
     if (this.awaited?.outcome === null) return [];
     this.capture.watch();
@@ -246,8 +246,10 @@ export class ClassMachine implements StateMachine {
       this.make(this.methods.deferred);
       return result;
     } catch (error) {
-      if (error instanceof MustAwait) return null;
-      throw error;
+      if (!(error instanceof MustAwait)) throw error;
+      // The rest of its code fails now, which is not a mistake of the class.
+      void this.object.hasGoneOn?.();
+      return null;
     }
   }
 
@@ -262,22 +264,42 @@ export class ClassMachine implements StateMachine {
   }
 
   private prepareNow(commands: readonly Uint8Array[], next: NextEntry): readonly Prepared[] {
+    const { runs } = this.methods.counts;
+    let first: readonly Prepared[] | null = null;
     try {
-      return this.runner.now(undone(this.prepareAll(commands, next)));
+      first = this.runner.now(undone(this.prepareAll(commands, next)));
+      if (this.object.hasGoneOn === undefined || this.methods.counts.runs === runs) return first;
     } catch (error) {
       if (!(error instanceof MustAwait)) throw error;
     }
     const awaited: Awaited = { commands, next, outcome: null };
     this.awaited = awaited;
-    void this.prepareLater(awaited);
+    void this.prepareLater(awaited, first).then(next.postpone?.());
     return [];
   }
 
-  private async prepareLater(awaited: Awaited): Promise<void> {
+  /**
+   * Only a transaction that awaits can keep what a method leaves to microtasks, and it costs about as much as the rest of a call. So
+   * synchronous code runs without one, and its outcome counts if no code has gone on.
+   *
+   * @param first that outcome; null if the code is known to await
+   */
+  private async prepareLater(awaited: Awaited, first: readonly Prepared[] | null): Promise<void> {
     try {
       // The turn of the node ends first, because all that is written from here on is undone. So does what the first run has started.
-      await quiet();
-      awaited.outcome = { prepared: await this.runner.later(undone(this.prepareAll(awaited.commands, awaited.next))) };
+      const hasGoneOn = await (this.object.hasGoneOn?.() ?? quiet().then(() => false));
+      if (first !== null && !hasGoneOn) {
+        awaited.outcome = { prepared: first };
+        return;
+      }
+      if (hasGoneOn) this.state.forgetAttempt();
+      const { lateUses } = this.methods.counts;
+      const prepared = await this.runner.later(undone(this.prepareAll(awaited.commands, awaited.next)));
+      // The refusal can have stopped a library for good, such as one with a chain of promises. Only a new instance has a new one.
+      if (first !== null && this.methods.counts.lateUses === lateUses) {
+        throw new Error("A method has left work to a library, which did not repeat it. Declare the method as async.");
+      }
+      awaited.outcome = { prepared };
     } catch (error) {
       awaited.outcome = { error };
     }

@@ -35,8 +35,6 @@ export class ClassSql implements Sql {
   lastError: unknown = null;
   /** Whether a transaction of the class was undone by the error of one of its statements. */
   hasUndoneError = false;
-  /** How many statements have run. */
-  count = 0;
   /** The statements that were to change rows. */
   readonly writes: Change[] = [];
   /** What the code has called on bindings. */
@@ -141,7 +139,6 @@ export class ClassSql implements Sql {
   private run<Row extends SqlRow>(statement: Statement, bindings: readonly Value[] | null): SqlStorageCursor<Row> {
     const { kind, text, tokens } = statement;
     const { capture, changes } = this;
-    this.count += 1;
     this.statements.add(statement);
     const values = (bindings ?? []).map(valueOf);
     const open = (chosen = text): SqlStorageCursor<Row> =>

@@ -118,6 +118,12 @@ export class ClassState {
     this.pauseMs = Math.min(2 * this.pauseMs, longestPauseMs);
   }
 
+  /** Lets the migration run again. */
+  forgetAttempt(): void {
+    this.prepared = null;
+    this.failure = null;
+  }
+
   /** Stores the state after an entry of the log. */
   save(): void {
     this.prepared = null;

@@ -43,6 +43,8 @@ interface Invocation {
 export class Methods {
   /** The calls of bindings by code that has returned. Their taker removes them. */
   readonly deferred: DeferredCall[] = [];
+  /** How often code has run that may write, and how often it has used its scope after it had returned. */
+  readonly counts = { runs: 0, lateUses: 0 };
   private readonly host: MethodsHost;
   /** The code that has returned or used a promise before, by its name. */
   private readonly awaiting = new Set<string>();
@@ -166,13 +168,18 @@ export class Methods {
     // What follows its first `await` would run outside of the call.
     if (!runner.canAwait && (code.isAsync || this.awaiting.has(method))) throw new MustAwait();
     const leaveWorld = enterSameWorld(moment);
-    let promises = 0;
-    const progress = (): number => sql.count + promises;
+    let [promises, uses, hasReturned] = [0, 0, false];
+    const progress = (): number => uses;
+    if (changes !== "nothing") this.counts.runs += 1;
     const leaveScope = object.enter({
       sql,
       parts,
       changes,
       deferred: sql.deferred,
+      used: () => {
+        uses += 1;
+        if (hasReturned) this.counts.lateUses += 1;
+      },
       promised: () => void (promises += 1),
       ...(clock && { clock }),
       begin: () => sql.begin(),
@@ -184,6 +191,7 @@ export class Methods {
       try {
         value = code.run(...args);
       } finally {
+        hasReturned = true;
         // What the code has started and does not await belongs to its call.
         const isAtWork = promises > 0 && changes !== "nothing";
         if (isAtWork) this.awaiting.add(method);

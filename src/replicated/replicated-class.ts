@@ -21,6 +21,8 @@ export interface Scope {
   /** Missing for a method that only reads. */
   readonly clock?: Clock;
   readonly parts: Parts;
+  /** Call it whenever the code reaches for the scope. */
+  readonly used: () => void;
   /** Call it for each promise that the storage gives to the code. */
   readonly promised: () => void;
   /** Undoes all that `work` writes if it throws. */
@@ -53,6 +55,11 @@ export interface ReplicatedClass extends Transactions {
   mistake(): Error | null;
   /** Gives the code access to what is in `scope`. Returns the function that ends it. */
   enter(scope: Scope): () => void;
+  /**
+   * Waits until the code that has just returned is quiet. Returns whether it has reached for the storage meanwhile. From then on all
+   * code of the class counts as async. Missing: no code of the class goes on.
+   */
+  readonly hasGoneOn?: () => Promise<boolean>;
   /** Whether each method runs twice, and one that differs is refused. */
   readonly checksMethods: boolean;
   /** What differs from node to node, for a command that runs now. */

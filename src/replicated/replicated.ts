@@ -4,7 +4,7 @@ import { DurableObject } from "cloudflare:workers";
 import type { Env } from "../env.ts";
 import type { SqlValue } from "../state-machine.ts";
 import { log } from "../node/metrics/log-lines.ts";
-import { hasAsyncCode } from "./async-code.ts";
+import { hasAsyncCode, noteAsyncCode } from "./async-code.ts";
 import { ClassMachine } from "./class-machine.ts";
 import { ClassObject } from "./class-object.ts";
 import { classStorage } from "./class-storage.ts";
@@ -23,6 +23,7 @@ import { replicaOf } from "./replicas.ts";
 import { type Clients, type Code, type ReplicatedClass, type Scope, tableVersionIn } from "./replicated-class.ts";
 import { alarmMethod } from "./schedules.ts";
 import { readStatements } from "./statement.ts";
+import { quiet } from "./steps.ts";
 import { createImports } from "./table-import.ts";
 
 /** What the static members of a subclass say. */
@@ -66,6 +67,8 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   readonly #sql: Pick<SqlStorage, "exec" | "databaseSize">;
   /** Whether the constructor of the class has returned. */
   #isBuilt = false;
+  /** How often code has reached for the storage outside of a call, and how many runs are watching for that. */
+  readonly #strays = { count: 0, watchers: 0 };
 
   constructor(ctx: DurableObjectState, env: Environment) {
     super(ctx, env);
@@ -211,7 +214,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
 
   /** The clients that are connected to a topic, if the Worker has connected them with `present`. */
   protected connected(topic: string): Connection[] {
-    const access = this.#access;
+    const access = this.#reach();
     if (access === null) throw new Error("connected() can be used during a replicated call only.");
     return access.parts.presence.in(topic);
   }
@@ -221,7 +224,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
    * new code, and it is the same on all of them. So let a method do new things from the version on that brought them.
    */
   protected get tableVersion(): number {
-    const access = this.#access;
+    const access = this.#reach();
     if (access === null || access.changes === "tables") throw new Error("tableVersion is known during a call only.");
     return tableVersionIn(access);
   }
@@ -267,8 +270,28 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     return this.#present().sql.exec(statement, ...bindings);
   }
 
+  /** Returns the scope of the present call. Without one the caller throws, and nothing may be there to catch that. */
+  #reach(): Scope | null {
+    if (this.#access !== null) this.#access.used();
+    else if (this.#strays.watchers > 0) this.#strays.count += 1;
+    else if (this.#isBuilt)
+      this.#report("method_failed", { method: "", reason: "Code has used the storage outside of a call." });
+    return this.#access;
+  }
+
+  async #hasGoneOn(): Promise<boolean> {
+    const { count } = this.#strays;
+    this.#strays.watchers += 1;
+    await quiet();
+    this.#strays.watchers -= 1;
+    if (this.#strays.count === count) return false;
+    noteAsyncCode(this.constructor);
+    return true;
+  }
+
   #present(): Scope {
-    if (this.#access !== null) return this.#access;
+    const access = this.#reach();
+    if (access !== null) return access;
     throw new Error(
       this.#isBuilt
         ? "The storage can be used in onCreate(), onMigrate() and replicated calls only: call this method through replicas(). " +
@@ -280,7 +303,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
 
   /** What the present call can ask for. */
   #recording(name: string): Scope & { readonly command: CommandContext } {
-    const access = this.#access;
+    const access = this.#reach();
     if (access?.command !== undefined) return { ...access, command: access.command };
     throw new Error(`${name}() can be used during a replicated call that may write only.`);
   }
@@ -334,6 +357,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
           this.#access = null;
         };
       },
+      hasGoneOn: () => this.#hasGoneOn(),
       attemptAsync: (work) => this.#storage.transaction(work),
       checksMethods: checksMethods(this.#nodeEnv),
       clients: this.#clients,

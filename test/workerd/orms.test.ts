@@ -8,7 +8,7 @@ import { exactRows } from "../replicated/copies.ts";
 import { drawStatement, ordinarySchema } from "../replicated/ordinary-sql.ts";
 import { Random } from "../sim/random.ts";
 import { LAB, lab } from "./lab.ts";
-import type { WithDrizzle, WithFetch, WithKysely } from "./orms.ts";
+import type { Unawaiting, WithDrizzle, WithFetch, WithKysely } from "./orms.ts";
 
 const { DRIZZLE, KYSELY, FETCHING, GATE } = env as unknown as {
   readonly DRIZZLE: DurableObjectNamespace<WithDrizzle>;
@@ -49,6 +49,14 @@ test("Kysely runs with its migrator, and calls that await neither interleave nor
   await expect(object.add("new", "a0")).rejects.toThrow("UNIQUE");
   expect(await object.names()).toHaveLength(24);
   expect((await rowsOf(KYSELY, "k")).filter((row) => row.startsWith("pets"))).toHaveLength(24);
+});
+
+test.each(["QUEUEING", "UNAWAITING"])("a write that only a library starts is kept: %s", async (binding) => {
+  const namespace = Reflect.get(env, binding) as DurableObjectNamespace<Unawaiting>;
+  const object = replicas(namespace, brisk).get("u");
+  await Promise.all(["a", "b"].map((name) => object.add(name)));
+  await object.add("c");
+  expect(await rowsOf(namespace, "u")).toHaveLength(3);
 });
 
 test("all nodes have what a plain object has after the same random SQL", async () => {

@@ -91,6 +91,33 @@ export class WithKysely extends Replicated {
   }
 }
 
+/** Nothing in its source shows that its methods go on. */
+export class Unawaiting extends Replicated {
+  readonly db = new Kysely<Database>({ dialect: new DODialect({ ctx: this.ctx }) });
+  protected readonly start = (query: () => Promise<unknown>): void => void query().catch(() => undefined);
+
+  protected override onCreate(): void {
+    this.sql.exec("CREATE TABLE pets (name)");
+  }
+
+  add(name: string): void {
+    this.start(() => this.db.insertInto("pets").values({ name }).execute());
+  }
+}
+
+/** Runs nothing more after a failure. */
+function queue(): (work: () => Promise<unknown>) => void {
+  let last: Promise<unknown> = Promise.resolve();
+  return (work) => {
+    last = last.then(work);
+    last.catch(() => undefined);
+  };
+}
+
+export class Queueing extends Unawaiting {
+  protected override readonly start = queue();
+}
+
 /** Ports in which only the base class was exchanged. */
 export class WithFetch extends Replicated {
   override fetch(): Promise<Response> {
