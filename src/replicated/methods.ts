@@ -113,17 +113,18 @@ export class Methods {
   }
 
   /**
-   * Has no effect if it throws. Where changes cause others, the leader first repeats the record as the other nodes will. So one that
+   * Has no effect if it throws. Where changes cause others or may read the clock, the leader first repeats the record as the other nodes will. So one that
    * they could not repeat fails its call, and never reaches the log.
    */
   private *write(invocation: Invocation): Steps<Uint8Array> {
     const { capture, recorder, runner } = this.host;
     const { length } = recorder;
+    const { doubtfulRecords } = capture;
     const call = this.call(invocation);
     const doubtful: Run[] = [];
     function* orUndo(): Steps<Uint8Array> {
       const result = yield* call;
-      if (!invocation.sql.mayHaveCausedChanges) return result;
+      if (!invocation.sql.mayHaveCausedChanges && capture.doubtfulRecords === doubtfulRecords) return result;
       doubtful.push({ result, changes: recorder.since(length) });
       throw undo;
     }

@@ -4,7 +4,7 @@ import { equalBytes } from "../bytes/compare.ts";
 import type { Value } from "../sql/insert-rows.ts";
 import type { Sql, SqlCursor, SqlRow } from "../state-machine.ts";
 import { failureOf } from "./replicated-class.ts";
-import { readStatements } from "./statement.ts";
+import { clockMark, readStatements } from "./statement.ts";
 import { decodeValue, encodeValue } from "./values.ts";
 
 export interface Change {
@@ -23,6 +23,16 @@ interface Recorded extends Change {
 
 /** What a method writes is in the log at once, and in the memory of the nodes. */
 export const maxChangeBytes = 8_000_000;
+
+/** The keys of the changed rows are in memory at once. */
+export const maxChangedRows = 400_000;
+
+export function tooManyRows(): RangeError {
+  return new RangeError(
+    `The changed rows have more than ${maxChangeBytes} bytes or ${maxChangedRows} changes, and the statements could do something ` +
+      "else on another node. Divide the work into several calls.",
+  );
+}
 
 export class Recorder {
   private changes: Recorded[] | null = null;
@@ -102,6 +112,7 @@ export function repeat(changes: readonly Change[], sql: Sql): void {
       cause = error;
     }
     if ((cause === null ? null : failureOf(cause)) === failure) continue;
+    if (String(cause).includes(clockMark)) throw tooManyRows();
     const found = cause instanceof Error ? String(cause) : "success";
     throw new Error(`A statement of the log ended with ${found}, and on the leader with ${failure ?? "success"}.`, {
       cause,

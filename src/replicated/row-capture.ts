@@ -12,10 +12,17 @@ import type { Frame } from "./class-pragmas.ts";
 import { createFence } from "./fence.ts";
 import { LastWrite } from "./last-write.ts";
 import { mayCascadeInOtherOrder, readsSearch, replacedUnseen, withTriggers } from "./reach.ts";
-import { type Change, changeOf, maxChangeBytes, type Recorder, repeat } from "./recorder.ts";
+import {
+  type Change,
+  changeOf,
+  maxChangeBytes,
+  maxChangedRows,
+  type Recorder,
+  repeat,
+  tooManyRows,
+} from "./recorder.ts";
 import { statementsOf, type TableEdits, withoutChecks, withoutTriggers } from "./row-edits.ts";
-import { mayVary, readStatements, type Statement } from "./statement.ts";
-import { decodeValue } from "./values.ts";
+import { mayVary, readStatements, type Statement, variesBesideDates, withoutClock } from "./statement.ts";
 import { noted, notesTable, readWatchedSchema, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
 
 /** A statement that has written, with those before it. */
@@ -35,8 +42,6 @@ interface Open {
 
 /** Beyond so many notes, statements go to the log in place of their rows, if they do the same on every node. */
 const manyNotes = 10_000;
-/** Their keys are in memory at once. */
-const maxNotes = 400_000;
 const maxRowid = String(2n ** 63n - 1n);
 
 /**
@@ -46,6 +51,8 @@ const maxRowid = String(2n ** 63n - 1n);
 export class RowCapture {
   /** Whether the class has had a virtual table, if only in a transaction that was undone. */
   hasHadSearches = false;
+  /** How many records have statements that fail if they read the clock. The leader must repeat such a record before it proposes it. */
+  doubtfulRecords = 0;
   readonly lastWrite: LastWrite;
   private readonly sql: Sql;
   private readonly recorder: Recorder;
@@ -161,21 +168,18 @@ export class RowCapture {
     const { open, sql } = this;
     if (open === null) return [];
     const schema = this.watch();
-    const statements = (trustsDates: boolean): readonly Change[] | null =>
+    const statements = (takesDates: boolean): readonly Change[] | null =>
       (indexes && schema.searches.length > 0) || this.mayHaveDrawnRowids(schema)
         ? null
-        : repeatable(open.last, schema, trustsDates);
+        : repeatable(open.last, schema, takesDates);
     const instead = open.notes > manyNotes ? statements(false) : null;
-    const edits = instead !== null || open.notes > maxNotes ? null : this.readEdits(schema);
+    const edits = instead !== null || open.notes > maxChangedRows ? null : this.readEdits(schema);
     const changes =
       edits === null
         ? (instead ?? statements(true))
         : [...statementsOf(edits, schema, indexes), ...this.sequences(open, edits)];
-    if (changes === null) {
-      throw new RangeError(
-        `The changed rows have more than ${maxChangeBytes} bytes. Divide the work into several calls.`,
-      );
-    }
+    if (changes === null) throw tooManyRows();
+    if (edits === null && instead === null) this.doubtfulRecords += 1;
     for (const change of changes) this.recorder.add(change);
     sql.exec(`DELETE FROM ${notesTable}`);
     this.open = null;
@@ -369,17 +373,17 @@ function keyColumns(key: readonly string[]): string {
 /**
  * Returns these statements if they name nothing by which a node could get other rows, and null otherwise.
  *
- * @param trustsDates whether a function such as `date` counts as the clock only where the statement says `'now'`. A column could
- * say so, too, so this is for rows that the log can't take
+ * @param takesDates whether they may pass a value to a function such as `date`. That is slower, so it is for rows that the log
+ * can't take
  */
-function repeatable(last: Written | null, schema: WatchedSchema, trustsDates: boolean): readonly Change[] | null {
+function repeatable(last: Written | null, schema: WatchedSchema, takesDates: boolean): readonly Change[] | null {
   const changes: Change[] = [];
   for (let written = last; written !== null; written = written.before) {
     const { statement, change } = written;
     if (
       change === null ||
       schema.hasVaryingCode ||
-      mayVary(statement.tokens, trustsDates ? (decodeValue(change.bindings) as Value[]) : undefined) ||
+      (takesDates ? variesBesideDates : mayVary)(statement.tokens) ||
       readsSearch(withTriggers(statement, schema).flat(), schema) ||
       mayUseVaryingDefault(statement, schema) ||
       mayCascadeInOtherOrder(statement, schema) ||
@@ -388,7 +392,7 @@ function repeatable(last: Written | null, schema: WatchedSchema, trustsDates: bo
     ) {
       return null;
     }
-    changes.push(change);
+    changes.push({ ...change, statement: withoutClock(statement) });
   }
   // The triggers of the class expect their full-text indexes, which a migration otherwise builds at its end.
   const builds = schema.hasTriggers ? schema.searches.map((search) => changeOf(rebuilding(search))) : [];

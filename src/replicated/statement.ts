@@ -1,5 +1,6 @@
 /** Divides the SQL of a class into statements, and tells their kinds apart. */
 
+import { isOwnName } from "../node/snapshot/own-names.ts";
 import { type Token, tokensOf } from "../sql/tokens.ts";
 
 export interface Statement {
@@ -80,32 +81,77 @@ function kindOf(tokens: readonly Token[]): Statement["kind"] {
 
 const functions = new Set("random randomblob changes total_changes last_insert_rowid".split(" "));
 const dates = new Set("date time datetime julianday unixepoch strftime timediff".split(" "));
-const sources = /^(?:current_(?:date|time|timestamp)$|sqlite_|pragma_|raft_watch_schema)/;
-const now = /^(?:now|subsec(?:ond)?)$/i;
+const sources = /^(?:current_(?:date|time|timestamp)$|sqlite_|pragma_)/;
 
-/**
- * Whether SQL names anything by which it might do something else on another node: the clock, chance, or the node's past.
- *
- * @param bindings if they are given, a function such as `date` counts only without a time, or if `'now'` is among the values
- */
-export function mayVary(tokens: readonly Token[], bindings?: readonly unknown[]): boolean {
-  const mayBeNow =
-    bindings === undefined ||
-    [...bindings, ...tokens.map(({ value }) => value)].some((value) => typeof value === "string" && now.test(value));
+/** Whether SQL names anything by which it might do something else on another node: the clock, chance, or the node's past. */
+export function mayVary(tokens: readonly Token[]): boolean {
+  return variesBesideDates(tokens) || tokens.some((_, at) => callsDate(tokens, at));
+}
+
+/** The same, but a function such as `date` counts only without a time. `withoutClock` covers the others. */
+export function variesBesideDates(tokens: readonly Token[]): boolean {
   return tokens.some(({ kind, value }, at) => {
     if (kind === "other") return false;
-    if (sources.test(value)) return true;
-    if (tokens[at + 1]?.key !== "(") return false;
-    return functions.has(value) || (dates.has(value) && (mayBeNow || lacksTime(tokens, at)));
+    // The library's own conditions in triggers read the mode.
+    if (sources.test(value) || (isOwnName(value) && value !== "raft_watch_mode")) return true;
+    return callsDate(tokens, at)
+      ? timesOf(tokens, at).length === 0
+      : functions.has(value) && tokens[at + 1]?.key === "(";
   });
 }
 
-/** @param at the place of the name of a function such as `date` */
-function lacksTime(tokens: readonly Token[], at: number): boolean {
-  if (tokens[at]?.value !== "strftime") return tokens[at + 2]?.key === ")";
-  const inner = tokens[at].depth + 1;
-  const next = tokens.find(
-    ({ key, depth }, place) => place > at + 1 && (depth < inner || (key === "," && depth === inner)),
-  );
-  return next?.key !== ",";
+/** Is in the error of a statement of `withoutClock` that would have read the clock. */
+export const clockMark = "raft_reads_the_clock";
+
+/** Returns a statement that does the same, but fails where a value such as `'now'` would make `date` or the like read the clock. */
+export function withoutClock({ text, tokens }: Statement): string {
+  if (!tokens.some((_, at) => callsDate(tokens, at))) return text;
+  const pieces = numbered(tokens, text);
+  const ends = new Map(tokens.flatMap((_, at) => (callsDate(tokens, at) ? timesOf(tokens, at) : [])));
+  const guarded = (from: number, to: number): string => {
+    const time = textOf(from, to, from);
+    const isNow = `lower(substr(CAST((${time}) AS TEXT), 1, 6)) IN ('now', 'subsec')`;
+    return ` CASE WHEN ${isNow} THEN json_extract('{}', '${clockMark}') ELSE (${time}) END`;
+  };
+  const textOf = (from: number, to: number, guardedAt = -1): string => {
+    let found = "";
+    for (let at = from; at < to;) {
+      const end = at === guardedAt ? undefined : ends.get(at);
+      found += end === undefined ? (pieces[at] ?? "") : guarded(at, end);
+      at = end ?? at + 1;
+    }
+    return found;
+  };
+  return textOf(0, tokens.length);
+}
+
+/** Returns the text of each token. Each `?` gets its number, so that it can stand twice. */
+function numbered(tokens: readonly Token[], text: string): readonly string[] {
+  const names = new Set<string>();
+  let highest = 0;
+  return tokens.map(({ key, start, end }, at) => {
+    const own = text.slice(start, end);
+    if (/^\?\d/.test(key)) highest = Math.max(highest, Number(key.slice(1)));
+    else if (key === "?" || (/^[:@$]/.test(key) && !names.has(own))) highest += 1;
+    names.add(own);
+    return (tokens[at - 1]?.end === start ? "" : " ") + (key === "?" ? `?${highest}` : own);
+  });
+}
+
+function callsDate(tokens: readonly Token[], at: number): boolean {
+  return dates.has(tokens[at]?.value ?? "") && tokens[at + 1]?.key === "(" && tokens[at - 1]?.key !== "into";
+}
+
+/** Returns the places, from and to, of the arguments that are times. `at` is that of the name of a function such as `date`. */
+function timesOf(tokens: readonly Token[], at: number): readonly (readonly [number, number])[] {
+  const { value, depth } = tokens[at] as Token;
+  const all: (readonly [number, number])[] = [];
+  for (let [from, to] = [at + 2, at + 2]; to < tokens.length; to += 1) {
+    const token = tokens[to] as Token;
+    if (token.depth > depth && !(token.key === "," && token.depth === depth + 1)) continue;
+    if (to > from) all.push([from, to]);
+    if (token.depth === depth) break;
+    from = to + 1;
+  }
+  return value === "strftime" ? all.slice(1, 2) : all.slice(0, value === "timediff" ? 2 : 1);
 }

@@ -144,7 +144,13 @@ test("a migration rebuilds a table that is larger than the log takes, and a call
     kind: "returned",
     value: ["done"],
   });
-  for (const value of ["random()", "date()", "date('NOW')", "strftime('%s')"]) {
+  for (const value of [
+    "random()",
+    "date()",
+    "date('NOW')",
+    "strftime('%s')",
+    "(SELECT count(*) FROM t JOIN raft_watch_last)",
+  ]) {
     expect(leader.apply(write("run", `UPDATE t SET text = text || ${value}`), {}, [other])).toMatchObject({
       error: { name: "RangeError" },
     });
@@ -153,6 +159,33 @@ test("a migration rebuilds a table that is larger than the log takes, and a call
     sql.exec("SELECT id, length(text) AS length, at, note FROM t").toArray();
   expect(rows(other)).toEqual(rows(leader));
   expect(rows(other)).toMatchObject(Array.from({ length: 9 }, () => ({ length: 960_001 })));
+});
+
+test.each([
+  ["date(at)", "'Now'"],
+  ["strftime('%f', at, '+1 day')", "'subsec'"],
+  ["timediff(?, date(at))", "x'6e6f77'"],
+  ["unixepoch(ifnull(at, 'n' || 'ow'))", "NULL"],
+])("more rows than the log takes can be computed from %s, unless that reads the clock", (value, now) => {
+  class Dated extends Any {
+    update(): void {
+      const bindings = value.includes("?") ? ["2030-01-01", 0] : [0];
+      this.sql.exec(`UPDATE t SET seen = ${value}, text = text || 'x' WHERE rowid > ?`, ...bindings);
+    }
+  }
+  const schema = ["CREATE TABLE t (at, seen, text)"];
+  const [leader, other] = [new ClassNode(new Dated(schema)), new ClassNode(new Dated(schema))];
+  const fill = `${series(5)} INSERT INTO t SELECT '2020-02-02', 0, hex(zeroblob(900000)) FROM s`;
+  leader.apply(write("run", fill), {}, [other]);
+  expect(leader.apply(write("update"), {}, [other])).toMatchObject({ kind: "returned" });
+  const wrong = `SELECT 1 FROM t WHERE seen IS NOT ${value.replace("?", "'2030-01-01'")}`;
+  expect(other.sql.exec(wrong).toArray()).toEqual([]);
+  leader.apply(write("run", `UPDATE t SET at = ${now} WHERE rowid = 5`), {}, [other]);
+  const rows = exactRows(leader.sql);
+  expect(leader.apply(write("update"), {}, [other])).toMatchObject({
+    error: { name: "RangeError", message: expect.stringContaining("8000000 bytes") as string },
+  });
+  expect(exactRows(other.sql)).toEqual(rows);
 });
 
 test("a class can drop a column while its node sends a snapshot", () => {
