@@ -49,11 +49,12 @@ export async function restoreObject(target: Target, bytes: Uint8Array, create: (
   const values = { table: "replicated_values", key: ["key"], columns: ["key"] };
   const tables = [...new Map([values, ...ordered].map((page) => [page.table, page])).values()];
   const empty = tables.map(({ table: name, key, columns }) => pageOf({ name, key, columns }, null, null, []));
-  const copy = Date.now();
+  // The fraction tells two restores of one millisecond apart, so that only one of them goes on.
+  const copy = Date.now() - Math.random();
   const send = (some: readonly Page[], isCheck: boolean): Promise<void> =>
     sendPages(
       target,
-      some.map((page) => ({ ...page, copy, version, isCheck })),
+      some.map((page, at) => ({ ...page, copy, version, isCheck, isLast: !isCheck && at === some.length - 1 })),
     );
   await send(ordered, true);
   await send([...empty.toReversed(), ...ordered], false);
@@ -71,6 +72,7 @@ async function readAll(
   const answers: ExportAnswer[] = [];
   for (let [request, bytes] = [{ ranges, version, isAll: true }, 0]; ;) {
     const result = await read(target, { method: exportMethod, args: [request] }, "linearizable");
+    if (result.kind === "threw") throw result.error;
     if (result.kind !== "returned") {
       throw new Error("The leader of this object runs an earlier release, which can't export.");
     }

@@ -40,6 +40,7 @@ import { Schedules } from "./schedules.ts";
 import { MustAwait, quiet, Runner, type Steps, undone } from "./steps.ts";
 import { StoredValues } from "./stored-values.ts";
 import { exportMethod, exportRanges, type ExportRequest } from "./table-export.ts";
+import { createImports, halfRestored, isHalfRestored } from "./table-import.ts";
 
 /** The numbers of the parts in commands, which never change. */
 export const partNumbers = { schedules: 0, effects: 1, presence: 2 } as const;
@@ -85,6 +86,7 @@ export class ClassMachine implements StateMachine {
 
   /** Creates the tables on a new node. */
   constructor(given: Sql, object: ReplicatedClass) {
+    createImports(given);
     const recorder = new Recorder();
     const sql = recorder.watch(given);
     this.sql = sql;
@@ -173,6 +175,7 @@ export class ClassMachine implements StateMachine {
     if (call === undefined) return encodeResult({ kind: "threw", error: unknownCall() }, "");
     const { method, args } = call;
     if (method === exportMethod) {
+      if (isHalfRestored(this.sql)) return encodeResult({ kind: "threw", error: halfRestored() }, method);
       return encodeResult({ kind: "returned", value: exportRanges(this.sql, args[0] as ExportRequest) }, method);
     }
     if (!this.object.isRead(method)) return encodeResult({ kind: "notARead" }, method);

@@ -8,6 +8,7 @@ import { isStorageFailure } from "./replicated-class.ts";
 import type { Moment } from "./same-world.ts";
 import type { Statement } from "./statement.ts";
 import { MustAwait, type Steps, undone } from "./steps.ts";
+import { isHalfRestored } from "./table-import.ts";
 import { requireContent, requireCopies, requirePortable, withoutRowids } from "./table-rules.ts";
 
 /** Each entry of the log names the version in one byte. */
@@ -20,6 +21,11 @@ const rulesBefore = 5;
 /** How long the leader waits until it tries a migration again that not all members can make yet. It doubles each time. */
 const firstPauseMs = 1000;
 const longestPauseMs = 60_000;
+
+/** @param rules those that every member knows */
+export function hasEarlierRelease(rules: number): boolean {
+  return rules <= rulesBefore;
+}
 
 export class ClassState {
   /** The time of the last call. */
@@ -88,11 +94,11 @@ export class ClassState {
    */
   *advance({ rules, timeMs: clusterMs }: NextEntry): Steps<MigrationRecord | null> {
     const { object, capture } = this.host;
-    const isInDeploy = rules <= rulesBefore;
+    const isInDeploy = hasEarlierRelease(rules);
     const common = isInDeploy || rules === maxVersion ? rules : rules - rulesBefore;
     const to = this.version === 0 ? object.version : Math.min(common, object.version);
     if (this.hasFailedInDeploy && !isInDeploy) [this.failure, this.hasFailedInDeploy] = [null, false];
-    if (to <= this.version || this.failure !== null) return null;
+    if (to <= this.version || this.failure !== null || isHalfRestored(this.sql)) return null;
     let record = this.prepared?.version === to ? this.prepared : null;
     if (record === null) record = yield* this.prepare(to, isInDeploy, clusterMs);
     else capture.repeatMigration(record.changes);

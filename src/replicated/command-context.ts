@@ -1,6 +1,7 @@
 /** What a command brings with it for the methods and the parts that it runs. */
 
 import { type Circumstances, decodeResult } from "./call-codec.ts";
+import { hasEarlierRelease } from "./class-state.ts";
 import type { CommandContext } from "./parts.ts";
 import type { Moment } from "./same-world.ts";
 import type { Runner, Steps } from "./steps.ts";
@@ -46,6 +47,10 @@ export class Context implements CommandContext {
   /** The time and the random numbers of the next method. */
   get moment(): Moment {
     return { timeMs: this.timeMs, seed: nextSeed(this.circumstances.seed, this.runs) };
+  }
+
+  get isInDeploy(): boolean {
+    return hasEarlierRelease(this.place.rules);
   }
 
   get isFull(): boolean {

@@ -12,7 +12,7 @@ import type { RowCapture } from "./row-capture.ts";
 import { enterSameWorld, type Moment } from "./same-world.ts";
 import type { Statement } from "./statement.ts";
 import { attempt, MustAwait, type Runner, type Steps, undone } from "./steps.ts";
-import { importMethod, importPages, type TablePage } from "./table-import.ts";
+import { halfRestored, importMethod, importPages, isHalfRestored, type TablePage } from "./table-import.ts";
 import { decodeValue, encodeValue } from "./values.ts";
 
 /** SQLite's rows have at most 2 MB. */
@@ -145,6 +145,7 @@ export class Methods {
     const { method, command } = invocation;
     const code = method === importMethod && command !== undefined ? this.importing(command) : object.methodOf(method);
     if (code === undefined) throw new TypeError(`There is no method ${method}() that can be called from elsewhere.`);
+    if (method !== importMethod && isHalfRestored(this.host.sql)) throw halfRestored();
     const { bytes } = recorder;
     const value = yield* this.invoke(code, invocation, command === undefined ? "nothing" : "rows");
     if (recorder.bytes - bytes > maxChangeBytes) {
@@ -156,7 +157,12 @@ export class Methods {
   }
 
   private importing(command: CommandContext): Code {
-    const run = (...pages: readonly unknown[]): number => importPages(this.host, pages as TablePage[], command);
+    const run = (...pages: readonly unknown[]): number => {
+      const taken = importPages(this.host, pages as TablePage[], command);
+      if (!command.isInDeploy || !isHalfRestored(this.host.sql)) return taken;
+      // A leader of an earlier release would serve the half state.
+      throw new Error("A restore of this size needs this release on every node. Call again when the deploy is over.");
+    };
     return { run, isAsync: false };
   }
 

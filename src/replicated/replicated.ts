@@ -24,7 +24,6 @@ import { type Clients, type Code, type ReplicatedClass, type Scope, tableVersion
 import { alarmMethod } from "./schedules.ts";
 import { readStatements } from "./statement.ts";
 import { quiet } from "./steps.ts";
-import { createImports } from "./table-import.ts";
 
 /** What the static members of a subclass say. */
 interface ClassOptions {
@@ -96,10 +95,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       restoreBindings();
       this.#isBuilt = true;
     });
-    this.#node = new ClassObject(ctx, this.#nodeEnv, own, (sql) => {
-      createImports(sql);
-      return new ClassMachine(sql, this.#asReplicatedClass());
-    });
+    this.#node = new ClassObject(ctx, this.#nodeEnv, own, (sql) => new ClassMachine(sql, this.#asReplicatedClass()));
     const [group = ""] = (ctx.id.name ?? "").split("/");
     this.#effects = new EffectRunner(effectHost(this.#nodeEnv, group, () => this.#node.isLeader));
     this.#clients = liveClients(this.#nodeEnv, ctx.id.name ?? "");

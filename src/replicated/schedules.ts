@@ -2,6 +2,7 @@
 
 import type { Sql } from "../state-machine.ts";
 import type { Clock, CommandContext, Part } from "./parts.ts";
+import { isHalfRestored } from "./table-import.ts";
 import { decodeValue, encodeValue } from "./values.ts";
 
 /** So many methods run in one command of the timer, so that other calls come in between. */
@@ -81,10 +82,12 @@ export class Schedules implements Part {
 
   nextTimerMs(): number | null {
     const next = "SELECT min(due_ms) AS next_ms FROM replicated_schedules";
-    return this.sql.exec<{ next_ms: number | null }>(next).toArray()[0]?.next_ms ?? null;
+    const nextMs = this.sql.exec<{ next_ms: number | null }>(next).toArray()[0]?.next_ms ?? null;
+    return nextMs === null || isHalfRestored(this.sql) ? null : nextMs;
   }
 
   timeHasCome(command: CommandContext): void {
+    if (isHalfRestored(this.sql)) return;
     const due = this.sql
       .exec<{ id: number }>(
         "SELECT id FROM replicated_schedules WHERE due_ms <= ? ORDER BY due_ms, id LIMIT ?",

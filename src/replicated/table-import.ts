@@ -50,6 +50,8 @@ export interface TablePage {
   readonly version?: number;
   /** Whether to check only that the table would take these rows. */
   readonly isCheck?: boolean;
+  /** Whether it completes its restore. */
+  readonly isLast?: boolean;
 }
 
 /** Some bytes of a page that is too large for one call. */
@@ -77,10 +79,24 @@ interface Range {
 const fullRecordBytes = 3_000_000;
 const mostDeletedBytes = 20_000_000;
 
-/** Every node has this table, because snapshots hold all of them. */
+/**
+ * Every node has this table, because snapshots hold all of them. `copy` is negative from the first change of a restore to its last.
+ * Nodes of earlier releases have no other column for that.
+ */
 export function createImports(sql: Sql): void {
   sql.exec(
     "CREATE TABLE IF NOT EXISTS replicated_imports (id INTEGER PRIMARY KEY CHECK (id = 1), copy INTEGER NOT NULL)",
+  );
+}
+
+/** Whether a restore has replaced only a part of the rows. No code of the class may see them. */
+export function isHalfRestored(sql: Sql): boolean {
+  return latestCopy(sql) < 0;
+}
+
+export function halfRestored(): Error {
+  return new Error(
+    "A restore of this object is under way or was interrupted. Calls fail until $admin.restore() has succeeded.",
   );
 }
 
@@ -97,11 +113,13 @@ export function importPages(host: ImportHost, pages: readonly (TablePage | PageP
     return deletedBytes < mostDeletedBytes && host.recorder.bytes - recordedBytes < fullRecordBytes;
   };
   for (const [at, page] of pages.entries()) {
-    requireLatest(sql, page.copy);
+    const isRestore = !("position" in page) && page.version !== undefined && page.isCheck !== true;
+    requireLatest(sql, page.copy, isRestore);
     if ("position" in page) keepPart(sql, page);
     // Workers of earlier releases send nothing again.
     else if (page.exact === undefined) importPage(host, page, now, () => true);
     else if (!goesOn(0) || !importPage(host, withParts(sql, page, page.exact), now, goesOn)) return at;
+    else if (page.isLast === true) sql.exec("UPDATE replicated_imports SET copy = abs(copy)");
   }
   return pages.length;
 }
@@ -244,8 +262,13 @@ export function contentOf({ after = null, upTo = null, rows = [], exact }: Omit<
 }
 
 /** A page that was on its way when its copy was given up must not replace a newer one. */
-function requireLatest(sql: Sql, copy: number): void {
-  const [latest] = sql.exec<{ copy: number }>("SELECT copy FROM replicated_imports").toArray();
-  if (latest !== undefined && latest.copy > copy) throw new Error("A later copy of these tables has begun.");
-  if (latest?.copy !== copy) sql.exec("INSERT OR REPLACE INTO replicated_imports VALUES (1, ?)", copy);
+function requireLatest(sql: Sql, copy: number, isRestore: boolean): void {
+  const latest = latestCopy(sql);
+  if (Math.abs(latest) > copy) throw new Error("A later copy of these tables has begun.");
+  const stored = isRestore || latest < 0 ? -copy : copy;
+  if (stored !== latest) sql.exec("INSERT OR REPLACE INTO replicated_imports VALUES (1, ?)", stored);
+}
+
+function latestCopy(sql: Sql): number {
+  return sql.exec<{ copy: number }>("SELECT copy FROM replicated_imports").toArray()[0]?.copy ?? 0;
 }

@@ -169,7 +169,6 @@ test.each([1, 2, 3])(
     }
     const [plain, node, random] = [new NodeSql(), new ClassNode(new Target()), new Random(seed)];
     for (const statement of ordinarySchema) plain.exec(statement);
-    createImports(node.sql);
     const copy = new TableCopy(plain, 1, (page) => {
       const result = node.apply(write(importMethod, page));
       if (result.kind === "threw") throw result.error;

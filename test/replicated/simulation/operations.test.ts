@@ -6,6 +6,7 @@ import { type Replica, replicas } from "../../../src/replicated/replicas.ts";
 import { Replicated } from "../../../src/replicated/replicated.ts";
 import { loadReplicated } from "../../released/nodes.ts";
 import { Random } from "../../sim/random.ts";
+import { Actor } from "../../system/timeline.ts";
 import { TraceHash } from "../../system/trace-hash.ts";
 import { exactRows } from "../copies.ts";
 import { Deployment, nodes } from "./deployment.ts";
@@ -172,6 +173,42 @@ test("a restore changes nothing if a table refuses one of its last rows", async 
   await expect(use((stub) => stub.$admin.restore(exported), "b")).rejects.toThrow("CHECK constraint failed");
   await pass(1000);
   expect(rowsOf("b/n1")).toEqual(["files: 1 0 0"]);
+});
+
+test("no call, read, scheduled method or export sees a restore that was interrupted", async () => {
+  for (const cents of [0, 2, 4]) await use((stub) => stub.add(cents, 900_000));
+  await use((stub) => stub.later(100));
+  const exported = await use((stub) => stub.$admin.export());
+  const { actor, env } = deployment.isolate(new Random(1));
+  const { $admin } = replicas(env["GENERATED"] as never, env).get("a");
+  const worker = new Actor(actor.name);
+  deployment.timeline.after(0, worker, () => void $admin.restore(exported));
+  const count = (): number => deployment.object("a/n1").sql.exec("SELECT 1 FROM lines").toArray().length;
+  expect(await deployment.timeline.run(deployment.timeline.nowMs + 5000, () => count() === 1)).toBe(true);
+  worker.alive = false;
+  for (const id of nodes) change(id, {});
+  await pass(70_000);
+  const uses: ((stub: Stub) => Promise<unknown>)[] = [
+    (stub) => stub.count(),
+    (stub) => stub.add(9),
+    (stub) => stub.$admin.export(),
+  ];
+  for (const work of uses) await expect(use(work)).rejects.toThrow("was interrupted");
+  await use((stub) => stub.$admin.restore(exported));
+  await pass(3000);
+  expect(await use((stub) => stub.count())).toBe(4);
+});
+
+test("beside a node of the former release, which would serve its parts, a large restore changes nothing", async () => {
+  for (const cents of [0, 2]) await use((stub) => stub.add(cents, 900_000), "b");
+  const exported = await use((stub) => stub.$admin.export(), "b");
+  await use((stub) => stub.add(9));
+  const { leader } = await use((stub) => stub.$admin.status());
+  change(leader === "n3" ? "n2" : "n3", { nodeClass: ledgerOn(former.Replicated) });
+  await use((stub) => stub.add(9));
+  await pass(200);
+  await expect(use((stub) => stub.$admin.restore(exported))).rejects.toThrow("when the deploy is over");
+  expect(await use((stub) => stub.count())).toBe(1);
 });
 
 test("an export restores an object whose tables the former release has created without rowids", async () => {
