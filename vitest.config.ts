@@ -59,6 +59,7 @@ export default defineConfig({
                 FETCHING: { className: "WithFetch", useSQLite: true },
                 UNAWAITING: { className: "Unawaiting", useSQLite: true },
                 QUEUEING: { className: "Queueing", useSQLite: true },
+                PORTED: { className: "Ported", useSQLite: true },
                 KYSELY: { className: "WithKysely", useSQLite: true },
                 HABITS: { className: "Habits", useSQLite: true },
                 LAB: { className: "Lab", useSQLite: true },

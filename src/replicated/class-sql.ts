@@ -7,6 +7,7 @@ import type { Sql, SqlRow } from "../state-machine.ts";
 import { ClassPragmas } from "./class-pragmas.ts";
 import type { DeferredCall } from "./deferred-calls.ts";
 import { withinFence } from "./fence.ts";
+import { countOrphans, noOrphans, type Orphans } from "./orphans.ts";
 import { ReadCursor } from "./read-cursor.ts";
 import { hasActions, readsSearch, withViews } from "./reach.ts";
 import { type Change, changeOf } from "./recorder.ts";
@@ -35,6 +36,8 @@ export class ClassSql implements Sql {
   lastError: unknown = null;
   /** Whether a transaction of the class was undone by the error of one of its statements. */
   hasUndoneError = false;
+  /** The rows that violate deferred foreign keys when the code has returned. Its caller compares them with those before. */
+  orphans = noOrphans;
   /** The statements that were to change rows. */
   readonly writes: Change[] = [];
   /** What the code has called on bindings. */
@@ -125,7 +128,7 @@ export class ClassSql implements Sql {
       );
     }
     const changed = this.capture.record(this.changes === "rows");
-    this.checkForeignKeys(this.changes === "tables" ? this.capture.watch().tables : changed);
+    this.orphans = this.findOrphans(this.changes === "tables" ? this.capture.watch().tables : changed);
   }
 
   /** Call it when the code has ended, in any way. */
@@ -226,16 +229,18 @@ export class ClassSql implements Sql {
   }
 
   /** SQLite checks deferred foreign keys when it commits, and this transaction is undone before. */
-  private checkForeignKeys(changed: readonly WatchedTable[]): void {
+  private findOrphans(changed: readonly WatchedTable[]): Orphans {
     const { hasForeignKeys, tables } = this.capture.watch();
-    if (!hasForeignKeys || this.pragmas.hasIgnoredKeys) return;
+    if (!hasForeignKeys || this.pragmas.hasIgnoredKeys) return noOrphans;
     const names = changed.map(({ name }) => folded(name));
-    for (const { name, parents, definition } of tables) {
+    const checked = tables.filter(({ name, parents, definition }) => {
       const isDeferred = parents.length > 0 && (this.pragmas.hasDeferred || /\bDEFERRED\b/i.test(definition));
-      if (!isDeferred || ![folded(name), ...parents].some((one) => names.includes(one))) continue;
-      if (this.sql.exec("SELECT 1 FROM pragma_foreign_key_check(?) LIMIT 1", name).toArray().length === 0) continue;
-      throw new Error(`FOREIGN KEY constraint failed in ${quoted(name)}: SQLITE_CONSTRAINT`);
-    }
+      return isDeferred && [folded(name), ...parents].some((one) => names.includes(one));
+    });
+    return countOrphans(
+      this.sql,
+      checked.map(({ name }) => name),
+    );
   }
 }
 

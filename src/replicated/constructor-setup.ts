@@ -14,11 +14,12 @@ export class ConstructorSetup {
 
   /** Returns false for SQL that can't wait, because it has a result or must not run twice. */
   addStatement(text: string): boolean {
-    const canWait = readStatements(text).every(({ tokens }) => {
+    const statements = readStatements(text);
+    const canWait = statements.every(({ tokens }) => {
       const keys = tokens.slice(0, 6).map(({ key }) => key);
-      return keys[0] === "create" && keys.includes("exists");
+      return (keys[0] === "create" && keys.includes("exists")) || (keys[0] === "alter" && keys.includes("add"));
     });
-    if (canWait) this.statements.push(text);
+    if (canWait) this.statements.push(...statements.map((statement) => statement.text));
     return canWait;
   }
 
@@ -28,15 +29,23 @@ export class ConstructorSetup {
   }
 
   runStatements(sql: Sql): void {
-    for (const statement of this.statements) sql.exec(statement);
+    for (const statement of this.statements) {
+      try {
+        sql.exec(statement);
+      } catch (error) {
+        // SQLite has no `ADD COLUMN IF NOT EXISTS`, so constructors catch this.
+        if (!/^alter/i.test(statement) || !String(error).includes("duplicate column name")) throw error;
+      }
+    }
   }
 
   /** Throws an error if they fill fields of the object, which would be empty on the next node and after a restart. */
   async runCallbacks(object: object, { sql, parts }: Scope): Promise<void> {
-    const before = new Map(Object.entries(object));
+    const before = new Map(Object.entries(object).map(([name, value]) => [name, contentOf(value)]));
     for (const callback of this.callbacks) await callback();
-    const [field] = Object.entries(object).find(([name, value]) => !Object.is(value, before.get(name))) ?? [];
-    // Private fields can't be seen. Callbacks that leave the storage empty were there to fill some.
+    const [field = fieldSetBy(this.callbacks, object)] =
+      Object.entries(object).find(([name, value]) => !isSame(contentOf(value), before.get(name))) ?? [];
+    // Variables outside of the object can't be seen. Callbacks that leave the storage empty were there to fill some.
     const isEmpty =
       parts.schedules.alarmMs === null &&
       sql.exec("SELECT 1 FROM sqlite_schema LIMIT 1").toArray().length + parts.values.list({ limit: 1 }).length === 0;
@@ -46,4 +55,48 @@ export class ConstructorSetup {
         "once and on one node. Read values from the storage in the methods that need them.",
     );
   }
+}
+
+/** Lists a value with all that its maps, sets, arrays and plain objects hold. Objects of libraries can have caches. */
+function contentOf(value: unknown): readonly unknown[] {
+  const content = [value];
+  const seen = new Set<unknown>();
+  for (const one of content) {
+    if (seen.has(one) || !isContainer(one)) continue;
+    seen.add(one);
+    for (const pair of one instanceof Map || one instanceof Set ? one.entries() : Object.entries(one)) {
+      content.push(...pair);
+    }
+  }
+  return content;
+}
+
+function isContainer(value: unknown): value is object {
+  if (typeof value !== "object" || value === null) return false;
+  const prototypes: unknown[] = [Map.prototype, Set.prototype, Array.prototype, Object.prototype, null];
+  return prototypes.includes(Object.getPrototypeOf(value));
+}
+
+function isSame(one: readonly unknown[], other: readonly unknown[] = [undefined]): boolean {
+  return one.length === other.length && one.every((value, at) => Object.is(value, other[at]));
+}
+
+/**
+ * Reads the source of the callbacks, and of the methods that they call. The storage is still empty when they first run, so they
+ * may have found nothing to put into a field. And private fields can't be seen otherwise.
+ */
+function fieldSetBy(callbacks: readonly unknown[], object: object): string | undefined {
+  const code = new Set(callbacks);
+  for (const one of code) {
+    const uses = String(one).matchAll(/\bthis\.(#?[\w$]+)(?:\s*(=(?!=)|\?\?=|\|\|=)|(\.(?:set|add|push)\()|\()/g);
+    for (const [, name = "", assigns, adds] of uses) {
+      // A getter could do anything.
+      const value: unknown = Object.getOwnPropertyDescriptor(object, name)?.value;
+      if (assigns !== undefined ? name !== "sql" : adds !== undefined && (isContainer(value) || name.startsWith("#"))) {
+        return name;
+      }
+      if (assigns === undefined && adds === undefined) code.add(Reflect.get(object, name));
+    }
+  }
+  return undefined;
 }

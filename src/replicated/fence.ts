@@ -1,6 +1,7 @@
 /** Keeps the SQL of a class away from its node, which shares a database and a transaction with it. */
 
 import { isOwnName, isOwnNameIn } from "../node/snapshot/own-names.ts";
+import { literal } from "../node/snapshot/table-shape.ts";
 import { tokensOf } from "../sql/tokens.ts";
 import type { Sql } from "../state-machine.ts";
 import { createsTrigger, type Statement } from "./statement.ts";
@@ -38,7 +39,7 @@ export function withinFence(statement: Statement): Statement {
   if (known !== undefined) return known;
   if (statement.kind === "pragma") refuseSettings(statement);
   else if (statement.kind !== "read") refuseChanges(statement);
-  const text = statement.kind === "define" ? withQuietTrigger(statement) : withOwnSchema(statement);
+  const text = statement.kind === "define" ? withQuietTrigger(statement) : withOwnTables(withOwnSchema(statement));
   const found = text === statement.text ? statement : { text, tokens: tokensOf(text), kind: statement.kind };
   fenced.set(statement, found);
   return found;
@@ -66,6 +67,28 @@ function withOwnSchema({ text, tokens }: Statement): string {
   const names = tokens.filter(({ kind, value }) => kind !== "string" && /^sqlite_(?:master|schema)$/.test(value));
   const view = tokens.some(({ kind, value }) => kind !== "string" && value === "rowid") ? numberedView : schemaView;
   return names.reduceRight((changed, { start, end }) => changed.slice(0, start) + view + changed.slice(end), text);
+}
+
+/** The same for `PRAGMA table_list` and its function. */
+function withOwnTables(text: string): string {
+  if (!/table_list/i.test(text)) return text;
+  const tokens = tokensOf(text);
+  const own = `WHERE NOT ${isOwnNameIn("name")}`;
+  if (tokens[0]?.key === "pragma") {
+    const listsAll = tokens.at(-1)?.value === "table_list" && (tokens.length === 2 || tokens.at(-2)?.key === ".");
+    const schema = tokens.length === 2 ? "" : ` AND schema = ${literal(tokens[1]?.value ?? "")}`;
+    return listsAll ? `SELECT * FROM pragma_table_list ${own}${schema}` : text;
+  }
+  const sources = tokens.filter(
+    ({ value }, at) =>
+      value === "pragma_table_list" &&
+      ["from", "join"].includes(tokens[at - 1]?.key ?? "") &&
+      tokens[at + 1]?.key !== "(",
+  );
+  // A subquery would not have the name by which the statement refers to its columns.
+  const isNamed = tokens.some(({ value }, at) => value === "pragma_table_list" && tokens[at + 1]?.key === ".");
+  const list = `(SELECT * FROM pragma_table_list ${own})${isNamed ? " AS pragma_table_list" : ""}`;
+  return sources.reduceRight((changed, { start, end }) => changed.slice(0, start) + list + changed.slice(end), text);
 }
 
 /** What a trigger does on the leader is among the changed rows, so it must not run again when a node repeats them. */

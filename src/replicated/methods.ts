@@ -4,6 +4,7 @@ import type { Sql } from "../state-machine.ts";
 import { type CallResult, decodeResult, encodeResult } from "./call-codec.ts";
 import { ClassSql } from "./class-sql.ts";
 import type { DeferredCall } from "./deferred-calls.ts";
+import { countOrphans, refuseNewOrphans } from "./orphans.ts";
 import type { Clock, CommandContext } from "./parts.ts";
 import { maxChangeBytes, type Recorder } from "./recorder.ts";
 import { differenceOf, type Run } from "./rehearsal.ts";
@@ -71,8 +72,14 @@ export class Methods {
     const sql = new ClassSql(this.host, "tables", rewrite);
     const { recorder } = this.host;
     const { length } = recorder;
+    const children = this.host.capture.watch().tables.filter(({ parents }) => parents.length > 0);
+    const orphans = countOrphans(
+      this.host.sql,
+      children.map(({ name }) => name),
+    );
     try {
       yield* this.invoke(code, { method: "", args: [], moment, sql, clock: moment }, "tables");
+      refuseNewOrphans(orphans, sql.orphans);
       // An async migrator whose promise was dropped fails without a word, and undoes all its work.
       if (sql.hasUndoneError && recorder.length === length) throw sql.lastError;
       this.deferred.push(...sql.deferred);
@@ -134,6 +141,8 @@ export class Methods {
       if (error !== undo) throw error;
     }
     const [{ changes, result }] = doubtful as [Run];
+    const { orphans } = invocation.sql;
+    refuseNewOrphans(countOrphans(this.host.sql, orphans.keys()), orphans);
     runner.attempt(() => capture.repeat(changes));
     for (const change of changes) recorder.add(change);
     return result;

@@ -258,10 +258,11 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     if (this.#access === null && !this.#isBuilt && this.#setup.addStatement(statement)) {
       return this.#storage.sql.exec("SELECT 1 WHERE 0");
     }
-    // Tests and inspections read the copy of one node.
-    const isNode = this.#access === null && this.#isBuilt && this.ctx.id.name?.includes("/") === true;
-    if (isNode && readStatements(statement).every(({ kind }) => kind === "read")) {
-      return this.#storage.sql.exec(statement, ...bindings);
+    if (this.#access === null && readStatements(statement).every(({ kind }) => kind === "read")) {
+      // A constructor may try whether a column exists.
+      if (!this.#isBuilt) throw this.#usedTooEarly();
+      // Tests and inspections read the copy of one node.
+      if (this.ctx.id.name?.includes("/") === true) return this.#storage.sql.exec(statement, ...bindings);
     }
     return this.#present().sql.exec(statement, ...bindings);
   }
@@ -270,8 +271,9 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   #reach(): Scope | null {
     if (this.#access !== null) this.#access.used();
     else if (this.#strays.watchers > 0) this.#strays.count += 1;
-    else if (this.#isBuilt)
+    else if (this.#isBuilt) {
       this.#report("method_failed", { method: "", reason: "Code has used the storage outside of a call." });
+    }
     return this.#access;
   }
 
@@ -288,12 +290,22 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   #present(): Scope {
     const access = this.#reach();
     if (access !== null) return access;
-    throw new Error(
-      this.#isBuilt
-        ? "The storage can be used in onCreate(), onMigrate() and replicated calls only: call this method through replicas(). " +
-            "If a method has started this code, declare it as async and await the code."
-        : `The constructor of ${this.constructor.name} runs on every node, so it can't use the storage. ` +
-            "Move that to onCreate(), and read values in the methods that need them.",
+    if (this.#isBuilt) {
+      throw new Error(
+        "The storage can be used in onCreate(), onMigrate() and replicated calls only: call this method through replicas(). " +
+          "If a method has started this code, declare it as async and await the code.",
+      );
+    }
+    const error = this.#usedTooEarly();
+    // The constructor can catch it, and go on as if it had written.
+    this.#mistake ??= error;
+    throw error;
+  }
+
+  #usedTooEarly(): Error {
+    return new Error(
+      `The constructor of ${this.constructor.name} runs on every node, so it can't use the storage. ` +
+        "Move that to onCreate(), and read values in the methods that need them.",
     );
   }
 

@@ -119,13 +119,13 @@ export class RowCapture {
     this.lastWrite.restore(schema.hasVaryingCode || mayVary(statement.tokens));
     const count = (succeeded: boolean): number => {
       this.lastWrite.written();
+      const own = this.lastNote();
       for (const table of listedTables) this.noteMissing(table);
-      const [row] = this.sql.exec<{ notes: number }>(`SELECT max(rowid) AS notes FROM ${notesTable}`).toArray();
-      const notes = row?.notes ?? 0;
+      const notes = listedTables.length === 0 ? own : this.lastNote();
       const isRelevant = succeeded || notes > open.notes;
       const last = isRelevant ? { statement, change: succeeded ? change : null, before: open.last } : open.last;
       this.open = { sequences: open.sequences, notes, last };
-      return notes - open.notes;
+      return own - open.notes;
     };
     let result: Result;
     try {
@@ -226,6 +226,10 @@ export class RowCapture {
     this.lastWrite.hold();
     this.sql.exec(`INSERT INTO ${notesTable} (rowid) VALUES (1)`);
     return { sequences: readSequences(this.sql, counting), notes: 1, last: null };
+  }
+
+  private lastNote(): number {
+    return this.sql.exec<{ notes: number }>(`SELECT max(rowid) AS notes FROM ${notesTable}`).toArray()[0]?.notes ?? 0;
   }
 
   /** Lists all keys of a table in front of the notes, where they do not count. */

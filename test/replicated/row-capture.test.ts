@@ -124,6 +124,23 @@ test("a deferred foreign key fails the call that leaves it violated", () => {
   expect(exactRows(node.sql)).toHaveLength(2);
 });
 
+test("a row that has long lacked its parent holds up no call or migration", () => {
+  const first = [
+    "CREATE TABLE a (id INTEGER PRIMARY KEY)",
+    "CREATE TABLE b (a REFERENCES a DEFERRABLE INITIALLY DEFERRED)",
+    "PRAGMA foreign_keys = OFF",
+    "INSERT INTO b VALUES (99)",
+  ];
+  const { sql } = new ClassNode(new Any(first));
+  const failure = { error: { message: expect.stringContaining("FOREIGN KEY") as string } };
+  const deployed = (statement: string): ClassNode => new ClassNode(new Any(first, [statement]), { version: 2, sql });
+  expect(deployed("INSERT INTO b VALUES (2)").apply(write("run"))).toMatchObject(failure);
+  const node = deployed("INSERT INTO a VALUES (1)");
+  node.index = 9;
+  expect(node.apply(write("run", "INSERT INTO b VALUES (1)"))).toMatchObject({ value: ["done"] });
+  expect(node.apply(write("run", "INSERT INTO b VALUES (2)"))).toMatchObject(failure);
+});
+
 test("a migration rebuilds a table that is larger than the log takes, and a call can change all its rows", () => {
   const first = ["CREATE TABLE t (id INTEGER PRIMARY KEY, text, at DEFAULT CURRENT_TIMESTAMP)"];
   const second = [
@@ -213,6 +230,14 @@ test("a class finds only its own tables in the schema", () => {
     kind: "returned",
     value: [{ name: "t" }],
   });
+  for (const list of [
+    "PRAGMA main.table_list",
+    "SELECT l.name FROM pragma_table_list l WHERE schema = 'main'",
+    "SELECT pragma_table_list.name FROM pragma_table_list WHERE schema = 'main'",
+  ]) {
+    const { value } = node.apply(write("select", list)) as { value: { name: string }[] };
+    expect(value.map(({ name }) => name).toSorted()).toEqual(["sqlite_schema", "t"]);
+  }
 });
 
 test.each([
@@ -320,6 +345,20 @@ test.each<[string, readonly string[], readonly string[]]>([
     "rows that are replaced by way of a comparison",
     ["CREATE TABLE t (k PRIMARY KEY, u, active TEXT) WITHOUT ROWID", "CREATE UNIQUE INDEX i ON t (u, active = 1)"],
     ["REPLACE INTO t VALUES (1, 1, 1)", "REPLACE INTO t VALUES (2, 1, 1)"],
+  ],
+  [
+    "rows for which the expression of a partial index would fail",
+    [
+      "CREATE TABLE t (data, v)",
+      "CREATE UNIQUE INDEX i ON t (data ->> 'id') WHERE json_valid(data)",
+      "CREATE TABLE u (kind TEXT, data, v)",
+      "CREATE UNIQUE INDEX j ON u (data ->> 'id') WHERE kind = 1",
+    ],
+    [1, 2].flatMap((v) => [
+      `REPLACE INTO t VALUES ('text', ${v}), ('{"id":1}', ${v})`,
+      `REPLACE INTO u VALUES (0, 'text', ${v}), (1, '{"id":1}', ${v})`,
+      `UPDATE t SET data = 'other' WHERE data = 'text'`,
+    ]),
   ],
   [
     "many cascades that run triggers",

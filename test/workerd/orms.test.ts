@@ -8,7 +8,7 @@ import { exactRows } from "../replicated/copies.ts";
 import { drawStatement, ordinarySchema } from "../replicated/ordinary-sql.ts";
 import { Random } from "../sim/random.ts";
 import { LAB, lab } from "./lab.ts";
-import type { Unawaiting, WithDrizzle, WithFetch, WithKysely } from "./orms.ts";
+import type { Ported, Unawaiting, WithDrizzle, WithFetch, WithKysely } from "./orms.ts";
 
 const { DRIZZLE, KYSELY, FETCHING, GATE } = env as unknown as {
   readonly DRIZZLE: DurableObjectNamespace<WithDrizzle>;
@@ -86,4 +86,15 @@ test("all nodes have what a plain object has after the same random SQL", async (
 
 test("a method that is in the way of the node is named by the first call", async () => {
   await expect(replicas(FETCHING, brisk).get("f").hello()).rejects.toThrow("Leave out fetch() in WithFetch");
+});
+
+test("a constructor can add columns, and what else it would lose is named by the first call", async () => {
+  const objects = replicas(Reflect.get(env, "PORTED") as DurableObjectNamespace<Ported>, brisk);
+  const names = ["alters", "seeds", "loads", "fills"];
+  expect(await Promise.all(names.map((name) => objects.get(name).add().catch(String)))).toEqual([
+    { a: 1, b: 5 },
+    expect.stringContaining("The constructor of Ported runs on every node"),
+    expect.stringContaining("sets the field cache"),
+    expect.stringContaining("sets the field settings"),
+  ]);
 });

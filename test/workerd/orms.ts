@@ -126,3 +126,34 @@ export class WithFetch extends Replicated {
 
   hello(): void {}
 }
+
+/** The name of the object selects what its constructor does. */
+export class Ported extends Replicated {
+  readonly cache = new Map<string, unknown>();
+  readonly settings = { all: [] as unknown[] };
+
+  constructor(ctx: DurableObjectState, env: unknown) {
+    super(ctx, env);
+    const [habit] = ctx.id.name?.split("/") ?? [];
+    this.sql.exec("CREATE TABLE IF NOT EXISTS t (a)");
+    const alter = ["ALTER TABLE t ADD COLUMN a", "SELECT b FROM t", "ALTER TABLE t ADD COLUMN b DEFAULT 5"];
+    for (const statement of habit === "seeds" ? ["INSERT INTO t VALUES (0)"] : alter) {
+      try {
+        this.sql.exec(statement);
+      } catch {
+        // It has run before.
+      }
+    }
+    const { all } = this.settings;
+    if (habit === "loads") void ctx.blockConcurrencyWhile(() => Promise.resolve(this.load()));
+    if (habit === "fills") void ctx.blockConcurrencyWhile(() => Promise.resolve(all.push(1)));
+  }
+
+  add(): unknown {
+    return this.sql.exec("INSERT INTO t (a) VALUES (1) RETURNING *").one();
+  }
+
+  private load(): void {
+    for (const [key, value] of this.ctx.storage.kv.list()) this.cache.set(key, value);
+  }
+}

@@ -10,5 +10,5 @@ export { NumberNode } from "./number-node.ts";
 export { Room } from "./room.ts";
 export { Shop } from "./shop.ts";
 export { TimerNode } from "./timer-node.ts";
-export { Queueing, Unawaiting, WithDrizzle, WithFetch, WithKysely } from "./orms.ts";
+export { Ported, Queueing, Unawaiting, WithDrizzle, WithFetch, WithKysely } from "./orms.ts";
 export { default, KvNamespace, Raft } from "../../src/worker.ts";

@@ -39,6 +39,8 @@ export type SchemaEntry = { type: string; name: string; tbl_name: string; sql: s
 
 /** A statement has 100 parameters, and some need each part of the key twice. */
 const maxKeyColumns = 32;
+/** The functions that throw errors for some values. */
+const mayFail = /->|\b(?:json\w*|abs)\W*\(/i;
 const rowidNames = ["rowid", "_rowid_", "oid"];
 
 export function readShape(sql: Sql, name: string): TableShape {
@@ -75,7 +77,10 @@ export function readShape(sql: Sql, name: string): TableShape {
     columns: [...new Set([...key, ...all.filter(({ hidden }) => hidden === 0).map((column) => column.name)])],
     affinities: new Map(all.map((column) => [column.name, affinityOf(column.type)])),
     conflicts: [...(hasRowid ? [`${listed(key, "t.")} = ${listed(key, "NEW.")}`] : []), ...unique.conflicts],
-    hasHiddenConflicts: terms.some(compares) || unique.computed.some((column) => fromRowid.has(column)),
+    hasHiddenConflicts:
+      [...terms, ...unique.guards].some(compares) ||
+      unique.guards.some((guard) => /\b(?:rowid|_rowid_|oid)\b/i.test(guard)) ||
+      unique.computed.some((column) => fromRowid.has(column)),
     uniqueColumns: new Set([...key, ...unique.columns]),
     definition: created.slice(tokens[2]?.end),
     indexes: entries.filter(({ type }) => type === "index").map((entry) => entry.sql),
@@ -179,9 +184,12 @@ function readConflicts(
   readonly conflicts: readonly string[];
   readonly columns: readonly string[];
   readonly computed: readonly string[];
+  /** The conditions of partial indexes that are tested on `NEW`, because an expression may fail for the rows outside of them. */
+  readonly guards: readonly string[];
 } {
   const used = new Set<Column>();
   const computed: string[] = [];
+  const guards: string[] = [];
   const use = (text: string): readonly Column[] => {
     const names = new Set(tokensOf(text).map(({ value }) => value));
     const columns = all.filter(({ name }) => names.has(folded(name)));
@@ -190,12 +198,15 @@ function readConflicts(
   };
   const conflicts = [...Map.groupBy(parts, (part) => part.index_name)].flatMap(([index, ofIndex]) => {
     const { terms, where } = readIndex(entries.find(({ name }) => name === index)?.sql ?? "");
+    const guard = terms.some((term) => mayFail.test(term)) ? where : "";
+    guards.push(guard);
     const same = ofIndex.map(({ name, collation }, at) => {
       const term = name === null ? (terms[at] ?? "") : quoted(name);
-      const columns = use(term);
+      const columns = use(name === null ? `${term} ${guard}` : term);
       const list = columns.map((column) => `${newValue(column)} AS ${quoted(column.name)}`).join(", ") || "1";
       const [only] = columns;
-      const value = name !== null && only !== undefined ? newValue(only) : `(SELECT ${term} FROM (SELECT ${list}))`;
+      const guarded = guard === "" ? term : `CASE WHEN ${guard} THEN ${term} END`;
+      const value = name !== null && only !== undefined ? newValue(only) : `(SELECT ${guarded} FROM (SELECT ${list}))`;
       const isPlain = (column: Column): boolean => name !== null && column.hidden === 0 && !getsLateDefault(column);
       computed.push(...columns.filter((column) => !isPlain(column)).map((column) => column.name));
       // A generated column can be computed from any other.
@@ -207,15 +218,15 @@ function readConflicts(
     });
     use(where);
     const partial = where === "" ? [] : [`(${where})`];
-    const exact = joined([...same.map(({ condition }) => condition), ...partial], "AND");
+    const exact = joined([...partial, ...same.map(({ condition }) => condition)], "AND");
     const nulls = [...new Set(same.flatMap((part) => part.nulls))];
     if (nulls.length === 0) return [exact];
     // The value that takes the place of a null is not known yet, so all rows that agree in the other terms count.
     const known = same.filter((part) => part.nulls.length === 0).map(({ condition }) => condition);
-    return [exact, joined([`(${joined(nulls, "OR")})`, ...known, ...partial], "AND")];
+    return [exact, joined([`(${joined(nulls, "OR")})`, ...partial, ...known], "AND")];
   });
   if (![...used].some(({ hidden }) => hidden > 0)) {
-    return { conflicts, columns: [...used].map(({ name }) => name), computed };
+    return { conflicts, columns: [...used].map(({ name }) => name), computed, guards };
   }
   // Before an update, SQLite computes a generated column from those columns only that a trigger mentions.
   const columns = all.map(({ name }) => name);
@@ -223,7 +234,12 @@ function readConflicts(
     columns.map((name) => `NEW.${quoted(name)} IS NEW.${quoted(name)}`),
     "AND",
   );
-  return { conflicts: conflicts.map((conflict) => `${conflict} AND (${mention})`), columns, computed };
+  return {
+    conflicts: conflicts.map((conflict) => `${conflict} AND (${mention})`),
+    columns,
+    computed,
+    guards,
+  };
 }
 
 /** With `OR REPLACE`, a column that can't be null gets its default instead. */
