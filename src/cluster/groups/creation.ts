@@ -65,8 +65,8 @@ export async function createGroup(cluster: ClusterClient, target: Target, again:
 const formerMs = 1000;
 
 /**
- * Nodes that have missed the deletion may still serve the former group, and acknowledge writes beside the new one. A founder among
- * them is replaced by the new group itself.
+ * Nodes that have missed the deletion must not serve the former group beside the new one. So they may be only a minority of its
+ * voters, and they must be founders, which the new group replaces by itself.
  */
 async function awaitFormerNodes(
   cluster: ClusterClient,
@@ -75,7 +75,9 @@ async function awaitFormerNodes(
   entry: GroupEntry,
 ): Promise<void> {
   const remaining = await finishDeletion(cluster, target, directory, entry);
-  const others = remaining.filter((node) => !target.members.some(({ id }) => id === node));
+  const { voters = [] } = entry.unfinished ?? {};
+  const isMinority = voters.filter((id) => remaining.includes(id)).length * 2 < voters.length;
+  const others = remaining.filter((node) => !isMinority || !target.members.some(({ id }) => id === node));
   if (others.length === 0) return;
   const sentence = `The deletion has not reached ${others.join(", ")} yet. Repeat the request when they respond.`;
   throw new ApiError("unavailable", sentence);

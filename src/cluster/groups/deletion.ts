@@ -1,13 +1,14 @@
 /** Deletes a group: first in the directory, then at each node that may have its data. */
 
-import { type Env, identifiersIn } from "../../env.ts";
-import { internalPath } from "../../protocol/calls.ts";
+import { type Env, identifiersIn, systemGroup } from "../../env.ts";
+import { internalPath, type NodeStatus } from "../../protocol/calls.ts";
 import { parseJson } from "../../protocol/json.ts";
 import { epochOf, type EpochRequest, memberRecord, numbersPerMs } from "../../protocol/membership.ts";
 import { ClusterClient } from "../cluster-client.ts";
 import { ApiError } from "../errors.ts";
+import { readStatus } from "../node-call.ts";
 import { reportGroup } from "../node-status.ts";
-import { systemTarget, type Target } from "../target.ts";
+import { defaultGroup, systemTarget, type Target } from "../target.ts";
 import { type DeletedGroup, GroupDirectory, type GroupEntry } from "./directory.ts";
 
 /**
@@ -28,11 +29,19 @@ export async function deleteGroup(cluster: ClusterClient, target: Target): Promi
       generation: Math.max(generation, found.generation),
       lastIndex: Math.max(startMs * numbersPerMs, found.lastIndex),
     };
-    const next: GroupEntry = { present: null, deleted, unfinished: { epoch, nodes } };
+    const former = found.epoch === epoch ? found.voters : foundersOf(entry, target);
+    const unfinished = { epoch, nodes, ...(former !== null && { voters: former }) };
+    const next: GroupEntry = { present: null, deleted, unfinished };
     if (await directory.replace(target.group, entry, next)) {
       return await finishDeletion(cluster, target, directory, next);
     }
   }
+}
+
+/** The voters of a group whose creation has not been completed. Null for any other group. */
+function foundersOf({ present }: GroupEntry, { members }: Target): readonly string[] | null {
+  if (present?.creating === true) return members.filter(({ role }) => role === "voter").map(({ id }) => id);
+  return present?.founding?.voters ?? null;
 }
 
 /** Deletes the data of nodes that earlier attempts did not reach. */
@@ -92,7 +101,7 @@ async function readRecord(cluster: ClusterClient, target: Target): Promise<reado
 export async function findNodes(
   cluster: ClusterClient,
   target: Target,
-): Promise<Required<DeletedGroup> & { readonly nodes: readonly string[] }> {
+): Promise<Required<DeletedGroup> & { readonly nodes: readonly string[]; readonly voters: readonly string[] | null }> {
   const [recorded, reports] = await Promise.all([
     readRecord(cluster, target),
     reportGroup(cluster, target).then(({ nodes }) => nodes, ignoreDeletion),
@@ -104,7 +113,44 @@ export async function findNodes(
     generation: Math.max(0, ...statuses.map(({ generation }) => generation)),
     lastIndex: Math.max(0, ...statuses.map(({ log }) => log.lastIndex)),
     nodes: [...new Set([...members.map(({ id }) => id), ...(recorded ?? [])])],
+    voters: confirmedVoters(statuses),
   };
+}
+
+/** The voters of the best informed node, if a majority of them agrees. Otherwise silent nodes may have changed them. */
+function confirmedVoters(statuses: readonly NodeStatus[]): readonly string[] | null {
+  const votersOf = ({ members }: NodeStatus): string[] =>
+    members.filter(({ role }) => role === "voter").map(({ id }) => id);
+  const [newest] = statuses.toSorted(
+    (one, other) => other.generation - one.generation || other.log.appliedIndex - one.log.appliedIndex,
+  );
+  if (newest === undefined || newest.joint) return null;
+  const voters = votersOf(newest);
+  const agreeing = statuses.filter(
+    (status) =>
+      voters.includes(status.id) && status.groupId === newest.groupId && votersOf(status).join() === voters.join(),
+  );
+  return agreeing.length * 2 > voters.length ? voters : null;
+}
+
+/** How long a recovery waits for the directory, which may be lost as well. */
+const maxLookupMs = 2000;
+
+/** Throws `group_deleted` for a node that has missed the deletion of its group, which would still erase it. */
+export async function refuseDeletedNode(cluster: ClusterClient, target: Target, node: string): Promise<void> {
+  if (target.group === defaultGroup || target.group === systemGroup) return;
+  const brief = { ...target, timeoutMs: Math.min(target.timeoutMs, maxLookupMs) };
+  const directory = new GroupDirectory(cluster, brief);
+  const entry = await directory
+    .find(target.group)
+    .catch(() => directory.find(target.group, { consistency: "stale" }))
+    .catch(() => null);
+  const deletedEpoch = entry?.deleted?.epoch ?? entry?.unfinished?.epoch;
+  if (deletedEpoch === undefined) return;
+  const attempt = await cluster.askNode(brief, node, internalPath.status, null);
+  const status = attempt.kind === "answer" ? readStatus(attempt.body) : undefined;
+  if (status === undefined || epochOf(status.groupId) > deletedEpoch) return;
+  throw new ApiError("group_deleted", `${node} has only the data of a deleted group of this name.`);
 }
 
 function ignoreDeletion(error: unknown): readonly [] {

@@ -6,7 +6,7 @@ import { deleteOperation, oneKey, putOperation } from "../../kv/operations.ts";
 import { isObject, parseJson } from "../../protocol/json.ts";
 import type { Founding } from "../../protocol/membership.ts";
 import type { ClusterClient } from "../cluster-client.ts";
-import { exactlyOnce, StoreClient } from "../store.ts";
+import { exactlyOnce, type ReadOptions, StoreClient } from "../store.ts";
 import { defaultGroup, systemTarget, type Target } from "../target.ts";
 import { usersKey } from "../users/record.ts";
 import { directoryKey } from "./known-groups.ts";
@@ -24,7 +24,12 @@ export interface GroupEntry {
   } | null;
   readonly deleted: DeletedGroup | null;
   /** A deletion that has not reached all of these nodes. A new group of the same name may exist by now. */
-  readonly unfinished: { readonly epoch: number; readonly nodes: readonly string[] } | null;
+  readonly unfinished: {
+    readonly epoch: number;
+    readonly nodes: readonly string[];
+    /** The voters of the deleted group. Missing if no majority of them has confirmed that. */
+    readonly voters?: readonly string[];
+  } | null;
 }
 
 /** The last epoch of a deleted group, and the highest numbers that its nodes reported. An earlier release stored no numbers. */
@@ -66,9 +71,9 @@ export class GroupDirectory {
     return { groups, next: groups.length < all.length ? (groups.at(-1) ?? null) : page.next };
   }
 
-  async find(group: string): Promise<GroupEntry> {
+  async find(group: string, options: ReadOptions = {}): Promise<GroupEntry> {
     const keys = folders.map((folder) => directoryKey(folder, group));
-    const { items } = await this.store.query("many", { kind: "getMany", keys, withValues: true });
+    const { items } = await this.store.query("many", { kind: "getMany", keys, withValues: true }, options);
     const values = items.map((item) => (item?.value ? parseJson(item.value) : null));
     // Only this class writes these values.
     return Object.fromEntries(folders.map((folder, at) => [folder, values[at] ?? null])) as unknown as GroupEntry;
