@@ -2,6 +2,7 @@
 
 import { isIdentifier } from "../env.ts";
 import { type Consistency, internalPath, type MemberSpecification } from "../protocol/calls.ts";
+import { memberRecord } from "../protocol/membership.ts";
 import { BoundedMap } from "../support/bounded-map.ts";
 import { CallBundler } from "./call-bundler.ts";
 import { ApiError } from "./errors.ts";
@@ -76,7 +77,7 @@ export class GroupCalls {
 
   /** Reads the members from each status, and from refusals of nodes that were removed. */
   learn(attempt: CallResult | Opening<unknown>, { group, path }: Pick<NodeCall, "group" | "path">): void {
-    if (attempt.kind === "unreachable" || attempt.kind === "overloaded") return;
+    if (attempt.kind === "unreachable" || attempt.kind === "overloaded" || path === memberRecord.path) return;
     const view = this.view({ group });
     view.see(attempt.position);
     const members = membersIn(attempt, path);

@@ -15,6 +15,7 @@ const sameMs = 20;
 /** An overloaded leader has work for longer than this, so it does not run out of work during the pause. */
 const overloadPauseMs = 100;
 const maxDiscoveries = 4;
+const recordPauseMs = 5000;
 
 export class GroupView {
   /** From the last response. */
@@ -25,6 +26,7 @@ export class GroupView {
   private reported: GroupMembers | null = null;
   private readonly roundTripsMs = new Map<string, number>();
   private readonly pausedUntilMs = { reads: 0, writes: 0 };
+  private recordReadAtMs = Number.NEGATIVE_INFINITY;
   /** The platform may drop a request whose client has left. Its discovery then counts until its deadline. */
   private discoveries: readonly { readonly untilMs: number }[] = [];
 
@@ -58,6 +60,13 @@ export class GroupView {
   /** Starts again with the nodes in wrangler.toml, because no known member responds. */
   forgetMembers(): void {
     this.reported = null;
+  }
+
+  /** Whether a request may ask the group's record of members now. All others use what that one finds. */
+  mayReadRecord(): boolean {
+    if (Date.now() - this.recordReadAtMs < recordPauseMs) return false;
+    this.recordReadAtMs = Date.now();
+    return true;
   }
 
   /** Records the latency of a response that waited for nothing else. */

@@ -1,7 +1,10 @@
 /** Calls the leader of a group, and finds it first if necessary. */
 
+import { identifiersIn } from "../env.ts";
 import { isUrgentCommand, isUrgentQuery } from "../kv/urgent.ts";
 import { internalPath, type MemberSpecification, type NodeStatus } from "../protocol/calls.ts";
+import { parseJson } from "../protocol/json.ts";
+import { memberRecord } from "../protocol/membership.ts";
 import { Deadline } from "../support/time.ts";
 import { type GroupCalls, nodeCall } from "./group-calls.ts";
 import { type LeaderCall, LeaderSearch } from "./leader-search.ts";
@@ -34,6 +37,9 @@ interface Discovered {
 }
 
 type Send = (member: MemberSpecification, call: NodeCall) => Promise<CallResult>;
+
+/** If a search takes longer, the cause may be more than an election. */
+const maxElectionMs = 2000;
 
 export class LeaderCalls {
   private readonly nodes: GroupCalls;
@@ -115,6 +121,7 @@ export class LeaderCalls {
     if (leader === undefined) search.discovered(failure);
     if (failure === "group_deleted") throw search.exhausted();
     if (leader !== undefined && !isSuspect) return leader;
+    if (leader === undefined && search.passedMs >= maxElectionMs) await this.askRecordedNodes(search);
     await this.requestElection(answered, search);
     if (isSuspect) this.nodes.view(search.target).forgetLeader(leader.id);
     // The next leader that is named gets a call, even if it is the same node.
@@ -160,6 +167,21 @@ export class LeaderCalls {
         void this.nodes.call(member, call).then((attempt) => heard(attempt, member));
       }
     });
+  }
+
+  /**
+   * Asks the other nodes that have ever joined the group. It may have moved to them, while the nodes that should point there
+   * are away, or have lost their data in a move back that failed.
+   */
+  private async askRecordedNodes({ target, discoveryMs }: LeaderSearch): Promise<void> {
+    const { nodes } = this;
+    if (!nodes.view(target).mayReadRecord()) return;
+    const voter = (id: string): MemberSpecification => ({ id, role: "voter" });
+    const read = nodeCall(target, memberRecord.path, new TextEncoder().encode("[]"), "stale", discoveryMs);
+    const record = await nodes.call(voter(memberRecord.node), read);
+    const recorded = record.kind === "answer" ? identifiersIn(parseJson(record.body)) : [];
+    const others = recorded.filter((id) => !nodes.members(target).some((member) => member.id === id));
+    await nodes.callEach(others.map(voter), nodeCall(target, internalPath.status, null, "stale", discoveryMs));
   }
 
   /**

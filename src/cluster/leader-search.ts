@@ -120,6 +120,10 @@ export class LeaderSearch {
     return this.deadline.remainingMs;
   }
 
+  get passedMs(): number {
+    return this.target.timeoutMs - this.remainingMs;
+  }
+
   /** How long the next attempt may take; zero or less after the deadline. */
   get attemptMs(): number {
     const { remainingMs, longestAttemptMs } = this;
@@ -186,7 +190,7 @@ export class LeaderSearch {
       this.hops += 1;
       return;
     }
-    const passedMs = this.target.timeoutMs - this.remainingMs;
+    const { passedMs } = this;
     const waitMs = this.backoff.nextMs(Math.min(maxLateBackoffMs, Math.max(maxBackoffMs, passedMs * backoffShare)));
     if (this.remainingMs <= waitMs) throw this.exhausted();
     await pause(waitMs);

@@ -12,7 +12,7 @@ import type { Identity } from "../storage/storage.ts";
  * an apparently new group. The record is an object of its own. It is called when the group is created, before a node
  * joins, and when a node that has joined starts.
  *
- * For any group, it names the former members that a deletion has to reach.
+ * For any group, it names the former members that a deletion has to reach, and the nodes where a search for the leader goes on.
  */
 export class MemberRecord {
   private readonly sql: Sql;

@@ -1,4 +1,4 @@
-/** Tests that a deleted group never serves beside its successor, whichever nodes have missed the deletion. */
+/** Tests that nodes which have missed a deletion or a move neither replace their group nor hide it. */
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { recoveryConfirmation } from "../../src/protocol/membership.ts";
@@ -57,4 +57,13 @@ test("a node that has missed the deletion holds up no new group, and is no survi
   setDown(true, "n1", "n2");
   setDown(false, "n3");
   expect(await ask(0, "POST", "/cluster/recover?force=true", { node: "n3", confirm: recoveryConfirmation })).toBe(410);
+});
+
+test("a new isolate finds a moved group whose first nodes no longer point to it", async () => {
+  const move = (...nodes: string[]) => ask(0, "PUT", "?timeout=30s", { nodes: nodes.map((id) => ({ id })) });
+  expect([await move("n4", "n5", "n6"), await ask(0, "PUT", "/kv/order")]).toEqual([200, 201]);
+  setDown(true, "n1");
+  // This empties n2 and n3.
+  expect(await move(...ids)).toBe(503);
+  expect(await ask(1, "GET", "/kv/order")).toBe(200);
 });
