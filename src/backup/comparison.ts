@@ -12,17 +12,46 @@ export interface Expected {
   readonly content: string | null;
   /** Null for a key without an end. 0 if its lifetime is unknown. */
   readonly leftMs: number | null;
+  readonly valueBytes: number;
 }
 
 export function expectedOf(entry: Entry): Expected {
   const leftMs = entry.lifetime === null ? null : (entry.lifetime.leftMs ?? 0);
-  return { content: entry.value && contentOf(entry), leftMs };
+  return { content: entry.value && contentOf(entry), leftMs, valueBytes: entry.value?.length ?? 0 };
 }
 
 function contentOf(entry: Entry): string {
   const content = new ContentChecksum(entry.key.length);
   content.add(entry);
   return content.text;
+}
+
+/** Whether a key has the value, the content type and the metadata of an entry. */
+export function hasContent(item: Item, entry: Entry): boolean {
+  return entry.value !== null && contentOf(entryOf(item, null)) === contentOf(entry);
+}
+
+/** Calls `visit` for each entry with the key that the group has in its place, or with null. */
+export async function visitItems<Kind extends Entry>(
+  store: StoreClient,
+  entries: readonly Kind[],
+  visit: (entry: Kind, item: Item | null) => void,
+): Promise<void> {
+  const readPart = async (part: readonly Kind[]): Promise<void> => {
+    try {
+      const keys = part.map(({ key }) => key);
+      const { items } = await store.query("many", { kind: "getMany", keys, withValues: true });
+      for (const [at, entry] of part.entries()) visit(entry, items[at] ?? null);
+    } catch (error) {
+      // The group has much larger values than the entries.
+      if (!(error instanceof ApiError) || error.code !== "answer_too_large" || part.length === 1) throw error;
+      for (const entry of part) await readPart([entry]);
+    }
+  };
+  const parts = Array.from({ length: Math.ceil(entries.length / maxGetKeys) }, (_, at) =>
+    entries.slice(at * maxGetKeys, (at + 1) * maxGetKeys),
+  );
+  await Promise.all(parts.map(readPart));
 }
 
 export class Comparison {
@@ -49,10 +78,7 @@ export class Comparison {
 
   /** Reads the keys of these entries, and adds them. */
   async read(store: StoreClient, entries: readonly Entry[]): Promise<void> {
-    const parts = Array.from({ length: Math.ceil(entries.length / maxGetKeys) }, (_, at) =>
-      entries.slice(at * maxGetKeys, (at + 1) * maxGetKeys),
-    );
-    await Promise.all(parts.map((part) => this.readPart(store, part)));
+    await visitItems(store, entries, (entry, item) => this.add(expectedOf(entry), item));
   }
 
   /** Throws for a repeated request that has written nothing, if the group has nothing left of the earlier one. */
@@ -61,17 +87,5 @@ export class Comparison {
     const cause =
       "An earlier request with this Idempotency-Key has written these keys, but the group no longer has them.";
     throw new ApiError("idempotency_key_reused", `${cause} To write them again, use another Idempotency-Key.`);
-  }
-
-  private async readPart(store: StoreClient, entries: readonly Entry[]): Promise<void> {
-    try {
-      const keys = entries.map(({ key }) => key);
-      const { items } = await store.query("many", { kind: "getMany", keys, withValues: true });
-      for (const [at, entry] of entries.entries()) this.add(expectedOf(entry), items[at] ?? null);
-    } catch (error) {
-      // The group has much larger values than the entries.
-      if (!(error instanceof ApiError) || error.code !== "answer_too_large" || entries.length === 1) throw error;
-      for (const entry of entries) await this.readPart(store, [entry]);
-    }
   }
 }

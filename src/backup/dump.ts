@@ -16,6 +16,15 @@ export type DumpFormat = "export" | "lines" | Dialect;
 /** An entry, and the prefix of all keys that the export with it selected. */
 export interface DumpedEntry extends Entry {
   readonly prefixBytes: number;
+  /** Missing unless the entry is part of an export. */
+  readonly source?: ExportSource;
+}
+
+/** What the first line of an export says about its keys. */
+export interface ExportSource {
+  readonly group: string | undefined;
+  /** Whether it has the changes since an earlier revision, as the objects of a bucket do. */
+  readonly hasChanges: boolean;
 }
 
 /** What a client may send, at the start of a line. */
@@ -137,7 +146,8 @@ export class DumpReader {
       if (entry === null) return [];
       this.keys += 1;
       this.content.add(entry);
-      return this.unlessHeld({ ...entry, prefixBytes: this.section?.prefixBytes ?? 0 });
+      const { prefixBytes = 0, source } = this.section ?? {};
+      return this.unlessHeld({ ...entry, prefixBytes, ...(source && { source }) });
     });
   }
 
@@ -251,6 +261,7 @@ class Section {
   readonly prefixBytes: number;
   /** Null unless it has all keys of its group. */
   readonly wholeRevision: number | null;
+  readonly source: ExportSource;
   private readonly prefix: Uint8Array;
   private readonly checksum = new Checksum();
   private keys = 0;
@@ -263,6 +274,7 @@ class Section {
     this.prefix = header.bytes("prefix", "prefix_encoding") ?? new Uint8Array(0);
     this.prefixBytes = this.prefix.length;
     this.wholeRevision = this.prefixBytes === 0 && !header.has("since") ? header.number("revision") : null;
+    this.source = { group: header.text("group"), hasChanges: header.has("since") };
   }
 
   /** The line ends that a client may have changed do not count. */

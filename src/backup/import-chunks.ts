@@ -3,16 +3,23 @@
 import { type KeyText, latin1FromBytes } from "../kv/store/key-text.ts";
 import type { Entry } from "./entry.ts";
 
+export interface ImportedEntry extends Entry {
+  /** Whether it is written to the key and the group that it comes from. */
+  readonly isInPlace: boolean;
+  /** What that key still has of the entry. Missing: it is written as a new key would be. */
+  readonly keeps?: "all" | "lease";
+}
+
 /** Keys that one command writes, and that a repeated import writes with the same command. */
 export interface Chunk {
   /** The number of keys before it. */
   readonly first: number;
-  readonly entries: readonly Entry[];
+  readonly entries: readonly ImportedEntry[];
   readonly bytes: number;
 }
 
 interface OpenChunk extends Chunk {
-  readonly entries: Entry[];
+  readonly entries: ImportedEntry[];
   bytes: number;
 }
 
@@ -45,7 +52,7 @@ export class ChunkWindow {
   }
 
   /** Adds an entry, or replaces an earlier value of its key. If the window is full, its chunks have to be written first. */
-  add(entry: Entry): "added" | "replaced" | "full" {
+  add(entry: ImportedEntry): "added" | "replaced" | "full" {
     const key = latin1FromBytes(entry.key);
     const bytes = entry.key.length + (entry.value?.length ?? 0) + entry.metadata.length;
     const place = this.places.get(key);
@@ -71,7 +78,7 @@ export class ChunkWindow {
     return chunks;
   }
 
-  private append(entry: Entry, bytes: number): Place {
+  private append(entry: ImportedEntry, bytes: number): Place {
     const last = this.chunks.at(-1);
     const isFull = last === undefined || last.entries.length === chunkKeys || last.bytes + bytes > chunkBytes;
     const chunk = isFull ? { first: this.nextNumber, entries: [], bytes: 0 } : last;

@@ -7,8 +7,8 @@ import type { Target } from "../cluster/target.ts";
 import { encodeCommand } from "../kv/command-codec.ts";
 import type { LeaseId } from "../kv/model.ts";
 import { decodeResult } from "../kv/result-codec.ts";
-import { type Entry, hasEnded } from "./entry.ts";
-import type { Chunk } from "./import-chunks.ts";
+import { hasEnded } from "./entry.ts";
+import type { Chunk, ImportedEntry } from "./import-chunks.ts";
 import type { Retries } from "./retries.ts";
 
 const encoder = new TextEncoder();
@@ -38,7 +38,7 @@ export class ImportLeases {
   /** Grants the leases of these keys, unless that was done before. */
   async grant(chunks: readonly Chunk[], retries: Retries): Promise<void> {
     const wanted = new Map<LeaseId, number>();
-    for (const { lifetime } of chunks.flatMap(({ entries }) => entries)) {
+    for (const { lifetime } of chunks.flatMap(({ entries }) => entries.filter(needsLease))) {
       const { lease, leftMs } = lifetime ?? { lease: null, leftMs: null };
       if (lease !== null && leftMs !== null && leftMs > 0 && !this.granted.has(lease)) wanted.set(lease, leftMs);
     }
@@ -65,14 +65,14 @@ export class ImportLeases {
   /** Marks the keys whose lease has ended while they were still to come. They have ended with it. */
   async withoutEnded(chunk: Chunk): Promise<Chunk> {
     const store = new StoreClient(this.cluster, this.target);
-    const shared = new Set(chunk.entries.flatMap((entry) => (hasEnded(entry) ? [] : (entry.lifetime?.lease ?? []))));
+    const shared = new Set(chunk.entries.filter(needsLease).flatMap(({ lifetime }) => lifetime?.lease ?? []));
     const ended = new Set<LeaseId>();
     for (const lease of shared) {
       const { lease: found } = await store.query("lease", { kind: "lease", id: this.idOf(lease), withKeys: false });
       if (found === null) ended.add(lease);
     }
-    const entries = chunk.entries.map((entry): Entry => {
-      const lease = entry.lifetime?.lease ?? null;
+    const entries = chunk.entries.map((entry): ImportedEntry => {
+      const lease = needsLease(entry) ? (entry.lifetime?.lease ?? null) : null;
       return lease !== null && ended.has(lease) ? { ...entry, lifetime: { lease, leftMs: 0 } } : entry;
     });
     return { ...chunk, entries };
@@ -88,4 +88,8 @@ export class ImportLeases {
     // Positive and below 2^53, as new leases are.
     return String((view.getUint32(0) & 0x1f_ffff) * 0x1_0000_0000 + view.getUint32(4) || 1);
   }
+}
+
+function needsLease(entry: ImportedEntry): boolean {
+  return entry.keeps === undefined && !hasEnded(entry);
 }

@@ -1,6 +1,7 @@
 /** Writes the keys of a dump to a group, each once however often the import is repeated. */
 
 import { concatenate } from "../api/body.ts";
+import { equalBytes } from "../bytes/compare.ts";
 import { ByteWriter } from "../bytes/writer.ts";
 import type { ClusterClient, NodeAnswer } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
@@ -16,8 +17,9 @@ import { decodeResult } from "../kv/result-codec.ts";
 import { pause } from "../support/time.ts";
 import type { DumpedEntry } from "./dump.ts";
 import { type Entry, hasEnded } from "./entry.ts";
-import { type Chunk, ChunkWindow } from "./import-chunks.ts";
+import { type Chunk, ChunkWindow, type ImportedEntry } from "./import-chunks.ts";
 import { ImportLeases } from "./import-leases.ts";
+import { withKeptParts } from "./in-place.ts";
 import { Retries } from "./retries.ts";
 
 export interface ImportOptions {
@@ -32,6 +34,12 @@ export interface ImportOptions {
   readonly once: IdempotencyKey;
   /** Whether an earlier request may have had the same idempotency key. */
   readonly mayRepeat: boolean;
+  /** Ends the import between two calls to the leader. */
+  readonly signal: AbortSignal;
+  /** Is called before each call to the leader that writes keys. */
+  readonly prepare?: () => Promise<void>;
+  /** Is called if the group or a quota is full. Returns whether it has deleted keys. */
+  readonly makeRoom?: () => Promise<boolean>;
   /** Is called with the entries of each call to the leader, after they are written or found to be. */
   readonly settled?: (entries: readonly Entry[], areRemembered: boolean) => Promise<void>;
 }
@@ -102,9 +110,11 @@ export class Importer {
   async flush(): Promise<void> {
     const chunks = this.window.take();
     if (chunks.length === 0) return;
+    requireClient(this.options.signal);
     if (this.options.dryRun) await this.countChanges(chunks);
     else {
       const { remembered } = this;
+      await this.options.prepare?.();
       await this.write(chunks);
       const wanted = chunks.flatMap((chunk) => this.wantedOf(chunk));
       await this.options.settled?.(wanted, this.remembered > remembered);
@@ -113,16 +123,23 @@ export class Importer {
     await pause(0);
   }
 
+  /** Throws what `add` would throw for these entries before it writes them. */
+  check(entries: readonly DumpedEntry[]): void {
+    for (const entry of entries) this.entryToWrite(entry);
+  }
+
   /** Puts the key behind the new prefix, and completes its lifetime. */
-  private entryToWrite(entry: DumpedEntry): Entry {
-    const { prefix, leaseTtlMs } = this.options;
+  private entryToWrite(entry: DumpedEntry): ImportedEntry {
+    const { prefix, leaseTtlMs, ifAbsent } = this.options;
     const { lifetime } = entry;
     const key = prefix === null ? entry.key : concatenate([prefix, entry.key.subarray(entry.prefixBytes)]);
     if (key.length > maxKeyBytes) {
       const message = `A key would have ${key.length} bytes with this prefix, and can have ${maxKeyBytes}.`;
       throw new ApiError("invalid_parameter", message);
     }
-    return { ...entry, key, lifetime: lifetime && { ...lifetime, leftMs: lifetime.leftMs ?? leaseTtlMs ?? 0 } };
+    const isInPlace = !ifAbsent && entry.source?.group === this.target.group && equalBytes(key, entry.key);
+    const leftMs = lifetime?.leftMs ?? leaseTtlMs ?? 0;
+    return { ...entry, key, isInPlace, lifetime: lifetime && { ...lifetime, leftMs } };
   }
 
   /** Counts what an import would do. */
@@ -147,26 +164,40 @@ export class Importer {
   private async write(chunks: readonly Chunk[]): Promise<void> {
     const retries = new Retries();
     await retries.run(this.mayBeWritten ? await this.settleWritten(chunks) : chunks, async (open) => {
-      await this.leases.grant(open, retries);
-      const commands = await Promise.all(open.map((chunk) => this.commandOf(chunk)));
-      const answers = await this.propose(open, commands);
-      const results = answers.map((answer) => (answer instanceof ApiError ? undefined : decodeResult(answer.body)));
-      const sealed = await this.seal(open, results);
-      const rest: Chunk[] = [];
-      const refusals: unknown[] = [];
-      for (const [at, chunk] of open.entries()) {
-        try {
-          const answer = retries.answered(sealed.get(chunk) ?? answers[at]);
-          const retry = answer === null ? chunk : await this.settle(chunk, answer);
-          if (retry !== null) rest.push(retry);
-        } catch (error) {
-          // If one was refused, as by a quota, the written ones count all the same.
-          refusals.push(error);
-        }
+      requireClient(this.options.signal);
+      const rest = new Map(open.map((chunk) => [chunk.first, chunk]));
+      try {
+        await this.attempt(rest, retries);
+      } catch (error) {
+        if (!isLackOfRoom(error) || (await this.options.makeRoom?.()) !== true) throw error;
       }
-      if (refusals.length > 0) throw refusals[0];
-      return rest;
+      return [...rest.values()];
     });
+  }
+
+  /** @param rest the chunks by their numbers. Those that have to be sent again remain */
+  private async attempt(rest: Map<number, Chunk>, retries: Retries): Promise<void> {
+    const store = new StoreClient(this.cluster, this.target);
+    const open = await retries.read(() => withKeptParts(store, [...rest.values()]));
+    if (open === null) return;
+    await this.leases.grant(open, retries);
+    const commands = await Promise.all(open.map((chunk) => this.commandOf(chunk)));
+    const answers = await this.propose(open, commands);
+    const results = answers.map((answer) => (answer instanceof ApiError ? undefined : decodeResult(answer.body)));
+    const sealed = await this.seal(open, results);
+    const refusals: unknown[] = [];
+    for (const [at, chunk] of open.entries()) {
+      try {
+        const answer = retries.answered(sealed.get(chunk) ?? answers[at]);
+        const retry = answer === null ? chunk : await this.settle(chunk, answer);
+        if (retry === null) rest.delete(chunk.first);
+        else rest.set(chunk.first, retry);
+      } catch (error) {
+        // If one was refused, as by a quota, the written ones count all the same.
+        refusals.push(error);
+      }
+    }
+    if (refusals.length > 0) throw refusals[0];
   }
 
   /**
@@ -179,7 +210,7 @@ export class Importer {
   ): Promise<ReadonlyMap<Chunk, NodeAnswer | ApiError | undefined>> {
     const skipped = chunks.filter((chunk, at) => {
       const result = results[at];
-      return result?.status === "txn" && !hasWritten(result.txn) && this.wantedOf(chunk).some(isPut);
+      return result?.status === "txn" && !hasWritten(result.txn) && this.wantedOf(chunk).some(needsPut);
     });
     if (skipped.length === 0) return new Map();
     const seals = skipped.map((chunk) =>
@@ -227,6 +258,8 @@ export class Importer {
     const result = decodeResult(answer.body);
     const reason = result?.status === "refused" ? result.refusal.reason : undefined;
     if (reason === "lease_not_found") return await this.leases.withoutEnded(chunk);
+    // A key that was to keep its lease has been deleted since it was read.
+    if (reason === "key_not_found") return chunk;
     // The chunk took effect. What became of each of its keys is no longer known.
     if (reason === "result_forgotten") this.countForgotten(chunk);
     else this.count(chunk, outcomeIn("txn", result, answer).txn.results);
@@ -241,7 +274,7 @@ export class Importer {
       const [inner = null] = result.kind === "txn" ? result.results : [result];
       if (inner?.kind === "put") counts[inner.created ? "created" : "replaced"] += 1;
       else if (inner?.kind === "delete") counts.deleted += inner.deleted;
-      else counts.skipped += 1;
+      else counts[inner === null ? "skipped" : "replaced"] += 1;
     }
   }
 
@@ -263,11 +296,11 @@ export class Importer {
     return this.encode(
       chunk,
       wanted.map((entry) => this.operationOf(entry)),
-      !wanted.some(isPut),
+      !wanted.some(needsPut),
     );
   }
 
-  private wantedOf({ entries }: Chunk): readonly Entry[] {
+  private wantedOf({ entries }: Chunk): readonly ImportedEntry[] {
     return entries.filter((entry) => !hasEnded(entry) && (isPut(entry) || !this.options.ifAbsent));
   }
 
@@ -278,8 +311,11 @@ export class Importer {
     return encodeCommand({ body: { ...emptyTxn, success: operations }, idempotency, ...(isLine && { isLine }) });
   }
 
-  private operationOf({ key, value, contentType, metadata, lifetime }: Entry): Operation {
+  private operationOf({ key, value, contentType, metadata, lifetime, keeps }: ImportedEntry): Operation {
     if (value === null) return deleteOperation(oneKey(key));
+    // Its result differs from that of a skipped key.
+    if (keeps === "all") return single(emptyTxn);
+    if (keeps === "lease") return putOperation({ key, value, contentType, metadata, ignoreLease: true });
     const shared = lifetime?.lease ?? null;
     const lease = shared === null ? {} : { lease: this.leases.idOf(shared) };
     const ttl = lifetime !== null && shared === null ? { ttlMs: lifetime.leftMs ?? 0 } : {};
@@ -291,6 +327,19 @@ export class Importer {
 
 function isPut({ value }: Entry): boolean {
   return value !== null;
+}
+
+function needsPut(entry: ImportedEntry): boolean {
+  return isPut(entry) && entry.keeps !== "all";
+}
+
+/** Work that continued without its client would undo what the client writes next. */
+export function requireClient(signal: AbortSignal): void {
+  if (signal.aborted) throw new ApiError("unavailable", "The client has closed the connection.");
+}
+
+function isLackOfRoom(error: unknown): boolean {
+  return error instanceof ApiError && ["store_full", "quota_exceeded"].includes(error.code);
 }
 
 /** The size of an entry without its key, value and metadata, with a usual content type. */

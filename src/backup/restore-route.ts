@@ -27,7 +27,7 @@ import { recordChanges } from "./record.ts";
 import { Restore, type RestoreOptions } from "./restore.ts";
 import { leaseTtlMsOf } from "./routes.ts";
 import { backupTimeoutMs } from "./schedule.ts";
-import { adoptSetup, raiseRevision } from "./succession.ts";
+import { adoptSetup, isUnused, raiseRevision } from "./succession.ts";
 import { SystemRestore } from "./system-restore.ts";
 
 const known = ["into", "time", "revision", "only", "prefix", "if_absent", "exact", "lease_ttl", "former", "dry_run"];
@@ -64,7 +64,7 @@ export async function restoreGroup(
   // An earlier release has divided a restore into other commands, so they must have other keys.
   const once = { key: `restore ${await nameOfWrite(given ?? { key: crypto.randomUUID(), session: "" })}` };
   const system = SystemRestore.of(store, chosen.prefix.join() !== chosen.only.join());
-  const options = { ...chosen, system, name, once: { ...once, session: given?.session ?? "" } };
+  const options = { ...chosen, system, name, signal: request.signal, once: { ...once, session: given?.session ?? "" } };
   const earlier = await earlierAttempt(archive, name);
   const moment = earlier?.moment ?? (await requireMoment(source, store, archive, wanted, chosen.exact));
   if (system !== null) {
@@ -76,9 +76,9 @@ export async function restoreGroup(
   }
   const state = await BackupState.open(archive, moment, options);
   try {
-    const begun = earlier?.begun ?? (await begin(store, source, archive, moment, options));
-    const restore = new Restore(store, archive, options, begun);
-    const { differing, extra, remembered, ...counts } = await restore.run(state);
+    const restore = new Restore(store, archive, state, options);
+    const begun = earlier?.begun ?? (await begin(store, source, archive, moment, options, restore));
+    const { differing, extra, remembered, ...counts } = await restore.run(begun);
     const { backup, revision, timeMs } = moment;
     const isCopy = revision === backup.revision && options.only.length === 0;
     const body = {
@@ -99,7 +99,7 @@ export async function restoreGroup(
   }
 }
 
-function optionsOf(parameters: Parameters): Omit<RestoreOptions, "once" | "name" | "system"> {
+function optionsOf(parameters: Parameters): Omit<RestoreOptions, "once" | "name" | "system" | "signal"> {
   // An empty one may come from a variable that was never set.
   for (const name of parameters.has("only") ? ["only", "prefix"] : []) {
     if (parameters.text(name) === "") {
@@ -213,13 +213,17 @@ async function begin(
   source: StoreClient,
   archive: Archive,
   { backup, revision, timeMs }: Moment,
-  { name, dryRun }: RestoreOptions,
+  { name, dryRun, only, prefix }: RestoreOptions,
+  restore: Restore,
 ): Promise<Restored> {
   const startMs = Date.now();
   const status = await store.query("status", { kind: "status" });
   const backedUp = Math.max(...(await archive.list()).map((one) => lastOf(one).revision));
   const isSource = store.target.group === source.target.group && !archive.isFormer && status.revision >= backedUp;
-  const isRaised = dryRun || isSource || (await succeed(store, source, archive, backup, backedUp, status.keys === 0));
+  // A group that is in use and takes a part of the keys does not take the place of the source. It keeps its history.
+  const succeeds = !dryRun && !isSource && (isUnused(status) || only.length + prefix.length === 0);
+  if (succeeds && !isUnused(status)) await restore.check();
+  const isRaised = !succeeds || (await succeed(store, source, archive, backup, backedUp, status.keys === 0));
   const begun = { id: backup.id, revision, timeMs, startMs, targetRevision: status.revision, isRaised, parts: 0 };
   if (name !== null) await archive.putRestored(name, begun);
   return begun;

@@ -9,9 +9,9 @@ import { latin1FromBytes } from "../kv/store/key-text.ts";
 import { emptyTxn, type IdempotencyKey } from "../cluster/idempotency.ts";
 import type { Archive, Restored } from "./archive.ts";
 import type { BackupState, Selection } from "./backup-state.ts";
-import { Comparison } from "./comparison.ts";
+import { Comparison, type Expected } from "./comparison.ts";
 import { pagesOf } from "./export.ts";
-import { type ImportCounts, Importer } from "./import.ts";
+import { type ImportCounts, Importer, requireClient } from "./import.ts";
 
 export interface RestoreOptions extends Selection {
   /** Takes the place of `only` in the keys. */
@@ -23,6 +23,8 @@ export interface RestoreOptions extends Selection {
   readonly once: IdempotencyKey;
   /** Of the restore in the archive, the same for each attempt. Null for one that is not repeated. */
   readonly name: string | null;
+  /** Ends the restore between two calls to the leader. */
+  readonly signal: AbortSignal;
 }
 
 export interface RestoreResult extends ImportCounts {
@@ -34,6 +36,9 @@ export interface RestoreResult extends ImportCounts {
   readonly remembered: boolean;
 }
 
+/** A key as the state has it and as the group has it. Null where it is missing. */
+type Pair = readonly [Expected, Item | null] | readonly [null, Item];
+
 /** R2 takes one write a second to an object. */
 const progressEveryMs = 3000;
 
@@ -41,38 +46,60 @@ export class Restore {
   private readonly store: StoreClient;
   private readonly archive: Archive;
   private readonly options: RestoreOptions;
-  private readonly begun: Restored;
+  private readonly state: BackupState;
   private readonly importer: Importer;
-  private readonly comparison: Comparison;
-  private extra = 0;
+  /** A key that was written after this revision is never deleted, so that a late repetition deletes nothing. */
+  private targetRevision = 0;
+  private isChecked = false;
 
-  constructor(store: StoreClient, archive: Archive, options: RestoreOptions, begun: Restored) {
+  constructor(store: StoreClient, archive: Archive, state: BackupState, options: RestoreOptions) {
     this.store = store;
     this.archive = archive;
+    this.state = state;
     this.options = options;
-    this.begun = begun;
-    this.importer = new Importer(store.cluster, store.target, { ...options, mayRepeat: options.name !== null });
-    this.comparison = new Comparison(begun.startMs);
-    Object.assign(this.importer.counts, begun.counts);
+    this.importer = new Importer(store.cluster, store.target, {
+      ...options,
+      mayRepeat: options.name !== null,
+      ...(options.exact && { makeRoom: () => this.deleteEnlarged() }),
+    });
   }
 
   get position(): Position | undefined {
     return this.importer.position;
   }
 
-  async run(state: BackupState): Promise<RestoreResult> {
-    const { importer, comparison, options } = this;
-    await this.write(state);
-    // All objects have been read and checked by now, so a damaged backup deletes nothing.
-    if (!options.dryRun || options.exact) await this.compare(state);
-    const remembered = this.begun.parts > 0 || importer.remembered > 0;
+  /** Reads the whole state, and throws if it is damaged or can't be written. Call it before a step that destroys something. */
+  async check(): Promise<void> {
+    for (const object of this.isChecked ? [] : this.state.objects) {
+      requireClient(this.options.signal);
+      for await (const entries of this.state.entriesOf(object)) this.importer.check(entries);
+    }
+    this.isChecked = true;
+  }
+
+  async run(begun: Restored): Promise<RestoreResult> {
+    const { importer, options } = this;
+    this.targetRevision = begun.targetRevision;
+    Object.assign(importer.counts, begun.counts);
+    // The keys that are to go may have filled the group.
+    if (options.exact) importer.counts.deleted += await this.deleteWhere(([expected]) => expected === null);
+    await this.write(begun);
+    const comparison = new Comparison(begun.startMs);
+    let extra = 0;
+    for await (const pairs of options.dryRun ? [] : this.pairs()) {
+      for (const [expected, item] of pairs) {
+        if (expected === null) extra += 1;
+        else comparison.add(expected, item);
+      }
+    }
+    const remembered = begun.parts > 0 || importer.remembered > 0;
     if (remembered && importer.done === importer.remembered) comparison.refuseIfUndone();
-    return { ...importer.counts, differing: comparison.differing, extra: this.extra, remembered };
+    return { ...importer.counts, differing: comparison.differing, extra, remembered };
   }
 
   /** Begins with the first object that is not known to be written. */
-  private async write(state: BackupState): Promise<void> {
-    const { importer, begun } = this;
+  private async write(begun: Restored): Promise<void> {
+    const { importer, state } = this;
     const { name } = this.options;
     let storedMs = Date.now();
     for (const [number, object] of state.objects.entries()) {
@@ -91,49 +118,60 @@ export class Restore {
   }
 
   /** Walks through the keys of the group and those of the copy, which are both in order. */
-  private async compare(state: BackupState): Promise<void> {
-    const { comparison } = this;
-    const { only, prefix, system } = this.options;
+  private async *pairs(): AsyncGenerator<readonly Pair[], void> {
+    const { state } = this;
+    const { only, prefix, system, signal } = this.options;
     const unchanged = state.unchanged();
     let { value: next } = await unchanged.next();
     const seen = new Set<object>();
     for await (const items of pagesOf(this.store, prefix)) {
-      const extra: Item[] = [];
+      requireClient(signal);
+      const pairs: Pair[] = [];
       for (const item of items) {
         if (system?.spares(item.key) === true) continue;
         const key = latin1FromBytes(only) + latin1FromBytes(item.key.subarray(prefix.length));
-        for (; next !== undefined && next[0] < key; { value: next } = await unchanged.next()) {
-          comparison.add(next[1], null);
-        }
+        for (; next !== undefined && next[0] < key; { value: next } = await unchanged.next()) yield [[next[1], null]];
         const changed = state.changed.get(key);
         if (next?.[0] === key) {
-          comparison.add(next[1], item);
+          pairs.push([next[1], item]);
           ({ value: next } = await unchanged.next());
-        } else if (typeof changed?.content !== "string") extra.push(item);
+        } else if (typeof changed?.content !== "string") pairs.push([null, item]);
         else {
-          comparison.add(changed, item);
+          pairs.push([changed, item]);
           seen.add(changed);
         }
       }
-      await this.settleExtra(extra);
+      yield pairs;
     }
-    for (; next !== undefined; { value: next } = await unchanged.next()) comparison.add(next[1], null);
-    for (const changed of state.changed.values()) if (!seen.has(changed)) comparison.add(changed, null);
+    for (; next !== undefined; { value: next } = await unchanged.next()) yield [[next[1], null]];
+    for (const changed of state.changed.values()) if (!seen.has(changed)) yield [[changed, null]];
   }
 
-  /** A key that was written after the restore began stays, so that a late repetition deletes nothing. */
-  private async settleExtra(items: readonly Item[]): Promise<void> {
-    const { exact, dryRun } = this.options;
-    const unwanted = exact ? items.filter(({ modRevision }) => modRevision <= this.begun.targetRevision) : [];
-    const deleted = dryRun ? unwanted.length : await this.delete(unwanted);
-    this.importer.counts.deleted += deleted;
-    this.extra += items.length - deleted;
+  /** A full group refuses even a put that shortens a value. So the keys that have grown go first, and are then created again. */
+  private async deleteEnlarged(): Promise<boolean> {
+    const hasGrown = ([expected, item]: Pair): boolean =>
+      expected !== null && item !== null && item.valueBytes > expected.valueBytes && expected.leftMs !== 0;
+    return (await this.deleteWhere(hasGrown)) > 0;
+  }
+
+  /** Returns how many keys it has deleted. */
+  private async deleteWhere(isUnwanted: (pair: Pair) => boolean): Promise<number> {
+    let deleted = 0;
+    for await (const pairs of this.pairs()) {
+      const items = pairs.filter(isUnwanted).flatMap(([, item]) => item ?? []);
+      const unwanted = items.filter(({ modRevision }) => modRevision <= this.targetRevision);
+      if (unwanted.length === 0) continue;
+      await this.check();
+      deleted += this.options.dryRun ? unwanted.length : await this.delete(unwanted);
+    }
+    return deleted;
   }
 
   /** Returns how many of the keys are gone. */
   private async delete(items: readonly Item[]): Promise<number> {
     let deleted = 0;
     for (let from = 0; from < items.length; from += maxGetKeys) {
+      requireClient(this.options.signal);
       const success = items.slice(from, from + maxGetKeys).map(deletionOf);
       const { txn, position } = await this.store.txn({ ...emptyTxn, success }, { harmless: true });
       this.importer.position = position;

@@ -40,6 +40,17 @@ export class Retries {
     return null;
   }
 
+  /** Returns what a read finds, or null if it has to be made again. Throws if that would not help. */
+  async read<Found>(read: () => Promise<Found>): Promise<Found | null> {
+    try {
+      return await read();
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+      this.answered(error);
+      return null;
+    }
+  }
+
   private succeeded(): void {
     this.endMs = Date.now() + patienceMs;
     this.pauseMs = firstPauseMs;

@@ -14,12 +14,13 @@ import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { StoreClient } from "../cluster/store.ts";
 import type { Target } from "../cluster/target.ts";
+import { keyJson } from "../kv/item-json.ts";
 import { maxTtlMs } from "../kv/limits.ts";
 import { Comparison } from "./comparison.ts";
-import { DumpReader } from "./dump.ts";
+import { type DumpedEntry, DumpReader } from "./dump.ts";
 import { exportBytes, exportFormat, RevisionReader } from "./export.ts";
+import { ExportSuccession } from "./export-succession.ts";
 import { Importer, maxImportKeyLength } from "./import.ts";
-import { raiseRevision } from "./succession.ts";
 import { SystemRestore } from "./system-restore.ts";
 
 const notText =
@@ -78,7 +79,7 @@ function streamOf(chunks: AsyncGenerator<Uint8Array, void>): ReadableStream<Uint
 }
 
 async function importKeys(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  const known = ["prefix", "if_absent", "dry_run", "lease_ttl", "accept_loss"];
+  const known = ["prefix", "if_absent", "dry_run", "lease_ttl", "accept_loss", "allow_delete"];
   const { request, headers, target, parameters } = groupRequest(c, known);
   const once = idempotencyOf(headers, maxImportKeyLength);
   const [dryRun, ifAbsent] = [parameters.firmFlag("dry_run"), parameters.firmFlag("if_absent")];
@@ -86,6 +87,9 @@ async function importKeys(cluster: ClusterClient, c: ApiContext): Promise<Respon
   const dump = new DumpReader(textChunks(request, notText), Date.now(), parameters.firmFlag("accept_loss"));
   const store = new StoreClient(cluster, target).withTimeout(Math.max(target.timeoutMs, pageTimeoutMs));
   const comparison = new Comparison(Date.now());
+  const mayDelete = parameters.firmFlag("allow_delete");
+  if (mayDelete && ifAbsent) throw new ApiError("invalid_parameter", "allow_delete can't be combined with if_absent.");
+  const succession = dryRun || prefix !== null ? null : ExportSuccession.of(store, dump);
   const importer = new Importer(cluster, target, {
     prefix,
     ifAbsent,
@@ -93,6 +97,8 @@ async function importKeys(cluster: ClusterClient, c: ApiContext): Promise<Respon
     leaseTtlMs: leaseTtlMsOf(parameters),
     once: once ?? { key: crypto.randomUUID(), session: "" },
     mayRepeat: once !== null,
+    signal: request.signal,
+    prepare: async () => await succession?.begin(),
     // Only an export can be verified.
     settled: async (entries, areRemembered) => {
       if (areRemembered || dump.format === "export") await comparison.read(store, entries);
@@ -100,15 +106,14 @@ async function importKeys(cluster: ClusterClient, c: ApiContext): Promise<Respon
   });
   const system = SystemRestore.of(store, prefix !== null);
   const merged = dryRun ? null : new Uint8Array(0);
-  let mayRaise = !dryRun && prefix === null;
   try {
     for await (const entries of dump.entries()) {
-      if (mayRaise && entries.length > 0) await succeedExport(store, dump.revision);
-      mayRaise &&= entries.length === 0;
+      if (!mayDelete && !ifAbsent) refuseDeletions(entries);
       await importer.add(system === null ? entries : await system.take(entries, merged));
     }
     await system?.settle(merged);
     await importer.flush();
+    await succession?.finish();
   } catch (error) {
     throw error instanceof ApiError && !dryRun ? stopped(error, importer.done, once !== null) : error;
   }
@@ -132,17 +137,12 @@ async function importKeys(cluster: ClusterClient, c: ApiContext): Promise<Respon
   return jsonResponse(200, body, importer.position);
 }
 
-/**
- * Raises the revisions above those of the group that an administrator restores from a file.
- *
- * @param revision of an export of all keys. Null for other dumps
- */
-async function succeedExport(store: StoreClient, revision: number | null): Promise<void> {
-  const { cluster, target } = store;
-  const { access } = target;
-  if (revision === null || (access !== undefined && (access.role !== "admin" || access.reads !== null))) return;
-  const status = await store.query("status", { kind: "status" });
-  if (status.revision < revision) await raiseRevision(cluster, target, revision, status.keys === 0);
+/** An object of a bucket that has changes says so in its first line, and is of no use without its deletions. */
+function refuseDeletions(entries: readonly DumpedEntry[]): void {
+  const deletion = entries.find(({ value, source }) => value === null && source?.hasChanges !== true);
+  if (deletion === undefined) return;
+  const line = `The line of ${JSON.stringify(keyJson(deletion.key).key)} has "deleted":true.`;
+  throw new ApiError("invalid_body", `${line} To delete keys, import it with allow_delete=true.`);
 }
 
 export function leaseTtlMsOf(parameters: Parameters): number | null {

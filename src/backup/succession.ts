@@ -2,7 +2,7 @@
 
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { placeGroup } from "../cluster/groups/creation.ts";
-import { outcomeIn } from "../cluster/store.ts";
+import { type Found, outcomeIn } from "../cluster/store.ts";
 import type { Target } from "../cluster/target.ts";
 import { encodeCommand } from "../kv/command-codec.ts";
 import { maxRaisedRevision } from "../kv/limits.ts";
@@ -67,4 +67,9 @@ export async function raiseRevision(
   if (result?.status === "refused" && result.refusal.reason === "malformed") return false;
   outcomeIn("timer", result, answer);
   return true;
+}
+
+/** Whether a group has neither keys nor a history that higher revisions could end. */
+export function isUnused({ keys, revision, compactRevision }: Found<"status">): boolean {
+  return keys === 0 && revision <= Math.max(1, compactRevision);
 }

@@ -254,3 +254,23 @@ describe("a restore of the system group", () => {
     }
   });
 });
+
+test.each([
+  ["new keys", "junk"],
+  ["longer values", "k"],
+])("a group that %s have filled is rolled back in place", async (_, prefix) => {
+  const worker = new BackupWorker(`filled-${prefix}`);
+  await worker.call("PUT", `groups/filled-${prefix}`, JSON.stringify({ max_bytes: 3_000_000 }));
+  const lines = [...Array(100).keys()].map((at) => JSON.stringify({ key: `k${at}`, value: "old" }));
+  await worker.call("POST", "import", lines.join("\n"));
+  await worker.call("POST", "backups");
+  const content = await worker.contentOf(`filled-${prefix}`);
+  await worker.fetch("DELETE", "kv/k99");
+  let status = 0;
+  for (let at = 0; at < 99 && status !== 507; at += 1) {
+    ({ status } = await worker.fetch("PUT", `kv/${prefix}${at}`, "x".repeat(100_000)));
+  }
+  expect(status).toBe(507);
+  expect(await worker.call("POST", `restore?into=filled-${prefix}&exact=true`)).toMatchObject({ verified: true });
+  expect(await worker.contentOf(`filled-${prefix}`)).toBe(content);
+});

@@ -1,0 +1,125 @@
+/** A restore or an import into a group that is in use disturbs no more than it must. */
+
+import { describe, expect, test, vi } from "vitest";
+import { ClusterClient } from "../../src/cluster/cluster-client.ts";
+import { FakeNamespace } from "../cluster/fake-namespace.ts";
+import { BackupClient } from "./backup-client.ts";
+import { fakeBucket } from "./fake-bucket.ts";
+
+function withBucket(bucket = fakeBucket()): BackupClient {
+  return new BackupClient(new FakeNamespace(["n1"]), { RAFT_BACKUPS: bucket });
+}
+
+async function leaseOf(client: BackupClient, key: string): Promise<unknown> {
+  return (await client.get(`/v1/kv/${key}`)).headers.get("x-raft-lease");
+}
+
+test.each(["a restore", "a rollback", "an import"])("%s in place leaves keys on their leases", async (kind) => {
+  const client = withBucket();
+  await client.post("/v1/leases?id=7&ttl=1h");
+  for (const key of ["same", "changed", "released"]) await client.put(`/v1/kv/${key}?lease=7`, "old");
+  await client.put("/v1/kv/own?ttl=1h", "old");
+  const [own, text] = [await leaseOf(client, "own"), await client.export()];
+  await client.post("/v1/backups");
+  await client.put("/v1/kv/changed?lease=7", "new");
+  await client.delete("/v1/kv/released");
+  const answer =
+    kind === "an import"
+      ? await client.imported(text, "", {}, "default")
+      : await client.post(`/v1/restore?into=default&exact=${kind === "a rollback"}`);
+  expect(answer).toMatchObject({ created: 1, replaced: 3, skipped: 0, verified: true });
+  expect(await client.pairs()).toEqual(["changed=old", "own=old", "released=old", "same=old"]);
+  expect(await Promise.all(["same", "changed", "own"].map((key) => leaseOf(client, key)))).toEqual(["7", "7", own]);
+  // The former holder of a released lock would keep it alive without knowing.
+  expect([null, "7"]).not.toContain(await leaseOf(client, "released"));
+  expect(await client.entries("default", "?prefix=same")).toMatchObject([{ version: 1 }]);
+});
+
+test("a rollback to a damaged backup deletes nothing, and a restore of it raises no revision", async () => {
+  const bucket = fakeBucket();
+  const client = withBucket(bucket);
+  for (const value of "123") await client.put("/v1/kv/z", value);
+  const { id } = await client.post("/v1/backups");
+  await bucket.put(`default/${String(id)}/keys-000001.ndjson.gz`, "damaged", {
+    customMetadata: (await bucket.list({ include: ["customMetadata"] })).objects.find(({ key }) =>
+      key.includes("keys-"),
+    )!.customMetadata!,
+  });
+  for (const group of ["default", "other"]) {
+    await client.put(`/v1/groups/${group}/kv/later`, "1");
+    const { revision } = client.nodes.group(group);
+    expect(await client.post(`/v1/restore?into=${group}&exact=true`)).toHaveProperty("error");
+    expect(client.nodes.group(group).revision).toBe(revision);
+  }
+});
+
+describe("the revisions of a group in use", () => {
+  test.each(["only=a/", "prefix=x/"])("stay at a restore with %s", async (query) => {
+    const client = withBucket();
+    for (let count = 0; count < 9; count += 1) await client.put("/v1/kv/a/1", "1");
+    await client.post("/v1/backups");
+    for (const group of ["filled", "emptied"]) await client.put(`/v1/groups/${group}/kv/own`, "1");
+    await client.delete("/v1/groups/emptied/kv/own");
+    for (const group of ["filled", "emptied"]) {
+      const { revision } = client.nodes.group(group);
+      expect(await client.post(`/v1/restore?into=${group}&${query}`)).toMatchObject({ created: 1 });
+      expect(client.nodes.group(group).revision).toBe(revision + 1);
+    }
+  });
+
+  test.each([1, 600])("rise only after a whole export of %i keys", async (keys) => {
+    const client = withBucket();
+    await client.fill(keys);
+    for (let count = 0; count < 20; count += 1) await client.put("/v1/kv/z", "1");
+    const text = await client.export();
+    await client.put("/v1/groups/copy/kv/own", "1");
+    const altered = text.replace(/"revision":\d+/, '"revision":9000000000000000');
+    for (const group of ["copy", "new"]) expect((await client.import(altered, "", {}, group)).status).toBe(400);
+    expect(client.nodes.group("copy").revision).toBeLessThan(10);
+    expect(client.nodes.group("new").revision).toBeLessThan(keys === 1 ? 2 : 8e15);
+    await client.imported(text);
+    expect(client.nodes.group("copy").revision).toBe(client.group.revision);
+  });
+});
+
+test("an import deletes keys only if it is asked to, or given the changes of a backup", async () => {
+  const bucket = fakeBucket();
+  const client = withBucket(bucket);
+  for (const group of ["default", "copy"])
+    for (const key of "ab") await client.put(`/v1/groups/${group}/kv/${key}`, "1");
+  await client.post("/v1/backups");
+  const line = '{"key":"a","deleted":true}';
+  for (const query of ["", "?dry_run=true"]) expect((await client.import(line, query)).status).toBe(400);
+  expect(await client.pairs("copy")).toEqual(["a=1", "b=1"]);
+  expect(await client.imported(line, "?allow_delete=true")).toMatchObject({ deleted: 1 });
+  await client.delete("/v1/kv/b");
+  await client.post("/v1/backups");
+  const changes = (await bucket.list({})).objects.find(({ key }) => key.includes("since-"))!;
+  const bytes = await new Response((await bucket.get(changes.key))!.body).bytes();
+  expect(await client.imported(bytes)).toMatchObject({ deleted: 1 });
+});
+
+test.each(["restore", "import"])(
+  "the %s of a client that has left stops, and a repetition completes it",
+  async (kind) => {
+    const client = withBucket();
+    await client.fill(600);
+    await client.post("/v1/backups");
+    const path = kind === "restore" ? "/v1/restore?into=copy" : "/v1/groups/copy/import";
+    const sent = { headers: { "idempotency-key": "once" }, body: kind === "import" ? await client.export() : null };
+    const leaving = new AbortController();
+    const spy = vi.spyOn(ClusterClient.prototype, "proposeLines");
+    spy.mockImplementation(function (this: ClusterClient, ...call) {
+      // The short commands only ask what an earlier request has written.
+      if (call[1].some(({ length }) => length > 1000)) leaving.abort();
+      return proposeLines.apply(this, call);
+    });
+    expect((await client.send("POST", path, { ...sent, signal: leaving.signal })).status).toBe(503);
+    spy.mockRestore();
+    expect(await client.end("", "copy")).toMatchObject({ end: { keys: 500 } });
+    expect(await (await client.send("POST", path, sent)).json()).toMatchObject({ created: 600, verified: true });
+  },
+);
+
+// oxlint-disable-next-line typescript/unbound-method -- it is applied to a client
+const { proposeLines } = ClusterClient.prototype;
