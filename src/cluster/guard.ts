@@ -1,7 +1,7 @@
 /** Checks encoded commands, queries and watches against what their caller may do. */
 
 import { decodeCommand, encodeCommand } from "../kv/command-codec.ts";
-import type { Command, KeySpan, LeaseId, ListQuery, Operation, Query, TxnOperation } from "../kv/model.ts";
+import type { Command, KeySpan, LeaseId, ListQuery, Operation, TxnOperation } from "../kv/model.ts";
 import { noLease } from "../kv/model.ts";
 import { keysWithPrefix, oneKey } from "../kv/operations.ts";
 import { isOwnedBy } from "../kv/session-id.ts";
@@ -107,6 +107,8 @@ export async function permitQuery(access: Access, bytes: Uint8Array, lookup: Lea
       return query.prefixes.length === 0 ? permitWhole(access) : undefined;
     case "lease":
       return reads === null ? undefined : permitLeaseRead(access, reads, query, lookup);
+    case "leaseGrant":
+      return reads === null ? undefined : permitLeaseRead(access, reads, { id: query.id, withKeys: false }, lookup);
     case "sessions":
       return query.owner === access.origin.author && query.owner !== "" ? undefined : permitAllSessions(access);
     case "leaseOwner":
@@ -259,7 +261,7 @@ async function permitOwner(
 async function permitLeaseRead(
   access: Access,
   ranges: readonly KeyRange[],
-  { id, withKeys }: Extract<Query, { readonly kind: "lease" }>,
+  { id, withKeys }: { readonly id: LeaseId; readonly withKeys: boolean },
   lookup: LeaseLookup,
 ): Promise<void> {
   if (withKeys) return await permitLease(access, ranges, id, lookup);

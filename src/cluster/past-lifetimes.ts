@@ -1,7 +1,7 @@
 /** Finds out which lifetimes keys had at a revision. */
 
 import { type Item, type LeaseId, type LeaseTerms, noLease, type Query } from "../kv/model.ts";
-import { isUnknownQuery } from "../kv/query-codec.ts";
+import { encodeQuery, isUnknownQuery } from "../kv/query-codec.ts";
 import type { NodeAnswer } from "./cluster-client.ts";
 import { ApiError } from "./errors.ts";
 import { foundIn, type StoreClient } from "./store.ts";
@@ -58,11 +58,15 @@ export async function readLeases(ask: Ask, items: readonly Item[], revision?: nu
 }
 
 /** Whether the granted lease of an item still exists, and the caller may add a key to it. */
-export async function mayJoin(store: StoreClient, { lease: id }: Item): Promise<boolean> {
+export async function mayJoin(store: StoreClient, { lease: id, modRevision }: Item): Promise<boolean> {
   // A caller may list the keys of a lease if it may use the lease.
   const withKeys = (store.target.access?.writes ?? null) !== null;
   try {
-    return (await store.query("lease", { kind: "lease", id, withKeys })).lease !== null;
+    if ((await store.query("lease", { kind: "lease", id, withKeys })).lease === null) return false;
+    const answer = await store.cluster.query(store.target, encodeQuery({ kind: "leaseGrant", id }));
+    // An id can be chosen again after its lease has ended. Nodes of an earlier release can't rule that out.
+    if (isUnknownQuery(answer.body)) return false;
+    return (foundIn("leaseGrant", answer).grantRevision ?? modRevision) < modRevision;
   } catch (error) {
     if (error instanceof ApiError && ["forbidden", "answer_too_large"].includes(error.code)) return false;
     throw error;

@@ -387,6 +387,8 @@ export type Query = (
   | { readonly kind: "times"; readonly first: number; readonly limit: number }
   /** Finds the author that has granted a lease. Nodes of an earlier version refuse it. */
   | { readonly kind: "leaseOwner"; readonly id: LeaseId }
+  /** Finds the revision of the store at which a lease was granted. Nodes of an earlier version refuse it. */
+  | { readonly kind: "leaseGrant"; readonly id: LeaseId }
   /** The sessions that an author has opened. Empty for all. Nodes of an earlier version refuse it. */
   | { readonly kind: "sessions"; readonly owner: string }
   /** Reads the revision, the counters and the size of the store. */
@@ -432,6 +434,8 @@ export type QueryAnswer =
     }
   /** Empty for a lease without an owner, and for an unknown one. */
   | { readonly status: "leaseOwner"; readonly revision: number; readonly owner: string }
+  /** Null for an unknown lease, and for that of a single key. 0 if earlier rules have granted it. */
+  | { readonly status: "leaseGrant"; readonly revision: number; readonly grantRevision: number | null }
   | { readonly status: "sessions"; readonly revision: number; readonly sessions: readonly SessionStatus[] }
   /** False also for an unknown lease. */
   | { readonly status: "leaseKeys"; readonly revision: number; readonly found: boolean }

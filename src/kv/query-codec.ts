@@ -61,6 +61,7 @@ const kinds = [
   "times",
   "leaseOwner",
   "sessions",
+  "leaseGrant",
 ] as const satisfies readonly Query["kind"][];
 /** A flag in the byte of the kind. Nodes of an earlier version refuse such a query. */
 const hasUpdates = 128;
@@ -87,6 +88,7 @@ export function encodeQuery(query: Query): Uint8Array<ArrayBuffer> {
       writeLease(writer, query.id).list(query.ranges, (to, bounds) => to.bytes(bounds[0]).bytes(bounds[1]));
       break;
     case "leaseOwner":
+    case "leaseGrant":
       writeLease(writer, query.id);
       break;
     case "sessions":
@@ -152,6 +154,7 @@ function readKind(reader: ByteReader, kind: Query["kind"]): Query {
       return { kind, id, ranges };
     }
     case "leaseOwner":
+    case "leaseGrant":
       return { kind, id: readLease(reader) };
     case "sessions":
       return { kind, owner: reader.text() };
@@ -252,6 +255,7 @@ const statuses = [
   "times",
   "leaseOwner",
   "sessions",
+  "leaseGrant",
 ] as const satisfies readonly QueryAnswer["status"][];
 /** The size of an answer without its items, at most. */
 const frameBytes = 64;
@@ -284,6 +288,9 @@ export function encodeAnswer(answer: QueryAnswer): Uint8Array<ArrayBuffer> {
       break;
     case "status":
       writer.u53(answer.compactRevision).u53(answer.keys).u53(answer.leases).u53(answer.sizeBytes);
+      break;
+    case "leaseGrant":
+      writer.flag(answer.grantRevision !== null).u53(answer.grantRevision ?? 0);
       break;
     case "leaseOwner":
       writer.text(answer.owner);
@@ -354,6 +361,10 @@ function readAnswer(reader: ByteReader): QueryAnswer {
     case "status": {
       const [compactRevision, keys, leases] = [reader.u53(), reader.u53(), reader.u53()];
       return { status, revision, compactRevision, keys, leases, sizeBytes: reader.u53() };
+    }
+    case "leaseGrant": {
+      const [isGranted, grantRevision] = [reader.flag(), reader.u53()];
+      return { status, revision, grantRevision: isGranted ? grantRevision : null };
     }
     case "leaseOwner":
       return { status, revision, owner: reader.text() };

@@ -209,7 +209,32 @@ describe("a move", () => {
   });
 });
 
+test("a moved key has the renewal that its own lease got during the move", async () => {
+  await client.put("/v1/kv/a?ttl=3h", "1", { "x-raft-metadata": metadata });
+  const { id } = (await lifetimeOf("a"))!;
+  client.group.advance(2 * hourMs);
+  await client.put("/v1/kv/other", "tells the nodes the time");
+  beforeWrites(1, () => client.send("POST", `/v1/leases/${id}/keepalive`));
+  await page("move", { key: "a", to: "b" });
+  expect(await lifetimeOf("b")).toMatchObject({ remaining_ms: 3 * hourMs });
+  const read = await client.get("/v1/kv/b");
+  expect([await read.text(), read.headers.get("x-raft-metadata")]).toEqual(["1", metadata]);
+});
+
 describe("a copy from a past revision", () => {
+  test.each(["copy", "revert"])("or a revert joins no later lease with the same id: %s", async (verb) => {
+    await client.send("POST", "/v1/leases?ttl=5h&id=7");
+    await fill({ a: "1" }, { lease: "7" });
+    const { revision } = client.group;
+    await client.delete("/v1/leases/7");
+    await client.send("POST", "/v1/leases?ttl=5h&id=7");
+    if (verb === "copy") await page("copy", { key: "a", to: "a", revision });
+    else await client.send("POST", `/v1/kv/a?revert=${revision}`);
+    expect(await lifetimeOf("a")).toMatchObject({ remaining_ms: 5 * hourMs });
+    await client.delete("/v1/leases/7");
+    expect(await state()).toEqual({ a: "1" });
+  });
+
   test("puts back a deleted folder with the lifetimes of then", async () => {
     for (const id of [7, 8]) await client.send("POST", `/v1/leases?ttl=5h&id=${id}`);
     await fill({ "a/own": "1" }, { ttl: "3h" });

@@ -8,6 +8,7 @@ import { permitReads } from "../guard.ts";
 import { emptyTxn, fingerprintOf, type IdempotencyKey, nameOfWrite } from "../idempotency.ts";
 import { outcomeOf, type StoreClient, type StoreOutcome } from "../store.ts";
 import { planPage, type TimedStore } from "./plan.ts";
+import { applyRenewals } from "./renewals.ts";
 import { type Copy, spanOf } from "./request.ts";
 import { transactionOf } from "./transaction.ts";
 
@@ -38,7 +39,9 @@ export async function copyPage(
       return await timed().recall("txn", request, { idempotencyKey: attempt === 0 ? idempotencyKey : once }, plan);
     }
     const outcome = await propose(timed(), transactionOf(copy, plan), request, once).catch(refusalIn(outdated));
-    if (!(outcome instanceof ApiError)) return outcome;
+    if (outcome instanceof ApiError) continue;
+    if (copy.moves) await applyRenewals(store, plan, outcome.revision);
+    return outcome;
   }
   throw new ApiError(
     "precondition_failed",

@@ -12,7 +12,7 @@ import type { StoreClient } from "../store.ts";
 import type { Copy } from "./request.ts";
 
 export type Step = { readonly source: Item } & (
-  | { readonly kind: "put"; readonly put: PutOperation }
+  | { readonly kind: "put"; readonly put: PutOperation; readonly expiresAtMs?: number }
   | { readonly kind: "skipped" | "expired" }
 );
 
@@ -26,7 +26,8 @@ export interface Plan {
 /** The store with the time that the request has left. */
 export type TimedStore = () => StoreClient;
 
-type Lifetime = Partial<Pick<PutOperation, "lease" | "ttlMs">>;
+/** `expiresAtMs` is the end of the source's own lease, from which `ttlMs` follows. */
+type Lifetime = Partial<Pick<PutOperation, "lease" | "ttlMs">> & { readonly expiresAtMs?: number };
 
 /** With its operations and the remembered result, a page fits into an entry of the log. */
 const maxPageBytes = 1_400_000;
@@ -53,9 +54,9 @@ export async function planPage(store: TimedStore, copy: Copy, limit: number): Pr
     const lifetime = lifetimes[at] ?? null;
     if (lifetime === null) return { kind: "expired", source };
     if ((holders[at] ?? null) !== null) return { kind: "skipped", source };
-    const { value, contentType, metadata } = source;
-    const put = putOperation({ key: names[at] ?? none, value: value ?? none, contentType, metadata, ...lifetime });
-    return { kind: "put", source, put };
+    const [{ value, contentType, metadata }, { expiresAtMs, ...terms }] = [source, lifetime];
+    const put = putOperation({ key: names[at] ?? none, value: value ?? none, contentType, metadata, ...terms });
+    return { kind: "put", source, put, ...(expiresAtMs !== undefined && { expiresAtMs }) };
   });
   if (!copy.isPrefix && steps[0]?.kind === "expired") {
     throw new ApiError("key_not_found", "The lease of the key has ended, and the store has not kept its lifetime.");
@@ -126,8 +127,9 @@ async function readLifetimes(
     }
     // A present key stays with its lease in any case: with a time to live it would end while the lease is renewed.
     if (!terms.isOwn && copy.revision === 0) return { lease };
-    if (!terms.isOwn && !joins.has(lease)) joins.set(lease, mayJoin(store(), item));
-    return !terms.isOwn && (await joins.get(lease)) === true ? { lease } : { ttlMs: leftMsAt(terms, timeMs) };
+    if (terms.isOwn) return { ttlMs: leftMsAt(terms, timeMs), expiresAtMs: terms.expiresAtMs };
+    if (!joins.has(lease)) joins.set(lease, mayJoin(store(), item));
+    return (await joins.get(lease)) === true ? { lease } : { ttlMs: leftMsAt(terms, timeMs) };
   };
   return await Promise.all(items.map(lifetimeOf));
 }

@@ -182,7 +182,7 @@ export class Commands {
       chosen === noLease ? leases.nextFreeId(meta.leaseSequence) : { id: chosen, sequence: meta.leaseSequence };
     meta.leaseSequence = sequence;
     leases.add({ id, ttlMs, expiresAtMs: timeMs + ttlMs, ownKey: null });
-    if (owner !== undefined) leaseOwners.add(id, owner.author);
+    if (follows(at.rules, exactRules)) leaseOwners.add(id, owner?.author ?? noAuthor, meta.revision);
     return { result: { status: "lease", id, ttlMs }, hasEffect: true };
   }
 

@@ -1,4 +1,4 @@
-/** Stores which author has granted each lease. */
+/** Stores which author has granted each lease, and at which revision. */
 
 import type { Sql } from "../../state-machine.ts";
 import type { LeaseId } from "../model.ts";
@@ -7,7 +7,7 @@ import { noAuthor } from "./authors.ts";
 /** Added to the version of the tables while this one has rows (`schemaVersion`). */
 export const ownersVersion = 8;
 
-/** A lease has no row if its author has no name, or if it was granted before `exactRules`. */
+/** A lease has no row if it was granted before `exactRules`. */
 export class LeaseOwners {
   private readonly sql: Sql;
   private hasRows: boolean;
@@ -22,13 +22,19 @@ export class LeaseOwners {
     return this.sql.exec<{ owner: string }>(statement, id).toArray()[0]?.owner ?? noAuthor;
   }
 
+  /** The keys of a lease have later revisions. A key with an earlier one had another lease with the same id. */
+  revisionOf(id: LeaseId): number {
+    const statement = "SELECT revision FROM kv_lease_owners WHERE lease = ?";
+    return this.sql.exec<{ revision: number }>(statement, id).toArray()[0]?.revision ?? 0;
+  }
+
   count(owner: string): number {
-    const statement = "SELECT count(*) AS count FROM kv_lease_owners WHERE owner = ?";
+    const statement = "SELECT count(*) AS count FROM kv_lease_owners WHERE owner = ? AND owner <> ''";
     return this.sql.exec<{ count: number }>(statement, owner).toArray()[0]?.count ?? 0;
   }
 
-  add(id: LeaseId, owner: string): void {
-    this.sql.exec("INSERT INTO kv_lease_owners (lease, owner) VALUES (?, ?)", id, owner);
+  add(id: LeaseId, owner: string, revision: number): void {
+    this.sql.exec("INSERT INTO kv_lease_owners (lease, owner, revision) VALUES (?, ?, ?)", id, owner, revision);
     this.setHasRows(true);
   }
 

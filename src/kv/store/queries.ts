@@ -91,6 +91,10 @@ export class Queries {
         return this.lease(query.id, query.withKeys, budget, nowMs);
       case "leaseOwner":
         return { status: "leaseOwner", owner: this.parts.leaseOwners.of(query.id) };
+      case "leaseGrant": {
+        const isGranted = this.parts.leases.find(query.id)?.ownKey === null;
+        return { status: "leaseGrant", grantRevision: isGranted ? this.parts.leaseOwners.revisionOf(query.id) : null };
+      }
       case "sessions":
         return { status: "sessions", sessions: this.sessions.list(query.owner, nowMs) };
       case "leaseKeys": {

@@ -114,8 +114,12 @@ const statements = [
   ) WITHOUT ROWID`,
   "CREATE INDEX IF NOT EXISTS kv_leases_by_expiry ON kv_leases (expires_at_ms, id)",
   "CREATE TABLE IF NOT EXISTS kv_lease_keys (lease TEXT, key BLOB, PRIMARY KEY (lease, key)) WITHOUT ROWID",
-  "CREATE TABLE IF NOT EXISTS kv_lease_owners (lease TEXT PRIMARY KEY, owner TEXT NOT NULL) WITHOUT ROWID",
-  "CREATE INDEX IF NOT EXISTS kv_lease_owners_by_owner ON kv_lease_owners (owner)",
+  `CREATE TABLE IF NOT EXISTS kv_lease_owners (
+    lease TEXT PRIMARY KEY,
+    owner TEXT NOT NULL,
+    revision INTEGER NOT NULL
+  ) WITHOUT ROWID`,
+  "CREATE INDEX IF NOT EXISTS kv_lease_owners_by_owner ON kv_lease_owners (owner) WHERE owner <> ''",
   `CREATE TABLE IF NOT EXISTS kv_past_leases (
     position INTEGER,
     lease TEXT,

@@ -46,6 +46,7 @@ test.each<[string, readonly CommandBody[]]>([
   store.restart();
   settle(store);
   expect(leasesAt(store, keys, revision)).toEqual(expected);
+  store.run(revocation);
   store.run({ kind: "compact", revision: store.run(txn([put("z", "1")])).revision });
   settle(store);
   expect(store.rows("kv_past_leases")).toBe(0);

@@ -225,6 +225,7 @@ export class ReferenceStore {
         case "times":
         case "hash":
         case "leaseOwner":
+        case "leaseGrant":
         case "sessions":
           throw new Error("not a question for the reference");
       }
