@@ -85,8 +85,9 @@ describe("the revisions of a group in use", () => {
 test("an import deletes keys only if it is asked to, or given the changes of a backup", async () => {
   const bucket = fakeBucket();
   const client = withBucket(bucket);
-  for (const group of ["default", "copy"])
+  for (const group of ["default", "copy"]) {
     for (const key of "ab") await client.put(`/v1/groups/${group}/kv/${key}`, "1");
+  }
   await client.post("/v1/backups");
   const line = '{"key":"a","deleted":true}';
   for (const query of ["", "?dry_run=true"]) expect((await client.import(line, query)).status).toBe(400);
@@ -108,6 +109,7 @@ test.each(["restore", "import"])(
     const path = kind === "restore" ? "/v1/restore?into=copy" : "/v1/groups/copy/import";
     const sent = { headers: { "idempotency-key": "once" }, body: kind === "import" ? await client.export() : null };
     const leaving = new AbortController();
+    const { proposeLines } = ClusterClient.prototype;
     const spy = vi.spyOn(ClusterClient.prototype, "proposeLines");
     spy.mockImplementation(function (this: ClusterClient, ...call) {
       // The short commands only ask what an earlier request has written.
@@ -120,6 +122,3 @@ test.each(["restore", "import"])(
     expect(await (await client.send("POST", path, sent)).json()).toMatchObject({ created: 600, verified: true });
   },
 );
-
-// oxlint-disable-next-line typescript/unbound-method -- it is applied to a client
-const { proposeLines } = ClusterClient.prototype;
