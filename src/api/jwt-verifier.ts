@@ -3,6 +3,7 @@
 import { createRemoteJWKSet, errors, type JWTPayload, jwtVerify, type JWTVerifyGetKey } from "jose";
 import { ApiError } from "../cluster/errors.ts";
 import { logAccess } from "../cluster/log.ts";
+import { isObject } from "../protocol/json.ts";
 import { unauthorized } from "./auth.ts";
 
 export interface JwtProvider {
@@ -57,6 +58,8 @@ export class JwtVerifier {
   async verify(jwt: string): Promise<JWTPayload> {
     const { audience, audienceClaim } = this.provider;
     const claims = await this.verifyIssuer(jwt);
+    // It goes into the scope of the caller's idempotency keys. Some providers send a number or null.
+    if (isObject(claims.sub) || Array.isArray(claims.sub)) throw refused("sub", "invalid", claims.sub);
     const given = [claims[audienceClaim]].flat();
     if (audience.some((one) => given.includes(one))) return claims;
     throw refused(audienceClaim, audienceClaim in claims ? "check_failed" : "missing", claims[audienceClaim]);

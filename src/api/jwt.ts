@@ -30,6 +30,9 @@ const ruleNames = ["claim", "value", "name", "role", "groups", "prefixes", "quot
 /** The claims that name a person or a service, the best first. */
 const nameClaims = ["email", "common_name", "sub"] as const;
 
+/** Some providers give a token that never expires the greatest number that they have. */
+const lastDateMs = Date.UTC(9999, 11, 31);
+
 const form = /^[\w-]+\.[\w-]+\.[\w-]+$/;
 const encoder = new TextEncoder();
 
@@ -74,8 +77,9 @@ function accessOf(claims: JWTPayload, rules: readonly Rule[]): Access {
   const [name = "jwt"] = names.filter((text): text is string => typeof text === "string" && text !== "");
   const grant: Omit<Grant, "prefixes"> = {
     ...(rule?.rights ?? nothing),
-    name: name.slice(0, maxAuthorLength),
-    expiresAtMs: (claims.exp ?? 0) * 1000,
+    // The store has the author in UTF-8, and leases and sessions belong to that name.
+    name: name.slice(0, maxAuthorLength).toWellFormed(),
+    expiresAtMs: Math.min(Math.floor((claims.exp ?? 0) * 1000), lastDateMs),
     // Cloudflare Access leaves `sub` empty in the tokens of services.
     scope: `${claims.iss ?? ""} ${claims.sub === undefined || claims.sub === "" ? name : claims.sub}`,
   };

@@ -44,7 +44,8 @@ class Provider {
 
   async sign(claims: JWTPayload, kid = "1", expires = "1h"): Promise<string> {
     const jwt = new SignJWT({ sub: "1", iss: issuer, aud: audience, ...claims });
-    return await jwt.setProtectedHeader({ alg: "RS256", kid }).setExpirationTime(expires).sign(this.keyOf(kid));
+    if (!("exp" in claims)) jwt.setExpirationTime(expires);
+    return await jwt.setProtectedHeader({ alg: "RS256", kid }).sign(this.keyOf(kid));
   }
 
   async stop(): Promise<void> {
@@ -105,6 +106,32 @@ test("the first rule that matches says what the holder may do", async () => {
   const stranger = await provider.sign({ email: "eve@example.com" });
   expect(await failure(await client.get("/v1/token", bearer(stranger)))).toMatchObject({ code: "forbidden" });
   expect(provider.asked).toBe(1);
+});
+
+test.each<[string, object]>([
+  ["an expiry beyond all dates", { exp: Number.MAX_SAFE_INTEGER }],
+  ["an expiry with a fraction", { exp: Date.now() / 1000 + 3600.0005 }],
+  ["a number as its subject", { sub: 7 }],
+  ["half a character in its name", { sub: "a\ud800" }],
+  ["a name that is cut within a character", { email: `${"a".repeat(255)}\u{1f600}` }],
+  ["control characters in its name", { email: "\u540d\n\u0000" }],
+])("a token with %s works, also in its session", async (_, claims) => {
+  client = clientWith({ rules: [{ role: "writer" }] });
+  const headers = bearer(await provider.sign({ ...claims }));
+  expect((await client.get("/v1/token", headers)).status).toBe(200);
+  const { id } = await (await client.send("POST", "/v1/sessions", { headers })).json<{ id: string }>();
+  const once = { "idempotency-key": "1", "idempotency-session": id };
+  expect((await client.put("/v1/kv/a", "1", { ...headers, ...once })).status).toBe(201);
+  expect((await client.get("/v1/kv/a", headers)).status).toBe(200);
+});
+
+test.each<[string, unknown]>([
+  ["exp", "tomorrow"],
+  ["sub", { toString: 1 }],
+  ["sub", ["a"]],
+])("a token whose claim %s is %j is refused, and the log names it", async (claim, value) => {
+  expect((await client.get("/v1/token", bearer(await provider.sign({ [claim]: value })))).status).toBe(401);
+  expect(console.log).toHaveBeenCalledWith(expect.stringContaining(`"claim":"${claim}"`));
 });
 
 test("Cloudflare Access sends the token in a header of its own", async () => {
