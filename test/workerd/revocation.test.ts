@@ -65,14 +65,14 @@ test("a revocation ends the connections of that token alone, in whichever isolat
 
 test("the token of a deleted group does not open its successor", async () => {
   const { name } = new TestGroup();
-  const admin = isolate();
+  const [admin, other] = [isolate(), isolate()];
   const { id, token } = await tokenFor(admin, name);
-  expect((await admin(`PUT groups/${name}/kv/a`, token)).status).toBe(201);
+  expect((await other(`PUT groups/${name}/kv/a`, token)).status).toBe(201);
   expect((await admin(`DELETE groups/${name}?confirm=${name}`)).status).toBe(200);
   expect(await (await admin(`GET tokens/${id}`)).json()).toMatchObject({ groups: [], deleted_groups: [name] });
   expect((await admin(`PUT groups/${name}?recreate=true`)).status).toBe(200);
   expect((await admin(`PUT groups/${name}/kv/a`)).status).toBe(201);
-  expect((await admin(`GET groups/${name}/kv/a`, token)).status).toBe(410);
+  for (const send of [admin, other]) expect((await send(`GET groups/${name}/kv/a`, token)).status).toBe(410);
   await admin(`PATCH tokens/${id}`, undefined, { body: JSON.stringify({ groups: [name] }) });
   expect((await admin(`GET groups/${name}/kv/a`, token)).status).toBe(200);
 });

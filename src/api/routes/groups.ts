@@ -13,13 +13,14 @@ import { createGroup, placeGroup } from "../../cluster/groups/creation.ts";
 import { deleteGroup } from "../../cluster/groups/deletion.ts";
 import { readMemberStatus } from "../../cluster/groups/description.ts";
 import { GroupDirectory } from "../../cluster/groups/directory.ts";
+import { outwaitFormerAccess } from "../../cluster/groups/former-access.ts";
 import { hasWrites } from "../../cluster/groups/reconciliation.ts";
 import { permitWhole } from "../../cluster/guard.ts";
 import { authorOf, logAccess } from "../../cluster/log.ts";
 import { reportGroup } from "../../cluster/node-status.ts";
 import { defaultGroup, systemTarget, type Target } from "../../cluster/target.ts";
 import type { TokenDirectory } from "../../cluster/tokens/token-directory.ts";
-import { TokenStore } from "../../cluster/tokens/token-store.ts";
+import { type Removal, TokenStore } from "../../cluster/tokens/token-store.ts";
 import { systemGroup } from "../../env.ts";
 import { encodeCursor, keyBeforePage, pageLimit } from "../cursor.ts";
 import { readGroup } from "../group-fields.ts";
@@ -83,13 +84,14 @@ async function putGroup(cluster: ClusterClient, tokens: TokenDirectory, c: ApiCo
   administered(target);
   const again = parameters.firmFlag("recreate");
   const { nodes, changeSettings } = await readGroup(request);
-  const deadline = new Deadline(target.timeoutMs);
-  const timed = (): Target => ({ ...target, timeoutMs: deadline.timeoutMs });
   if (again) {
     // The deletion may have ended early, or an earlier release may have made it.
-    await removeFromTokens(cluster, tokens, target);
+    const removal = await removeFromTokens(cluster, tokens, target);
     await judged(target, () => Promise.resolve());
+    if (removal !== null) await outwaitFormerAccess(cluster, target, removal.lastKey);
   }
+  const deadline = new Deadline(target.timeoutMs);
+  const timed = (): Target => ({ ...target, timeoutMs: deadline.timeoutMs });
   if (target.group !== systemGroup) await createGroup(cluster, target, again);
   const { status } = await cluster.leaderStatus(timed());
   const before = status.settings ?? {};
@@ -124,9 +126,9 @@ async function removeGroup(cluster: ClusterClient, tokens: TokenDirectory, c: Ap
 
 const unknownGroup = "No group of this name was in use, so no data was deleted. Check the spelling.";
 
-async function removeFromTokens(cluster: ClusterClient, tokens: TokenDirectory, target: Target): Promise<void> {
+function removeFromTokens(cluster: ClusterClient, tokens: TokenDirectory, target: Target): Promise<Removal | null> {
   const { env, group, timeoutMs, keepAlive, writes, access } = target;
-  await new TokenStore(cluster, systemTarget(env, timeoutMs, keepAlive, writes)).removeGroup(group, (id, { name }) => {
+  return new TokenStore(cluster, systemTarget(env, timeoutMs, keepAlive, writes)).removeGroup(group, (id, { name }) => {
     tokens.forget(id);
     logAccess({ event: "token_changed", name, token: id, deleted_group: group, ...authorOf(access) });
   });

@@ -7,7 +7,7 @@ import type { Position } from "../position.ts";
 import { exactlyOnce, StoreClient } from "../store.ts";
 import type { Target } from "../target.ts";
 import { maxPageItems } from "../../kv/limits.ts";
-import type { Compare } from "../../kv/model.ts";
+import type { Compare, Revisions } from "../../kv/model.ts";
 import { conditional, deleteOperation, oneKey, putOperation } from "../../kv/operations.ts";
 import { decodeRecord, encodeRecord, type TokenRecord } from "./record.ts";
 
@@ -28,10 +28,15 @@ interface Found extends StoredToken {
 }
 
 export interface TokenPage {
-  readonly tokens: readonly (StoredToken & { readonly createRevision: number })[];
+  readonly tokens: readonly (StoredToken & Omit<Revisions, "version">)[];
   /** The `after` of the next page. Null on the last page. */
   readonly next: Uint8Array | null;
   readonly position: Position;
+}
+
+export interface Removal {
+  /** The key of the most recently changed token that has lost the group, now or earlier. Null for none. */
+  readonly lastKey: Uint8Array | null;
 }
 
 /** All methods throw an `ApiError` if the group does not respond. */
@@ -68,11 +73,11 @@ export class TokenStore {
     } as const;
     const all = { start: null, end: null, reverse: false, keysOnly: false } as const;
     const { items, next, position } = await this.store.query("list", { ...page, ...all });
-    const tokens = items.flatMap(({ key, value, createRevision }) => {
+    const tokens = items.flatMap(({ key, value, createRevision, modRevision }) => {
       const record = decodeRecord(value ?? nothing);
       return record === undefined
         ? []
-        : [{ id: decoder.decode(key).slice(tokenPrefix.length), record, createRevision }];
+        : [{ id: decoder.decode(key).slice(tokenPrefix.length), record, createRevision, modRevision }];
     });
     return { tokens, next, position };
   }
@@ -105,21 +110,27 @@ export class TokenStore {
    * that name. Does nothing unless the group is deleted.
    *
    * @param changed receives the id of each such token
+   * @returns null unless the group is deleted
    */
-  async removeGroup(group: string, changed: (id: string, record: TokenRecord) => void): Promise<void> {
+  async removeGroup(group: string, changed: (id: string, record: TokenRecord) => void): Promise<Removal | null> {
     const query = { kind: "getMany", keys: [deletedKey(group)], withValues: false } as const;
     const [deletion = null] = (await this.store.query("many", query)).items;
-    if (deletion === null) return;
+    if (deletion === null) return null;
+    let last: { readonly id: string | null; readonly revision: number } = { id: null, revision: 0 };
     let after: Uint8Array | null = null;
     do {
       const page: TokenPage = await this.list(after, maxPageItems);
-      for (const { id, record, createRevision } of page.tokens) {
+      for (const { id, record, createRevision, modRevision } of page.tokens) {
+        const hasLost = record.deletedGroups?.includes(group) === true;
+        if (hasLost && modRevision > last.revision) last = { id, revision: modRevision };
         if (createRevision > deletion.createRevision || !record.groups.includes(group)) continue;
         await this.change(id, (present) => withoutGroup(present, group)).catch(ignoreUnknown);
         changed(id, record);
+        last = { id, revision: Number.POSITIVE_INFINITY };
       }
       after = page.next;
     } while (after !== null);
+    return { lastKey: last.id === null ? null : keyOf(last.id) };
   }
 
   /** Throws `not_found` for an unknown id. */
