@@ -81,6 +81,19 @@ export class Raft extends WorkerEntrypoint<Env, BindingProps> {
     return this.call((store) => writing.revert(store, key, revision, options));
   }
 
+  /**
+   * Copies a key, or all keys with a prefix, with type, metadata and lifetime. Each page of up to 250 keys is atomic. After an
+   * error the same call continues with the rest.
+   */
+  copy(from: types.CopySource, to: types.Bytes, options: types.CopyOptions = {}): Promise<types.CopyResult> {
+    return this.call((store) => writing.copy(store, false, from, to, options));
+  }
+
+  /** As `copy`, and deletes each key with the put of its copy. */
+  move(from: types.CopySource, to: types.Bytes, options: types.MoveOptions = {}): Promise<types.CopyResult> {
+    return this.call((store) => writing.copy(store, true, from, to, options));
+  }
+
   /** Adds `by` to a number. A missing key counts as 0. */
   increment(
     key: types.Bytes,

@@ -1,5 +1,8 @@
 /** Writes for other Workers. */
 
+import { readCopy } from "../api/routes/copy.ts";
+import { copyPage } from "../cluster/copy/copy-page.ts";
+import { tallyOf } from "../cluster/copy/transaction.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { revertKeyTo, revertResult } from "../cluster/revert.ts";
 import { Fields } from "../api/json-fields.ts";
@@ -10,7 +13,7 @@ import type { StoreClient, StoreOutcome } from "../cluster/store.ts";
 import { isHeaderText, maxIdempotencyKeyLength } from "../kv/limits.ts";
 import type { CommandBody, Compare, OperationResult } from "../kv/model.ts";
 import { conditional, oneKey, single } from "../kv/operations.ts";
-import { gatheredBytes, valueFrom } from "./bytes.ts";
+import { bytesFrom, gatheredBytes, valueFrom } from "./bytes.ts";
 import { entryOf, resultOf, txnOf } from "./entries.ts";
 import { keyOf } from "./reading.ts";
 import type * as types from "./types.ts";
@@ -19,6 +22,8 @@ import { toRestNames } from "./rest-names.ts";
 type Kind = "put" | "delete" | "increment";
 type ResultOf<Wanted extends Kind> = Extract<OperationResult, { readonly kind: Wanted }>;
 
+/** A slash and the number of a page. */
+const maxPageSuffixLength = 8;
 const conditionFields = ["if_revision", "if_absent", "if_present"] as const;
 const writeFields = ["idempotency_key", ...conditionFields] as const;
 const optionFields: Readonly<Record<Kind, readonly string[]>> = {
@@ -58,6 +63,33 @@ function putResultOf(result: ResultOf<"put">, revision: number): types.PutResult
   const { createRevision, modRevision, version, created } = result;
   const { lease, previous } = resultOf(result) as Extract<types.OperationResult, { readonly kind: "put" }>;
   return { revision, created, createRevision, modRevision, version, lease, previous };
+}
+
+/** Takes all pages. Each has an idempotency key of its own, as with the client. */
+export async function copy(
+  store: StoreClient,
+  moves: boolean,
+  from: types.CopySource,
+  to: types.Bytes,
+  options: types.CopyOptions,
+): Promise<types.CopyResult> {
+  const fields = new Fields(toRestNames(options), "", ["existing", "idempotency_key", ...(moves ? [] : ["revision"])]);
+  const once = idempotencyIn(fields, maxIdempotencyKeyLength - maxPageSuffixLength);
+  const isPrefix = typeof from === "object" && bytesFrom(from) === undefined;
+  const source = isPrefix ? { prefix: keyOf(new Fields(from, "", ["prefix"]).value("prefix")) } : { key: keyOf(from) };
+  const { idempotency_key: _, ...chosen } = fields.given;
+  const request = readCopy({ ...source, to: keyOf(to), ...chosen }, moves);
+  const done = { keys: 0, skipped: 0, expired: 0 };
+  for (let [after, count] = [request.after, 1]; ; count += 1) {
+    const ofPage = once && { ...once, key: `${once.key}/${count}` };
+    const { txn, revision } = await copyPage(store, { ...request, after }, ofPage);
+    const { copied, skipped, expired, next } = tallyOf(txn);
+    done.keys += copied;
+    done.skipped += skipped;
+    done.expired += expired;
+    if (next === null) return { ...done, revision };
+    after = next;
+  }
 }
 
 export async function remove(
@@ -153,11 +185,11 @@ function comparesIn(fields: Fields, key: Uint8Array): readonly Compare[] {
   throw new ApiError("invalid_header", "Use only one of ifRevision, ifAbsent and ifPresent.");
 }
 
-function idempotencyIn(fields: Fields): IdempotencyKey | null {
+function idempotencyIn(fields: Fields, maxLength = maxIdempotencyKeyLength): IdempotencyKey | null {
   const key = fields.text("idempotency_key");
   if (key === undefined) return null;
-  if (key.length >= 1 && isHeaderText(key, maxIdempotencyKeyLength)) return { key, session: "" };
-  return fields.refuse("idempotency_key", `must have 1 to ${maxIdempotencyKeyLength} ASCII characters`);
+  if (key.length >= 1 && isHeaderText(key, maxLength)) return { key, session: "" };
+  return fields.refuse("idempotency_key", `must have 1 to ${maxLength} ASCII characters`);
 }
 
 function preconditionFailed(result: OperationResult | undefined, { position }: StoreOutcome<"txn">): ApiError {

@@ -209,6 +209,24 @@ describe.each([
       expect(revisions).toMatchObject([{ type: "put" }, { type: "delete" }, { type: "put", updatedBy: null }]);
     });
 
+    test("are copied and moved, also in several pages and from the past", async () => {
+      for (const part of "abc") {
+        const success = Array.from({ length: 100 }, (_, at) => ({ put: { key: `from/${part}${at}`, value: "1" } }));
+        await given("txn", { success });
+      }
+      const { revision } = (await given("put", "from/one", "1", { metadata: { a: 1 } })) as { revision: number };
+      const move = ["move", { prefix: "from/" }, "to/", { idempotencyKey: "move" }] as const;
+      const moved = await given(...move);
+      expect(moved).toEqual({ keys: 301, skipped: 0, expired: 0, revision: revision + 2 });
+      expect(await given(...move)).toEqual(moved);
+      expect(await given("copy", "from/one", "from/one", { revision })).toMatchObject({ keys: 1 });
+      expect(await given("get", "from/one")).toMatchObject({ metadata: { a: 1 } });
+      expect(await code("copy", "from/one", "to/one")).toBe("precondition_failed");
+      expect(await given("copy", "from/one", "to/one", { existing: "skip" })).toMatchObject({ skipped: 1 });
+      expect(await code("move", "from/one", "other", { revision })).toMatch(/^invalid_/);
+      expect(await code("move", { prefix: "" }, "other")).toMatch(/^invalid_/);
+    });
+
     test("are taken by one caller, who can ask again under an idempotency key", async () => {
       await given("put", "code", { bytes: [1] });
       const taken = await given("take", "code", { idempotencyKey: "take-1" });

@@ -36,7 +36,8 @@ async function copyKeys(cluster: ClusterClient, c: ApiContext, moves: boolean): 
   return jsonResponse(200, { keys: copied, skipped, expired, cursor, revision }, position);
 }
 
-function readCopy(body: unknown, moves: boolean): Copy {
+/** The binding reads its arguments with it, too. */
+export function readCopy(body: unknown, moves: boolean): Copy {
   const fields: Fields = new Fields(body, "", moves ? moveFields : [...moveFields, "revision"]);
   const isPrefix = fields.has("prefix");
   if (isPrefix === fields.has("key")) fields.refuseAll("must have either key or prefix");
