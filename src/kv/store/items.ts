@@ -68,7 +68,7 @@ export function* itemSteps(
   return items;
 }
 
-function* chunks(states: readonly KeyState[], withValues: boolean, maxItems: number): Generator<KeyState[]> {
+export function* chunks(states: readonly KeyState[], withValues: boolean, maxItems: number): Generator<KeyState[]> {
   let chunk: KeyState[] = [];
   let bytes = 0;
   for (const state of states) {

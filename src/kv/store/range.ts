@@ -2,9 +2,9 @@
 
 import type { Item, KeySpan, RangeOperation, RangeResult } from "../model.ts";
 import type { History } from "./history.ts";
-import type { AnswerBudget } from "./answer-budget.ts";
+import { AnswerBudget } from "./answer-budget.ts";
 import { compareBytes } from "../../bytes/compare.ts";
-import { itemFrameBytes, itemSteps, knownBytes } from "./items.ts";
+import { chunks, itemFrameBytes, itemSteps, knownBytes } from "./items.ts";
 import { keyRange, type KeyRange, latin1FromBytes } from "./key-text.ts";
 import type { KeyState, KeyView } from "./key-state.ts";
 import { PastView, type SelectedPart } from "./past-view.ts";
@@ -36,6 +36,8 @@ export interface Source {
   readonly parts?: (range: KeyRange, selector: Selector | null) => Iterable<SelectedPart>;
   /** Whether the budget may only be exceeded by a result that does not fit, wherever the parts end. */
   readonly isExact?: boolean;
+  /** How many bytes a sort by value may hold beside the budget. Missing for a command, which holds nothing beside it. */
+  readonly sortBytes?: number;
 }
 
 /** Evaluates a range at once. If the budget is exceeded afterwards, the result is invalid. */
@@ -50,7 +52,10 @@ export function evaluateRange(
 export function* rangeSteps(source: Source, operation: RangeOperation, budget: AnswerBudget): Steps<RangeResult> {
   const { sortTarget, limit, keysOnly, countOnly } = operation;
   if (countOnly) return { kind: "range", items: [], count: yield* countSteps(source, operation), more: false };
-  if (sortTarget === "value") return yield* valueSortSteps(source, operation, budget);
+  if (sortTarget === "value") {
+    const returnsLess = source.sortBytes !== undefined && (limit > 0 || keysOnly);
+    return yield* (returnsLess ? leastValueSteps : valueSortSteps)(source, operation, budget);
+  }
   const order = orderOf(operation);
   const isFirst = order === null && !isFiltered(operation);
   const { states, count, matching } = isFirst
@@ -233,6 +238,38 @@ function* valueSortSteps(source: Source, operation: RangeOperation, budget: Answ
     count,
     more: limit > 0 && matching > limit,
   };
+}
+
+/** The same for a query that returns less than it reads. Only its result counts towards the budget. */
+function* leastValueSteps(source: Source, operation: RangeOperation, budget: AnswerBudget): Steps<RangeResult> {
+  const { limit } = operation;
+  const { view, pace, sortBytes = 0 } = source;
+  const sizeOf = (item: Item): number =>
+    itemFrameBytes + item.key.length + (item.value?.length ?? 0) + budget.sizeOf(item);
+  const items: Item[] = [];
+  let [count, matching, heldBytes] = [0, 0, 0];
+  for (const slice of slicesOf(view, operation)) {
+    count += slice.length;
+    const passing = slice.filter((state) => passes(state, operation));
+    for (const states of chunks(passing, true, slice.length)) {
+      matching += states.length;
+      for (const item of yield* itemSteps(source, states, true, new AnswerBudget(Number.POSITIVE_INFINITY))) {
+        items.push(item);
+        heldBytes += sizeOf(item);
+      }
+      if (limit > 0 && (items.length >= 2 * limit || heldBytes > sortBytes)) {
+        arrange(items, { ...operation, keysOnly: false });
+        heldBytes = items.reduce((sum, item) => sum + sizeOf(item), 0);
+      }
+      if (heldBytes <= sortBytes) continue;
+      budget.exceed();
+      return { kind: "range", items: [], count: 0, more: false };
+    }
+    if (pace.endsStep()) yield;
+  }
+  arrange(items, operation);
+  budget.take(items.reduce((sum, item) => sum + sizeOf(item), 0));
+  return { kind: "range", items, count, more: limit > 0 && matching > limit };
 }
 
 function exceeded(budget: AnswerBudget): Selection {

@@ -1,5 +1,6 @@
 /** The revision that a query reads, which stays the same while later commands are applied. */
 
+import { maxAnswerBytes } from "../limits.ts";
 import type { StoreRefusal } from "../model.ts";
 import type { ItemSource } from "./items.ts";
 import { PastView } from "./past-view.ts";
@@ -44,6 +45,7 @@ export class Reading {
     this.oldest = Math.min(this.oldest, revision);
     const view = new PastView(index, history, revision, this.pace, () => meta.revision === revision);
     const parts: Source["parts"] = (range, selector) => view.parts(range, selector);
-    return { history, view, pace: this.pace, past: view, parts, ...(this.withUpdates && { authors }) };
+    const updates = this.withUpdates && { authors };
+    return { history, view, pace: this.pace, past: view, parts, sortBytes: maxAnswerBytes, ...updates };
   }
 }

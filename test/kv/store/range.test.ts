@@ -75,8 +75,20 @@ describe("a range", () => {
     expect(outcome({ limit: 4 })).toBe("refused");
     expect(outcome({ keysOnly: true })).toBe("abcdef of 6");
     expect(outcome({ sortTarget: "mod", sortOrder: "descend", limit: 3 })).toBe("fed of 6, more");
-    expect(outcome({ sortTarget: "value", limit: 1 })).toBe("refused");
+    expect(outcome({ sortTarget: "value", limit: 4 })).toBe("refused");
     expect(store.query(range("", "\0"))).toMatchObject({ refusal: { reason: "answer_too_large" } });
+  });
+
+  test("sorts more values than an answer can have, if it returns few of them", () => {
+    const store = new TestStore({ maxAnswerBytes: 3000 });
+    for (const [at, key] of "abcdef".split("").entries()) store.run(txn([put(key, String(at % 3).repeat(700))]));
+    const outcome = (more: Partial<RangeOperation>): string =>
+      keysOf(store.query(range("", "\0", { sortTarget: "value", ...more })));
+    expect(outcome({})).toBe("refused");
+    expect(outcome({ limit: 1 })).toBe("a of 6, more");
+    expect(outcome({ limit: 3, sortOrder: "descend" })).toBe("cfb of 6, more");
+    expect(outcome({ keysOnly: true })).toBe("adbecf of 6");
+    expect(outcome({ limit: 2, minModRevision: 6 })).toBe("ef of 6");
   });
 
   test("holds few of the many keys that it sorts", () => {
