@@ -5,11 +5,14 @@ import { parseJson } from "../protocol/json.ts";
 import { type RecoverAnswer, recoveryConfirmation, type RecoverRequest } from "../protocol/membership.ts";
 import type { ClusterClient, NodeAnswer } from "./cluster-client.ts";
 import { ApiError, isMembershipRefusal, notUnderstood, sentenceOf } from "./errors.ts";
+import { readRecord } from "./groups/deletion.ts";
 import { reportGroup } from "./node-status.ts";
 import type { Target } from "./target.ts";
 
 /** How long a majority has to respond. An election around the world is shorter. */
 const maxProofMs = 12_000;
+/** The record of members may be lost as well. */
+const maxRecordMs = 2000;
 
 export interface Recovery {
   /** The survivor. */
@@ -39,7 +42,9 @@ export async function recoverGroup(
   }
   if (survivor === undefined) throw new ApiError("node_unreachable", `${node} does not respond, or is not a member.`);
   if (!force) checkNewest(survivor, statuses);
-  const request: RecoverRequest = { node, confirm: recoveryConfirmation, groupId: survivor.groupId };
+  const recorded = await readRecord(cluster, { ...target, timeoutMs: Math.min(target.timeoutMs, maxRecordMs) });
+  const untold = [...statuses.flatMap(({ members }) => members.map(({ id }) => id)), ...(recorded ?? [])];
+  const request: RecoverRequest = { node, confirm: recoveryConfirmation, groupId: survivor.groupId, untold };
   const attempt = await cluster.askNode(target, node, internalPath.recover, request);
   if (attempt.kind === "refusal") {
     const { code, message } = attempt.refusal;

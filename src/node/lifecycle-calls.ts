@@ -135,7 +135,7 @@ export class LifecycleCalls {
       );
     }
     lifecycle.stop();
-    const recovered = lifecycle.rewrite(() => recover(lifecycle.openSurvivor(), positionOf(node)));
+    const recovered = lifecycle.rewrite(() => recover(lifecycle.openSurvivor(), positionOf(node), readUntold(request)));
     node.recovered(recovered);
     const running = lifecycle.resume()?.node ?? node;
     return answer(JSON.stringify(recovered), running.answeredBy(), "application/json");

@@ -79,6 +79,8 @@ export interface RecoverRequest {
   readonly confirm: string;
   /** The identity of the group to recover, so that a repeated call recovers it once. Missing from an older Worker. */
   readonly groupId?: string;
+  /** All nodes that the caller knows to have been members. The survivor notifies them of the recovery. */
+  readonly untold?: readonly string[];
 }
 
 /** The response to a `recover` call: the start of the recovered group. */

@@ -35,13 +35,14 @@ async function ask(isolate: number, method: string, path: string, body?: object)
 }
 
 const remove = () => ask(0, "DELETE", "?confirm=tenant");
+const move = (...nodes: string[]) => ask(0, "PUT", "?timeout=30s", { nodes: nodes.map((id) => ({ id })) });
 const recreate = () => ask(0, "PUT", "?recreate=true&timeout=30s");
 
 test.each([
   ["its only node", ["n3"], ["n3"]],
   ["two of its three nodes", ids, ["n2", "n3"]],
 ])("no new group begins while the deletion has not reached %s", async (_, nodes, away) => {
-  expect(await ask(0, "PUT", "?timeout=30s", { nodes: nodes.map((id) => ({ id })) })).toBe(200);
+  expect(await move(...nodes)).toBe(200);
   expect(await ask(1, "PUT", "/kv/old")).toBe(201);
   setDown(true, ...away);
   expect([await remove(), await recreate(), await ask(0, "GET", "")]).toEqual([202, 503, 410]);
@@ -60,10 +61,24 @@ test("a node that has missed the deletion holds up no new group, and is no survi
 });
 
 test("a new isolate finds a moved group whose first nodes no longer point to it", async () => {
-  const move = (...nodes: string[]) => ask(0, "PUT", "?timeout=30s", { nodes: nodes.map((id) => ({ id })) });
   expect([await move("n4", "n5", "n6"), await ask(0, "PUT", "/kv/order")]).toEqual([200, 201]);
   setDown(true, "n1");
   // This empties n2 and n3.
   expect(await move(...ids)).toBe(503);
   expect(await ask(1, "GET", "/kv/order")).toBe(200);
+});
+
+test("members that the survivor of a recovery has never heard of stop when they return", async () => {
+  expect(await ask(0, "PUT", "/kv/old")).toBe(201);
+  await system.pass(500);
+  setDown(true, "n1");
+  expect(await move("n2", "n4", "n5")).toBe(200);
+  setDown(true, "n2", "n3", "n4", "n5");
+  setDown(false, "n1");
+  expect(await ask(1, "POST", "/cluster/recover", { node: "n1", confirm: recoveryConfirmation })).toBe(200);
+  setDown(false, "n4", "n5");
+  await system.pass(2000);
+  expect(await ask(1, "PUT", "/kv/order")).toBe(201);
+  await system.pass(2000);
+  expect(await ask(0, "GET", "/kv/order")).toBe(200);
 });

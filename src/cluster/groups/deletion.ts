@@ -91,8 +91,8 @@ export async function finishDeletion(
   return remaining;
 }
 
-/** Null if the record does not respond. */
-async function readRecord(cluster: ClusterClient, target: Target): Promise<readonly string[] | null> {
+/** The nodes that have ever joined a group. Null if the record does not respond. */
+export async function readRecord(cluster: ClusterClient, target: Target): Promise<readonly string[] | null> {
   const record = await cluster.askNode(target, memberRecord.node, memberRecord.path, []);
   return record.kind === "answer" ? identifiersIn(parseJson(record.body)) : null;
 }

@@ -60,7 +60,7 @@ const maxApplyBytes = 8 * 1024 * 1024;
  * no node may reach this state by the former entries: every node that joins later receives a snapshot. Membership
  * changes that were not in force are dropped. Must run in a transaction.
  */
-export function recover(survivor: Survivor, now: SurvivorPosition): RecoverAnswer {
+export function recover(survivor: Survivor, now: SurvivorPosition, recorded: readonly string[] = []): RecoverAnswer {
   const { storage, membership, recoveries, snapshots, machine } = survivor;
   const { identity, lastIndex, appliedIndex, timeMs } = now;
   const { node, storageId } = identity;
@@ -89,7 +89,8 @@ export function recover(survivor: Survivor, now: SurvivorPosition): RecoverAnswe
   storage.saveGroupId(groupId);
   storage.saveQuiescent(false);
   membership.forgetPeers();
-  const former = members(now.configuration).filter((id) => id !== node);
+  // This node may have missed changes of the members.
+  const former = [...members(now.configuration), ...recorded].filter((id) => id !== node);
   const untold = [...new Set([...former, ...recoveries.read().untold])];
   recoveries.save({ made: { formerId: identity.groupId, answer }, untold });
   return answer;
