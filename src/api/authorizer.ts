@@ -11,7 +11,7 @@ import { TokenDirectory } from "../cluster/tokens/token-directory.ts";
 import { UserDirectory } from "../cluster/users/user-directory.ts";
 import type { Env } from "../env.ts";
 import { apiToken, closedReason, isOpen, unauthorized } from "./auth.ts";
-import { JwtJudge, jwtOf } from "./jwt.ts";
+import { JwtAuthorizer, jwtOf } from "./jwt.ts";
 import { isFromOtherOrigin } from "./same-origin.ts";
 
 /** Undefined if the deployment accepts no JSON Web Tokens. */
@@ -24,7 +24,7 @@ export class Authorizer {
   readonly tokens: TokenDirectory;
   /** Only etcd's API knows users. */
   readonly users: UserDirectory;
-  private readonly jwts = new JwtJudge();
+  private readonly jwts = new JwtAuthorizer();
 
   constructor(cluster: ClusterClient) {
     this.tokens = new TokenDirectory(cluster);
@@ -50,14 +50,14 @@ export class Authorizer {
     }
     const token = given === undefined ? undefined : readToken(given);
     if (token !== undefined) {
-      return await this.tokens.judge(token, { env, keepAlive });
+      return await this.tokens.authorize(token, { env, keepAlive });
     }
     const settings = jwtSettingsIn(env);
     const jwt = jwtOf(request, given);
     if (settings !== undefined && jwt !== undefined) {
       // Cloudflare Access makes its header from a cookie, which a browser also sends for the pages of other origins.
       if (given === undefined && isFromOtherOrigin(request, env)) throw otherOrigin(request);
-      return await this.jwts.judge(jwt, settings);
+      return await this.jwts.authorize(jwt, settings);
     }
     // An open server ignores the tokens of other deployments. But it must not allow everything for a mistyped one.
     if (given !== undefined && (first !== undefined || resemblesToken(given))) {

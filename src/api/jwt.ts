@@ -1,4 +1,4 @@
-/** Judges callers by JSON Web Tokens of an identity provider, such as Cloudflare Access. */
+/** Authorizes callers by JSON Web Tokens of an identity provider, such as Cloudflare Access. */
 
 import type { JWTPayload } from "jose";
 import { type Access, accessTo, forbidden, type Grant } from "../cluster/access.ts";
@@ -43,29 +43,29 @@ export function jwtOf(request: Request, given: string | undefined): string | und
 }
 
 /** Create one per isolate, because it remembers the provider's keys. */
-export class JwtJudge {
+export class JwtAuthorizer {
   /** By the value of `RAFT_JWT`. An isolate receives the same object with each request. */
-  private readonly known = new WeakMap<object, Promise<Judge>>();
+  private readonly known = new WeakMap<object, Promise<Issuer>>();
 
   /**
    * What the holder may do until the token expires. Throws `unauthorized` for an invalid token, `forbidden` if no rule matches,
    * and `unavailable` if the provider's keys can't be read.
    */
-  async judge(jwt: string, settings: unknown): Promise<Access> {
+  async authorize(jwt: string, settings: unknown): Promise<Access> {
     if (!isObject(settings)) throw misconfigured("it must be a table");
-    const known = this.known.get(settings) ?? createJudge(readSettings(settings));
+    const known = this.known.get(settings) ?? createIssuer(readSettings(settings));
     this.known.set(settings, known);
     const { verifier, rules } = await known;
     return accessOf(await verifier.verify(jwt), rules);
   }
 }
 
-interface Judge {
+interface Issuer {
   readonly verifier: JwtVerifier;
   readonly rules: readonly Rule[];
 }
 
-async function createJudge({ rules, ...provider }: JwtSettings): Promise<Judge> {
+async function createIssuer({ rules, ...provider }: JwtSettings): Promise<Issuer> {
   // A Worker that gets no such token does not evaluate this module.
   const { JwtVerifier } = await import("./jwt-verifier.ts");
   return { verifier: new JwtVerifier(provider), rules };

@@ -8,7 +8,7 @@ export interface LimitedStream {
   /** As a client without limits sends it alone. */
   readonly session: string;
   readonly access: Access;
-  /** After this time the client has to open another stream, so that it is judged again. In milliseconds since 1970. */
+  /** After this time the client has to open another stream, so that it is authorized again. In milliseconds since 1970. */
   readonly endsAtMs: number;
 }
 

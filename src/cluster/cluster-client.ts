@@ -10,7 +10,7 @@ import { ApiError, notUnderstood } from "./errors.ts";
 import { GroupCalls, type NodeAttempt, nodeCall } from "./group-calls.ts";
 import { KnownGroups } from "./groups/known-groups.ts";
 import { permitQuery, permitWatch, permitWhole, proposePermitted, scopedName } from "./guard.ts";
-import { JudgedStream } from "./judged-stream.ts";
+import { AuthorizedStream } from "./authorized-stream.ts";
 import { type GroupStatus, LeaderCalls, type NodeAnswer } from "./leader-calls.ts";
 import { Attempts, firstDiscoveryMs } from "./leader-search.ts";
 import { LeaseLookup } from "./lease-lookup.ts";
@@ -36,7 +36,7 @@ const encoder = new TextEncoder();
 
 /**
  * How long a node takes commands, or sends changes, over the connection of a limited client. Then the client has to open another
- * one, and the Worker judges it again.
+ * one, and the Worker authorizes it again.
  */
 const maxCommandsMs = 60_000;
 const maxWatchMs = 5 * 60_000;
@@ -64,18 +64,18 @@ export class ClusterClient {
 
   /** The member with this id. Throws an `ApiError` if the group has no such member. */
   findMember(target: Target, id: string): Promise<MemberSpecification> {
-    return this.judged(target, () => this.nodes.findMember(target, id));
+    return this.authorized(target, () => this.nodes.findMember(target, id));
   }
 
   /** The linearizable status of the group, with its members and its leader. */
   leaderStatus(target: Target): Promise<GroupStatus> {
-    return this.judged(target, () => this.leaders.status(target));
+    return this.authorized(target, () => this.leaders.status(target));
   }
 
   /** Sends a change of the group to its leader. */
   administer(target: Target, path: AdministrationPath, request: unknown): Promise<NodeAnswer> {
     const body = encoder.encode(JSON.stringify(request));
-    return this.judged(target, (access) => {
+    return this.authorized(target, (access) => {
       requireRole(access, "admin", "administer groups");
       return this.leaders.ask(target, { path, body, repeatable: false });
     });
@@ -85,7 +85,7 @@ export class ClusterClient {
   askNode(target: Target, node: string, path: NodeCall["path"], request: unknown): Promise<CallResult> {
     const body = encoder.encode(JSON.stringify(request));
     const member = this.members(target).find(({ id }) => id === node) ?? { id: node, role: "voter" };
-    return this.judged(target, (access) => {
+    return this.authorized(target, (access) => {
       requireRole(access, "admin", "administer groups");
       const sent = this.nodes.call(member, nodeCall(target, path, body, "stale", target.timeoutMs));
       return target.writes?.track(path, sent) ?? sent;
@@ -154,7 +154,7 @@ export class ClusterClient {
       const send: Send = (bodies, timeoutMs) => call(bodies, { ...target, timeoutMs }, new Attempts(write));
       return areLines ? (bodies, timeoutMs) => sendLines(bodies, timeoutMs, send) : send;
     };
-    return this.judged(target, (access) => {
+    return this.authorized(target, (access) => {
       if (access === undefined) return sender(name)(commands, target.timeoutMs);
       const send = async (bodies: readonly Uint8Array[]): Promise<BatchAnswer> =>
         await sendWithOrigin(access.origin, bodies, target.timeoutMs, sender(await scopedName(access, name)));
@@ -179,11 +179,11 @@ export class ClusterClient {
    * `ApiError` if no node opens it within the target's time.
    */
   subscribe(target: Target, options: SubscribeOptions): Promise<MessageStream> {
-    return this.judgedAfresh(target, (access) => {
+    return this.authorizedAfresh(target, (access) => {
       permitWatch(access, options.request);
       const opening = openStream(this.nodes, this.leaders, target, options);
       if (access === undefined) return opening;
-      return opening.then((stream) => new JudgedStream(stream, target, options.request));
+      return opening.then((stream) => new AuthorizedStream(stream, target, options.request));
     });
   }
 
@@ -192,7 +192,7 @@ export class ClusterClient {
    * in its headers. Throws an `ApiError` if no node opens it.
    */
   subscribeSocket(target: Target, request: SubscribeRequest): Promise<Response> {
-    return this.judgedAfresh(target, async (access) => {
+    return this.authorizedAfresh(target, async (access) => {
       permitWatch(access, request.request);
       const ending = access === undefined ? {} : { [endsAtHeader]: String(endOf(access, maxWatchMs)) };
       const open: Open<Response> = (member, call) =>
@@ -208,7 +208,7 @@ export class ClusterClient {
    * @param name a new stream replaces an earlier one of this name. Empty for none
    */
   openCommands(target: Target, name: string): Promise<Response> {
-    return this.judgedAfresh(target, (access) => {
+    return this.authorizedAfresh(target, (access) => {
       if (access === undefined) return this.openStreamOfCommands(target, name);
       const limited = { session: name, access, endsAtMs: endOf(access, maxCommandsMs) };
       return this.openStreamOfCommands(target, encodeLimitedStream(limited), limitedMark);
@@ -236,7 +236,7 @@ export class ClusterClient {
 
   /** Calls all nodes at the same time, and waits up to `limitMs` for each. */
   callAll(target: Target, path: NodeCall["path"], limitMs: number): Promise<NodeAttempt[]> {
-    return this.judged(target, (access) => {
+    return this.authorized(target, (access) => {
       // The metrics count the requests and the bytes of all callers.
       if (path !== internalPath.status) permitWhole(access);
       return this.callEachMember(target, path, limitMs);
@@ -259,19 +259,22 @@ export class ClusterClient {
   }
 
   /** Every call to a group passes here. */
-  private judged<Value>(target: Target, work: (access: Access | undefined) => Promise<Value>): Promise<Value> {
+  private authorized<Value>(target: Target, work: (access: Access | undefined) => Promise<Value>): Promise<Value> {
     if (target.mustExist !== true) return judged(target, work);
     return judged(target, (access) => this.groups.require(target).then(() => work(access)));
   }
 
-  /** For a connection, which outlives the judgement. */
-  private judgedAfresh<Value>(target: Target, work: (access: Access | undefined) => Promise<Value>): Promise<Value> {
-    if (target.access === undefined) return this.judged(target, work);
-    return refreshAccess(target).then(() => this.judged(target, work));
+  /** For a connection, which outlives the check. */
+  private authorizedAfresh<Value>(
+    target: Target,
+    work: (access: Access | undefined) => Promise<Value>,
+  ): Promise<Value> {
+    if (target.access === undefined) return this.authorized(target, work);
+    return refreshAccess(target).then(() => this.authorized(target, work));
   }
 
   private read(target: Target, query: Uint8Array, send: () => Promise<NodeAnswer>): Promise<NodeAnswer> {
-    return this.judged(target, (access) => {
+    return this.authorized(target, (access) => {
       return access === undefined ? send() : permitQuery(access, query, this.leaseLookup(target)).then(send);
     });
   }

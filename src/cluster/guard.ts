@@ -46,7 +46,7 @@ export async function permitCommand(access: Access, bytes: Uint8Array, lookup: L
 /**
  * Proposes those of several commands that the caller may propose. The others get an error.
  *
- * @param areLines whether a command that could not be judged stops the later ones, because a repetition may propose it
+ * @param areLines whether a command that could not be checked stops the later ones, because a repetition may propose it
  */
 export async function proposePermitted(
   access: Access,
@@ -55,20 +55,20 @@ export async function proposePermitted(
   propose: (permitted: readonly Uint8Array[]) => Promise<BatchAnswer>,
   areLines = false,
 ): Promise<BatchAnswer> {
-  const judgements = await Promise.all(
+  const verdicts = await Promise.all(
     commands.map((command) => permitCommand(access, command, lookup).catch(refusalIn)),
   );
-  const first = judgements.findIndex((judgement) => judgement instanceof Uint8Array);
+  const first = verdicts.findIndex((verdict) => verdict instanceof Uint8Array);
   if (areLines && first > 0) {
-    judgements[first] = await permitCommand(access, asFirstLine(commands, first), lookup).catch(refusalIn);
+    verdicts[first] = await permitCommand(access, asFirstLine(commands, first), lookup).catch(refusalIn);
   }
-  const unjudged = judgements.find((judgement) => judgement instanceof ApiError && judgement.code !== "forbidden");
-  if (areLines && unjudged !== undefined) judgements.fill(unjudged, judgements.indexOf(unjudged));
-  const permitted = judgements.filter((judgement) => judgement instanceof Uint8Array);
+  const unchecked = verdicts.find((verdict) => verdict instanceof ApiError && verdict.code !== "forbidden");
+  if (areLines && unchecked !== undefined) verdicts.fill(unchecked, verdicts.indexOf(unchecked));
+  const permitted = verdicts.filter((verdict) => verdict instanceof Uint8Array);
   const proposed = permitted.length === 0 ? [] : (await propose(permitted)).answers;
   // There is one answer for each permitted command.
   const inOrder = proposed.values();
-  return { answers: judgements.map((judgement) => (judgement instanceof ApiError ? judgement : next(inOrder))) };
+  return { answers: verdicts.map((verdict) => (verdict instanceof ApiError ? verdict : next(inOrder))) };
 }
 
 function next(answers: Iterator<BatchAnswer["answers"][number]>): BatchAnswer["answers"][number] {

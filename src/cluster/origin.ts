@@ -15,7 +15,7 @@ export type Send = (commands: readonly Uint8Array[], timeoutMs: number) => Promi
 /**
  * The leader accepts origins after it has heard from every member that its code knows them: in a new group within
  * milliseconds, during a deploy later. Until then a command is sent without its origin. But one with a quota may not take
- * effect unjudged, and a new session belongs to its author. So these wait, and then fail as `unavailable`.
+ * effect unchecked, and a new session belongs to its author. So these wait, and then fail as `unavailable`.
  */
 export async function sendWithOrigin(
   origin: Origin,

@@ -36,7 +36,7 @@ export async function authenticate(
   const user = given === undefined ? undefined : readUserToken(given);
   const isUser = user !== undefined && isIdentifier(group);
   const access = isUser
-    ? await authorizer.users.judge(user, group, { env, keepAlive })
+    ? await authorizer.users.authorize(user, group, { env, keepAlive })
     : await authorizer.authorize(request, given, env, keepAlive);
   return { access };
 }

@@ -27,7 +27,7 @@ export const streamEnds = {
   slow: 1013,
   /** The node has refused a write, and cannot record that either. So later commands must come after what the client repeats. */
   stopped: 1013,
-  /** The client's access has to be judged again, by the Worker that opens its next stream. */
+  /** The client's access has to be authorized again, by the Worker that opens its next stream. */
   expired: 1012,
   /** Another stream with the same session has begun. */
   replaced: 1008,
@@ -55,7 +55,7 @@ export interface StreamEnd {
 export const limitedMark = "limited.";
 
 /**
- * Request for a WebSocket of messages: when it ends, in milliseconds since 1970, because its client has to be judged again. It
+ * Request for a WebSocket of messages: when it ends, in milliseconds since 1970, because its client has to be authorized again. It
  * ends in place of the first message after that, so that an idle one costs nothing. Missing: never.
  */
 export const endsAtHeader = "x-raft-ends-at-ms";

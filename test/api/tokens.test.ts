@@ -182,7 +182,7 @@ test("without API_TOKEN a deployment stays closed for tokens, too", async () => 
   expect(deployment.lookups).toBe(before);
 });
 
-test("a server that is open to this machine judges a token by its rights", async () => {
+test("a server that is open to this machine limits a token to its rights", async () => {
   const nodes = new FakeNamespace();
   const open = new TestClient(nodes);
   const body = JSON.stringify({ name: "ann", role: "reader" });

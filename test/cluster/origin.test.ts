@@ -49,7 +49,7 @@ test("without a quota they are sent again without it", async () => {
   expect(elapsedMs).toBe(0);
 });
 
-test("with a quota they wait until the group can judge them", async () => {
+test("with a quota they wait until the group can check them", async () => {
   const { send, authors } = groupFrom(Date.now() + 300);
   await elapse(sendWithOrigin(limited, commands, 1000, send));
   expect(authors).toEqual(["ann", "ann"]);
@@ -61,7 +61,7 @@ test("a new session waits until the group can bind it to its author", async () =
   expect(authors).toEqual(["ann"]);
 });
 
-test("with a quota they never take effect unjudged", async () => {
+test("with a quota they never take effect unchecked", async () => {
   const { send, authors } = groupFrom(Number.POSITIVE_INFINITY);
   const { value, elapsedMs } = await elapse(sendWithOrigin(limited, commands, 1000, send));
   expect(authors).toEqual([]);

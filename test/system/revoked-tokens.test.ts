@@ -141,7 +141,7 @@ test.each(kinds)("a revoked %s is refused in time, whatever fails", { timeout },
 });
 
 test.each(kinds)(
-  "it is found that an isolate judges a %s by the last record while it can't read another",
+  "it is found that an isolate authorizes a %s by the last record while it can't read another",
   { timeout },
   async (kind) => {
     const undo = patchMethod(RecordCache.prototype, "read", async (self, inputs, original) => {
@@ -158,8 +158,8 @@ test.each(kinds)(
 
 test("it is found that an isolate keeps what it has once granted an etcd user", { timeout }, async () => {
   const known = new Map<unknown, Access>();
-  const undo = patchMethod(UserDirectory.prototype, "judge", async (_, inputs, original) => {
-    const [{ secret }] = inputs as Parameters<UserDirectory["judge"]>;
+  const undo = patchMethod(UserDirectory.prototype, "authorize", async (_, inputs, original) => {
+    const [{ secret }] = inputs as Parameters<UserDirectory["authorize"]>;
     const { renew: _renew, ...access } = known.get(secret) ?? ((await original(...inputs)) as Access);
     known.set(secret, access);
     return access;

@@ -7,7 +7,7 @@ import type { ClusterClient } from "../cluster-client.ts";
 import { type GroupPage, GroupDirectory } from "../groups/directory.ts";
 import type { Target } from "../target.ts";
 
-/** For a connection that was judged just before the change, and is still on its way to a node. */
+/** For a connection that was authorized just before the change, and is still on its way to a node. */
 const travelMs = 250;
 const maxNodeMs = 2000;
 const pageGroups = 1000;
@@ -15,7 +15,7 @@ const pageGroups = 1000;
 const parallelGroups = 16;
 
 /**
- * Call it after the token's record has changed. Its clients then open new connections, which are judged by the new record.
+ * Call it after the token's record has changed. Its clients then open new connections, which are checked against the new record.
  * Returns the nodes that did not confirm as `group/node`, and the groups for which the target's time was too short.
  *
  * @param groups the names and patterns of the groups that the token could use

@@ -34,7 +34,7 @@ export function encodeRecord(record: TokenRecord): Uint8Array {
   return encoder.encode(JSON.stringify(record));
 }
 
-/** Undefined for what this version can't judge. */
+/** Undefined for what this version can't read. */
 export function decodeRecord(bytes: Uint8Array): TokenRecord | undefined {
   const record = parseJson(bytes);
   const isKnown = isObject(record) && roles.includes(record["role"] as Role) && Array.isArray(record["secrets"]);

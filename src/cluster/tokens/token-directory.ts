@@ -1,4 +1,4 @@
-/** Judges tokens by their records. */
+/** Authorizes tokens by their records. */
 
 import type { Access } from "../access.ts";
 import type { ClusterClient } from "../cluster-client.ts";
@@ -28,7 +28,7 @@ export class TokenDirectory {
    * What the holder of a token may do at present. Throws `unauthorized` for a wrong or expired token, and another `ApiError` if
    * its record can't be read.
    */
-  async judge({ id, secret }: ReadToken, place: Place): Promise<Access> {
+  async authorize({ id, secret }: ReadToken, place: Place): Promise<Access> {
     const digest = await digestOf(secret);
     const renew = async (maxAgeMs?: number): Promise<Access> => {
       const token = await this.records.get(id, place, maxAgeMs);

@@ -54,7 +54,7 @@ export function encodeUsers(users: GroupUsers): Uint8Array {
   return encoder.encode(JSON.stringify(users));
 }
 
-/** Undefined for what this version can't judge. */
+/** Undefined for what this version can't read. */
 export function decodeUsers(bytes: Uint8Array): GroupUsers | undefined {
   const users = parseJson(bytes);
   const isKnown = isObject(users) && Array.isArray(users["users"]) && Array.isArray(users["roles"]);

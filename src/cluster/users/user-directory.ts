@@ -1,4 +1,4 @@
-/** Judges the users of etcd's API by the records of their groups. */
+/** Authorizes the users of etcd's API by the records of their groups. */
 
 import type { Access } from "../access.ts";
 import type { ClusterClient } from "../cluster-client.ts";
@@ -47,7 +47,7 @@ export class UserDirectory {
    * What a user may do at present. Throws `unauthorized` if the user was deleted, its password was changed or the group's users
    * were disabled, and another `ApiError` if the record can't be read.
    */
-  async judge({ name, secret }: UserToken, group: string, place: Place): Promise<Access> {
+  async authorize({ name, secret }: UserToken, group: string, place: Place): Promise<Access> {
     const digest = await digestOf(secret);
     const accessIn = (record: GroupUsers | undefined): Access | undefined => {
       if (record?.enabled !== true) return undefined;

@@ -37,7 +37,7 @@ async function knownToken({ authorizer, target }: Call, given: string): Promise<
   const { env, keepAlive } = target;
   const token = readToken(given);
   if (token !== undefined) {
-    return { token: given, access: await authorizer.tokens.judge(token, { env, keepAlive }).catch(refuseWrong) };
+    return { token: given, access: await authorizer.tokens.authorize(token, { env, keepAlive }).catch(refuseWrong) };
   }
   const first = apiToken(env);
   return first !== undefined && (await timingSafeEqual(given, first)) ? { token: given, access: undefined } : undefined;

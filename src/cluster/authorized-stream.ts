@@ -6,11 +6,11 @@ import type { Position } from "./position.ts";
 import type { MessageStream } from "./subscription.ts";
 import type { Target } from "./target.ts";
 
-/** How long a stream without messages goes on before its reader is judged again. */
+/** How long a stream without messages goes on before its reader is authorized again. */
 const longestSilenceMs = 60 * 60 * 1000;
 
-/** Judges the reader again for each message, before the message is returned. */
-export class JudgedStream implements MessageStream {
+/** Authorizes the reader again for each message, before the message is returned. */
+export class AuthorizedStream implements MessageStream {
   private readonly stream: MessageStream;
   private readonly target: Target;
   private readonly request: Uint8Array;
@@ -28,9 +28,9 @@ export class JudgedStream implements MessageStream {
   async next(): Promise<IteratorResult<Uint8Array, undefined>> {
     const step = this.stream.next();
     try {
-      while (!(await settlesWithin(step, longestSilenceMs))) await this.judge();
+      while (!(await settlesWithin(step, longestSilenceMs))) await this.authorize();
       const message = await step;
-      if (message.done !== true) await this.judge();
+      if (message.done !== true) await this.authorize();
       return message;
     } catch (error) {
       await this.stream.return();
@@ -38,7 +38,7 @@ export class JudgedStream implements MessageStream {
     }
   }
 
-  /** These messages came with one that was judged a moment ago. */
+  /** These messages came with one that was authorized a moment ago. */
   takeArrived(): Uint8Array | undefined {
     return this.stream.takeArrived();
   }
@@ -51,7 +51,7 @@ export class JudgedStream implements MessageStream {
     return this;
   }
 
-  private judge(): Promise<void> {
+  private authorize(): Promise<void> {
     return judged(this.target, async (access) => permitWatch(access, this.request));
   }
 }

@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { accessTo } from "../../src/cluster/access.ts";
 import { ApiError } from "../../src/cluster/errors.ts";
-import { JudgedStream } from "../../src/cluster/judged-stream.ts";
+import { AuthorizedStream } from "../../src/cluster/authorized-stream.ts";
 import type { MessageStream } from "../../src/cluster/subscription.ts";
 import { encodeWatchRequest } from "../../src/kv/watch-codec.ts";
 import { allKeys } from "../../src/kv/operations.ts";
@@ -30,7 +30,7 @@ test("an hour, and a valid reader goes on", async () => {
   const target = { ...new FakeNamespace().target(), access: { ...access, renew } };
   const flags = { format: "binary", startRevision: 0, withPrevious: false, noPut: false, noDelete: false } as const;
   const request = encodeWatchRequest({ ...allKeys, ...flags, progressMs: 0, fragment: true });
-  const next = new JudgedStream(silent, target, request).next().catch((error: unknown) => error);
+  const next = new AuthorizedStream(silent, target, request).next().catch((error: unknown) => error);
   await vi.advanceTimersByTimeAsync(3_599_999);
   expect(renew).not.toHaveBeenCalled();
   await vi.advanceTimersByTimeAsync(1);
