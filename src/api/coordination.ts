@@ -2,7 +2,7 @@
 
 import { readBody, refuseCompression } from "./body.ts";
 import { writesOf } from "./caller.ts";
-import { type EventBatches, eventStreamResponse } from "./event-stream.ts";
+import { acceptsEvents, eventStreamResponse, outcomeEvents } from "./event-stream.ts";
 import { type ApiContext, groupRequest, keepAliveOf } from "./group-request.ts";
 import type { Parameters } from "./parameters.ts";
 import { decodePercent, parseDurationMs, parseInt64, parseTtlMs } from "./parse.ts";
@@ -17,9 +17,8 @@ import {
   renew,
 } from "../cluster/coordination/acquire.ts";
 import { checkedName, type QueuePlace, storedName, WaitQueue } from "../cluster/coordination/wait-queue.ts";
-import { ApiError, internalError } from "../cluster/errors.ts";
+import { ApiError } from "../cluster/errors.ts";
 import { parseLeaseId } from "../cluster/lease-id.ts";
-import type { SentWrites } from "../cluster/sent-writes.ts";
 import { StoreClient } from "../cluster/store.ts";
 import { keyJson, valueJson } from "../kv/item-json.ts";
 import { maxTtlMs } from "../kv/limits.ts";
@@ -184,7 +183,7 @@ export async function takePlace(cluster: ClusterClient, c: ApiContext, kind: Que
   refuseCompression(c.req.raw.headers);
   const value = await readBody(c.req.raw);
   refuseIdempotency(c.req.raw.headers, "grant a lease and send lease=, so that a retry finds the same place");
-  const isStream = c.req.header("accept")?.includes("text/event-stream") === true;
+  const isStream = acceptsEvents(c.req.raw.headers);
   const end = new AbortController();
   const request: AcquireRequest = {
     value,
@@ -198,7 +197,8 @@ export async function takePlace(cluster: ClusterClient, c: ApiContext, kind: Que
     const { body, position } = await acquiring();
     return jsonResponse(201, body, position);
   }
-  return eventStreamResponse(eventsOf(acquiring, writesOf(c.req.raw)), end, undefined, keepAliveMs);
+  const events = outcomeEvents("held", async () => (await acquiring()).body, writesOf(c.req.raw));
+  return eventStreamResponse(events, end, undefined, keepAliveMs);
 }
 
 interface Held {
@@ -211,13 +211,4 @@ function heldBy({ kind, name }: PlaceContext, { lease }: AcquireRequest, acquire
   const { place, revision, position } = acquired;
   const ttl = typeof lease === "object" ? { ttl_ms: lease.ttlMs } : {};
   return { body: { name, ...placeJson(place), ...ttl, revision }, position };
-}
-
-async function* eventsOf(acquiring: () => Promise<Held>, writes: SentWrites): EventBatches {
-  try {
-    yield [{ event: "held", data: (await acquiring()).body }];
-  } catch (error) {
-    // The response has begun, so this error does not pass the app's handler.
-    throw writes.qualify(error instanceof ApiError ? error : internalError("POST"));
-  }
 }

@@ -2,6 +2,7 @@
 
 import { ApiError, internalError, statusOfCode } from "../cluster/errors.ts";
 import type { Position } from "../cluster/position.ts";
+import type { SentWrites } from "../cluster/sent-writes.ts";
 import type { Parameters } from "./parameters.ts";
 import { headersWith } from "./respond.ts";
 
@@ -52,6 +53,21 @@ export function eventStreamResponse(
  */
 export function isEventSource(headers: Headers): boolean {
   return headers.get("accept") === "text/event-stream" && headers.get("upgrade") === null;
+}
+
+/** Whether the client of a long request wants its outcome as an event. The comments before it reveal a closed connection. */
+export function acceptsEvents(headers: Headers): boolean {
+  return headers.get("accept")?.includes("text/event-stream") === true;
+}
+
+/** One event with the result of a request, or its failure. */
+export async function* outcomeEvents(event: string, work: () => Promise<unknown>, writes: SentWrites): EventBatches {
+  try {
+    yield [{ event, data: await work() }];
+  } catch (error) {
+    // The response has begun, so this error does not pass the app's handler.
+    throw writes.qualify(error instanceof ApiError ? error : internalError("POST"));
+  }
 }
 
 export const lastEventIdParameter = "lastEventId";

@@ -84,7 +84,7 @@ export class DumpReader {
     return this.format === "export" && this.section === null && !this.hasUncheckedLines;
   }
 
-  /** What the last line of an export with the same keys has as `content`. */
+  /** What the last line of an export with the same keys has as `content`, if the dump has them in order. */
   get contentChecksum(): string {
     return this.content.text;
   }

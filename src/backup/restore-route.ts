@@ -1,6 +1,8 @@
 /** `POST /restore`: writes a state from the backups of a group to a group. */
 
 import { refuseFields } from "../api/body.ts";
+import { writesOf } from "../api/caller.ts";
+import { acceptsEvents, eventStreamResponse, outcomeEvents } from "../api/event-stream.ts";
 import { type ApiContext, groupRequest, keepAliveOf } from "../api/group-request.ts";
 import { idempotencyOf } from "../api/idempotency.ts";
 import type { Parameters } from "../api/parameters.ts";
@@ -34,6 +36,9 @@ const known = ["into", "time", "revision", "only", "prefix", "if_absent", "exact
 /** A restore must not wait long for a source that may be lost. */
 const sourceTimeoutMs = 3000;
 
+/** workerd reports a closed connection only at the next write of the response (2026-12). */
+const disconnectCheckMs = 250;
+
 /** @param registrar lists the groups that a restore creates */
 export async function restoreGroup(
   cluster: ClusterClient,
@@ -64,7 +69,9 @@ export async function restoreGroup(
   // An earlier release has divided a restore into other commands, so they must have other keys.
   const once = { key: `restore ${await nameOfWrite(given ?? { key: crypto.randomUUID(), session: "" })}` };
   const system = SystemRestore.of(store, chosen.prefix.join() !== chosen.only.join());
-  const options = { ...chosen, system, name, signal: request.signal, once: { ...once, session: given?.session ?? "" } };
+  const end = new AbortController();
+  const signal = AbortSignal.any([request.signal, end.signal]);
+  const options = { ...chosen, system, name, signal, once: { ...once, session: given?.session ?? "" } };
   const earlier = await earlierAttempt(archive, name);
   const moment = earlier?.moment ?? (await requireMoment(source, store, archive, wanted, chosen.exact));
   if (system !== null) {
@@ -75,13 +82,13 @@ export async function restoreGroup(
     await system.settle(dryRun ? null : options.only);
   }
   const state = await BackupState.open(archive, moment, options);
-  try {
-    const restore = new Restore(store, archive, state, options);
+  const restore = new Restore(store, archive, state, options);
+  const run = async (): Promise<object> => {
     const begun = earlier?.begun ?? (await begin(store, source, archive, moment, options, restore));
     const { differing, extra, remembered, ...counts } = await restore.run(begun);
     const { backup, revision, timeMs } = moment;
     const isCopy = revision === backup.revision && options.only.length === 0;
-    const body = {
+    return {
       backup: backup.id,
       revision,
       time: new Date(timeMs).toISOString(),
@@ -93,10 +100,19 @@ export async function restoreGroup(
       ...(remembered && { remembered }),
       ...(!begun.isRaised && { revision_raised: false }),
     };
-    return jsonResponse(200, body, restore.position);
-  } finally {
+  };
+  const result = run().finally(() => {
     if (cluster.lastPosition(into) !== undefined) registrar.used(into, c.env, keepAliveOf(c));
-  }
+  });
+  if (!acceptsEvents(headers)) return jsonResponse(200, await result, restore.position);
+  // A client that leaves before the stream is read leaves the result without a reader.
+  result.catch(() => undefined);
+  return eventStreamResponse(
+    outcomeEvents("restored", () => result, writesOf(request)),
+    end,
+    undefined,
+    disconnectCheckMs,
+  );
 }
 
 function optionsOf(parameters: Parameters): Omit<RestoreOptions, "once" | "name" | "system" | "signal"> {

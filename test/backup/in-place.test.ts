@@ -2,6 +2,7 @@
 
 import { describe, expect, test, vi } from "vitest";
 import { ClusterClient } from "../../src/cluster/cluster-client.ts";
+import { maxKeyBytes } from "../../src/kv/limits.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
 import { BackupClient } from "./backup-client.ts";
 import { fakeBucket } from "./fake-bucket.ts";
@@ -80,6 +81,19 @@ describe("the revisions of a group in use", () => {
     await client.imported(text);
     expect(client.nodes.group("copy").revision).toBe(client.group.revision);
   });
+});
+
+test("a restore sends its outcome as an event, and stops when the stream is cancelled", async () => {
+  const client = withBucket();
+  await client.fill(600);
+  await client.post("/v1/backups");
+  const restore = (into: string): Promise<Response> =>
+    client.send("POST", `/v1/restore?into=${into}`, { headers: { accept: "text/event-stream" } });
+  await (await restore("left")).body?.cancel();
+  expect(await (await restore("copy")).text()).toMatch(/event: restored\ndata: .*"verified":true/);
+  expect(await client.end("", "left")).toMatchObject({ end: { keys: 0 } });
+  const tooLong = await restore(`copy&prefix=${"p".repeat(maxKeyBytes)}`);
+  expect(await tooLong.text()).toMatch(/event: failure\ndata: .*"invalid_parameter"/);
 });
 
 test("an import deletes keys only if it is asked to, or given the changes of a backup", async () => {

@@ -154,7 +154,10 @@ export const backupDescription: ResourceDescription = {
           if_absent: { description: "`true`: leaves existing keys as they are.", schema: truth },
           dry_run: { description: "`true`: checks the backup and writes nothing.", schema: truth },
         },
-        headers: idempotencyHeaders,
+        headers: {
+          ...idempotencyHeaders,
+          Accept: { description: "`text/event-stream` returns a stream that ends with `restored` or `failure`." },
+        },
         answers: { 200: { description: "What became of the keys.", content: json(schemaOf("Restored")) } },
         errors: [
           ...(["not_found", "invalid_body", "invalid_header", "store_full", "too_many_leases"] as const),
