@@ -43,10 +43,13 @@ export function resolveSettings(
   const url = normalizeUrl(flags.url ?? given(environment["RAFT_URL"]) ?? stored.url ?? defaultUrl);
   const own = stored.servers[url] ?? {};
   const token = flags.token ?? given(environment["RAFT_TOKEN"]);
+  const group = flags.group ?? given(environment["RAFT_GROUP"]) ?? own.group;
+  // A URL resolves these, and ".." leads to the default group.
+  if (group === "." || group === "..") throw new CliError(`"${group}" is not the name of a group.`, exitCode.usage);
   return {
     url,
     token: token ?? own.token,
-    group: flags.group ?? given(environment["RAFT_GROUP"]) ?? own.group,
+    group,
     // A stored user would sign in, and the token would go unused.
     user: flags.user ?? (token === undefined ? own.user : undefined),
     etcd: flags.etcd ?? own.etcd,

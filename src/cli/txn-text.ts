@@ -176,12 +176,13 @@ function spanOf(parts: Parts): Span {
   refuseBoth(parts, "--prefix", "--from-key");
   if (flags.has("--prefix") || flags.has("--from-key")) {
     if (end !== undefined) throw wrong(line, "has two keys, but --prefix and --from-key take one.");
-    if (key === "") return { all: true };
+    if (key === "" || (key === "\0" && flags.has("--from-key"))) return { all: true };
     return flags.has("--prefix") ? { prefix: bytesOf(key) } : { start: bytesOf(key) };
   }
   if (key === "") throw wrong(line, "has an empty key.");
   if (end === undefined || end === "") return { key: bytesOf(key) };
-  // For etcd a zero byte is the end of all keys.
+  // For etcd a zero byte is the first key, and the end of all keys.
+  if (key === "\0" && end === "\0") return { all: true };
   return { start: bytesOf(key), ...(end !== "\0" && { end: bytesOf(end) }) };
 }
 

@@ -34,6 +34,11 @@ test("the user is told what replaces an empty variable", () => {
   expect(emptyVariableWarnings(all, {}, {}, stored)).toEqual([]);
 });
 
+test("a group that a URL would resolve is refused", () => {
+  expect(() => resolveSettings({ group: ".." }, {}, stored)).toThrow("is not the name of a group");
+  expect(() => resolveSettings({}, { RAFT_GROUP: "." }, stored)).toThrow("is not the name of a group");
+});
+
 test("a token by flag or variable replaces a stored user", () => {
   const withUser = { url: stored.url, servers: { [stored.url]: { user: "root:secret" } } };
   expect(resolveSettings({ token: "flag" }, {}, withUser)).toMatchObject({ token: "flag", user: undefined });

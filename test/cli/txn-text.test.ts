@@ -29,6 +29,8 @@ get key1 key3
 test.each([
   ["del --prev-kv job/1", { delete: { key: "job/1", previous: true } }],
   ["del --prefix=true job/", { delete: { prefix: "job/" } }],
+  [String.raw`del "\x00" "\x00"`, { delete: { all: true } }],
+  [String.raw`del "\x00" --from-key`, { delete: { all: true } }],
   ['put j {"a":"b"}', { put: { key: "j", value: '{"a":"b"}' } }],
   ["put j 'a  b'", { put: { key: "j", value: "a  b" } }],
   ["put j -5", { put: { key: "j", value: "-5" } }],

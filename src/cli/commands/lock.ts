@@ -28,7 +28,12 @@ export function addLockCommands(program: Command): void {
     .argument("[command...]")
     .addHelpText("after", `\n${lockHelp}`)
     .action(async (name: string, words: readonly string[], flags: HoldFlags) => {
-      await hold("lock", name, process.env["USER"] ?? "", words, flags, contextOf(lock));
+      const context = contextOf(lock);
+      // As in `lock job -- $UNSET`.
+      if (words.length === 0 && process.argv.at(-1) === "--") {
+        context.output.note("No command follows --, so the lock is held until Ctrl-C.", "yellow");
+      }
+      await hold("lock", name, process.env["USER"] ?? "", words, flags, context);
     });
   addHoldOptions(lock);
   lock
