@@ -1,6 +1,7 @@
 /** Opens the store that a command works on, and calls routes that only durable-raft has. */
 
 import { setMaxListeners } from "node:events";
+import { decoded, jsonWith } from "../client/http.ts";
 import { connect, RaftError } from "../client/index.ts";
 import { EtcdStore } from "./etcd/etcd-store.ts";
 import { CliError, exitCode } from "./exit.ts";
@@ -90,14 +91,21 @@ export class Connection {
     if (this.isForeign) throw new RaftError("unreachable", `${this.settings.url} is not durable-raft.`);
   }
 
-  /** Calls a path of the HTTP API and returns its JSON. Throws a `RaftError`. */
-  async call<Result>(path: string, options: ApiCall = {}): Promise<Result> {
+  /** Calls a path of the HTTP API and returns its JSON, which must have `field`. Throws a `RaftError`. */
+  async call<Result>(path: string, field: keyof Result & string, options: ApiCall = {}): Promise<Result> {
     const signal = AbortSignal.timeout(this.timeoutMs + graceMs);
-    const response = await this.open(path, { signal, ...options });
-    return (await response.json().catch((error: unknown) => {
-      const details = { ambiguous: options.method !== undefined, error };
-      throw new RaftError("unreachable", `${this.settings.url} did not send a complete response.`, details);
-    })) as Result;
+    return await this.json(path, field, { signal, ...options });
+  }
+
+  /** Like `call`, for work that can take long. A proxy can also respond with status 200, but not with this field. */
+  async json<Result>(path: string, field: keyof Result & string, options: ApiCall): Promise<Result> {
+    const writes = (options.method ?? "GET") !== "GET";
+    const response = await this.open(path, options);
+    const text = await response.text().catch((error: unknown) => {
+      const sentence = `${this.settings.url} did not send a complete response.`;
+      throw new RaftError("unreachable", sentence, { ambiguous: writes, cause: error });
+    });
+    return decoded(writes, () => jsonWith<Result>(text, field));
   }
 
   /** Like `call`, for a response of any size and kind. The time limits each step of the server, and a read's first byte. */

@@ -66,7 +66,7 @@ export class RaftStore implements Store {
   }
 
   async check(): Promise<void> {
-    await this.connection.call("/readyz");
+    await this.connection.call<{ readonly leader: unknown }>("/readyz", "leader");
   }
 
   async *entries(span: Span, options: EntriesOptions = {}): AsyncGenerator<Entry, void> {
@@ -189,7 +189,7 @@ export class RaftStore implements Store {
     const path = `/kv/${percent(key)}`;
     for (let cursor: string | null | undefined; cursor !== null;) {
       const query = { history: "true", values: "true", cursor };
-      const page: HistoryPage = await this.connection.call<HistoryPage>(path, { query });
+      const page: HistoryPage = await this.connection.call<HistoryPage>(path, "items", { query });
       changes.push(...page.items.map(changeOf));
       ({ cursor } = page);
     }
@@ -209,7 +209,10 @@ export class RaftStore implements Store {
   }
 
   async compact(revision: number): Promise<void> {
-    await this.connection.call("/compact", { method: "POST", body: JSON.stringify({ revision }) });
+    await this.connection.call<{ readonly compact_revision: number }>("/compact", "compact_revision", {
+      method: "POST",
+      body: JSON.stringify({ revision }),
+    });
   }
 
   async grantLease(ttlMs: number, id?: string): Promise<LeaseState> {
@@ -225,18 +228,19 @@ export class RaftStore implements Store {
   }
 
   async lease(id: string): Promise<LeaseState> {
-    return leaseOf(await this.connection.call(`/leases/${encodeURIComponent(id)}`, { query: { keys: "true" } }));
+    const path = `/leases/${encodeURIComponent(id)}`;
+    return leaseOf(await this.connection.call<LeaseJson>(path, "granted_ttl_ms", { query: { keys: "true" } }));
   }
 
   async leases(): Promise<readonly string[]> {
-    const { leases } = await this.connection.call<{ readonly leases: readonly LeaseJson[] }>("/leases");
+    const { leases } = await this.connection.call<{ readonly leases: readonly LeaseJson[] }>("/leases", "leases");
     return leases.map(({ id }) => id);
   }
 
   async members(): Promise<readonly Member[]> {
     const { members } = await this.connection.call<{
       readonly members: readonly (Member & { readonly promoting: boolean; readonly location_hint?: string })[];
-    }>("/cluster/members");
+    }>("/cluster/members", "members");
     return members.map(({ id, role, promoting, location_hint: region = "" }) => ({
       id,
       role,
@@ -245,13 +249,13 @@ export class RaftStore implements Store {
   }
 
   async status(): Promise<ClusterStatus> {
-    const response = await this.connection.call<ClusterJson>("/cluster");
+    const response = await this.connection.call<ClusterJson>("/cluster", "nodes");
     return { leader: response.leader, isIdle: response.quiescent, nodes: response.nodes.map(statusOf), response };
   }
 
   async transfer(to?: string): Promise<void> {
     const body = to === undefined ? undefined : JSON.stringify({ to });
-    await this.connection.call("/cluster/transfer", { method: "POST", body });
+    await this.connection.call<{ readonly leader: string }>("/cluster/transfer", "leader", { method: "POST", body });
   }
 }
 

@@ -257,6 +257,18 @@ test("a wrong token is told apart from a missing one", async () => {
   server.close();
 });
 
+test("the JSON of another server is no success", async () => {
+  const server = createHttpServer((_, response) => response.setHeader("content-type", "application/json").end("{}"));
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  const url = `http://127.0.0.1:${(server.address() as { readonly port: number }).port}`;
+  const codes = { token: 1, "--etcd get a": 1, backup: 6, "compaction 3": 6, "restore --into a": 6, "--etcd del a": 6 };
+  for (const [line, code] of Object.entries(codes)) {
+    const result = await run(line.split(" "), { url });
+    expect([line, result.code, result.errors]).toEqual([line, code, expect.stringContaining("is not from")]);
+  }
+  server.close();
+});
+
 test("the exit code says what to do", async () => {
   expect((await run(["get", "--no-such-flag"])).code).toBe(2);
   expect(await run(["get", "missing"])).toEqual({ code: 3, output: "", errors: "raftctl: There is no key missing.\n" });

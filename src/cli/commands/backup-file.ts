@@ -134,7 +134,7 @@ export async function send(
     progress.update(bytes);
   });
   try {
-    const response = await connection.open("/import", {
+    return await connection.json<ImportResponse>("/import", "created", {
       method: "POST",
       // The types of Node, the web and Workers each declare a ReadableStream of their own.
       body: Readable.toWeb(body) as never,
@@ -146,7 +146,6 @@ export async function send(
         lease_ttl: flags.leaseTtl === undefined ? undefined : `${flags.leaseTtl}ms`,
       },
     });
-    return (await response.json()) as ImportResponse;
   } finally {
     body.destroy();
     progress.end();

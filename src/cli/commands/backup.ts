@@ -133,8 +133,10 @@ async function reportRestore(result: ImportResponse, flags: RestoreFlags, target
 }
 
 async function listBackups({ former }: BackupFlags, { connection, output }: Context): Promise<void> {
-  const response = await connection.open("/backups", { query: { former: flagOf(former) } });
-  const { backups } = (await response.json()) as { readonly backups: readonly StoredBackup[] };
+  const query = { former: flagOf(former) };
+  const { backups } = await connection.json<{ readonly backups: readonly StoredBackup[] }>("/backups", "backups", {
+    query,
+  });
   if (output.isJson) {
     for (const one of backups) await output.json(one);
     return;
@@ -147,8 +149,8 @@ async function listBackups({ former }: BackupFlags, { connection, output }: Cont
 }
 
 async function saveToBucket({ connection, output }: Context): Promise<void> {
-  const request = connection.open("/backups", { method: "POST" });
-  const stored = (await (await showElapsed("saving", request)).json()) as StoredBackup;
+  const request = connection.json<StoredBackup>("/backups", "keys", { method: "POST" });
+  const stored = await showElapsed("saving", request);
   const keys = plural(stored.until_keys ?? stored.keys, "key");
   if (output.isJson) await output.json(stored);
   else await output.line(`${keys} saved to the bucket, ${formatBytes(stored.bytes)}`);
@@ -181,8 +183,8 @@ function restoreFromBucket(flags: RestoreFlags, { connection }: Context): Send {
   };
   return async (id) => {
     const headers = flags.dryRun === true ? {} : { "idempotency-key": id };
-    const response = await showElapsed("restoring", connection.open("/restore", { method: "POST", headers, query }));
-    return (await response.json()) as ImportResponse;
+    const request = connection.json<ImportResponse>("/restore", "created", { method: "POST", headers, query });
+    return await showElapsed("restoring", request);
   };
 }
 

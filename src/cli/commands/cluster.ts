@@ -94,7 +94,7 @@ export function addClusterCommands(program: Command): void {
       await confirm(`This drops all nodes but ${node} from ${connection.name}, and can lose committed writes.`, yes);
       const body = JSON.stringify({ node, confirm: recoveryConfirmation });
       const query = isForced === true ? { force: "true" } : {};
-      const request = connection.call<{ readonly warning?: string }>("/cluster/recover", {
+      const request = connection.call<{ readonly warning?: string }>("/cluster/recover", "warning", {
         method: "POST",
         body,
         query,
@@ -126,7 +126,7 @@ async function change(
   const { connection, output } = context;
   const query = isForced ? { force: "true" } : {};
   const json = body === undefined ? {} : { body: JSON.stringify(body) };
-  const request = connection.call<MembersResponse>(`/cluster/members${path}`, { method, query, ...json });
+  const request = connection.call<MembersResponse>(`/cluster/members${path}`, "members", { method, query, ...json });
   const result = await showElapsed("changing the members", request);
   const rows = result.members.map(({ id, role, promoting, location_hint: region = "" }) => {
     return [id, promoting ? `${role}, votes soon` : role, region];

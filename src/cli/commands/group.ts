@@ -18,6 +18,11 @@ interface GroupJson {
   readonly nodes?: readonly { readonly id: string; readonly role: string; readonly location_hint: string | null }[];
 }
 
+interface GroupPage {
+  readonly groups: readonly GroupJson[];
+  readonly cursor: string | null;
+}
+
 interface Deletion {
   readonly remaining: readonly string[];
   readonly warning?: string;
@@ -44,7 +49,7 @@ export function addGroupCommand(program: Command): void {
     .argument("<name>")
     .action(async (name: string) => {
       const context = contextOf(show);
-      await print(await context.connection.call(pathOf(name), { global: true }), context);
+      await print(await context.connection.call<GroupJson>(pathOf(name), "group", { global: true }), context);
     });
   const put = group
     .command("put")
@@ -62,7 +67,7 @@ export function addGroupCommand(program: Command): void {
       const settings = { nodes, keep_seconds: keepSeconds, keep_revisions: keepRevisions, max_bytes: maxBytes };
       const query = recreate === true ? { recreate: "true" } : {};
       const options = { method: "PUT", body: JSON.stringify(settings), query, global: true };
-      const request = context.connection.call<GroupJson>(pathOf(name), options);
+      const request = context.connection.call<GroupJson>(pathOf(name), "group", options);
       await print(await showElapsed("changing the group", request), context);
     });
   const remove = group
@@ -74,7 +79,7 @@ export function addGroupCommand(program: Command): void {
       const { connection, output } = contextOf(remove);
       await confirm(`This deletes all data of the group ${name} for good.`, yes);
       const options = { method: "DELETE", query: { confirm: name }, global: true };
-      const request = connection.call<Deletion>(pathOf(name), options);
+      const request = connection.call<Deletion>(pathOf(name), "remaining", options);
       const result = await showElapsed("deleting the group", request);
       if (output.isJson) await output.json(result);
       else if (result.remaining.length === 0) await output.line(`group ${name} deleted`);
@@ -100,10 +105,7 @@ async function printList(withStatus: boolean, { connection, output }: Context): 
   const rows = [["GROUP", "STATE", "LEADER", "STORED"]];
   for (let cursor: string | null | undefined; cursor !== null;) {
     const query = { cursor, ...(withStatus && { status: "true" }) };
-    const page: { readonly groups: readonly GroupJson[]; readonly cursor: string | null } = await connection.call(
-      "/groups",
-      { query, global: true },
-    );
+    const page: GroupPage = await connection.call<GroupPage>("/groups", "groups", { query, global: true });
     for (const one of page.groups) {
       if (output.isJson) await output.json(one);
       else if (withStatus) rows.push([one.group, one.state ?? "", one.leader ?? "–", sizeOf(one)]);

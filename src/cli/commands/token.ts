@@ -50,7 +50,7 @@ export function addTokenCommand(program: Command): void {
     .action(async (named: string | undefined) => {
       const context = contextOf(show);
       const path = named === undefined ? "/token" : pathOf(await idOf(named, context));
-      await print([await call<TokenJson>(context, path)], context);
+      await print([await call<TokenJson>(context, path, "role")], context);
     });
   const usage = token
     .command("usage")
@@ -59,7 +59,7 @@ export function addTokenCommand(program: Command): void {
     .action(async (named: string | undefined) => {
       const context = contextOf(usage);
       const query = named === undefined ? {} : { token: await idOf(named, context) };
-      await printUsage(await context.connection.call<Usage>("/usage", { query }), context);
+      await printUsage(await context.connection.call<Usage>("/usage", "quotas", { query }), context);
     });
   const list = token
     .command("list")
@@ -75,7 +75,7 @@ export function addTokenCommand(program: Command): void {
     .addOption(new Option("--role <role>", "what it may do").choices(roles).makeOptionMandatory())
     .action(async (name: string, flags: Rights) => {
       const context = contextOf(create);
-      const created = await call<TokenJson>(context, "/tokens", { body: { name, ...bodyOf(flags) } });
+      const created = await call<TokenJson>(context, "/tokens", "token", { body: { name, ...bodyOf(flags) } });
       warn(created, context);
       await printSecret(created, context);
     });
@@ -89,7 +89,7 @@ export function addTokenCommand(program: Command): void {
       const context = contextOf(update);
       const id = await idOf(named, context);
       const options = { method: "PATCH", body: bodyOf(flags), query: queryOf(flags, context) };
-      const updated = await call<TokenJson>(context, pathOf(id), options);
+      const updated = await call<TokenJson>(context, pathOf(id), "role", options);
       warn(updated, context);
       await print([updated], context);
       requireDisconnected(updated, `token update ${id}`);
@@ -106,7 +106,10 @@ export function addTokenCommand(program: Command): void {
       const context = contextOf(rotate);
       const id = await idOf(named, context);
       const body = overlap === undefined ? {} : { overlap: `${overlap}ms` };
-      const rotated = await call<TokenJson>(context, `${pathOf(id)}/rotate`, { body, query: queryOf(flags, context) });
+      const rotated = await call<TokenJson>(context, `${pathOf(id)}/rotate`, "token", {
+        body,
+        query: queryOf(flags, context),
+      });
       await printSecret(rotated, context);
       requireDisconnected(rotated, `token update ${id}`);
     });
@@ -117,7 +120,7 @@ export function addTokenCommand(program: Command): void {
     .action(async (named: string, flags: Disconnecting) => {
       const context = contextOf(revoke);
       const id = await idOf(named, context);
-      const result = await call<Disconnected>(context, pathOf(id), {
+      const result = await call<Disconnected & { readonly deleted: true }>(context, pathOf(id), "deleted", {
         method: "DELETE",
         query: queryOf(flags, context),
       });
@@ -153,7 +156,7 @@ interface Usage {
 async function listTokens(context: Context): Promise<readonly TokenJson[]> {
   const tokens: TokenJson[] = [];
   for (let cursor: string | null | undefined; cursor !== null;) {
-    const page = await call<TokenPage>(context, "/tokens", { query: { cursor } });
+    const page = await call<TokenPage>(context, "/tokens", "tokens", { query: { cursor } });
     tokens.push(...page.tokens);
     ({ cursor } = page);
   }
@@ -213,10 +216,15 @@ interface TokenCall {
   readonly query?: Readonly<Record<string, string | undefined>>;
 }
 
-async function call<Result>({ connection }: Context, path: string, options: TokenCall = {}): Promise<Result> {
+async function call<Result>(
+  { connection }: Context,
+  path: string,
+  field: keyof Result & string,
+  options: TokenCall = {},
+): Promise<Result> {
   const { body, method = body === undefined ? "GET" : "POST", query = {} } = options;
   const json = body === undefined ? {} : { body: JSON.stringify(body) };
-  return await connection.call<Result>(path, { method, query, global: true, ...json });
+  return await connection.call<Result>(path, field, { method, query, global: true, ...json });
 }
 
 /** The secret alone is on standard output, so that a script can store it. */

@@ -60,7 +60,7 @@ async function runJson(body: string, { connection, output, notation }: Context):
   if (etcd === true || user !== undefined || notation !== "text") {
     throw new CliError("txn with JSON does not use --etcd, --user, --hex or --base64.", exitCode.usage);
   }
-  const result = await connection.call<{ readonly succeeded: boolean }>("/txn", { method: "POST", body });
+  const result = await connection.call<{ readonly succeeded: boolean }>("/txn", "succeeded", { method: "POST", body });
   await output.json({ ...result, group: connection.group });
   return result.succeeded;
 }

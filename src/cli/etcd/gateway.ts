@@ -50,18 +50,17 @@ export class EtcdGateway {
   async call<Response>(path: string, body: Json, writes = false): Promise<Response> {
     const signal = AbortSignal.timeout(this.server.timeoutMs);
     const response = await this.send(path, body, signal, writes);
-    try {
-      return (await response.json()) as Response;
-    } catch (error) {
+    const text = await response.text().catch((error: unknown) => {
       throw this.unreachable(error, writes);
-    }
+    });
+    return this.decode(path, text, writes) as Response;
   }
 
   /** The response to a call that waits for others; undefined if `signal` aborts first. */
   async wait<Response>(path: string, body: Json, signal: AbortSignal): Promise<Response | undefined> {
     try {
       const response = await this.send(path, body, signal, true);
-      return (await response.json()) as Response;
+      return this.decode(path, await response.text(), true) as Response;
     } catch (error) {
       if (signal.aborted) return undefined;
       throw isKnown(error) ? error : this.unreachable(error, true);
@@ -95,6 +94,16 @@ export class EtcdGateway {
     } catch (error) {
       throw this.unreachable(error, false);
     }
+  }
+
+  /** A proxy can also respond with status 200. etcd sends a header, in a stream within `result`, except after a transfer. */
+  private decode(path: string, text: string, writes: boolean): unknown {
+    const json = parse(text) as (Json & Refusal) | null | undefined;
+    const isBare = path === "maintenance/transfer-leadership" && typeof json === "object";
+    if (isBare || (json?.["header"] ?? json?.["result"]) !== undefined) return json;
+    if (json?.error !== undefined) throw refusalOf(json);
+    const sentence = `The response is not from etcd's API. Check the address, and any sign-in page or proxy before it.`;
+    throw new RaftError("unexpected_response", sentence, { ambiguous: writes });
   }
 
   private async send(path: string, body: Json, signal: AbortSignal, writes: boolean): Promise<Response> {
