@@ -47,6 +47,7 @@ export const partNumbers = { schedules: 0, effects: 1, presence: 2 } as const;
 
 /** The entries of one batch have about so many bytes at most, unless a single command has more. */
 const maxBatchBytes = 4_000_000;
+const namesPart = /replicated_(?!calls|values)/;
 const nothing = encodeResult({ kind: "returned", value: undefined }, "");
 
 /** What the leader proposes for a command, and what it calls when that is applied. */
@@ -79,6 +80,8 @@ export class ClassMachine implements StateMachine {
   /** The last entry of the log that this instance has applied. */
   private appliedIndex = 0;
   private awaited: Awaited | null = null;
+  /** When a part has something to do. Null if their tables have changed since. Most calls leave them alone. */
+  private partsDueMs: number | null = null;
   /** The commands that this node has proposed and that call bindings, by the index of their last entry. */
   private readonly proposed = new Map<number, Prepared>();
   /** The calls of bindings whose commands are applied. */
@@ -157,7 +160,7 @@ export class ClassMachine implements StateMachine {
   }
 
   apply(commands: readonly CommittedCommand[]): Uint8Array[] {
-    return commands.map((committed) => {
+    const results = commands.map((committed) => {
       this.appliedIndex = committed.index;
       const own = this.proposed.get(committed.index);
       // Another leader can have replaced the entry.
@@ -168,6 +171,8 @@ export class ClassMachine implements StateMachine {
       const record = recordIn(committed.command);
       return record === undefined ? nothing : this.applyRecord(record, committed);
     });
+    this.state.write();
+    return results;
   }
 
   query(query: Uint8Array): Uint8Array {
@@ -202,10 +207,8 @@ export class ClassMachine implements StateMachine {
 
   /** An idle object migrates, too, because a new member needs the same tables. */
   nextTimerMs(): number | null {
-    const nextMs = Math.min(
-      this.state.nextMigrationMs,
-      ...this.inOrder.map((part) => part.nextTimerMs?.() ?? Infinity),
-    );
+    this.partsDueMs ??= Math.min(...this.inOrder.map((part) => part.nextTimerMs?.() ?? Infinity));
+    const nextMs = Math.min(this.state.nextMigrationMs, this.partsDueMs);
     return nextMs === Infinity ? null : nextMs;
   }
 
@@ -322,8 +325,8 @@ export class ClassMachine implements StateMachine {
     const prepared: Prepared[] = [];
     let [index, bytes] = [next.index, 0];
     try {
-      for (const command of commands) {
-        const entries = yield* this.prepareNext(command, { ...next, index });
+      for (const [at, command] of commands.entries()) {
+        const entries = yield* this.prepareNext(command, { ...next, index }, at === commands.length - 1);
         prepared.push({ entries, deferred: this.methods.deferred.splice(0) });
         index += entries.length;
         bytes += entries.reduce((sum, { length }) => sum + length, 0);
@@ -336,7 +339,7 @@ export class ClassMachine implements StateMachine {
   }
 
   /** A command first creates or migrates the tables, so that it meets those that its code expects. */
-  private *prepareNext(command: Uint8Array, place: NextEntry): Steps<readonly Uint8Array[]> {
+  private *prepareNext(command: Uint8Array, place: NextEntry, isLast: boolean): Steps<readonly Uint8Array[]> {
     const { state } = this;
     const isTimer = decodeCommand(command)?.kind === "timer";
     const mistake = this.object.mistake();
@@ -350,8 +353,7 @@ export class ClassMachine implements StateMachine {
       return encodeRecord({ kind: "command", timeMs: state.timeMs, kept: null, result, changes: [] });
     }
     const record = yield* this.commands.run(command, place, state.timeMs);
-    this.finish(record, place.index);
-    state.write();
+    if (!isLast) this.finish(record, place.index);
     return [...(migration === null ? [] : encodeRecord(migration)), ...encodeRecord(record)];
   }
 
@@ -361,6 +363,7 @@ export class ClassMachine implements StateMachine {
         this.state.postponeMigration(committed.timeMs);
         return nothing;
       case "migration":
+        this.partsDueMs = null;
         this.object.attempt(() => this.state.migrate(record, committed.timeMs));
         return nothing;
       case "piece": {
@@ -371,8 +374,9 @@ export class ClassMachine implements StateMachine {
         // SQLite defers the checks of foreign keys only within a transaction, which the platform may not have begun yet.
         if (this.capture.watch().hasForeignKeys) this.object.attempt(() => this.capture.repeat(record.changes));
         else this.capture.repeat(record.changes);
+        if (record.changes.some(({ statement }) => namesPart.test(statement))) this.partsDueMs = null;
         this.finish(record, committed.index);
-        this.state.save();
+        this.state.changed();
         return record.result;
     }
   }

@@ -115,7 +115,7 @@ export class ClassState {
     this.version = version;
     this.failure = null;
     this.postponeMigration(clusterMs);
-    this.save();
+    this.changed();
   }
 
   postponeMigration(clusterMs: number): void {
@@ -130,13 +130,11 @@ export class ClassState {
     this.failure = null;
   }
 
-  /** Stores the state after an entry of the log. */
-  save(): void {
+  /** Call it when an entry of the log has changed the tables. */
+  changed(): void {
     this.prepared = null;
-    this.write();
   }
 
-  /** Stores it in a transaction that is undone. */
   write(): void {
     this.sql.exec("UPDATE replicated_state SET version = ?, time_ms = ?", this.version, this.timeMs);
   }

@@ -31,6 +31,8 @@ export class KeptResults {
   }
 
   deleteOld(timeMs: number, by: keyof typeof deletedAtOnce): void {
+    // Every node would repeat the deletion. Even one that finds nothing costs more than this look.
+    if (!this.hasOld(timeMs)) return;
     this.sql.exec(
       `DELETE FROM replicated_calls WHERE (kept_until_ms, entry) IN
         (SELECT kept_until_ms, entry FROM replicated_calls WHERE kept_until_ms < ? ORDER BY kept_until_ms LIMIT ?)`,

@@ -42,6 +42,8 @@ interface Open {
 
 /** Beyond so many notes, statements go to the log in place of their rows, if they do the same on every node. */
 const manyNotes = 10_000;
+/** Up to so many, JavaScript groups them faster than SQLite sets up its temporary tables. */
+const fewNotes = 100;
 const maxRowid = String(2n ** 63n - 1n);
 
 /**
@@ -173,7 +175,7 @@ export class RowCapture {
         ? null
         : repeatable(open.last, schema, takesDates);
     const instead = open.notes > manyNotes ? statements(false) : null;
-    const edits = instead !== null || open.notes > maxChangedRows ? null : this.readEdits(schema);
+    const edits = instead !== null || open.notes > maxChangedRows ? null : this.readEdits(schema, open.notes);
     const changes =
       edits === null
         ? (instead ?? statements(true))
@@ -281,9 +283,9 @@ export class RowCapture {
   }
 
   /** Returns null if the rows are too large. */
-  private readEdits({ tables }: WatchedSchema): readonly TableEdits[] | null {
+  private readEdits({ tables }: WatchedSchema, count: number): readonly TableEdits[] | null {
     const { sql } = this;
-    const select = `SELECT DISTINCT number FROM ${notesTable}`;
+    const select = `SELECT ${count > fewNotes ? "DISTINCT" : ""} number FROM ${notesTable}`;
     const numbers =
       tables.length === 1
         ? [0]
@@ -296,14 +298,7 @@ export class RowCapture {
     for (const table of tables.filter(({ number }) => numbers.includes(number))) {
       const edits: TableEdits = { table, deleted: [], columns: table.columns, inserted: [], updated: [] };
       all.push(edits);
-      const keys = toRead(table, table.key).map(({ affinity }, at) => ({ name: `k${at}`, affinity }));
-      const groups = table.collations.map((collation, at) => `k${at}${collation}`).join(", ");
-      const columns = [{ name: "group_concat(DISTINCT what)", affinity: "other" } as const, ...keys];
-      const source = `FROM ${notesTable} WHERE number = ? GROUP BY ${groups}`;
-      const notes = readExact(sql, columns, source, [table.number]).map(([what, ...key]) => ({
-        key,
-        what: (what as string).split(","),
-      }));
+      const notes = this.readNotes(table, count);
       if (notes.some(({ what }) => what.includes(noted.added))) bytes += this.addInserts(edits, maxChangeBytes - bytes);
       for (const { key, what } of notes) {
         bytes += this.addEdit(edits, key, what).reduce<number>((sum, value) => sum + sizeOf(value) + 2, 0);
@@ -311,6 +306,25 @@ export class RowCapture {
       }
     }
     return all;
+  }
+
+  /** Returns what has happened to each key of a table. `count` is that of all notes. */
+  private readNotes(table: WatchedTable, count: number): readonly { key: readonly Exact[]; what: readonly string[] }[] {
+    const keys = toRead(table, table.key).map(({ affinity }, at) => ({ name: `k${at}`, affinity }));
+    const read = (what: string, end: string): Exact[][] =>
+      readExact(this.sql, [{ name: what, affinity: "other" }, ...keys], `FROM ${notesTable} WHERE number = ? ${end}`, [
+        table.number,
+      ]);
+    // Other keys can be equal for SQLite only.
+    const mayBeNumbers = keys.length === 1 && keys[0]?.affinity === "numeric";
+    const all = count <= fewNotes && mayBeNumbers ? read("what", "") : null;
+    if (all?.every(([, key]) => typeof key === "number") === true) {
+      const byKey = Map.groupBy(all, ([, key = null]) => key);
+      return Array.from(byKey, ([key, notes]) => ({ key: [key], what: notes.map(([what]) => what as string) }));
+    }
+    const groups = table.collations.map((collation, at) => `k${at}${collation}`).join(", ");
+    const grouped = read("group_concat(DISTINCT what)", `GROUP BY ${groups}`);
+    return grouped.map(([what, ...key]) => ({ key, what: (what as string).split(",") }));
   }
 
   /** Reads all new rows with one statement, unless they have more than `maxBytes`. Returns their size. */

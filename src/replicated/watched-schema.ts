@@ -114,9 +114,12 @@ function readTable(sql: Sql, name: string, number: number): WatchedTable {
 function noting({ name, number, key, columns, looseColumns, conflicts }: WatchedTable): readonly string[] {
   const into = `INSERT INTO ${notesTable} (number, what, ${key.map((_, at) => `k${at}`).join(", ")})`;
   const note = (what: string, row: string, source = ""): string =>
-    `${into} SELECT ${number}, ${what}, ${listed(key, row)} ${source};`;
-  const on = (event: string, body: readonly string[]): string =>
-    `${event} ON ${quoted(name)} WHEN EXISTS (SELECT 1 FROM ${notesTable}) BEGIN ${body.join(" ")} END`;
+    // SQLite passes the rows of a `SELECT` through a temporary table here.
+    source === ""
+      ? `${into} VALUES (${number}, ${what}, ${listed(key, row)});`
+      : `${into} SELECT ${number}, ${what}, ${listed(key, row)} ${source};`;
+  const on = (event: string, body: readonly string[], and = ""): string =>
+    `${event} ON ${quoted(name)} WHEN EXISTS (SELECT 1 FROM ${notesTable})${and} BEGIN ${body.join(" ")} END`;
   const inTheWay = conflicts.map((conflict) =>
     note(`'${noted.inTheWay}'`, "t.", `FROM ${quoted(name)} AS t WHERE ${conflict}`),
   );
@@ -131,10 +134,8 @@ function noting({ name, number, key, columns, looseColumns, conflicts }: Watched
     ),
     on("AFTER INSERT", [note(`'${noted.added}'`, "NEW.")]),
     on("AFTER DELETE", [note(`'${noted.removed}'`, "OLD.")]),
-    on("AFTER UPDATE", [
-      note(`'${noted.removed}'`, "OLD.", `WHERE ${moves}`),
-      note(`CASE WHEN ${moves} THEN '${noted.added}' ELSE ${digits} END`, "NEW."),
-    ]),
+    on("AFTER UPDATE", [note(`'${noted.removed}'`, "OLD."), note(`'${noted.added}'`, "NEW.")], ` AND (${moves})`),
+    on("AFTER UPDATE", [note(digits, "NEW.")], ` AND NOT (${moves})`),
   ];
 }
 
