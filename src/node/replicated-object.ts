@@ -160,7 +160,7 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
   private exchange(body: Uint8Array, node: Node, calls: PeerCalls, headers: Headers): Response {
     return answerFrame(node, headers, () => {
       const { from, messages } = calls.read(body);
-      calls.sizes.heard(from, headers.get(internalHeader.store));
+      calls.sizes.called(from, headers.get(internalHeader.store));
       node.driver.receiveNote(from, headers.get(internalHeader.note), node.nowMs());
       const replies = node.driver.receive(messages, from, node.nowMs());
       return { to: from, frame: encodeFrame(calls.frame(from, replies)) };

@@ -22,7 +22,7 @@ export function decodeStoreSize(text: string | null): StoreSize | null {
 
 interface Report {
   readonly size: StoreSize;
-  /** When the first call failed since the report. */
+  /** When the first call failed since the last response. */
   readonly silentSinceMs: number | null;
 }
 
@@ -34,11 +34,18 @@ interface Report {
 export class PeerSizes {
   private readonly reports = new Map<NodeId, Report>();
 
-  /** Called with the header of a peer's call or response. Releases that do not know the header send none. */
+  /** Called with the header of a peer's response or snapshot. Releases that do not know the header send none. */
   heard(peer: NodeId, header: string | null): void {
     const size = decodeStoreSize(header);
     if (size === null) this.reports.delete(peer);
     else this.reports.set(peer, { size, silentSinceMs: null });
+  }
+
+  /** Called with the header of a peer's call. A peer that only calls receives no entries, so it stays silent. */
+  called(peer: NodeId, header: string | null): void {
+    const silentSinceMs = this.reports.get(peer)?.silentSinceMs ?? null;
+    this.heard(peer, header);
+    if (silentSinceMs !== null) this.failed(peer, silentSinceMs);
   }
 
   /** Called when a call to a peer has failed. */

@@ -10,6 +10,14 @@ test("a size survives its header, and anything else counts as unknown", () => {
   }
 });
 
+test("the calls of a peer that does not respond update its size, and do not make it count for longer", () => {
+  const sizes = new PeerSizes();
+  sizes.called("n2", "90/100");
+  sizes.failed("n2", 1000);
+  sizes.called("n2", "91/100");
+  expect([sizes.of("n2", 2000)?.bytes, sizes.of("n2", 1000 + countsForMs)]).toEqual([91, null]);
+});
+
 test("a silent peer counts for a minute, and one that nobody calls counts on", () => {
   const sizes = new PeerSizes();
   sizes.heard("n2", "90/100");
