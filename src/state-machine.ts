@@ -221,6 +221,12 @@ export interface StateMachine {
   deferredBytes?(): number;
 
   /**
+   * Returns the most bytes that copies of the rows take which a command changes or deletes. A node keeps such copies while it
+   * sends a snapshot, and ends the transfer if they do not fit. Missing: as many as the command adds.
+   */
+  changedBytes?(command: Uint8Array, view: LeaderView): number;
+
+  /**
    * Returns whether the leader has to hold a command back, because it would add to a backlog that timer commands are working
    * off. Other commands pass it. Missing: never.
    */

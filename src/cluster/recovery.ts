@@ -80,7 +80,7 @@ function checkNewest(survivor: NodeStatus, statuses: readonly NodeStatus[]): voi
     const message = `The state of ${survivor.id} differs from the former majority's. Recover another node, or use force=true.`;
     throw new ApiError("newer_survivor", message);
   }
-  const newer = statuses.filter((other) => isNewer(other, survivor)).map(({ id }) => id);
+  const newer = statuses.filter((other) => other.isEmptied !== true && isNewer(other, survivor)).map(({ id }) => id);
   if (newer.length === 0) return;
   throw new ApiError("newer_survivor", `${newer.join(", ")} has a newer log. Recover that node, or use force=true.`);
 }

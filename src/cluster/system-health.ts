@@ -49,6 +49,6 @@ export function hasMajority(statuses: readonly NodeStatus[]): boolean {
 
 /** Whether a node takes part in the group of another one. A node that has lost its storage responds, but does not. */
 export function isWorking(node: NodeStatus, other: NodeStatus): boolean {
-  const isSound = node.paused === undefined && node.divergence === undefined;
+  const isSound = node.paused === undefined && node.divergence === undefined && node.isEmptied !== true;
   return node.standing === "member" && node.groupId === other.groupId && isSound;
 }

@@ -237,6 +237,12 @@ export class KeyValueMachine implements StateMachine {
     return this.isKnown(command.idempotency, timeMs) ? 0 : this.growth.nextBytes(command, maxResultBytes, rules);
   }
 
+  changedBytes(bytes: Uint8Array, { timeMs }: LeaderView): number {
+    const body = this.decode(bytes)?.body;
+    const endsSessions = (this.sessions.nextExpiryMs ?? Number.POSITIVE_INFINITY) <= timeMs;
+    return body === undefined ? 0 : this.growth.changedBytes(body, timeMs, this.compaction.isPending, endsSessions);
+  }
+
   deferredBytes(): number {
     return this.parts.index.unmergedBytes + (this.parts.pending.isEmpty ? 0 : this.growth.stepBytes);
   }

@@ -29,6 +29,8 @@ export class Applier {
   stateIndex = 0;
   /** Entries that have no effect. */
   skips: readonly EntryId[] = [];
+  /** Whether the state was deleted. No command is applied then, because a snapshot will include them all. */
+  isEmptied = false;
   /** The entry that the state machine is applying, if that is a single one. An exception leaves it here. */
   applying: EntryId | null = null;
   /** Whether commands were applied, or a snapshot was installed, since subscribers were last notified. */
@@ -75,6 +77,11 @@ export class Applier {
   /** Whether committed commands wait to be applied. */
   get isBehind(): boolean {
     return !this.held.isEmpty;
+  }
+
+  /** The committed entries that wait to be applied. */
+  get waiting(): readonly Entry[] {
+    return this.held.entries;
   }
 
   /** Whether they have waited for other writes in vain. */
@@ -215,6 +222,7 @@ export class Applier {
   }
 
   private commandsIn(entries: readonly Entry[]): readonly CommittedCommand[] {
+    if (this.isEmptied) return [];
     return entries.filter((entry) => entry.kind === "command" && !isAmong(entry, this.skips)).map(commandOf);
   }
 

@@ -7,12 +7,13 @@ import type { Message } from "../raft/message.ts";
 import type { RoleName } from "../raft/role.ts";
 import type { ReplicaStorage } from "./replica/replica-record.ts";
 import type { ReplicaObserver } from "./replica/replica.ts";
+import type { HeadroomHost } from "./room/headroom.ts";
 import type { ProposalGate } from "./room/proposal-gate.ts";
 import type { SnapshotObserver, SnapshotsHost } from "./snapshot/snapshots.ts";
 import type { NodeStorage } from "./storage/storage.ts";
 
 /** The host of a driver. On Cloudflare it is a Durable Object, in tests a simulator. */
-export interface DriverHost extends SnapshotsHost {
+export interface DriverHost extends SnapshotsHost, HeadroomHost {
   readonly storage: NodeStorage;
   readonly machine: StateMachine;
   /**

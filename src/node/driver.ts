@@ -22,6 +22,7 @@ import { ReadRequests } from "./read-requests.ts";
 import { decodeNote, emptyNote, type Skip } from "./replica/note.ts";
 import { Replica } from "./replica/replica.ts";
 import { RequestGate } from "./request-gate.ts";
+import { Headroom } from "./room/headroom.ts";
 import { Outbox } from "./transport/outbox.ts";
 import { Reads } from "./reads.ts";
 import type { PageAnswer, SnapshotPage } from "./snapshot/snapshot-page.ts";
@@ -41,11 +42,14 @@ const divergent: Refused = {
   message: "this node's state differs from the majority's, and is being rebuilt",
 };
 
+const emptied: Refused = { ...notLeader, message: "this node has deleted its state to make room for a snapshot" };
+
 export class Driver {
   readonly raft: Raft;
   readonly replica: Replica;
   private readonly host: DriverHost;
   private readonly snapshots: Snapshots;
+  private readonly headroom: Headroom;
   private readonly applier: Applier;
   private readonly applyPace: ApplyPace;
   private readonly preparation: Preparation;
@@ -65,7 +69,7 @@ export class Driver {
   private lastChange = "";
   private configuration: Configuration;
   /** Whether elections were last forbidden because of this node's state. */
-  private wasDivergent = false;
+  private wasSuspended = false;
 
   constructor(options: RaftOptions, stored: StoredNode, host: DriverHost, nowMs: number) {
     this.host = host;
@@ -75,7 +79,10 @@ export class Driver {
       if (!this.isInactive) this.guard(work);
     });
     this.raft = new Raft(stored.identity.node, options, stored, host.storage, () => host.random(), nowMs);
-    this.snapshots = new Snapshots(host, this.raft, nowMs, () => this.replica.emptied());
+    this.snapshots = new Snapshots(host, this.raft, nowMs, {
+      tables: () => this.machine.tables,
+      empty: (remove, atMs) => this.replica.empty(remove, atMs),
+    });
     this.timer = new StateMachineTimerSource(this.raft);
     this.applier = new Applier(
       host,
@@ -112,15 +119,17 @@ export class Driver {
       storage: host.replicaStorage,
       observer: host.replicaObserver,
       transaction: (work) => host.storage.transaction(work),
-      diverged: (atMs) => this.diverged(atMs),
-      peerIs: (peer, isDivergent, atMs) => {
-        if (!snapshots.peerIs(peer, isDivergent, atMs)) return;
+      suspended: (atMs) => this.suspended(atMs),
+      peerIs: (peer, state, atMs) => {
+        if (!snapshots.peerIs(peer, state, atMs)) return;
         applier.applyDeferred(atMs);
         snapshots.rebuild(peer, applier.machine.tables);
       },
     });
     this.replica = replica;
-    const parts = { host, raft, applier, snapshots, replica, readRequests, subscriptions, outbox };
+    const headroom = new Headroom(host, raft, applier, snapshots);
+    this.headroom = headroom;
+    const parts = { host, raft, applier, snapshots, headroom, replica, readRequests, subscriptions, outbox };
     this.readyHandler = new ReadyHandler(parts);
     this.timer.tell(host.machine);
     this.configuration = stored.configuration;
@@ -144,7 +153,9 @@ export class Driver {
       () => {
         for (const message of messages) {
           // A snapshot arrives in pages, through `receivePart`. Without them this message is useless.
-          if (message.type !== "installSnapshot") this.raft.step(message, nowMs);
+          if (message.type === "installSnapshot") continue;
+          const admitted = message.type === "appendEntries" ? this.headroom.admit(message) : [message];
+          for (const part of admitted) this.raft.step(part, nowMs);
         }
       },
       answering,
@@ -294,7 +305,7 @@ export class Driver {
 
   /** Returns why this node cannot serve a subscriber now, or null if it can. */
   mayServe(): Refused | null {
-    if (this.replica.isDivergent) return divergent;
+    if (this.replica.isSuspended) return this.stateRefusal;
     return this.isInactive ? notLeader : this.subscriptions.refusal;
   }
 
@@ -379,7 +390,7 @@ export class Driver {
     bounds: ReadBounds = {},
   ): Promise<CallOutcome> {
     if (this.stopped) return Promise.resolve(notLeader);
-    if (this.replica.isDivergent) return Promise.resolve(divergent);
+    if (this.replica.isSuspended) return Promise.resolve(this.stateRefusal);
     if (consistency === "stale") this.applyWaiting(nowMs);
     return this.readRequests.answer({ query, expiresAtMs }, consistency, nowMs, bounds);
   }
@@ -396,7 +407,7 @@ export class Driver {
       const countOf: ApplyLimit = (entries) => this.applyPace.countOf(entries);
       for (let ready = this.raft.ready(nowMs, countOf); ready !== null; ready = this.raft.ready(nowMs, countOf)) {
         this.readyHandler.perform(ready, nowMs);
-        const isRebuilt = this.wasDivergent && !this.replica.isDivergent;
+        const isRebuilt = this.wasSuspended && !this.replica.isSuspended;
         if (this.configuration !== this.raft.configuration || isRebuilt) this.configurationChanged(nowMs);
       }
       this.applyPace.turnEnded(this.raft.log.hasWork);
@@ -420,6 +431,11 @@ export class Driver {
     this.timer.tell(this.applier.machine);
   }
 
+  /** Why a suspended node serves nothing. */
+  private get stateRefusal(): Refused {
+    return this.replica.isDivergent ? divergent : emptied;
+  }
+
   private get isInactive(): boolean {
     return this.stopped || this.paused;
   }
@@ -436,20 +452,20 @@ export class Driver {
   private configurationChanged(nowMs: number): void {
     this.configuration = this.raft.configuration;
     const belongs = this.host.configured(this.configuration);
-    this.wasDivergent = this.replica.isDivergent;
-    this.raft.forbidElections(!belongs || this.wasDivergent, nowMs);
+    this.wasSuspended = this.replica.isSuspended;
+    this.raft.forbidElections(!belongs || this.wasSuspended, nowMs);
     // From now on this node no longer learns what its group does.
     if (!belongs) this.subscriptions.breakOff();
   }
 
   /** Nothing of this node's state may reach a caller or a peer any more. */
-  private diverged(nowMs: number): void {
+  private suspended(nowMs: number): void {
     this.configurationChanged(nowMs);
     this.snapshots.endSending();
     this.subscriptions.breakOff();
     this.waiters.refuseReads();
     for (const context of this.waiters.expire(Number.POSITIVE_INFINITY)) this.raft.cancelRead(context);
-    this.reads.stop(divergent);
+    this.reads.stop(this.stateRefusal);
     this.proposals.stop();
   }
 

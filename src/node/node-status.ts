@@ -21,7 +21,7 @@ export interface DescribedNode {
 export function nodeStatus(node: DescribedNode, nowMs: number): NodeStatus {
   const { driver, membership, store, pause, failed } = node;
   const { raft } = driver;
-  const { divergence, skips } = driver.replica;
+  const { divergence, skips, isEmptied } = driver.replica;
   const { group, groupId, storageId } = node.stored.identity;
   const { firstIndex, lastIndex, lastTerm, commitIndex, appliedIndex } = raft.log;
   const { heartbeatMs, electionMinMs, electionMaxMs } = raft.timing;
@@ -51,6 +51,7 @@ export function nodeStatus(node: DescribedNode, nowMs: number): NodeStatus {
     ...(failed !== null && { failed }),
     ...(skips.length > 0 && { skipped: skips.map(({ index, term }) => ({ index, term })) }),
     ...(divergence !== null && { divergence }),
+    ...(isEmptied && { isEmptied }),
     ...peerStatus(node, nowMs),
   };
 }

@@ -7,6 +7,7 @@ import type { Applier, Results } from "./applier.ts";
 import type { DriverHost } from "./driver-host.ts";
 import type { ReadRequests } from "./read-requests.ts";
 import type { Replica } from "./replica/replica.ts";
+import type { Headroom } from "./room/headroom.ts";
 import type { Snapshots } from "./snapshot/snapshots.ts";
 import type { Subscriptions } from "./streams/subscriptions.ts";
 import type { Outbox } from "./transport/outbox.ts";
@@ -16,6 +17,7 @@ interface Parts {
   readonly raft: Raft;
   readonly applier: Applier;
   readonly snapshots: Snapshots;
+  readonly headroom: Headroom;
   readonly replica: Replica;
   readonly readRequests: ReadRequests;
   readonly subscriptions: Subscriptions;
@@ -31,8 +33,9 @@ export class ReadyHandler {
 
   /** Must run in a turn, which sends what is in the outbox at its end. */
   perform(ready: Ready, nowMs: number): void {
-    const { raft, applier, snapshots, readRequests, subscriptions, outbox } = this.parts;
+    const { raft, applier, snapshots, headroom, readRequests, subscriptions, outbox } = this.parts;
     outbox.post(ready.early);
+    headroom.makeRoomFor(ready);
     applier.saved(ready.entries, nowMs);
     // Subscribers are notified at once, so a node that has any applies every command first.
     const mayWait = subscriptions.count === 0;

@@ -18,8 +18,7 @@ import { Node } from "./node.ts";
 import { storeSizeOf, withRoom } from "./room/make-room.ts";
 import { pauseMsAfter, type Setback, setbacks } from "./room/setbacks.ts";
 import type { SnapshotStore } from "./snapshot/snapshot-store.ts";
-import { defaultSnapshotLimits } from "./snapshot/snapshots.ts";
-import { fitLogLimits } from "./storage/log-compaction.ts";
+import { defaultSnapshotLimits, fitLimits } from "./snapshot/snapshots.ts";
 import type { SqlNodeStorage } from "./storage/sql-storage.ts";
 import type { StoredNode } from "./storage/storage.ts";
 import { PeerCalls } from "./transport/peer-calls.ts";
@@ -95,7 +94,7 @@ function build(opened: StoredNode, setback: Setback | null, object: NodeObject):
     storage: sqlStorage,
     replicaStorage: sqlStorage,
     snapshots,
-    limits: fitLogLimits({ ...defaultSnapshotLimits, ...readLogLimits(env) }, size().limit),
+    limits: fitLimits({ ...defaultSnapshotLimits, ...readLogLimits(env) }, size().limit),
     machine: createMachine(),
     renewMachine: createMachine,
     clock,

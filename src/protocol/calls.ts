@@ -321,6 +321,8 @@ export interface NodeStatus {
   readonly skipped?: readonly { readonly index: number; readonly term: number }[];
   /** Missing if this node has never seen states differ. */
   readonly divergence?: Divergence;
+  /** Present while this node waits for a snapshot for which it has deleted its state. */
+  readonly isEmptied?: true;
   /** Present while this node leads. */
   readonly peers?: readonly PeerStatus[];
 }

@@ -53,6 +53,8 @@ export class Raft {
   readonly counters: RaftCounters = { preVotesStarted: 0, electionsStarted: 0, electionsWon: 0, heartbeatsSent: 0 };
   /** The newest state machine rules that every member supports, as far as this node knows (`Entry.rules`). */
   commonRules = 0;
+  /** See `suspend`. */
+  votesWhileSuspended = false;
   readonly timing: ElectionTiming;
   readonly clusterTime: ClusterTime;
   readonly voteRequests: VoteRequests;
@@ -281,12 +283,15 @@ export class Raft {
   }
 
   /**
-   * Takes this node's state out of use because it is wrong, or ends that. Meanwhile the node grants no vote and applies no
+   * Takes this node's state out of use because it is wrong or gone, or ends that. Meanwhile the node grants no vote and applies no
    * commands, and it installs any snapshot that is not behind its state. It keeps its term, its vote and its log, and goes on
    * storing entries, so it breaks no promise that it has made. The host has to forbid its elections.
+   *
+   * @param votes whether it grants votes all the same. A vote depends on the log alone, so that is safe
    */
-  suspend(isSuspended: boolean): void {
+  suspend(isSuspended: boolean, votes = false): void {
     this.log.isSuspended = isSuspended;
+    this.votesWhileSuspended = votes;
   }
 
   /** A snapshot with a lower index is of no use to this node. */

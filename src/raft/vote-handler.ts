@@ -82,7 +82,7 @@ export class VoteHandler {
       (hardState.vote === null && raft.leader === null) ||
       (preVote && term > hardState.term);
     const upToDate = raft.log.isUpToDate(request.lastLogIndex, request.lastLogTerm);
-    const granted = free && upToDate && !raft.log.isSuspended;
+    const granted = free && upToDate && (!raft.log.isSuspended || raft.votesWhileSuspended);
     if (!upToDate) role.onVoteRefused(from, nowMs);
     if (granted && !preVote) {
       hardState.voteFor(from);

@@ -106,6 +106,7 @@ export class Member {
       toSystemMs: (timeMs) => timeMs,
       configured: () => true,
       renewMachine: () => this.group.createMachine(this.sql),
+      fitsAlone: (_, receiver) => this.group.hasRoom(this.group.node(receiver)),
       snapshotRefusal: (peer) => (this.group.hasRoom(this.group.node(peer)) ? null : "no room"),
       send: (to, messages) => {
         const note = this.isOld ? null : (this.driver?.replica.noteFor(to) ?? null);

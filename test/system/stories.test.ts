@@ -155,7 +155,7 @@ test("a read of a batch that a full store refuses to repeat does not see the lat
   expect((await repeat()).text).toMatch(/^(?:.*"store_full".*"ambiguous":true.*\n){3}$/);
 });
 
-test("a full member that has no room for its snapshot does not keep the others from writing", async () => {
+test("a member that is too small for its snapshot does not keep the others from writing", async () => {
   await fill();
   const away = system.deployment.object(ids.find((id) => id !== system.leader)!);
   await system.pass(5000);
@@ -163,7 +163,7 @@ test("a full member that has no room for its snapshot does not keep the others f
   for (const prefix of ["fill/1", "fill/2"]) await ask("DELETE", `kv?prefix=${prefix}`);
   await system.pass(70_000);
   for (let count = 0; count < 30; count += 1) await ask("PUT", "kv/k", { body: large });
-  Object.assign(away, { isDown: false, alarmLagMs: 0 });
+  Object.assign(away, { isDown: false, alarmLagMs: 0 }).resize(1_000_000);
   await ask("PUT", "kv/k");
   await system.pass(3000);
   expect((await ask("GET", "cluster")).text).toContain("no room for a snapshot");

@@ -17,6 +17,7 @@ import { rowFrameBytes } from "./history.ts";
 import { itemFrameBytes } from "./items.ts";
 import { type Content, exists, valueBytesOf } from "./key-state.ts";
 import { maxDeletedKeyBytes } from "./large-deletions.ts";
+import type { Lease } from "./leases.ts";
 import { statesOf } from "./range.ts";
 import type { StoreParts } from "./store-parts.ts";
 import type { TxnPlan } from "./txn.ts";
@@ -48,6 +49,12 @@ const smallResultBytes = 8192;
 const sampledKeys = 512;
 /** The most rows to look at. */
 const maxRows = 1024;
+/** The copies of a key's rows in the history and in two indexes, beyond the pages that their deletion frees. */
+const copiedKeyBytes = 3 * indexRowBytes(maxKeyBytes);
+/** A copy can take this multiple of its row, if the row just exceeds what a page of an index holds. */
+const worstCopy = 5;
+/** The copies of the remembered results that one command deletes. */
+const copiedResultBytes = 16 * 1024 * 1024;
 
 /** No outcome of a logged command depends on these numbers. */
 export class Growth {
@@ -81,6 +88,22 @@ export class Growth {
     if (origin !== undefined) bytes += tableRowBytes(origin.author.length);
     const result = Math.min(itemBytes, maxResultBytes) + results * resultBytes;
     return bytes + (deletesMany ? deletionBytes : 0) + rememberedBytes(idempotency, result);
+  }
+
+  /** The most that copies of the rows take which a command changes or deletes, beyond what it adds. */
+  changedBytes(body: CommandBody, timeMs: number, isCompacting: boolean, endsSessions: boolean): number {
+    const { meta, leases, deletedRows } = this.parts;
+    const ofKeys = (keys: number): number => Math.min(keys * copiedKeyBytes, worstCopy * meta.sizeBytes);
+    const ofStep = ofKeys(Math.min(2 * deletedRows, meta.lastPosition - meta.forgottenPosition));
+    const keysOf = (lease: Lease | undefined): number =>
+      lease === undefined ? 0 : leases.countUpTo(lease, deletedRows);
+    if (body.kind === "compact" || body.kind === "reclaim") return ofStep;
+    if (body.kind === "trimIdempotency" || body.kind === "trimSessions") return copiedResultBytes;
+    if (body.kind === "leaseRevoke") return ofKeys(keysOf(leases.find(body.id)));
+    if (body.kind === "leaseKeepAlive") return body.ids.length * copiedKeyBytes;
+    if (body.kind !== "timer") return 0;
+    const ended = leases.expired(timeMs, deletedRows).reduce((sum, lease) => sum + 1 + keysOf(lease), 0);
+    return ofKeys(ended) + (isCompacting ? ofStep : 0) + (endsSessions ? copiedResultBytes : 0);
   }
 
   /** What a command adds if it is the next one. */

@@ -40,7 +40,7 @@ export interface Skip {
 export interface Note {
   readonly check?: Check;
   readonly report?: Report;
-  /** Whether the sender differs from the majority, and waits for a snapshot. */
+  /** Whether the sender waits for a snapshot, because its state differs from the majority's or is deleted. */
   readonly isDivergent?: boolean;
   readonly skips?: readonly Skip[];
 }

@@ -23,6 +23,9 @@ export interface ReplicaObserver {
   skips(index: number): void;
 }
 
+/** `unknown` for a node of an earlier release. */
+export type PeerState = "sound" | "suspended" | "unknown";
+
 export interface ReplicaHost {
   readonly raft: Raft;
   readonly applier: Applier;
@@ -31,9 +34,9 @@ export interface ReplicaHost {
   readonly observer: ReplicaObserver | undefined;
   transaction(work: () => void): void;
   /** Called when this node has to stop serving. */
-  diverged(nowMs: number): void;
+  suspended(nowMs: number): void;
   /** Called at the leader whenever a peer says whether it waits for a snapshot. */
-  peerIs(peer: NodeId, isDivergent: boolean, nowMs: number): void;
+  peerIs(peer: NodeId, state: PeerState, nowMs: number): void;
 }
 
 /** The newest check that this node knows. */
@@ -59,7 +62,12 @@ export class Replica {
     this.host = host;
     this.record = host.storage?.replica ?? firstRecord;
     host.applier.skips = this.record.skips;
-    host.raft.suspend(this.isDivergent);
+    this.announce();
+  }
+
+  /** Whether this node's state is out of use until a snapshot replaces it. */
+  get isSuspended(): boolean {
+    return this.isDivergent || this.isEmptied;
   }
 
   /** Whether this node's state differs from the majority's, and is not replaced yet. */
@@ -77,15 +85,15 @@ export class Replica {
 
   /** The header of a call to a peer, or of the response to its call. */
   noteFor(peer: NodeId): string {
-    const { isDivergent, leading, asked } = this;
+    const { isSuspended, leading, asked } = this;
     const { skips } = this.record;
     const check = leading?.awaits(peer) === true ? leading.open : null;
     const report = asked !== null && this.askedBy === peer ? this.reportOn(asked) : null;
-    if (check === null && report === null && !isDivergent && skips.length === 0) return emptyNote;
+    if (check === null && report === null && !isSuspended && skips.length === 0) return emptyNote;
     return encodeNote({
       ...(check !== null && { check }),
       ...(report !== null && { report }),
-      ...(isDivergent && { isDivergent }),
+      ...(isSuspended && { isDivergent: true }),
       ...(skips.length > 0 && { skips }),
     });
   }
@@ -103,7 +111,7 @@ export class Replica {
     if (this.host.raft.role !== "leader") return;
     if (note === null || note.isDivergent === true) this.leading?.reported(peer, null);
     else if (note.report !== undefined) this.leading?.reported(peer, note.report);
-    this.host.peerIs(peer, note?.isDivergent === true, nowMs);
+    this.host.peerIs(peer, note === null ? "unknown" : note.isDivergent === true ? "suspended" : "sound", nowMs);
   }
 
   /** Called in each turn, before the core's work is done. */
@@ -142,7 +150,7 @@ export class Replica {
     if (hasApplied && (!isDecided || raft.log.term(index) !== term)) return;
     this.save({ skips: [...this.record.skips.filter((other) => other !== known), skip] });
     if (known === undefined) observer?.skips(index);
-    if (hasApplied && !this.isDivergent) this.diverge(index, nowMs);
+    if (hasApplied && !this.isSuspended) this.diverge(index, nowMs);
   }
 
   /** Whether this node has no state, because it waits for a snapshot that did not fit beside it. */
@@ -150,23 +158,41 @@ export class Replica {
     return this.record.isEmptied === true;
   }
 
-  /** Called in the transaction that deletes the state. */
-  emptied(): void {
+  /** Takes the state out of use, and calls `remove` in the transaction that records this. */
+  empty(remove: () => void, nowMs: number): void {
+    const { applier, storage } = this.host;
+    // The core counts them as applied. They need no room once the state is gone.
+    applier.isEmptied = true;
+    applier.applyDeferred(nowMs, true);
     this.record = { ...this.record, isEmptied: true };
-    this.host.storage?.saveReplica(this.record);
+    this.host.transaction(() => {
+      remove();
+      storage?.saveReplica(this.record);
+    });
+    this.announce();
+    this.host.suspended(nowMs);
   }
 
   /** Called in the transaction in which a snapshot replaces the state. */
   replaced(): void {
-    const { raft, observer } = this.host;
     // The result of that check says nothing about the new state.
     if (this.asked !== null) this.asked.part = null;
-    const { divergence } = this.record;
-    if (divergence?.isRebuilt !== false) return;
-    this.record = { ...this.record, divergence: { ...divergence, isRebuilt: true }, unchecked: "", isEmptied: false };
+    if (!this.isSuspended) return;
+    const { isDivergent } = this;
+    const divergence = this.record.divergence && { ...this.record.divergence, isRebuilt: true };
+    this.record = { ...this.record, divergence, unchecked: "", isEmptied: false };
     this.host.storage?.saveReplica(this.record);
-    raft.suspend(false);
-    observer?.rebuilt();
+    this.announce();
+    if (isDivergent) this.host.observer?.rebuilt();
+  }
+
+  /**
+   * A node that was only behind keeps voting. It may be needed to elect the leader that sends it the snapshot, and its log is
+   * as good a measure as that of any follower that is behind.
+   */
+  private announce(): void {
+    this.host.raft.suspend(this.isSuspended, this.isEmptied && !this.isDivergent);
+    this.host.applier.isEmptied = this.isEmptied;
   }
 
   private get leading(): CheckRounds | null {
@@ -181,8 +207,12 @@ export class Replica {
     if (before?.term === check.term && before.id === check.agreed?.id) this.learn(check.agreed, nowMs);
     const asked: Asked = { check, part: undefined };
     this.asked = asked;
-    if (this.isDivergent) asked.part = null;
-    else applier.lookAt(check.index, (isThere) => (asked.part = isThere ? this.digest(check) : null));
+    if (this.isSuspended) asked.part = null;
+    else
+      applier.lookAt(
+        check.index,
+        (isThere) => (asked.part = isThere && !applier.isEmptied ? this.digest(check) : null),
+      );
   }
 
   /** A digest that fails is none: it must not stop a node that can apply its log. */
@@ -232,7 +262,7 @@ export class Replica {
   /** Takes the majority's digest for the check that this node has answered last. */
   private learn({ version, value }: Digest, nowMs: number): void {
     const { check, part } = this.asked ?? {};
-    if (check === undefined || part?.version !== version || this.isDivergent) return;
+    if (check === undefined || part?.version !== version || this.isSuspended) return;
     if (part.value !== value) return this.diverge(check.index, nowMs);
     const { next } = part;
     const continues = this.record.unchecked === check.from;
@@ -240,13 +270,13 @@ export class Replica {
   }
 
   private diverge(index: number, nowMs: number): void {
-    const { raft, applier, observer } = this.host;
+    const { applier, observer } = this.host;
     // The core counts them as applied.
     applier.applyDeferred(nowMs);
     this.save({ divergence: { index, isRebuilt: false } });
-    raft.suspend(true);
+    this.announce();
     observer?.diverged(index);
-    this.host.diverged(nowMs);
+    this.host.suspended(nowMs);
   }
 
   private save(change: Partial<ReplicaRecord>): void {

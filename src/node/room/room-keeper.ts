@@ -22,6 +22,16 @@ const lastResortAt = 0.97;
 /** A command that makes room needs no more. It is proposed at any size, because a limit can be lowered below the size. */
 const small = { commandBytes: 8 * 1024, addedBytes: 256 * 1024 } as const;
 
+/** More than a node writes between two measurements of its storage. */
+const muchRoomBytes = 64 * 1024 * 1024;
+/** For pages that SQLite splits, and for the node's own row. */
+const spareBytes = 16 * 1024;
+
+/** Whether a storage is too far from full to be measured before each write. */
+export function hasMuchRoom({ bytes, limit }: StoreSize): boolean {
+  return fullAt * limit - bytes > muchRoomBytes;
+}
+
 export interface RoomHost {
   nowMs(): number;
   /** The size of this node's storage, a moment ago. */
@@ -170,6 +180,22 @@ export class RoomKeeper implements ProposalGate {
     if (host.ownSize().bytes >= shortAt * host.ownSize().limit) host.refreshSize();
     const { bytes, limit } = host.ownSize();
     return bytes < fullAt * limit ? Number.POSITIVE_INFINITY : limit - bytes;
+  }
+
+  /** How much this node can still store. Infinite while it is far from full, or beyond a limit that is evidently not its disk's. */
+  roomBytes(): number {
+    const { host } = this;
+    if (hasMuchRoom(host.ownSize())) return Number.POSITIVE_INFINITY;
+    host.refreshSize();
+    const { bytes, limit } = host.ownSize();
+    return bytes > limit ? Number.POSITIVE_INFINITY : limit - bytes - spareBytes;
+  }
+
+  /** Whether the state of one member fits into the empty storage of another. */
+  fitsAlone(sender: NodeId, receiver: NodeId): boolean {
+    const { host } = this;
+    const [from, to] = [sender, receiver].map((node) => (node === host.id ? host.ownSize() : host.sizeOf(node)));
+    return (from?.bytes ?? 0) <= (to?.limit ?? Number.POSITIVE_INFINITY);
   }
 
   /** Returns why a peer has no room for a snapshot of this node's state, or null if it has. */
@@ -327,7 +353,7 @@ export class RoomKeeper implements ProposalGate {
 function stagingRefusal(node: NodeId, { bytes, limit }: StoreSize, snapshotBytes: number): string | null {
   if (bytes + snapshotBytes <= limit) return null;
   const needed = `${node} stores ${megabytes(bytes)} of ${megabytes(limit)}, and the snapshot up to ${megabytes(snapshotBytes)}`;
-  return `no room for a snapshot: ${needed}. Remove the node and add it again, which deletes its old state`;
+  return `no room for a snapshot: ${needed}. Delete keys, or remove the node and add it again, which deletes its old state`;
 }
 
 const deleteKeys = "Delete keys, a part at a time if there are many: writes are accepted again when there is room";

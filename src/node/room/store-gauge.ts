@@ -2,7 +2,7 @@
 
 import type { StoreStatus } from "../../protocol/calls.ts";
 import { FillForecast } from "./fill-forecast.ts";
-import { fullAt, shortAt } from "./room-keeper.ts";
+import { fullAt, hasMuchRoom, shortAt } from "./room-keeper.ts";
 import type { StoreSize } from "./store-size.ts";
 
 type Level = "ok" | "short" | "full";
@@ -13,8 +13,6 @@ const slack = 0.02;
 
 /** How long a size is valid. SQLite takes a tenth of a millisecond to compute it, and every message carries it. */
 const validMs = { withMuchRoom: 100, otherwise: 25 } as const;
-/** More than a node can write while a size is valid. */
-const muchRoomBytes = 64 * 1024 * 1024;
 
 export class StoreGauge {
   private readonly measure: () => StoreSize;
@@ -37,8 +35,7 @@ export class StoreGauge {
 
   read(nowMs: number): StoreSize {
     const { latest } = this;
-    const hasMuchRoom = fullAt * latest.limit - latest.bytes > muchRoomBytes;
-    if (nowMs - this.measuredAtMs < validMs[hasMuchRoom ? "withMuchRoom" : "otherwise"]) return latest;
+    if (nowMs - this.measuredAtMs < validMs[hasMuchRoom(latest) ? "withMuchRoom" : "otherwise"]) return latest;
     const size = this.measure();
     this.latest = size;
     this.measuredAtMs = nowMs;

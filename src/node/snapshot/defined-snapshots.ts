@@ -57,6 +57,10 @@ export class DefinedSnapshots implements SnapshotStore {
     this.rows.openCut(id, peer, snapshot, [definitionsTable, ...tables]);
   }
 
+  cutBytes(tables: readonly string[]): number {
+    return this.rows.cutBytes(tables);
+  }
+
   readCut(maxBytes: number): Page {
     return this.rows.readCut(maxBytes);
   }

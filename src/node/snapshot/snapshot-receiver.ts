@@ -2,6 +2,7 @@
 
 import { MalformedError } from "../../bytes/reader.ts";
 import type { NodeId } from "../../raft/entry.ts";
+import type { InstallSnapshot } from "../../raft/message.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { addPage, emptyChecksum } from "./checksum.ts";
 import type { PageAnswer, PartResult, SnapshotPage } from "./snapshot-page.ts";
@@ -12,8 +13,10 @@ export interface ReceiverHost {
   transaction<T>(work: () => T): T;
   /** Returns why this node has no room for a snapshot of the sender's state, or for the next page; null if it has. */
   stagingRefusal(sender: NodeId | null): string | null;
-  /** Deletes this node's state if it is known to be wrong. Returns whether it has. */
-  giveUpState(tables: readonly string[]): boolean;
+  /** Whether the rows of a page of this size fit into the storage. */
+  hasRoomFor(pageBytes: number): boolean;
+  /** Deletes this node's state if the group can do without it, and the snapshot fits then. Returns whether it has. */
+  giveUpState(message: InstallSnapshot, nowMs: number): boolean;
 }
 
 export type Taken = Omit<PageAnswer, "messages">;
@@ -57,7 +60,7 @@ export class SnapshotReceiver {
       if (sequence !== 0) return this.answer("staged", cutId);
       if (this.staging !== null) this.discard();
       const refusal = this.host.stagingRefusal(message.from);
-      if (refusal !== null && !this.host.giveUpState(tables)) return this.answer("refused", cutId, refusal);
+      if (refusal !== null && !this.host.giveUpState(message, nowMs)) return this.answer("refused", cutId, refusal);
       this.host.transaction(() => this.host.snapshots.beginStaging(cutId, message.snapshot, tables));
       this.reload();
     }
@@ -76,6 +79,11 @@ export class SnapshotReceiver {
     if (this.staging.snapshot.index < leastIndex || nowMs - this.receivedMs >= this.idleMs) this.discard();
   }
 
+  /** Deletes the staged pages, which the sender then has to send again. */
+  end(): void {
+    if (this.staging !== null) this.discard();
+  }
+
   /** Called when the staged snapshot was installed. */
   installed(): void {
     this.staging = null;
@@ -88,7 +96,9 @@ export class SnapshotReceiver {
       this.discard();
       return this.answer("corrupt", cutId, "the checksum does not match");
     }
-    const refusal = this.host.stagingRefusal(null);
+    const refusal = this.host.hasRoomFor(page.bytes.length)
+      ? this.host.stagingRefusal(null)
+      : "no room for the next page";
     if (refusal !== null) {
       this.discard();
       return this.answer("refused", cutId, refusal);

@@ -122,7 +122,8 @@ export class SnapshotSender {
     this.underWay = null;
   }
 
-  private canContinue(peer: NodeId, firstIndex: number): boolean {
+  /** Whether the open cut serves this peer. */
+  canContinue(peer: NodeId, firstIndex: number): boolean {
     return this.cut?.peer === peer && firstIndex <= this.cut.snapshot.index + 1;
   }
 

@@ -58,6 +58,8 @@ export interface SnapshotStore {
    * now: a row is saved just before a later command changes it.
    */
   openCut(id: string, peer: NodeId, snapshot: Snapshot, tables: readonly string[]): void;
+  /** About how much `openCut` stores. Missing: nothing. */
+  cutBytes?(tables: readonly string[]): number;
   /**
    * Returns the next page, which stays the same until `advanceCut`. It may exceed `maxBytes` by the size of one row.
    */

@@ -5,7 +5,8 @@ import { assert } from "../../raft/assert.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { InstallSnapshot, Snapshot } from "../../raft/message.ts";
 import type { Raft } from "../../raft/raft.ts";
-import { LogCompaction, defaultLogLimits, type LogLimits } from "../storage/log-compaction.ts";
+import { LogCompaction, defaultLogLimits, fitLogLimits, type LogLimits } from "../storage/log-compaction.ts";
+import type { PeerState } from "../replica/replica.ts";
 import type { PageAnswer, SnapshotPage } from "./snapshot-page.ts";
 import { SnapshotReceiver, type Taken } from "./snapshot-receiver.ts";
 import { defaultSenderLimits, type SenderLimits, SnapshotSender } from "./snapshot-sender.ts";
@@ -15,6 +16,22 @@ import type { NodeStorage } from "../storage/storage.ts";
 export type SnapshotLimits = LogLimits & SenderLimits;
 
 export const defaultSnapshotLimits: SnapshotLimits = { ...defaultLogLimits, ...defaultSenderLimits };
+
+/** Keeps the log and the pages of a snapshot within a part of a small storage. */
+export function fitLimits(limits: SnapshotLimits, storeBytes: number): SnapshotLimits {
+  const maxPageBytes = Math.min(limits.maxPageBytes, Math.ceil(storeBytes / 128));
+  return { ...fitLogLimits(limits, storeBytes), maxPageBytes };
+}
+
+/** Rows that just exceed what a page of an index holds take this multiple of their size in addition. */
+const worstSlack = 4;
+
+/** The state that a snapshot replaces. */
+export interface ReplacedState {
+  tables(): readonly string[];
+  /** See `Replica.empty`. */
+  empty(remove: () => void, nowMs: number): void;
+}
 
 export interface SnapshotsHost {
   readonly storage: NodeStorage;
@@ -29,6 +46,10 @@ export interface SnapshotsHost {
   stagingRefusal?(sender: NodeId | null): string | null;
   /** Returns why a peer has no room for a snapshot of this node's state, or null if it has. Missing: it always has. */
   snapshotRefusal?(peer: NodeId): string | null;
+  /** Whether the state of one node fits into the empty storage of another. Missing: it does. */
+  fitsAlone?(sender: NodeId, receiver: NodeId): boolean;
+  /** See `HeadroomHost`. */
+  roomBytes?(): number;
   /** How many bytes this node can still store if it is full, and otherwise infinite. Missing: it never is. */
   roomWhenFull?(): number;
   /** Called when much was deleted, so that the next page meets the new size. */
@@ -55,35 +76,37 @@ export class Snapshots {
   private readonly raft: Raft;
   private readonly sender: SnapshotSender;
   private readonly receiver: SnapshotReceiver;
-  /** The peers whose states differ from the majority's, each with the time of the last attempt to rebuild it. */
+  private readonly state: ReplacedState;
+  /** The peers of this release, which delete their state if a snapshot does not fit beside it. */
+  private readonly yielding = new Set<NodeId>();
+  /** The peers whose states differ from the majority's or are deleted, each with the time of the last attempt to rebuild it. */
   private readonly divergent = new Map<NodeId, number>();
   /** The room that this node had when it was first full during the present cut. */
   private firstRoom = Number.POSITIVE_INFINITY;
 
-  /** @param emptying called in the transaction that deletes a state which differs from the majority's */
-  constructor(host: SnapshotsHost, raft: Raft, nowMs: number, emptying: () => void = () => {}) {
+  constructor(host: SnapshotsHost, raft: Raft, nowMs: number, state: ReplacedState) {
     const { storage, snapshots, limits } = host;
     this.host = host;
     this.raft = raft;
+    this.state = state;
     const work = {
       snapshots,
       transaction: <T>(writes: () => T): T => storage.transaction(writes),
       sendPart: (to: NodeId, part: SnapshotPage) => host.sendPart(to, part),
       random: () => host.random(),
       stagingRefusal: (sender: NodeId | null) => host.stagingRefusal?.(sender) ?? null,
-      giveUpState: (tables: readonly string[]): boolean => {
-        if (!raft.log.isSuspended || snapshots.emptyState === undefined) return false;
-        storage.transaction(() => {
-          snapshots.emptyState?.(tables);
-          emptying();
-        });
-        host.storageShrank?.();
-        return true;
-      },
+      // A page that is longer than the limit has a single row.
+      hasRoomFor: (bytes: number) => bytes + worstSlack * Math.min(bytes, limits.maxPageBytes) <= this.roomBytes,
+      giveUpState: (message: InstallSnapshot, atMs: number) => this.giveUpState(message, atMs),
     };
     this.compaction = new LogCompaction(storage, limits);
     this.sender = new SnapshotSender(work, limits, nowMs);
     this.receiver = new SnapshotReceiver(work, limits.cutIdleMs, nowMs);
+  }
+
+  /** Whether a state is being preserved for a peer. */
+  get hasCut(): boolean {
+    return this.sender.pinnedIndex !== Number.POSITIVE_INFINITY;
   }
 
   /** Sends the snapshot of the message. Its state is still the present one, so it must be preserved now. */
@@ -96,8 +119,10 @@ export class Snapshots {
   }
 
   /** Records whether a peer waits to be rebuilt. Returns whether to call `rebuild` now. */
-  peerIs(peer: NodeId, isDivergent: boolean, nowMs: number): boolean {
-    if (!isDivergent) {
+  peerIs(peer: NodeId, peerState: PeerState, nowMs: number): boolean {
+    if (peerState === "unknown") this.yielding.delete(peer);
+    else this.yielding.add(peer);
+    if (peerState !== "suspended") {
       this.divergent.delete(peer);
       return false;
     }
@@ -123,19 +148,26 @@ export class Snapshots {
   }
 
   /**
-   * Returns why a peer has no room for a snapshot, or null if it has. If it has received a part, that part is in its size,
-   * and the rest fits: it had room for all when the transfer began.
+   * Returns why a peer or this node has no room for a snapshot, or null if both have. If the peer has received a part, that
+   * part is in its size, and the rest fits: it had room for all when the transfer began.
    */
   refusal(peer: NodeId): string | null {
-    if (this.sender.hasSentTo(peer, this.raft.log.firstIndex)) return null;
-    // Such a peer deletes its own state if both do not fit.
-    if (this.isDivergent(peer) && this.host.snapshots.emptyState !== undefined) return null;
-    return this.host.snapshotRefusal?.(peer) ?? null;
+    const { host, raft, sender } = this;
+    if (sender.hasSentTo(peer, raft.log.firstIndex)) return null;
+    const yields = this.yielding.has(peer) && this.mayEmpty(raft.id, peer);
+    const refusal = yields ? null : (host.snapshotRefusal?.(peer) ?? null);
+    if (refusal !== null || sender.canContinue(peer, raft.log.firstIndex) || this.hasRoomForCut()) return refusal;
+    return `no room for a snapshot: ${raft.id} is too full to send one. Delete keys`;
   }
 
-  /** Ends a running transfer, because its tables are about to change. The peer then gets a snapshot of the new ones. */
+  /** Ends a running transfer, because its tables are about to change or its room is needed. The peer gets a later snapshot. */
   endSending(): void {
     this.sender.end();
+  }
+
+  /** Deletes the received part of a snapshot, because its room is needed. */
+  endReceiving(): void {
+    this.receiver.end();
   }
 
   /** Handles the receiver's answer to a page; null if the receiver could not be reached. */
@@ -181,13 +213,19 @@ export class Snapshots {
 
   /** Deletes unneeded log entries and snapshots. */
   cleanUp(nowMs: number): void {
-    const { log } = this.raft;
-    const { storage, observer } = this.host;
     this.receiver.discardUnneeded(this.raft.leastSnapshotIndex, nowMs);
     this.sender.expire(nowMs);
     this.keepRoom();
     const index = this.compaction.next(this.raft, this.sender.pinnedIndex, nowMs);
-    if (index === null) return;
+    if (index !== null) this.compactTo(index);
+  }
+
+  /** Deletes the log up to an entry that the state includes, and ends a transfer that needs it. */
+  compactTo(index: number): void {
+    const { log } = this.raft;
+    const { storage, observer } = this.host;
+    if (index < log.firstIndex) return;
+    if (index > this.sender.pinnedIndex) this.sender.end();
     const point = { index, term: log.term(index) ?? 0, timeMs: log.timeMs(index) };
     const count = index + 1 - log.firstIndex;
     // The core's log first, because it reads the entries once more.
@@ -196,13 +234,42 @@ export class Snapshots {
     observer.compacted(count);
   }
 
+  private get roomBytes(): number {
+    return this.host.roomBytes?.() ?? Number.POSITIVE_INFINITY;
+  }
+
+  private hasRoomForCut(): boolean {
+    const { roomBytes } = this;
+    if (roomBytes === Number.POSITIVE_INFINITY) return true;
+    return (this.host.snapshots.cutBytes?.(this.state.tables()) ?? 0) <= roomBytes;
+  }
+
+  private mayEmpty(sender: NodeId, receiver: NodeId): boolean {
+    return this.host.snapshots.emptyState !== undefined && (this.host.fitsAlone?.(sender, receiver) ?? true);
+  }
+
+  /**
+   * The last entry of a snapshot is committed. If this log lacks it, a majority without this node has stored it, and with it
+   * all that this state includes. So no acknowledged write depends on this state.
+   */
+  private giveUpState({ from, snapshot }: InstallSnapshot, nowMs: number): boolean {
+    const { raft, host, state } = this;
+    const isDispensable = raft.log.isSuspended || raft.log.term(snapshot.index) !== snapshot.term;
+    if (!isDispensable || !this.mayEmpty(from, raft.id)) return false;
+    // A cut would keep each deleted row.
+    this.sender.end();
+    state.empty(() => host.snapshots.emptyState?.(state.tables()), nowMs);
+    this.compactTo(raft.log.appliedIndex);
+    host.storageShrank?.();
+    return true;
+  }
+
   /**
    * A cut keeps the log and every row that is deleted, so nothing frees room while it is open. A full node gives it up when
    * half of its room is used, and the peer gets a snapshot of a later state.
    */
   private keepRoom(): void {
-    const hasCut = this.sender.pinnedIndex !== Number.POSITIVE_INFINITY;
-    const room = (hasCut ? this.host.roomWhenFull?.() : undefined) ?? Number.POSITIVE_INFINITY;
+    const room = (this.hasCut ? this.host.roomWhenFull?.() : undefined) ?? Number.POSITIVE_INFINITY;
     if (room === Number.POSITIVE_INFINITY || this.firstRoom === Number.POSITIVE_INFINITY) this.firstRoom = room;
     else if (room < this.firstRoom - Math.abs(this.firstRoom) / 2) this.sender.end();
   }

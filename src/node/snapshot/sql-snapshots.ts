@@ -76,7 +76,8 @@ export class SqlSnapshots implements SnapshotStore {
     return row === null ? null : { id: row.cut_id, peer: row.peer, ...progressOf(row) };
   }
 
-  openCut(id: string, peer: string, snapshot: Snapshot, tables: readonly string[]): void {
+  openCut(id: string, peer: string, snapshot: Snapshot, all: readonly string[]): void {
+    const tables = this.withRows(all);
     this.closeCut();
     this.opened = undefined;
     for (const table of tables) this.tableCut(table).open();
@@ -87,6 +88,13 @@ export class SqlSnapshots implements SnapshotStore {
       JSON.stringify(tables),
       0,
       peer,
+    );
+  }
+
+  cutBytes(tables: readonly string[]): number {
+    return this.withRows(tables).reduce(
+      (sum, table) => sum + new TableCut(this.sql, readShape(this.sql, table)).openBytes,
+      0,
     );
   }
 
@@ -181,6 +189,11 @@ export class SqlSnapshots implements SnapshotStore {
 
   emptyState(tables: readonly string[]): void {
     for (const table of tables) this.sql.exec(`DELETE FROM ${quoted(table)}`);
+  }
+
+  /** An empty table adds nothing to a snapshot, whatever is written to it later. */
+  private withRows(tables: readonly string[]): readonly string[] {
+    return tables.filter((table) => this.sql.exec(`SELECT 1 FROM ${quoted(table)} LIMIT 1`).toArray().length > 0);
   }
 
   private page(blocks: readonly RowBlock[], sizeBytes: number, end: PageEnd): Page {

@@ -24,6 +24,8 @@ export const cutPrefixes = ["raft_cut_", "raft_cursor_"];
 
 /** The most rows on a page. */
 const maxRows = 1024;
+/** A page of the database. */
+const pageBytes = 4096;
 
 /**
  * Before a row is first changed, triggers save it into a side table. So any statement may write to the table and the
@@ -63,6 +65,12 @@ export class TableCut {
     const select = "SELECT name FROM pragma_table_info(?) WHERE name <> 'raft_absent'";
     const saved = this.sql.exec<{ name: string }>(select, `raft_cut_${name}`).toArray();
     return saved.length === this.sides[0]?.columns.length && saved.every((column, at) => column.name === columns[at]);
+  }
+
+  /** About how much `open` stores: a page for each table, and the text of the triggers in pages that may be half empty. */
+  get openBytes(): number {
+    const text = this.triggers().reduce((sum, { body }) => sum + body.length, 0);
+    return (this.sides.length + 1) * pageBytes + 2 * text;
   }
 
   open(): void {

@@ -1,0 +1,113 @@
+/** Keeps a node's own writes within its storage: what the node can do without gives way before the work that needs the room. */
+
+import { type Entry, entryBytes } from "../../raft/entry.ts";
+import type { AppendEntries } from "../../raft/message.ts";
+import type { Raft } from "../../raft/raft.ts";
+import type { Ready } from "../../raft/ready.ts";
+import type { Applier } from "../applier.ts";
+import type { Snapshots } from "../snapshot/snapshots.ts";
+
+export interface HeadroomHost {
+  /** What this node may store. Missing: any amount. */
+  storeLimit?(): number;
+  /** How many more bytes this node can store. Infinite while no turn could use them up. Missing: always. */
+  roomBytes?(): number;
+}
+
+/** A follower stores this share of its limit ahead of its state, of the entries that it has missed. */
+const backlogShare = 1 / 32;
+/** An open cut stores the key of each new row, too. */
+const copiesInCut = 2;
+
+/**
+ * The leader counts what commands add to the state and to its own log (`RoomKeeper`). It can't count what only one node
+ * stores: a snapshot in transfer, or the log of a follower that catches up. A write that fails ends the instance, so each node
+ * looks before it writes. Nothing here changes the state or an outcome.
+ */
+export class Headroom {
+  private readonly host: HeadroomHost;
+  private readonly raft: Raft;
+  private readonly applier: Applier;
+  private readonly snapshots: Snapshots;
+  /** The bytes of missed entries that this node has taken since it last had nothing to apply. */
+  private backlogBytes = 0;
+
+  constructor(host: HeadroomHost, raft: Raft, applier: Applier, snapshots: Snapshots) {
+    this.host = host;
+    this.raft = raft;
+    this.applier = applier;
+    this.snapshots = snapshots;
+  }
+
+  /** Deletes snapshots in transfer, and then a follower's applied log, if the work of a `Ready` may not fit beside them. */
+  makeRoomFor({ entries, committed, snapshot }: Ready): void {
+    if (snapshot !== null || entries.length + committed.length === 0) return;
+    const { raft, applier, snapshots } = this;
+    const leads = raft.role === "leader";
+    if ((leads && !snapshots.hasCut) || this.roomBytes === Number.POSITIVE_INFINITY) return;
+    const { addedBytes, copiedBytes } = this.growthBy([...applier.waiting, ...committed]);
+    const bytes = bytesOf(entries) + addedBytes;
+    if (snapshots.hasCut && this.roomBytes < copiesInCut * bytes + copiedBytes) snapshots.endSending();
+    // The leader has counted its log, and its followers need it.
+    if (leads || this.roomBytes >= bytes) return;
+    if (!raft.log.isSuspended) snapshots.endReceiving();
+    if (this.roomBytes < bytes) snapshots.compactTo(applier.stateIndex);
+  }
+
+  /**
+   * Returns what the core gets of an append. To the leader the rest is a lost message.
+   *
+   * The state passes through the sizes that it had on the leader, which had applied each entry before it stored many more. So a
+   * follower takes the entries that it has missed in parts.
+   */
+  admit(append: AppendEntries): readonly AppendEntries[] {
+    const { log } = this.raft;
+    const { entries, commitIndex } = append;
+    const last = entries.at(-1);
+    if (last === undefined || log.term(append.prevLogIndex) !== append.prevLogTerm) return [append];
+    if (log.isSuspended) return this.storesWhileSuspended(append) ? [append] : [];
+    if (!log.hasWork) this.backlogBytes = 0;
+    const mostBytes = backlogShare * (this.host.storeLimit?.() ?? Number.POSITIVE_INFINITY);
+    const count = entries.findIndex((entry) => {
+      if (entry.index <= log.lastIndex) return false;
+      if (this.backlogBytes >= mostBytes) return true;
+      if (entry.index <= commitIndex) this.backlogBytes += entryBytes(entry);
+      return false;
+    });
+    if (count <= 0) return count < 0 ? [append] : [];
+    // The core rejects the second one, so the leader continues at once instead of after its next heartbeat.
+    const end = { ...append, prevLogIndex: last.index, prevLogTerm: last.term, entries: [] };
+    return [{ ...append, entries: entries.slice(0, count) }, end];
+  }
+
+  /**
+   * A node without a state does not help to commit entries, so a majority with states has each of them. The exception is a new
+   * leader that has to commit an entry before its state is new enough for this node.
+   */
+  private storesWhileSuspended({ entries, commitIndex }: AppendEntries): boolean {
+    const { log, votesWhileSuspended } = this.raft;
+    if (votesWhileSuspended && commitIndex >= log.appliedIndex) return false;
+    // It applies nothing, so its log only grows.
+    return bytesOf(entries) <= this.roomBytes;
+  }
+
+  private get roomBytes(): number {
+    return this.host.roomBytes?.() ?? Number.POSITIVE_INFINITY;
+  }
+
+  private growthBy(entries: readonly Entry[]): { readonly addedBytes: number; readonly copiedBytes: number } {
+    const { machine, isEmptied } = this.applier;
+    const commands = isEmptied ? [] : entries.filter(({ kind }) => kind === "command");
+    let [addedBytes, copiedBytes] = [commands.length === 0 ? 0 : (machine.deferredBytes?.() ?? 0), 0];
+    for (const { data, timeMs, rules = 0 } of commands) {
+      const added = machine.addedBytes?.(data, false, { timeMs, rules }) ?? data.length;
+      addedBytes += added;
+      if (this.snapshots.hasCut) copiedBytes += machine.changedBytes?.(data, { timeMs, rules }) ?? added;
+    }
+    return { addedBytes, copiedBytes };
+  }
+}
+
+function bytesOf(entries: readonly Entry[]): number {
+  return entries.reduce((sum, entry) => sum + entryBytes(entry), 0);
+}

@@ -1,0 +1,117 @@
+/** What only one node stores gives way on a small disk: snapshots in transfer, the log, and a state that is behind. */
+
+import { afterEach, expect, test, vi } from "vitest";
+import { recoveryConfirmation } from "../../src/protocol/membership.ts";
+import { ids, SmallGroup } from "./small-group.ts";
+
+vi.mock("cloudflare:workers", async () => await import("../fuzz/durable-object.ts"));
+
+let group: SmallGroup;
+
+afterEach(() => group.system.close());
+
+const addLearner = { changes: [{ add: { id: "n4", promote: false } }] };
+const hasRows = (id: string, table: string): boolean =>
+  group.object(id).sql.exec(`SELECT 1 FROM ${table}`).toArray().length > 0;
+const isEmptied = (id: string): boolean => group.system.node(id)?.driver.replica.isEmptied === true;
+
+/** Puts values that just exceed what a page of an index holds, so their copies take the most room. */
+async function putAwkwardValues(txns: number): Promise<void> {
+  for (let txn = 0; txn < txns; txn += 1) {
+    const put = (at: number): object => ({ put: { key: `rows/${txn}/${at}`, value: "x".repeat(1050) } });
+    await group.txn(Array.from({ length: 20 }, (_, at) => put(at)));
+  }
+}
+
+test("a leader that is too full to send a snapshot says so, and sends it when there is room", async () => {
+  group = new SmallGroup(1_150_000);
+  await group.ask("PUT", "kv/kept?ttl=1h", "1");
+  await group.fill("fill/", 30_000);
+  await group.system.pass(100);
+  for (const id of ids) group.object(id).resize(group.object(id).sql.databaseSize + 30_000);
+  await group.ask("POST", "cluster/members", addLearner);
+  await group.system.pass(2000);
+  expect((await group.ask("GET", "cluster")).text).toContain("too full to send one");
+  expect(await group.ask("DELETE", "kv?prefix=fill/")).toMatchObject({ status: 200 });
+  await group.system.pass(4000);
+  expect(await group.ask("GET", "kv/kept?node=n4")).toMatchObject({ status: 200, text: "1" });
+});
+
+test("a snapshot in transfer gives way to a compaction whose rows it would keep", async () => {
+  group = new SmallGroup(1_200_000);
+  await putAwkwardValues(18);
+  await group.ask("POST", "cluster/members", addLearner);
+  const leader = group.system.leader!;
+  await group.until(() => hasRows(leader, "raft_cut"));
+  group.stop("n4");
+  await group.ask("DELETE", "kv?prefix=rows/");
+  const { revision } = (await group.ask("PUT", "kv/last", "1")).body;
+  expect(await group.ask("POST", "compact", { revision })).toMatchObject({ status: 200 });
+  group.resume("n4");
+  await group.system.pass(2000);
+  expect(await group.ask("GET", "kv/last?node=n4")).toMatchObject({ text: "1" });
+});
+
+test("a follower catches up through the largest state with a long log still ahead", async () => {
+  group = new SmallGroup(2_000_000);
+  await group.fill("fill/", 100_000, 4);
+  const away = group.follower;
+  group.stop(away);
+  const copy = [{ put: { key: "fill/0", keep_value: true } }];
+  for (let count = 0; count < 11; count += 1) await group.txn(copy);
+  const { revision } = (await group.ask("DELETE", "kv?prefix=fill/")).body;
+  await group.ask("POST", "compact", { revision });
+  await group.fill("later/", 60_000, 7);
+  group.resume(away);
+  await group.system.pass(2000);
+  expect(await group.ask("GET", `kv/later/6?node=${away}`)).toMatchObject({ status: 200 });
+});
+
+/** Returns a follower that has just deleted its state, because the snapshot does not fit beside it. */
+async function emptiedFollower(): Promise<string> {
+  group = new SmallGroup(1_500_000);
+  await group.fill("fill/", 50_000, 14);
+  const away = group.follower;
+  group.stop(away);
+  await group.system.pass(3500);
+  await group.fill("later/", 50_000, 4);
+  group.resume(away);
+  await group.until(() => isEmptied(away));
+  return away;
+}
+
+test("a follower that is behind gives up its state for a snapshot, and then counts for a majority", async () => {
+  const away = await emptiedFollower();
+  await group.until(() => !isEmptied(away));
+  group.stop(group.system.leader!);
+  await group.ask("GET", "kv/fill/0?timeout=20s");
+  expect(await group.ask("PUT", "kv/after?timeout=20s", "1")).toMatchObject({ status: 201 });
+  expect(await group.ask("GET", `kv/fill/0?node=${away}`)).toMatchObject({ status: 200 });
+});
+
+test("a follower without a state serves nothing, and helps to elect the leader that sends it one", async () => {
+  const away = await emptiedFollower();
+  const leader = group.system.leader!;
+  const third = ids.find((id) => id !== away && id !== leader)!;
+  for (const id of [leader, third]) group.stop(id);
+  group.object(away).crash();
+  expect(await group.ask("GET", `kv/fill/0?node=${away}&consistency=stale&timeout=1s`)).toMatchObject({ status: 503 });
+  expect((await group.ask("GET", "cluster")).text).toContain("deleted its state");
+  const recovery = { node: away, confirm: recoveryConfirmation };
+  expect((await group.ask("POST", "cluster/recover?force=true", recovery)).text).toContain("deleted its data");
+  group.resume(third);
+  expect(await group.ask("PUT", "kv/after?timeout=20s", "1")).toMatchObject({ status: 201 });
+  expect(isEmptied(away)).toBe(false);
+  expect(await group.ask("GET", `kv/later/3?node=${away}`)).toMatchObject({ status: 200 });
+});
+
+test("a full member that calls but can't be called holds up writes for a minute only", async () => {
+  group = new SmallGroup(1_000_000);
+  await group.fill("fill/", 30_000);
+  Object.assign(group.object(group.follower), { isDown: true });
+  await group.ask("DELETE", "kv?prefix=fill/");
+  const put = () => group.ask("PUT", "kv/after?timeout=1s", "x".repeat(50_000));
+  expect(await put()).toMatchObject({ status: 507 });
+  await group.system.pass(61_000);
+  expect(await put()).toMatchObject({ status: 201 });
+});
