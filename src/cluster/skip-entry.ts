@@ -1,6 +1,12 @@
 /** Takes a group past an entry of its log at which the state machine throws on every node. */
 
-import { internalPath, type NodeStatus, type SkipAnswer, type SkipRequest } from "../protocol/calls.ts";
+import {
+  internalPath,
+  type NodeStatus,
+  type SkipAnswer,
+  type SkippedEntries,
+  type SkipRequest,
+} from "../protocol/calls.ts";
 import { parseJson } from "../protocol/json.ts";
 import { judged, requireRole } from "./access.ts";
 import type { ClusterClient } from "./cluster-client.ts";
@@ -18,6 +24,8 @@ export interface FailingEntry {
 
 export interface SkippedEntry {
   readonly entry: number;
+  /** With `onward`, the last entry that is skipped. */
+  readonly through?: number;
   /** The nodes that have stored the decision. The others learn it from them, before they reach the entry. */
   readonly nodes: readonly string[];
 }
@@ -39,19 +47,23 @@ export async function failingEntries(cluster: ClusterClient, target: Target): Pr
  * and `node_unreachable` without a majority of the voters.
  *
  * @param force do without a majority, before a forced recovery
+ * @param onward skip the commands after it, too, as far as the logs reach now. No node has applied any of them
  */
 export async function skipEntry(
   cluster: ClusterClient,
   target: Target,
   entry: number,
-  { force = false }: { readonly force?: boolean } = {},
+  { force = false, onward = false }: { readonly force?: boolean; readonly onward?: boolean } = {},
 ): Promise<SkippedEntry> {
   await judged(target, (access) => Promise.resolve(requireRole(access, "admin", "administer groups")));
   const { statuses, voters } = await membersOf(cluster, target);
-  const skipped = statuses.flatMap((status) => status.skipped ?? []).find(({ index }) => index === entry);
-  const { term } = skipped ?? failureAt(entry, statuses);
+  const skipped = statuses
+    .flatMap((status) => status.skipped ?? [])
+    .find(({ index, lastIndex }) => index === entry && onward === (lastIndex !== undefined));
+  const entries = skipped ?? entriesFrom(entry, statuses, onward);
+  const named = { entry, ...(entries.lastIndex !== undefined && { through: entries.lastIndex }) };
   const step = (name: SkipRequest["step"]): Promise<Answers> =>
-    askAll(cluster, target, statuses, { index: entry, term, step: name });
+    askAll(cluster, target, statuses, { ...entries, step: name });
   const isMajority = ({ willing }: Answers): boolean =>
     2 * voters.filter((id) => willing.includes(id)).length > voters.length;
   if (skipped === undefined) {
@@ -62,11 +74,11 @@ export async function skipEntry(
   const marked = await step("mark");
   if (isMajority(marked)) {
     // A node that has applied the entry all the same may only give up its state once a majority has another.
-    if ((await step("decide")).willing.length > 0) return { entry, nodes: marked.willing };
+    if ((await step("decide")).willing.length > 0) return { ...named, nodes: marked.willing };
   } else if (marked.applied.length > 0) {
     throw wasApplied(entry, marked);
   } else if (force && marked.willing.length > 0) {
-    return { entry, nodes: marked.willing };
+    return { ...named, nodes: marked.willing };
   }
   throw new ApiError("node_unreachable", "Not all nodes have responded. Repeat the request.", { ambiguous: true });
 }
@@ -92,6 +104,17 @@ async function membersOf(
   return {
     statuses: statuses.filter((status) => status.groupId === groupId && status.standing === "member"),
     voters: members.filter(({ role }) => role === "voter").map(({ id }) => id),
+  };
+}
+
+function entriesFrom(index: number, statuses: readonly NodeStatus[], onward: boolean): SkippedEntries {
+  const { term } = failureAt(index, statuses);
+  if (!onward) return { index, term };
+  const logs = statuses.map(({ log }) => log);
+  return {
+    index,
+    term: Math.max(...logs.map(({ lastTerm }) => lastTerm)),
+    lastIndex: Math.max(...logs.map(({ lastIndex }) => lastIndex)),
   };
 }
 

@@ -3,6 +3,7 @@
  */
 
 import { equalBytes } from "../bytes/compare.ts";
+import type { SkippedEntries } from "../protocol/calls.ts";
 import type { CommittedCommand, StateMachine } from "../state-machine.ts";
 import { assert } from "../raft/assert.ts";
 import { type Entry, firstGuardedRules } from "../raft/entry.ts";
@@ -28,7 +29,7 @@ export class Applier {
   /** The last entry that the state includes. The core also counts the commands that wait as applied. */
   stateIndex = 0;
   /** Entries that have no effect. */
-  skips: readonly EntryId[] = [];
+  skips: readonly SkippedEntries[] = [];
   /** Whether the state was deleted. No command is applied then, because a snapshot will include them all. */
   isEmptied = false;
   /** The entry that the state machine is applying, if that is a single one. An exception leaves it here. */
@@ -325,8 +326,12 @@ function onlyStoresEntries(ready: Ready): boolean {
   return onlySendsMessages({ ...ready, entries: [], committed: [] });
 }
 
-export function isAmong({ index, term }: EntryId, entries: readonly EntryId[]): boolean {
-  return entries.some((entry) => entry.index === index && entry.term === term);
+export function isAmong({ index, term }: EntryId, skips: readonly SkippedEntries[]): boolean {
+  return skips.some((skip) =>
+    skip.lastIndex === undefined
+      ? skip.index === index && skip.term === term
+      : skip.index <= index && index <= skip.lastIndex && term <= skip.term,
+  );
 }
 
 function commandOf({ index, term, timeMs, data, rules = 0 }: Entry): CommittedCommand {

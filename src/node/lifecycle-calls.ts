@@ -11,6 +11,7 @@ import {
   recoveryConfirmation,
 } from "../protocol/membership.ts";
 import { answer, badRequest, nodeless, refuse, refuseDeleted } from "./answers.ts";
+import { isAmong } from "./applier.ts";
 import { readEpoch, readFoundRequest, readJoinRequest } from "./membership/administrative-requests.ts";
 import { bootstrap, decideJoin, type ExistingNode, join, joinRefusal, readUntold } from "./membership/bootstrap.ts";
 import { findExistingGroup } from "./membership/existing-group.ts";
@@ -143,10 +144,11 @@ export class LifecycleCalls {
     const { lifecycle } = this;
     const request = readSkipRequest(body);
     if (request === null) return badRequest("The body is not a valid request to skip an entry.", node.answeredBy());
-    const { index, term, step } = request;
+    const { step, ...entries } = request;
     const answered: SkipAnswer = { hasApplied: node.driver.replica.hasApplied(request) };
-    if (step !== "ask") node.driver.skip({ index, term, isDecided: step === "decide" }, node.nowMs());
-    if (step !== "ask" && setbacks.of(lifecycle.name, Date.now())?.entry?.index === index) {
+    if (step !== "ask") node.driver.skip({ ...entries, isDecided: step === "decide" }, node.nowMs());
+    const failed = setbacks.of(lifecycle.name, Date.now())?.entry;
+    if (step !== "ask" && failed !== undefined && isAmong(failed, [entries])) {
       setbacks.forgetObject(lifecycle.name);
       if (node.isPaused) lifecycle.stop();
     }

@@ -1,6 +1,6 @@
 /** Describes a node for operators: its role, log, timing, members, storage and, at the leader, its peers. */
 
-import type { FailedEntry, NodeStatus, StoreStatus } from "../protocol/calls.ts";
+import type { FailedEntry, NodeStatus, SkippedEntries, StoreStatus } from "../protocol/calls.ts";
 import { isJoint } from "../raft/configuration.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { Driver } from "./driver.ts";
@@ -49,7 +49,7 @@ export function nodeStatus(node: DescribedNode, nowMs: number): NodeStatus {
       paused: { reason: pause.reason, entry: pause.entry, remainingMs: Math.max(0, pause.endsAtMs - nowMs) },
     }),
     ...(failed !== null && { failed }),
-    ...(skips.length > 0 && { skipped: skips.map(({ index, term }) => ({ index, term })) }),
+    ...(skips.length > 0 && { skipped: skips.map(entriesOf) }),
     ...(divergence !== null && { divergence }),
     ...(isEmptied && { isEmptied }),
     ...peerStatus(node, nowMs),
@@ -79,6 +79,10 @@ function peerStatus({ driver }: DescribedNode, nowMs: number): Pick<NodeStatus, 
     ...((matchIndex + 1 < firstIndex || driver.isDivergent(id)) && problemOf(driver.snapshotRefusal(id))),
   }));
   return { peers };
+}
+
+function entriesOf({ index, term, lastIndex }: SkippedEntries): SkippedEntries {
+  return { index, term, ...(lastIndex !== undefined && { lastIndex }) };
 }
 
 function problemOf(problem: string | null): { readonly problem?: string } {

@@ -244,10 +244,15 @@ export interface FailedEntry {
   readonly reason: string;
 }
 
-/** The body of a `skip` call. */
-export interface SkipRequest {
+/** One entry, or with `lastIndex` all entries up to there that are of this term or an earlier one. */
+export interface SkippedEntries {
   readonly index: number;
   readonly term: number;
+  readonly lastIndex?: number;
+}
+
+/** The body of a `skip` call. */
+export interface SkipRequest extends SkippedEntries {
   /** `ask` changes nothing. After `mark` the node skips the entry. `decide` says that a majority of the voters does. */
   readonly step: "ask" | "mark" | "decide";
 }
@@ -318,7 +323,7 @@ export interface NodeStatus {
   /** Present for some time after this node has failed at an entry that it still has to apply. */
   readonly failed?: FailedEntry;
   /** The entries that this node skips, as long as they are in its log. Missing: none. */
-  readonly skipped?: readonly { readonly index: number; readonly term: number }[];
+  readonly skipped?: readonly SkippedEntries[];
   /** Missing if this node has never seen states differ. */
   readonly divergence?: Divergence;
   /** Present while this node waits for a snapshot for which it has deleted its state. */

@@ -35,7 +35,7 @@ const clusterSchemas: Readonly<Record<string, Schema>> = {
     description: "Reachable nodes have more fields: see docs/api.md.",
   },
   Leadership: objectOf({ group: text, leader: text, term: whole }),
-  SkippedEntry: objectOf({ group: text, entry: whole, nodes: listOf(text) }),
+  SkippedEntry: objectOf({ group: text, entry: whole, through: whole, nodes: listOf(text) }, ["through"]),
   Recovery: objectOf({
     group: text,
     node: text,
@@ -82,9 +82,10 @@ export const clusterDescription: ResourceDescription = {
     "/cluster/skip": {
       post: {
         id: "skipEntry",
-        summary: "Skips an entry of the log at which the nodes fail. Its command has no effect.",
+        summary:
+          "Skips an entry of the log at which the nodes fail. Its command has no effect, and with `onward` neither have those after it.",
         query: { ...timeParameters, ...forceParameter },
-        body: { required: true, content: json(objectOf({ entry: whole })) },
+        body: { required: true, content: json(objectOf({ entry: whole, onward: truth }, ["onward"])) },
         answers: { 200: { description: "All nodes skip the entry.", content: json(schemaOf("SkippedEntry")) } },
         errors: ["invalid_body", "not_skippable", "node_unreachable"],
       },

@@ -20,9 +20,9 @@ async function skip(cluster: ClusterClient, c: ApiContext): Promise<Response> {
   const { target, parameters } = groupRequest(c, ["force"]);
   const { group } = target;
   const force = parameters.firmFlag("force");
-  const fields = await readFields(c.req.raw, ["entry"]);
+  const fields = await readFields(c.req.raw, ["entry", "onward"]);
   const entry = fields.number("entry");
   if (entry === 0) fields.refuse("entry", "must be the index of an entry, as GET /cluster shows it");
-  const skipped = await skipEntry(cluster, target, entry, { force });
+  const skipped = await skipEntry(cluster, target, entry, { force, onward: fields.flag("onward") });
   return jsonResponse(200, { group, ...skipped }, cluster.lastPosition(group));
 }

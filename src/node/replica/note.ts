@@ -1,5 +1,7 @@
 /** The header in which peers compare their states and pass on skipped entries, which earlier releases ignore. */
 
+import type { SkippedEntries } from "../../protocol/calls.ts";
+
 /** The digest of one part of a state. */
 export interface Digest {
   /** Only digests of equal versions are compared. Empty if the node has no digest of that state. */
@@ -29,10 +31,8 @@ export interface Report extends Digest {
   readonly unchecked?: string;
 }
 
-/** An entry that an operator has told the nodes not to apply. */
-export interface Skip {
-  readonly index: number;
-  readonly term: number;
+/** Entries that an operator has told the nodes not to apply. */
+export interface Skip extends SkippedEntries {
   /** Whether a majority of the voters is known to skip it. */
   readonly isDecided: boolean;
 }
@@ -67,8 +67,8 @@ export function decodeNote(text: string): Note {
 }
 
 export function isSkip(value: unknown): value is Skip {
-  const { index, term, isDecided } = fieldsOf(value);
-  return [index, term].every(isCount) && typeof isDecided === "boolean";
+  const { index, term, lastIndex = 0, isDecided } = fieldsOf(value);
+  return [index, term, lastIndex].every(isCount) && typeof isDecided === "boolean";
 }
 
 function isCheck(value: unknown): value is Check {

@@ -1,10 +1,10 @@
 /** Compares a node's state with those of its peers, and takes it out of service while it differs from the majority's. */
 
-import type { Divergence } from "../../protocol/calls.ts";
+import type { Divergence, SkippedEntries } from "../../protocol/calls.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { DigestPart } from "../../state-machine.ts";
-import { type Applier, type EntryId, isAmong } from "../applier.ts";
+import { type Applier, isAmong } from "../applier.ts";
 import { CheckRounds, type Comparison } from "./check-rounds.ts";
 import { type Check, type Digest, emptyNote, encodeNote, type Note, type Report, type Skip } from "./note.ts";
 import { firstRecord, type ReplicaRecord, type ReplicaStorage } from "./replica-record.ts";
@@ -119,8 +119,8 @@ export class Replica {
     const { raft, applier } = this.host;
     const { skips } = this.record;
     // A peer that still needs a deleted entry receives a snapshot.
-    if (skips.some(({ index }) => index < raft.log.firstIndex)) {
-      this.remember({ skips: skips.filter(({ index }) => index >= raft.log.firstIndex) });
+    if (skips.some((skip) => lastOf(skip) < raft.log.firstIndex)) {
+      this.remember({ skips: skips.filter((skip) => lastOf(skip) >= raft.log.firstIndex) });
     }
     const { leadership } = raft;
     if (leadership === null || applier.machine.digest === undefined) return;
@@ -130,9 +130,10 @@ export class Replica {
     this.conclude(this.rounds, nowMs);
   }
 
-  /** Whether this node has applied an entry itself, or has a state that includes it. */
-  hasApplied(entry: EntryId): boolean {
-    return !isAmong(entry, this.record.skips) && entry.index <= this.host.applier.stateIndex;
+  /** Whether this node has applied the first of these entries itself, or has a state that includes it. */
+  hasApplied(entries: SkippedEntries): boolean {
+    const isSkipped = this.record.skips.some((skip) => isSame(skip, entries));
+    return !isSkipped && entries.index <= this.host.applier.stateIndex;
   }
 
   /** The entries that this node skips. */
@@ -142,12 +143,12 @@ export class Replica {
 
   /** Records that an entry is not to be applied. If this node has applied it and the majority does not, it differs. */
   skip(skip: Skip, nowMs: number): void {
-    const { index, term, isDecided } = skip;
+    const { index, isDecided } = skip;
     const { raft, observer } = this.host;
-    const known = this.record.skips.find((other) => other.index === index && other.term === term);
-    if (index < raft.log.firstIndex || (known !== undefined && (known.isDecided || !isDecided))) return;
+    const known = this.record.skips.find((other) => isSame(other, skip));
+    if (lastOf(skip) < raft.log.firstIndex || (known !== undefined && (known.isDecided || !isDecided))) return;
     const hasApplied = this.hasApplied(skip);
-    if (hasApplied && (!isDecided || raft.log.term(index) !== term)) return;
+    if (hasApplied && (!isDecided || !isAmong({ index, term: raft.log.term(index) ?? 0 }, [skip]))) return;
     this.save({ skips: [...this.record.skips.filter((other) => other !== known), skip] });
     if (known === undefined) observer?.skips(index);
     if (hasApplied && !this.isSuspended) this.diverge(index, nowMs);
@@ -207,12 +208,11 @@ export class Replica {
     if (before?.term === check.term && before.id === check.agreed?.id) this.learn(check.agreed, nowMs);
     const asked: Asked = { check, part: undefined };
     this.asked = asked;
-    if (this.isSuspended) asked.part = null;
-    else
-      applier.lookAt(
-        check.index,
-        (isThere) => (asked.part = isThere && !applier.isEmptied ? this.digest(check) : null),
-      );
+    const look = (isThere: boolean): void => {
+      asked.part = isThere && !applier.isEmptied ? this.digest(check) : null;
+    };
+    if (this.isSuspended) look(false);
+    else applier.lookAt(check.index, look);
   }
 
   /** A digest that fails is none: it must not stop a node that can apply its log. */
@@ -289,4 +289,12 @@ export class Replica {
     this.host.applier.skips = this.record.skips;
     this.host.storage?.saveReplicaLater(this.record);
   }
+}
+
+function lastOf({ index, lastIndex = index }: SkippedEntries): number {
+  return lastIndex;
+}
+
+function isSame(one: SkippedEntries, other: SkippedEntries): boolean {
+  return one.index === other.index && one.term === other.term && one.lastIndex === other.lastIndex;
 }

@@ -5,9 +5,11 @@ import { parseJson } from "../../protocol/json.ts";
 
 /** Null for an invalid one. */
 export function readSkipRequest(body: Uint8Array): SkipRequest | null {
-  const { index, term, step } = (parseJson(body) ?? {}) as Partial<Record<keyof SkipRequest, unknown>>;
+  const { index, term, lastIndex, step } = (parseJson(body) ?? {}) as Partial<Record<keyof SkipRequest, unknown>>;
   if (!isPositive(index) || !isPositive(term)) return null;
-  return step === "ask" || step === "mark" || step === "decide" ? { index, term, step } : null;
+  if (step !== "ask" && step !== "mark" && step !== "decide") return null;
+  if (lastIndex === undefined) return { index, term, step };
+  return isPositive(lastIndex) && lastIndex >= index ? { index, term, lastIndex, step } : null;
 }
 
 function isPositive(value: unknown): value is number {

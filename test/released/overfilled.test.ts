@@ -1,0 +1,144 @@
+/** Brings back groups whose disks 75fb1e0 has overfilled, in the ways that the manual describes. */
+
+import { afterEach, expect, test, vi } from "vitest";
+import { createApp } from "../../src/app.ts";
+import { KeyValueNode } from "../../src/kv-node.ts";
+import { recoveryConfirmation } from "../../src/protocol/membership.ts";
+import type { SqlCursor, SqlRow, SqlValue } from "../../src/state-machine.ts";
+import { isLong } from "../support/extent.ts";
+import { NodeSql } from "../support/node-sql.ts";
+import type { Reply } from "../system/record.ts";
+import { ids, SmallGroup } from "../system/small-group.ts";
+import { loadRelease, type Release } from "./nodes.ts";
+
+vi.mock("cloudflare:workers", async () => await import("../fuzz/durable-object.ts"));
+
+const smallBytes = 1_500_000;
+const document = "x".repeat(100_000);
+let group: SmallGroup;
+let isolates = 0;
+
+afterEach(() => group.system.close());
+
+/** As on the platform, the writes up to the next `await` are one transaction, which an abort undoes. */
+class EventSql extends NodeSql {
+  override exec<Row extends SqlRow>(text: string, ...bindings: (SqlValue | Uint8Array)[]): SqlCursor<Row> {
+    if (!this["database"].isTransaction && !text.startsWith("SELECT")) {
+      this["database"].exec("BEGIN");
+      queueMicrotask(() => this.end("COMMIT"));
+    }
+    return super.exec(text, ...bindings);
+  }
+
+  abort(): void {
+    this.end("ROLLBACK");
+  }
+
+  private end(statement: string): void {
+    if (this["database"].isOpen && this["database"].isTransaction) this["database"].exec(statement);
+  }
+}
+
+function deploy({ default: app, KeyValueNode: nodeClass }: Release): void {
+  Object.assign(group.system.deployment.isolates[0]!, { app });
+  for (const id of ids) Object.assign(group.object(id), { nodeClass }).crash();
+}
+
+/** Stops a released group by the given requests, and upgrades it. */
+async function overfill(requests: () => Promise<unknown>, diskBytes = smallBytes): Promise<void> {
+  group = new SmallGroup(diskBytes);
+  for (const id of ids) {
+    group.object(id).sql.close();
+    Object.assign(group.object(id), { sql: new EventSql() }).resize(diskBytes);
+  }
+  const { timeline } = group.system;
+  const fail = timeline.fail.bind(timeline);
+  timeline.fail = (error) => {
+    const id = /(n\d) ended itself.*SQLITE_FULL/.exec(String(error))?.[1];
+    if (id === undefined) return String(error).includes("SQLITE_FULL") ? undefined : fail(error);
+    (group.object(id).sql as EventSql).abort();
+    group.object(id).replace();
+  };
+  isolates += 1;
+  deploy(await loadRelease("75fb1e0", `overfilled${isolates}`));
+  expect(await group.ask("PUT", "kv/document", document)).toMatchObject({ status: 201 });
+  await requests();
+  deploy({ default: createApp(), KeyValueNode });
+  expect(await group.ask("PUT", "kv/stuck?timeout=20s", "1")).toMatchObject({ status: 503 });
+}
+
+function copyOften(): Promise<unknown> {
+  const line = JSON.stringify({ put: { key: "document", keep_value: true, ttl: "1h" } });
+  return group.ask("POST", "batch?timeout=1s", Array.from({ length: 40 }, () => line).join("\n"));
+}
+
+async function deleteLongKeys(storedBytes: number): Promise<void> {
+  for (let txn = 0; group.object("n1").sql.databaseSize < storedBytes; txn += 1) {
+    const put = (at: number): object => ({ put: { key: `urls/${1000 + 20 * txn + at}`.padEnd(800, "x"), value: "" } });
+    await group.txn(Array.from({ length: 20 }, (_, at) => put(at)));
+  }
+  await group.ask("DELETE", "kv?prefix=urls/&timeout=1s");
+}
+
+interface NodeJson {
+  readonly id: string;
+  readonly failed?: { readonly entry: number };
+}
+
+async function nodesOf(wanted: readonly string[]): Promise<readonly NodeJson[]> {
+  return ((await group.ask("GET", "cluster")).body["nodes"] as NodeJson[]).filter(({ id }) => wanted.includes(id));
+}
+
+/** Skips from the lowest entry at which one of these nodes has failed. */
+async function skipOnward(failing: readonly string[]): Promise<Reply> {
+  const entry = Math.min(...(await nodesOf(failing)).flatMap(({ failed }) => failed?.entry ?? []));
+  return await group.ask("POST", "cluster/skip", { entry, onward: true });
+}
+
+async function expectService(nodes: readonly string[]): Promise<void> {
+  expect(await group.ask("GET", "kv/document?timeout=30s")).toMatchObject({ status: 200 });
+  expect((await group.ask("PUT", "kv/after?timeout=30s", document)).text).toContain('"version":1');
+  for (const id of nodes) {
+    for (const key of ["document", "after"]) {
+      expect((await group.ask("GET", `kv/${key}?node=${id}`)).text === document).toBe(true);
+    }
+  }
+}
+
+test("one request takes a group past copies of a value that fit on no disk, also if its nodes fail at different ones", async () => {
+  await overfill(async () => {
+    group.object("n2").resize(smallBytes + 100_000);
+    await copyOften();
+  });
+  const { status, body } = await skipOnward(ids);
+  expect([status, body["through"]]).toEqual([200, expect.any(Number)]);
+  expect((await group.ask("POST", "cluster/skip", { entry: body["entry"], onward: true })).body).toEqual(body);
+  await expectService(ids);
+});
+
+test.runIf(isLong)("one request takes a group past the rows of a deletion that fit on no disk", async () => {
+  await overfill(() => deleteLongKeys(6_720_000), 8_000_000);
+  expect(await skipOnward(ids)).toMatchObject({ status: 200 });
+  await expectService(ids);
+});
+
+test("a group applies all of them by itself when its disks have grown", async () => {
+  await overfill(copyOften);
+  for (const id of ids) group.object(id).resize(8_000_000);
+  await expectService(ids);
+  expect((await group.ask("GET", "kv?prefix=document&keys_only=true")).text).toContain('"version":41');
+});
+
+test("a node that has applied more than the others can is recovered without a loss", async () => {
+  await overfill(async () => {
+    group.object("n2").resize(2 * smallBytes);
+    await copyOften();
+  });
+  await group.system.pass(20_000);
+  expect(await skipOnward(ids)).toMatchObject({ status: 409, body: { code: "not_skippable" } });
+  expect(await skipOnward(["n2"])).toMatchObject({ status: 200 });
+  await group.until(() => ["n1", "n3"].every((id) => group.system.node(id)?.isPaused === true));
+  const recovery = { node: "n2", confirm: recoveryConfirmation };
+  expect(await group.ask("POST", "cluster/recover?force=true&timeout=2s", recovery)).toMatchObject({ status: 200 });
+  await expectService(["n2"]);
+});
