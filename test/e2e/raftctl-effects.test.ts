@@ -1,12 +1,16 @@
 /** Tests that `raftctl` changes what it was told to, and nothing else: groups, files and processes. */
 
 import { spawnSync } from "node:child_process";
+import { once } from "node:events";
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createServer, type IncomingMessage } from "node:http";
+import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { type LocalCluster, startLocalCluster } from "../../scripts/lib/local-cluster.ts";
 import { connect, type RaftClient } from "../../src/client/index.ts";
+import { maxKeyBytes } from "../../src/kv/limits.ts";
 import { Raftctl } from "../support/raftctl.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "durable-raft-effects-"));
@@ -57,6 +61,35 @@ test.each([
   const { code, errors } = await raftctl.run(`raftctl restore ${options}`);
   expect(errors).toMatch(new RegExp(sentence));
   expect(code).toBe(2);
+});
+
+describe("a restore from the bucket", () => {
+  test("reports its result, and a failure after its start", async () => {
+    await raftctl.run("raftctl --group saved put k 1 && raftctl --group saved backup");
+    const restored = await raftctl.run("raftctl --group saved restore --into restored");
+    expect(restored).toMatchObject({ code: 0 });
+    expect(restored.output + restored.errors).toContain("verified");
+    const refused = await raftctl.run(`raftctl --group saved restore --into long --prefix ${"p".repeat(maxKeyBytes)}`);
+    expect(refused.code).not.toBe(0);
+    expect(refused.errors).toContain("A key would have");
+  });
+
+  test("asks for a stream that Ctrl-C closes, and says how to go on", async () => {
+    const asked = Promise.withResolvers<IncomingMessage>();
+    const server = createServer((request, response) => {
+      response.writeHead(200, { "content-type": "text/event-stream" }).write(":\n\n");
+      asked.resolve(request);
+    });
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    onTestFinished(() => void server.close());
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const { child, result } = raftctl.start(`RAFT_URL=${url} exec raftctl restore --into other`);
+    const { headers } = await asked.promise;
+    child.kill("SIGINT");
+    const { code, errors } = await result;
+    expect([code, headers.accept]).toEqual([130, "text/event-stream"]);
+    expect(errors).toContain(`--continue ${String(headers["idempotency-key"])}`);
+  });
 });
 
 test("the deletion of a misspelled group is told apart", async () => {

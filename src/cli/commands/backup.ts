@@ -5,13 +5,22 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type Command, Option } from "commander";
 import { mayPass } from "../../client/errors.ts";
 import { RaftError } from "../../client/index.ts";
-import { type Context, contextOf, parseCount, parseLifetime, parseName, reportChange } from "../context.ts";
+import {
+  type Context,
+  contextOf,
+  parseCount,
+  parseLifetime,
+  parseName,
+  reportChange,
+  untilInterrupted,
+} from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { isStandard, withFile } from "../files/paths.ts";
 import { confirm } from "../input.ts";
 import { formatBytes, formatCount, plural } from "../terminal/format.ts";
 import { showElapsed } from "../terminal/progress.ts";
 import { type BackupFlags, type ImportResponse, importQuery, type RestoreFlags, save, send } from "./backup-file.ts";
+import { requestRestore } from "./restore-request.ts";
 
 interface StoredBackup {
   readonly time: string;
@@ -166,7 +175,7 @@ async function saveToFile(path: string, flags: BackupFlags, context: Context): P
 
 type Send = (id: string) => Promise<ImportResponse>;
 
-function restoreFromBucket(flags: RestoreFlags, { connection }: Context): Send {
+function restoreFromBucket(flags: RestoreFlags, { connection, output }: Context): Send {
   const { into, time, revision } = flags;
   if (into === undefined) {
     throw new CliError("Name a file, or the group that gets the backup with --into.", exitCode.usage);
@@ -181,10 +190,16 @@ function restoreFromBucket(flags: RestoreFlags, { connection }: Context): Send {
     lease_ttl: flags.leaseTtl === undefined ? undefined : `${flags.leaseTtl}ms`,
     dry_run: flagOf(flags.dryRun),
   };
+  const signal = untilInterrupted();
   return async (id) => {
     const headers = flags.dryRun === true ? {} : { "idempotency-key": id };
-    const request = connection.json<ImportResponse>("/restore", "created", { method: "POST", headers, query });
-    return await showElapsed("restoring", request);
+    try {
+      return await showElapsed("restoring", requestRestore(connection, { headers, query, signal }));
+    } catch (error) {
+      if (signal.aborted && flags.dryRun !== true) output.note(incomplete(id), "red");
+      signal.throwIfAborted();
+      throw error;
+    }
   };
 }
 
@@ -192,6 +207,10 @@ function restoreFromBucket(flags: RestoreFlags, { connection }: Context): Send {
 async function restoreFromFile(path: string, flags: RestoreFlags, context: Context): Promise<Send> {
   const plan = await send(path, flags, "checked", { dry_run: "true" }, context);
   return flags.dryRun === true ? async () => plan : (id) => send(path, flags, "restored", {}, context, id);
+}
+
+function incomplete(id: string): string {
+  return `The restore is not complete. To go on, repeat it with --continue ${id}`;
 }
 
 function mayContinue(error: RaftError): boolean {
@@ -206,7 +225,7 @@ async function untilComplete(sendOnce: Send, id: string, { output }: Context): P
       // A refusal, as by a quota, stays one, even if a part was written before it.
       if (!(error instanceof RaftError) || !mayContinue(error)) throw error;
       if (attempt === maxAttempts) {
-        output.note(`The restore is not complete. To go on, repeat it with --continue ${id}`, "red");
+        output.note(incomplete(id), "red");
         throw error;
       }
       await sleep(retryMs * attempt);
