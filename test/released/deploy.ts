@@ -13,7 +13,7 @@ export const ids = ["n1", "n2", "n3"];
 interface Deploy {
   /** Restarts all nodes of the group with this class. */
   readonly deploy: (release: typeof KeyValueNode) => void;
-  /** Sends a request through the present Worker. The path follows that of the group. */
+  /** Sends a request through the present Worker. A path that begins with a letter follows `/v1/`, any other the group. */
   readonly ask: (method: string, path: string, body?: string) => Promise<Pick<Reply, "status" | "body"> | null>;
 }
 
@@ -32,7 +32,8 @@ export function startDeploy(group: string): Deploy {
       }
     },
     async ask(method, path, body = "") {
-      const asked = client.ask({ kind: "other" }, method, `groups/${group}${path}`, { body });
+      const whole = /^\w/.test(path) ? path : `groups/${group}${path}`;
+      const asked = client.ask({ kind: "other" }, method, whole, method === "GET" ? {} : { body });
       await system.until(begin(asked), 60_000);
       const reply = await asked;
       return reply && { status: reply.status, body: reply.body };
