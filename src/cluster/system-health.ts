@@ -3,6 +3,7 @@
 import { internalPath, type NodeStatus } from "../protocol/calls.ts";
 import type { ClusterClient } from "./cluster-client.ts";
 import { ApiError } from "./errors.ts";
+import { refusesGroupName } from "./first-release.ts";
 import { readStatus } from "./node-call.ts";
 import { StoreClient } from "./store.ts";
 import type { Target } from "./target.ts";
@@ -12,6 +13,8 @@ const maxStatusMs = 1000;
 /** Throws an `ApiError` that names the system group, unless it has a working majority. */
 export async function requireSystemGroup(cluster: ClusterClient, target: Target): Promise<void> {
   if (await reportsMajority(cluster, target)) return;
+  // A deployment of the first release has no tokens yet, and a load balancer must not take it out during its deploy.
+  if (await refusesGroupName({ ...target, timeoutMs: Math.min(target.timeoutMs, maxStatusMs) })) return;
   try {
     // The members may have changed, or an election may be under way.
     await new StoreClient(cluster, target).query("status", { kind: "status" });

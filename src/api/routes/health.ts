@@ -4,7 +4,6 @@ import { Hono } from "hono";
 import { type ApiContext, type ApiEnvironment, groupRequest } from "../group-request.ts";
 import { isFromFirstAdmin } from "../auth.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
-import { unlessFirstRelease } from "../../cluster/first-release.ts";
 import { onlyMethods } from "../method.ts";
 import { jsonResponse } from "../respond.ts";
 import { read } from "../read.ts";
@@ -38,8 +37,7 @@ async function readiness(cluster: ClusterClient, c: ApiContext): Promise<Respons
   const request = groupRequest(c);
   const { env, timeoutMs, keepAlive } = request.target;
   const isOfDeployment = !c.req.path.startsWith("/v1/groups/");
-  const target = systemTarget(env, timeoutMs, keepAlive);
-  const system = isOfDeployment ? unlessFirstRelease(requireSystemGroup(cluster, target), target) : undefined;
+  const system = isOfDeployment ? requireSystemGroup(cluster, systemTarget(env, timeoutMs, keepAlive)) : undefined;
   // An error of the group itself comes first.
   system?.catch(() => undefined);
   const { position } = await read(cluster, request, "status", { kind: "status" });
