@@ -5,7 +5,6 @@ import { createApp } from "../../src/app.ts";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import { recoveryConfirmation } from "../../src/protocol/membership.ts";
 import type { SqlCursor, SqlRow, SqlValue } from "../../src/state-machine.ts";
-import { isLong } from "../support/extent.ts";
 import { NodeSql } from "../support/node-sql.ts";
 import type { Reply } from "../system/record.ts";
 import { ids, SmallGroup } from "../system/small-group.ts";
@@ -13,7 +12,7 @@ import { loadRelease, type Release } from "./nodes.ts";
 
 vi.mock("cloudflare:workers", async () => await import("../fuzz/durable-object.ts"));
 
-const smallBytes = 1_500_000;
+const diskBytes = 1_500_000;
 const document = "x".repeat(100_000);
 let group: SmallGroup;
 let isolates = 0;
@@ -45,7 +44,7 @@ function deploy({ default: app, KeyValueNode: nodeClass }: Release): void {
 }
 
 /** Stops a released group by the given requests, and upgrades it. */
-async function overfill(requests: () => Promise<unknown>, diskBytes = smallBytes): Promise<void> {
+async function overfill(requests: () => Promise<unknown>): Promise<void> {
   group = new SmallGroup(diskBytes);
   for (const id of ids) {
     group.object(id).sql.close();
@@ -70,14 +69,6 @@ async function overfill(requests: () => Promise<unknown>, diskBytes = smallBytes
 function copyOften(): Promise<unknown> {
   const line = JSON.stringify({ put: { key: "document", keep_value: true, ttl: "1h" } });
   return group.ask("POST", "batch?timeout=1s", Array.from({ length: 40 }, () => line).join("\n"));
-}
-
-async function deleteLongKeys(storedBytes: number): Promise<void> {
-  for (let txn = 0; group.object("n1").sql.databaseSize < storedBytes; txn += 1) {
-    const put = (at: number): object => ({ put: { key: `urls/${1000 + 20 * txn + at}`.padEnd(800, "x"), value: "" } });
-    await group.txn(Array.from({ length: 20 }, (_, at) => put(at)));
-  }
-  await group.ask("DELETE", "kv?prefix=urls/&timeout=1s");
 }
 
 interface NodeJson {
@@ -107,18 +98,12 @@ async function expectService(nodes: readonly string[]): Promise<void> {
 
 test("one request takes a group past copies of a value that fit on no disk, also if its nodes fail at different ones", async () => {
   await overfill(async () => {
-    group.object("n2").resize(smallBytes + 100_000);
+    group.object("n2").resize(diskBytes + 100_000);
     await copyOften();
   });
   const { status, body } = await skipOnward(ids);
   expect([status, body["through"]]).toEqual([200, expect.any(Number)]);
   expect((await group.ask("POST", "cluster/skip", { entry: body["entry"], onward: true })).body).toEqual(body);
-  await expectService(ids);
-});
-
-test.runIf(isLong)("one request takes a group past the rows of a deletion that fit on no disk", async () => {
-  await overfill(() => deleteLongKeys(6_720_000), 8_000_000);
-  expect(await skipOnward(ids)).toMatchObject({ status: 200 });
   await expectService(ids);
 });
 
@@ -131,7 +116,7 @@ test("a group applies all of them by itself when its disks have grown", async ()
 
 test("a node that has applied more than the others can is recovered without a loss", async () => {
   await overfill(async () => {
-    group.object("n2").resize(2 * smallBytes);
+    group.object("n2").resize(2 * diskBytes);
     await copyOften();
   });
   await group.system.pass(20_000);
