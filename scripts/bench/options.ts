@@ -11,9 +11,9 @@ export const usage = `Measures this project on this machine. All contestants tak
   npm run bench -- --turns [--keys N] [--only TEXT] [--state FOLDER]
   npm run bench -- --groups [--scale N]
 
-By default: writes and reads, compared with one plain Durable Object and a Worker alone.
+By default: writes, and reads with and without lease reads, compared with one plain Durable Object and a Worker alone.
 
-  --quick          the same in less than a minute, beside the ratios in docs/performance.md
+  --quick          the writes and the lease reads in less than a minute, beside the ratios in docs/performance.md
   --rivals         also compared with etcd, if it is installed, and the packages antietcd and @coaty/consensus.raft
   --all            everything, and writes docs/performance.md. Continues an interrupted run of the same version.
   --overload       more load than a group can serve, idle groups that wake together, and restarts

@@ -1,7 +1,7 @@
 /** Builds a page with the tables and charts of a run: one file without scripts or requests. */
 
 import { type Bar, drawBars, escapeHtml } from "./chart.ts";
-import type { Cell, GrowthPoint, Run } from "./result.ts";
+import { type Cell, type GrowthPoint, isComparable, type Run } from "./result.ts";
 import { formatNumber, formatSize, type Table, tablesOf } from "./tables.ts";
 
 const style = `
@@ -68,7 +68,7 @@ function drawCells(cells: readonly Cell[]): string[] {
   });
 }
 
-/** For each of what can grow: the rates as shares of the plain object's, and the memory. */
+/** For each of what can grow: the rates, as shares of the plain object's where these are comparable, and the memory. */
 function drawGrowth(growth: readonly GrowthPoint[]): string[] {
   return [...Map.groupBy(growth, ({ dimension }) => dimension)].flatMap(([dimension, points]) => {
     const chart = (title: string, valueOf: (point: GrowthPoint) => number, unit = ""): string => {
@@ -78,10 +78,12 @@ function drawGrowth(growth: readonly GrowthPoint[]): string[] {
       });
       return drawBars(title, bars);
     };
-    return [
-      chart("PUT, of the plain object's rate", ({ writes }) => writes.ofPlain),
-      chart("GET, of the plain object's rate", ({ reads }) => reads.ofPlain),
-      chart("memory of workerd", ({ memoryBytes }) => memoryBytes / 1e6, " MB"),
-    ];
+    const rates = isComparable({ dimension })
+      ? [
+          chart("PUT, of the plain object's rate", ({ writes }) => writes.ofPlain),
+          chart("GET, of the plain object's rate", ({ reads }) => reads.ofPlain),
+        ]
+      : [chart("PUT", ({ writes }) => writes.perSecond, "/s"), chart("GET", ({ reads }) => reads.perSecond, "/s")];
+    return [...rates, chart("memory of workerd", ({ memoryBytes }) => memoryBytes / 1e6, " MB")];
   });
 }

@@ -40,6 +40,11 @@ export interface RelativeFigures {
   readonly processorMs: number | null;
 }
 
+/** Many groups slow down the plain object too, because it shares their thread. A share of its rate then says nothing. */
+export function isComparable({ dimension }: Pick<GrowthPoint, "dimension">): boolean {
+  return dimension !== "groups";
+}
+
 /** What a section of the benchmark has measured. */
 export interface SectionResult {
   readonly comparisons?: readonly Comparison[];

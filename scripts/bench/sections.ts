@@ -9,7 +9,7 @@ import { growthSections } from "./sections/growth.ts";
 import { joinSection } from "./sections/joins.ts";
 import { keySections, restartSection } from "./sections/key-counts.ts";
 import { overloadSections } from "./sections/overload.ts";
-import { requestSections } from "./sections/requests.ts";
+import { confirmedReadSections, requestSections } from "./sections/requests.ts";
 import { streamSection } from "./sections/stream.ts";
 import { wakingSection } from "./sections/waking.ts";
 import { type Workload, workloadSection } from "./workload.ts";
@@ -20,6 +20,7 @@ export function sectionsOf(
 ): readonly Section[] {
   switch (mode) {
     case "requests":
+      return [...requestSections, ...confirmedReadSections];
     case "quick":
       return requestSections;
     case "workload":
@@ -29,6 +30,7 @@ export function sectionsOf(
     case "all":
       return [
         ...requestSections,
+        ...confirmedReadSections,
         etcdApiSection,
         batchSection,
         streamSection,

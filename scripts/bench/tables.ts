@@ -1,6 +1,14 @@
 /** Builds the tables of a run: for the terminal, for docs/performance.md and for the page. */
 
-import { type Cell, type Comparison, type GrowthPoint, ratioOf, type RelativeFigures, type Run } from "./result.ts";
+import {
+  type Cell,
+  type Comparison,
+  type GrowthPoint,
+  isComparable,
+  ratioOf,
+  type RelativeFigures,
+  type Run,
+} from "./result.ts";
 import type { Figures } from "./statistics.ts";
 
 export interface Table {
@@ -64,11 +72,12 @@ function describeOthers({ refusedPerSecond, refusedP99Ms, failures }: Figures): 
 }
 
 const growthNote = `32 clients write and read. The share is that of the rate of a plain object under the same load, which always
-has the same few keys. "Processor" is workerd's time for each request.`;
+has the same few keys. Groups have no share, because they slow down the plain object too. "Processor" is workerd's time
+for each request.`;
 
 function growthTable(growth: readonly GrowthPoint[]): Table {
-  const format = ({ perSecond, ofPlain, medianMs, processorMs }: RelativeFigures): string[] => [
-    `${formatNumber(perSecond)}, ${ofPlain.toFixed(2)}`,
+  const format = ({ perSecond, ofPlain, medianMs, processorMs }: RelativeFigures, hasShare: boolean): string[] => [
+    formatNumber(perSecond) + (hasShare ? `, ${ofPlain.toFixed(2)}` : ""),
     `${formatNumber(medianMs)} ms`,
     processorMs === null ? "" : `${formatNumber(processorMs)} ms`,
   ];
@@ -87,8 +96,8 @@ function growthTable(growth: readonly GrowthPoint[]): Table {
     ],
     lines: growth.map(({ dimension, size, writes, reads, memoryBytes }) => [
       formatSize(dimension, size),
-      ...format(writes),
-      ...format(reads),
+      ...format(writes, isComparable({ dimension })),
+      ...format(reads, isComparable({ dimension })),
       `${formatNumber(memoryBytes / 1e6)} MB`,
     ]),
   };

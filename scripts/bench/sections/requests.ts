@@ -1,5 +1,8 @@
 /** Measures single writes and linearizable reads of 100 bytes, beside a plain object, a Worker alone and the rivals. */
 
+import { isObject } from "../../../src/protocol/json.ts";
+import { readDeployment } from "../../lib/deployment.ts";
+import type { LocalClusterOptions } from "../../lib/local-cluster.ts";
 import { type Arena, type Contestant, withArena } from "../contestants.ts";
 import { sendAll } from "../load.ts";
 import type { Cell, Comparison, SectionResult } from "../result.ts";
@@ -20,8 +23,15 @@ export const requestSections: readonly Section[] = [
   requests("GET", 128),
 ];
 
-function requests(method: Method, connections: number): Section {
-  const name = `${method} at ${connections} ${connections === 1 ? "connection" : "connections"}`;
+/** The timing `laptop` has lease reads, and a deployment does not: its leader asks a majority for each round of reads. */
+export const confirmedReadSections: readonly Section[] = [
+  requests("GET", 1, { withoutLease: true }),
+  requests("GET", 128, { withoutLease: true }),
+];
+
+function requests(method: Method, connections: number, { withoutLease = false } = {}): Section {
+  const clients = `${connections} ${connections === 1 ? "connection" : "connections"}`;
+  const name = `${method}${withoutLease ? " without lease reads" : ""} at ${clients}`;
   const measure = async (arena: Arena, rivals: readonly Contestant[], settings: Settings): Promise<SectionResult> => {
     const { raft, plain, worker } = arena;
     const contestants = [raft, plain, worker, ...rivals];
@@ -39,12 +49,21 @@ function requests(method: Method, connections: number): Section {
   return {
     name,
     measure: (settings) =>
-      withArena((arena) =>
-        settings.rivals
-          ? withRivals("all", (rivals) => measure(arena, rivals, settings))
-          : measure(arena, [], settings),
+      withArena(
+        (arena) =>
+          settings.rivals
+            ? withRivals("all", (rivals) => measure(arena, rivals, settings))
+            : measure(arena, [], settings),
+        withoutLease ? withoutLeaseReads() : {},
       ),
   };
+}
+
+function withoutLeaseReads(): Partial<LocalClusterOptions> {
+  const timings = readDeployment().variables["RAFT_TIMINGS"];
+  const laptop = isObject(timings) ? timings["laptop"] : undefined;
+  if (!isObject(laptop)) throw new Error("wrangler.toml has no timing named laptop");
+  return { variables: { RAFT_TIMINGS: { laptop: { ...laptop, leaseReads: false } } } };
 }
 
 function compareMedians(name: string, cells: readonly Cell[], { raft, plain }: Arena): Comparison[] {
