@@ -43,7 +43,11 @@ export function answerPeer(frame: ResponseParts, node: string, rules: number, st
 }
 
 export function refuse(refusal: Refusal, by: AnsweredBy | null): Response {
-  return Response.json(refusal, { status: refusalStatus, headers: by === null ? {} : headersOf(by) });
+  // The refusal may be the outcome of a call, whose mark is no part of the response.
+  return Response.json(
+    { ...refusal, done: undefined },
+    { status: refusalStatus, headers: by === null ? {} : headersOf(by) },
+  );
 }
 
 /** Refuses a call to a group that was deleted up to this epoch. */

@@ -11,9 +11,8 @@ import { defaultOptions, type RaftOptions } from "../raft/options.ts";
 import type { Ready } from "../raft/ready.ts";
 import { ApplyDelays } from "./metrics/apply-delays.ts";
 import { predictResult } from "./deprecated-names.ts";
-import type { DriverHost } from "./driver-host.ts";
 import { clockErrorMs, HeldCommands } from "./held-commands.ts";
-import type { StateMachineTimerSource } from "./state-machine-timer-source.ts";
+import type { NodeStorage } from "./storage/storage.ts";
 import type { LateResult, Read, Waiters } from "./waiters.ts";
 
 /** The results of commands by index. */
@@ -24,21 +23,54 @@ const noResult = new Uint8Array(0);
 /** Identifies an entry of the log. */
 export type EntryId = Pick<Entry, "index" | "term">;
 
+export interface ApplyObserver {
+  /**
+   * Reports how long an entry waited here from its storing until it was applied. Not called for entries that were
+   * stored before the start.
+   */
+  applied(delayMs: number): void;
+  /** Called when a proposal of this node was committed and applied. */
+  committed(latencyMs: number): void;
+}
+
+export interface ApplierHost {
+  readonly storage: NodeStorage;
+  /** The state machine at the start. */
+  readonly machine: StateMachine;
+  /**
+   * Schedules a call of `Driver.flush` after this many milliseconds. With 0 it runs after all events that are already queued.
+   */
+  scheduleFlush(afterMs: number): void;
+  readonly observer: ApplyObserver;
+}
+
+/** The members of a state machine that may see a state without the held commands, because they give it to no caller. */
+export type MachineHints = Omit<
+  StateMachine,
+  "apply" | "query" | "queryInSteps" | "prepare" | "timerCommand" | "digest" | "subscribe" | "publish"
+>;
+
+/** Gets the state machine at the requested entry, or null if the state has passed that entry. */
+type Look = (machine: StateMachine | null) => void;
+
 export class Applier {
-  machine: StateMachine;
   /** The last entry that the state includes. The core also counts the commands that wait as applied. */
   stateIndex = 0;
+  /** While true, this node changes nothing and sends nothing. It answers stale reads. */
+  isPaused = false;
   /** Entries that have no effect. */
   skips: readonly SkippedEntries[] = [];
   /** Whether the state was deleted. No command is applied then, because a snapshot will include them all. */
   isEmptied = false;
   /** The entry that the state machine is applying, if that is a single one. An exception leaves it here. */
   applying: EntryId | null = null;
+  /** Another one replaces it when a snapshot is installed. */
+  private instance: StateMachine;
   /** Whether commands were applied, or a snapshot was installed, since subscribers were last notified. */
-  hasUnpublished = false;
-  private readonly host: DriverHost;
+  private hasUnpublished = false;
+  private readonly host: ApplierHost;
   private readonly waiters: Waiters;
-  private readonly timer: StateMachineTimerSource;
+  private readonly timer: { changed(): void };
   private readonly delays = new ApplyDelays();
   private readonly serve: (read: Read, nowMs: number) => void;
   private readonly finish: (late: LateResult) => void;
@@ -49,7 +81,7 @@ export class Applier {
     readonly results: readonly Uint8Array[] | null;
   } | null = null;
   /** See `lookAt`. */
-  private waitingLook: { readonly index: number; readonly look: (isThere: boolean) => void } | null = null;
+  private waitingLook: { readonly index: number; readonly look: Look } | null = null;
   /** When the scheduled call of `flush` comes. */
   private flushAtMs = 0;
 
@@ -59,20 +91,45 @@ export class Applier {
    * @param options limits how much is applied in one transaction
    */
   constructor(
-    host: DriverHost,
+    host: ApplierHost,
     waiters: Waiters,
-    timer: StateMachineTimerSource,
+    timer: { changed(): void },
     serve: (read: Read, nowMs: number) => void,
     finish: (late: LateResult) => void,
     options: Pick<RaftOptions, "maxApplyBytes"> = defaultOptions,
   ) {
     this.held = new HeldCommands(options);
     this.host = host;
-    this.machine = host.machine;
+    this.instance = host.machine;
     this.waiters = waiters;
     this.timer = timer;
     this.serve = serve;
     this.finish = finish;
+  }
+
+  /**
+   * The only way to read the state. Held commands may have been acknowledged, and the core counts them as applied, so they are
+   * applied first.
+   */
+  current(nowMs: number): StateMachine {
+    this.applyDeferred(nowMs);
+    return this.instance;
+  }
+
+  get machine(): MachineHints {
+    return this.instance;
+  }
+
+  /** Whether the state machine has an optional member. */
+  has(member: "prepare" | "digest"): boolean {
+    return this.instance[member] !== undefined;
+  }
+
+  /** Returns the state machine if its state has changed since the last call. A node with subscribers holds no commands. */
+  takeUnpublished(): StateMachine | null {
+    const { hasUnpublished } = this;
+    this.hasUnpublished = false;
+    return hasUnpublished ? this.instance : null;
   }
 
   /** Whether committed commands wait to be applied. */
@@ -160,6 +217,7 @@ export class Applier {
    *   wait for them.
    */
   applyDeferred(nowMs: number, isFollowed = false): void {
+    if (this.held.isEmpty || this.isPaused) return;
     const held = this.held.take();
     const last = held.at(-1);
     if (last === undefined) return;
@@ -182,22 +240,21 @@ export class Applier {
 
   /** Whether these entries will change the definitions of tables. */
   changesTables(committed: readonly Entry[]): boolean {
-    const { machine } = this;
+    const machine = this.instance;
     return machine.changesTables?.(this.commandsIn(committed)) === true;
   }
 
   /**
-   * Calls `look` when the state is that after an entry, even in the middle of a batch, or with false if it has passed that
-   * entry. Replaces an earlier request.
+   * Calls `look` when the state is that after an entry, even in the middle of a batch. Replaces an earlier request.
    */
-  lookAt(index: number, look: (isThere: boolean) => void): void {
+  lookAt(index: number, look: Look): void {
     this.waitingLook = { index, look };
     this.reached(this.stateIndex);
   }
 
   /** Called when a snapshot has replaced the state. */
   replace(machine: StateMachine, index: number): void {
-    this.machine = machine;
+    this.instance = machine;
     this.stateIndex = index;
     this.waitingLook = null;
   }
@@ -219,7 +276,7 @@ export class Applier {
     const waiting = this.waitingLook;
     if (waiting === null || waiting.index > index) return;
     this.waitingLook = null;
-    waiting.look(waiting.index === index);
+    waiting.look(waiting.index === index ? this.instance : null);
   }
 
   private commandsIn(entries: readonly Entry[]): readonly CommittedCommand[] {
@@ -230,10 +287,10 @@ export class Applier {
   private applyCommands(commands: readonly CommittedCommand[]): Results {
     if (commands.length === 0) return new Map();
     const rules = commands.at(-1)?.rules ?? 0;
-    assert(rules < firstGuardedRules || rules <= (this.machine.rules ?? 0), "the log needs a newer state machine");
+    assert(rules < firstGuardedRules || rules <= (this.instance.rules ?? 0), "the log needs a newer state machine");
     const late = new Map<number, LateResult["steps"]>();
     this.applying = commands.length === 1 ? (commands[0] ?? null) : null;
-    const results = this.machine.apply(commands, (index, begin) => {
+    const results = this.instance.apply(commands, (index, begin) => {
       const term = commands.find((command) => command.index === index)?.term ?? 0;
       if (this.waiters.awaits(index, term)) late.set(index, begin());
     });
@@ -266,7 +323,7 @@ export class Applier {
   }
 
   private isLight({ kind, data }: Entry): boolean {
-    return kind === "command" && (this.machine.workOf?.(data) ?? 0) === 0;
+    return kind === "command" && (this.instance.workOf?.(data) ?? 0) === 0;
   }
 
   /** Predicts the results of commands that follow the waiting ones. Null if one of them can't be predicted. */
@@ -278,9 +335,9 @@ export class Applier {
     return results;
   }
 
-  /** A prediction that fails is none: only `apply` decides what happens to the command. */
+  /** An error only ends the prediction, because only `apply` decides what happens to the command. */
   private predictNow(entries: readonly Entry[]): readonly Uint8Array[] | null {
-    const { machine, held } = this;
+    const { instance: machine, held } = this;
     const earlier = held.entries.map(commandOf);
     const results: Uint8Array[] = [];
     for (const entry of entries) {

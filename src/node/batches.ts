@@ -2,13 +2,13 @@
 
 import { encodeOutcomes, maxBatchBytes, maxBatchCommands } from "../protocol/batch.ts";
 import { MalformedError } from "../bytes/reader.ts";
-import type { Refusal, CallOutcome } from "../protocol/calls.ts";
+import type { CallOutcome } from "../protocol/calls.ts";
 import { decodeParts } from "../bytes/parts.ts";
 import { answerMemory } from "./answer-memory.ts";
 import { answer, badRequest, refuse } from "./answers.ts";
 import type { Node } from "./node.ts";
 import { type CommandSequence, refuseRest } from "./proposal-batcher.ts";
-import { notLeader, type Refused } from "./waiters.ts";
+import { notLeader, refusal } from "./refusals.ts";
 
 /** The most bytes of a command. A SQLite row holds 2 MB on Cloudflare, and an entry is stored in one row. */
 export const maxCommandBytes = 1_800_000;
@@ -30,7 +30,7 @@ export async function takeBatch(
   if (commands.length > maxBatchCommands || size > maxBatchBytes) return refuse(tooLarge, node.answeredBy());
   // A node that is not the leader refuses the whole batch, as it would refuse a single command.
   if (node.driver.raft.role !== "leader") node.driver.wakeGroup(null, node.nowMs());
-  if (node.driver.raft.role !== "leader") return refuse(notLeading, node.answeredBy());
+  if (node.driver.raft.role !== "leader") return refuse(notLeader, node.answeredBy());
   const outcomes = await proposeFitting(commands, node, timeoutMs, { refusal: null, stopsAtRefusal });
   return answer(answerMemory.bodyOf(encodeOutcomes(outcomes), node.object), node.answeredBy());
 }
@@ -59,12 +59,7 @@ export async function proposeFitting(
   );
 }
 
-const commandTooLarge: Refused = {
-  done: false,
-  code: "too_large",
-  message: `A command can have at most ${maxCommandBytes} bytes.`,
-  ambiguous: false,
-};
+const commandTooLarge = refusal("too_large", `A command can have at most ${maxCommandBytes} bytes.`);
 
 /** Returns null for bytes that are not a batch. */
 function readCommands(body: Uint8Array): Uint8Array[] | null {
@@ -76,10 +71,7 @@ function readCommands(body: Uint8Array): Uint8Array[] | null {
   }
 }
 
-const tooLarge: Refusal = {
-  code: "too_large",
-  message: `A batch can have at most ${maxBatchCommands} commands and ${maxBatchBytes} bytes in total.`,
-  ambiguous: false,
-};
-
-const notLeading: Refusal = { code: notLeader.code, message: notLeader.message, ambiguous: false };
+const tooLarge = refusal(
+  "too_large",
+  `A batch can have at most ${maxBatchCommands} commands and ${maxBatchBytes} bytes in total.`,
+);

@@ -3,21 +3,21 @@
 import { type Attempt, decodeAttempt } from "../protocol/attempt.ts";
 import { linesHeader } from "../protocol/batch.ts";
 import type { BundledCall } from "../protocol/bundle.ts";
-import { internalHeader, internalPath, type Refusal, refusalStatus, type CallOutcome } from "../protocol/calls.ts";
+import { type CallOutcome, internalHeader, internalPath, refusalStatus } from "../protocol/calls.ts";
 import { parseJson } from "../protocol/json.ts";
 import { responseParts } from "../protocol/short-body.ts";
 import type { Ended } from "./membership/administration.ts";
 import { readChangeRequest, readTransferRequest } from "./membership/administrative-requests.ts";
 import { answerMemory } from "./answer-memory.ts";
 import { answer, answerParts, type AnsweredBy, badRequest, refuse } from "./answers.ts";
-import { maxCommandBytes, takeBatch } from "./batches.ts";
+import { proposeFitting, takeBatch } from "./batches.ts";
 import { answerBundle } from "./bundles.ts";
 import { freshnessOf, timeoutMsOf } from "./call-headers.ts";
 import { LateAttempts } from "./late-attempts.ts";
 import type { Node } from "./node.ts";
+import { notLeader, refusal, type Refused } from "./refusals.ts";
 import type { CommandSockets } from "./streams/command-sockets.ts";
 import type { Subscribers } from "./streams/subscribers.ts";
-import { notLeader, type Refused } from "./waiters.ts";
 
 export interface ClientCall {
   readonly request: Request;
@@ -39,7 +39,7 @@ export async function answerClient(call: ClientCall, node: Node, sockets: Client
     node.checkRemoval();
   }
   const rate = headers.get(internalHeader.rate) ?? "";
-  if (!mayRequest(rate, node)) return refuse(refusalOf(tooFrequent), node.answeredBy());
+  if (!mayRequest(rate, node)) return refuse(tooFrequent, node.answeredBy());
   const response = await serve(call, node, sockets);
   if (response.status === refusalStatus) node.requests.rates.giveBack(rate);
   return response;
@@ -49,17 +49,12 @@ function mayRequest(rate: string, node: Node): boolean {
   return rate === "" || node.requests.rates.take(rate, node.nowMs());
 }
 
-const tooFrequent: Refused = {
-  done: false,
-  code: "quota_exceeded",
-  message: "the caller has sent more requests than it may",
-  ambiguous: false,
-};
+const tooFrequent = refusal("quota_exceeded", "the caller has sent more requests than it may");
 
 async function serve({ request, path, body }: ClientCall, node: Node, sockets: ClientSockets): Promise<Response> {
   const { headers } = request;
   const late = lateAttemptRefusal(decodeAttempt(headers.get(internalHeader.attempt)), node, timeoutMsOf(headers));
-  if (late !== null) return refuse(refusalOf(late), node.answeredBy());
+  if (late !== null) return refuse(late, node.answeredBy());
   switch (path) {
     case internalPath.propose:
       return respond(await propose(body, node, timeoutMsOf(headers)), node, headers);
@@ -119,22 +114,17 @@ function lateAttemptRefusal(attempt: Attempt | null, node: Node, timeoutMs: numb
   const taken = attempts.get(leadership) ?? new LateAttempts();
   attempts.set(leadership, taken);
   const { log } = driver.raft;
-  const refusal = taken.take(attempt, log);
+  const late = taken.take(attempt, log);
   // The last attempt was refused without an entry. Only an entry after it can separate earlier attempts from later
   // ones.
-  if (refusal?.ambiguous === true && log.appliedIndex === log.lastIndex) {
+  if (late?.ambiguous === true && log.appliedIndex === log.lastIndex) {
     const nowMs = node.nowMs();
     void driver.confirm(nowMs + timeoutMs, nowMs);
   }
-  return refusal && { done: false, ...refusal };
+  return late && { done: false, ...late };
 }
 
-const leadsLaterTerm: Refused = {
-  done: false,
-  code: "superseded",
-  message: "this node leads in a later term; it did not propose the command",
-  ambiguous: false,
-};
+const leadsLaterTerm = refusal("superseded", "this node leads in a later term; it did not propose the command");
 
 function disconnect(caller: unknown, node: Node, { subscribers, commands }: ClientSockets): Response {
   if (typeof caller !== "string") return badRequest("The body does not name a caller.", node.answeredBy());
@@ -149,9 +139,8 @@ async function confirm(node: Node, timeoutMs: number): Promise<Response> {
 }
 
 async function propose(command: Uint8Array, node: Node, timeoutMs: number): Promise<CallOutcome> {
-  if (command.length <= maxCommandBytes) return await node.requests.propose(command, timeoutMs);
-  const message = `A command can have at most ${maxCommandBytes} bytes.`;
-  return { done: false, code: "too_large", message, ambiguous: false };
+  const [outcome = notLeader] = await proposeFitting([command], node, timeoutMs, { refusal: null });
+  return outcome;
 }
 
 /** Answers one call of a bundle as if it had come alone. */
@@ -188,16 +177,12 @@ function wakeIfSuspected(suspect: string | null, node: Node): void {
 
 function respondJson(ended: Ended<unknown>, node: Node): Response {
   if (ended.done) return answer(JSON.stringify(ended.body), node.answeredBy(), "application/json");
-  return refuse(refusalOf(ended), node.answeredBy());
+  return refuse(ended, node.answeredBy());
 }
 
 function respond(outcome: CallOutcome, node: Node, request: Headers): Response {
   const by: AnsweredBy = node.answeredBy();
-  if (!outcome.done) return refuse(refusalOf(outcome), by);
+  if (!outcome.done) return refuse(outcome, by);
   const parts = responseParts(answerMemory.bodyOf(outcome.result, node.object), request);
   return answerParts(parts, { ...by, index: outcome.index });
-}
-
-function refusalOf({ code, message, ambiguous }: Refused): Refusal {
-  return { code, message, ambiguous };
 }

@@ -6,10 +6,10 @@ import type { Driver } from "./driver.ts";
 import type { GroupMembership } from "./membership/group-membership.ts";
 import type { NodeMetrics } from "./metrics/node-metrics.ts";
 import type { CommandSequence } from "./proposal-batcher.ts";
+import type { Refused } from "./refusals.ts";
 import { RequestRates } from "./request-rates.ts";
 import type { RoomKeeper } from "./room/room-keeper.ts";
 import type { Connection } from "./streams/subscriptions.ts";
-import type { Refused } from "./waiters.ts";
 
 export interface ClientRequestsHost {
   readonly driver: Driver;
@@ -28,26 +28,26 @@ export class ClientRequests {
     this.host = host;
   }
 
-  propose(command: Uint8Array, timeoutMs: number): Promise<CallOutcome> {
-    const nowMs = this.host.nowMs();
-    return this.observeWrite(this.host.driver.propose(command, nowMs + timeoutMs, nowMs));
-  }
-
   /** @param sequence has earlier commands that must come first */
-  proposeAll(
+  async proposeAll(
     commands: readonly Uint8Array[],
     timeoutMs: number,
     sequence?: CommandSequence,
   ): Promise<readonly CallOutcome[]> {
     const nowMs = this.host.nowMs();
-    return this.observeWrite(this.host.driver.proposeAll(commands, nowMs + timeoutMs, nowMs, sequence));
+    const outcomes = await this.host.driver.proposeAll(commands, nowMs + timeoutMs, nowMs, sequence);
+    // A write may have left a storage short of room.
+    this.host.room.look();
+    for (const outcome of outcomes) this.count(outcome);
+    return outcomes;
   }
 
-  query(query: Uint8Array, { consistency, timeoutMs, bounds }: Freshness): Promise<CallOutcome> {
+  async query(query: Uint8Array, { consistency, timeoutMs, bounds }: Freshness): Promise<CallOutcome> {
     const nowMs = this.host.nowMs();
-    return this.observeOutcome(this.host.driver.query(query, consistency, nowMs + timeoutMs, nowMs, bounds), () => {
-      this.host.metrics.readSeconds.observe((this.host.nowMs() - nowMs) / 1000);
-    });
+    const outcome = await this.host.driver.query(query, consistency, nowMs + timeoutMs, nowMs, bounds);
+    if (outcome.done) this.host.metrics.readSeconds.observe((this.host.nowMs() - nowMs) / 1000);
+    this.count(outcome);
+    return outcome;
   }
 
   /** Waits until this node's state is recent enough. Returns a refusal if it is not in time. */
@@ -81,31 +81,10 @@ export class ClientRequests {
     return { code, message: reason ?? standing, ambiguous: false, members: this.host.membership.members };
   }
 
-  /** A write may have left a storage short of room. */
-  private observeWrite<Outcome extends CallOutcome | readonly CallOutcome[]>(
-    outcome: Promise<Outcome>,
-  ): Promise<Outcome> {
-    outcome.then(
-      () => this.host.room.look(),
-      () => {},
-    );
-    return this.observeOutcome(outcome);
-  }
-
   /** Counts the requests that get no answer for lack of time or room. */
-  private observeOutcome<Outcome extends CallOutcome | readonly CallOutcome[]>(
-    outcome: Promise<Outcome>,
-    answered?: () => void,
-  ): Promise<Outcome> {
-    const observe = (ended: Outcome): void => {
-      for (const one of [ended].flat() as CallOutcome[]) {
-        if (one.done) answered?.();
-        else if (isRefusedForLoad(one.code)) this.host.metrics.requestsRefused.add({ reason: one.code });
-      }
-    };
-    // The caller handles the error of a turn that has failed.
-    outcome.then(observe, () => {});
-    return outcome;
+  private count(outcome: CallOutcome): void {
+    if (outcome.done || !isRefusedForLoad(outcome.code)) return;
+    this.host.metrics.requestsRefused.add({ reason: outcome.code });
   }
 }
 

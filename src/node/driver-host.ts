@@ -1,10 +1,10 @@
 /** The contract between a driver and its host: what the driver needs, and the events that it reports. */
 
-import type { StateMachine } from "../state-machine.ts";
 import type { Configuration } from "../raft/configuration.ts";
 import type { NodeId } from "../raft/entry.ts";
 import type { Message } from "../raft/message.ts";
 import type { RoleName } from "../raft/role.ts";
+import type { ApplierHost, ApplyObserver } from "./applier.ts";
 import type { ReplicaStorage } from "./replica/replica-record.ts";
 import type { ReplicaObserver } from "./replica/replica.ts";
 import type { HeadroomHost } from "./room/headroom.ts";
@@ -13,9 +13,8 @@ import type { SnapshotObserver, SnapshotsHost } from "./snapshot/snapshots.ts";
 import type { NodeStorage } from "./storage/storage.ts";
 
 /** The host of a driver. On Cloudflare it is a Durable Object, in tests a simulator. */
-export interface DriverHost extends SnapshotsHost, HeadroomHost {
+export interface DriverHost extends ApplierHost, SnapshotsHost, HeadroomHost {
   readonly storage: NodeStorage;
-  readonly machine: StateMachine;
   /**
    * Sends messages to a peer, which may get them late, twice or never. The host holds back what is sent after a write
    * until that write is durable, as the output gate of a Durable Object does.
@@ -25,10 +24,6 @@ export interface DriverHost extends SnapshotsHost, HeadroomHost {
   arm(deadlineMs: number): void;
   /** Converts a time of this node's clock to the system's clock. */
   toSystemMs(timeMs: number): number;
-  /**
-   * Schedules a call of `flush` after this many milliseconds. With 0 it runs after all events that are already queued.
-   */
-  scheduleFlush(afterMs: number): void;
   /** Schedules a call of `applyNext` after all events that are already queued. */
   scheduleApply(): void;
   /**
@@ -55,15 +50,8 @@ export interface DriverHost extends SnapshotsHost, HeadroomHost {
 }
 
 /** Observes events. An observer must not change anything. */
-export interface DriverObserver extends SnapshotObserver {
+export interface DriverObserver extends ApplyObserver, SnapshotObserver {
   roleChanged(change: { readonly role: RoleName; readonly term: number; readonly leader: NodeId | null }): void;
   /** Called when entries were added to this node's log in one batch. */
   saved(count: number): void;
-  /**
-   * Reports how long an entry waited here from its storing until it was applied. Not called for entries that were
-   * stored before the start.
-   */
-  applied(delayMs: number): void;
-  /** Called when a proposal of this node was committed and applied. */
-  committed(latencyMs: number): void;
 }

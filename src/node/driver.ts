@@ -12,13 +12,14 @@ import type { RaftOptions } from "../raft/options.ts";
 import { Raft } from "../raft/raft.ts";
 import type { TransferOutcome } from "../raft/transfer.ts";
 import { ApplyPace } from "./apply-pace.ts";
-import { Applier, type EntryId } from "./applier.ts";
+import { Applier, type EntryId, type MachineHints } from "./applier.ts";
 import type { DriverHost } from "./driver-host.ts";
 import type { CommandSequence } from "./proposal-batcher.ts";
 import { Preparation } from "./preparation.ts";
 import { Proposals } from "./proposals.ts";
 import { ReadyHandler } from "./ready-handler.ts";
 import { ReadRequests } from "./read-requests.ts";
+import { notLeader, type Refused } from "./refusals.ts";
 import { decodeNote, emptyNote, type Skip } from "./replica/note.ts";
 import { Replica } from "./replica/replica.ts";
 import { RequestGate } from "./request-gate.ts";
@@ -31,7 +32,7 @@ import { StateMachineTimerSource } from "./state-machine-timer-source.ts";
 import type { StoredNode } from "./storage/storage.ts";
 import { type Connection, Subscriptions } from "./streams/subscriptions.ts";
 import type { Turns } from "./turns.ts";
-import { notLeader, type Refused, Waiters } from "./waiters.ts";
+import { Waiters } from "./waiters.ts";
 import { ConditionWaiters } from "./condition-waiters.ts";
 
 export type { DriverHost, DriverObserver } from "./driver-host.ts";
@@ -63,8 +64,6 @@ export class Driver {
   private readonly subscriptions: Subscriptions;
   private readonly gate = new RequestGate(() => this.machine);
   private stopped = false;
-  /** While true, this node changes nothing and sends nothing. It answers stale reads. */
-  paused = false;
   private readonly outbox: Outbox;
   private lastChange = "";
   private configuration: Configuration;
@@ -93,7 +92,12 @@ export class Driver {
       options,
     );
     const isMemoryFull = (): boolean => host.isMemoryFull?.() ?? false;
-    this.reads = new Reads(this.applier, this.raft, (afterMs) => host.scheduleReads(afterMs), isMemoryFull);
+    this.reads = new Reads(
+      (atMs) => this.current(atMs),
+      this.raft,
+      (afterMs) => host.scheduleReads(afterMs),
+      isMemoryFull,
+    );
     const turns: Turns = {
       areTaken: () => !this.isInactive,
       take: (atMs, event) => void this.turn(atMs, event),
@@ -121,9 +125,7 @@ export class Driver {
       transaction: (work) => host.storage.transaction(work),
       suspended: (atMs) => this.suspended(atMs),
       peerIs: (peer, state, atMs) => {
-        if (!snapshots.peerIs(peer, state, atMs)) return;
-        applier.applyDeferred(atMs);
-        snapshots.rebuild(peer, applier.machine.tables);
+        if (snapshots.peerIs(peer, state, atMs)) snapshots.rebuild(peer, applier.current(atMs).tables);
       },
     });
     this.replica = replica;
@@ -233,7 +235,7 @@ export class Driver {
 
   /** Replicates a command. Resolves when it is applied or refused, or at the deadline. */
   propose(command: Uint8Array, expiresAtMs: number, nowMs: number): Promise<CallOutcome> {
-    return this.proposals.propose(command, expiresAtMs, nowMs);
+    return this.proposeAll([command], expiresAtMs, nowMs).then(([outcome = notLeader]) => outcome);
   }
 
   /**
@@ -278,14 +280,18 @@ export class Driver {
     return found;
   }
 
-  /** The current state machine. Another one replaces it when a snapshot is installed. */
-  get machine(): StateMachine {
+  /** Takes this node out of its group until its next start. It still answers stale reads. */
+  pause(): void {
+    this.applier.isPaused = true;
+  }
+
+  get machine(): MachineHints {
     return this.applier.machine;
   }
 
-  /** Applies the committed commands that wait, so that a look at `machine` finds them. */
-  applyWaiting(nowMs: number): void {
-    if (!this.isInactive) this.guard(() => this.applier.applyDeferred(nowMs));
+  /** See `Applier.current`. */
+  current(nowMs: number): StateMachine {
+    return this.guard(() => this.applier.current(nowMs));
   }
 
   /** How many calls with reads or writes this node has accepted. */
@@ -347,7 +353,7 @@ export class Driver {
 
   /** Stops this node for good, because its storage is about to become another node's. */
   stop(nowMs: number): void {
-    this.guard(() => this.applier.applyDeferred(nowMs));
+    this.current(nowMs);
     this.host.arm(Number.POSITIVE_INFINITY);
     this.stopped = true;
     this.waiters.expire(Number.POSITIVE_INFINITY);
@@ -372,10 +378,7 @@ export class Driver {
 
   /** Continues the long reads. */
   proceed(nowMs: number): void {
-    if (this.stopped) return;
-    // A read that begins now must see the state at the applied index.
-    this.applyWaiting(nowMs);
-    this.reads.proceed(nowMs);
+    if (!this.stopped) this.reads.proceed(nowMs);
   }
 
   /**
@@ -391,7 +394,6 @@ export class Driver {
   ): Promise<CallOutcome> {
     if (this.stopped) return Promise.resolve(notLeader);
     if (this.replica.isSuspended) return Promise.resolve(this.stateRefusal);
-    if (consistency === "stale") this.applyWaiting(nowMs);
     return this.readRequests.answer({ query, expiresAtMs }, consistency, nowMs, bounds);
   }
 
@@ -401,8 +403,7 @@ export class Driver {
     return this.guard(() => {
       input();
       this.replica.turn(nowMs);
-      if (this.raft.timerIsDue(nowMs)) this.applyBeforeTimer(nowMs);
-      this.timer.propose(this.applier.machine, this.preparation, nowMs, this.host.room);
+      this.timer.propose(() => this.applier.current(nowMs), this.preparation, nowMs, this.host.room);
       this.proposals.proposeDue(nowMs);
       const countOf: ApplyLimit = (entries) => this.applyPace.countOf(entries);
       for (let ready = this.raft.ready(nowMs, countOf); ready !== null; ready = this.raft.ready(nowMs, countOf)) {
@@ -425,19 +426,13 @@ export class Driver {
     });
   }
 
-  /** A command that waits may have ended the timer. */
-  private applyBeforeTimer(nowMs: number): void {
-    this.applier.applyDeferred(nowMs);
-    this.timer.tell(this.applier.machine);
-  }
-
   /** Why a suspended node serves nothing. */
   private get stateRefusal(): Refused {
     return this.replica.isDivergent ? divergent : emptied;
   }
 
   private get isInactive(): boolean {
-    return this.stopped || this.paused;
+    return this.stopped || this.applier.isPaused;
   }
 
   private guard<Result>(work: () => Result): Result {
@@ -475,16 +470,15 @@ export class Driver {
   }
 
   private publish(): void {
-    const { applier, subscriptions } = this;
-    if (applier.hasUnpublished) subscriptions.published(applier.machine);
-    applier.hasUnpublished = false;
+    const machine = this.applier.takeUnpublished();
+    if (machine !== null) this.subscriptions.published(machine);
   }
 
   /** Sets the alarm for the earliest deadline. */
   private arm(): void {
-    const { raft, waiters, conditionWaiters: watches, subscriptions } = this;
+    const { raft, waiters, conditionWaiters, subscriptions } = this;
     raft.setCheckInterval(subscriptions.checkEveryMs);
-    this.host.arm(Math.min(raft.deadlineMs, waiters.deadlineMs, watches.deadlineMs, subscriptions.deadlineMs));
+    this.host.arm(Math.min(raft.deadlineMs, waiters.deadlineMs, conditionWaiters.deadlineMs, subscriptions.deadlineMs));
   }
 
   private observeChange(): void {

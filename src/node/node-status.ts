@@ -6,8 +6,17 @@ import type { Raft } from "../raft/raft.ts";
 import type { Driver } from "./driver.ts";
 import type { GroupMembership } from "./membership/group-membership.ts";
 import { generationOf } from "./membership/identity.ts";
-import type { Pause } from "./node.ts";
 import type { StoredNode } from "./storage/storage.ts";
+
+/** Why a node takes no part in its group, and until when. */
+export interface Pause {
+  readonly reason: string;
+  /** The entry at which it has failed if that is known, or else the first one that is not applied. */
+  readonly entry: number;
+  /** How many instances have failed in a row. */
+  readonly count: number;
+  readonly endsAtMs: number;
+}
 
 export interface DescribedNode {
   readonly stored: StoredNode;

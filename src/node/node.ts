@@ -4,7 +4,6 @@ import { type FailedEntry, type NodeStatus, objectName } from "../protocol/calls
 import type { ChangeRequest, RecoverAnswer, TransferAnswer } from "../protocol/membership.ts";
 import { type Configuration, members } from "../raft/configuration.ts";
 import type { NodeId } from "../raft/entry.ts";
-import type { Message } from "../raft/message.ts";
 import type { RaftOptions } from "../raft/options.ts";
 import { Administration, type AdministrationHost, type Ended } from "./membership/administration.ts";
 import type { AlarmTimer } from "./alarm-timer.ts";
@@ -23,9 +22,8 @@ import type { EntryId } from "./applier.ts";
 import { answerMemory } from "./answer-memory.ts";
 import type { AnsweredBy } from "./answers.ts";
 import type { Retirement } from "./membership/membership-storage.ts";
-import type { PartOutcome } from "./transport/peer-calls.ts";
-import { nodeStatus } from "./node-status.ts";
-import { Peers } from "./peers.ts";
+import { nodeStatus, type Pause } from "./node-status.ts";
+import { type PeerEnvironment, Peers } from "./peers.ts";
 import type { PageAnswer, SnapshotPage } from "./snapshot/snapshot-page.ts";
 import type { StoredNode } from "./storage/storage.ts";
 import { RoomKeeper, type RoomHost } from "./room/room-keeper.ts";
@@ -33,29 +31,14 @@ import { StoreGauge } from "./room/store-gauge.ts";
 import { encodeStoreSize, type StoreSize } from "./room/store-size.ts";
 import type { CallAnswer } from "./transport/transport.ts";
 
-/** Why a node takes no part in its group, and until when. */
-export interface Pause {
-  readonly reason: string;
-  /** The entry at which it has failed if that is known, or else the first one that is not applied. */
-  readonly entry: number;
-  /** How many instances have failed in a row. */
-  readonly count: number;
-  readonly endsAtMs: number;
-}
-
 /** The services that a node gets from its Durable Object. */
-export interface NodeEnvironment extends Pick<
-  DriverHost,
-  "storage" | "snapshots" | "limits" | "machine" | "renewMachine" | "random" | "replicaStorage"
-> {
+export interface NodeEnvironment
+  extends
+    PeerEnvironment,
+    Pick<DriverHost, "storage" | "snapshots" | "limits" | "machine" | "renewMachine" | "random" | "replicaStorage"> {
   readonly clock: MonotonicClock;
   readonly timer: AlarmTimer;
-  readonly membership: GroupMembership;
   readonly join: AdministrationHost["join"];
-  call(to: NodeId, messages: readonly Message[]): Promise<CallAnswer>;
-  sendPart(to: NodeId, part: SnapshotPage): Promise<PartOutcome>;
-  /** The newest rules that a peer's state machine knows (`StateMachine.rules`). Null if it has never responded. */
-  rulesOf(peer: NodeId): number | null;
   /** The size of this node's storage. */
   storeSize(): StoreSize;
   /** The size of a peer's storage. Null if it is unknown. */
@@ -147,9 +130,9 @@ export class Node {
   }
 
   /** Called after the start of a node that has failed repeatedly. Until the end it only answers stale reads. */
-  rest(pause: Pause): void {
+  startPause(pause: Pause): void {
     this.pause = pause;
-    this.driver.paused = true;
+    this.driver.pause();
     this.environment.timer.arm(pause.endsAtMs);
     const { reason, entry, count, endsAtMs } = pause;
     this.events.log("paused", { reason, entry, failures: count, forMs: endsAtMs - this.nowMs() });
@@ -290,7 +273,7 @@ export class Node {
       leads: () => this.driver.raft.role === "leader",
       machine: () => this.driver.machine,
       measure: () => {
-        this.driver.applyWaiting(this.nowMs());
+        this.driver.current(this.nowMs());
         this.store.expire();
       },
       refreshSize: () => this.store.expire(),

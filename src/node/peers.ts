@@ -5,15 +5,24 @@ import { firstGuardedRules, type NodeId } from "../raft/entry.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { Message } from "../raft/message.ts";
 import type { Driver } from "./driver.ts";
+import type { GroupMembership } from "./membership/group-membership.ts";
 import type { NodeEvents } from "./metrics/node-events.ts";
 import type { NodeMetrics } from "./metrics/node-metrics.ts";
-import type { NodeEnvironment } from "./node.ts";
 import type { SnapshotPage } from "./snapshot/snapshot-page.ts";
+import type { PartOutcome } from "./transport/peer-calls.ts";
 import { SparePeers } from "./transport/spare-peers.ts";
 import { type CallAnswer, type CallFailure, Transport } from "./transport/transport.ts";
 
+export interface PeerEnvironment {
+  readonly membership: GroupMembership;
+  call(to: NodeId, messages: readonly Message[]): Promise<CallAnswer>;
+  sendPart(to: NodeId, part: SnapshotPage): Promise<PartOutcome>;
+  /** The newest rules that a peer's state machine knows (`StateMachine.rules`). Null if it has never responded. */
+  rulesOf(peer: NodeId): number | null;
+}
+
 export interface PeersHost {
-  readonly environment: Pick<NodeEnvironment, "call" | "sendPart" | "rulesOf" | "membership">;
+  readonly environment: PeerEnvironment;
   readonly events: NodeEvents;
   readonly metrics: NodeMetrics;
   driver(): Driver;

@@ -21,7 +21,7 @@ export class Preparation {
 
   /** Whether the machine prepares commands. */
   get isNeeded(): boolean {
-    return this.applier.machine.prepare !== undefined;
+    return this.applier.has("prepare");
   }
 
   /** Whether entries of the log are not applied yet, on whose effects the next command depends. */
@@ -41,17 +41,18 @@ export class Preparation {
    */
   entriesFor(commands: readonly Uint8Array[], nowMs: number): readonly (readonly Uint8Array[])[] {
     const { raft, applier, pace } = this;
-    if (commands.length === 0 || applier.machine.prepare === undefined) return commands.map((command) => [command]);
-    applier.applyDeferred(nowMs);
+    if (commands.length === 0 || !this.isNeeded) return commands.map((command) => [command]);
+    const machine = applier.current(nowMs);
     const { term, log } = raft;
     const most = pace.next(term, (index) => log.term(index));
-    const prepared = applier.machine.prepare(commands.slice(0, most), {
-      index: log.lastIndex + 1,
-      timeMs: raft.clusterTime.read(nowMs),
-      most,
-      rules: raft.commonRules,
-      postpone: () => this.postpone(),
-    });
+    const prepared =
+      machine.prepare?.(commands.slice(0, most), {
+        index: log.lastIndex + 1,
+        timeMs: raft.clusterTime.read(nowMs),
+        most,
+        rules: raft.commonRules,
+        postpone: () => this.postpone(),
+      }) ?? [];
     pace.prepared({ count: prepared.length, term, index: log.lastIndex + prepared.flat().length });
     return prepared;
   }

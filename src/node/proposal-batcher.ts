@@ -1,6 +1,7 @@
 /** Collects commands into batches, and decides when a batch is proposed. */
 
-import type { Refused, Settle } from "./waiters.ts";
+import type { Refused } from "./refusals.ts";
+import type { Settle } from "./waiters.ts";
 
 /** Commands that are proposed in their order: those of one call, or of all calls of a stream. */
 export interface CommandSequence {

@@ -6,10 +6,11 @@ import type { Raft } from "../raft/raft.ts";
 import { CommandPace } from "./command-pace.ts";
 import { type Preparation, proposeEntries } from "./preparation.ts";
 import { type CommandSequence, ProposalBatcher, type QueuedProposal, refuseRest } from "./proposal-batcher.ts";
+import { changeRefused, notLeader, notProposed, overloaded, type Refused } from "./refusals.ts";
 import { type RequestGate, tooManyRequests } from "./request-gate.ts";
 import type { ProposalGate } from "./room/proposal-gate.ts";
 import type { Turns } from "./turns.ts";
-import { changeRefused, notLeader, notProposed, overloaded, type Refused, type Waiters } from "./waiters.ts";
+import type { Waiters } from "./waiters.ts";
 
 /** Decides when a command can be proposed. */
 export interface ProposalLimits {
@@ -58,15 +59,6 @@ export class Proposals {
     this.limits = limits;
     this.batcher = new ProposalBatcher(schedule);
     preparation.onReady = () => turns.take(this.turnMs, () => this.proposeBatch(this.turnMs));
-  }
-
-  /** See `Driver.propose`. */
-  propose(command: Uint8Array, expiresAtMs: number, nowMs: number): Promise<CallOutcome> {
-    if (this.leads && this.gate.refusesWrite([command])) return Promise.resolve(tooManyRequests);
-    const outcome = this.enqueue(command, { refusal: null }, expiresAtMs, nowMs);
-    this.gate.acceptWrite(outcome, nowMs);
-    this.proposeSoon(nowMs);
-    return outcome;
   }
 
   /** See `Driver.proposeAll`. */

@@ -5,9 +5,10 @@ import type { Raft } from "../raft/raft.ts";
 import type { Ready } from "../raft/ready.ts";
 import type { Applier } from "./applier.ts";
 import type { Reads } from "./reads.ts";
+import { notLeader } from "./refusals.ts";
 import { type RequestGate, tooManyRequests } from "./request-gate.ts";
 import type { Turns } from "./turns.ts";
-import { notLeader, type Read, type Waiters } from "./waiters.ts";
+import type { Read, Waiters } from "./waiters.ts";
 
 type Request = Omit<Read, "settle">;
 

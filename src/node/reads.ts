@@ -3,8 +3,8 @@
 import type { Raft } from "../raft/raft.ts";
 import type { StateMachine } from "../state-machine.ts";
 import { largeAnswerBytes } from "./answer-memory.ts";
-import type { Applier } from "./applier.ts";
-import { failedRead, type LateResult, lostResult, type Read, type Refused, slowRead, tooManyReads } from "./waiters.ts";
+import { failedRead, lostResult, type Refused, slowRead, tooManyReads } from "./refusals.ts";
+import type { LateResult, Read } from "./waiters.ts";
 
 interface StartedRead {
   readonly read: Read;
@@ -40,8 +40,7 @@ const maxHeldBytes = 16 * 1024 * 1024;
 const noResult = new Uint8Array(0);
 
 export class Reads {
-  /** Has the state machine, which another one replaces when a snapshot is installed. */
-  private readonly applier: Pick<Applier, "machine">;
+  private readonly current: (nowMs: number) => StateMachine;
   private readonly raft: Pick<Raft, "log" | "clusterTime">;
   private readonly schedule: (afterMs: number) => void;
   private readonly isMemoryFull: () => boolean;
@@ -55,16 +54,17 @@ export class Reads {
   private isScheduled = false;
 
   /**
+   * @param current see `Applier.current`
    * @param schedule requests a call of `proceed`
    * @param isMemoryFull returns whether so many answers wait to be sent that no further large one may be prepared
    */
   constructor(
-    applier: Pick<Applier, "machine">,
+    current: (nowMs: number) => StateMachine,
     raft: Pick<Raft, "log" | "clusterTime">,
     schedule: (afterMs: number) => void,
     isMemoryFull: () => boolean = () => false,
   ) {
-    this.applier = applier;
+    this.current = current;
     this.raft = raft;
     this.schedule = schedule;
     this.isMemoryFull = isMemoryFull;
@@ -160,7 +160,7 @@ export class Reads {
   /** Returns whether the read has ended. */
   private step(started: StartedRead, nowMs: number): boolean {
     const { query, settle } = started.read;
-    const { machine } = this.applier;
+    const machine = this.current(nowMs);
     try {
       // The tables of a former state machine have the rows of another state.
       if (started.steps === null || started.machine !== machine) {

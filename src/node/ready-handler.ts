@@ -50,7 +50,7 @@ export class ReadyHandler {
     if (applier.changesTables(ready.committed)) snapshots.endSending();
     const results = this.write(ready);
     for (const message of ready.messages) {
-      if (message.type === "installSnapshot") snapshots.send(message, applier.machine.tables);
+      if (message.type === "installSnapshot") snapshots.send(message, applier.current(nowMs).tables);
       else outbox.collect([message]);
     }
     applier.applied(ready.committed, results, nowMs);

@@ -3,7 +3,7 @@
 import type { CallOutcome } from "../protocol/calls.ts";
 import type { StateMachine } from "../state-machine.ts";
 import { Admission } from "./admission.ts";
-import type { Refused } from "./waiters.ts";
+import { refusal } from "./refusals.ts";
 
 type Outcome = Promise<CallOutcome | readonly CallOutcome[]>;
 
@@ -11,11 +11,11 @@ type Outcome = Promise<CallOutcome | readonly CallOutcome[]>;
 export class RequestGate {
   private readonly writes = new Admission();
   private readonly reads = new Admission();
-  private readonly machine: () => StateMachine;
+  private readonly machine: () => Pick<StateMachine, "isUrgent">;
   /** How many calls with reads or writes were accepted. */
   accepted = 0;
 
-  constructor(machine: () => StateMachine) {
+  constructor(machine: () => Pick<StateMachine, "isUrgent">) {
     this.machine = machine;
   }
 
@@ -54,9 +54,4 @@ export class RequestGate {
   }
 }
 
-export const tooManyRequests: Refused = {
-  done: false,
-  code: "overloaded",
-  message: "this node has more requests than it can answer in time",
-  ambiguous: false,
-};
+export const tooManyRequests = refusal("overloaded", "this node has more requests than it can answer in time");

@@ -59,7 +59,7 @@ export function startNode(opened: StoredNode, object: NodeObject): RunningNode {
   const { node } = running;
   const { reason, count } = setback;
   const entry = setback.entry?.index ?? node.stored.log.appliedIndex + 1;
-  node.rest({ reason, count, entry, endsAtMs: node.nowMs() + pauseMs });
+  node.startPause({ reason, count, entry, endsAtMs: node.nowMs() + pauseMs });
   return running;
 }
 

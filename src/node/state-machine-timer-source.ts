@@ -50,7 +50,7 @@ export class StateMachineTimerSource {
   }
 
   /** Reports to the core when the next timer is due. Only a leader or a quiescent node needs to know. */
-  tell(machine: StateMachine): void {
+  tell(machine: Pick<StateMachine, "nextTimerMs"> & { readonly timerCommand?: unknown }): void {
     if (this.isTold || (this.raft.role !== "leader" && !this.raft.quiescent)) return;
     this.isTold = true;
     if (this.raft.term !== this.pauseTerm) {
@@ -64,9 +64,12 @@ export class StateMachineTimerSource {
   }
 
   /** Called at the beginning of a turn. Proposes the timer command if it is due and this node is the leader. */
-  propose(machine: StateMachine, preparation: Preparation, nowMs: number, room?: ProposalGate): void {
+  propose(current: () => StateMachine, preparation: Preparation, nowMs: number, room?: ProposalGate): void {
+    // A held command may have ended the timer.
+    if (this.raft.timerIsDue(nowMs)) this.tell(current());
     this.nowMs = nowMs;
     if (!this.raft.timerIsDue(nowMs)) return;
+    const machine = current();
     if (preparation.isBehind) {
       this.raft.deferTimer();
       return;

@@ -1,11 +1,8 @@
 /** Callers that wait for a proposal to be applied or for a read to be confirmed, until their deadline. */
 
-import type { RefusalCode, CallOutcome } from "../protocol/calls.ts";
+import type { CallOutcome } from "../protocol/calls.ts";
 import type { LateSteps } from "../state-machine.ts";
-import type { ProposalRefusal } from "../raft/leader.ts";
-
-/** A refusal and its reason. */
-export type Refused = Extract<CallOutcome, { readonly done: false }>;
+import { behindTimeout, commandTimeout, futureIndex, notLeader, readTimeout, superseded } from "./refusals.ts";
 
 export type Settle = (outcome: CallOutcome) => void;
 
@@ -172,114 +169,3 @@ export class Waiters {
 
 /** The numbers of 2^21 incarnations stay below 2^53. */
 const readsPerIncarnation = 2 ** 32;
-
-export const notLeader: Refused = {
-  done: false,
-  code: "not_leader",
-  message: "this node is not the leader",
-  ambiguous: false,
-};
-
-export const overloaded: Refused = {
-  done: false,
-  code: "overloaded",
-  message: "too many bytes are waiting to be committed",
-  ambiguous: false,
-};
-
-/** Other commands took so long that this one was not proposed before its deadline. */
-export const notProposed: Refused = {
-  done: false,
-  code: "timeout",
-  message: "not proposed in time, because of other commands with much work",
-  ambiguous: false,
-};
-
-const superseded: CallOutcome = {
-  done: false,
-  code: "superseded",
-  message: "another leader's entry replaced the command, which has not taken effect",
-  ambiguous: false,
-};
-
-const commandTimeout: CallOutcome = {
-  done: false,
-  code: "timeout",
-  message: "not committed in time; the command may still take effect",
-  ambiguous: true,
-};
-
-const readTimeout: CallOutcome = {
-  done: false,
-  code: "timeout",
-  message: "leadership was not confirmed by a majority in time",
-  ambiguous: false,
-};
-
-export const slowRead: Refused = {
-  done: false,
-  code: "slow_read",
-  message: "The read was not finished in time.",
-  ambiguous: false,
-};
-
-export const tooManyReads: Refused = {
-  done: false,
-  code: "overloaded",
-  message: "this node has too many long reads",
-  ambiguous: false,
-};
-
-/** The state machine has thrown this error during a read. */
-export function failedRead(error: unknown): Refused {
-  const reason = error instanceof Error ? error.message : String(error);
-  return { done: false, code: "read_failed", message: reason, ambiguous: false };
-}
-
-const futureIndex: CallOutcome = {
-  done: false,
-  code: "future_index",
-  message: "the group has not reached the requested index",
-  ambiguous: false,
-};
-
-/** The command has taken effect, but its result is lost. */
-export const lostResult: Refused = {
-  done: false,
-  code: "timeout",
-  message: "the command was applied, but its result could not be read",
-  ambiguous: true,
-};
-
-const behindTimeout: CallOutcome = {
-  done: false,
-  code: "timeout",
-  message: "this node did not apply the requested index in time",
-  ambiguous: false,
-};
-
-/** Explains why a membership change was not proposed. */
-export function changeRefused(reason: ProposalRefusal): CallOutcome {
-  const refuse = (code: RefusalCode, message: string): CallOutcome => ({
-    done: false,
-    code,
-    message,
-    ambiguous: false,
-  });
-  switch (reason) {
-    case "not_leader":
-      return notLeader;
-    case "overloaded":
-      return overloaded;
-    case "transferring":
-      return refuse("transferring", "A leadership transfer is in progress.");
-    case "change_pending":
-      return refuse("change_pending", "An earlier membership change is not in force yet.");
-    case "joint_configuration":
-      return refuse("joint_change", "An earlier change of several members is still in progress.");
-    case "no_voters":
-      return refuse("no_voters", "The change would leave the group without voters.");
-    case "not_joint":
-      return refuse("invalid_change", "The request changes nothing.");
-  }
-}

@@ -44,7 +44,7 @@ beforeEach(() => {
     new Waiters(1),
     gate,
     turns,
-    new Preparation(core, { machine: {} } as Applier),
+    new Preparation(core, { has: () => false } as unknown as Applier),
     { workOf, mustWait: () => false, mustHold: () => isHeld, room: undefined },
     (afterMs) => void waits.push(afterMs),
   );

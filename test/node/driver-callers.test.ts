@@ -273,8 +273,9 @@ describe("a linearizable read", () => {
 
   test("sees every write that was acknowledged before it came", async () => {
     node.lead();
-    void node.propose("a");
+    const written = node.propose("a");
     node.ack("n2");
+    await written;
     void node.read("r");
     node.ack("n2", 2, 1);
     expect(await told()).toEqual(['a: done "a" at 2', 'r: done "r: a" at 2']);

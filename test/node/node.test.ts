@@ -127,7 +127,7 @@ describe("the log", () => {
   test("says why a node ends itself", async () => {
     await pass(300);
     machine.failsAt = "b";
-    const outcome = node.requests.propose(encode("b"), 1000);
+    const outcome = propose(encode("b"));
     outcome.catch(() => {});
     const unhandled = vi.fn<(error: unknown) => void>();
     process.once("unhandledRejection", unhandled);
@@ -138,6 +138,10 @@ describe("the log", () => {
     expect(lines.at(-1)).toEqual({ event: "abort", group: "g", node: "n1", reason: "Error: broken by b" });
   });
 });
+
+async function propose(command: Uint8Array) {
+  return (await node.requests.proposeAll([command], 1000))[0];
+}
 
 test("a full store judges a command by the state after all answered ones", async () => {
   Object.assign(machine, {
@@ -150,13 +154,13 @@ test("a full store judges a command by the state after all answered ones", async
   });
   storeBytes = 0.899e9;
   await pass(2000);
-  const first = node.requests.propose(encode("a"), 1000);
+  const first = propose(encode("a"));
   await pass(5);
   expect(await first).toMatchObject({ done: true });
   expect(machine.words()).toEqual([]);
   storeBytes = 0.901e9;
   await pass(20);
-  const again = node.requests.propose(encode("a"), 1000);
+  const again = propose(encode("a"));
   await pass(20);
   expect(await again).toMatchObject({ done: true });
 });
@@ -180,7 +184,7 @@ describe("the metrics", () => {
   test("count the requests that the node refuses for lack of time or room", async () => {
     await pass(300);
     const refused = "durable_raft_requests_refused_total";
-    const writes = Array.from({ length: firstRequests + 3 }, () => node.requests.propose(encode("a"), 1000));
+    const writes = Array.from({ length: firstRequests + 3 }, () => propose(encode("a")));
     await pass(20);
     await Promise.all(writes);
     expect([metric(refused, 'reason="overloaded"'), metric(refused, 'reason="store_full"')]).toEqual([3, 0]);
@@ -194,7 +198,7 @@ describe("the metrics", () => {
 
   test("tell role, term, elections, the log and the start", async () => {
     await pass(300);
-    void node.requests.propose(encode("a"), 1000);
+    void propose(encode("a"));
     await pass(20);
     const figures = {
       durable_raft_term: 1,
@@ -240,7 +244,7 @@ describe("the status", () => {
     await pass(300);
     peers["n3"] = gone;
     await pass(100);
-    for (const word of ["a", "b"]) void node.requests.propose(encode(word), 1000);
+    for (const word of ["a", "b"]) void propose(encode(word));
     await pass(20);
     const status = node.status();
     expect(status).toMatchObject({ role: "leader", leader: "n1", lastContactMs: null });

@@ -53,7 +53,10 @@ beforeEach(() => {
   } as unknown as Raft;
   const gate = { refusesWrite: () => false, acceptWrite: () => {} } as unknown as RequestGate;
   const turns = { areTaken: () => true, take: (_: number, event: () => void) => event(), wakeGroup: () => {} };
-  const preparation = new Preparation(raft, { machine, applyDeferred: () => {} } as unknown as Applier);
+  const preparation = new Preparation(raft, {
+    has: () => machine.prepare !== undefined,
+    current: () => machine,
+  } as unknown as Applier);
   const limits = { workOf: () => 0, mustWait: () => false, mustHold: () => false, room: undefined };
   proposals = new Proposals(raft, new Waiters(1), gate, turns, preparation, limits, () => {});
 });
@@ -63,8 +66,8 @@ function call(...commands: readonly string[]): void {
 }
 
 async function callOne(command: string): Promise<void> {
-  const { done } = await proposals.propose(encoder.encode(command), 1000, 0);
-  outcomes.push(`${command} ${done}`);
+  const [outcome] = await proposals.proposeAll([encoder.encode(command)], 1000, 0);
+  outcomes.push(`${command} ${outcome?.done}`);
 }
 
 /** Proposes what can be proposed, and returns it. */

@@ -2,9 +2,9 @@
 
 import { beforeEach, describe, expect, test } from "vitest";
 import { Reads } from "../../src/node/reads.ts";
+import { notLeader } from "../../src/node/refusals.ts";
 import type { CallOutcome } from "../../src/protocol/calls.ts";
 import type { StateMachine } from "../../src/state-machine.ts";
-import { notLeader } from "../../src/node/waiters.ts";
 
 const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
 const decode = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
@@ -54,13 +54,12 @@ beforeEach(() => {
   [trace, answers, asked] = [[], [], 0];
   machine = new Machine("one");
   log = { appliedIndex: 7 };
-  const applier = {
-    get machine(): StateMachine {
-      return machine;
-    },
-  };
   const raft = { log, clusterTime: { read: () => 0 } } as unknown as ConstructorParameters<typeof Reads>[1];
-  reads = new Reads(applier, raft, () => void (asked += 1));
+  reads = new Reads(
+    () => machine,
+    raft,
+    () => void (asked += 1),
+  );
 });
 
 function read(query: string | null, expiresAtMs = 1000): void {

@@ -2,6 +2,7 @@
  * An instance of a node from its start to its crash: the real driver, transport, timer and clock in a simulated host.
  */
 
+import type { Refused } from "../../src/node/refusals.ts";
 import type { CallOutcome } from "../../src/protocol/calls.ts";
 import type { StateMachine } from "../../src/state-machine.ts";
 import { AlarmTimer } from "../../src/node/alarm-timer.ts";
@@ -12,7 +13,6 @@ import type { SnapshotStore } from "../../src/node/snapshot/snapshot-store.ts";
 import type { StoredNode } from "../../src/node/storage/storage.ts";
 import { SparePeers } from "../../src/node/transport/spare-peers.ts";
 import { Transport } from "../../src/node/transport/transport.ts";
-import type { Refused } from "../../src/node/waiters.ts";
 import { members } from "../../src/raft/configuration.ts";
 import type { NodeId } from "../../src/raft/entry.ts";
 import type { Watched } from "./check/checks.ts";

@@ -52,7 +52,9 @@ export const mutants: readonly Mutant[] = [
     hazard: null,
     withinSeeds: 20,
     install: () =>
-      patchMethod(Applier.prototype, "lookAt", (_, [, look]) => (look as (isThere: boolean) => void)(true)),
+      patchMethod(Applier.prototype, "lookAt", (self, [, look]) =>
+        (look as (machine: unknown) => void)(self["instance"]),
+      ),
   },
   {
     name: "a restarted node loses its term",

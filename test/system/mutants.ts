@@ -257,9 +257,9 @@ function refuseLate(): () => void {
       refusals.set(command as Uint8Array, verdict);
       return 0;
     }),
-    patchMethod(ClientRequests.prototype, "propose", async (_, [command, timeoutMs], original) => {
-      const outcome = await original(command, timeoutMs);
-      return refusals.get(command as Uint8Array) ?? outcome;
+    patchMethod(ClientRequests.prototype, "proposeAll", async (_, inputs, original) => {
+      const outcomes = (await original(...inputs)) as unknown[];
+      return (inputs[0] as Uint8Array[]).map((command, at) => refusals.get(command) ?? outcomes[at]);
     }),
   ];
   return () => {

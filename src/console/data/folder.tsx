@@ -12,7 +12,8 @@ import { CopyDialog } from "./copy-dialog.tsx";
 import { shownName } from "./names.ts";
 import { type PastFolder, PutBackDialog } from "./put-back.tsx";
 import { copyFolder, countFolder, deleteFolder, type Item, listFolder, type Page } from "./store.ts";
-import type { Link } from "./view.tsx";
+
+export type Link = (to: { prefix?: string; key?: string; revision?: number }) => string;
 
 interface FolderOptions {
   readonly session: Session;

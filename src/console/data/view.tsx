@@ -7,7 +7,7 @@ import { describeRights, mayWrite } from "../rights.ts";
 import { go, linkTo, type Route } from "../route.ts";
 import type { Session } from "../session.ts";
 import { EntryPanel } from "./entry.tsx";
-import { Folder } from "./folder.tsx";
+import { Folder, type Link } from "./folder.tsx";
 import { useKeyFocus } from "./focus.ts";
 import { foldersOf, shownName } from "./names.ts";
 import { NewKey } from "./new-key.tsx";
@@ -106,8 +106,6 @@ export function DataView({ session, route }: { readonly session: Session; readon
     </>
   );
 }
-
-export type Link = (to: { prefix?: string; key?: string; revision?: number }) => string;
 
 function Trail({ prefix, link }: { readonly prefix: string; readonly link: Link }): VNode | null {
   const folders = foldersOf(prefix);

@@ -4,10 +4,7 @@ import type { Sql } from "../../state-machine.ts";
 import type { Update } from "../model.ts";
 import type { History } from "./history.ts";
 import type { PendingDeletions } from "./pending-deletions.ts";
-import type { Meta } from "./schema.ts";
-
-/** Added to the version of the tables while they name authors (`schemaVersion`). */
-export const authorsVersion = 2;
+import { authorsVersion, type Meta } from "./schema.ts";
 
 /** Wrote what no named author wrote, such as the deletions of ended leases. */
 export const noAuthor = "";

@@ -17,25 +17,15 @@ import { boundedRules, exactRules, follows } from "../rules.ts";
 import { sessionId } from "../session-id.ts";
 import { noAuthor } from "./authors.ts";
 import type { HistoryCompaction } from "./compaction.ts";
-import type { Deduplicator } from "./deduplicator.ts";
+import type { CommandContext, Deduplicator } from "./deduplicator.ts";
 import { wholeKeyRange } from "./key-text.ts";
-import { deletionLimits, maxDeletedKeyBytes, maxPendingDeletions } from "./large-deletions.ts";
+import { deletionLimits, maxDeletedKeyBytes, maxPendingDeletions, type WriteContext } from "./large-deletions.ts";
 import { type Lease, minTtlMs } from "./leases.ts";
 import { refuseAnother, refuseQuota } from "./quota.ts";
 import type { Sessions } from "./sessions.ts";
 import type { StoreParts } from "./store-parts.ts";
 import { performTxn, planTxn, type TxnPlan } from "./txn.ts";
 import type { UnreadItems } from "./unread-items.ts";
-import type { WriteContext } from "./writer.ts";
-
-/** The index of a command in the log, its cluster time, and the rules by which to apply it. */
-export interface CommandContext {
-  readonly index: number;
-  readonly timeMs: number;
-  /** Undefined for the newest. */
-  readonly rules?: number | undefined;
-  readonly origin?: Origin | undefined;
-}
 
 /** `hasEffect` is true if the command changed anything. */
 interface CommandEffect {

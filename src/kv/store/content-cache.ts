@@ -1,6 +1,12 @@
 /** Keeps the contents of rows that were read lately. */
 
-import type { ContentRow } from "./history.ts";
+/** A type, because plain `strict` lets no interface with an optional column extend `SqlRow`. */
+export type ContentRow = {
+  position: number;
+  content_type: string;
+  metadata: string;
+  value?: ArrayBuffer;
+};
 
 /** SQLite reads a larger value in about the time that it takes to copy it. */
 const maxValueBytes = 4096;

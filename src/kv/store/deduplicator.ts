@@ -2,9 +2,8 @@
 
 import type { Sql } from "../../state-machine.ts";
 import { idempotencyRings } from "../limits.ts";
-import type { Command, Idempotency, StoreRefusal } from "../model.ts";
+import type { Command, Idempotency, Origin, StoreRefusal } from "../model.ts";
 import { firstRules } from "../rules.ts";
-import type { CommandContext } from "./commands.ts";
 import {
   anyFingerprint,
   deletedResult,
@@ -14,6 +13,15 @@ import {
 } from "./idempotency-table.ts";
 import type { Meta } from "./schema.ts";
 import type { Sessions } from "./sessions.ts";
+
+/** The index of a command in the log, its cluster time, and the rules by which to apply it. */
+export interface CommandContext {
+  readonly index: number;
+  readonly timeMs: number;
+  /** Undefined for the newest. */
+  readonly rules?: number | undefined;
+  readonly origin?: Origin | undefined;
+}
 
 /**
  * A row has 2 MB at most. The limit of a result counts its items, and by earlier rules their characters, so the encoded

@@ -3,7 +3,7 @@
 import type { SqlRow } from "../../state-machine.ts";
 import type { LeaseId } from "../model.ts";
 import type { AppendedRows } from "./appended-rows.ts";
-import { ContentCache } from "./content-cache.ts";
+import { ContentCache, type ContentRow } from "./content-cache.ts";
 import { type Content, type KeyState, keyStateOf, type KeyStateRow } from "./key-state.ts";
 import { bytesFromLatin1, isWithin, type KeyRange, wholeKeyRange } from "./key-text.ts";
 import { type DeletionBlock, deletedState, isDisjoint, type PendingDeletions } from "./pending-deletions.ts";
@@ -20,14 +20,6 @@ export interface HistoryRow extends Content {
   readonly lease: LeaseId;
   readonly key: Uint8Array;
 }
-
-/** A type, because plain `strict` lets no interface with an optional column extend `SqlRow`. */
-export type ContentRow = {
-  position: number;
-  content_type: string;
-  metadata: string;
-  value?: ArrayBuffer;
-};
 
 /** The position, revision and time of a row. */
 export interface PositionRow extends SqlRow {

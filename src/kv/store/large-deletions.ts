@@ -12,7 +12,12 @@ import type { PastLeases } from "./past-leases.ts";
 import type { DeletionTarget, PendingDeletion, PendingDeletions, UnwrittenRow } from "./pending-deletions.ts";
 import type { Meta } from "./schema.ts";
 import type { Usages } from "./usage.ts";
-import type { WriteContext } from "./writer.ts";
+
+/** The revision of a write, and the time of its log entry. */
+export interface WriteContext {
+  readonly revision: number;
+  readonly timeMs: number;
+}
 
 /** How much one command deletes at once. */
 export interface DeletionLimits {

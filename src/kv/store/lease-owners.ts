@@ -3,9 +3,7 @@
 import type { Sql } from "../../state-machine.ts";
 import type { LeaseId } from "../model.ts";
 import { noAuthor } from "./authors.ts";
-
-/** Added to the version of the tables while this one has rows (`schemaVersion`). */
-export const ownersVersion = 8;
+import { ownersVersion } from "./schema.ts";
 
 /** A lease has no row if it was granted before `exactRules`. */
 export class LeaseOwners {

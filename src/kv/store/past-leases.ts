@@ -4,9 +4,7 @@ import type { Sql, SqlRow } from "../../state-machine.ts";
 import { type LeaseId, type LeaseTerms, noLease } from "../model.ts";
 import type { KeyState } from "./key-state.ts";
 import type { Lease, Leases } from "./leases.ts";
-
-/** Added to the version of the tables while this one has rows (`schemaVersion`). */
-export const pastLeasesVersion = 4;
+import { pastLeasesVersion } from "./schema.ts";
 
 interface TermsRow extends SqlRow {
   ttl_ms: number;

@@ -15,6 +15,7 @@ import type {
 import { AnswerBudget } from "./answer-budget.ts";
 import { hashSteps } from "./hash.ts";
 import { itemFrameBytes, itemSteps } from "./items.ts";
+import { KeyHistory } from "./key-history.ts";
 import { bytesFromLatin1, keyRange, latin1FromBytes } from "./key-text.ts";
 import { pageSteps } from "./list.ts";
 import { leaseSteps, timeSteps } from "./past-facts.ts";
@@ -82,7 +83,10 @@ export class Queries {
       case "reads":
         return { status: "reads", results: yield* readTxns(reading, query, this.maxAnswerBytes) };
       case "history":
-        return { status: "history", ...(yield* this.parts.keyHistory.page(query, reading, budget)) };
+        return {
+          status: "history",
+          ...(yield* new KeyHistory(this.parts.rows, this.parts).page(query, reading, budget)),
+        };
       case "usage":
         return { status: "usage", ...usageOf(this.parts.usages, query.prefixes) };
       case "leases":

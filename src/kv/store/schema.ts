@@ -1,10 +1,7 @@
 /** Defines the tables of the key-value store, and reads and writes its counters. */
 
 import type { Sql, SqlRow } from "../../state-machine.ts";
-import { authorsVersion } from "./authors.ts";
 import { detailsIndex } from "./details.ts";
-import { ownersVersion } from "./lease-owners.ts";
-import { pastLeasesVersion } from "./past-leases.ts";
 import { leaseDeletionsIndex, pendingVersion } from "./pending-deletions.ts";
 
 /** The counters of the store. Changes are written at the end of each batch. */
@@ -42,6 +39,15 @@ export interface Meta {
  * them cannot open the store.
  */
 export const schemaVersion = 2;
+/** Added to the version of the tables while `kv_past_leases` has rows. */
+export const pastLeasesVersion = 4;
+
+/** Added to the version of the tables while `kv_lease_owners` has rows. */
+export const ownersVersion = 8;
+
+/** Added to the version of the tables while they name authors (`schemaVersion`). */
+export const authorsVersion = 2;
+
 const newestVersion = schemaVersion + pendingVersion + authorsVersion + pastLeasesVersion + ownersVersion;
 
 const columns: Readonly<Record<keyof Meta, string>> = {

@@ -6,7 +6,6 @@ import { AppendedRows } from "./appended-rows.ts";
 import { Authors } from "./authors.ts";
 import { History, historyColumns } from "./history.ts";
 import { type IndexLimits, KeyIndex } from "./key-index.ts";
-import { KeyHistory } from "./key-history.ts";
 import { LargeDeletions } from "./large-deletions.ts";
 import { LeaseOwners } from "./lease-owners.ts";
 import { Leases } from "./leases.ts";
@@ -32,7 +31,6 @@ export interface StoreParts {
   readonly largeDeletions: LargeDeletions;
   readonly usages: Usages;
   readonly authors: Authors;
-  readonly keyHistory: KeyHistory;
   /** The most rows that one command deletes (`IndexLimits`). */
   readonly deletedRows: number;
   /** The most keys that one command reads (`txn-work.ts`). */
@@ -50,7 +48,6 @@ export function openParts(sql: Sql, limits: IndexLimits, maxReadKeys = defaultRe
   const pastLeases = new PastLeases(sql, leases);
   const usages = new Usages(sql, index);
   const authors = new Authors(sql, rows, meta, history, pending);
-  const keyHistory = new KeyHistory(rows, { index, history, pending, authors });
   const { eraRows, deletedRows } = limits;
   const largeDeletions = new LargeDeletions(meta, history, index, leases, pastLeases, pending, usages, limits);
   const writer = new StoreWriter(meta, history, index, leases, pastLeases, largeDeletions, usages, eraRows);
@@ -68,7 +65,6 @@ export function openParts(sql: Sql, limits: IndexLimits, maxReadKeys = defaultRe
     largeDeletions,
     usages,
     authors,
-    keyHistory,
     deletedRows,
     maxReadKeys,
   };

@@ -22,7 +22,7 @@ import { DraftView } from "./draft-view.ts";
 import { itemFrameBytes, itemOf, readItems } from "./items.ts";
 import { type Content, exists, type KeyState, noContent, valueBytesOf } from "./key-state.ts";
 import { keyRange, latin1FromBytes } from "./key-text.ts";
-import type { DeletionLimits } from "./large-deletions.ts";
+import type { DeletionLimits, WriteContext } from "./large-deletions.ts";
 import { minTtlMs } from "./leases.ts";
 import { PastView } from "./past-view.ts";
 import type { PresentKeys } from "./present-keys.ts";
@@ -33,7 +33,7 @@ import { choosePath, type Path, refusePath, type Step, sumOf } from "./txn-path.
 import { refuseTxn } from "./txn-rules.ts";
 import { refuseShape, TxnWork } from "./txn-work.ts";
 import { UnreadItems } from "./unread-items.ts";
-import { type Put, type PutLease, revisionsAfterPut, type WriteContext } from "./writer.ts";
+import { type Put, type PutLease, revisionsAfterPut } from "./writer.ts";
 
 const encoder = new TextEncoder();
 

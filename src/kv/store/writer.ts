@@ -7,17 +7,11 @@ import { type History, rowFrameBytes } from "./history.ts";
 import type { KeyIndex } from "./key-index.ts";
 import { type Content, exists, jumpTarget, type KeyState, noContent } from "./key-state.ts";
 import { bytesFromLatin1, type KeyText } from "./key-text.ts";
-import type { LargeDeletions } from "./large-deletions.ts";
+import type { LargeDeletions, WriteContext } from "./large-deletions.ts";
 import type { Leases } from "./leases.ts";
 import type { PastLeases } from "./past-leases.ts";
 import type { Meta } from "./schema.ts";
 import type { Usages } from "./usage.ts";
-
-/** The revision of a write, and the time of its log entry. */
-export interface WriteContext {
-  readonly revision: number;
-  readonly timeMs: number;
-}
 
 /** The lease of a key after a put. */
 export interface PutLease {

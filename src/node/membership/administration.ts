@@ -1,6 +1,5 @@
 /** Changes the group's members and transfers leadership, for callers that wait for the outcome. */
 
-import type { RefusalCode } from "../../protocol/calls.ts";
 import type {
   ChangeRequest,
   GroupSettings,
@@ -12,6 +11,7 @@ import { type Configuration, isJoint, isVoter } from "../../raft/configuration.t
 import type { MemberChange } from "../../raft/configuration-change.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Leader } from "../../raft/leader.ts";
+import { notLeader, refusal, type Refused } from "../refusals.ts";
 import { type MemberAttributes, encodeAttributes, settingsChange } from "./attributes.ts";
 import {
   type ChangePlan,
@@ -22,7 +22,6 @@ import {
   type PlanRefusal,
 } from "./change-plan.ts";
 import type { Driver } from "../driver.ts";
-import { notLeader, type Refused } from "../waiters.ts";
 
 /** The environment of the leader. */
 export interface AdministrationHost {
@@ -94,19 +93,19 @@ export class Administration {
     if (raft.leadership === null) return notLeader;
     if (to === raft.id) return { done: true, body: { leader: raft.id, term: raft.term } };
     if (raft.leadership.transferee !== null) {
-      return refuse("transferring", "A leadership transfer is already in progress.");
+      return refusal("transferring", "A leadership transfer is already in progress.");
     }
     if (to !== null && !isVoter(raft.configuration, to)) {
-      return refuse("not_a_voter", `${to} is not a voter of this group.`);
+      return refusal("not_a_voter", `${to} is not a voter of this group.`);
     }
     await this.gatherContacts();
     const target = to ?? this.mostUpToDate(raft.configuration.voters);
-    if (target === null) return refuse("transfer_failed", "The leader has no contact with any other voter.");
+    if (target === null) return refusal("transfer_failed", "The leader has no contact with any other voter.");
     const leader = await this.handOver(target);
     this.host.transferEnded(target, leader === target);
     if (leader === target) return { done: true, body: { leader, term: raft.term } };
     const where = leader === null ? "an election is under way" : `${leader} leads`;
-    return refuse("transfer_failed", `${target} did not take over within an election timeout: ${where}.`);
+    return refusal("transfer_failed", `${target} did not take over within an election timeout: ${where}.`);
   }
 
   /** Returns the leader after the transfer, or null if none is known. */
@@ -227,18 +226,17 @@ export class Administration {
       joined.set(id, { storageId: answer.storageId, ...hint });
       return null;
     };
-    const refusal = (await Promise.all(newcomers.map(ask))).find((answer) => answer !== null);
-    if (refusal !== undefined) return refuse(refusal.code, refusal.message);
+    const failed = (await Promise.all(newcomers.map(ask))).find((answer) => answer !== null);
+    if (failed !== undefined) return refusal(failed.code, failed.message);
     return joined;
   }
 }
 
-const notCompleted: Refused = {
-  done: false,
-  code: "timeout",
-  message: "the change is in force, but the group still needs majorities of both the old and the new members",
-  ambiguous: true,
-};
+const notCompleted = refusal(
+  "timeout",
+  "the change is in force, but the group still needs majorities of both the old and the new members",
+  true,
+);
 
 const notEstablished: Refused = {
   done: false,
@@ -254,11 +252,7 @@ function withAttributes(change: MemberChange, attributes: MemberAttributes | und
 }
 
 function refusedBy({ code, message }: PlanRefusal): Refused {
-  return refuse(code, message);
-}
-
-function refuse(code: RefusalCode, message: string): Refused {
-  return { done: false, code, message, ambiguous: false };
+  return refusal(code, message);
 }
 
 function unreachable(id: NodeId, error: unknown): FailedJoin {

@@ -3,11 +3,14 @@
 import type { Divergence, SkippedEntries } from "../../protocol/calls.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
-import type { DigestPart } from "../../state-machine.ts";
+import type { DigestPart, StateMachine } from "../../state-machine.ts";
 import { type Applier, isAmong } from "../applier.ts";
 import { CheckRounds, type Comparison } from "./check-rounds.ts";
 import { type Check, type Digest, emptyNote, encodeNote, type Note, type Report, type Skip } from "./note.ts";
 import { firstRecord, type ReplicaRecord, type ReplicaStorage } from "./replica-record.ts";
+
+/** `unknown` for a node of an earlier release. */
+export type PeerState = "sound" | "suspended" | "unknown";
 
 /** Observes events. An observer must not change anything. */
 export interface ReplicaObserver {
@@ -22,9 +25,6 @@ export interface ReplicaObserver {
   /** Called when this node has learned that an entry is to be skipped. */
   skips(index: number): void;
 }
-
-/** `unknown` for a node of an earlier release. */
-export type PeerState = "sound" | "suspended" | "unknown";
 
 export interface ReplicaHost {
   readonly raft: Raft;
@@ -123,7 +123,7 @@ export class Replica {
       this.remember({ skips: skips.filter((skip) => lastOf(skip) >= raft.log.firstIndex) });
     }
     const { leadership } = raft;
-    if (leadership === null || applier.machine.digest === undefined) return;
+    if (leadership === null || !applier.has("digest")) return;
     if (this.rounds?.leader !== leadership) this.rounds = new CheckRounds(raft, leadership, this.record, nowMs);
     const check = this.rounds.begin(nowMs);
     if (check !== null) this.take(check, nowMs);
@@ -208,16 +208,15 @@ export class Replica {
     if (before?.term === check.term && before.id === check.agreed?.id) this.learn(check.agreed, nowMs);
     const asked: Asked = { check, part: undefined };
     this.asked = asked;
-    const look = (isThere: boolean): void => {
-      asked.part = isThere && !applier.isEmptied ? this.digest(check) : null;
+    const look = (machine: StateMachine | null): void => {
+      asked.part = machine !== null && !applier.isEmptied ? this.digest(machine, check) : null;
     };
-    if (this.isSuspended) look(false);
+    if (this.isSuspended) look(null);
     else applier.lookAt(check.index, look);
   }
 
-  /** A digest that fails is none: it must not stop a node that can apply its log. */
-  private digest({ from, work }: Check): DigestPart | null {
-    const { machine } = this.host.applier;
+  /** Returns null after an error, which must not stop a node that can apply its log. */
+  private digest(machine: StateMachine, { from, work }: Check): DigestPart | null {
     try {
       const part = machine.digest?.(from, work);
       return part === undefined ? null : { ...part, version: `${machine.rules ?? 0} ${part.version}` };

@@ -1,7 +1,7 @@
 /** The contract between a leader's proposals and the part that decides whether they fit. */
 
 import type { LeaderView } from "../../state-machine.ts";
-import type { Refused } from "../waiters.ts";
+import type { Refused } from "../refusals.ts";
 
 /** The bytes that a command may add, if it is to be proposed now. */
 export type Verdict = number | "later" | Refused;

@@ -1,7 +1,8 @@
 /** Keeps a group from filling its members' storages: refuses what would, and lets the state machine delete old data. */
 
 import type { Entry, NodeId } from "../../raft/entry.ts";
-import type { LeaderView, StateMachine } from "../../state-machine.ts";
+import type { LeaderView } from "../../state-machine.ts";
+import type { MachineHints } from "../applier.ts";
 import type { ProposalGate, Verdict } from "./proposal-gate.ts";
 import type { StoreSize } from "./store-size.ts";
 
@@ -50,7 +51,7 @@ export interface RoomHost {
   /** Asks a peer for its size, which every response contains. */
   ask(peer: NodeId): void;
   leads(): boolean;
-  machine(): StateMachine;
+  machine(): MachineHints;
   view(): LeaderView;
   position(): { readonly term: number; readonly appliedIndex: number; readonly lastIndex: number };
   /** The first entries that are not applied yet. */

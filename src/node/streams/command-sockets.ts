@@ -6,21 +6,13 @@ import { callerHeader, limitedMark, type MessageReader, type StreamEnd, streamEn
 import { badRequest, headersOf, refuse } from "../answers.ts";
 import type { Freshness } from "../call-headers.ts";
 import type { Node } from "../node.ts";
-import { notLeader, type Refused } from "../waiters.ts";
+import { notLeader, refusal, type Refused } from "../refusals.ts";
 import { CommandStream, isLedElsewhere, type KeptStream } from "./command-stream.ts";
 import { requestKept } from "./socket-outlet.ts";
-import type { Subscribers } from "./subscribers.ts";
+import { callerTags, commandTag, type Subscribers } from "./subscribers.ts";
 
 /** The most streams of commands to a node. */
 const maxStreams = 10_000;
-
-/** Distinguishes these sockets from those of subscribers. */
-export const commandTag = "commands";
-
-/** The tags of a caller's sockets. The platform keeps them while the node is out of memory. */
-export function callerTags(caller: string | null): string[] {
-  return caller === null ? [] : [`caller ${caller}`];
-}
 
 const decoder = new TextDecoder();
 
@@ -144,9 +136,4 @@ function nameIn({ headers }: Request): string | undefined {
   return bytes && decoder.decode(bytes);
 }
 
-const tooManyStreams: Refused = {
-  done: false,
-  code: "overloaded",
-  message: "this node has too many streams of commands",
-  ambiguous: false,
-};
+const tooManyStreams = refusal("overloaded", "this node has too many streams of commands");

@@ -15,7 +15,7 @@ import {
 import { proposeFitting } from "../batches.ts";
 import type { Node } from "../node.ts";
 import type { CommandSequence } from "../proposal-batcher.ts";
-import { notLeader } from "../waiters.ts";
+import { notLeader } from "../refusals.ts";
 import type { SocketOutlet } from "./socket-outlet.ts";
 
 /** The state that survives hibernation. */

@@ -6,6 +6,7 @@ import { callerHeader, endsAtHeader } from "../../protocol/stream.ts";
 import { answer, badRequest, headersOf, refuse } from "../answers.ts";
 import type { Freshness } from "../call-headers.ts";
 import type { Node } from "../node.ts";
+import { failedRead, type Refused } from "../refusals.ts";
 import {
   closeCodes,
   maxCreditBytes,
@@ -16,12 +17,13 @@ import {
   type SocketHost,
   SocketOutlet,
 } from "./socket-outlet.ts";
-import { callerTags, commandTag } from "./command-sockets.ts";
 import { SocketRoom } from "./socket-room.ts";
 import { OpeningSocket } from "./opening-socket.ts";
 import { Pacer, type PacerClock } from "./pacer.ts";
 import { StreamOutlet } from "./stream-outlet.ts";
-import { failedRead, type Refused } from "../waiters.ts";
+
+/** Distinguishes these sockets from those of subscribers. */
+export const commandTag = "commands";
 
 /** The most bytes of a request for a stream. */
 export const maxRequestBytes = 1024 * 1024;
@@ -215,4 +217,9 @@ export class Subscribers {
 
 function refuseWith({ code, message, ambiguous }: Refused, node: Node): Response {
   return refuse({ code, message, ambiguous }, node.answeredBy());
+}
+
+/** The tags of a caller's sockets. The platform keeps them while the node is out of memory. */
+export function callerTags(caller: string | null): string[] {
+  return caller === null ? [] : [`caller ${caller}`];
 }

@@ -2,7 +2,7 @@
 
 import { hasPendingMessages } from "../deprecated-names.ts";
 import type { Sink, StateMachine, Subscription } from "../../state-machine.ts";
-import type { Refused } from "../waiters.ts";
+import { refusal, type Refused } from "../refusals.ts";
 import type { Pacer } from "./pacer.ts";
 
 /** The connection to a subscriber, which the node's host provides. */
@@ -303,16 +303,9 @@ class SubscriptionSink implements Sink {
   }
 }
 
-const noSubscriptions: Refused = {
-  done: false,
-  code: "bad_request",
-  message: "The state machine does not support subscriptions.",
-  ambiguous: false,
-};
+const noSubscriptions = refusal("bad_request", "The state machine does not support subscriptions.");
 
-const tooManySubscriptions: Refused = {
-  done: false,
-  code: "overloaded",
-  message: `This node already serves ${maxSubscriptions} subscribers, which is the limit.`,
-  ambiguous: false,
-};
+const tooManySubscriptions = refusal(
+  "overloaded",
+  `This node already serves ${maxSubscriptions} subscribers, which is the limit.`,
+);

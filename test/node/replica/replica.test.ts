@@ -19,7 +19,7 @@ function groupOf(ids = ["n1", "n2", "n3"], learners: readonly string[] = []): Sn
   const group = new SnapshotGroup(ids, { keepEntries: 1000, maxEntries: 1000 }, { learners, createMachine });
   group.elect("n1");
   group.write("n1", ...written);
-  for (const { running } of group.members.values()) running.applyWaiting(group.nowMs);
+  for (const { running } of group.members.values()) running.current(group.nowMs);
   return group;
 }
 

@@ -1,0 +1,58 @@
+/** The reasons for which a node refuses the calls of clients. */
+
+import type { CallOutcome, RefusalCode } from "../protocol/calls.ts";
+import type { ProposalRefusal } from "../raft/leader.ts";
+
+/** A refusal and its reason. */
+export type Refused = Extract<CallOutcome, { readonly done: false }>;
+
+/** @param ambiguous whether the command may take effect all the same */
+export function refusal(code: RefusalCode, message: string, ambiguous = false): Refused {
+  return { done: false, code, message, ambiguous };
+}
+
+export const notLeader = refusal("not_leader", "this node is not the leader");
+export const overloaded = refusal("overloaded", "too many bytes are waiting to be committed");
+
+/** Other commands took so long that this one was not proposed before its deadline. */
+export const notProposed = refusal("timeout", "not proposed in time, because of other commands with much work");
+export const superseded = refusal(
+  "superseded",
+  "another leader's entry replaced the command, which has not taken effect",
+);
+export const commandTimeout = refusal("timeout", "not committed in time; the command may still take effect", true);
+export const readTimeout = refusal("timeout", "leadership was not confirmed by a majority in time");
+export const slowRead = refusal("slow_read", "The read was not finished in time.");
+export const tooManyReads = refusal("overloaded", "this node has too many long reads");
+
+/** The state machine has thrown this error during a read. */
+export function failedRead(error: unknown): Refused {
+  const reason = error instanceof Error ? error.message : String(error);
+  return refusal("read_failed", reason);
+}
+
+export const futureIndex = refusal("future_index", "the group has not reached the requested index");
+
+/** The command has taken effect, but its result is lost. */
+export const lostResult = refusal("timeout", "the command was applied, but its result could not be read", true);
+export const behindTimeout = refusal("timeout", "this node did not apply the requested index in time");
+
+/** Explains why a membership change was not proposed. */
+export function changeRefused(reason: ProposalRefusal): Refused {
+  switch (reason) {
+    case "not_leader":
+      return notLeader;
+    case "overloaded":
+      return overloaded;
+    case "transferring":
+      return refusal("transferring", "A leadership transfer is in progress.");
+    case "change_pending":
+      return refusal("change_pending", "An earlier membership change is not in force yet.");
+    case "joint_configuration":
+      return refusal("joint_change", "An earlier change of several members is still in progress.");
+    case "no_voters":
+      return refusal("no_voters", "The change would leave the group without voters.");
+    case "not_joint":
+      return refusal("invalid_change", "The request changes nothing.");
+  }
+}
