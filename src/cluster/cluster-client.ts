@@ -260,6 +260,7 @@ export class ClusterClient {
 
   /** Every call to a group passes here. */
   private authorized<Value>(target: Target, work: (access: Access | undefined) => Promise<Value>): Promise<Value> {
+    if (target.authorize !== undefined) return target.authorize().then(() => judged(target, work));
     if (target.mustExist !== true) return judged(target, work);
     return judged(target, (access) => this.groups.require(target).then(() => work(access)));
   }

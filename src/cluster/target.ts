@@ -10,7 +10,7 @@ import {
   systemGroup,
 } from "../env.ts";
 import type { MemberSpecification } from "../protocol/calls.ts";
-import { type Access, forbidden, requireGroup } from "./access.ts";
+import { type Access, forbidden, judged, requireGroup } from "./access.ts";
 import { ApiError } from "./errors.ts";
 import type { KeepAlive } from "./node-call.ts";
 import { rateOf, RequestRate } from "./request-rate.ts";
@@ -26,6 +26,8 @@ export interface Target {
   readonly keepAlive?: KeepAlive | undefined;
   /** What the caller may do. Missing: everything. */
   readonly access?: Access | undefined;
+  /** Throws if the caller on whose behalf the system group is used has lost the right to that. */
+  readonly authorize?: (() => Promise<void>) | undefined;
   /** Missing: the caller may send any number of requests. */
   readonly rate?: RequestRate | undefined;
   /** The writes of the client's request so far. Missing: an error speaks of its own call only. */
@@ -90,7 +92,7 @@ export function accessSettingsOf(env: Env): AccessSettings {
   }
 }
 
-/** The group with the deployment's own data. */
+/** The group with the deployment's own data, for the deployment's own work. A caller's work needs `systemTargetFor`. */
 export function systemTarget(
   env: Env,
   timeoutMs = defaultTimeoutMs,
@@ -98,6 +100,18 @@ export function systemTarget(
   writes?: SentWrites,
 ): Target {
   return { env, group: systemGroup, members: membersOf(env), timeoutMs, keepAlive, writes };
+}
+
+/**
+ * The system group for the work of a caller, which has no right to that group itself. A request can outlast its token, so each
+ * call is authorized again.
+ *
+ * @param permit throws unless the caller's present rights allow the work
+ */
+export function systemTargetFor(caller: Omit<Target, "members">, permit: (access: Access | undefined) => void): Target {
+  const { env, timeoutMs, keepAlive, writes } = caller;
+  const authorize = (): Promise<void> => judged(caller, async (access) => permit(access));
+  return { ...systemTarget(env, timeoutMs, keepAlive, writes), authorize };
 }
 
 /** The parsed configuration. An isolate receives the same object with each request. */

@@ -184,3 +184,34 @@ test("rights that are seldom meant get a warning, and prefixes can be removed", 
   expect(warning).toMatch(/not a pattern/);
   expect((await deployment.call(`PATCH /v1/tokens/${String(id)}`, { prefixes: "all" })).body["prefixes"]).toEqual([]);
 });
+
+describe.each<[string, string, string, object | undefined, number]>([
+  ["revoked", "DELETE", "", undefined, 401],
+  ["narrowed", "PATCH", "", { role: "reader" }, 403],
+  ["rotated", "POST", "/rotate", { overlap: "0s" }, 401],
+])("an admin that is %s while its body arrives", (_, method, action, change, status) => {
+  test.each<[string, object]>([
+    ["POST /v1/tokens", { name: "late", role: "admin" }],
+    ["PATCH /v1/tokens/ID", { role: "admin" }],
+    ["POST /v1/tokens/ID/rotate", {}],
+    ["PUT /v1/groups/late", {}],
+    ["POST /v3/auth/role/add", { name: "late" }],
+  ])("can't %s", async (line, json) => {
+    const deployment = new Deployment();
+    const { id, token } = (await deployment.call("POST /v1/tokens", { name: "ann", role: "admin" })).body;
+    const keys = async (): Promise<unknown> => (await deployment.call(`GET /v1/groups/${systemGroup}/kv`)).body;
+    let before: unknown;
+    const pull = async (controller: ReadableStreamDefaultController): Promise<void> => {
+      await deployment.call(`${method} /v1/tokens/${String(id)}${action}`, change);
+      before = await keys();
+      controller.enqueue(new TextEncoder().encode(JSON.stringify(json)));
+      controller.close();
+    };
+    const [verb = "", path = ""] = line.replace("ID", String(id)).split(" ");
+    const body = new ReadableStream({ pull }, { highWaterMark: 0 });
+    const init = { headers: { authorization: `Bearer ${String(token)}` }, body, duplex: "half" };
+    expect((await deployment.client.send(verb, path, init)).status).toBe(status);
+    if (!path.startsWith("/v3")) expect(await keys()).toEqual(before);
+    expect(JSON.stringify(await keys())).not.toContain("late");
+  });
+});

@@ -84,6 +84,8 @@ async function putGroup(cluster: ClusterClient, tokens: TokenDirectory, c: ApiCo
   administered(target);
   const again = parameters.firmFlag("recreate");
   const { nodes, changeSettings } = await readGroup(request);
+  // The body may have taken long.
+  await judged(target, async (access) => administered({ ...target, access }));
   if (again) {
     // The deletion may have ended early, or an earlier release may have made it.
     const removal = await removeFromTokens(cluster, tokens, target);
@@ -126,6 +128,7 @@ async function removeGroup(cluster: ClusterClient, tokens: TokenDirectory, c: Ap
 
 const unknownGroup = "No group of this name was in use, so no data was deleted. Check the spelling.";
 
+/** Completes a deletion, which may take the group from the caller's own token. So it is the deployment's own work. */
 function removeFromTokens(cluster: ClusterClient, tokens: TokenDirectory, target: Target): Promise<Removal | null> {
   const { env, group, timeoutMs, keepAlive, writes, access } = target;
   return new TokenStore(cluster, systemTarget(env, timeoutMs, keepAlive, writes)).removeGroup(group, (id, { name }) => {

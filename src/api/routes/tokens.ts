@@ -5,7 +5,7 @@ import { type Access, requireWholeDeployment } from "../../cluster/access.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { authorOf, logAccess } from "../../cluster/log.ts";
-import { systemTarget } from "../../cluster/target.ts";
+import { defaultGroup, groupTarget, systemTargetFor } from "../../cluster/target.ts";
 import { disconnectToken } from "../../cluster/tokens/disconnection.ts";
 import type { StoredSecret, TokenRecord } from "../../cluster/tokens/record.ts";
 import { digestOf, drawId, drawSecret, isTokenId, writeToken } from "../../cluster/tokens/secret.ts";
@@ -192,7 +192,9 @@ function administration(cluster: ClusterClient, c: ApiContext, known: readonly s
   const access = callerOf(c.req.raw);
   requireWholeDeployment(access);
   const parameters = new Parameters(c.req.raw.url, ["timeout", ...known]);
-  const target = systemTarget(c.env, timeoutMsOf(parameters.text("timeout")), keepAliveOf(c), writesOf(c.req.raw));
+  const timeoutMs = timeoutMsOf(parameters.text("timeout"));
+  const caller = groupTarget(c.env, defaultGroup, timeoutMs, keepAliveOf(c), access, writesOf(c.req.raw));
+  const target = systemTargetFor(caller, requireWholeDeployment);
   const disconnects = known.includes("disconnect") && parameters.firmFlag("disconnect");
   const disconnect = async (groups: readonly string[]): Promise<object> => {
     if (!disconnects) return {};

@@ -3,12 +3,11 @@
 import { Hono } from "hono";
 import { type Access, requireWholeDeployment, spaceOf } from "../../cluster/access.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
-import { systemTarget } from "../../cluster/target.ts";
+import { systemTargetFor, type Target } from "../../cluster/target.ts";
 import { accessOf } from "../../cluster/tokens/record.ts";
 import { isTokenId } from "../../cluster/tokens/secret.ts";
 import { TokenStore, unknownToken } from "../../cluster/tokens/token-store.ts";
-import { callerOf } from "../caller.ts";
-import { type ApiContext, type ApiEnvironment, groupRequest, keepAliveOf } from "../group-request.ts";
+import { type ApiContext, type ApiEnvironment, groupRequest } from "../group-request.ts";
 import { onlyMethods } from "../method.ts";
 import { read } from "../read.ts";
 import { jsonResponse } from "../respond.ts";
@@ -29,16 +28,16 @@ async function showUsage(cluster: ClusterClient, c: ApiContext): Promise<Respons
   const request = groupRequest(c, ["token"]);
   const { group } = request.target;
   const id = request.parameters.text("token");
-  const access = id === undefined ? request.target.access : await accessOfToken(cluster, c, id);
+  const access = id === undefined ? request.target.access : await accessOfToken(cluster, request.target, id);
   const prefixes = access === undefined ? [] : spaceOf(access);
   const { keys, bytes, revision, position } = await read(cluster, request, "usage", { kind: "usage", prefixes });
   const quotas = quotasJson(access?.quotas ?? noQuotas);
   return jsonResponse(200, { group, keys, bytes, quotas, revision }, position);
 }
 
-async function accessOfToken(cluster: ClusterClient, c: ApiContext, id: string): Promise<Access> {
-  requireWholeDeployment(callerOf(c.req.raw));
-  const store = new TokenStore(cluster, systemTarget(c.env, undefined, keepAliveOf(c)));
+async function accessOfToken(cluster: ClusterClient, target: Target, id: string): Promise<Access> {
+  requireWholeDeployment(target.access);
+  const store = new TokenStore(cluster, systemTargetFor(target, requireWholeDeployment));
   const found = isTokenId(id) ? await store.find(id) : undefined;
   if (found === undefined) throw unknownToken();
   return accessOf(id, found.record);

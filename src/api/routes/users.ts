@@ -3,7 +3,7 @@
 import { Hono } from "hono";
 import { requireWholeDeployment } from "../../cluster/access.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
-import { systemTarget } from "../../cluster/target.ts";
+import { systemTargetFor } from "../../cluster/target.ts";
 import { UserStore } from "../../cluster/users/user-store.ts";
 import { encodeCursor, keyBeforePage } from "../cursor.ts";
 import { type ApiContext, type ApiEnvironment, groupRequest } from "../group-request.ts";
@@ -20,7 +20,7 @@ export function userRoutes(cluster: ClusterClient): Hono<ApiEnvironment> {
 async function listUsers(cluster: ClusterClient, c: ApiContext): Promise<Response> {
   const { target, parameters } = groupRequest(c, ["cursor"]);
   requireWholeDeployment(target.access);
-  const store = new UserStore(cluster, systemTarget(target.env, target.timeoutMs, target.keepAlive));
+  const store = new UserStore(cluster, systemTargetFor(target, requireWholeDeployment));
   const { groups, next } = await store.list(keyBeforePage(parameters));
   const users = groups.flatMap(({ group, enabled, users: all }) =>
     all.map(({ name, roles, createdBy = null }) => ({ group, name, roles, enabled, created_by: createdBy })),

@@ -5,9 +5,10 @@ import type { Compare, Operation, Query } from "../../kv/model.ts";
 import { deleteOperation, oneKey, putOperation } from "../../kv/operations.ts";
 import { isObject, parseJson } from "../../protocol/json.ts";
 import type { Founding } from "../../protocol/membership.ts";
+import { requireRole } from "../access.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { exactlyOnce, type ReadOptions, StoreClient } from "../store.ts";
-import { defaultGroup, systemTarget, type Target } from "../target.ts";
+import { defaultGroup, systemTargetFor, type Target } from "../target.ts";
 import { usersKey } from "../users/record.ts";
 import { directoryKey } from "./known-groups.ts";
 
@@ -56,9 +57,12 @@ const folders = ["present", "deleted", "unfinished"] as const satisfies readonly
 export class GroupDirectory {
   private readonly store: StoreClient;
 
-  constructor(cluster: ClusterClient, target: Pick<Target, "env" | "timeoutMs" | "keepAlive" | "writes">) {
-    const { env, timeoutMs, keepAlive, writes } = target;
-    this.store = new StoreClient(cluster, systemTarget(env, timeoutMs, keepAlive, writes));
+  /** @param target if it has a caller, that one must administer its group */
+  constructor(cluster: ClusterClient, target: Target | Pick<Target, "env" | "timeoutMs" | "keepAlive">) {
+    const system = systemTargetFor({ group: defaultGroup, ...target }, (access) => {
+      requireRole(access, "admin", "administer groups");
+    });
+    this.store = new StoreClient(cluster, system);
   }
 
   /** The groups with an entry of this kind. The default group is always present, even if nothing is stored about it. */

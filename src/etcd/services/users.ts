@@ -2,7 +2,7 @@
 
 import { requireRole } from "../../cluster/access.ts";
 import { authorOf, logAccess } from "../../cluster/log.ts";
-import { systemTarget } from "../../cluster/target.ts";
+import { systemTargetFor } from "../../cluster/target.ts";
 import { hashPassword } from "../../cluster/users/password.ts";
 import {
   encodeUsers,
@@ -36,11 +36,12 @@ export async function changeUsers(
   name: string,
   edit: (before: GroupUsers) => GroupUsers,
 ): Promise<HeaderResponse> {
-  const { env, group, timeoutMs, keepAlive, access, writes } = call.target;
+  const { group, access } = call.target;
+  const system = systemTargetFor(call.target, (present) => requireRole(present, "admin", "change users and roles"));
   // First, so that a group exists before it has users.
   const response = await onlyHeader(call);
   try {
-    await new UserStore(call.cluster, systemTarget(env, timeoutMs, keepAlive, writes)).change(group, (before) => {
+    await new UserStore(call.cluster, system).change(group, (before) => {
       const after = edit(before);
       if (encodeUsers(after).length <= maxUsersBytes || after === before) return after;
       throw new StatusError("resourceExhausted", "etcdserver: the group has too many users and roles");
