@@ -17,6 +17,10 @@ export interface Dialectal {
   readonly loss?: string;
   /** How many keys the source had, if this value says it. */
   readonly count?: number;
+  /** The key, if it is the name of a member. */
+  readonly name?: string;
+  /** The partition and namespace of a key of Consul. */
+  readonly space?: string;
 }
 
 type Json = Readonly<Record<string, unknown>>;
@@ -35,7 +39,7 @@ export function readDialect({ number, text }: TextPart, known: Dialect | null, n
     case "workers-kv":
       return workersKvValue(json, place, nowMs);
     case "consul":
-      return { dialect, entry: consulEntry(json, place) };
+      return { dialect, ...consulValue(json, place) };
     case "etcd":
       return { dialect, entry: etcdEntry(json, place) };
   }
@@ -59,14 +63,15 @@ function readMember(text: string, place: string, known: Dialect | null, nowMs: n
   if (value === null || (isObject(value) && value["value"] === null)) return { dialect, entry: null };
   const { key: extra, ...content } = isObject(value) ? value : { value };
   const named = `${place} (${JSON.stringify(name.slice(0, maxShownLength))})`;
-  if (extra === undefined) return workersKvValue({ ...content, key: name }, named, nowMs);
+  if (extra === undefined) return { ...workersKvValue({ ...content, key: name }, named, nowMs), name };
   throw new ApiError("invalid_body", `${place} must be a key with its value.`);
 }
 
 function aroundKeys(name: string, value: unknown): Dialectal {
   const around = { dialect: "etcd", entry: null } as const;
   if (name === "more" && value === true) return { ...around, loss: 'The dump has "more":true: a limit has cut it.' };
-  return name === "count" && isNumber(value) ? { ...around, count: Number(value) } : around;
+  // The gateway of etcd writes numbers as strings.
+  return name === "count" && Number(value) > 0 ? { ...around, count: Number(value) } : around;
 }
 
 /** Whether a member stands beside the keys in the output of etcdctl. `jq -S` sorts them. */
@@ -114,17 +119,19 @@ const consulFields = [
 ];
 
 /** From `consul kv export`, or from Consul's HTTP API, whose names are capitalized. The flags become metadata. */
-function consulEntry(json: Json, place: string): Entry {
+function consulValue(json: Json, place: string): Pick<Dialectal, "entry" | "space"> {
   const lower = Object.fromEntries(Object.entries(json).map(([name, value]) => [name.toLowerCase(), value]));
   const fields = new Fields(lower, place, consulFields);
   const flags = fields.value("flags") ?? 0;
-  return checkedEntry(fields, {
+  const entry = checkedEntry(fields, {
     key: encoder.encode(fields.text("key") ?? fields.refuse("key", "is required")),
     value: base64Of(fields, "value", fields.text("value") ?? ""),
     contentType: "",
     metadata: Number(flags) === 0 ? "" : dumpedMetadata({ flags }, fields.refuse),
     lifetime: null,
   });
+  const names = ["partition", "namespace"].map((name) => fields.text(name) ?? "");
+  return { entry, space: names.map((name) => (name === "" ? "default" : name)).join("/") };
 }
 
 /** From `etcdctl get -w json`, which does not say how long leases last. */

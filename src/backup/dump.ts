@@ -34,17 +34,23 @@ const startOfBulk = /^\{[ \t\r]*\n/;
 /** The start of an entry or of an export that was indented. */
 const indentedLine =
   /^\{\s*\n\s*(?:"export"\s*:\s*\{\s*"format"|"key"\s*:\s*"(?:[^"\\]|\\.)*",\s*"(?:key_encoding|value|deleted)"\s*:|"value"\s*:\s*"(?:[^"\\]|\\.)*",\s*"key"\s*:)/;
-/** A line in the snapshots of this store's etcd API. */
-const startOfEtcdLine = /^\{"key":"[^"]*","create_revision":"/;
+/** A key of etcd, as in the snapshots of this store's etcd API or from `jq -c '.kvs[]'`. An export has the value second. */
+const startOfEtcdLine = /^\{ *"key": *"[^"]*", *"create_revision":/;
 /** How much of a dump shows its format. */
 const enoughLength = 1024;
 /** How many characters are read together. */
 const pieceLength = 16 * 1024;
 /** So many keys without a value at the start of a dump of etcd show that it has none. */
 const maxHeldKeys = 10_000;
+/** So many names at the start of a dump are remembered, to find those that it repeats. */
+const maxNames = 1000;
 const maxLosses = 10;
 const noValues = "The keys of the dump have no values, as with etcdctl's --keys-only.";
 const accepted = "an export of this API, or a dump of Workers KV, Consul or etcd";
+
+const partners: ReadonlyMap<string, string> = new Map(
+  Object.entries({ key: "value", value: "key", Key: "Value", Value: "Key" }),
+);
 
 const encoder = new TextEncoder();
 
@@ -66,6 +72,10 @@ export class DumpReader {
   private held: DumpedEntry[] | null = [];
   private readonly chunks: AsyncIterable<string>;
   private readonly nowMs: number;
+  /** The first keys that were the names of members. */
+  private readonly names = new Set<string>();
+  /** The namespace of Consul that the last key was in. */
+  private space: string | undefined;
   private section: Section | null = null;
   /** The number of entries since the last line that begins or ends an export. */
   private unframedKeys = 0;
@@ -175,11 +185,29 @@ export class DumpReader {
 
   private readValue(part: TextPart): Entry | null {
     const known = this.format === "lines" || this.format === "export" ? null : this.format;
-    const { dialect, entry, loss, count } = readDialect(part, known, this.nowMs);
+    const { dialect, entry, loss, count = 0, name, space } = readDialect(part, known, this.nowMs);
     if (loss !== undefined) this.lose(loss);
-    this.count = count ?? this.count;
+    if (name !== undefined) this.checkName(name);
+    if (this.space !== undefined && space !== this.space) {
+      this.lose(`Value ${part.number} is of another namespace or partition, whose keys would replace those before.`);
+    }
+    this.space = space;
+    this.count += count;
     this.format = dialect;
     return entry;
+  }
+
+  /** Records with unknown fields look like the keys of Workers KV, whose names would be those of the fields. */
+  private checkName(name: string): void {
+    const partner = partners.get(name);
+    const other = [name, partner].find((one) => one !== undefined && this.names.has(one));
+    if (other !== undefined) {
+      const seen = other === name ? `${JSON.stringify(name)} twice` : `"${other}" and "${name}"`;
+      this.lose(
+        `The dump has the names ${seen}, so they seem to be fields and not keys. A line must begin with "key".`,
+      );
+    }
+    if (this.names.size < maxNames) this.names.add(name);
   }
 
   private readLine({ number, text }: TextPart): Entry | null {

@@ -109,6 +109,7 @@ export class Values implements TextDivider {
 
   private step(code: number, found: TextPart[]): void {
     if (closers.has(code)) {
+      if (this.depth === 0) throw new ApiError("invalid_body", `A bracket after value ${this.number} closes nothing.`);
       if (this.depth === this.level) this.close(found);
       this.depth -= 1;
       if (this.depth < this.level) this.level = 1;

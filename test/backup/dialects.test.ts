@@ -42,6 +42,7 @@ test.each([
   ["etcd", etcd, 2, 1],
   ["etcd", etcdSorted, 1, 0],
   ["etcd", snapshot, 1, 0],
+  ["etcd", '{"key":"aw==","create_revision":2,"mod_revision":3,"version":2,"value":"Ynw="}', 1, 0],
 ])("a dump of %s is recognized: %.60j", async (format, dump, keys, expired) => {
   const client = new BackupClient();
   expect(await client.imported(dump)).toMatchObject({ format, keys, created: keys - expired, expired });
@@ -67,6 +68,7 @@ test.each([
   ['[{"key":"a","value":"1"} {"key":"b","value":"2"}]', "Value 1 must be JSON. Column 25"],
   ['{"success":true,"result":{}}', 'Value 1 ("success").value must be a string.'],
   ['{\n "key": "a",\n "value": "1"\n}', "on one line, as `jq -c` does"],
+  ['[{"key":"a","value":"1"}]]\n[{"key":"b","value":"2"}][', "closes nothing"],
   ['["a"]', "Value 1 must be an object with a key and its value."],
   ['{"put":{"key":"a","value":"1"}}', "Value 1 must be a key with its value."],
   ['[{"key":"a","flags":0,"value":"?"}]', "Value 1.value must be base64."],
@@ -82,6 +84,11 @@ const keysOnly = etcd.replaceAll(/,"value":"[^"]*"/g, "");
 test.each([
   ["a limit", etcd.replace('"count":2', '"more":true,"count":5'), '"more":true'],
   ["a count", etcd.replace('"count":2', '"count":3'), "has 2 keys, but its count is 3"],
+  ["a count alone", '{"header":{"cluster_id":"1"},"count":"5"}', "has 0 keys, but its count is 5"],
+  ["an unknown first field", '{"type":"string","key":"k","value":"1"}', '"key" and "value"'],
+  ["capitalized fields", '{"Key":"k","Value":"MQ=="}', '"Key" and "Value"'],
+  ["repeated fields", '{"id":"k","text":"1"}\n{"id":"l","text":"2"}', '"id" twice'],
+  ["namespaces", '[{"key":"k","flags":0,"namespace":"a"},{"key":"k","flags":0,"namespace":"b"}]', "another namespace"],
   ["keys without values", keysOnly, "--keys-only"],
   ["replaced bytes", '{\n "k": "\uFFFDPNG"\n}', "U+FFFD"],
   ["a missing start", '{"key":"k","value":"1"}\n{"end":{"keys":2}}', "ends an export of 2 keys"],
