@@ -106,9 +106,33 @@ export class Archive {
 
   /** All backups, the newest first. */
   async list(): Promise<readonly Backup[]> {
+    return (await this.listAll()).filter(({ epoch, timeMs }) => this.shows(epoch, timeMs));
+  }
+
+  /** Whether the bucket has later changes than those of a moment, which can't be restored because an object is missing. */
+  async hasLostStatesAfter({ backup, timeMs }: Moment): Promise<boolean> {
+    const later: Changes[] = [];
+    for await (const { key, customMetadata = {} } of this.objects(this.folder)) {
+      const changes = readChanges(key, customMetadata);
+      if (changes !== null && changes.timeMs >= timeMs) later.push(changes);
+    }
+    // This list is the later one, so it has all that a concurrent backup has added to the first.
+    const copies = (await this.listAll()).filter(({ after }) => after === null);
+    return later.some((changes) => {
+      const copy = copies.find(({ id }) => id === this.idOf(changes.name));
+      if (copy === undefined) return this.shows(null, changes.timeMs);
+      return copy.id === backup.id && changes.revision > lastOf(copy).revision;
+    });
+  }
+
+  private shows(epoch: number | null, timeMs: number): boolean {
     // An epoch is the second at which the group was created.
-    const isOwn = ({ epoch, timeMs }: Backup): boolean => (epoch ?? timeMs / 1000) >= this.epoch;
-    return (await this.listAll()).filter((backup) => isOwn(backup) !== this.isFormer);
+    const isOwn = (epoch ?? timeMs / 1000) >= this.epoch;
+    return isOwn !== this.isFormer;
+  }
+
+  private idOf(name: string): string {
+    return name.slice(this.folder.length).split("/", 1)[0] ?? "";
   }
 
   /** An id that sorts like the time, and behind all others. */
@@ -127,12 +151,14 @@ export class Archive {
   private async listAll(): Promise<readonly Backup[]> {
     const backups = new Map<string, Backup>();
     for await (const { key, size, customMetadata = {} } of this.objects(this.folder)) {
-      const id = key.slice(this.folder.length).split("/", 1)[0] ?? "";
+      const id = this.idOf(key);
       const known = backups.get(id);
       const bytes = (known?.bytes ?? 0) + size;
       const recorded = readChanges(key, customMetadata);
-      // Without the first part there is no copy, and behind a gap no state is known.
-      if (known !== undefined && recorded !== null && recorded.since <= lastOf(known).revision) {
+      // Without the first part there is no copy, and behind a gap no state is known. The object that fills a gap
+      // reaches beyond those behind it.
+      const reached = known === undefined ? -1 : lastOf(known).revision;
+      if (known !== undefined && recorded !== null && recorded.since <= reached && reached < recorded.revision) {
         backups.set(id, { ...known, bytes, changes: [...known.changes, recorded] });
       }
       const progress = readProgress(customMetadata);

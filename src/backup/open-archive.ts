@@ -26,20 +26,29 @@ export async function permittedArchive(cluster: ClusterClient, target: Target, i
   if (env.RAFT_BACKUPS === undefined) {
     throw new ApiError("misconfigured", "wrangler.toml has no bucket with the binding RAFT_BACKUPS.");
   }
-  return new Archive(env.RAFT_BACKUPS, group, await readEpoch(cluster, target), isFormer);
+  const { epoch, isDeleted } = await readLastGroup(cluster, target);
+  // Until a new group takes the name, all backups are of former ones.
+  return new Archive(env.RAFT_BACKUPS, group, isFormer && isDeleted ? Number.POSITIVE_INFINITY : epoch, isFormer);
 }
 
 /** The epoch of the last group with this name, which may be deleted. */
 export async function readEpoch(cluster: ClusterClient, target: Target): Promise<number> {
+  return (await readLastGroup(cluster, target)).epoch;
+}
+
+async function readLastGroup(
+  cluster: ClusterClient,
+  target: Target,
+): Promise<{ readonly epoch: number; readonly isDeleted?: boolean }> {
   // These two can't be deleted.
-  if (target.group === defaultGroup || target.group === systemGroup) return 0;
+  if (target.group === defaultGroup || target.group === systemGroup) return { epoch: 0 };
   try {
     const { present, deleted } = await new GroupDirectory(cluster, target).find(target.group);
-    return present?.epoch ?? deleted?.epoch ?? 0;
+    return { epoch: present?.epoch ?? deleted?.epoch ?? 0, isDeleted: deleted !== null };
   } catch (error) {
     // Backups must go on while the directory has no leader.
     const status = error instanceof ApiError ? await readMemberStatus(cluster, target) : null;
     if (status === null) throw error;
-    return epochOf(status.groupId);
+    return { epoch: epochOf(status.groupId) };
   }
 }

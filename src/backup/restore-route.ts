@@ -32,7 +32,9 @@ import { backupTimeoutMs } from "./schedule.ts";
 import { adoptSetup, isUnused, raiseRevision } from "./succession.ts";
 import { SystemRestore } from "./system-restore.ts";
 
+/** The parameters that tell one restore from another. */
 const known = ["into", "time", "revision", "only", "prefix", "if_absent", "exact", "lease_ttl", "former", "dry_run"];
+const accepted = [...known, "allow_empty"];
 /** A restore must not wait long for a source that may be lost. */
 const sourceTimeoutMs = 3000;
 
@@ -45,7 +47,7 @@ export async function restoreGroup(
   registrar: GroupRegistrar,
   c: ApiContext,
 ): Promise<Response> {
-  const { request, headers, target, parameters } = groupRequest(c, known);
+  const { request, headers, target, parameters } = groupRequest(c, accepted);
   await refuseFields(request, "A restore takes no body: give its parameters in the query.");
   const given = idempotencyOf(headers, maxImportKeyLength);
   const into = parameters.text("into");
@@ -80,6 +82,12 @@ export async function restoreGroup(
       for await (const entries of directory.entriesOf(object)) system.read(entries);
     }
     await system.settle(dryRun ? null : options.only);
+    if (chosen.ifAbsent) {
+      const saved = await BackupState.open(archive, moment, options);
+      for (const object of saved.objects) {
+        for await (const entries of saved.entriesOf(object)) await system.spareRevoked(entries);
+      }
+    }
   }
   const state = await BackupState.open(archive, moment, options);
   const restore = new Restore(store, archive, state, options);
@@ -97,12 +105,13 @@ export async function restoreGroup(
       into,
       ...counts,
       ...(dryRun ? { dry_run: true } : { verified: differing + extra === 0, differing, extra }),
+      ...system?.revokedJson,
       ...(remembered && { remembered }),
       ...(!begun.isRaised && { revision_raised: false }),
     };
   };
   const result = run().finally(() => {
-    if (cluster.lastPosition(into) !== undefined) registrar.used(into, c.env, keepAliveOf(c));
+    if (!dryRun && cluster.lastPosition(into) !== undefined) registrar.used(into, c.env, keepAliveOf(c));
   });
   if (!acceptsEvents(headers)) return jsonResponse(200, await result, restore.position);
   // A client that leaves before the stream is read leaves the result without a reader.
@@ -116,18 +125,19 @@ export async function restoreGroup(
 }
 
 function optionsOf(parameters: Parameters): Omit<RestoreOptions, "once" | "name" | "system" | "signal"> {
+  const [ifAbsent, exact] = [parameters.firmFlag("if_absent"), parameters.firmFlag("exact")];
   // An empty one may come from a variable that was never set.
-  for (const name of parameters.has("only") ? ["only", "prefix"] : []) {
+  for (const name of parameters.has("only") || exact ? ["only", "prefix"] : []) {
     if (parameters.text(name) === "") {
       throw new ApiError("invalid_parameter", `${name} is empty. Give a prefix, or leave it out.`);
     }
   }
   const only = checkedBound("prefix", parameters.unambiguousBytes("only")) ?? new Uint8Array(0);
   const prefix = checkedBound("prefix", parameters.unambiguousBytes("prefix")) ?? only;
-  const [ifAbsent, exact] = [parameters.firmFlag("if_absent"), parameters.firmFlag("exact")];
   if (ifAbsent && exact) throw new ApiError("invalid_parameter", "exact can't be combined with if_absent.");
-  const dryRun = parameters.firmFlag("dry_run");
-  return { only, prefix, ifAbsent, exact, dryRun, leaseTtlMs: leaseTtlMsOf(parameters) };
+  const [dryRun, allowsEmpty] = [parameters.firmFlag("dry_run"), parameters.firmFlag("allow_empty")];
+  if (allowsEmpty && !exact) throw new ApiError("invalid_parameter", "allow_empty needs exact=true.");
+  return { only, prefix, ifAbsent, exact, allowsEmpty, dryRun, leaseTtlMs: leaseTtlMsOf(parameters) };
 }
 
 function wantedMomentOf(parameters: Parameters): WantedMoment {
@@ -194,6 +204,10 @@ async function requireMoment(
   }
   const moment = await findMoment(archive, backups, wanted);
   if (moment !== null) {
+    const isEarlier = wanted.revision === undefined && moment.timeMs < (timeMs ?? Number.POSITIVE_INFINITY);
+    if (isEarlier && (await archive.hasLostStatesAfter(moment))) {
+      throw noStateAfter(moment, "because the bucket has lost an object. Back the group up again, or give a revision");
+    }
     const rollsBackFurther = isInPlace && exact && moment.timeMs < (timeMs ?? 0);
     if (!rollsBackFurther || (await store.query("status", { kind: "status" })).keys === 0) return moment;
     throw noStateAfter(moment, "and the group may have later keys");

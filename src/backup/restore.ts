@@ -1,5 +1,6 @@
 /** Writes a state from an archive to a group, and compares the group with it. */
 
+import { ApiError } from "../cluster/errors.ts";
 import type { Position } from "../cluster/position.ts";
 import type { StoreClient } from "../cluster/store.ts";
 import { maxGetKeys } from "../kv/limits.ts";
@@ -19,6 +20,8 @@ export interface RestoreOptions extends Selection {
   readonly ifAbsent: boolean;
   /** Deletes the keys below the prefix that the state does not have. */
   readonly exact: boolean;
+  /** Whether `exact` may delete keys although the state has none. */
+  readonly allowsEmpty: boolean;
   readonly dryRun: boolean;
   readonly once: IdempotencyKey;
   /** Of the restore in the archive, the same for each attempt. Null for one that is not repeated. */
@@ -70,9 +73,20 @@ export class Restore {
 
   /** Reads the whole state, and throws if it is damaged or can't be written. Call it before a step that destroys something. */
   async check(): Promise<void> {
-    for (const object of this.isChecked ? [] : this.state.objects) {
-      requireClient(this.options.signal);
-      for await (const entries of this.state.entriesOf(object)) this.importer.check(entries);
+    if (this.isChecked) return;
+    const { signal, exact, allowsEmpty, only } = this.options;
+    let hasKeys = false;
+    for (const object of this.state.objects) {
+      requireClient(signal);
+      for await (const entries of this.state.entriesOf(object)) {
+        this.importer.check(entries);
+        hasKeys ||= entries.some(({ value }) => value !== null);
+      }
+    }
+    if (exact && !hasKeys && !allowsEmpty) {
+      const found = `The backup has no keys${only.length === 0 ? "" : " with this prefix"} at that moment`;
+      const advice = "Check the names, or confirm it with allow_empty=true.";
+      throw new ApiError("not_confirmed", `${found}, so the restore would only delete keys. ${advice}`);
     }
     this.isChecked = true;
   }

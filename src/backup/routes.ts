@@ -109,6 +109,7 @@ async function importKeys(cluster: ClusterClient, c: ApiContext): Promise<Respon
   try {
     for await (const entries of dump.entries()) {
       if (!mayDelete && !ifAbsent) refuseDeletions(entries);
+      if (ifAbsent) await system?.spareRevoked(entries);
       await importer.add(system === null ? entries : await system.take(entries, merged));
     }
     await system?.settle(merged);
@@ -129,6 +130,7 @@ async function importKeys(cluster: ClusterClient, c: ApiContext): Promise<Respon
     ...(deleted > 0 && { deleted }),
     verified: dump.isVerified && differing + counts.expired === 0,
     ...(differing > 0 && { differing }),
+    ...system?.revokedJson,
     ...(remembered && { remembered }),
     ...(losses.length > 0 && { losses }),
     content,

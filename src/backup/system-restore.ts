@@ -9,11 +9,12 @@ import { tokenPrefix, withoutGroup } from "../cluster/tokens/token-store.ts";
 import { usersKey } from "../cluster/users/record.ts";
 import { systemGroup } from "../env.ts";
 import { latin1FromBytes } from "../kv/store/key-text.ts";
+import type { DumpedEntry } from "./dump.ts";
 import type { Entry } from "./entry.ts";
 import { pagesOf } from "./export.ts";
 
 const [groupsPrefix, usersPrefix] = [latin1FromBytes(directoryPrefix), latin1FromBytes(usersKey(""))];
-/** How many groups are asked at the same time. */
+/** How many groups or tokens are asked at the same time. */
 const maxAsked = 16;
 
 /**
@@ -24,6 +25,7 @@ export class SystemRestore {
   private readonly store: StoreClient;
   private readonly saved = new Map<string, GroupEntry>();
   private readonly current = new Map<string, GroupEntry>();
+  private readonly revoked = new Set<string>();
   private isSettled = false;
 
   private constructor(store: StoreClient) {
@@ -71,16 +73,36 @@ export class SystemRestore {
   }
 
   /** For a dump that is read only once. An export has the directory before tokens and users. */
-  async take<Kind extends Entry>(entries: readonly Kind[], merged: Uint8Array | null): Promise<Kind[]> {
+  async take(entries: readonly DumpedEntry[], merged: Uint8Array | null): Promise<DumpedEntry[]> {
+    if (!entries.every(isOfSystem))
+      throw new ApiError("invalid_body", `${systemGroup} takes only an export of its own.`);
     this.read(entries);
     if (entries.some(({ key }) => !latin1FromBytes(key).startsWith(groupsPrefix))) await this.settle(merged);
     return this.adapt(entries);
   }
 
+  /** Leaves out the tokens whose deletion is in the history. They are absent, but they are not lost. */
+  async spareRevoked(entries: readonly Entry[]): Promise<void> {
+    const tokens = entries.filter(({ key, value }) => value !== null && latin1FromBytes(key).startsWith(tokenPrefix));
+    for (let from = 0; from < tokens.length; from += maxAsked) {
+      const reads = tokens.slice(from, from + maxAsked).map(async ({ key }) => {
+        const query = { kind: "history", key, before: 0, limit: 1, withValues: false } as const;
+        const [last] = (await this.store.query("history", query)).items;
+        if (last?.version === 0) this.revoked.add(latin1FromBytes(key));
+      });
+      await Promise.all(reads);
+    }
+  }
+
+  /** The field of a response that counts these tokens. */
+  get revokedJson(): { readonly revoked?: number } {
+    return this.revoked.size === 0 ? {} : { revoked: this.revoked.size };
+  }
+
   /** Whether the restore neither writes nor deletes this key. */
   spares(key: Uint8Array): boolean {
     const text = latin1FromBytes(key);
-    if (text.startsWith(groupsPrefix)) return true;
+    if (text.startsWith(groupsPrefix) || this.revoked.has(text)) return true;
     return text.startsWith(usersPrefix) && this.wasDeletedSince(text.slice(usersPrefix.length));
   }
 
@@ -100,4 +122,10 @@ export class SystemRestore {
   private wasDeletedSince(group: string): boolean {
     return stageOf(this.current.get(group) ?? {}) > Math.max(0, stageOf(this.saved.get(group) ?? {}));
   }
+}
+
+/** Lines without the first line of their export show their group only by their keys. */
+function isOfSystem({ key, source }: DumpedEntry): boolean {
+  if (source?.group !== undefined) return source.group === systemGroup;
+  return [groupsPrefix, usersPrefix, tokenPrefix].some((prefix) => latin1FromBytes(key).startsWith(prefix));
 }

@@ -291,3 +291,71 @@ describe("a backup", () => {
     expect(await (await fresh.get("/v1/token", bearer)).json()).toMatchObject({ id });
   });
 });
+
+test.each([
+  ["prefix=", "invalid_parameter"],
+  ["only=typo/&prefix=a/", "not_confirmed"],
+  ["only=typo/&prefix=a/&dry_run=true", "not_confirmed"],
+])("exact with %s deletes nothing", async (query, code) => {
+  const { client } = await backedUp();
+  await client.put("/v1/groups/live/kv/a/mine", "1");
+  expect(await client.post(`/v1/restore?into=live&exact=true&${query}`)).toMatchObject({ error: { code } });
+  expect(await client.pairs("live")).toEqual(["a/mine=1"]);
+});
+
+test("an empty backup empties a group only on request", async () => {
+  const { client } = await backedUp();
+  await client.post("/v1/groups/typo/backups");
+  const path = "/v1/groups/typo/restore?into=default&exact=true";
+  expect(await client.post(path)).toMatchObject({ error: { code: "not_confirmed" } });
+  expect(await client.pairs()).toHaveLength(3);
+  expect(await client.post(`${path}&allow_empty=true`)).toMatchObject({ deleted: 3, verified: true });
+});
+
+test("former takes the backup of a group that is deleted and has no successor", async () => {
+  const { client } = await backedUp();
+  await client.put("/v1/groups/gone/kv/a", "1");
+  await client.post("/v1/groups/gone/backups");
+  await client.delete("/v1/groups/gone?confirm=gone");
+  for (const query of ["former=true", ""]) {
+    expect(await client.post(`/v1/groups/gone/restore?into=copy&${query}`)).toMatchObject({ verified: true });
+  }
+  expect(await client.pairs("copy")).toEqual(["a=1"]);
+});
+
+test("a lost object of changes is refused, until the next backup replaces it", async () => {
+  const { client, bucket } = await backedUp();
+  for (const value of ["1", "2", "3"]) {
+    await client.put("/v1/kv/last", value);
+    await client.post("/v1/backups");
+  }
+  const { objects } = await bucket.list({ prefix: "default/" });
+  await bucket.delete(objects.flatMap(({ key }) => (key.includes("since-") ? [key] : [])).slice(0, 1));
+  expect(JSON.stringify(await client.post("/v1/restore?into=copy"))).toContain("has lost an object");
+  await client.put("/v1/kv/last", "4");
+  await client.post("/v1/backups");
+  expect(await client.post("/v1/restore?into=copy")).toMatchObject({ verified: true });
+  expect(await client.pairs("copy")).toContain("last=4");
+});
+
+describe("the system group", () => {
+  test("takes no keys of another group", async () => {
+    const { client } = await backedUp();
+    for (const dump of [await client.export(), '{"key":"a","value":"1"}']) {
+      expect(await (await client.import(dump, "", {}, "_system")).text()).toContain("only an export of its own");
+    }
+  });
+
+  test("does not take a revoked token for a lost one", async () => {
+    const client = new BackupClient(new FakeNamespace(), { RAFT_BACKUPS: fakeBucket() });
+    await client.put("/v1/groups/_system/kv/tokens/leaked", "{}");
+    await client.post("/v1/groups/_system/backups");
+    const dump = await client.export("", "_system");
+    await client.delete("/v1/groups/_system/kv/tokens/leaked");
+    const answers = [
+      await client.post("/v1/groups/_system/restore?into=_system&if_absent=true&only=tokens/"),
+      await client.imported(dump, "?if_absent=true", {}, "_system"),
+    ];
+    for (const answer of answers) expect(answer).toMatchObject({ created: 0, revoked: 1 });
+  });
+});
