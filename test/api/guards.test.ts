@@ -199,7 +199,10 @@ describe.each<[string, string, string, object | undefined, number]>([
   ])("can't %s", async (line, json) => {
     const deployment = new Deployment();
     const { id, token } = (await deployment.call("POST /v1/tokens", { name: "ann", role: "admin" })).body;
-    const keys = async (): Promise<unknown> => (await deployment.call(`GET /v1/groups/${systemGroup}/kv`)).body;
+    const keys = async (): Promise<unknown> =>
+      (await deployment.call(`GET /v1/groups/${systemGroup}/kv`)).body["items"];
+    // The first use of a group adds it to the list.
+    await deployment.call("PUT /v1/groups/default", {});
     let before: unknown;
     const pull = async (controller: ReadableStreamDefaultController): Promise<void> => {
       await deployment.call(`${method} /v1/tokens/${String(id)}${action}`, change);
@@ -211,7 +214,6 @@ describe.each<[string, string, string, object | undefined, number]>([
     const body = new ReadableStream({ pull }, { highWaterMark: 0 });
     const init = { headers: { authorization: `Bearer ${String(token)}` }, body, duplex: "half" };
     expect((await deployment.client.send(verb, path, init)).status).toBe(status);
-    if (!path.startsWith("/v3")) expect(await keys()).toEqual(before);
-    expect(JSON.stringify(await keys())).not.toContain("late");
+    expect(await keys()).toEqual(before);
   });
 });
