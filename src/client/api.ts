@@ -117,7 +117,7 @@ export class Api {
   }
 }
 
-function readQuery({ consistency, maxStalenessMs, node }: ReadOptions): ApiRequest["query"] {
+export function readQuery({ consistency, maxStalenessMs, node }: ReadOptions): Record<string, string | undefined> {
   return {
     consistency,
     max_staleness: maxStalenessMs === undefined ? undefined : `${maxStalenessMs}ms`,

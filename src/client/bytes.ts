@@ -4,7 +4,7 @@ import { RaftError } from "./errors.ts";
 import type { Bytes } from "./types.ts";
 
 const encoder = new TextEncoder();
-const decoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
+const decoder = new TextDecoder(undefined, { ignoreBOM: true });
 /** A call can have only so many arguments. */
 const pieceBytes = 0x80_00;
 
@@ -18,10 +18,16 @@ export function textOf(bytes: Uint8Array): string {
 
 /** Undefined for a value that is neither text nor bytes. */
 export function bytesOf(value: unknown): Uint8Array | undefined {
-  if (typeof value === "string") return utf8(value);
+  if (typeof value === "string") return utf8(wellFormed(value));
   if (value instanceof ArrayBuffer) return new Uint8Array(value);
   if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
   return undefined;
+}
+
+/** UTF-8 would have U+FFFD in the place of half a pair, which makes another key of it. */
+function wellFormed(text: string): string {
+  if (/\p{Surrogate}/u.test(text)) throw new RaftError("invalid_parameter", "A text has half a surrogate pair.");
+  return text;
 }
 
 export function toBase64(bytes: Uint8Array): string {
@@ -42,10 +48,7 @@ export function fromBase64(text: string): Uint8Array {
 
 /** Percent-encodes a key, which may be any bytes. */
 export function percent(value: Bytes): string {
-  if (typeof value === "string") {
-    if (/\p{Surrogate}/u.test(value)) throw new RaftError("invalid_parameter", "A text has half a surrogate pair.");
-    return encodeURIComponent(value);
-  }
+  if (typeof value === "string") return encodeURIComponent(wellFormed(value));
   return toHex(bytesOf(value) ?? [], "%");
 }
 

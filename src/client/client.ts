@@ -17,7 +17,7 @@ import {
   withPlace,
 } from "./kept-lease.ts";
 import { type Leadership, RaftObserver } from "./observer.ts";
-import { jsonText } from "./json.ts";
+import { jsonText, refuseOpaque } from "./json.ts";
 import { getMany, list, type Listing } from "./reading.ts";
 import { TxnBuilder } from "./txn-builder.ts";
 import type { TypedTxnResult } from "./typed-txn.ts";
@@ -179,7 +179,7 @@ export class RaftClient {
     value: unknown,
     options: types.PutOptions & CallOptions = {},
   ): Promise<types.PutResult> {
-    return await this.put(key, jsonText(value), { contentType: "application/json", ...checked(options) });
+    return await this.put(key, jsonText(value, refuseOpaque), { contentType: "application/json", ...checked(options) });
   }
 
   /** `deleted` is 0 if the key did not exist. */
@@ -216,10 +216,11 @@ export class RaftClient {
   txn<const Given extends types.Txn>(txn: Given, options?: WriteOptions): Promise<TypedTxnResult<Given>>;
   txn(txn?: types.Txn, options: WriteOptions = {}): unknown {
     if (txn === undefined && Object.keys(checked(options)).length > 0) {
-      throw invalid("Pass the options of this transaction to commit().");
+      throw invalid("Pass the options to commit().");
     }
-    const run = transact.bind(undefined, this.api);
-    return txn === undefined ? new TxnBuilder(run) : run(txn, options);
+    return txn === undefined
+      ? new TxnBuilder((built, given) => transact(this.api, built, given))
+      : transact(this.api, txn, options);
   }
 
   /**

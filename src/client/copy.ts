@@ -1,6 +1,6 @@
 /** Copies and moves keys, a page at a time. */
 
-import type { Api } from "./api.ts";
+import { type Api, textIf } from "./api.ts";
 import { checkArguments, checked, writeOptions } from "./arguments.ts";
 import { bytesOf, toBase64 } from "./bytes.ts";
 import { RaftError, sentenceOf } from "./errors.ts";
@@ -50,7 +50,12 @@ export async function copy(
   const names = { [isPrefix ? "prefix" : "key"]: encoded(name), to: encoded(to), key_encoding: "base64" };
   let done: CopyResult = { keys: 0, skipped: 0, expired: 0, revision: 0 };
   for (let [cursor, count]: [string | null, number] = ["", 1]; cursor !== null; count += 1) {
-    const wanted = { method: "POST", path, body: jsonText({ ...names, existing, revision, cursor }) } as const;
+    // The revision is text, because JSON has null for NaN, and null means the latest.
+    const wanted = {
+      method: "POST",
+      path,
+      body: jsonText({ ...names, existing, revision: textIf(revision), cursor }),
+    } as const;
     const once = idempotencyKey === undefined ? {} : { idempotencyKey: `${idempotencyKey}/${count}` };
     const page: PageJson = await api
       .write(wanted, { ...call, ...once }, (text) => jsonWith<PageJson>(text, "keys", "cursor", "revision"))
@@ -73,7 +78,7 @@ function encoded(key: unknown): string {
 function after(keys: number): (error: unknown) => never {
   return (error) => {
     if (keys === 0 || !(error instanceof RaftError)) throw error;
-    const sentence = `${sentenceOf(error)} Keys done so far: ${keys}. The same call continues with the rest.`;
+    const sentence = `${sentenceOf(error)} Keys done so far: ${keys}. The same call continues.`;
     throw new RaftError(error.code, sentence, { ambiguous: true, facts: { ...error.facts, keys }, cause: error });
   };
 }

@@ -9,15 +9,22 @@ export type JsonObject = Readonly<Record<string, unknown>>;
 /** The API has other names for these: an object with a member `then` counts as a promise. */
 const names: Readonly<Record<string, string>> = { ttlMs: "ttl", success: "then", failure: "else" };
 /** Throws a `RaftError` for a value that JSON cannot express. */
-export function jsonText(value: unknown): string {
+export function jsonText(value: unknown, replacer?: typeof refuseOpaque): string {
   let cause: unknown;
   try {
-    const text = JSON.stringify(value) as string | undefined;
+    const text = JSON.stringify(value, replacer) as string | undefined;
     if (text !== undefined) return text;
   } catch (error) {
     cause = error;
   }
   throw new RaftError("invalid_body", "The value has no JSON.", { cause });
+}
+
+/** A replacer for the caller's own values. `JSON.stringify` writes `{}` for a promise, a map, a set and their like. */
+export function refuseOpaque(_: string, value: unknown): unknown {
+  if (isObject(value) && Symbol.toStringTag in value && Object.keys(value).length === 0)
+    throw new TypeError("unknown JSON");
+  return value;
 }
 
 /** Fields whose value is the name of a field. */
@@ -39,7 +46,8 @@ export function toApi(given: object): JsonObject {
     }
     fields[encoding] = "base64";
   }
-  const entries = Object.entries(fields);
+  // A missing field must not replace one with the same name in the API.
+  const entries = Object.entries(fields).filter(([, value]) => value !== undefined);
   return Object.fromEntries(entries.map(([name, value]) => [names[name] ?? snakeCase(name), apiValue(name, value)]));
 }
 
@@ -52,7 +60,7 @@ function apiValue(name: string, value: unknown): unknown {
   if (name === "ttlMs" && typeof value === "number") return `${value}ms`;
   // JSON would have null in their place, which the API takes for a missing field.
   if (typeof value === "bigint" || (typeof value === "number" && !Number.isFinite(value))) return String(value);
-  if (value instanceof Date) return Number.isNaN(value.getTime()) ? String(value) : value.toISOString();
+  if (value instanceof Date) return (value.toJSON() as string | null) ?? String(value);
   if (typeof value === "string") return namingFields.includes(name) ? snakeCase(value) : value;
   if (Array.isArray(value)) return value.map((one: unknown) => (isObject(one) ? toApi(one) : one));
   return isObject(value) ? toApi(value) : value;

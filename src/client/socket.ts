@@ -83,10 +83,10 @@ async function dialed(
   return await new Promise((resolve, reject) => {
     // At once: in Deno the first message can follow before anything that waits for this promise runs.
     socket.addEventListener("open", () => resolve(read(socket)));
-    socket.addEventListener("error", () => reject(new Error("no WebSocket")));
+    socket.addEventListener("error", reject);
     signal.addEventListener("abort", () => {
       socket.close();
-      reject(new Error("aborted"));
+      reject(signal.reason);
     });
   });
 }

@@ -1,5 +1,6 @@
 /** Watches that continue after each outage, without lost or repeated changes. */
 
+import { readQuery, textIf } from "./api.ts";
 import { checked, readOptions } from "./arguments.ts";
 import { percent } from "./bytes.ts";
 import { errorOf, RaftError } from "./errors.ts";
@@ -218,12 +219,10 @@ function queryOf(options: WatchOptions): Record<string, string | undefined> {
   }
   return {
     ...Object.fromEntries(bounds.map(([name, value]) => [name, percent(value as string)])),
-    from: from === undefined ? undefined : String(from),
+    from: textIf(from),
     prev: previous === true ? "true" : undefined,
     events,
     progress: progressMs === undefined ? undefined : `${progressMs}ms`,
-    consistency: read.consistency,
-    max_staleness: read.maxStalenessMs === undefined ? undefined : `${read.maxStalenessMs}ms`,
-    node: read.node === undefined ? undefined : percent(read.node),
+    ...readQuery(read),
   };
 }

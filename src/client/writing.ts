@@ -143,4 +143,7 @@ function hasWrites(txn: Txn): boolean {
 
 function checkOperation(operation: unknown): void {
   if (!isObject(operation)) throw invalid("An operation must be an object, such as { put: { key, value } }.");
+  // A bound without a value may come from a variable that was never set, and would delete to the end of the store.
+  const { start, end } = { start: "", end: "", ...(operation as { readonly delete?: object }).delete };
+  if ([start, end].some(Boolean)) checkArguments({ start, end });
 }

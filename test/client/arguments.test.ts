@@ -96,6 +96,13 @@ test.each<[string, readonly unknown[], string]>([
   ["put", ["a", "1", { idempotencyKey: "a\nb" }], "`idempotencyKey` must be one line"],
   ["txn", [{ compare: [], success: [{ delete: { key: "a" } }] }], "Unknown option `compare`"],
   ["txn", [{ success: { get: { key: "a" } } }], "`success` must be an array"],
+  ["deleteMany", [{ start: "b", end: undefined }], "`end` must be text or bytes"],
+  ["txn", [{ success: [{ delete: { start: "b", end: null } }] }], "`end` must be text or bytes"],
+  ["batch", [[{ delete: { start: null, end: "c" } }]], "`start` must be text or bytes"],
+  ["copy", ["a", "b", { revision: Number.NaN }], "revision must be an integer"],
+  ["move", ["a", "\uD800"], "half a surrogate pair"],
+  ["putJson", ["a", Promise.resolve(1)], "no JSON"],
+  ["putJson", ["a", { users: new Map([[1, 2]]) }], "no JSON"],
   ["batch", [["a"]], "An operation must be an object"],
   ["revert", ["a", 1, { ifRevision: 2, ifPresent: true }], "Use only one"],
   ["history", [".."], "invalid_key"],
@@ -140,3 +147,9 @@ test.each([" http://localhost", "http://localhost/\n", "localhost \r\n"])(
     expect(await connect({ fetch, url, group: "default\n" }).get("none")).toBeNull();
   },
 );
+
+test("an undefined branch does not replace the one with its other name", async () => {
+  const txn = { if: [{ key: "none", exists: true }], failure: [{ put: { key: "b", value: "1" } }], else: undefined };
+  await raft.txn(txn);
+  expect(await raft.getText("b")).toBe("1");
+});
