@@ -142,9 +142,13 @@ export class Connection {
     });
     if (response.ok && isPage(response)) throw pageInstead(url);
     if (response.ok) return response;
-    const text = await response.text();
+    const text = await response.text().catch(() => "");
     if (this.isForeign) throw new RaftError("unsupported", `${url} is not durable-raft, which this command needs.`);
-    throw this.explain(refusalIn(text) ?? new RaftError("unreachable", `The response has status ${response.status}.`));
+    // A proxy can fail after it has passed the request on.
+    const ambiguous = method !== "GET" && response.status >= 500;
+    throw this.explain(
+      refusalIn(text) ?? new RaftError("unreachable", `The response has status ${response.status}.`, { ambiguous }),
+    );
   }
 
   private async fetch(input: string, init: RequestInit): Promise<Response> {
@@ -215,13 +219,16 @@ function pageInstead(url: string): RaftError {
   return new RaftError("unexpected_response", `${url} sends a web page, such as a sign-in, in place of the API.`);
 }
 
+/** Names the options of raftctl in a sentence of the server, in place of its parameters. */
+export function withOptions(sentence: string): string {
+  return sentence.replace("accept_loss=true", "--accept-loss").replace("allow_empty=true", "--allow-empty");
+}
+
 function refusalIn(text: string): RaftError | undefined {
   try {
     const { error } = JSON.parse(text) as { readonly error: Readonly<Record<string, unknown>> };
     const { code, message, ambiguous, ...facts } = error;
-    // The server names its parameters.
-    const sentence = String(message).replace("accept_loss=true", "--accept-loss");
-    return new RaftError(String(code), sentence, { ambiguous: ambiguous === true, facts });
+    return new RaftError(String(code), withOptions(String(message)), { ambiguous: ambiguous === true, facts });
   } catch {
     return undefined;
   }

@@ -165,7 +165,7 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
   ],
   backup: [
     { name: "--list", when: has("--list"), uses: [...group, "--list", "--former", table], maxOperands: 0 },
-    { name: "to a file", when: hasOperands(1), uses: [...group, "--prefix", "--revision"] },
+    { name: "to a file", when: hasOperands(1), uses: [...group, "--prefix", "--revision", "--allow-empty"] },
     { name: "to the bucket", uses: group, hints: { "--prefix": "Name a file.", "--revision": "Name a file." } },
   ],
   restore: [
@@ -182,7 +182,7 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
     {
       name: "with --exact",
       when: has("--exact"),
-      uses: [...fromBucket, "--exact", "--yes"],
+      uses: [...fromBucket, "--exact", "--yes", "--allow-empty"],
       oneOf: [...ofBucket, ["--exact", "--keep-existing"], ["--dry-run", "--yes"]],
     },
     { name: "from the bucket", uses: fromBucket, oneOf: ofBucket },

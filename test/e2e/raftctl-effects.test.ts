@@ -55,6 +55,7 @@ describe("a group that is named", () => {
 test.each([
   ["--into other --exact --yes", "name the group whose backup to take"],
   ["--group other --into other --exact --yes --only ''", "--only is empty"],
+  ["--group default --into other --exact --yes --prefix ''", "--prefix is empty"],
   ["--into other --only a/ --prefix ''", "--prefix is empty"],
   ["--group default --into other --exact", "of group other at .*, unless the backup of default has them"],
 ])("restore %s does not guess", async (options, sentence) => {
@@ -74,6 +75,27 @@ describe("a restore from the bucket", () => {
     expect(refused.errors).toContain("A key would have");
   });
 
+  test("says how to go on if the server is gone after its start", async () => {
+    const server = createServer((request) => {
+      server.close();
+      request.socket.destroy();
+    });
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const { code, errors } = await raftctl.run(`RAFT_URL=${url} raftctl restore --into other`);
+    expect([code, errors]).toEqual([6, expect.stringContaining("--continue")]);
+  });
+
+  test("names the option that lets it empty a group", async () => {
+    await raftctl.run("raftctl --group full put k 1 && raftctl --group void backup");
+    const line = "raftctl --group void restore --into full --exact --yes";
+    expect(await raftctl.run(line)).toMatchObject({
+      code: 1,
+      errors: expect.stringContaining("--allow-empty") as string,
+    });
+    expect((await raftctl.run(`${line} --allow-empty`)).code).toBe(0);
+  });
+
   test("asks for a stream that Ctrl-C closes, and says how to go on", async () => {
     const asked = Promise.withResolvers<IncomingMessage>();
     const server = createServer((request, response) => {
@@ -90,6 +112,20 @@ describe("a restore from the bucket", () => {
     expect([code, headers.accept]).toEqual([130, "text/event-stream"]);
     expect(errors).toContain(`--continue ${String(headers["idempotency-key"])}`);
   });
+});
+
+test("an empty backup replaces a file with keys only on request", async () => {
+  await raft.put("kept/1", "1");
+  await raftctl.run("raftctl backup kept.ndjson --prefix kept/");
+  const line = "raftctl backup kept.ndjson --prefix kpet/";
+  expect([(await raftctl.run(line)).code, textIn("kept.ndjson")]).toEqual([3, expect.stringContaining("kept/1")]);
+  expect((await raftctl.run(`${line} --allow-empty && ${line}`)).code).toBe(0);
+});
+
+test("empty input does not empty a key", async () => {
+  await raft.put("precious", "1");
+  expect((await raftctl.run("raftctl put blank </dev/null && raftctl put precious </dev/null")).code).toBe(2);
+  expect([await raft.getText("blank"), await raft.getText("precious")]).toEqual(["", "1"]);
 });
 
 test("the deletion of a misspelled group is told apart", async () => {

@@ -1,17 +1,19 @@
 /** Writes a backup to a file, and sends it back. */
 
-import { createReadStream, statSync } from "node:fs";
+import { createReadStream, readFileSync, statSync } from "node:fs";
 import { pipeline, Readable } from "node:stream";
-import { createGzip } from "node:zlib";
+import { createGzip, gunzipSync } from "node:zlib";
 import { RaftError } from "../../client/index.ts";
 import type { Context } from "../context.ts";
-import { writePath } from "../files/paths.ts";
+import { CliError, exitCode } from "../exit.ts";
+import { isStandard, writePath } from "../files/paths.ts";
 import { formatBytes } from "../terminal/format.ts";
 import { Progress } from "../terminal/progress.ts";
 
 export interface BackupFlags {
   readonly prefix?: string;
   readonly revision?: number;
+  readonly allowEmpty?: boolean;
   readonly list?: boolean;
   readonly former?: boolean;
 }
@@ -23,6 +25,7 @@ export interface RestoreFlags {
   readonly prefix?: string;
   readonly only?: string;
   readonly exact?: boolean;
+  readonly allowEmpty?: boolean;
   readonly former?: boolean;
   readonly yes?: boolean;
   readonly keepExisting?: boolean;
@@ -52,6 +55,8 @@ export interface ImportResponse {
   readonly verified?: boolean;
   readonly differing?: number;
   readonly extra?: number;
+  /** The tokens that were left out, because they are revoked. */
+  readonly revoked?: number;
   readonly remembered?: boolean;
   readonly revision_raised?: boolean;
   /** Signs that the dump has lost something, if they were accepted. */
@@ -81,6 +86,10 @@ export async function save(
       if (!(error instanceof TypeError)) throw error;
     }
     end = endOf(tail.toString("utf8"));
+    if (end.keys === 0 && flags.allowEmpty !== true && mayHaveKeys(path)) {
+      const sentence = `${path} was not replaced, because ${connection.name} has no such keys.`;
+      throw new CliError(sentence, exitCode.unmet, "Check the names, or add --allow-empty.");
+    }
   }
   async function* written(): AsyncGenerator<Uint8Array, void> {
     // The reader of the last stream gets the errors of all.
@@ -99,6 +108,19 @@ export async function save(
 
 /** Longer than the last line of an export. */
 const tailBytes = 4096;
+
+/** False for a missing file, an empty backup, and a pipe or a device. */
+function mayHaveKeys(path: string): boolean {
+  const file = isStandard(path, "output") ? undefined : statSync(path, { throwIfNoEntry: false });
+  if (file?.isFile() !== true || file.size === 0) return false;
+  if (file.size > tailBytes) return true;
+  try {
+    const bytes = readFileSync(path);
+    return endOf((path.endsWith(".gz") ? gunzipSync(bytes) : bytes).toString("utf8")).keys > 0;
+  } catch {
+    return true;
+  }
+}
 
 function endOf(tail: string): End {
   const last = tail.trimEnd().split("\n").at(-1) ?? "";

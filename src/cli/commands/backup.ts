@@ -14,7 +14,7 @@ import {
   reportChange,
   untilInterrupted,
 } from "../context.ts";
-import { CliError, exitCode } from "../exit.ts";
+import { CliError, exitCode, PartlyDone, sentenceOf } from "../exit.ts";
 import { isStandard, withFile } from "../files/paths.ts";
 import { confirm } from "../input.ts";
 import { formatBytes, formatCount, plural } from "../terminal/format.ts";
@@ -45,6 +45,7 @@ export function addBackupCommands(program: Command): void {
     .argument("[file]", "compressed if its name ends with .gz; - is standard output; default: the bucket of the server")
     .option("--prefix <text>", "only keys that begin with it")
     .option("--revision <number>", "the state at this revision", parseCount)
+    .option("--allow-empty", "replace the file even by a backup without keys")
     .option("--list", "print the backups in the bucket")
     .option("--former", "with --list: those of deleted groups that had this name")
     .action(async (path: string | undefined, flags: BackupFlags) => {
@@ -65,6 +66,7 @@ export function addBackupCommands(program: Command): void {
     .option("--only <prefix>", "take only keys that begin with it from the bucket")
     .option("--prefix <text>", "prefix of the new keys")
     .option("--exact", "roll back: also delete the keys that the state in the bucket does not have")
+    .option("--allow-empty", "with --exact: delete keys even if that state has none")
     .option("-y, --yes", "with --exact: do not ask")
     .option("--keep-existing", "do not replace keys that exist")
     .option("--dry-run", "only check the backup, and say what would change")
@@ -72,7 +74,7 @@ export function addBackupCommands(program: Command): void {
     .option("--accept-loss", "restore a dump that shows signs of missing keys or damaged values")
     .option("--continue <id>", "go on with an interrupted restore")
     .action(async (path: string | undefined, flags: RestoreFlags) => {
-      if (flags.only !== undefined && (flags.only === "" || flags.prefix === "")) {
+      if ((flags.only !== undefined || flags.exact === true) && (flags.only === "" || flags.prefix === "")) {
         const empty = flags.only === "" ? "--only" : "--prefix";
         throw new CliError(`${empty} is empty.`, exitCode.usage, "Give a prefix, or leave it out.");
       }
@@ -82,11 +84,12 @@ export function addBackupCommands(program: Command): void {
         await confirmExact(flags, source, target, isNamed);
       }
       const id = flags.continue ?? randomUUID();
+      const isDry = flags.dryRun === true;
       const result =
         path === undefined
-          ? await untilComplete(restoreFromBucket(flags, source), id, target)
+          ? await untilComplete(restoreFromBucket(flags, source), id, isDry)
           : await withFile(path, async (file) => {
-              return await untilComplete(await restoreFromFile(file, flags, target), id, target);
+              return await untilComplete(await restoreFromFile(file, flags, target), id, isDry);
             });
       await reportRestore(result, flags, target);
     });
@@ -130,6 +133,7 @@ async function reportRestore(result: ImportResponse, flags: RestoreFlags, target
   if (Date.parse(result.time ?? "") < Date.parse(flags.time ?? "")) {
     output.note(`No backup has the state of ${flags.time}. This is the last one before it.`, "yellow");
   }
+  if (result.revoked !== undefined) output.note(`Left out: ${plural(result.revoked, "revoked token")}.`, "yellow");
   if (result.remembered === true) output.note("An earlier attempt has written keys. They were not written again.");
   if (result.revision_raised === false) {
     output.note("The nodes run an earlier release, so fencing tokens may be lower than those of the source.", "yellow");
@@ -186,6 +190,7 @@ function restoreFromBucket(flags: RestoreFlags, { connection, output }: Context)
     ...importQuery(flags),
     only: flags.only,
     exact: flagOf(flags.exact),
+    allow_empty: flagOf(flags.allowEmpty),
     former: flagOf(flags.former),
     lease_ttl: flags.leaseTtl === undefined ? undefined : `${flags.leaseTtl}ms`,
     dry_run: flagOf(flags.dryRun),
@@ -217,18 +222,19 @@ function mayContinue(error: RaftError): boolean {
   return error.code === "no_leader" || (error.ambiguous && (mayPass(error) || error.code === "internal"));
 }
 
-async function untilComplete(sendOnce: Send, id: string, { output }: Context): Promise<ImportResponse> {
+/** After an attempt that may have written keys, no failure says that the command had no effect. */
+async function untilComplete(sendOnce: Send, id: string, isDry: boolean): Promise<ImportResponse> {
+  let mayHaveWritten = false;
   for (let attempt = 1; ; attempt += 1) {
     try {
       return await sendOnce(id);
     } catch (error) {
-      // A refusal, as by a quota, stays one, even if a part was written before it.
-      if (!(error instanceof RaftError) || !mayContinue(error)) throw error;
-      if (attempt === maxAttempts) {
-        output.note(incomplete(id), "red");
-        throw error;
-      }
-      await sleep(retryMs * attempt);
+      const failure = error instanceof RaftError ? error : undefined;
+      mayHaveWritten ||= !isDry && (failure?.ambiguous === true || Number(failure?.facts["imported"]) > 0);
+      // A refusal, as by a quota, is not repeated, even if a part was written before it.
+      if (failure !== undefined && mayContinue(failure) && attempt < maxAttempts) await sleep(retryMs * attempt);
+      else if (!mayHaveWritten || !(error instanceof Error)) throw error;
+      else throw new PartlyDone(failure?.code ?? "unreachable", sentenceOf(error), incomplete(id));
     }
   }
 }

@@ -4,7 +4,7 @@ import { errorOf } from "../../client/errors.ts";
 import { parseEvents } from "../../client/events.ts";
 import { decoded, jsonWith } from "../../client/http.ts";
 import { RaftError } from "../../client/index.ts";
-import type { ApiCall, Connection } from "../connection.ts";
+import { type ApiCall, type Connection, withOptions } from "../connection.ts";
 import type { ImportResponse } from "./backup-file.ts";
 
 /** A server of an earlier release responds with JSON in place of the stream. */
@@ -16,8 +16,9 @@ export async function requestRestore(connection: Connection, call: ApiCall): Pro
     return decoded(true, () => jsonWith<ImportResponse>(text, "created"));
   }
   const { event, data } = decoded(true, () => parseEvents(text))[0] ?? incomplete();
-  if (event !== "restored") throw errorOf(data as Readonly<Record<string, unknown>>);
-  return data as ImportResponse;
+  if (event === "restored") return data as ImportResponse;
+  const failure = data as Readonly<Record<string, unknown>>;
+  throw errorOf({ ...failure, message: withOptions(String(failure["message"])) });
 }
 
 function incomplete(cause?: unknown): never {

@@ -79,6 +79,8 @@ export function addWriteCommands(program: Command): void {
         );
       }
       await connection.run(async (store) => {
+        const isMissing = given === undefined && flags.file === undefined && value.length === 0;
+        if (isMissing && flags.ifAbsent !== true) await refuseEmptying(store, toKey(key, notation));
         const written = await store.put(toKey(key, notation), value, putOptionsOf(flags));
         const { revision, version, lease, previous } = written;
         const before = previous !== null && { previous: entryJson(previous) };
@@ -197,6 +199,15 @@ async function valueOf(
   }
   if (given !== undefined) return parse(given);
   return await readPath(file ?? "-", "the value");
+}
+
+/** Empty input may come from a forgotten argument, or from a command before the pipe that has failed. */
+async function refuseEmptying(store: Store, key: Uint8Array): Promise<void> {
+  for await (const { value } of store.entries({ key })) {
+    if ((value?.length ?? 0) === 0) continue;
+    const hint = 'To empty it, give "" as the value.';
+    throw new CliError("Standard input is empty, and the key has a value.", exitCode.usage, hint);
+  }
 }
 
 function putOptionsOf(flags: PutFlags): PutOptions {
