@@ -74,8 +74,9 @@ export class SystemRestore {
 
   /** For a dump that is read only once. An export has the directory before tokens and users. */
   async take(entries: readonly DumpedEntry[], merged: Uint8Array | null): Promise<DumpedEntry[]> {
-    if (!entries.every(isOfSystem))
+    if (!entries.every(isOfSystem)) {
       throw new ApiError("invalid_body", `${systemGroup} takes only an export of its own.`);
+    }
     this.read(entries);
     if (entries.some(({ key }) => !latin1FromBytes(key).startsWith(groupsPrefix))) await this.settle(merged);
     return this.adapt(entries);

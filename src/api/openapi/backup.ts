@@ -50,11 +50,12 @@ const schemas: Readonly<Record<string, Schema>> = {
       verified: truth,
       differing: whole,
       extra: whole,
+      revoked: whole,
       remembered: truth,
       revision_raised: truth,
       dry_run: truth,
     },
-    ["content", "verified", "differing", "extra", "remembered", "revision_raised", "dry_run"],
+    ["content", "verified", "differing", "extra", "revoked", "remembered", "revision_raised", "dry_run"],
   ),
   Import: objectOf(
     {
@@ -64,12 +65,13 @@ const schemas: Readonly<Record<string, Schema>> = {
       deleted: whole,
       verified: truth,
       differing: whole,
+      revoked: whole,
       remembered: truth,
       losses: listOf(text),
       content: text,
       dry_run: truth,
     },
-    ["deleted", "differing", "remembered", "losses", "dry_run"],
+    ["deleted", "differing", "revoked", "remembered", "losses", "dry_run"],
   ),
 };
 
@@ -149,6 +151,7 @@ export const backupDescription: ResourceDescription = {
           only: { description: "Only keys with this prefix." },
           prefix: { description: "The prefix of the new keys, in place of `only`." },
           exact: { description: "`true`: deletes the keys below the prefix that the state lacks.", schema: truth },
+          allow_empty: { description: "`true`: lets `exact` delete keys if the state has none.", schema: truth },
           lease_ttl: { description: "Time to live of leases whose backup does not say it." },
           former,
           if_absent: { description: "`true`: leaves existing keys as they are.", schema: truth },
@@ -160,7 +163,14 @@ export const backupDescription: ResourceDescription = {
         },
         answers: { 200: { description: "What became of the keys.", content: json(schemaOf("Restored")) } },
         errors: [
-          ...(["not_found", "invalid_body", "invalid_header", "store_full", "too_many_leases"] as const),
+          ...([
+            "not_found",
+            "not_confirmed",
+            "invalid_body",
+            "invalid_header",
+            "store_full",
+            "too_many_leases",
+          ] as const),
           ...idempotencyErrors,
         ],
       },
