@@ -4,7 +4,7 @@ import { RaftError } from "./errors.ts";
 import type { Bytes } from "./types.ts";
 
 const encoder = new TextEncoder();
-const decoder = new TextDecoder(undefined, { ignoreBOM: true });
+const decoder = new TextDecoder(undefined, { fatal: false, ignoreBOM: true });
 /** A call can have only so many arguments. */
 const pieceBytes = 0x80_00;
 

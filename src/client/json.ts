@@ -22,8 +22,9 @@ export function jsonText(value: unknown, replacer?: typeof refuseOpaque): string
 
 /** A replacer for the caller's own values. `JSON.stringify` writes `{}` for a promise, a map, a set and their like. */
 export function refuseOpaque(_: string, value: unknown): unknown {
-  if (isObject(value) && Symbol.toStringTag in value && Object.keys(value).length === 0)
+  if (isObject(value) && Symbol.toStringTag in value && Object.keys(value).length === 0) {
     throw new TypeError("unknown JSON");
+  }
   return value;
 }
 
@@ -60,7 +61,8 @@ function apiValue(name: string, value: unknown): unknown {
   if (name === "ttlMs" && typeof value === "number") return `${value}ms`;
   // JSON would have null in their place, which the API takes for a missing field.
   if (typeof value === "bigint" || (typeof value === "number" && !Number.isFinite(value))) return String(value);
-  if (value instanceof Date) return (value.toJSON() as string | null) ?? String(value);
+  // An invalid date has null as its JSON.
+  if (value instanceof Date) return value.toJSON() || String(value);
   if (typeof value === "string") return namingFields.includes(name) ? snakeCase(value) : value;
   if (Array.isArray(value)) return value.map((one: unknown) => (isObject(one) ? toApi(one) : one));
   return isObject(value) ? toApi(value) : value;

@@ -86,7 +86,7 @@ async function dialed(
     socket.addEventListener("error", reject);
     signal.addEventListener("abort", () => {
       socket.close();
-      reject(signal.reason);
+      reject(signal.reason as Error);
     });
   });
 }

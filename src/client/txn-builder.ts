@@ -29,7 +29,7 @@ export class TxnBuilder<Success extends Operations = readonly [], Failure extend
   // oxlint-disable-next-line unicorn/no-thenable -- An `await` that forgot `commit` fails, here and in the compiler.
   then<const More extends Operations>(...operations: More): TxnBuilder<readonly [...Success, ...More], Failure> {
     if (typeof operations[0] === "function") {
-      throw new RaftError("invalid_body", "The transaction was not sent: end it with commit(), and await that.");
+      throw new RaftError("invalid_body", "The transaction was not sent: end it with commit().");
     }
     this.success.push(...operations);
     return this as never;
