@@ -2,13 +2,14 @@
 
 import { ApiError } from "../cluster/errors.ts";
 import { foundGroup, placeGroup } from "../cluster/groups/creation.ts";
-import { findNodes } from "../cluster/groups/deletion.ts";
+import { findNodes, readRecord } from "../cluster/groups/deletion.ts";
+import { readStatus } from "../cluster/node-call.ts";
 import { type MemberReport, reportGroup } from "../cluster/node-status.ts";
 import { recoverGroup } from "../cluster/recovery.ts";
 import type { Target } from "../cluster/target.ts";
 import { readMembers } from "../env.ts";
 import { internalPath, type MemberSpecification, type NodeStatus } from "../protocol/calls.ts";
-import { type DeletedRefusal, memberRecord, recoveryConfirmation } from "../protocol/membership.ts";
+import { type DeletedRefusal, epochOf, memberRecord, recoveryConfirmation } from "../protocol/membership.ts";
 import { exportObject, restoreObject } from "./backup.ts";
 import { encodeCall } from "./call-codec.ts";
 import { clientOf } from "./object-calls.ts";
@@ -56,8 +57,8 @@ export interface ObjectAdmin {
   ): Promise<void>;
 }
 
-/** Forced recoveries raise the generation by one. A new object must begin above that of the deleted one, which no node remembers. */
-const generationsPerEpoch = 1000;
+/** How long a deletion or a creation waits for a node that does not respond. */
+const silenceMs = 5000;
 
 /** @param using calls its argument with the object's target */
 export function adminOf(using: <Result>(work: (target: Target) => Promise<Result>) => Promise<Result>): ObjectAdmin {
@@ -97,13 +98,30 @@ async function status(target: Target): Promise<ObjectStatus> {
   };
 }
 
+/**
+ * Deleted nodes do not remember the members. So this keeps a rule on which `create` relies: when any node is erased, no other one
+ * is a majority by itself.
+ */
 async function erase(target: Target): Promise<void> {
   const cluster = clientOf(target);
-  const { epoch, nodes } = await findNodes(cluster, target);
+  const found = await findNodes(cluster, target);
+  const nodes = found.nodes.filter((id) => id !== memberRecord.node);
+  const { statuses, deletedEpochs, silent } = await survey(target, nodes);
+  if (deletedEpochs.length === 0 && silent.length > 0 && (silent.length > 1 || !hasOthers(found.voters, silent))) {
+    const message = `Nothing was erased: ${silent.join(", ")} did not respond, and could go on as this object. Call delete() again later. restore() needs no deletion.`;
+    throw new ApiError("node_unreachable", message, { ambiguous: false });
+  }
+  // The next object takes its generation from this number. Isolates ignore one below that of a recovery.
+  const epoch = Math.max(
+    found.epoch,
+    found.generation,
+    ...deletedEpochs,
+    ...statuses.map(({ generation }) => generation),
+  );
+  const alone = statuses.filter(isOnlyVoter).map(({ id }) => id);
   // The record names former nodes, so it is deleted last.
-  for (const ids of [nodes.filter((id) => id !== memberRecord.node), [memberRecord.node]]) {
-    const attempts = await Promise.all(ids.map((id) => cluster.askNode(target, id, internalPath.delete, { epoch })));
-    const missed = ids.filter((_, at) => attempts[at]?.kind !== "answer");
+  for (const ids of [alone, nodes.filter((id) => !alone.includes(id)), [memberRecord.node]]) {
+    const missed = await eraseNodes(target, ids, epoch);
     if (missed.length === 0) continue;
     throw new ApiError(
       "node_unreachable",
@@ -113,26 +131,74 @@ async function erase(target: Target): Promise<void> {
   }
 }
 
+function hasOthers(voters: readonly string[] | null, silent: readonly string[]): boolean {
+  return voters?.some((id) => !silent.includes(id)) === true;
+}
+
+function isOnlyVoter({ id, members }: NodeStatus): boolean {
+  return members.every((member) => member.id === id || member.role !== "voter");
+}
+
+/** Returns the nodes that did not respond. */
+async function eraseNodes(target: Target, ids: readonly string[], epoch: number): Promise<readonly string[]> {
+  const cluster = clientOf(target);
+  const attempts = await Promise.all(ids.map((id) => cluster.askNode(target, id, internalPath.delete, { epoch })));
+  return ids.filter((_, at) => attempts[at]?.kind !== "answer");
+}
+
+async function survey(
+  target: Target,
+  ids: readonly string[],
+): Promise<{ readonly statuses: NodeStatus[]; readonly deletedEpochs: number[]; readonly silent: string[] }> {
+  const cluster = clientOf(target);
+  const attempts = await Promise.all(ids.map((id) => cluster.askNode(briefly(target), id, internalPath.status, {})));
+  return {
+    statuses: attempts.flatMap((attempt) => (attempt.kind === "answer" ? (readStatus(attempt.body) ?? []) : [])),
+    deletedEpochs: attempts.flatMap((attempt) =>
+      attempt.kind === "refusal" && attempt.refusal.code === "deleted"
+        ? [(attempt.refusal as DeletedRefusal).epoch]
+        : [],
+    ),
+    silent: ids.filter((_, at) => attempts[at]?.kind === "unreachable"),
+  };
+}
+
+function briefly(target: Target): Target {
+  return { ...target, timeoutMs: Math.min(target.timeoutMs, silenceMs) };
+}
+
+/** Returns the epoch of the last deletion, when no majority of that object is left. Null if it was not deleted. */
+async function settleDeletion(target: Target): Promise<number | null> {
+  const founders = target.members.map(({ id }) => id);
+  const recorded = await readRecord(clientOf(target), briefly(target));
+  const nodes = [...new Set([...founders, ...(recorded ?? [])])];
+  const { statuses, deletedEpochs } = await survey(target, nodes);
+  if (deletedEpochs.length === 0) return null;
+  const epoch = Math.max(...deletedEpochs);
+  const living = Math.max(0, ...statuses.map(({ groupId }) => epochOf(groupId)));
+  // The next object has begun. Its creation is repeated only while it may lack a leader.
+  if (living > epoch) return living === epoch + 1 && !statuses.some(({ role }) => role === "leader") ? epoch : null;
+  const missed = await eraseNodes(briefly(target), nodes, epoch);
+  if (recorded !== null && missed.length <= 1) return epoch;
+  const silent = recorded === null ? "The record of its nodes" : missed.join(", ");
+  const message = `${silent} did not respond, so the deleted object could go on beside a new one. Call again later.`;
+  throw new ApiError("node_unreachable", message, { ambiguous: false });
+}
+
 /** All callers derive the same group from the deleted one, so they need no agreement. */
 async function create(target: Target): Promise<void> {
-  const cluster = clientOf(target);
-  const attempts = await Promise.all(
-    target.members.map(({ id }) => cluster.askNode(target, id, internalPath.status, {})),
-  );
-  const refusals = attempts.flatMap((attempt) =>
-    attempt.kind === "refusal" && attempt.refusal.code === "deleted" ? [attempt.refusal] : [],
-  );
-  if (refusals.length === 0) return;
-  const epoch = 1 + Math.max(...refusals.map((refusal) => (refusal as DeletedRefusal).epoch));
+  const deletedEpoch = await settleDeletion(target);
+  if (deletedEpoch === null) return;
+  const epoch = deletedEpoch + 1;
   const ids = (role: MemberSpecification["role"]): string[] =>
     target.members.filter((member) => member.role === role).map(({ id }) => id);
   const founding = {
-    generation: epoch * generationsPerEpoch,
+    generation: epoch,
     startMs: 1,
     voters: ids("voter"),
     learners: ids("learner"),
   };
-  await foundGroup(cluster, () => target, { epoch, founding }, true);
+  await foundGroup(clientOf(target), () => target, { epoch, founding }, true);
 }
 
 async function replaceNode(target: Target, id: string, by: ObjectNode): Promise<void> {

@@ -66,6 +66,9 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   readonly #sql: Pick<SqlStorage, "exec" | "databaseSize">;
   /** Whether the constructor of the class has returned. */
   #isBuilt = false;
+  /** Whether code of the class has run on this instance, and whether the storage was erased since. */
+  #past: "none" | "used" | "erased" = "none";
+  readonly #restart: () => Promise<void>;
   /** How often code has reached for the storage outside of a call, and how many runs are watching for that. */
   readonly #strays = { count: 0, watchers: 0 };
 
@@ -95,7 +98,15 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       restoreBindings();
       this.#isBuilt = true;
     });
-    this.#node = new ClassObject(ctx, this.#nodeEnv, own, (sql) => new ClassMachine(sql, this.#asReplicatedClass()));
+    this.#node = new ClassObject(ctx, this.#nodeEnv, own, (sql) => {
+      const select = "SELECT 1 FROM pragma_table_info('replicated_state')";
+      if (this.#past === "used" && sql.exec(select).toArray().length === 0) this.#past = "erased";
+      return new ClassMachine(sql, this.#asReplicatedClass());
+    });
+    this.#restart = async () => {
+      await own.storage.sync();
+      own.abort("The storage was erased, so the class needs a new instance.");
+    };
     const [group = ""] = (ctx.id.name ?? "").split("/");
     this.#effects = new EffectRunner(effectHost(this.#nodeEnv, group, () => this.#node.isLeader));
     this.#clients = liveClients(this.#nodeEnv, ctx.id.name ?? "");
@@ -133,6 +144,8 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
 
   /** Nodes, and this library's Worker, call it. */
   override async fetch(request: Request): Promise<Response> {
+    // Its fields remember the deleted object, such as a library that has created its tables once.
+    if (this.#past === "erased") await this.#restart();
     if (!request.headers.has(forwardedHeader)) return await this.#node.fetch(request);
     if (this.onRequest === undefined) return new Response("This class has no method onRequest().", { status: 501 });
     const [group = ""] = (this.ctx.id.name ?? "").split("/");
@@ -253,6 +266,11 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     return Reflect.get(Object.getPrototypeOf(this) as object, name) !== Reflect.get(Replicated.prototype, name);
   }
 
+  /** A library may set up its tables only once, so no first try can find out whether the hook returns its promise. */
+  #mayReturn(hook: string): boolean {
+    return this.#defines(hook) && /\breturn\b(?!\s*[;}])/.test(String(Reflect.get(this, hook)));
+  }
+
   #exec(statement: string, bindings: readonly SqlValue[]): unknown {
     if (this.#access === null && localName.test(statement)) return this.#storage.sql.exec(statement, ...bindings);
     if (this.#access === null && !this.#isBuilt && this.#setup.addStatement(statement)) {
@@ -354,11 +372,15 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
           this.#setup.runStatements(this.#present().sql);
           return from === 0 ? this.onCreate() : this.onMigrate(from);
         },
-        isAsync: this.#setup.awaits || hasAsyncCode(this.constructor, Replicated),
+        isAsync:
+          this.#setup.awaits ||
+          hasAsyncCode(this.constructor, Replicated) ||
+          this.#mayReturn(from === 0 ? "onCreate" : "onMigrate"),
       }),
       mistake: () => this.#mistake,
       enter: (scope) => {
         this.#access = scope;
+        if (this.#past === "none") this.#past = "used";
         const stopDeferring = deferCalls(scope.deferred, this.env as object, this);
         return () => {
           stopDeferring();

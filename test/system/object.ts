@@ -193,9 +193,15 @@ export class StoredObject implements Callee {
         },
         setAlarm: (atMs: number) => Promise.resolve(held(() => this.setAlarm(atMs - epochMs - instance.actor.skewMs))),
         transactionSync: <Result>(body: () => Result) => held(() => this.sql.transaction(body)),
+        sync: () => Promise.resolve(),
         deleteAll: () => Promise.resolve(held(() => this.forget())),
       },
       abort: (reason: string) => {
+        // A replicated class restarts on purpose after a deletion.
+        if (reason.includes("needs a new instance")) {
+          if (this.instance === instance) this.crash();
+          throw new PlatformError(reason);
+        }
         if (instance.hold === "held" && instance.actor.alive) this.onAbort(reason);
         instance.end();
       },

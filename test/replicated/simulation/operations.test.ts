@@ -237,3 +237,50 @@ test("a lost node is replaced, and an object that has lost its majority is recov
   change("n4", { isDown: true });
   expect(await use((stub) => stub.count())).toBe(2);
 });
+
+test("a recovered object is deleted only with its former nodes, and an isolate that knew it finds the next one", async () => {
+  await use((stub) => stub.add(1));
+  await pass(1000);
+  for (const id of ["n2", "n3"]) change(id, { isDown: true });
+  const count = await use(async ({ $admin, count: read }) => {
+    await $admin.recover("n1", { confirm: recoveryConfirmation });
+    await expect($admin.delete()).rejects.toThrow("Nothing was erased");
+    const exported = await $admin.export();
+    deployment.heal();
+    await $admin.delete();
+    await $admin.restore(exported);
+    return await read();
+  });
+  expect(count).toBe(1);
+});
+
+test("no object begins while nodes of the deleted one could form its majority", async () => {
+  await use((stub) => stub.add(1));
+  change("n3", { isDown: true });
+  await expect(use((stub) => stub.$admin.delete())).rejects.toThrow("n3 did not respond");
+  change("n2", { isDown: true });
+  await expect(use((stub) => stub.$admin.create())).rejects.toThrow("beside a new one");
+  change("n2", { isDown: false });
+  await use((stub) => stub.$admin.create());
+  expect(await use((stub) => stub.count())).toBe(0);
+});
+
+test("the fields of a deleted object do not reach the next one", async () => {
+  deployment.firstClass = class extends Replicated {
+    private isSetUp = false;
+
+    protected override onCreate(): void {
+      if (!this.isSetUp) this.sql.exec("CREATE TABLE lines (id)");
+      this.isSetUp = true;
+    }
+
+    count(): number {
+      return this.sql.exec("SELECT 1 FROM lines").toArray().length;
+    }
+  };
+  for (let life = 0; life < 4; life += 1) {
+    expect(await use((stub) => stub.count())).toBe(0);
+    await use((stub) => stub.$admin.delete());
+    await use((stub) => stub.$admin.create());
+  }
+});
