@@ -9,7 +9,7 @@ import type { DeferredCall } from "./deferred-calls.ts";
 import { withinFence } from "./fence.ts";
 import { countOrphans, noOrphans, type Orphans } from "./orphans.ts";
 import { ReadCursor } from "./read-cursor.ts";
-import { hasActions, readsSearch, withViews } from "./reach.ts";
+import { hasActions, mayHaveFailedInAction, readsSearch, withViews } from "./reach.ts";
 import { type Change, changeOf } from "./recorder.ts";
 import { failureOf, isStorageFailure, type Scope, StorageFailure } from "./replicated-class.ts";
 import type { RowCapture } from "./row-capture.ts";
@@ -46,7 +46,8 @@ export class ClassSql implements Sql {
   private readonly cursors: Iterable<unknown>[] = [];
   private readonly pragmas: ClassPragmas;
   private readonly runner: Runner;
-  private isSpoiled = false;
+  /** Why the whole call must be undone, even if the code goes on. */
+  private spoiled: string | null = null;
   private readonly sql: Sql;
   private readonly capture: RowCapture;
   private readonly changes: Scope["changes"];
@@ -101,7 +102,11 @@ export class ClassSql implements Sql {
    */
   begin(): () => void {
     const { mark } = this.capture;
-    return () => void (this.isSpoiled ||= this.capture.mark !== mark);
+    return () => {
+      if (this.capture.mark === mark) return;
+      this.spoiled ??=
+        "ctx.storage.transaction() can undo its writes only with the whole call. Use transactionSync() to undo a part.";
+    };
   }
 
   /** Whether SQL may have drawn a value, or read the clock. */
@@ -121,12 +126,8 @@ export class ClassSql implements Sql {
 
   /** Records the changed rows. Call it when the code has returned. */
   finish(): void {
+    if (this.spoiled !== null) throw new Error(this.spoiled);
     if (this.changes === "nothing") return;
-    if (this.isSpoiled) {
-      throw new Error(
-        "ctx.storage.transaction() can undo its writes only with the whole call. Use transactionSync() to undo a part.",
-      );
-    }
     const changed = this.capture.record(this.changes === "rows");
     this.orphans = this.findOrphans(this.changes === "tables" ? this.capture.watch().tables : changed);
   }
@@ -150,7 +151,12 @@ export class ClassSql implements Sql {
       if (this.writes.length > 0 && (mayVary(tokens) || capture.watch().hasVaryingCode)) {
         capture.lastWrite.restore(true);
       }
-      return bindings === null ? new ReadCursor(open()) : this.keep(open());
+      const cursor = open();
+      // SQLite has the last word on what a statement does. It makes all changes before the first row.
+      if (tokens[0]?.key !== "select" && cursor.rowsWritten > 0) {
+        this.spoiled ??= `This statement was taken for a read, and has written: ${text.slice(0, 100)}`;
+      }
+      return bindings === null ? new ReadCursor(cursor) : this.keep(cursor);
     }
     // Statistics would make a node choose other plans than the rest.
     if (kind === "upkeep" || (kind === "pragma" && tokens.some(({ value }) => value === "optimize"))) {
@@ -159,6 +165,8 @@ export class ClassSql implements Sql {
     if (kind === "pragma") return new ReadCursor(open(this.pragmas.take(statement)));
     if (kind === "define") {
       if (changes !== "tables") {
+        // Libraries make sure of their tables once in each instance.
+        if (createsExisting(statement, capture.watch())) return new ReadCursor(open("SELECT 1 WHERE 0"));
         throw new Error(
           "Tables can be changed in onCreate() and onMigrate() only, so that all nodes have the same ones.",
         );
@@ -174,9 +182,16 @@ export class ClassSql implements Sql {
     this.pragmas.allowWrite(statement, capture.watch());
     const change = changeOf(text, values);
     this.writes.push(change);
-    const [cursor, notes] = capture.write(statement, change, () => new ReadCursor(open()));
-    cursor.rowsWritten -= notes;
-    return cursor;
+    try {
+      const [cursor, notes] = capture.write(statement, change, () => new ReadCursor(open()));
+      cursor.rowsWritten -= notes;
+      return cursor;
+    } catch (error) {
+      if (mayHaveFailedInAction(error, capture.watch())) {
+        this.spoiled ??= `RAISE(FAIL) can leave the action of a foreign key half done, so the call is undone. Use RAISE(ABORT). ${String(error)}`;
+      }
+      throw error;
+    }
   }
 
   /** `DROP TABLE` runs the actions of foreign keys, and nothing would note what they do. So its rows are deleted before. */
@@ -254,6 +269,14 @@ function skipRows(cursor: Iterable<unknown>, most: number): boolean {
     // The class has not asked for the row that failed.
     return true;
   }
+}
+
+/** Whether it is `CREATE … IF NOT EXISTS` of something that exists. */
+function createsExisting({ tokens }: Statement, { entries }: WatchedSchema): boolean {
+  const at = tokens.slice(0, 6).findIndex(({ key }) => key === "exists");
+  if (tokens[0]?.key !== "create" || at < 0 || tokens[1]?.key.startsWith("temp") === true) return false;
+  const created = tokens[tokens[at + 1]?.value === "main" && tokens[at + 2]?.key === "." ? at + 3 : at + 1];
+  return entries.some(({ type, name }) => type === tokens[at - 3]?.key && folded(name) === created?.value);
 }
 
 function refuseVaryingRows({ tokens }: Statement, schema: () => WatchedSchema): void {

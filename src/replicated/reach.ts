@@ -18,6 +18,28 @@ export function withViews(tokens: readonly Token[], { entries }: WatchedSchema):
   return [...found].flat();
 }
 
+/**
+ * Whether an error can be that of `RAISE(FAIL)` within the action of a foreign key. SQLite then keeps the change of the parent
+ * row, and runs no trigger that would note it.
+ */
+export function mayHaveFailedInAction(error: unknown, { entries, tables }: WatchedSchema): boolean {
+  const acting = tables.filter(({ definition }) =>
+    tokensOf(definition).some(({ key }) => key === "cascade" || key === "set"),
+  );
+  const triggers = entries.filter(({ type }) => type === "trigger");
+  if (!triggers.some((trigger) => acting.some(({ name }) => folded(name) === folded(trigger.tbl_name)))) return false;
+  const message = folded(String(error));
+  // The rows that the action has not reached lack their parent, and SQLite reports that in place of the trigger's message.
+  const hidesCause = message.includes("foreign key constraint failed");
+  return triggers.some(({ sql }) =>
+    tokensOf(sql).some(({ key }, at, all) => {
+      const [text, next] = [all[at + 2], all[at + 3]];
+      const isOther = text?.kind === "string" && next?.key === ")" && !message.includes(text.value);
+      return key === "fail" && all[at - 2]?.key === "raise" && (hidesCause || !isOther);
+    }),
+  );
+}
+
 /** Whether SQL reads a full-text index. During a migration those of the nodes differ. */
 export function readsSearch(tokens: readonly Token[], schema: WatchedSchema): boolean {
   const searches = schema.searches.map(folded);

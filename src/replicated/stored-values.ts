@@ -2,7 +2,7 @@
 
 import { compareBytes } from "../bytes/compare.ts";
 import type { Sql } from "../state-machine.ts";
-import { decodeValue, encodeValue } from "./values.ts";
+import { decodeValue, encodeStored } from "./values.ts";
 
 /** The log creates the table when it is first needed, because nodes of earlier releases don't. */
 export function createValues(sql: Sql): void {
@@ -43,7 +43,7 @@ export class StoredValues {
     if (entries.some(([, value]) => value === undefined)) throw new TypeError("put() called with undefined value.");
     // Like the platform, the clone keeps the fields of an object and drops its class.
     const rows = entries.map(
-      ([key, value]) => [key, encodeValue(structuredClone(value), "The value contains")] as const,
+      ([key, value]) => [key, encodeStored(structuredClone(value), "The value contains")] as const,
     );
     if (!this.exists) createValues(this.sql);
     for (const row of rows) this.sql.exec("INSERT OR REPLACE INTO replicated_values VALUES (?, ?)", ...row);

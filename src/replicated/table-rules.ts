@@ -10,7 +10,7 @@ import { isStorageFailure } from "./replicated-class.ts";
 import type { RowCapture } from "./row-capture.ts";
 import type { Statement } from "./statement.ts";
 import type { Runner } from "./steps.ts";
-import { optionOf, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
+import { optionOf, refuseShadowNames, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
 
 /** All objects of a class have the same definitions, so an isolate rehearses them once. */
 const rehearsed = new Set<string>();
@@ -64,6 +64,7 @@ function rehearse(sql: Sql, { tables }: WatchedSchema): void {
 
 /** Throws an error for a virtual table that a node could not derive from an ordinary one. */
 export function requireContent({ entries, tables }: WatchedSchema): void {
+  refuseShadowNames(entries);
   for (const entry of entries.filter(isVirtual)) {
     const isSearch = tokensOf(entry.sql).some(({ value }, at, all) => value === "fts5" && all[at - 1]?.key === "using");
     if (isSearch && tables.some(({ name }) => folded(name) === optionOf(entry, "content"))) continue;

@@ -42,6 +42,15 @@ export function encodeValue(value: unknown, what: string): Uint8Array<ArrayBuffe
   return encoder.writer.finish();
 }
 
+/** The same for a value that is stored. It refuses an array with named properties, which would be lost. */
+export function encodeStored(value: unknown, what: string): Uint8Array<ArrayBuffer> {
+  const encoder = new ValueEncoder(what);
+  encoder.write(value, 0);
+  const hasNames = (one: object): boolean => Array.isArray(one) && !/^\d+$/.test(Object.keys(one).at(-1) ?? "0");
+  if ([...encoder.seen.keys()].some(hasNames)) throw encoder.refusal("an array with named properties");
+  return encoder.writer.finish();
+}
+
 /** Throws a `MalformedError` for other bytes. */
 export function decodeValue(bytes: Uint8Array): unknown {
   const decoder = new ValueDecoder(bytes);
@@ -54,7 +63,7 @@ class ValueEncoder {
   readonly writer = new ByteWriter();
   private readonly what: string;
   /** Objects by the order in which they were first written, for those that appear several times or contain themselves. */
-  private readonly seen = new Map<object, number>();
+  readonly seen = new Map<object, number>();
 
   constructor(what: string) {
     this.what = what;
@@ -162,7 +171,7 @@ class ValueEncoder {
     }
   }
 
-  private refusal(found: string): TypeError {
+  refusal(found: string): TypeError {
     return new TypeError(`${this.what} ${found}, which can't be copied to other nodes.`);
   }
 }

@@ -94,6 +94,19 @@ export function optionOf({ sql }: SchemaEntry, option: string): string | undefin
   return tokens.find((_, at) => tokens[at - 1]?.key === "=" && tokens[at - 2]?.key === option)?.value;
 }
 
+/** SQLite takes a table with such a name for a part of the full-text index, although the index has none. No copy would have it. */
+export function refuseShadowNames(entries: readonly SchemaEntry[]): void {
+  for (const search of entries.filter(isVirtual)) {
+    const unused = ["content", ...(optionOf(search, "columnsize") === "0" ? ["docsize"] : [])];
+    const names = unused.map((part) => folded(`${search.name}_${part}`));
+    const table = entries.find(({ type, name }) => type === "table" && names.includes(folded(name)));
+    if (table === undefined || optionOf(search, "content") === undefined) continue;
+    throw new Error(
+      `SQLite reserves the name ${table.name} for the full-text index ${search.name}. Rename one of them.`,
+    );
+  }
+}
+
 function readTable(sql: Sql, name: string, number: number): WatchedTable {
   const shape = readShape(sql, name);
   const select = "SELECT name, dflt_value AS text FROM pragma_table_xinfo(?) WHERE dflt_value IS NOT NULL";
@@ -141,7 +154,9 @@ function noting({ name, number, key, columns, looseColumns, conflicts }: Watched
 
 function differs(column: string): string {
   const [before, after] = [`OLD.${quoted(column)}`, `NEW.${quoted(column)}`];
-  return `(${before} IS NOT ${after} COLLATE BINARY OR typeof(${before}) <> typeof(${after}))`;
+  // No comparison tells 0.0 from -0.0.
+  const isZero = `typeof(${after}) = 'real' AND ${after} = 0`;
+  return `(${before} IS NOT ${after} COLLATE BINARY OR typeof(${before}) <> typeof(${after}) OR ${isZero})`;
 }
 
 /**

@@ -15,7 +15,7 @@ export interface Token {
 
 const token = new RegExp(
   [
-    String.raw`(?<space>[ \t\n\f\r\uFEFF]+|--[^\n]*|/\*[\s\S]*?(?:\*/|$))`,
+    String.raw`(?<space>[ \t\n\f\r][ \t\n\v\f\r]*|\uFEFF|--[^\n]*|/\*[\s\S]*?(?:\*/|$))`,
     String.raw`(?<string>'[^']*(?:''[^']*)*')`,
     String.raw`(?<quoted>"[^"]*(?:""[^"]*)*"|\x60[^\x60]*(?:\x60\x60[^\x60]*)*\x60|\[[^\]]*\])`,
     String.raw`[xX]'[^']*'|[\d?:@$][\w$\x80-\uFFFF]*`,

@@ -498,3 +498,42 @@ test("the last rowid and the count of changes are those of the class, whatever t
     ],
   });
 });
+
+test("a write behind any space that SQLite knows, and a change of the sign of zero, reach all nodes", () => {
+  const [leader, other] = [1, 2].map(() => new ClassNode(new Any(["CREATE TABLE t (v)"]))) as [ClassNode, ClassNode];
+  leader.apply(write("run", "WITH x AS (SELECT 0.0) \vINSERT INTO t SELECT * FROM x"), {}, [other]);
+  leader.apply(write("run", "UPDATE t SET v = -0.0"), {}, [other]);
+  expect(other.sql.exec("SELECT v FROM t").toArray()).toEqual([{ v: -0 }]);
+});
+
+test("a call fails as a whole if it catches a RAISE(FAIL) within the action of a foreign key", () => {
+  const node = new ClassNode(
+    new Any([
+      "CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE c (p REFERENCES p ON DELETE CASCADE)",
+      "CREATE TRIGGER x BEFORE DELETE ON c BEGIN SELECT RAISE(FAIL, 'kept'); END",
+      "INSERT INTO p VALUES (1); INSERT INTO c VALUES (1)",
+    ]),
+  );
+  expect(String((node.apply(write("run", "DELETE FROM p")) as { readonly error?: unknown }).error)).toContain(
+    "half done",
+  );
+});
+
+test("a table with a name that SQLite reserves for a full-text index is refused", () => {
+  const search = "CREATE VIRTUAL TABLE s USING fts5(body, content = 'd')";
+  expect(failureOf("CREATE TABLE d (body)", "CREATE TABLE s_content (v)", search)).toContain(
+    "reserves the name s_content",
+  );
+});
+
+test("a method can make sure of definitions that exist, and of no others", () => {
+  const node = new ClassNode(new Any(["CREATE TABLE t (v); CREATE INDEX i ON t (v)"]));
+  const steps = [
+    'TABLE IF NOT EXISTS "T" (v)',
+    "UNIQUE INDEX IF NOT EXISTS main.i ON t (v)",
+    "TABLE IF NOT EXISTS u (v)",
+  ];
+  expect(node.apply(write("run", ...steps.map((step) => `CREATE ${step}`)))).toMatchObject({
+    value: ["done", "done", expect.stringContaining("onCreate()")],
+  });
+});
