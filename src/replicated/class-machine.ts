@@ -115,7 +115,7 @@ export class ClassMachine implements StateMachine {
     this.results = new KeptResults(sql);
     this.pieces = new Pieces(sql);
     const { methods, results, inOrder: parts } = this;
-    this.commands = new CommandRunner({ object, methods, recorder, runner, results, messages, parts });
+    this.commands = new CommandRunner({ sql, object, methods, recorder, runner, results, messages, parts });
     this.state = new ClassState(host, methods);
     this.live = new Live(messages, presence, {
       ...object.clients,
@@ -201,6 +201,7 @@ export class ClassMachine implements StateMachine {
 
   /** Calls delete old results and messages, and a full object refuses calls. */
   spaceCommand(): Uint8Array | null {
+    if (this.refusal !== null) return null;
     const { timeMs } = this.object.circumstances();
     return this.results.hasOld(timeMs) || this.parts.messages.hasOld(timeMs) ? encodeTimer() : null;
   }
@@ -208,7 +209,7 @@ export class ClassMachine implements StateMachine {
   /** An idle object migrates, too, because a new member needs the same tables. */
   nextTimerMs(): number | null {
     this.partsDueMs ??= Math.min(...this.inOrder.map((part) => part.nextTimerMs?.() ?? Infinity));
-    const nextMs = Math.min(this.state.nextMigrationMs, this.partsDueMs);
+    const nextMs = Math.min(this.state.nextMigrationMs, this.refusal === null ? this.partsDueMs : Infinity);
     return nextMs === Infinity ? null : nextMs;
   }
 
@@ -232,6 +233,11 @@ export class ClassMachine implements StateMachine {
 
   recovered(): void {
     this.parts.messages.recovered();
+  }
+
+  /** Why no code of the class can run. Schedules and the alarm then wait for a deploy that mends it. */
+  private get refusal(): Error | null {
+    return this.object.mistake() ?? this.state.refusal;
   }
 
   private readJson(method: string): string {
@@ -344,11 +350,11 @@ export class ClassMachine implements StateMachine {
     const isTimer = decodeCommand(command)?.kind === "timer";
     const mistake = this.object.mistake();
     const migration = mistake === null ? yield* state.advance(place) : null;
-    if (isTimer && place.timeMs >= state.nextMigrationMs) {
+    const error = mistake ?? state.refusal;
+    if (isTimer && (error !== null || place.timeMs >= state.nextMigrationMs)) {
       return migration === null ? [encodeNoMigration()] : encodeRecord(migration);
     }
-    const error = mistake ?? state.refusal;
-    if (!isTimer && error !== null) {
+    if (error !== null) {
       const result = encodeResult({ kind: "threw", error }, "");
       return encodeRecord({ kind: "command", timeMs: state.timeMs, kept: null, result, changes: [] });
     }

@@ -2,22 +2,28 @@
 
 import { type Circumstances, decodeResult } from "./call-codec.ts";
 import { hasEarlierRelease } from "./class-state.ts";
+import { readMark, writeMark } from "./marks.ts";
 import type { CommandContext } from "./parts.ts";
 import type { Moment } from "./same-world.ts";
 import type { Runner, Steps } from "./steps.ts";
-import type { NextEntry } from "../state-machine.ts";
+import type { NextEntry, Sql } from "../state-machine.ts";
 
 /** So many numbers belong to each entry of the log. */
 const numbersPerEntry = 0x1_0000;
+/** A recovery raises the index to 16 digits, which leaves no room for so many. From here on a stored counter hands out the numbers. */
+const firstCounted = 2 ** 50;
 
 /** Each method can write twice as much. All changes of a command are in the log at once. */
 const maxBytesBefore = 4_000_000;
 
 /** The object's methods. */
 export interface ContextHost {
+  /** Recorded. */
+  readonly sql: Sql;
   /** About how many bytes the command has in the log so far. */
   changedBytes(): number;
   readonly runner: Runner;
+  /** Drops what the method returns. */
   run(method: string, args: readonly unknown[], moment: Moment, command: CommandContext): Steps<Uint8Array>;
   failed(method: string, error: unknown): void;
 }
@@ -70,8 +76,14 @@ export class Context implements CommandContext {
 
   nextNumber(): number {
     this.numbers += 1;
-    if (this.numbers < numbersPerEntry) return this.place.index * numbersPerEntry + this.numbers;
-    throw new RangeError(`One call can ask for at most ${numbersPerEntry - 1} things.`);
+    if (this.numbers >= numbersPerEntry)
+      throw new RangeError(`One call can ask for at most ${numbersPerEntry - 1} things.`);
+    const { index } = this.place;
+    if (index * numbersPerEntry < firstCounted) return index * numbersPerEntry + this.numbers;
+    // The index skips the numbers that lost nodes have handed out.
+    const number = Math.max(firstCounted + index, (readMark(this.host.sql, "number") ?? 0) + 1);
+    writeMark(this.host.sql, "number", number);
+    return number;
   }
 
   run(method: string, args: readonly unknown[], atLeastMs = 0): void {

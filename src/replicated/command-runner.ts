@@ -1,7 +1,7 @@
 /** Runs the commands of callers on the leader, and returns what they have changed. */
 
 import { MalformedError } from "../bytes/reader.ts";
-import type { NextEntry } from "../state-machine.ts";
+import type { NextEntry, Sql } from "../state-machine.ts";
 import { type Command, decodeCommand, encodeResult, nameOfCall, type WriteCall } from "./call-codec.ts";
 import { Context, type ContextHost } from "./command-context.ts";
 import type { KeptResults } from "./kept-results.ts";
@@ -17,6 +17,8 @@ import type { Runner, Steps } from "./steps.ts";
 const longestKeptMs = 8 * 86_400_000;
 
 export interface RunnerHost {
+  /** Recorded. */
+  readonly sql: Sql;
   readonly object: ReplicatedClass;
   readonly methods: Methods;
   readonly recorder: Recorder;
@@ -64,11 +66,12 @@ export class CommandRunner {
   }
 
   private contextAt(place: NextEntry, objectMs: number): Context {
-    const { object, methods, recorder, runner } = this.host;
+    const { sql, object, methods, recorder, runner } = this.host;
     const host: ContextHost = {
+      sql,
       runner,
       changedBytes: () => recorder.bytes,
-      run: (method, args, moment, context) => methods.run(method, args, moment, context),
+      run: (method, args, moment, context) => methods.run(method, args, moment, context, false),
       failed: (method, error) => object.failed(method, error),
     };
     return new Context(host, object.circumstances(), place, objectMs);

@@ -37,6 +37,8 @@ interface Invocation {
   readonly sql: ClassSql;
   /** Missing for a read. */
   readonly command?: CommandContext;
+  /** False if nothing reads what the method returns. */
+  readonly hasCaller?: boolean;
   /** For a migration, which has no command. */
   readonly clock?: Clock | undefined;
 }
@@ -61,9 +63,15 @@ export class Methods {
   }
 
   /** Returns the encoded result, or the error of a method that threw and therefore has no effect. */
-  *run(method: string, args: readonly unknown[], moment: Moment, command: CommandContext): Steps<Uint8Array> {
-    const invocation = { method, args, moment, command, sql: this.sqlFor("rows") };
-    const steps = this.host.object.checksMethods ? attempt(this.runTwice(invocation)) : this.write(invocation);
+  *run(
+    method: string,
+    args: readonly unknown[],
+    moment: Moment,
+    command: CommandContext,
+    hasCaller = true,
+  ): Steps<Uint8Array> {
+    const invocation = { method, args, moment, command, hasCaller, sql: this.sqlFor("rows") };
+    const steps = this.host.object.checksMethods ? this.check(invocation) : this.write(invocation);
     return yield* caught(method, this.deferring(invocation.sql, steps));
   }
 
@@ -101,13 +109,19 @@ export class Methods {
   }
 
   /** Refuses a method that does not do the same twice. */
-  private *runTwice(invocation: Invocation & { readonly command: CommandContext }): Steps<Uint8Array> {
-    const { method, command, sql } = invocation;
-    const rehearsed = yield* undone(this.observe({ ...invocation, sql: this.sqlFor("rows"), command: command.copy() }));
-    const performed = yield* this.observe(invocation);
-    const difference = differenceOf(method, rehearsed, performed);
-    if (difference !== null && !sql.mayHaveVaried) throw difference;
-    return performed.result;
+  private *check(invocation: Invocation & { readonly command: CommandContext }): Steps<Uint8Array> {
+    const { method, command, moment } = invocation;
+    const rehearse = (sql: ClassSql, at = moment): Steps<Run> =>
+      undone(this.observe({ ...invocation, moment: at, sql, command: command.copy() }));
+    const [sql, startMs] = [this.sqlFor("rows"), Date.now()];
+    const difference = differenceOf(method, yield* rehearse(this.sqlFor("rows")), yield* rehearse(sql));
+    if (difference !== null && !sql.mayHaveVaried) {
+      // Locally the clock advances during a call, so `new Date()` may be all that differs.
+      const clock = { reads: 0 };
+      if (Date.now() !== startMs) yield* rehearse(this.sqlFor("rows"), { ...moment, clock });
+      if (clock.reads === 0) throw difference;
+    }
+    return yield* this.write(invocation);
   }
 
   private *observe(invocation: Invocation): Steps<Run> {
@@ -160,7 +174,10 @@ export class Methods {
     if (recorder.bytes - bytes > maxChangeBytes) {
       throw new RangeError(`${method}() wrote more than ${maxChangeBytes} bytes. Divide its work into several calls.`);
     }
-    const result = encodeResult({ kind: "returned", value }, method);
+    const result = encodeResult(
+      { kind: "returned", value: invocation.hasCaller === false ? undefined : value },
+      method,
+    );
     if (result.length <= maxResultBytes) return result;
     throw new RangeError(`${method}() returned more than ${maxResultBytes} bytes.`);
   }

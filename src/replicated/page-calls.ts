@@ -3,7 +3,7 @@
 import type { Target } from "../cluster/target.ts";
 import { callIdBytes } from "./call-codec.ts";
 import { write } from "./object-calls.ts";
-import { importMethod, type PagePart, type TablePage } from "./table-import.ts";
+import { importMethod, type ImportStep, type TablePage } from "./table-import.ts";
 import { encodeValue } from "./values.ts";
 
 const callBytes = 1_000_000;
@@ -20,6 +20,11 @@ export async function sendPages(target: Target, pages: readonly TablePage[]): Pr
   }
 }
 
+/** Makes the object refuse all later pages of this plain object. */
+export async function endMove(target: Target, source: string): Promise<void> {
+  await call(target, [{ moved: source }]);
+}
+
 /** A row can be larger than a call. Returns the rest of the page. */
 async function sendParts(target: Target, page: TablePage): Promise<TablePage> {
   const { copy, exact = new Uint8Array(0) } = page;
@@ -31,7 +36,7 @@ async function sendParts(target: Target, page: TablePage): Promise<TablePage> {
 }
 
 /** Returns how many of the pages the object has taken. */
-async function call(target: Target, args: readonly (TablePage | PagePart)[]): Promise<number> {
+async function call(target: Target, args: readonly ImportStep[]): Promise<number> {
   const id = crypto.getRandomValues(new Uint8Array(callIdBytes));
   const result = await write(target, { id, keptMs: target.timeoutMs + keptMs, method: importMethod, args });
   if (result.kind === "threw") throw result.error;

@@ -7,6 +7,8 @@ export interface Moment {
   readonly timeMs: number;
   /** 32 random bytes. */
   readonly seed: Uint8Array;
+  /** Counts the calls of `new Date()`. That takes another `Date`, which libraries notice, so it is for a run that is undone. */
+  readonly clock?: { reads: number };
 }
 
 /** What code must not reach during a call, with what to use in its place. */
@@ -23,10 +25,11 @@ const outside = {
 /**
  * Returns the function that ends it. Call that before the next event of the isolate, whose other objects need the real globals.
  */
-export function enterSameWorld({ timeMs, seed }: Moment): () => void {
+export function enterSameWorld({ timeMs, seed, clock }: Moment): () => void {
   const chance = new Chance(seed);
   const undo = [
-    replace(globalThis, "Date", dateAt(timeMs)),
+    replace(Date, "now", () => timeMs),
+    ...(clock === undefined ? [] : [replace(globalThis, "Date", countingDate(clock))]),
     replace(Math, "random", () => chance.number()),
     replace(crypto, "randomUUID", () => chance.uuid()),
     replace(crypto, "getRandomValues", <View extends ArrayBufferView | null>(view: View) => {
@@ -65,14 +68,11 @@ function replace(owner: object, name: string, value: unknown): () => void {
   };
 }
 
-/** `Date` at a moment that does not pass. Its objects are real ones. */
-function dateAt(timeMs: number): DateConstructor {
-  const now = (): number => timeMs;
+function countingDate(clock: { reads: number }): DateConstructor {
   return new Proxy(Date, {
     construct: (real, given: unknown[], made) => {
-      return Reflect.construct(real, given.length === 0 ? [timeMs] : given, made) as Date;
+      if (given.length === 0) clock.reads += 1;
+      return Reflect.construct(real, given, made) as Date;
     },
-    apply: (real) => new real(timeMs).toString(),
-    get: (real, name) => (name === "now" ? now : (Reflect.get(real, name) as unknown)),
   });
 }

@@ -6,7 +6,7 @@ import type { Sql } from "../state-machine.ts";
 import { orderedBy } from "./key-ranges.ts";
 import type { TablePage } from "./table-import.ts";
 import { digestOf, type Page, pageOf, readPage, type Row } from "./table-pages.ts";
-import { optionOf } from "./watched-schema.ts";
+import { optionOf, refuseShadowNames } from "./watched-schema.ts";
 
 /** A part of a table as it was sent. */
 interface Range {
@@ -42,8 +42,13 @@ export class TableCopy {
   /** Sends what has changed since the last call, and returns the number of pages. The first call sends everything. */
   async update(): Promise<number> {
     let ranges: Range[] = [];
-    const isNew = ({ name }: TableShape): boolean => !this.ranges.some(({ table }) => table.name === name);
-    let open = [...this.ranges, ...tablesOf(this.sql).filter(isNew).map(whole)];
+    const tables = tablesOf(this.sql);
+    // A table that was altered meanwhile is sent again.
+    const kept = this.ranges.filter(({ table }) =>
+      tables.every(({ name, definition }) => name !== table.name || definition === table.definition),
+    );
+    const isNew = ({ name }: TableShape): boolean => !kept.some(({ table }) => table.name === name);
+    let open = [...kept, ...tables.filter(isNew).map(whole)];
     let [sent, readBytes] = [0, 0];
     const restarts = new Map<string, number>();
     for (let before = open.shift(); before !== undefined; before = open.shift()) {
@@ -101,6 +106,7 @@ function tablesOf(sql: Sql): readonly TableShape[] {
   if (virtual !== undefined) {
     throw new Error(`The virtual table ${virtual.name} has rows of its own, which can't be moved.`);
   }
+  refuseShadowNames(readSchema(sql));
   return machineTables(sql).map((name) => readShape(sql, name));
 }
 
@@ -112,5 +118,9 @@ function byPrimaryKey(sql: Sql, table: TableShape, error: unknown): TableShape {
     .toArray()
     .map(({ name }) => name);
   if (key.length === 0) throw error;
-  return { ...orderedBy(table, key), hasHiddenKey: false, columns: [...new Set([...key, ...table.columns.slice(1)])] };
+  return {
+    ...orderedBy(sql, table, key),
+    hasHiddenKey: false,
+    columns: [...new Set([...key, ...table.columns.slice(1)])],
+  };
 }

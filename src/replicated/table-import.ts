@@ -6,7 +6,8 @@ import { decodePage } from "../node/snapshot/page-codec.ts";
 import { quoted, readShape, toRead } from "../node/snapshot/table-shape.ts";
 import { type Exact, insertExact } from "../sql/exact.ts";
 import type { Sql } from "../state-machine.ts";
-import { orderedBy, rangeOf, readFirstRows } from "./key-ranges.ts";
+import { orderedBy, rangeOf, readFirstRows, typesOf } from "./key-ranges.ts";
+import { readMark, writeMark } from "./marks.ts";
 import type { Clock } from "./parts.ts";
 import { type Change, changeOf, type Recorder } from "./recorder.ts";
 import { failureOf, tableVersionIn } from "./replicated-class.ts";
@@ -32,6 +33,10 @@ export interface TablePage {
   /** The columns by which the rows are ordered. */
   readonly key: readonly string[];
   readonly columns: readonly string[];
+  /** Those of the columns, by `typesOf`. Earlier releases send none. */
+  readonly types?: readonly string[];
+  /** The id of the plain object that a move comes from. */
+  readonly source?: string;
   /** The range begins behind this key. Null: at the first one. */
   readonly after?: Row | null;
   /** The range ends with this key. Null: with the last one. */
@@ -60,6 +65,13 @@ export interface PagePart {
   readonly position: number;
   readonly bytes: Uint8Array;
 }
+
+/** Says that a plain object has moved. Its rows are out of date from then on. */
+export interface MoveEnd {
+  readonly moved: string;
+}
+
+export type ImportStep = TablePage | PagePart | MoveEnd;
 
 export interface ImportHost {
   /** Not recorded. */
@@ -104,7 +116,7 @@ export function halfRestored(): Error {
  * Replaces the rows in the range of each page, unseen by the triggers and foreign keys of the class. Returns how many pages it has
  * taken. The next one can have lost some of its old rows, and has to be sent again.
  */
-export function importPages(host: ImportHost, pages: readonly (TablePage | PagePart)[], now: Clock): number {
+export function importPages(host: ImportHost, pages: readonly ImportStep[], now: Clock): number {
   const sql = host.recorder.watch(host.sql);
   const recordedBytes = host.recorder.bytes;
   let deletedBytes = 0;
@@ -113,6 +125,15 @@ export function importPages(host: ImportHost, pages: readonly (TablePage | PageP
     return deletedBytes < mostDeletedBytes && host.recorder.bytes - recordedBytes < fullRecordBytes;
   };
   for (const [at, page] of pages.entries()) {
+    if ("moved" in page) {
+      writeMark(sql, `moved ${page.moved}`, 1);
+      continue;
+    }
+    if ("source" in page && readMark(sql, `moved ${page.source}`) !== undefined) {
+      throw new Error(
+        "This object has moved before, and its storage was erased since. Another move would replace newer rows.",
+      );
+    }
     const isRestore = !("position" in page) && page.version !== undefined && page.isCheck !== true;
     requireLatest(sql, page.copy, isRestore);
     if ("position" in page) keepPart(sql, page);
@@ -141,6 +162,7 @@ function importPage(host: ImportHost, page: TablePage, now: Clock, goesOn: (byte
   const table = tables.find((one) => one.name === name);
   if (table === undefined) throw new Error(`The replicated class has no table ${name}. Create it in onCreate().`);
   const { range, columns, rows } = fitted(page, table);
+  requireSameValues(sql, page, table, columns);
   if (page.isCheck === true) {
     host.runner.undone(() => insert(capture, table, columns, rows, " ON CONFLICT DO NOTHING"));
     return true;
@@ -160,8 +182,9 @@ function deleteRange(
   { key, after, upTo }: Range,
   goesOn: (bytes: number) => boolean,
 ): boolean {
+  const ordered = orderedBy(sql, table, key);
   for (;;) {
-    const { rows, bytes, hasMore } = readFirstRows(sql, orderedBy(table, key), after, upTo, toRead(table, table.key));
+    const { rows, bytes, hasMore } = readFirstRows(sql, ordered, after, upTo, toRead(table, table.key));
     capture.edit({ table, deleted: rows, columns: table.columns, inserted: [], updated: [] }, []);
     if (!goesOn(bytes) || !hasMore) return !hasMore;
   }
@@ -189,6 +212,23 @@ function fitted(
   }
   const range = after === null && upTo === null ? { key: table.key, after, upTo } : null;
   return { range, columns: columns.slice(1), rows: rows.map((row) => row.slice(1)) };
+}
+
+/** The log has the rows as they were sent. So every node must store just those, and find them in the same order. */
+function requireSameValues(sql: Sql, page: TablePage, table: WatchedTable, columns: readonly string[]): void {
+  const varying = table.varyingDefaults.find((column) => !columns.includes(column));
+  if (varying !== undefined) {
+    throw new Error(
+      `The rows for ${table.name} lack the column ${varying}, whose default could differ from node to node. Add it to the source first.`,
+    );
+  }
+  const own = typesOf(sql, orderedBy(sql, table, page.key), page.columns);
+  const at = page.types?.findIndex((type, place) => type !== own[place]) ?? -1;
+  if (at < 0) return;
+  throw new Error(
+    `The column ${page.columns[at]} of ${table.name} is ${own[at]} in the replicated class, and ${page.types?.[at]} in the source. ` +
+      "Declare it the same way, and change it later in onMigrate().",
+  );
 }
 
 /** Returns the changes that it has made. `OR ABORT` overrides the table's own `ON CONFLICT`, which would drop rows unseen. */

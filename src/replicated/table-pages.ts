@@ -5,7 +5,7 @@ import { encodePage } from "../node/snapshot/page-codec.ts";
 import { readSchema, type TableShape, toRead } from "../node/snapshot/table-shape.ts";
 import type { Exact } from "../sql/exact.ts";
 import type { Sql } from "../state-machine.ts";
-import { readFirstRows } from "./key-ranges.ts";
+import { readFirstRows, typesOf } from "./key-ranges.ts";
 import type { TablePage } from "./table-import.ts";
 
 export type Row = readonly Exact[];
@@ -21,7 +21,7 @@ export function readPage(
   const { name, key, columns } = table;
   const { rows, hasMore } = readFirstRows(sql, table, after, upTo, toRead(table, columns));
   const last = hasMore ? (rows.at(-1)?.slice(0, key.length) ?? null) : null;
-  const page = pageOf(table, after, last ?? upTo, rows);
+  const page = { ...pageOf(table, after, last ?? upTo, rows), types: typesOf(sql, table, columns) };
   if ((last ?? upTo) !== null || countingTables(readSchema(sql, name)).length === 0) return { page, last };
   return { page: { ...page, sequence: readSequences(sql, [name]).get(name) ?? null }, last };
 }

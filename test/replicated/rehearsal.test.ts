@@ -38,6 +38,12 @@ class Sloppy extends TestClass {
     return parts.effects.add({ queue: "Q", message: "a" }, command);
   }
 
+  dated(): void {
+    const start = new Date();
+    while (new Date() <= start);
+    this.note(start.toISOString());
+  }
+
   fail(): void {
     this.note("half");
     throw new RangeError("no");
@@ -72,4 +78,8 @@ test("ordinary methods do what they do without the check", () => {
   for (const command of commands) expect(one.apply(command)).toEqual(other.apply(command));
   expect(one.state).toEqual(other.state);
   expect(notesOf(one)).toHaveLength(2);
+});
+
+test("a clock that advances between the runs is not a difference", () => {
+  expect(node().apply(write("dated"))).toMatchObject({ kind: "returned" });
 });

@@ -98,3 +98,43 @@ test("refuses times that are none", () => {
   expect(node.apply(write("later", new Date(Number.NaN), "x"))).toMatchObject(refused);
   expect(node.apply(write("later", Number.POSITIVE_INFINITY, "x"))).toMatchObject(refused);
 });
+
+test("ids stay distinct and exact at the indexes that follow a recovery", () => {
+  const node = new ClassNode(new Diary());
+  const plan = (text: string): number => (node.apply(write("later", 10, text)) as { readonly value: number }).value;
+  const ids = [plan("a")];
+  node.index = 1_800_000_000_000_000;
+  ids.push(plan("b"), plan("c"), plan("d"));
+  expect(ids.every((id, at) => Number.isSafeInteger(id) && id > (ids[at - 1] ?? 0))).toBe(true);
+  node.apply(write("cancel", ids[2]));
+  ring(node, 10);
+  expect(notesOf(node)).toEqual(["a", "b", "d"]);
+});
+
+test("a scheduled method can return what no caller could receive", () => {
+  class Careless extends Diary {
+    override note(text: string): unknown {
+      return this.sql.exec("INSERT INTO notes (text, at) VALUES (?, 0)", text);
+    }
+  }
+  const node = new ClassNode(new Careless());
+  node.apply(write("later", 10, "kept"));
+  ring(node, 10);
+  expect(notesOf(node)).toEqual(["kept"]);
+});
+
+test("schedules wait while the migration fails, and run with mended code", () => {
+  class Broken extends Diary {
+    override migrate(): void {
+      throw new Error("typo");
+    }
+  }
+  const { sql } = new ClassNode(new Diary());
+  new ClassNode(new Diary(), { sql }).apply(write("later", 10, "waited"));
+  const broken = new ClassNode(new Broken(), { sql, version: 2 });
+  for (const timeMs of [10, 11]) ring(broken, timeMs);
+  expect([notesOf(broken), broken.machine.nextTimerMs()]).toEqual([[], null]);
+  const mended = new ClassNode(new Diary(), { sql, version: 2 });
+  for (const timeMs of [12, 13]) ring(mended, timeMs);
+  expect(notesOf(mended)).toEqual(["waited"]);
+});

@@ -3,7 +3,13 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { TableCopy } from "../../src/replicated/table-copy.ts";
-import { createImports, importMethod, importPages, type TablePage } from "../../src/replicated/table-import.ts";
+import {
+  createImports,
+  importMethod,
+  importPages,
+  type ImportStep,
+  type TablePage,
+} from "../../src/replicated/table-import.ts";
 import { Recorder } from "../../src/replicated/recorder.ts";
 import { RowCapture } from "../../src/replicated/row-capture.ts";
 import { decodeValue, encodeValue } from "../../src/replicated/values.ts";
@@ -23,7 +29,7 @@ const content = (sql: Sql): unknown => [
   sql.exec('SELECT * FROM "odd ""name" ORDER BY id').toArray(),
 ];
 
-function take(sql: NodeSql, page: TablePage): void {
+function take(sql: NodeSql, page: ImportStep): void {
   const recorder = new Recorder();
   const host = {
     sql,
@@ -187,3 +193,34 @@ test.each([1, 2, 3])(
     }
   },
 );
+
+test.each([
+  ["(id INTEGER PRIMARY KEY)", "(id INTEGER PRIMARY KEY, token DEFAULT (random()))", "lack the column token"],
+  ["(id INTEGER PRIMARY KEY)", "(id TEXT PRIMARY KEY)", "is TEXT in the replicated class"],
+  ["(id INTEGER)", "(id)", "is untyped or BLOB in the replicated class"],
+  ["(id TEXT PRIMARY KEY) WITHOUT ROWID", "(id TEXT PRIMARY KEY COLLATE NOCASE) WITHOUT ROWID", "TEXT COLLATE NOCASE"],
+  ["(id TEXT PRIMARY KEY COLLATE NOCASE) WITHOUT ROWID", "(id TEXT PRIMARY KEY)", "TEXT COLLATE NOCASE"],
+])("rows of %s are refused by %s, which would store or order them otherwise", async (from, to, cause) => {
+  const { plain, replicated, copy } = pair();
+  plain.exec(`CREATE TABLE other ${from}`);
+  replicated.exec(`CREATE TABLE other ${to}`);
+  await expect(copy.update()).rejects.toThrow(cause);
+});
+
+test("a column that is added during the copy arrives with its values", async () => {
+  const { plain, replicated, copy } = pair();
+  replicated.exec("ALTER TABLE items ADD note DEFAULT 'open'");
+  put(plain, 1, "x", "one");
+  await copy.update();
+  plain.exec("ALTER TABLE items ADD note DEFAULT 'paid'");
+  await copy.update();
+  expect(content(replicated)).toEqual(content(plain));
+});
+
+test("an object that has moved can't replace the rows again", () => {
+  const { replicated } = pair();
+  const page = { copy: 1, table: "items", key: ["a", "b"], columns: ["a", "b"] };
+  take(replicated, { moved: "one" });
+  expect(() => take(replicated, { ...page, source: "one" })).toThrow("has moved before");
+  take(replicated, { ...page, source: "other" });
+});

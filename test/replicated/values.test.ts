@@ -4,7 +4,7 @@ import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { Chance } from "../../src/replicated/chance.ts";
 import { enterSameWorld, type Moment } from "../../src/replicated/same-world.ts";
-import { decodeValue, encodeValue } from "../../src/replicated/values.ts";
+import { decodeValue, encodeStored, encodeValue } from "../../src/replicated/values.ts";
 
 /** Newer than the types of this project. */
 const { Float16Array } = globalThis as unknown as { readonly Float16Array: Float32ArrayConstructor };
@@ -72,7 +72,6 @@ describe("the same world", () => {
   test("has the same time and the same chance each time", () => {
     const look = () => [
       Date.now(),
-      new Date().toISOString(),
       new Date(0).getTime(),
       Math.random(),
       crypto.randomUUID(),
@@ -80,8 +79,11 @@ describe("the same world", () => {
     ];
     const first = inSameWorld(moment, look);
     expect(inSameWorld(moment, look)).toEqual(first);
-    expect(first.slice(0, 3)).toEqual([1_000_000, "1970-01-01T00:16:40.000Z", 0]);
-    expect(inSameWorld(moment, () => new Date())).toBeInstanceOf(Date);
+    expect(first.slice(0, 2)).toEqual([1_000_000, 0]);
+  });
+
+  test("has the real Date, by which libraries recognize dates", () => {
+    expect(inSameWorld(moment, () => [Date, new Date().constructor])).toEqual([Date, Date]);
   });
 
   test("lets nothing else in, and ends with the call", () => {
@@ -91,4 +93,9 @@ describe("the same world", () => {
     expect([Date.now, Math.random]).toEqual([now, random]);
     expect(Date.now()).toBeGreaterThan(1_000_000);
   });
+});
+
+test("an array with named properties is not stored without them", () => {
+  expect(() => encodeStored({ list: Object.assign([1], { total: 5 }) }, "It has")).toThrow("named properties");
+  expect(decodeValue(encodeStored([[], [1]], ""))).toEqual([[], [1]]);
 });

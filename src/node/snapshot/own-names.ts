@@ -15,6 +15,7 @@ const parts = [
   "effects",
   "import_parts",
   "imports",
+  "marks",
   "messages",
   "pieces",
   "presence",

@@ -1,0 +1,22 @@
+/** Keeps named numbers that only few objects need. */
+
+import type { Sql } from "../state-machine.ts";
+
+export function readMark(sql: Sql, name: string): number | undefined {
+  if (!exists(sql)) return undefined;
+  return sql.exec<{ value: number }>("SELECT value FROM replicated_marks WHERE name = ?", name).toArray()[0]?.value;
+}
+
+/** The log creates the table when it is first needed, because nodes of earlier releases don't. */
+export function writeMark(sql: Sql, name: string, value: number): void {
+  if (!exists(sql)) {
+    sql.exec(
+      "CREATE TABLE IF NOT EXISTS replicated_marks (name TEXT PRIMARY KEY, value INTEGER NOT NULL) WITHOUT ROWID",
+    );
+  }
+  sql.exec("INSERT OR REPLACE INTO replicated_marks VALUES (?, ?)", name, value);
+}
+
+function exists(sql: Sql): boolean {
+  return sql.exec("SELECT 1 FROM pragma_table_info('replicated_marks') LIMIT 1").toArray().length > 0;
+}
