@@ -76,8 +76,9 @@ export class Context implements CommandContext {
 
   nextNumber(): number {
     this.numbers += 1;
-    if (this.numbers >= numbersPerEntry)
+    if (this.numbers >= numbersPerEntry) {
       throw new RangeError(`One call can ask for at most ${numbersPerEntry - 1} things.`);
+    }
     const { index } = this.place;
     if (index * numbersPerEntry < firstCounted) return index * numbersPerEntry + this.numbers;
     // The index skips the numbers that lost nodes have handed out.
