@@ -206,7 +206,7 @@ test.each([
 });
 
 test("a class can drop a column while its node sends a snapshot", () => {
-  const first = ["CREATE TABLE t (id INTEGER PRIMARY KEY, old)"];
+  const first = ["CREATE TABLE t (id INTEGER PRIMARY KEY, old)", "INSERT INTO t VALUES (1, 1)"];
   const node = new ClassNode(new Any(first, ["ALTER TABLE t DROP COLUMN old"]), {
     version: 2,
     sql: new ClassNode(new Any(first)).sql,
