@@ -6,13 +6,13 @@ import { join } from "node:path";
 import { type RecordedPair, replayPair } from "../test/conformance/api-replay.ts";
 import type { Variables } from "../test/conformance/expectation.ts";
 import { startLocalCluster } from "./lib/local-cluster.ts";
-import { formatTally } from "./lib/tally.ts";
+import { formatTally, skippedExitCode } from "./lib/tally.ts";
 
 const file = "../shared/conformance/etcd-api-golden.json";
 
 if (!existsSync(file)) {
   console.log(`no recorded responses at ${file}: nothing to compare`);
-  process.exit(0);
+  process.exit(skippedExitCode);
 }
 
 // The file is a recording. A pair in another format fails in the replay.

@@ -2,6 +2,7 @@
 
 import { existsSync, readFileSync } from "node:fs";
 import { type RecordedStep, replay } from "../test/conformance/replay.ts";
+import { skippedExitCode } from "./lib/tally.ts";
 
 const file = process.argv[2] ?? "../shared/conformance/etcd-raft-states.ndjson";
 
@@ -31,7 +32,7 @@ const intended = new Map([
 
 if (!existsSync(file)) {
   console.log(`no recorded scenarios at ${file}: nothing to compare`);
-  process.exit(0);
+  process.exit(skippedExitCode);
 }
 
 const files = new Map<string, RecordedStep[]>();

@@ -5,6 +5,9 @@ export interface Tally {
   readonly failed: number;
 }
 
+/** The exit code of a check that had nothing to compare, as in Automake. `.ci/run` counts it as skipped. */
+export const skippedExitCode = 77;
+
 export function formatTally({ passed, failed }: Tally): string {
   return `${passed} passed, ${failed} failed`;
 }
