@@ -1,6 +1,6 @@
 /** Opens the backups that belong to a group, and not to an earlier one of its name. */
 
-import { judged, requireRole, requireWholeDeployment } from "../cluster/access.ts";
+import { authorized, requireRole, requireWholeDeployment } from "../cluster/access.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { readMemberStatus } from "../cluster/groups/description.ts";
@@ -18,7 +18,7 @@ import { Archive } from "./archive.ts";
  */
 export async function permittedArchive(cluster: ClusterClient, target: Target, isFormer = false): Promise<Archive> {
   const { env, group } = target;
-  await judged(target, async (access) => {
+  await authorized(target, async (access) => {
     requireRole(access, "admin", "use backups");
     permitWhole(access);
     if (isFormer) requireWholeDeployment(access);

@@ -63,7 +63,7 @@ export interface Access extends Grant {
 /** How old a record may be when a connection opens. So a client that was disconnected can't come back with its former rights. */
 export const openingAgeMs = 1000;
 
-/** Reads the caller's record again before a connection opens. `judged` then uses it, or the former one if it can't be read. */
+/** Reads the caller's record again before a connection opens. `authorized` then uses it, or the former one if it can't be read. */
 export async function refreshAccess({ access }: { readonly access?: Access | undefined }): Promise<void> {
   await access?.renew?.(openingAgeMs).catch(() => undefined);
 }
@@ -82,7 +82,7 @@ async function presentAccess(access: Access, group: string): Promise<Access> {
 }
 
 /** Calls `work` with what the caller may do at present. Undefined: everything. */
-export function judged<Value>(
+export function authorized<Value>(
   { access, group }: { readonly access?: Access | undefined; readonly group: string },
   work: (access: Access | undefined) => Promise<Value>,
 ): Promise<Value> {

@@ -1,6 +1,6 @@
 /** A stream of a group's messages that ends when its reader may no longer read them. */
 
-import { judged } from "./access.ts";
+import { authorized } from "./access.ts";
 import { permitWatch } from "./guard.ts";
 import type { Position } from "./position.ts";
 import type { MessageStream } from "./subscription.ts";
@@ -52,7 +52,7 @@ export class AuthorizedStream implements MessageStream {
   }
 
   private authorize(): Promise<void> {
-    return judged(this.target, async (access) => permitWatch(access, this.request));
+    return authorized(this.target, async (access) => permitWatch(access, this.request));
   }
 }
 

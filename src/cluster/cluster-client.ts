@@ -3,7 +3,7 @@
 import { internalHeader, internalPath, type MemberSpecification, type ReadBounds } from "../protocol/calls.ts";
 import { encodeBase64Url } from "../bytes/base64.ts";
 import { endsAtHeader, limitedMark } from "../protocol/stream.ts";
-import { type Access, callerHeaders, judged, refreshAccess, requireRole } from "./access.ts";
+import { type Access, callerHeaders, authorized, refreshAccess, requireRole } from "./access.ts";
 import { encodeLimitedStream } from "./access-codec.ts";
 import { type NodeQuery, type Open, openAtNode, queryNodes, type SubscribeRequest } from "./any-node.ts";
 import { ApiError, notUnderstood } from "./errors.ts";
@@ -260,9 +260,9 @@ export class ClusterClient {
 
   /** Every call to a group passes here. */
   private authorized<Value>(target: Target, work: (access: Access | undefined) => Promise<Value>): Promise<Value> {
-    if (target.authorize !== undefined) return target.authorize().then(() => judged(target, work));
-    if (target.mustExist !== true) return judged(target, work);
-    return judged(target, (access) => this.groups.require(target).then(() => work(access)));
+    if (target.authorize !== undefined) return target.authorize().then(() => authorized(target, work));
+    if (target.mustExist !== true) return authorized(target, work);
+    return authorized(target, (access) => this.groups.require(target).then(() => work(access)));
   }
 
   /** For a connection, which outlives the check. */

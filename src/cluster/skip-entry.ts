@@ -8,7 +8,7 @@ import {
   type SkipRequest,
 } from "../protocol/calls.ts";
 import { parseJson } from "../protocol/json.ts";
-import { judged, requireRole } from "./access.ts";
+import { authorized, requireRole } from "./access.ts";
 import type { ClusterClient } from "./cluster-client.ts";
 import { ApiError } from "./errors.ts";
 import { reportGroup } from "./node-status.ts";
@@ -55,7 +55,7 @@ export async function skipEntry(
   entry: number,
   { force = false, onward = false }: { readonly force?: boolean; readonly onward?: boolean } = {},
 ): Promise<SkippedEntry> {
-  await judged(target, (access) => Promise.resolve(requireRole(access, "admin", "administer groups")));
+  await authorized(target, (access) => Promise.resolve(requireRole(access, "admin", "administer groups")));
   const { statuses, voters } = await membersOf(cluster, target);
   const skipped = statuses
     .flatMap((status) => status.skipped ?? [])

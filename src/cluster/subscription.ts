@@ -1,7 +1,7 @@
 /** A stream of a state machine's messages that continues at another node if its node fails. */
 
 import { Backoff } from "../support/time.ts";
-import { callerHeaders, judged, refreshAccess } from "./access.ts";
+import { callerHeaders, authorized, refreshAccess } from "./access.ts";
 import { type Open, openAtNode, type Reached, type SubscribeRequest } from "./any-node.ts";
 import { ApiError } from "./errors.ts";
 import type { GroupCalls } from "./group-calls.ts";
@@ -56,7 +56,7 @@ export async function openStream(
   // The node may have ended the stream because the caller's token has changed.
   const reopen: Reopen = async (request, timeoutMs, avoid) => {
     await refreshAccess(target);
-    return await judged(target, (access) => {
+    return await authorized(target, (access) => {
       permitWatch(access, request);
       return open(request, timeoutMs, avoid);
     });

@@ -10,7 +10,7 @@ import {
   systemGroup,
 } from "../env.ts";
 import type { MemberSpecification } from "../protocol/calls.ts";
-import { type Access, forbidden, judged, requireGroup } from "./access.ts";
+import { type Access, forbidden, authorized, requireGroup } from "./access.ts";
 import { ApiError } from "./errors.ts";
 import type { KeepAlive } from "./node-call.ts";
 import { rateOf, RequestRate } from "./request-rate.ts";
@@ -110,7 +110,7 @@ export function systemTarget(
  */
 export function systemTargetFor(caller: Omit<Target, "members">, permit: (access: Access | undefined) => void): Target {
   const { env, timeoutMs, keepAlive, writes } = caller;
-  const authorize = (): Promise<void> => judged(caller, async (access) => permit(access));
+  const authorize = (): Promise<void> => authorized(caller, async (access) => permit(access));
   return { ...systemTarget(env, timeoutMs, keepAlive, writes), authorize };
 }
 

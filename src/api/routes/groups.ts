@@ -6,7 +6,7 @@ import { internalPath, type NodeStatus } from "../../protocol/calls.ts";
 import type { ChangeRequest } from "../../protocol/membership.ts";
 import { Deadline } from "../../support/time.ts";
 import { type ApiContext, type ApiEnvironment, groupRequest } from "../group-request.ts";
-import { judged, requireRole, requireWholeDeployment } from "../../cluster/access.ts";
+import { authorized, requireRole, requireWholeDeployment } from "../../cluster/access.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { createGroup, placeGroup } from "../../cluster/groups/creation.ts";
@@ -85,11 +85,11 @@ async function putGroup(cluster: ClusterClient, tokens: TokenDirectory, c: ApiCo
   const again = parameters.firmFlag("recreate");
   const { nodes, changeSettings } = await readGroup(request);
   // The body may have taken long.
-  await judged(target, async (access) => administered({ ...target, access }));
+  await authorized(target, async (access) => administered({ ...target, access }));
   if (again) {
     // The deletion may have ended early, or an earlier release may have made it.
     const removal = await removeFromTokens(cluster, tokens, target);
-    await judged(target, () => Promise.resolve());
+    await authorized(target, () => Promise.resolve());
     if (removal !== null) await outwaitFormerAccess(cluster, target, removal.lastKey);
   }
   const deadline = new Deadline(target.timeoutMs);
