@@ -23,8 +23,6 @@ export interface DumpedEntry extends Entry {
 /** What the first line of an export says about its keys. */
 export interface ExportSource {
   readonly group: string | undefined;
-  /** Whether it has the changes since an earlier revision, as the objects of a bucket do. */
-  readonly hasChanges: boolean;
 }
 
 /** What a client may send, at the start of a line. */
@@ -302,7 +300,7 @@ class Section {
     this.prefix = header.bytes("prefix", "prefix_encoding") ?? new Uint8Array(0);
     this.prefixBytes = this.prefix.length;
     this.wholeRevision = this.prefixBytes === 0 && !header.has("since") ? header.number("revision") : null;
-    this.source = { group: header.text("group"), hasChanges: header.has("since") };
+    this.source = { group: header.text("group") };
   }
 
   /** The line ends that a client may have changed do not count. */

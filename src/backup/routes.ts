@@ -14,10 +14,9 @@ import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { StoreClient } from "../cluster/store.ts";
 import type { Target } from "../cluster/target.ts";
-import { keyJson } from "../kv/item-json.ts";
 import { maxTtlMs } from "../kv/limits.ts";
 import { Comparison } from "./comparison.ts";
-import { type DumpedEntry, DumpReader } from "./dump.ts";
+import { DumpReader } from "./dump.ts";
 import { exportBytes, exportFormat, RevisionReader } from "./export.ts";
 import { ExportSuccession } from "./export-succession.ts";
 import { Importer, maxImportKeyLength } from "./import.ts";
@@ -79,7 +78,7 @@ function streamOf(chunks: AsyncGenerator<Uint8Array, void>): ReadableStream<Uint
 }
 
 async function importKeys(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  const known = ["prefix", "if_absent", "dry_run", "lease_ttl", "accept_loss", "allow_delete"];
+  const known = ["prefix", "if_absent", "dry_run", "lease_ttl", "accept_loss"];
   const { request, headers, target, parameters } = groupRequest(c, known);
   const once = idempotencyOf(headers, maxImportKeyLength);
   const [dryRun, ifAbsent] = [parameters.firmFlag("dry_run"), parameters.firmFlag("if_absent")];
@@ -87,8 +86,6 @@ async function importKeys(cluster: ClusterClient, c: ApiContext): Promise<Respon
   const dump = new DumpReader(textChunks(request, notText), Date.now(), parameters.firmFlag("accept_loss"));
   const store = new StoreClient(cluster, target).withTimeout(Math.max(target.timeoutMs, pageTimeoutMs));
   const comparison = new Comparison(Date.now());
-  const mayDelete = parameters.firmFlag("allow_delete");
-  if (mayDelete && ifAbsent) throw new ApiError("invalid_parameter", "allow_delete can't be combined with if_absent.");
   const succession = dryRun || prefix !== null ? null : ExportSuccession.of(store, dump);
   const importer = new Importer(cluster, target, {
     prefix,
@@ -108,7 +105,6 @@ async function importKeys(cluster: ClusterClient, c: ApiContext): Promise<Respon
   const merged = dryRun ? null : new Uint8Array(0);
   try {
     for await (const entries of dump.entries()) {
-      if (!mayDelete && !ifAbsent) refuseDeletions(entries);
       if (ifAbsent) await system?.spareRevoked(entries);
       await importer.add(system === null ? entries : await system.take(entries, merged));
     }
@@ -137,14 +133,6 @@ async function importKeys(cluster: ClusterClient, c: ApiContext): Promise<Respon
     ...(dryRun && { dry_run: true }),
   };
   return jsonResponse(200, body, importer.position);
-}
-
-/** An object of a bucket that has changes says so in its first line, and is of no use without its deletions. */
-function refuseDeletions(entries: readonly DumpedEntry[]): void {
-  const deletion = entries.find(({ value, source }) => value === null && source?.hasChanges !== true);
-  if (deletion === undefined) return;
-  const line = `The line of ${JSON.stringify(keyJson(deletion.key).key)} has "deleted":true.`;
-  throw new ApiError("invalid_body", `${line} To delete keys, import it with allow_delete=true.`);
 }
 
 export function leaseTtlMsOf(parameters: Parameters): number | null {

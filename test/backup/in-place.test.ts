@@ -96,7 +96,7 @@ test("a restore sends its outcome as an event, and stops when the stream is canc
   expect(await tooLong.text()).toMatch(/event: failure\ndata: .*"invalid_parameter"/);
 });
 
-test("an import deletes keys only if it is asked to, or given the changes of a backup", async () => {
+test("an import deletes the keys of lines that say so, and counts them", async () => {
   const bucket = fakeBucket();
   const client = withBucket(bucket);
   for (const group of ["default", "copy"]) {
@@ -104,9 +104,9 @@ test("an import deletes keys only if it is asked to, or given the changes of a b
   }
   await client.post("/v1/backups");
   const line = '{"key":"a","deleted":true}';
-  for (const query of ["", "?dry_run=true"]) expect((await client.import(line, query)).status).toBe(400);
+  expect(await client.imported(line, "?dry_run=true")).toMatchObject({ dry_run: true });
   expect(await client.pairs("copy")).toEqual(["a=1", "b=1"]);
-  expect(await client.imported(line, "?allow_delete=true")).toMatchObject({ deleted: 1 });
+  expect(await client.imported(line)).toMatchObject({ deleted: 1 });
   await client.delete("/v1/kv/b");
   await client.post("/v1/backups");
   const changes = (await bucket.list({})).objects.find(({ key }) => key.includes("since-"))!;

@@ -108,7 +108,6 @@ export const backupDescription: ResourceDescription = {
           dry_run: { description: "`true`: checks everything and writes nothing.", schema: truth },
           lease_ttl: { description: "Time to live of leases whose dump does not say it, as in etcd's." },
           accept_loss: { description: "`true`: imports a dump that shows signs of loss.", schema: truth },
-          allow_delete: { description: "`true`: deletes the keys of lines that have `deleted`.", schema: truth },
         },
         headers: idempotencyHeaders,
         body: { required: true, content: lines("An export or a dump.") },
