@@ -172,7 +172,7 @@ describe("a read of a stream", () => {
       const proposeAll = requests.proposeAll.bind(requests);
       requests.proposeAll = async (...inputs) => {
         const outcomes = await proposeAll(...inputs);
-        await requests.proposeAll([encodeCommand({ body: { kind: "compact", revision: 3 }, idempotency: null })], 5000);
+        await proposeAll([encodeCommand({ body: { kind: "compact", revision: 3 }, idempotency: null })], 5000);
         return outcomes;
       };
     });
