@@ -235,7 +235,7 @@ export class Driver {
 
   /** Replicates a command. Resolves when it is applied or refused, or at the deadline. */
   propose(command: Uint8Array, expiresAtMs: number, nowMs: number): Promise<CallOutcome> {
-    return this.proposeAll([command], expiresAtMs, nowMs).then(([outcome = notLeader]) => outcome);
+    return this.proposals.propose(command, expiresAtMs, nowMs);
   }
 
   /**
@@ -394,6 +394,8 @@ export class Driver {
   ): Promise<CallOutcome> {
     if (this.stopped) return Promise.resolve(notLeader);
     if (this.replica.isSuspended) return Promise.resolve(this.stateRefusal);
+    // If the read has to wait, the disk works in the meantime.
+    if (consistency === "stale") this.current(nowMs);
     return this.readRequests.answer({ query, expiresAtMs }, consistency, nowMs, bounds);
   }
 

@@ -61,6 +61,15 @@ export class Proposals {
     preparation.onReady = () => turns.take(this.turnMs, () => this.proposeBatch(this.turnMs));
   }
 
+  /** See `Driver.propose`. */
+  propose(command: Uint8Array, expiresAtMs: number, nowMs: number): Promise<CallOutcome> {
+    if (this.leads && this.gate.refusesWrite([command])) return Promise.resolve(tooManyRequests);
+    const outcome = this.enqueue(command, { refusal: null }, expiresAtMs, nowMs);
+    this.gate.acceptWrite(outcome, nowMs);
+    this.proposeSoon(nowMs);
+    return outcome;
+  }
+
   /** See `Driver.proposeAll`. */
   proposeAll(
     commands: readonly Uint8Array[],

@@ -93,6 +93,8 @@ export class Reads {
 
   /** Continues one read by one step. */
   proceed(nowMs: number): void {
+    // This may add reads that have waited for the held commands.
+    this.current(nowMs);
     this.isScheduled = false;
     this.firstSteps = 0;
     this.expire(nowMs);
