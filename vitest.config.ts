@@ -22,6 +22,7 @@ export default defineConfig({
           isolate: false,
           include: ["test/**/*.test.ts"],
           exclude: ["test/workerd/**", "test/e2e/**", ...simulated],
+          setupFiles: ["test/support/seed-properties.ts"],
           environment: "node",
           // A bound for what hangs, not for what is slow on a busy machine.
           testTimeout: 30_000,

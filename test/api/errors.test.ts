@@ -177,6 +177,8 @@ describe("anything at all", () => {
         }),
         async ({ verb, segments, parameters, headers, body }) => {
           const path = `/${segments.join("/")}${parameters.length > 0 ? `?${parameters.join("&")}` : ""}`;
+          // etcd's API has etcd's errors.
+          fc.pre(!/^\/v3(?:alpha|beta)?(?:\/|$)/.test(new URL(`http://localhost${path}`).pathname));
           const mayHaveBody = verb !== "GET" && verb !== "HEAD";
           const init = { headers: new Headers(headers), body: mayHaveBody ? body : null };
           const response = await client.send(verb, `http://localhost${path}`, init);

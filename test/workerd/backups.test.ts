@@ -65,7 +65,8 @@ class BackupWorker {
 }
 
 describe("a backup", () => {
-  test("continues after each interruption up to the present, and is restored once", async () => {
+  // It writes 10 MB to six nodes and reads them several times, in a process that other files share.
+  test("continues after each interruption up to the present, and is restored once", { timeout: 120_000 }, async () => {
     const worker = new BackupWorker("interrupted");
     await worker.fill(10);
     for (const writes of [0, 1, 1]) {
