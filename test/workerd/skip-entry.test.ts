@@ -98,7 +98,9 @@ test("a forced recovery names the entry at which it fails, and passes it once it
   await expect(group.call(leader.id, internalPath.recover, request)).rejects.toThrow("poisoned");
   await stored;
   const entry = leader.log.lastIndex + 2;
-  expect(await group.status(leader.id)).toMatchObject({ failed: { index: entry } });
+  // workerd may start the next instance while the aborted one still locks the database.
+  const restarted = await eventually("the next instance", () => group.status(leader.id).catch(() => null));
+  expect(restarted).toMatchObject({ failed: { index: entry } });
   expect((await client.call("POST", "cluster/skip?timeout=300ms", { entry })).status).toBe(503);
   await skipped(client, entry, "?force=true&timeout=300ms");
   expect((await group.call(leader.id, internalPath.recover, request)).status).toBe(200);
