@@ -23,7 +23,7 @@ interface Rounds<Served> {
   prepare(): Promise<void>;
 }
 
-/** Returns the first result. Throws an `ApiError` if there is none within the target's time. */
+/** Returns the first result. Throws an `ApiError` if no node serves the call before the timeout. */
 async function callInTurn<Served extends { readonly kind: "answer" | "open" }>(
   search: LeaderSearch,
   rounds: Rounds<Served>,
