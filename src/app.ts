@@ -3,11 +3,11 @@
 import { Hono } from "hono";
 import { TrieRouter } from "hono/router/trie-router";
 import { type ApiContext, type ApiEnvironment, keepAliveOf, rawPath, splitPath } from "./api/group-request.ts";
-import { isAdministration, logAdministration } from "./api/audit.ts";
-import { bearerOf } from "./api/auth.ts";
-import { Authorizer } from "./api/authorizer.ts";
-import { callerOf, mayUseGroup, setCaller, writesOf } from "./api/caller.ts";
-import { discardBody } from "./api/body.ts";
+import { isAdministration, logAdministration } from "./api/auth/audit.ts";
+import { bearerOf } from "./api/auth/auth.ts";
+import { Authorizer } from "./api/auth/authorizer.ts";
+import { callerOf, mayUseGroup, setCaller, writesOf } from "./api/auth/caller.ts";
+import { discardBody } from "./api/body/body.ts";
 import { keepBookmark } from "./api/bookmark.ts";
 import { ClusterClient } from "./cluster/cluster-client.ts";
 import { refuseConditions } from "./api/conditions.ts";

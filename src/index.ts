@@ -18,7 +18,7 @@ export type {
   Subscription,
 } from "./state-machine.ts";
 export { digestTables } from "./sql/digest-tables.ts";
-export { maxCommandBytes } from "./node/batches.ts";
+export { maxCommandBytes } from "./node/calls/batches.ts";
 export { ReplicatedObject } from "./node/replicated-object.ts";
 
 export { type Env, readMembers, readTiming, type Timing } from "./env.ts";
@@ -44,12 +44,12 @@ export type {
   ObjectEffect,
   QueueEffect,
   ServiceEffect,
-} from "./replicated/effect.ts";
+} from "./replicated/effects/effect.ts";
 export type { ObjectAdmin, ObjectNode, ObjectStatus } from "./replicated/admin.ts";
-export { hasMoved, moveTables } from "./replicated/move.ts";
+export { hasMoved, moveTables } from "./replicated/transfer/move.ts";
 export { type Replica, type ReplicaOptions, type Replicas, replicas } from "./replicated/replicas.ts";
-export type { ConnectOptions } from "./replicated/connect.ts";
-export type { Connection } from "./replicated/presence.ts";
+export type { ConnectOptions } from "./replicated/sockets/connect.ts";
+export type { Connection } from "./replicated/sockets/presence.ts";
 
 export { KvNamespace, type KvNamespaceProps } from "./binding/kv-namespace.ts";
 export { Raft } from "./binding/entrypoint.ts";

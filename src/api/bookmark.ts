@@ -4,7 +4,7 @@ import { decodeBase64Url, encodeBase64Url } from "../bytes/base64.ts";
 import { ByteReader, MalformedError } from "../bytes/reader.ts";
 import { ByteWriter } from "../bytes/writer.ts";
 import { ApiError } from "../cluster/errors.ts";
-import type { Position } from "../cluster/position.ts";
+import type { Position } from "../cluster/routing/position.ts";
 
 export const bookmarkHeader = "x-raft-bookmark";
 const version = 1;

@@ -1,7 +1,7 @@
 /** Requests for places in the queue of a lock or an election. */
 
-import { readBody, refuseCompression } from "./body.ts";
-import { writesOf } from "./caller.ts";
+import { readBody, refuseCompression } from "./body/body.ts";
+import { writesOf } from "./auth/caller.ts";
 import { acceptsEvents, eventStreamResponse, outcomeEvents } from "./event-stream.ts";
 import { type ApiContext, groupRequest, keepAliveOf } from "./group-request.ts";
 import type { Parameters } from "./parameters.ts";
@@ -18,8 +18,8 @@ import {
 } from "../cluster/coordination/acquire.ts";
 import { checkedName, type QueuePlace, storedName, WaitQueue } from "../cluster/coordination/wait-queue.ts";
 import { ApiError } from "../cluster/errors.ts";
-import { parseLeaseId } from "../cluster/lease-id.ts";
-import { StoreClient } from "../cluster/store.ts";
+import { parseLeaseId } from "../cluster/store/lease-id.ts";
+import { StoreClient } from "../cluster/store/store.ts";
 import { keyJson, valueJson } from "../kv/item-json.ts";
 import { maxTtlMs } from "../kv/limits.ts";
 import type { LeaseId } from "../kv/model.ts";

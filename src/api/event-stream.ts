@@ -1,8 +1,8 @@
 /** Responses with server-sent events (HTML Standard, section 9.2). */
 
 import { ApiError, internalError, statusOfCode } from "../cluster/errors.ts";
-import type { Position } from "../cluster/position.ts";
-import type { SentWrites } from "../cluster/sent-writes.ts";
+import type { Position } from "../cluster/routing/position.ts";
+import type { SentWrites } from "../cluster/routing/sent-writes.ts";
 import type { Parameters } from "./parameters.ts";
 import { headersWith } from "./respond.ts";
 

@@ -3,7 +3,7 @@
 import { leastStoreBytes } from "../env.ts";
 import type { MemberSpecification } from "../protocol/calls.ts";
 import type { GroupSettings } from "../protocol/membership.ts";
-import { Fields, readOptionalJsonBody } from "./json-fields.ts";
+import { Fields, readOptionalJsonBody } from "./body/json-fields.ts";
 import { readMembers } from "./members-request.ts";
 
 export interface GroupFields {

@@ -1,6 +1,6 @@
 /** Reads the headers `Idempotency-Key` and `Idempotency-Session`. */
 
-import type { IdempotencyKey } from "../cluster/idempotency.ts";
+import type { IdempotencyKey } from "../cluster/store/idempotency.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { isHeaderText, maxIdempotencyKeyLength } from "../kv/limits.ts";
 

@@ -3,7 +3,7 @@
 import { maxTtlMs } from "../kv/limits.ts";
 import { noLease, type PutOperation } from "../kv/model.ts";
 import { parseCount, parseInt64, parseMomentMs, parseTtlMs, type Refuse } from "./parse.ts";
-import { parseLeaseId } from "../cluster/lease-id.ts";
+import { parseLeaseId } from "../cluster/store/lease-id.ts";
 
 export const lifetimeNames = ["ttl", "expires_at", "lease", "keep_lease"] as const;
 

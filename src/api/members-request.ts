@@ -4,7 +4,7 @@ import { isIdentifier } from "../env.ts";
 import type { MemberSpecification } from "../protocol/calls.ts";
 import type { RequestedChange } from "../protocol/membership.ts";
 import { maxValueBytes } from "../kv/limits.ts";
-import { Fields, readOptionalJsonBody } from "./json-fields.ts";
+import { Fields, readOptionalJsonBody } from "./body/json-fields.ts";
 
 /**
  * Cloudflare's list, as of November 2026. It is checked because an object never moves, so a mistyped region could not

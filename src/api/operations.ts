@@ -1,7 +1,7 @@
 /** Reads the operations of a transaction from JSON. */
 
 import { incrementNames, incrementOf } from "./increment.ts";
-import { Fields } from "./json-fields.ts";
+import { Fields } from "./body/json-fields.ts";
 import { lifetimeNames, lifetimeOf } from "./lifetime.ts";
 import { metadataOfJson } from "./metadata.ts";
 import { storeRefusal } from "../cluster/errors.ts";

@@ -1,8 +1,8 @@
 /** Keeps the commands of one connection in their order, also if the client repeats them over the next one. */
 
-import { unplacedRead } from "../cluster/batch.ts";
+import { unplacedRead } from "../cluster/store/batch.ts";
 import { ApiError } from "../cluster/errors.ts";
-import { cancellationOf } from "../cluster/idempotency.ts";
+import { cancellationOf } from "../cluster/store/idempotency.ts";
 import type { CommandResult } from "../kv/model.ts";
 import { hasWritten } from "../kv/operations.ts";
 import { maxOpenCommands, type StreamNode } from "../protocol/stream.ts";

@@ -1,15 +1,21 @@
 /** Reads the commands of a stream from JSON lines, and writes their answers. */
 
-import type { Access } from "../cluster/access.ts";
-import { decodeLimitedStream } from "../cluster/access-codec.ts";
-import { isCompacted } from "../cluster/batch.ts";
+import type { Access } from "../cluster/access/access.ts";
+import { decodeLimitedStream } from "../cluster/access/access-codec.ts";
+import { isCompacted } from "../cluster/store/batch.ts";
 import { ApiError, errorJson, notUnderstood, rateExceeded, storeRefusal } from "../cluster/errors.ts";
-import { permitCommand, permitReads } from "../cluster/guard.ts";
-import { encodeKeyCheck, encodeProbe, type IdempotencyKey, isProbeResult, keyOfRead } from "../cluster/idempotency.ts";
-import { LeaseLookup } from "../cluster/lease-lookup.ts";
-import { failureMessages, finalError, handlingOf } from "../cluster/refusals.ts";
-import { rateOf } from "../cluster/request-rate.ts";
-import { buildAt, encodeWrite } from "../cluster/store.ts";
+import { permitCommand, permitReads } from "../cluster/access/guard.ts";
+import {
+  encodeKeyCheck,
+  encodeProbe,
+  type IdempotencyKey,
+  isProbeResult,
+  keyOfRead,
+} from "../cluster/store/idempotency.ts";
+import { LeaseLookup } from "../cluster/access/lease-lookup.ts";
+import { failureMessages, finalError, handlingOf } from "../cluster/routing/refusals.ts";
+import { rateOf } from "../cluster/access/request-rate.ts";
+import { buildAt, encodeWrite } from "../cluster/store/store.ts";
 import { isHeaderText, maxIdempotencyKeyLength, maxResponseBytes } from "../kv/limits.ts";
 import { withOrigin } from "../kv/command-codec.ts";
 import type { CommandResult, Operation, ReadsQuery, TxnOperation } from "../kv/model.ts";
@@ -20,7 +26,7 @@ import { exactRules } from "../kv/rules.ts";
 import { maxBatchAnswerBytes } from "../protocol/batch.ts";
 import type { CallOutcome } from "../protocol/calls.ts";
 import type { MessageReader, StreamedAnswers, StreamedCommands, StreamNode } from "../protocol/stream.ts";
-import { parseJsonText } from "./json-fields.ts";
+import { parseJsonText } from "./body/json-fields.ts";
 import { resultJson } from "./operation-results.ts";
 import { mayHaveExpiry, OperationReader } from "./operations.ts";
 import { isForgotten, limitOf, type Outcome, StreamOrder, type Written } from "./stream-order.ts";

@@ -1,7 +1,7 @@
 /** `/backups` and `POST /restore`: the backups of a group in the bucket of the deployment. */
 
 import { Hono } from "hono";
-import { refuseFields } from "../api/body.ts";
+import { refuseFields } from "../api/body/body.ts";
 import { type ApiContext, type ApiEnvironment, groupRequest } from "../api/group-request.ts";
 import { onlyMethods } from "../api/method.ts";
 import { jsonResponse } from "../api/respond.ts";

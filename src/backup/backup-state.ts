@@ -1,6 +1,6 @@
 /** The keys that a group had at a moment of its backup. */
 
-import { leftMsAt } from "../cluster/past-lifetimes.ts";
+import { leftMsAt } from "../cluster/store/past-lifetimes.ts";
 import type { LeaseId } from "../kv/model.ts";
 import { type KeyText, latin1FromBytes } from "../kv/store/key-text.ts";
 import type { Archive, Moment } from "./archive.ts";

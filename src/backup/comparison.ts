@@ -1,7 +1,7 @@
 /** Compares the keys of a group with what was to be written to it. */
 
 import { ApiError } from "../cluster/errors.ts";
-import type { StoreClient } from "../cluster/store.ts";
+import type { StoreClient } from "../cluster/store/store.ts";
 import { maxGetKeys } from "../kv/limits.ts";
 import { type Item, noLease } from "../kv/model.ts";
 import { ContentChecksum, type Entry, entryOf } from "./entry.ts";

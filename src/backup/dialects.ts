@@ -1,6 +1,6 @@
 /** Reads keys as other stores and their tools write them. */
 
-import { Fields, parseJsonText } from "../api/json-fields.ts";
+import { Fields, parseJsonText } from "../api/body/json-fields.ts";
 import { decodeBase64 } from "../bytes/base64.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { isObject } from "../protocol/json.ts";

@@ -1,6 +1,6 @@
 /** Reads the keys of an export or of another store's dump, and checks that it is whole. */
 
-import { Fields, parseJsonText } from "../api/json-fields.ts";
+import { Fields, parseJsonText } from "../api/body/json-fields.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { Checksum } from "../kv/store/checksum.ts";
 import { isObject } from "../protocol/json.ts";

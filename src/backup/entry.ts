@@ -1,11 +1,11 @@
 /** The keys of a backup: one line of JSON each. */
 
-import { Fields } from "../api/json-fields.ts";
+import { Fields } from "../api/body/json-fields.ts";
 import type { Refuse } from "../api/parse.ts";
 import { ByteWriter } from "../bytes/writer.ts";
 import { parseForJson, writeExactJson } from "../bytes/exact-json.ts";
 import { utf8Bytes } from "../bytes/utf8.ts";
-import { leftMsAt } from "../cluster/past-lifetimes.ts";
+import { leftMsAt } from "../cluster/store/past-lifetimes.ts";
 import { keyJson, parseMetadata, valueJson } from "../kv/item-json.ts";
 import {
   isHeaderText,

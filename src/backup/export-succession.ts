@@ -1,6 +1,6 @@
 /** Raises the revisions of a group above those of the export that an administrator imports. */
 
-import type { StoreClient } from "../cluster/store.ts";
+import type { StoreClient } from "../cluster/store/store.ts";
 import type { DumpReader } from "./dump.ts";
 import { isUnused, raiseRevision } from "./succession.ts";
 

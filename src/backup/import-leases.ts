@@ -1,8 +1,8 @@
 /** Grants new leases in place of those that several keys of a dump share. */
 
 import type { ClusterClient } from "../cluster/cluster-client.ts";
-import type { IdempotencyKey } from "../cluster/idempotency.ts";
-import { outcomeIn, StoreClient } from "../cluster/store.ts";
+import type { IdempotencyKey } from "../cluster/store/idempotency.ts";
+import { outcomeIn, StoreClient } from "../cluster/store/store.ts";
 import type { Target } from "../cluster/target.ts";
 import { encodeCommand } from "../kv/command-codec.ts";
 import type { LeaseId } from "../kv/model.ts";

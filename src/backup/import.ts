@@ -1,13 +1,13 @@
 /** Writes the keys of a dump to a group, each once however often the import is repeated. */
 
-import { concatenate } from "../api/body.ts";
+import { concatenate } from "../api/body/body.ts";
 import { equalBytes } from "../bytes/compare.ts";
 import { ByteWriter } from "../bytes/writer.ts";
 import type { ClusterClient, NodeAnswer } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
-import { emptyTxn, type IdempotencyKey, nameOfWrite } from "../cluster/idempotency.ts";
-import type { Position } from "../cluster/position.ts";
-import { outcomeIn, StoreClient } from "../cluster/store.ts";
+import { emptyTxn, type IdempotencyKey, nameOfWrite } from "../cluster/store/idempotency.ts";
+import type { Position } from "../cluster/routing/position.ts";
+import { outcomeIn, StoreClient } from "../cluster/store/store.ts";
 import type { Target } from "../cluster/target.ts";
 import { encodeCommand } from "../kv/command-codec.ts";
 import { maxGetKeys, maxIdempotencyKeyLength, maxKeyBytes } from "../kv/limits.ts";

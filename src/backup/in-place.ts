@@ -1,6 +1,6 @@
 /** Finds out what the keys of a group still have of the entries that were saved from them. */
 
-import type { StoreClient } from "../cluster/store.ts";
+import type { StoreClient } from "../cluster/store/store.ts";
 import { type Item, noLease } from "../kv/model.ts";
 import { hasContent, visitItems } from "./comparison.ts";
 import { type Entry, hasEnded } from "./entry.ts";

@@ -1,11 +1,11 @@
 /** Opens the backups that belong to a group, and not to an earlier one of its name. */
 
-import { authorized, requireRole, requireWholeDeployment } from "../cluster/access.ts";
+import { authorized, requireRole, requireWholeDeployment } from "../cluster/access/access.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { readMemberStatus } from "../cluster/groups/description.ts";
 import { GroupDirectory } from "../cluster/groups/directory.ts";
-import { permitWhole } from "../cluster/guard.ts";
+import { permitWhole } from "../cluster/access/guard.ts";
 import { defaultGroup, type Target } from "../cluster/target.ts";
 import { systemGroup } from "../env.ts";
 import { epochOf } from "../protocol/membership.ts";

@@ -2,8 +2,8 @@
 
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
-import { type Ask, readTimeMs } from "../cluster/past-lifetimes.ts";
-import { foundIn, StoreClient } from "../cluster/store.ts";
+import { type Ask, readTimeMs } from "../cluster/store/past-lifetimes.ts";
+import { foundIn, StoreClient } from "../cluster/store/store.ts";
 import type { Target } from "../cluster/target.ts";
 import { encodeQuery, isUnknownQuery } from "../kv/query-codec.ts";
 import type { Backup } from "./archive.ts";

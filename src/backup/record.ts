@@ -2,8 +2,8 @@
 
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
-import { readLeases } from "../cluster/past-lifetimes.ts";
-import { foundIn } from "../cluster/store.ts";
+import { readLeases } from "../cluster/store/past-lifetimes.ts";
+import { foundIn } from "../cluster/store/store.ts";
 import type { Target } from "../cluster/target.ts";
 import { openWatch, type StoreWatch } from "../cluster/watch/store-watch.ts";
 import { maxPageItems } from "../kv/limits.ts";

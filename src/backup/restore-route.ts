@@ -1,7 +1,7 @@
 /** `POST /restore`: writes a state from the backups of a group to a group. */
 
-import { refuseFields } from "../api/body.ts";
-import { writesOf } from "../api/caller.ts";
+import { refuseFields } from "../api/body/body.ts";
+import { writesOf } from "../api/auth/caller.ts";
 import { acceptsEvents, eventStreamResponse, outcomeEvents } from "../api/event-stream.ts";
 import { type ApiContext, groupRequest, keepAliveOf } from "../api/group-request.ts";
 import { idempotencyOf } from "../api/idempotency.ts";
@@ -14,8 +14,8 @@ import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { directoryPrefix } from "../cluster/groups/directory.ts";
 import type { GroupRegistrar } from "../cluster/groups/registrar.ts";
-import { type IdempotencyKey, nameOfWrite } from "../cluster/idempotency.ts";
-import { StoreClient } from "../cluster/store.ts";
+import { type IdempotencyKey, nameOfWrite } from "../cluster/store/idempotency.ts";
+import { StoreClient } from "../cluster/store/store.ts";
 import { storeTarget } from "../cluster/target.ts";
 import { systemGroup } from "../env.ts";
 import { idempotencyWindowMs } from "../kv/limits.ts";

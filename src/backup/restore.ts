@@ -1,13 +1,13 @@
 /** Writes a state from an archive to a group, and compares the group with it. */
 
 import { ApiError } from "../cluster/errors.ts";
-import type { Position } from "../cluster/position.ts";
-import type { StoreClient } from "../cluster/store.ts";
+import type { Position } from "../cluster/routing/position.ts";
+import type { StoreClient } from "../cluster/store/store.ts";
 import { maxGetKeys } from "../kv/limits.ts";
 import type { Item, TxnOperation } from "../kv/model.ts";
 import { deleteOperation, oneKey, single } from "../kv/operations.ts";
 import { latin1FromBytes } from "../kv/store/key-text.ts";
-import { emptyTxn, type IdempotencyKey } from "../cluster/idempotency.ts";
+import { emptyTxn, type IdempotencyKey } from "../cluster/store/idempotency.ts";
 import type { Archive, Restored } from "./archive.ts";
 import type { BackupState, Selection } from "./backup-state.ts";
 import { Comparison, type Expected } from "./comparison.ts";

@@ -1,7 +1,7 @@
 /** `GET /export` and `POST /import`: all keys of a group as lines of JSON. */
 
 import { Hono } from "hono";
-import { textChunks } from "../api/body-stream.ts";
+import { textChunks } from "../api/body/body-stream.ts";
 import { type ApiContext, type ApiEnvironment, groupRequest } from "../api/group-request.ts";
 import { idempotencyOf } from "../api/idempotency.ts";
 import { onlyMethods, refuseHead } from "../api/method.ts";
@@ -12,7 +12,7 @@ import { headersWith, jsonResponse, uncached } from "../api/respond.ts";
 import { checkedBound } from "../api/routes/kv-list.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
-import { StoreClient } from "../cluster/store.ts";
+import { StoreClient } from "../cluster/store/store.ts";
 import type { Target } from "../cluster/target.ts";
 import { maxTtlMs } from "../kv/limits.ts";
 import { Comparison } from "./comparison.ts";

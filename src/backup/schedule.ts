@@ -3,8 +3,8 @@
 import { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { GroupDirectory, type GroupPage } from "../cluster/groups/directory.ts";
-import type { Ask } from "../cluster/past-lifetimes.ts";
-import { foundIn } from "../cluster/store.ts";
+import type { Ask } from "../cluster/store/past-lifetimes.ts";
+import { foundIn } from "../cluster/store/store.ts";
 import { groupTarget, systemTarget, type Target } from "../cluster/target.ts";
 import { type Env, systemGroup } from "../env.ts";
 import { encodeQuery } from "../kv/query-codec.ts";

@@ -2,7 +2,7 @@
 
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { placeGroup } from "../cluster/groups/creation.ts";
-import { type Found, outcomeIn } from "../cluster/store.ts";
+import { type Found, outcomeIn } from "../cluster/store/store.ts";
 import type { Target } from "../cluster/target.ts";
 import { encodeCommand } from "../kv/command-codec.ts";
 import { maxRaisedRevision } from "../kv/limits.ts";

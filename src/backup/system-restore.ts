@@ -3,7 +3,7 @@
 import { ApiError } from "../cluster/errors.ts";
 import { addToEntries, directoryPrefix, type GroupEntry } from "../cluster/groups/directory.ts";
 import { reconcile, stageOf } from "../cluster/groups/reconciliation.ts";
-import type { StoreClient } from "../cluster/store.ts";
+import type { StoreClient } from "../cluster/store/store.ts";
 import { decodeRecord, encodeRecord } from "../cluster/tokens/record.ts";
 import { tokenPrefix, withoutGroup } from "../cluster/tokens/token-store.ts";
 import { usersKey } from "../cluster/users/record.ts";

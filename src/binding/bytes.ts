@@ -1,7 +1,7 @@
 /** Converts values from other Workers to bytes. */
 
-import { readStream } from "../api/body.ts";
-import { noSurrogates } from "../api/json-fields.ts";
+import { readStream } from "../api/body/body.ts";
+import { noSurrogates } from "../api/body/json-fields.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { maxValueBytes } from "../kv/limits.ts";
 

@@ -3,10 +3,10 @@
 import { acquire, type PlaceLease, renew } from "../cluster/coordination/acquire.ts";
 import { checkedName, type QueuePlace, storedName, WaitQueue } from "../cluster/coordination/wait-queue.ts";
 import { ApiError, storeRefusal } from "../cluster/errors.ts";
-import { Fields } from "../api/json-fields.ts";
-import { parseLeaseId } from "../cluster/lease-id.ts";
+import { Fields } from "../api/body/json-fields.ts";
+import { parseLeaseId } from "../cluster/store/lease-id.ts";
 import { parseTtlMs } from "../api/parse.ts";
-import type { StoreClient } from "../cluster/store.ts";
+import type { StoreClient } from "../cluster/store/store.ts";
 import type { LeaseId } from "../kv/model.ts";
 import { maxTtlMs } from "../kv/limits.ts";
 import { textFromUtf8 } from "./entries.ts";

@@ -1,7 +1,7 @@
 /** Typed entrypoint for other Workers, with the features of the REST API. */
 
 import { WorkerEntrypoint } from "cloudflare:workers";
-import type { StoreClient } from "../cluster/store.ts";
+import type { StoreClient } from "../cluster/store/store.ts";
 import type { Env } from "../env.ts";
 import * as coordination from "./coordination.ts";
 import { withPublicErrors } from "./failure.ts";

@@ -1,7 +1,7 @@
 /** Errors of the binding, which reach other Workers without their class. */
 
 import { ApiError, type ErrorCode, internalError } from "../cluster/errors.ts";
-import { SentWrites } from "../cluster/sent-writes.ts";
+import { SentWrites } from "../cluster/routing/sent-writes.ts";
 import { toCallerNames } from "./rest-names.ts";
 
 /**

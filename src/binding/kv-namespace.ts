@@ -3,8 +3,8 @@
 import { WorkerEntrypoint } from "cloudflare:workers";
 import { decodeCursor, encodeCursor } from "../api/cursor.ts";
 import { type ApiError, statusOfCode } from "../cluster/errors.ts";
-import type { SentWrites } from "../cluster/sent-writes.ts";
-import type { StoreClient } from "../cluster/store.ts";
+import type { SentWrites } from "../cluster/routing/sent-writes.ts";
+import type { StoreClient } from "../cluster/store/store.ts";
 import type { Env } from "../env.ts";
 import type { Item, Operation } from "../kv/model.ts";
 import { deleteOperation, oneKey, putOperation, single } from "../kv/operations.ts";

@@ -3,7 +3,7 @@
 import { RpcTarget } from "cloudflare:workers";
 import { type Observed, observe } from "../cluster/coordination/observe.ts";
 import type { WaitQueue } from "../cluster/coordination/wait-queue.ts";
-import type { StoreClient } from "../cluster/store.ts";
+import type { StoreClient } from "../cluster/store/store.ts";
 import { holderOf } from "./coordination.ts";
 import { withPublicErrors } from "./failure.ts";
 import type { Holder } from "./types.ts";

@@ -1,9 +1,9 @@
 /** Reads for other Workers. */
 
-import { Fields, noSurrogates } from "../api/json-fields.ts";
+import { Fields, noSurrogates } from "../api/body/json-fields.ts";
 import { decodeCursor, encodeCursor } from "../api/cursor.ts";
 import { ApiError } from "../cluster/errors.ts";
-import type { ReadOptions as StoreReadOptions, StoreClient } from "../cluster/store.ts";
+import type { ReadOptions as StoreReadOptions, StoreClient } from "../cluster/store/store.ts";
 import { maxGetKeys, maxKeyBytes, maxPageItems } from "../kv/limits.ts";
 import { parseCount } from "../api/parse.ts";
 import { bytesFrom } from "./bytes.ts";

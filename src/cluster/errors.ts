@@ -4,7 +4,7 @@ import type { MembershipRefusalCode } from "../protocol/membership.ts";
 import { maxLeases, maxOperations, maxReadKeys, maxResponseBytes, maxSessions, maxTxnDepth } from "../kv/limits.ts";
 import type { StoreRefusal } from "../kv/model.ts";
 import { maxReadOperations } from "../kv/operation-codec.ts";
-import type { Position } from "./position.ts";
+import type { Position } from "./routing/position.ts";
 
 type StoreRefusalCode = Exclude<StoreRefusal["reason"], "malformed">;
 

@@ -6,7 +6,7 @@ import { type RecoverAnswer, recoveryConfirmation, type RecoverRequest } from ".
 import type { ClusterClient, NodeAnswer } from "./cluster-client.ts";
 import { ApiError, isMembershipRefusal, notUnderstood, sentenceOf } from "./errors.ts";
 import { readRecord } from "./groups/deletion.ts";
-import { reportGroup } from "./node-status.ts";
+import { reportGroup } from "./routing/node-status.ts";
 import type { Target } from "./target.ts";
 
 /** How long a majority has to respond. An election around the world is shorter. */

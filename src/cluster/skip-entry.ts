@@ -8,10 +8,10 @@ import {
   type SkipRequest,
 } from "../protocol/calls.ts";
 import { parseJson } from "../protocol/json.ts";
-import { authorized, requireRole } from "./access.ts";
+import { authorized, requireRole } from "./access/access.ts";
 import type { ClusterClient } from "./cluster-client.ts";
 import { ApiError } from "./errors.ts";
-import { reportGroup } from "./node-status.ts";
+import { reportGroup } from "./routing/node-status.ts";
 import type { Target } from "./target.ts";
 
 /** An entry at which a node has failed. */

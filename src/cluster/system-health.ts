@@ -3,9 +3,9 @@
 import { internalPath, type NodeStatus } from "../protocol/calls.ts";
 import type { ClusterClient } from "./cluster-client.ts";
 import { ApiError } from "./errors.ts";
-import { refusesGroupName } from "./first-release.ts";
-import { readStatus } from "./node-call.ts";
-import { StoreClient } from "./store.ts";
+import { refusesGroupName } from "./routing/first-release.ts";
+import { readStatus } from "./routing/node-call.ts";
+import { StoreClient } from "./store/store.ts";
 import type { Target } from "./target.ts";
 
 const maxStatusMs = 1000;

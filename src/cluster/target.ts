@@ -10,11 +10,11 @@ import {
   systemGroup,
 } from "../env.ts";
 import type { MemberSpecification } from "../protocol/calls.ts";
-import { type Access, forbidden, authorized, requireGroup } from "./access.ts";
+import { type Access, forbidden, authorized, requireGroup } from "./access/access.ts";
 import { ApiError } from "./errors.ts";
-import type { KeepAlive } from "./node-call.ts";
-import { rateOf, RequestRate } from "./request-rate.ts";
-import type { SentWrites } from "./sent-writes.ts";
+import type { KeepAlive } from "./routing/node-call.ts";
+import { rateOf, RequestRate } from "./access/request-rate.ts";
+import type { SentWrites } from "./routing/sent-writes.ts";
 
 export interface Target {
   readonly env: Env;

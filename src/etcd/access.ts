@@ -1,9 +1,9 @@
 /** Finds out who calls etcd's API: a token of the deployment or of a user, in each form that etcd's clients send. */
 
-import { apiToken, closedReason, isOpen } from "../api/auth.ts";
-import { type Authorizer, jwtSettingsIn } from "../api/authorizer.ts";
-import { jwtOf } from "../api/jwt.ts";
-import type { Access } from "../cluster/access.ts";
+import { apiToken, closedReason, isOpen } from "../api/auth/auth.ts";
+import { type Authorizer, jwtSettingsIn } from "../api/auth/authorizer.ts";
+import { jwtOf } from "../api/auth/jwt.ts";
+import type { Access } from "../cluster/access/access.ts";
 import type { Target } from "../cluster/target.ts";
 import { readUserToken } from "../cluster/users/password.ts";
 import { type Env, isIdentifier } from "../env.ts";

@@ -1,9 +1,9 @@
 /** The context of one call of etcd's API, and the response header with its numeric ids. */
 
-import type { Authorizer } from "../api/authorizer.ts";
+import type { Authorizer } from "../api/auth/authorizer.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
-import type { Position } from "../cluster/position.ts";
-import type { StoreClient } from "../cluster/store.ts";
+import type { Position } from "../cluster/routing/position.ts";
+import type { StoreClient } from "../cluster/store/store.ts";
 import type { Target } from "../cluster/target.ts";
 import type { ResponseHeader } from "./messages.ts";
 

@@ -1,6 +1,6 @@
 /** The methods of etcd's API by their gateway paths. */
 
-import type { Role } from "../cluster/access.ts";
+import type { Role } from "../cluster/access/access.ts";
 import { manyToMany, type Method, oneToMany, unary } from "./method.ts";
 import * as messages from "./messages.ts";
 import * as auth from "./services/auth.ts";

@@ -1,9 +1,9 @@
 /** Reads JSON from request bodies: one document, or a stream of them. */
 
-import { utf8Chunks } from "../api/body-stream.ts";
-import { readText } from "../api/body-text.ts";
-import { jsonMistake } from "../api/json-mistake.ts";
-import { parseStrictJson } from "../api/strict-json.ts";
+import { utf8Chunks } from "../api/body/body-stream.ts";
+import { readText } from "../api/body/body-text.ts";
+import { jsonMistake } from "../api/body/json-mistake.ts";
+import { parseStrictJson } from "../api/body/strict-json.ts";
 import { invalidArgument, statusOf } from "./status.ts";
 
 /** etcd takes 1.5 MiB, which is 2 MiB in base64. */

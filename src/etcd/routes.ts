@@ -2,15 +2,15 @@
 
 import { Hono } from "hono";
 import { type ApiContext, type ApiEnvironment, keepAliveOf } from "../api/group-request.ts";
-import type { Authorizer } from "../api/authorizer.ts";
-import { logAdministration } from "../api/audit.ts";
-import { callerOf, isAuthorized, setCaller, writesOf } from "../api/caller.ts";
+import type { Authorizer } from "../api/auth/authorizer.ts";
+import { logAdministration } from "../api/auth/audit.ts";
+import { callerOf, isAuthorized, setCaller, writesOf } from "../api/auth/caller.ts";
 import { jsonBody } from "../api/long-json.ts";
-import { noAccess, requireRole } from "../cluster/access.ts";
+import { noAccess, requireRole } from "../cluster/access/access.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { respond, uncached } from "../api/respond.ts";
-import { StoreClient } from "../cluster/store.ts";
+import { StoreClient } from "../cluster/store/store.ts";
 import { defaultGroup, storeTarget, type Target } from "../cluster/target.ts";
 import { authenticate, type Caller, requireUsable, subprotocolOf, userNameEmpty } from "./access.ts";
 import type { Call } from "./call.ts";

@@ -3,7 +3,7 @@
 import type { Env } from "../env.ts";
 import type { GroupSettings } from "../protocol/membership.ts";
 import type { Sql, StateMachine } from "../state-machine.ts";
-import type { EntryId } from "./applier.ts";
+import type { EntryId } from "./turn/applier.ts";
 import { settingsOf } from "./membership/attributes.ts";
 import type { Survivor } from "./membership/recovery.ts";
 import { log } from "./metrics/log-lines.ts";

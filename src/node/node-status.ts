@@ -3,7 +3,7 @@
 import type { FailedEntry, NodeStatus, SkippedEntries, StoreStatus } from "../protocol/calls.ts";
 import { isJoint } from "../raft/configuration.ts";
 import type { Raft } from "../raft/raft.ts";
-import type { Driver } from "./driver.ts";
+import type { Driver } from "./turn/driver.ts";
 import type { GroupMembership } from "./membership/group-membership.ts";
 import { generationOf } from "./membership/identity.ts";
 import type { StoredNode } from "./storage/storage.ts";

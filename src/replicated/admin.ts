@@ -3,14 +3,14 @@
 import { ApiError } from "../cluster/errors.ts";
 import { foundGroup, placeGroup } from "../cluster/groups/creation.ts";
 import { findNodes, readRecord } from "../cluster/groups/deletion.ts";
-import { readStatus } from "../cluster/node-call.ts";
-import { type MemberReport, reportGroup } from "../cluster/node-status.ts";
+import { readStatus } from "../cluster/routing/node-call.ts";
+import { type MemberReport, reportGroup } from "../cluster/routing/node-status.ts";
 import { recoverGroup } from "../cluster/recovery.ts";
 import type { Target } from "../cluster/target.ts";
 import { readMembers } from "../env.ts";
 import { internalPath, type MemberSpecification, type NodeStatus } from "../protocol/calls.ts";
 import { type DeletedRefusal, epochOf, memberRecord, recoveryConfirmation } from "../protocol/membership.ts";
-import { exportObject, restoreObject } from "./backup.ts";
+import { exportObject, restoreObject } from "./transfer/backup.ts";
 import { encodeCall } from "./call-codec.ts";
 import { clientOf } from "./object-calls.ts";
 

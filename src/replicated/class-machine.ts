@@ -17,9 +17,9 @@ import { decodeCall, decodeCommand, decodeResult, encodeResult, encodeTimer } fr
 import { ClassState } from "./class-state.ts";
 import { CommandRunner } from "./command-runner.ts";
 import type { DeferredCall } from "./deferred-calls.ts";
-import { Effects } from "./effects.ts";
+import { Effects } from "./effects/effects.ts";
 import { KeptResults } from "./kept-results.ts";
-import { Live } from "./live.ts";
+import { Live } from "./sockets/live.ts";
 import {
   type CommandRecord,
   decodeRecord,
@@ -28,19 +28,19 @@ import {
   isOfMigration,
   type LogRecord,
 } from "./log-record.ts";
-import { Messages } from "./messages.ts";
+import { Messages } from "./sockets/messages.ts";
 import { Methods } from "./methods.ts";
 import type { Part } from "./parts.ts";
 import { Pieces } from "./pieces.ts";
-import { PresentConnections } from "./presence.ts";
-import { Recorder } from "./recorder.ts";
+import { PresentConnections } from "./sockets/presence.ts";
+import { Recorder } from "./tables/recorder.ts";
 import type { Parts, ReplicatedClass } from "./replicated-class.ts";
-import { RowCapture } from "./row-capture.ts";
+import { RowCapture } from "./tables/row-capture.ts";
 import { Schedules } from "./schedules.ts";
 import { MustAwait, quiet, Runner, type Steps, undone } from "./steps.ts";
-import { StoredValues } from "./stored-values.ts";
-import { exportMethod, exportRanges, type ExportRequest } from "./table-export.ts";
-import { createImports, halfRestored, isHalfRestored } from "./table-import.ts";
+import { StoredValues } from "./tables/stored-values.ts";
+import { exportMethod, exportRanges, type ExportRequest } from "./transfer/table-export.ts";
+import { createImports, halfRestored, isHalfRestored } from "./transfer/table-import.ts";
 
 /** The numbers of the parts in commands, which never change. */
 export const partNumbers = { schedules: 0, effects: 1, presence: 2 } as const;

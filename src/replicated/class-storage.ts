@@ -2,7 +2,7 @@
 
 import type { GuardedStorage } from "./guarded-context.ts";
 import type { Scope } from "./replicated-class.ts";
-import type { KeyRange } from "./stored-values.ts";
+import type { KeyRange } from "./tables/stored-values.ts";
 
 type ListOptions = { readonly [Name in keyof SyncKvListOptions]?: unknown } | null;
 

@@ -6,10 +6,10 @@ import { type Command, decodeCommand, encodeResult, nameOfCall, type WriteCall }
 import { Context, type ContextHost } from "./command-context.ts";
 import type { KeptResults } from "./kept-results.ts";
 import type { CommandRecord } from "./log-record.ts";
-import type { Messages } from "./messages.ts";
+import type { Messages } from "./sockets/messages.ts";
 import type { Methods } from "./methods.ts";
 import type { Part } from "./parts.ts";
-import type { Recorder } from "./recorder.ts";
+import type { Recorder } from "./tables/recorder.ts";
 import type { ReplicatedClass } from "./replicated-class.ts";
 import type { Runner, Steps } from "./steps.ts";
 

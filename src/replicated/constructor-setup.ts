@@ -2,7 +2,7 @@
 
 import type { Sql } from "../state-machine.ts";
 import type { Scope } from "./replicated-class.ts";
-import { readStatements } from "./statement.ts";
+import { readStatements } from "./tables/statement.ts";
 
 export class ConstructorSetup {
   private readonly statements: string[] = [];

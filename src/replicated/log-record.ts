@@ -2,7 +2,7 @@
 
 import { ByteReader, MalformedError } from "../bytes/reader.ts";
 import { ByteWriter } from "../bytes/writer.ts";
-import type { Change } from "./recorder.ts";
+import type { Change } from "./tables/recorder.ts";
 
 /** The first byte of each record. Those of callers begin with 1. */
 const formatVersion = 3;

@@ -2,18 +2,18 @@
 
 import type { Sql } from "../state-machine.ts";
 import { type CallResult, decodeResult, encodeResult } from "./call-codec.ts";
-import { ClassSql } from "./class-sql.ts";
+import { ClassSql } from "./tables/class-sql.ts";
 import type { DeferredCall } from "./deferred-calls.ts";
-import { countOrphans, refuseNewOrphans } from "./orphans.ts";
+import { countOrphans, refuseNewOrphans } from "./tables/orphans.ts";
 import type { Clock, CommandContext } from "./parts.ts";
-import { maxChangeBytes, type Recorder } from "./recorder.ts";
+import { maxChangeBytes, type Recorder } from "./tables/recorder.ts";
 import { differenceOf, type Run } from "./rehearsal.ts";
 import { type Code, type Parts, type ReplicatedClass, type Scope, StorageFailure } from "./replicated-class.ts";
-import type { RowCapture } from "./row-capture.ts";
+import type { RowCapture } from "./tables/row-capture.ts";
 import { enterSameWorld, type Moment } from "./same-world.ts";
-import type { Statement } from "./statement.ts";
+import type { Statement } from "./tables/statement.ts";
 import { attempt, MustAwait, type Runner, type Steps, undone } from "./steps.ts";
-import { halfRestored, importMethod, importPages, isHalfRestored, type TablePage } from "./table-import.ts";
+import { halfRestored, importMethod, importPages, isHalfRestored, type TablePage } from "./transfer/table-import.ts";
 import { decodeValue, encodeValue } from "./values.ts";
 
 /** SQLite's rows have at most 2 MB. */

@@ -2,7 +2,7 @@
 
 import { equalBytes } from "../bytes/compare.ts";
 import { decodeResult } from "./call-codec.ts";
-import { type Change, isSameChange } from "./recorder.ts";
+import { type Change, isSameChange } from "./tables/recorder.ts";
 import { decodeValue } from "./values.ts";
 
 /** What one run has done. */

@@ -4,7 +4,7 @@ import { env as workerEnvironment, waitUntil } from "cloudflare:workers";
 import { groupTarget, type Target } from "../cluster/target.ts";
 import { adminOf, type ObjectAdmin } from "./admin.ts";
 import { type CallResult, callIdBytes } from "./call-codec.ts";
-import { type ConnectOptions, connectTo } from "./connect.ts";
+import { type ConnectOptions, connectTo } from "./sockets/connect.ts";
 import { afterCall, real } from "./deferred-calls.ts";
 import { groupEnvironment } from "./deployment.ts";
 import { forward } from "./forward.ts";

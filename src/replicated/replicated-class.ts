@@ -3,14 +3,14 @@
 import type { Sql } from "../state-machine.ts";
 import type { Circumstances } from "./call-codec.ts";
 import type { DeferredCall } from "./deferred-calls.ts";
-import type { EffectQueue, Effects } from "./effects.ts";
-import type { LiveHost } from "./live.ts";
-import type { Messages } from "./messages.ts";
+import type { EffectQueue, Effects } from "./effects/effects.ts";
+import type { LiveHost } from "./sockets/live.ts";
+import type { Messages } from "./sockets/messages.ts";
 import type { Clock, CommandContext } from "./parts.ts";
-import type { PresentConnections } from "./presence.ts";
+import type { PresentConnections } from "./sockets/presence.ts";
 import type { Schedules } from "./schedules.ts";
 import type { Transactions } from "./steps.ts";
-import type { StoredValues } from "./stored-values.ts";
+import type { StoredValues } from "./tables/stored-values.ts";
 
 /** What a method can reach while it runs. */
 export interface Scope {

@@ -11,18 +11,18 @@ import { classStorage } from "./class-storage.ts";
 import { ConstructorSetup } from "./constructor-setup.ts";
 import { deferCalls, real, replaceBindings } from "./deferred-calls.ts";
 import { checksMethods, circumstances, nodeEnvironment } from "./deployment.ts";
-import type { Effect } from "./effect.ts";
-import { effectHost } from "./effect-host.ts";
-import { EffectRunner } from "./effect-runner.ts";
+import type { Effect } from "./effects/effect.ts";
+import { effectHost } from "./effects/effect-host.ts";
+import { EffectRunner } from "./effects/effect-runner.ts";
 import { forwardedHeader } from "./forward.ts";
 import { guardContext } from "./guarded-context.ts";
-import { liveClients } from "./live-host.ts";
+import { liveClients } from "./sockets/live-host.ts";
 import type { CommandContext } from "./parts.ts";
-import type { Connection } from "./presence.ts";
+import type { Connection } from "./sockets/presence.ts";
 import { replicaOf } from "./replicas.ts";
 import { type Clients, type Code, type ReplicatedClass, type Scope, tableVersionIn } from "./replicated-class.ts";
 import { alarmMethod } from "./schedules.ts";
-import { readStatements } from "./statement.ts";
+import { readStatements } from "./tables/statement.ts";
 import { quiet } from "./steps.ts";
 
 /** What the static members of a subclass say. */

@@ -2,7 +2,7 @@
 
 import type { Sql } from "../state-machine.ts";
 import type { Clock, CommandContext, Part } from "./parts.ts";
-import { isHalfRestored } from "./table-import.ts";
+import { isHalfRestored } from "./transfer/table-import.ts";
 import { decodeValue, encodeValue } from "./values.ts";
 
 /** So many methods run in one command of the timer, so that other calls come in between. */

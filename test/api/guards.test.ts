@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { ClusterClient } from "../../src/cluster/cluster-client.ts";
-import { StoreClient } from "../../src/cluster/store.ts";
+import { StoreClient } from "../../src/cluster/store/store.ts";
 import { systemTarget } from "../../src/cluster/target.ts";
 import { type Env, systemGroup } from "../../src/env.ts";
 import { putOperation, single } from "../../src/kv/operations.ts";

@@ -4,7 +4,7 @@ import { afterEach, describe, expect, test, vi } from "vitest";
 import { ExportWriter } from "../../src/backup/export.ts";
 import { runBackups } from "../../src/backup/schedule.ts";
 import { ApiError } from "../../src/cluster/errors.ts";
-import { StoreClient } from "../../src/cluster/store.ts";
+import { StoreClient } from "../../src/cluster/store/store.ts";
 import { exactRules } from "../../src/kv/rules.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
 import { BackupClient, type Json } from "./backup-client.ts";

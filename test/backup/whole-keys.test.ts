@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { ClusterClient } from "../../src/cluster/cluster-client.ts";
-import { StoreClient } from "../../src/cluster/store.ts";
+import { StoreClient } from "../../src/cluster/store/store.ts";
 import { putOperation, single } from "../../src/kv/operations.ts";
 import { exactRules } from "../../src/kv/rules.ts";
 import { BackupClient } from "./backup-client.ts";

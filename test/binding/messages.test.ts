@@ -6,7 +6,7 @@ import { withPublicErrors } from "../../src/binding/failure.ts";
 import { getMany, list } from "../../src/binding/reading.ts";
 import { increment, put, remove, removeMany, transact } from "../../src/binding/writing.ts";
 import { ClusterClient } from "../../src/cluster/cluster-client.ts";
-import { StoreClient } from "../../src/cluster/store.ts";
+import { StoreClient } from "../../src/cluster/store/store.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
 
 /** Callers without types send anything. */

@@ -5,7 +5,7 @@ import { withPublicErrors } from "../../src/binding/failure.ts";
 import { getMany, list } from "../../src/binding/reading.ts";
 import { type BindingProps, openStore } from "../../src/binding/session.ts";
 import { put } from "../../src/binding/writing.ts";
-import type { StoreClient } from "../../src/cluster/store.ts";
+import type { StoreClient } from "../../src/cluster/store/store.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
 
 beforeEach(() => void vi.spyOn(console, "log").mockReturnValue());

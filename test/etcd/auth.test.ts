@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { ClusterClient } from "../../src/cluster/cluster-client.ts";
-import { StoreClient } from "../../src/cluster/store.ts";
+import { StoreClient } from "../../src/cluster/store/store.ts";
 import { usersKey } from "../../src/cluster/users/record.ts";
 import { systemGroup } from "../../src/env.ts";
 import { oneKey, rangeOperation } from "../../src/kv/operations.ts";

@@ -2,7 +2,7 @@
 
 import { beforeEach, describe, expect, test } from "vitest";
 import type { StateMachine } from "../../src/state-machine.ts";
-import { Driver } from "../../src/node/driver.ts";
+import { Driver } from "../../src/node/turn/driver.ts";
 import { defaultSnapshotLimits } from "../../src/node/snapshot/snapshots.ts";
 import { SqlSnapshots } from "../../src/node/snapshot/sql-snapshots.ts";
 import { maxOutOfTouchMs, maxSubscriptions, type Connection } from "../../src/node/streams/subscriptions.ts";

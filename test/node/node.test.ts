@@ -1,10 +1,10 @@
 /** Tests a whole node with its clock, alarm and peers: its status, metrics and logs. */
 
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { firstRequests } from "../../src/node/admission.ts";
+import { firstRequests } from "../../src/node/turn/admission.ts";
 import { AlarmTimer } from "../../src/node/alarm-timer.ts";
 import { MonotonicClock } from "../../src/node/clock.ts";
-import { answerClient } from "../../src/node/client-calls.ts";
+import { answerClient } from "../../src/node/calls/client-calls.ts";
 import { Node } from "../../src/node/node.ts";
 import { defaultSnapshotLimits } from "../../src/node/snapshot/snapshots.ts";
 import { SqlSnapshots } from "../../src/node/snapshot/sql-snapshots.ts";

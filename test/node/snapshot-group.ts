@@ -1,6 +1,6 @@
 /** Runs a group of drivers, each with its own disk, over a network that the test controls. */
 
-import { Driver, type DriverHost } from "../../src/node/driver.ts";
+import { Driver, type DriverHost } from "../../src/node/turn/driver.ts";
 import type { PageAnswer, SnapshotPage } from "../../src/node/snapshot/snapshot-page.ts";
 import type { SnapshotLimits } from "../../src/node/snapshot/snapshots.ts";
 import { SqlSnapshots } from "../../src/node/snapshot/sql-snapshots.ts";

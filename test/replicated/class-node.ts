@@ -10,7 +10,7 @@ import {
 } from "../../src/replicated/call-codec.ts";
 import { ClassMachine } from "../../src/replicated/class-machine.ts";
 import type { ReplicatedClass, Scope } from "../../src/replicated/replicated-class.ts";
-import type { Effects } from "../../src/replicated/effects.ts";
+import type { Effects } from "../../src/replicated/effects/effects.ts";
 import type { CommittedCommand, Sql } from "../../src/state-machine.ts";
 import { NodeSql } from "../support/node-sql.ts";
 

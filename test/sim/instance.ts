@@ -7,7 +7,7 @@ import type { CallOutcome } from "../../src/protocol/calls.ts";
 import type { StateMachine } from "../../src/state-machine.ts";
 import { AlarmTimer } from "../../src/node/alarm-timer.ts";
 import { MonotonicClock } from "../../src/node/clock.ts";
-import { Driver, type DriverHost } from "../../src/node/driver.ts";
+import { Driver, type DriverHost } from "../../src/node/turn/driver.ts";
 import type { MembershipStorage } from "../../src/node/membership/membership-storage.ts";
 import type { SnapshotStore } from "../../src/node/snapshot/snapshot-store.ts";
 import type { StoredNode } from "../../src/node/storage/storage.ts";

@@ -1,6 +1,6 @@
 /** Mutants of membership changes. */
 
-import { Driver } from "../../src/node/driver.ts";
+import { Driver } from "../../src/node/turn/driver.ts";
 import { FrameValidator } from "../../src/node/membership/frame-validator.ts";
 import { Leader } from "../../src/raft/leader.ts";
 import { RaftLog } from "../../src/raft/log.ts";

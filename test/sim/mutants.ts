@@ -1,11 +1,11 @@
 /** Deliberate bugs that the simulator must find. */
 
 import { AlarmTimer } from "../../src/node/alarm-timer.ts";
-import { Applier } from "../../src/node/applier.ts";
-import type { HeldCommands } from "../../src/node/held-commands.ts";
-import { Driver } from "../../src/node/driver.ts";
+import { Applier } from "../../src/node/turn/applier.ts";
+import type { HeldCommands } from "../../src/node/turn/held-commands.ts";
+import { Driver } from "../../src/node/turn/driver.ts";
 import type { NodeStorage } from "../../src/node/storage/storage.ts";
-import { type Settle, Waiters } from "../../src/node/waiters.ts";
+import { type Settle, Waiters } from "../../src/node/turn/waiters.ts";
 import { Candidate } from "../../src/raft/candidate.ts";
 import type { Configuration } from "../../src/raft/configuration.ts";
 import type { HardState, NodeId } from "../../src/raft/entry.ts";

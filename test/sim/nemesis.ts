@@ -1,7 +1,7 @@
 /** Causes random faults, which may overlap. */
 
 import type { CallOutcome } from "../../src/protocol/calls.ts";
-import type { Driver } from "../../src/node/driver.ts";
+import type { Driver } from "../../src/node/turn/driver.ts";
 import { type ConfigurationChange, leaveJoint, type MemberChange } from "../../src/raft/configuration-change.ts";
 import { isJoint, isMember } from "../../src/raft/configuration.ts";
 import type { Operator } from "./operator.ts";

@@ -1,8 +1,8 @@
 /** Nodes that refuse requests for lack of time: the simulator's clients rely on a refusal having no effect. */
 
 import { expect, test } from "vitest";
-import { Driver } from "../../src/node/driver.ts";
-import { RequestGate } from "../../src/node/request-gate.ts";
+import { Driver } from "../../src/node/turn/driver.ts";
+import { RequestGate } from "../../src/node/turn/request-gate.ts";
 import { runSeeds, seedsFrom, tellFailure } from "./campaign.ts";
 import { patchMethod } from "./patch.ts";
 

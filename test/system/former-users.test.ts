@@ -1,7 +1,7 @@
 /** etcd's users of a deleted group, which isolates remember for a while. */
 
 import { expect, onTestFinished, test, vi } from "vitest";
-import { maxRecordAgeMs } from "../../src/cluster/record-cache.ts";
+import { maxRecordAgeMs } from "../../src/cluster/access/record-cache.ts";
 import { drawSettings } from "./settings.ts";
 import { SimulatedSystem } from "./simulated-system.ts";
 import { begin } from "./steps/step-kind.ts";

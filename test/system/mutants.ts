@@ -1,20 +1,20 @@
 /** Deliberate bugs that the system simulator must find. */
 
-import { CallBundler, type WaitingCall } from "../../src/cluster/call-bundler.ts";
+import { CallBundler, type WaitingCall } from "../../src/cluster/routing/call-bundler.ts";
 import { ClusterClient } from "../../src/cluster/cluster-client.ts";
-import { reportGroup } from "../../src/cluster/node-status.ts";
+import { reportGroup } from "../../src/cluster/routing/node-status.ts";
 import { WaitQueue } from "../../src/cluster/coordination/wait-queue.ts";
-import { SentWrites } from "../../src/cluster/sent-writes.ts";
+import { SentWrites } from "../../src/cluster/routing/sent-writes.ts";
 import type { Target } from "../../src/cluster/target.ts";
 import { KeyValueMachine } from "../../src/kv/machine.ts";
 import { Sessions } from "../../src/kv/store/sessions.ts";
-import { LateAttempts } from "../../src/node/late-attempts.ts";
-import { AnswerStream } from "../../src/node/bundles.ts";
+import { LateAttempts } from "../../src/node/calls/late-attempts.ts";
+import { AnswerStream } from "../../src/node/calls/bundles.ts";
 import { FrameValidator } from "../../src/node/membership/frame-validator.ts";
 import { supersedes } from "../../src/node/membership/identity.ts";
 import { RecoveryNotices } from "../../src/node/membership/recovery-notices.ts";
-import { LifecycleCalls } from "../../src/node/lifecycle-calls.ts";
-import { ClientRequests } from "../../src/node/client-requests.ts";
+import { LifecycleCalls } from "../../src/node/calls/lifecycle-calls.ts";
+import { ClientRequests } from "../../src/node/calls/client-requests.ts";
 import type { NodeLifecycle } from "../../src/node/node-lifecycle.ts";
 import { RoomKeeper } from "../../src/node/room/room-keeper.ts";
 import { Outbox } from "../../src/node/transport/outbox.ts";

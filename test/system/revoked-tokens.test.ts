@@ -1,8 +1,8 @@
 /** Tests in virtual time, with faults, that no isolate serves a revoked token or etcd user for longer than promised. */
 
 import { expect, test, vi } from "vitest";
-import { maxRecordAgeMs, RecordCache } from "../../src/cluster/record-cache.ts";
-import type { Access } from "../../src/cluster/access.ts";
+import { maxRecordAgeMs, RecordCache } from "../../src/cluster/access/record-cache.ts";
+import type { Access } from "../../src/cluster/access/access.ts";
 import { UserDirectory } from "../../src/cluster/users/user-directory.ts";
 import { systemGroup } from "../../src/env.ts";
 import { patchMethod } from "../sim/patch.ts";

@@ -3,7 +3,7 @@
 import { reset } from "cloudflare:test";
 import { afterEach, describe, expect, test } from "vitest";
 import { internalHeader, internalPath } from "../../src/protocol/calls.ts";
-import { maxCommandBytes } from "../../src/node/batches.ts";
+import { maxCommandBytes } from "../../src/node/calls/batches.ts";
 import { faults } from "./faults.ts";
 import { eventually, refusalOf, TestGroup } from "./test-group.ts";
 

@@ -3,8 +3,8 @@
 import { evictDurableObject, reset, runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
-import type { ConnectOptions } from "../../src/replicated/connect.ts";
-import { liveModule } from "../../src/replicated/live-module.ts";
+import type { ConnectOptions } from "../../src/replicated/sockets/connect.ts";
+import { liveModule } from "../../src/replicated/sockets/live-module.ts";
 import { replicas } from "../../src/replicated/replicas.ts";
 import { isLong } from "../support/extent.ts";
 import type { Room } from "./room.ts";

@@ -3,7 +3,7 @@
 import { reset, runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
-import { hasMoved, moveTables } from "../../src/replicated/move.ts";
+import { hasMoved, moveTables } from "../../src/replicated/transfer/move.ts";
 import { replicas } from "../../src/replicated/replicas.ts";
 import type { Cart } from "./cart.ts";
 import type { Sink } from "./gate-objects.ts";

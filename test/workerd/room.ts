@@ -1,6 +1,6 @@
 /** A replicated class with connections: a chat room. */
 
-import type { Connection } from "../../src/replicated/presence.ts";
+import type { Connection } from "../../src/replicated/sockets/presence.ts";
 import { Replicated } from "../../src/replicated/replicated.ts";
 import type { Replica } from "../../src/replicated/replicas.ts";
 

@@ -1,6 +1,6 @@
 /** Replicated objects that reach outside of themselves, and the services that they call. */
 
-import type { EffectResult, FetchAnswer } from "../../src/replicated/effect.ts";
+import type { EffectResult, FetchAnswer } from "../../src/replicated/effects/effect.ts";
 import { Replicated } from "../../src/replicated/replicated.ts";
 
 export class Shop extends Replicated {

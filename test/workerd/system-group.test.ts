@@ -5,7 +5,7 @@ import { env } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
 import { createApp } from "../../src/app.ts";
 import { ClusterClient } from "../../src/cluster/cluster-client.ts";
-import { StoreClient } from "../../src/cluster/store.ts";
+import { StoreClient } from "../../src/cluster/store/store.ts";
 import { systemTarget } from "../../src/cluster/target.ts";
 import type { Env } from "../../src/env.ts";
 import { oneKey, putOperation, rangeOperation, single } from "../../src/kv/operations.ts";

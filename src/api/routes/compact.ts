@@ -3,11 +3,11 @@
 import { Hono } from "hono";
 import { type ApiContext, type ApiEnvironment, groupRequest } from "../group-request.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
-import { Fields, readJsonBody } from "../json-fields.ts";
+import { Fields, readJsonBody } from "../body/json-fields.ts";
 import { onlyMethods } from "../method.ts";
 import { jsonResponse } from "../respond.ts";
 import { idempotencyOf } from "../idempotency.ts";
-import { StoreClient } from "../../cluster/store.ts";
+import { StoreClient } from "../../cluster/store/store.ts";
 
 export function compactRoutes(cluster: ClusterClient): Hono<ApiEnvironment> {
   const routes = new Hono<ApiEnvironment>();

@@ -6,12 +6,12 @@ import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import { copyPage } from "../../cluster/copy/copy-page.ts";
 import { type Copy, existingChoices } from "../../cluster/copy/request.ts";
 import { tallyOf } from "../../cluster/copy/transaction.ts";
-import { StoreClient } from "../../cluster/store.ts";
+import { StoreClient } from "../../cluster/store/store.ts";
 import { maxKeyBytes } from "../../kv/limits.ts";
 import { decodeCursor, encodeCursor } from "../cursor.ts";
 import { type ApiContext, type ApiEnvironment, groupRequest } from "../group-request.ts";
 import { idempotencyOf } from "../idempotency.ts";
-import { Fields, readJsonBody } from "../json-fields.ts";
+import { Fields, readJsonBody } from "../body/json-fields.ts";
 import { onlyMethods } from "../method.ts";
 import { jsonResponse } from "../respond.ts";
 

@@ -2,7 +2,7 @@
 
 import { Hono } from "hono";
 import type { ApiContext, ApiEnvironment } from "../group-request.ts";
-import { readBody, refuseCompression } from "../body.ts";
+import { readBody, refuseCompression } from "../body/body.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import {
   leavePlace,
@@ -19,7 +19,7 @@ import {
 import { observe, type Observed } from "../../cluster/coordination/observe.ts";
 import type { QueuePlace } from "../../cluster/coordination/wait-queue.ts";
 import { inDoubt } from "../../cluster/errors.ts";
-import type { StoreOutcome } from "../../cluster/store.ts";
+import type { StoreOutcome } from "../../cluster/store/store.ts";
 import {
   begun,
   type EventBatches,

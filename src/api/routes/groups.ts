@@ -1,12 +1,12 @@
 /** `/groups`: lists, creates, changes and deletes groups. */
 
 import { Hono } from "hono";
-import { failureMessages } from "../../cluster/refusals.ts";
+import { failureMessages } from "../../cluster/routing/refusals.ts";
 import { internalPath, type NodeStatus } from "../../protocol/calls.ts";
 import type { ChangeRequest } from "../../protocol/membership.ts";
 import { Deadline } from "../../support/time.ts";
 import { type ApiContext, type ApiEnvironment, groupRequest } from "../group-request.ts";
-import { authorized, requireRole, requireWholeDeployment } from "../../cluster/access.ts";
+import { authorized, requireRole, requireWholeDeployment } from "../../cluster/access/access.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { createGroup, placeGroup } from "../../cluster/groups/creation.ts";
@@ -15,9 +15,9 @@ import { readMemberStatus } from "../../cluster/groups/description.ts";
 import { GroupDirectory } from "../../cluster/groups/directory.ts";
 import { outwaitFormerAccess } from "../../cluster/groups/former-access.ts";
 import { hasWrites } from "../../cluster/groups/reconciliation.ts";
-import { permitWhole } from "../../cluster/guard.ts";
-import { authorOf, logAccess } from "../../cluster/log.ts";
-import { reportGroup } from "../../cluster/node-status.ts";
+import { permitWhole } from "../../cluster/access/guard.ts";
+import { authorOf, logAccess } from "../../cluster/access/log.ts";
+import { reportGroup } from "../../cluster/routing/node-status.ts";
 import { defaultGroup, systemTarget, type Target } from "../../cluster/target.ts";
 import type { TokenDirectory } from "../../cluster/tokens/token-directory.ts";
 import { type Removal, TokenStore } from "../../cluster/tokens/token-store.ts";

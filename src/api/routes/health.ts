@@ -2,7 +2,7 @@
 
 import { Hono } from "hono";
 import { type ApiContext, type ApiEnvironment, groupRequest } from "../group-request.ts";
-import { isFromFirstAdmin } from "../auth.ts";
+import { isFromFirstAdmin } from "../auth/auth.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import { onlyMethods } from "../method.ts";
 import { jsonResponse } from "../respond.ts";

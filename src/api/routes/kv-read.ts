@@ -2,7 +2,7 @@
 
 import { entityTag, readCondition, weakEntityTag } from "../conditions.ts";
 import { type ApiContext, groupRequest } from "../group-request.ts";
-import { Fields, noSurrogates, readJsonBody } from "../json-fields.ts";
+import { Fields, noSurrogates, readJsonBody } from "../body/json-fields.ts";
 import { pathKeyOf } from "../key-path.ts";
 import { metadataHeaders } from "../metadata.ts";
 import { keyFields, readKey } from "../operations.ts";
@@ -12,7 +12,7 @@ import { read, readParameters, revisionOf } from "../read.ts";
 import { headersWith, jsonResponse, respond } from "../respond.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import { ApiError } from "../../cluster/errors.ts";
-import type { Position } from "../../cluster/position.ts";
+import type { Position } from "../../cluster/routing/position.ts";
 import { defaultContentType, itemJson, leaseJson, valueJson } from "../../kv/item-json.ts";
 import { isHeaderText, maxContentTypeLength, maxGetKeys, maxKeyBytes } from "../../kv/limits.ts";
 import type { Item } from "../../kv/model.ts";

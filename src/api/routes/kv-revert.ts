@@ -1,9 +1,9 @@
 /** `POST /kv/{key}?revert=REVISION`: puts back the value that a key had. */
 
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
-import { revertKeyTo, revertResult } from "../../cluster/revert.ts";
-import { StoreClient } from "../../cluster/store.ts";
-import { refuseBody } from "../body.ts";
+import { revertKeyTo, revertResult } from "../../cluster/store/revert.ts";
+import { StoreClient } from "../../cluster/store/store.ts";
+import { refuseBody } from "../body/body.ts";
 import { writeCompares } from "../conditions.ts";
 import { type ApiContext, groupRequest } from "../group-request.ts";
 import { idempotencyOf } from "../idempotency.ts";

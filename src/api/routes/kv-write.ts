@@ -1,6 +1,6 @@
 /** `PUT`, `DELETE` and `POST` of `/kv/{key}`, and `DELETE /kv` for all keys with a prefix. */
 
-import { readBody, refuseBody, refuseCompression } from "../body.ts";
+import { readBody, refuseBody, refuseCompression } from "../body/body.ts";
 import { entityTag, refuseConditions, writeCompares } from "../conditions.ts";
 import { type ApiContext, type GroupRequest, groupRequest } from "../group-request.ts";
 import { incrementNames, incrementOf } from "../increment.ts";
@@ -14,7 +14,7 @@ import { checkedBound } from "./kv-list.ts";
 import { idempotencyOf } from "../idempotency.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import { ApiError } from "../../cluster/errors.ts";
-import { type BuildCommand, StoreClient, type StoreOutcome } from "../../cluster/store.ts";
+import { type BuildCommand, StoreClient, type StoreOutcome } from "../../cluster/store/store.ts";
 import { itemJson, keyJson, leaseJson, revisionsJson } from "../../kv/item-json.ts";
 import { isHeaderText, maxContentTypeLength } from "../../kv/limits.ts";
 import type { CommandBody, KeySpan, OperationResult } from "../../kv/model.ts";

@@ -7,13 +7,13 @@ import { type ApiContext, type ApiEnvironment, groupRequest } from "../group-req
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import { leaseIdOf, ttlMsOf } from "../coordination.ts";
 import { ApiError, storeRefusal } from "../../cluster/errors.ts";
-import { parseLeaseId } from "../../cluster/lease-id.ts";
+import { parseLeaseId } from "../../cluster/store/lease-id.ts";
 import { jsonList } from "../long-json.ts";
 import { onlyMethods } from "../method.ts";
 import type { Parameters } from "../parameters.ts";
 import { parseInt64 } from "../parse.ts";
 import { jsonResponse } from "../respond.ts";
-import { StoreClient } from "../../cluster/store.ts";
+import { StoreClient } from "../../cluster/store/store.ts";
 import { idempotencyKeyOf, idempotencyOf } from "../idempotency.ts";
 
 export function leaseRoutes(cluster: ClusterClient): Hono<ApiEnvironment> {

@@ -4,13 +4,13 @@ import { Hono } from "hono";
 import { maxSessionTtlMs } from "../../kv/limits.ts";
 import { type ApiContext, type ApiEnvironment, groupRequest } from "../group-request.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
-import { Fields, readOptionalJsonBody } from "../json-fields.ts";
+import { Fields, readOptionalJsonBody } from "../body/json-fields.ts";
 import { ttlMsOf } from "../lifetime.ts";
 import { onlyMethods } from "../method.ts";
 import { jsonResponse } from "../respond.ts";
 import { idempotencyOf, refuseIdempotency } from "../idempotency.ts";
 import { ApiError } from "../../cluster/errors.ts";
-import { type Found, StoreClient } from "../../cluster/store.ts";
+import { type Found, StoreClient } from "../../cluster/store/store.ts";
 
 const defaultTtl = "1h";
 

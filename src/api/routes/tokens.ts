@@ -1,10 +1,10 @@
 /** `/tokens` and `/token`: what callers may do, and for how long. */
 
 import { Hono } from "hono";
-import { type Access, requireWholeDeployment } from "../../cluster/access.ts";
+import { type Access, requireWholeDeployment } from "../../cluster/access/access.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import { ApiError } from "../../cluster/errors.ts";
-import { authorOf, logAccess } from "../../cluster/log.ts";
+import { authorOf, logAccess } from "../../cluster/access/log.ts";
 import { defaultGroup, groupTarget, systemTargetFor } from "../../cluster/target.ts";
 import { disconnectToken } from "../../cluster/tokens/disconnection.ts";
 import type { StoredSecret, TokenRecord } from "../../cluster/tokens/record.ts";
@@ -12,16 +12,16 @@ import { digestOf, drawId, drawSecret, isTokenId, writeToken } from "../../clust
 import type { TokenDirectory } from "../../cluster/tokens/token-directory.ts";
 import { TokenStore, unknownToken } from "../../cluster/tokens/token-store.ts";
 import { maxPageItems } from "../../kv/limits.ts";
-import { callerOf, writesOf } from "../caller.ts";
+import { callerOf, writesOf } from "../auth/caller.ts";
 import { decodeCursor, encodeCursor } from "../cursor.ts";
 import { type ApiContext, type ApiEnvironment, keepAliveOf, timeoutMsOf } from "../group-request.ts";
 import { refuseIdempotency } from "../idempotency.ts";
-import { Fields, readJsonBody, readOptionalJsonBody } from "../json-fields.ts";
+import { Fields, readJsonBody, readOptionalJsonBody } from "../body/json-fields.ts";
 import { ttlMsOf } from "../lifetime.ts";
 import { onlyMethods } from "../method.ts";
 import { Parameters, refuseParameters } from "../parameters.ts";
 import { jsonResponse } from "../respond.ts";
-import { changeRights, quotasJson, readRights, tokenJson, warningOf } from "../token-request.ts";
+import { changeRights, quotasJson, readRights, tokenJson, warningOf } from "../auth/token-request.ts";
 
 const defaultLimit = 100;
 const defaultOverlap = "1h";

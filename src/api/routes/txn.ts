@@ -3,13 +3,13 @@
 import { Hono } from "hono";
 import { type ApiContext, type ApiEnvironment, groupRequest } from "../group-request.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
-import { readJsonBody } from "../json-fields.ts";
+import { readJsonBody } from "../body/json-fields.ts";
 import { onlyMethods } from "../method.ts";
 import { OperationReader } from "../operations.ts";
 import { txnJson } from "../operation-results.ts";
 import { jsonResponse } from "../respond.ts";
 import { idempotencyOf } from "../idempotency.ts";
-import { StoreClient } from "../../cluster/store.ts";
+import { StoreClient } from "../../cluster/store/store.ts";
 
 export function txnRoutes(cluster: ClusterClient): Hono<ApiEnvironment> {
   const routes = new Hono<ApiEnvironment>();

@@ -1,7 +1,7 @@
 /** `GET /usage`: how much the keys of the caller take up, and how much they may. */
 
 import { Hono } from "hono";
-import { type Access, requireWholeDeployment, spaceOf } from "../../cluster/access.ts";
+import { type Access, requireWholeDeployment, spaceOf } from "../../cluster/access/access.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import { systemTargetFor, type Target } from "../../cluster/target.ts";
 import { accessOf } from "../../cluster/tokens/record.ts";
@@ -11,7 +11,7 @@ import { type ApiContext, type ApiEnvironment, groupRequest } from "../group-req
 import { onlyMethods } from "../method.ts";
 import { read } from "../read.ts";
 import { jsonResponse } from "../respond.ts";
-import { noQuotas, quotasJson } from "../token-request.ts";
+import { noQuotas, quotasJson } from "../auth/token-request.ts";
 
 export function usageRoutes(cluster: ClusterClient): Hono<ApiEnvironment> {
   const routes = new Hono<ApiEnvironment>();

@@ -1,7 +1,7 @@
 /** `GET /users`: the users of etcd's API in all groups, which sign in without a token. */
 
 import { Hono } from "hono";
-import { requireWholeDeployment } from "../../cluster/access.ts";
+import { requireWholeDeployment } from "../../cluster/access/access.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import { systemTargetFor } from "../../cluster/target.ts";
 import { UserStore } from "../../cluster/users/user-store.ts";

@@ -2,10 +2,10 @@
 
 import type { LeaseId } from "../../kv/model.ts";
 import { ApiError, storeRefusal } from "../errors.ts";
-import type { Position } from "../position.ts";
-import type { Repetition, StoreClient } from "../store.ts";
+import type { Position } from "../routing/position.ts";
+import type { Repetition, StoreClient } from "../store/store.ts";
 import type { Contender, EnterResult, QueuePlace, WaitQueue } from "./wait-queue.ts";
-import { hexOfLease } from "../lease-id.ts";
+import { hexOfLease } from "../store/lease-id.ts";
 import { untilFirst } from "./turn.ts";
 
 /**

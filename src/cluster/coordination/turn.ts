@@ -2,7 +2,7 @@
 
 import { pause } from "../../support/time.ts";
 import { ApiError } from "../errors.ts";
-import type { StoreClient } from "../store.ts";
+import type { StoreClient } from "../store/store.ts";
 import { openWatch } from "../watch/store-watch.ts";
 import type { QueuePlace, Rank, WaitQueue } from "./wait-queue.ts";
 

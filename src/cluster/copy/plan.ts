@@ -7,8 +7,8 @@ import { type Item, type LeaseId, noLease, type PutOperation } from "../../kv/mo
 import { oneKey, putOperation, rangeOperation } from "../../kv/operations.ts";
 import { encodeQuery } from "../../kv/query-codec.ts";
 import { ApiError } from "../errors.ts";
-import { type Ask, leftMsAt, mayJoin, readLeases, readTimeMs } from "../past-lifetimes.ts";
-import type { StoreClient } from "../store.ts";
+import { type Ask, leftMsAt, mayJoin, readLeases, readTimeMs } from "../store/past-lifetimes.ts";
+import type { StoreClient } from "../store/store.ts";
 import type { Copy } from "./request.ts";
 
 export type Step = { readonly source: Item } & (

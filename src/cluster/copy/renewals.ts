@@ -5,9 +5,9 @@ import type { TxnOperation } from "../../kv/model.ts";
 import { oneKey, putOperation, single } from "../../kv/operations.ts";
 import { encodeQuery } from "../../kv/query-codec.ts";
 import { ApiError } from "../errors.ts";
-import { emptyTxn } from "../idempotency.ts";
-import { type Ask, leftMsAt, readLeases, readTimeMs } from "../past-lifetimes.ts";
-import type { StoreClient } from "../store.ts";
+import { emptyTxn } from "../store/idempotency.ts";
+import { type Ask, leftMsAt, readLeases, readTimeMs } from "../store/past-lifetimes.ts";
+import type { StoreClient } from "../store/store.ts";
 import type { Plan } from "./plan.ts";
 
 /**

@@ -2,7 +2,7 @@
 
 import type { Compare, Operation, TxnOperation, TxnResult } from "../../kv/model.ts";
 import { deleteOperation, oneKey, rangeOperation, single } from "../../kv/operations.ts";
-import { emptyTxn } from "../idempotency.ts";
+import { emptyTxn } from "../store/idempotency.ts";
 import type { Plan, Step } from "./plan.ts";
 import type { Copy } from "./request.ts";
 

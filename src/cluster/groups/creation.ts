@@ -12,8 +12,8 @@ import {
 import { Deadline, pause } from "../../support/time.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { ApiError, sentenceOf } from "../errors.ts";
-import { readStatus } from "../node-call.ts";
-import { failureMessages } from "../refusals.ts";
+import { readStatus } from "../routing/node-call.ts";
+import { failureMessages } from "../routing/refusals.ts";
 import type { Target } from "../target.ts";
 import { finishDeletion } from "./deletion.ts";
 import { type DeletedGroup, GroupDirectory, type GroupEntry } from "./directory.ts";

@@ -6,8 +6,8 @@ import { parseJson } from "../../protocol/json.ts";
 import { epochOf, type EpochRequest, memberRecord, numbersPerMs } from "../../protocol/membership.ts";
 import { ClusterClient } from "../cluster-client.ts";
 import { ApiError } from "../errors.ts";
-import { readStatus } from "../node-call.ts";
-import { reportGroup } from "../node-status.ts";
+import { readStatus } from "../routing/node-call.ts";
+import { reportGroup } from "../routing/node-status.ts";
 import { defaultGroup, systemTarget, type Target } from "../target.ts";
 import { type DeletedGroup, GroupDirectory, type GroupEntry } from "./directory.ts";
 

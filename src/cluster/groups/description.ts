@@ -2,7 +2,7 @@
 
 import { internalPath, type NodeStatus } from "../../protocol/calls.ts";
 import type { ClusterClient } from "../cluster-client.ts";
-import { readStatus } from "../node-call.ts";
+import { readStatus } from "../routing/node-call.ts";
 import type { Target } from "../target.ts";
 
 /** Limits how long one silent node delays the others. */

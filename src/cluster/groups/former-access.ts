@@ -2,10 +2,10 @@
 
 import { encodeQuery } from "../../kv/query-codec.ts";
 import type { ClusterClient } from "../cluster-client.ts";
-import { readTimeMs } from "../past-lifetimes.ts";
+import { readTimeMs } from "../store/past-lifetimes.ts";
 import { pause } from "../../support/time.ts";
-import { maxRecordAgeMs } from "../record-cache.ts";
-import { StoreClient } from "../store.ts";
+import { maxRecordAgeMs } from "../access/record-cache.ts";
+import { StoreClient } from "../store/store.ts";
 import { systemTarget, type Target } from "../target.ts";
 import { usersKey } from "../users/record.ts";
 

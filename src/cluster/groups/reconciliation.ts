@@ -3,8 +3,8 @@
 import { epochOf } from "../../protocol/membership.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { ApiError } from "../errors.ts";
-import { reportGroup } from "../node-status.ts";
-import { StoreClient } from "../store.ts";
+import { reportGroup } from "../routing/node-status.ts";
+import { StoreClient } from "../store/store.ts";
 import type { Target } from "../target.ts";
 import { GroupDirectory, type GroupEntry } from "./directory.ts";
 

@@ -3,7 +3,7 @@
 import { BoundedMap } from "../../support/bounded-map.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { type Env, systemGroup } from "../../env.ts";
-import type { KeepAlive } from "../node-call.ts";
+import type { KeepAlive } from "../routing/node-call.ts";
 import { defaultGroup } from "../target.ts";
 import { GroupDirectory } from "./directory.ts";
 

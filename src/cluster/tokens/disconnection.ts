@@ -2,7 +2,7 @@
 
 import { internalPath } from "../../protocol/calls.ts";
 import { pause } from "../../support/time.ts";
-import { hasGroup, openingAgeMs } from "../access.ts";
+import { hasGroup, openingAgeMs } from "../access/access.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { type GroupPage, GroupDirectory } from "../groups/directory.ts";
 import type { Target } from "../target.ts";

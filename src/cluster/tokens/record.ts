@@ -1,6 +1,6 @@
 /** The record of a token, as the deployment's own group stores it. */
 
-import { type Access, accessTo, type Quotas, type Role, roles } from "../access.ts";
+import { type Access, accessTo, type Quotas, type Role, roles } from "../access/access.ts";
 import { isObject, parseJson } from "../../protocol/json.ts";
 
 /** One of the secrets of a token. Several are valid while it is rotated. */

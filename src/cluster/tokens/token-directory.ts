@@ -1,10 +1,10 @@
 /** Authorizes tokens by their records. */
 
-import type { Access } from "../access.ts";
+import type { Access } from "../access/access.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { ApiError } from "../errors.ts";
-import { logAccess } from "../log.ts";
-import { type Place, type ReadRecord, RecordCache } from "../record-cache.ts";
+import { logAccess } from "../access/log.ts";
+import { type Place, type ReadRecord, RecordCache } from "../access/record-cache.ts";
 import { accessOf, type TokenRecord } from "./record.ts";
 import { digestOf, equalDigests, type ReadToken } from "./secret.ts";
 import { TokenStore } from "./token-store.ts";

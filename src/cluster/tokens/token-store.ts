@@ -3,8 +3,8 @@
 import type { ClusterClient } from "../cluster-client.ts";
 import { ApiError, notUnderstood } from "../errors.ts";
 import { deletedKey } from "../groups/directory.ts";
-import type { Position } from "../position.ts";
-import { exactlyOnce, StoreClient } from "../store.ts";
+import type { Position } from "../routing/position.ts";
+import { exactlyOnce, StoreClient } from "../store/store.ts";
 import type { Target } from "../target.ts";
 import { maxPageItems } from "../../kv/limits.ts";
 import type { Compare, Revisions } from "../../kv/model.ts";

@@ -1,7 +1,7 @@
 /** The users and roles that a group has for etcd's API, as the deployment's own group stores them. */
 
-import type { Access } from "../access.ts";
-import { coversRange } from "../access.ts";
+import type { Access } from "../access/access.ts";
+import { coversRange } from "../access/access.ts";
 import { endOfKeys, type KeyRange, type KeyText, successor } from "../../kv/store/key-text.ts";
 import { isObject, parseJson } from "../../protocol/json.ts";
 import type { StoredPassword } from "./password.ts";

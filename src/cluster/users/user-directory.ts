@@ -1,10 +1,10 @@
 /** Authorizes the users of etcd's API by the records of their groups. */
 
-import type { Access } from "../access.ts";
+import type { Access } from "../access/access.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { ApiError } from "../errors.ts";
-import { logAccess } from "../log.ts";
-import { type Place, RecordCache, type ReadRecord } from "../record-cache.ts";
+import { logAccess } from "../access/log.ts";
+import { type Place, RecordCache, type ReadRecord } from "../access/record-cache.ts";
 import { digestOf, equalDigests } from "../tokens/secret.ts";
 import { checkPassword, type UserToken, writeUserToken } from "./password.ts";
 import { accessOfUser, type GroupUsers, scopeOfUser } from "./record.ts";

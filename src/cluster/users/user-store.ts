@@ -3,8 +3,8 @@
 import type { ClusterClient } from "../cluster-client.ts";
 import { ApiError, notUnderstood } from "../errors.ts";
 import { deletedKey } from "../groups/directory.ts";
-import { failureMessages } from "../refusals.ts";
-import { StoreClient } from "../store.ts";
+import { failureMessages } from "../routing/refusals.ts";
+import { StoreClient } from "../store/store.ts";
 import type { Target } from "../target.ts";
 import type { Compare } from "../../kv/model.ts";
 import { conditional, oneKey, putOperation } from "../../kv/operations.ts";

@@ -1,10 +1,10 @@
 /** etcd's Auth service without its users and roles: who a caller is, and whether users can authenticate. */
 
 import { timingSafeEqual } from "hono/utils/buffer";
-import { apiToken } from "../../api/auth.ts";
-import type { Access } from "../../cluster/access.ts";
+import { apiToken } from "../../api/auth/auth.ts";
+import type { Access } from "../../cluster/access/access.ts";
 import { ApiError } from "../../cluster/errors.ts";
-import { StoreClient } from "../../cluster/store.ts";
+import { StoreClient } from "../../cluster/store/store.ts";
 import { readToken } from "../../cluster/tokens/secret.ts";
 import { accessOfUser, noUsers, rootRole } from "../../cluster/users/record.ts";
 import { type Call, type HeaderResponse, onlyHeader } from "../call.ts";

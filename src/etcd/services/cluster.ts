@@ -1,12 +1,12 @@
 /** etcd's Cluster service: a group's members with the ids and addresses that etcd's clients use. */
 
-import type { GroupStatus } from "../../cluster/leader-calls.ts";
-import { readStatus } from "../../cluster/node-call.ts";
+import type { GroupStatus } from "../../cluster/routing/leader-calls.ts";
+import { readStatus } from "../../cluster/routing/node-call.ts";
 import { isIdentifier } from "../../env.ts";
 import { internalPath, type MemberStatus, type NodeStatus } from "../../protocol/calls.ts";
 import type { ChangeRequest, RequestedChange } from "../../protocol/membership.ts";
 import { ApiError, notUnderstood } from "../../cluster/errors.ts";
-import { reportGroup } from "../../cluster/node-status.ts";
+import { reportGroup } from "../../cluster/routing/node-status.ts";
 import { type Call, header, memberIdOf } from "../call.ts";
 import type {
   MemberMessage,

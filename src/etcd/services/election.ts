@@ -5,7 +5,7 @@ import { rangeOperation } from "../../kv/operations.ts";
 import { observe } from "../../cluster/coordination/observe.ts";
 import { type QueuePlace, type QueueRank, WaitQueue } from "../../cluster/coordination/wait-queue.ts";
 import { ApiError } from "../../cluster/errors.ts";
-import type { Found } from "../../cluster/store.ts";
+import type { Found } from "../../cluster/store/store.ts";
 import { type Call, header } from "../call.ts";
 import type {
   campaignRequest,

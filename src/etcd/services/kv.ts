@@ -4,7 +4,7 @@ import { encodeQuery } from "../../kv/query-codec.ts";
 import type { Operation, RangeOperation } from "../../kv/model.ts";
 import { single } from "../../kv/operations.ts";
 import { ApiError, storeRefusal } from "../../cluster/errors.ts";
-import { type Found, foundIn } from "../../cluster/store.ts";
+import { type Found, foundIn } from "../../cluster/store/store.ts";
 import { type Call, header } from "../call.ts";
 import type {
   ResponseHeader,

@@ -2,8 +2,8 @@
 
 import { internalPath } from "../../protocol/calls.ts";
 import { encodeQuery } from "../../kv/query-codec.ts";
-import { reportGroup } from "../../cluster/node-status.ts";
-import { type Found, foundIn } from "../../cluster/store.ts";
+import { reportGroup } from "../../cluster/routing/node-status.ts";
+import { type Found, foundIn } from "../../cluster/store/store.ts";
 import { type Call, header, memberIdOf } from "../call.ts";
 import {
   type alarmRequest,

@@ -1,7 +1,7 @@
 /** The users and roles of etcd's Auth service. */
 
-import { requireRole } from "../../cluster/access.ts";
-import { authorOf, logAccess } from "../../cluster/log.ts";
+import { requireRole } from "../../cluster/access/access.ts";
+import { authorOf, logAccess } from "../../cluster/access/log.ts";
 import { systemTargetFor } from "../../cluster/target.ts";
 import { hashPassword } from "../../cluster/users/password.ts";
 import {

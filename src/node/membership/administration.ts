@@ -21,7 +21,7 @@ import {
   planChange,
   type PlanRefusal,
 } from "./change-plan.ts";
-import type { Driver } from "../driver.ts";
+import type { Driver } from "../turn/driver.ts";
 
 /** The environment of the leader. */
 export interface AdministrationHost {

@@ -1,7 +1,7 @@
 /** Sends other members empty frames, whose answers say which storage they have, and whether this node was removed. */
 
 import type { NodeId } from "../../raft/entry.ts";
-import type { Driver } from "../driver.ts";
+import type { Driver } from "../turn/driver.ts";
 import type { CallAnswer } from "../transport/transport.ts";
 import type { GroupMembership } from "./group-membership.ts";
 import { RemovalCheck } from "./removal-check.ts";

@@ -4,7 +4,7 @@ import { numbersPerMs, recoveryConfirmation, type RecoverAnswer } from "../../pr
 import { type Configuration, members, simpleConfiguration, wholeGroup } from "../../raft/configuration.ts";
 import type { Entry } from "../../raft/entry.ts";
 import type { StateMachine } from "../../state-machine.ts";
-import { type EntryId, isAmong } from "../applier.ts";
+import { type EntryId, isAmong } from "../turn/applier.ts";
 import type { SnapshotStore } from "../snapshot/snapshot-store.ts";
 import type { SqlNodeStorage } from "../storage/sql-storage.ts";
 import type { Identity } from "../storage/storage.ts";

@@ -1,6 +1,6 @@
 /** The metrics that a node publishes. */
 
-import type { Driver } from "../driver.ts";
+import type { Driver } from "../turn/driver.ts";
 import type { StoreStatus } from "../../protocol/calls.ts";
 import { type Counter, type Histogram, type Labels, MetricsRegistry } from "./metrics.ts";
 

@@ -4,7 +4,7 @@ import type { Divergence, SkippedEntries } from "../../protocol/calls.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { DigestPart, StateMachine } from "../../state-machine.ts";
-import { type Applier, isAmong } from "../applier.ts";
+import { type Applier, isAmong } from "../turn/applier.ts";
 import { CheckRounds, type Comparison } from "./check-rounds.ts";
 import { type Check, type Digest, emptyNote, encodeNote, type Note, type Report, type Skip } from "./note.ts";
 import { firstRecord, type ReplicaRecord, type ReplicaStorage } from "./replica-record.ts";

@@ -4,7 +4,7 @@ import { type Entry, entryBytes } from "../../raft/entry.ts";
 import type { AppendEntries } from "../../raft/message.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Ready } from "../../raft/ready.ts";
-import type { Applier } from "../applier.ts";
+import type { Applier } from "../turn/applier.ts";
 import type { Snapshots } from "../snapshot/snapshots.ts";
 
 export interface HeadroomHost {

@@ -2,7 +2,7 @@
 
 import type { Entry, NodeId } from "../../raft/entry.ts";
 import type { LeaderView } from "../../state-machine.ts";
-import type { MachineHints } from "../applier.ts";
+import type { MachineHints } from "../turn/applier.ts";
 import type { ProposalGate, Verdict } from "./proposal-gate.ts";
 import type { StoreSize } from "./store-size.ts";
 

@@ -12,9 +12,9 @@ import {
   type StreamNode,
   streamEnds,
 } from "../../protocol/stream.ts";
-import { proposeFitting } from "../batches.ts";
+import { proposeFitting } from "../calls/batches.ts";
 import type { Node } from "../node.ts";
-import type { CommandSequence } from "../proposal-batcher.ts";
+import type { CommandSequence } from "../turn/proposal-batcher.ts";
 import { notLeader } from "../refusals.ts";
 import type { SocketOutlet } from "./socket-outlet.ts";
 

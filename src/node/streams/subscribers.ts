@@ -3,8 +3,8 @@
 import { decodeBase64Url } from "../../bytes/base64.ts";
 import { internalHeader } from "../../protocol/calls.ts";
 import { callerHeader, endsAtHeader } from "../../protocol/stream.ts";
-import { answer, badRequest, headersOf, refuse } from "../answers.ts";
-import type { Freshness } from "../call-headers.ts";
+import { answer, badRequest, headersOf, refuse } from "../calls/answers.ts";
+import type { Freshness } from "../calls/call-headers.ts";
 import type { Node } from "../node.ts";
 import { failedRead, type Refused } from "../refusals.ts";
 import {

@@ -1,6 +1,6 @@
 /** The subscribers of a node, which continue when its state machine is replaced. */
 
-import { hasPendingMessages } from "../deprecated-names.ts";
+import { hasPendingMessages } from "../turn/deprecated-names.ts";
 import type { Sink, StateMachine, Subscription } from "../../state-machine.ts";
 import { refusal, type Refused } from "../refusals.ts";
 import type { Pacer } from "./pacer.ts";

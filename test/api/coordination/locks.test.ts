@@ -2,7 +2,7 @@
 
 import { expect, test, vi } from "vitest";
 import { nameOf } from "../../../src/api/coordination.ts";
-import { drawLeaseId } from "../../../src/cluster/lease-id.ts";
+import { drawLeaseId } from "../../../src/cluster/store/lease-id.ts";
 import { internalPath } from "../../../src/protocol/calls.ts";
 import { faults, on } from "../../cluster/faults.ts";
 import { StoreApp } from "../store-client.ts";

@@ -1,6 +1,6 @@
 /** A replicated class that runs random programs, and a model of it without any nodes. */
 
-import type { EffectResult, FetchAnswer } from "../../../src/replicated/effect.ts";
+import type { EffectResult, FetchAnswer } from "../../../src/replicated/effects/effect.ts";
 import { Replicated } from "../../../src/replicated/replicated.ts";
 import type { Sql } from "../../../src/state-machine.ts";
 import { NodeSql } from "../../support/node-sql.ts";

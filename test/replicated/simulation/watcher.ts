@@ -2,7 +2,7 @@
 
 import { groupTarget } from "../../../src/cluster/target.ts";
 import type { Env } from "../../../src/env.ts";
-import { encodeLiveRequest } from "../../../src/replicated/live-request.ts";
+import { encodeLiveRequest } from "../../../src/replicated/sockets/live-request.ts";
 import { clientOf } from "../../../src/replicated/object-calls.ts";
 import type { Isolate } from "./deployment.ts";
 

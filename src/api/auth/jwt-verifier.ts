@@ -1,0 +1,91 @@
+/** Verifies JSON Web Tokens with the public keys of their issuer. */
+
+import { createRemoteJWKSet, errors, type JWTPayload, jwtVerify, type JWTVerifyGetKey } from "jose";
+import { ApiError } from "../../cluster/errors.ts";
+import { logAccess } from "../../cluster/access/log.ts";
+import { isObject } from "../../protocol/json.ts";
+import { unauthorized } from "./auth.ts";
+
+export interface JwtProvider {
+  /** The address of its public keys. */
+  readonly jwks: URL;
+  readonly issuer: string;
+  readonly audience: string[];
+  /** The claim with the audience. Amazon Cognito's access tokens have it in `client_id`. */
+  readonly audienceClaim: string;
+}
+
+/** Signatures with a public key. With a shared secret, whoever reads the settings could sign. */
+const algorithms = [
+  "RS256",
+  "RS384",
+  "RS512",
+  "PS256",
+  "PS384",
+  "PS512",
+  "ES256",
+  "ES384",
+  "ES512",
+  "EdDSA",
+  "Ed25519",
+];
+const keysTimeoutMs = 3000;
+/** How long an unknown key is not looked for again. */
+const keysPauseMs = 5000;
+const clockToleranceSeconds = 5;
+
+/** The errors of the token besides those of its claims. All others are of the provider, or of the way to it. */
+const errorsOfTokens = [
+  errors.JWTInvalid,
+  errors.JWSInvalid,
+  errors.JWSSignatureVerificationFailed,
+  errors.JOSEAlgNotAllowed,
+  errors.JOSENotSupported,
+  errors.JWKSNoMatchingKey,
+  errors.JWKSMultipleMatchingKeys,
+];
+
+export class JwtVerifier {
+  private readonly provider: JwtProvider;
+  private readonly keys: JWTVerifyGetKey;
+
+  constructor(provider: JwtProvider) {
+    this.provider = provider;
+    this.keys = createRemoteJWKSet(provider.jwks, { timeoutDuration: keysTimeoutMs, cooldownDuration: keysPauseMs });
+  }
+
+  /** The claims of a token. Throws `unauthorized` if it is invalid, and `unavailable` if the keys can't be read. */
+  async verify(jwt: string): Promise<JWTPayload> {
+    const { audience, audienceClaim } = this.provider;
+    const claims = await this.verifyIssuer(jwt);
+    // It goes into the scope of the caller's idempotency keys. Some providers send a number or null.
+    if (isObject(claims.sub) || Array.isArray(claims.sub)) throw refused("sub", "invalid", claims.sub);
+    const given = [claims[audienceClaim]].flat();
+    if (audience.some((one) => given.includes(one))) return claims;
+    throw refused(audienceClaim, audienceClaim in claims ? "check_failed" : "missing", claims[audienceClaim]);
+  }
+
+  private async verifyIssuer(jwt: string): Promise<JWTPayload> {
+    const { issuer } = this.provider;
+    const options = { issuer, algorithms, clockTolerance: clockToleranceSeconds, requiredClaims: ["exp"] };
+    try {
+      return (await jwtVerify(jwt, this.keys, options)).payload;
+    } catch (error) {
+      if (error instanceof errors.JWTExpired || error instanceof errors.JWTClaimValidationFailed) {
+        throw refused(error.claim, error.reason, error.payload[error.claim]);
+      }
+      if (error instanceof errors.JOSEError && errorsOfTokens.some((kind) => error instanceof kind)) {
+        logAccess({ event: "unauthorized", reason: "invalid_jwt", check: error.code });
+        throw unauthorized("This JSON Web Token is not valid here.");
+      }
+      throw new ApiError("unavailable", "The keys of the identity provider can't be read.");
+    }
+  }
+}
+
+/** The signature was valid, so the provider has written the value. */
+function refused(claim: string, check: string, value: unknown): ApiError {
+  logAccess({ event: "unauthorized", reason: "invalid_jwt", claim, check, value: JSON.stringify(value ?? null) });
+  const state = check === "missing" ? "is missing" : "is refused";
+  return unauthorized(`This JSON Web Token is not valid here: its claim ${claim} ${state}.`);
+}

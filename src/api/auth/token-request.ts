@@ -1,0 +1,156 @@
+/** Reads and shows the rights of a token in JSON. */
+
+import type { Quotas } from "../../cluster/access/access.ts";
+import { roles } from "../../cluster/access/access.ts";
+import type { StoredToken } from "../../cluster/tokens/token-store.ts";
+import type { TokenRecord } from "../../cluster/tokens/record.ts";
+import { isIdentifier } from "../../env.ts";
+import { maxAuthorLength, maxKeyBytes, maxTtlMs } from "../../kv/limits.ts";
+import { Fields } from "../body/json-fields.ts";
+import { lifetimeOf } from "../lifetime.ts";
+
+export type Rights = Pick<TokenRecord, "name" | "role" | "groups" | "prefixes" | "expiresAtMs" | "quotas">;
+
+const rightsFields = ["name", "role", "groups", "prefixes", "ttl", "expires_at", "quotas"] as const;
+const quotaFields = ["keys", "bytes", "requests_per_second"] as const;
+/** With the prefixes of locks and elections, they travel with each write. */
+export const maxPrefixes = 16;
+const maxGroups = 100;
+export const noQuotas: Quotas = { keys: 0, bytes: 0, requestsPerSecond: 0 };
+const encoder = new TextEncoder();
+
+/** The rights of a new token. */
+export function readRights(body: unknown): Rights {
+  const fields = fieldsOf(body, "", rightsFields);
+  const [name, role] = [fields.text("name"), fields.choice("role", roles)];
+  if (name === undefined) return fields.refuse("name", "is required: it is the author of what the token writes");
+  if (role === undefined) return fields.refuse("role", `is required: ${roles.join(", ")}`);
+  return changed({ name, role, groups: ["*"], prefixes: [], expiresAtMs: null, quotas: noQuotas }, fields);
+}
+
+/** The same rights, except for what the body names. */
+export function changeRights<Before extends Rights>(before: Before, body: unknown): Before {
+  return { ...before, ...changed(before, fieldsOf(body, "", rightsFields)) };
+}
+
+/** Null is refused: a variable that was never set must not widen what a token may do. */
+function fieldsOf(value: unknown, place: string, known: readonly string[]): Fields {
+  const fields = new Fields(value, place, known);
+  const unset = known.find((name) => fields.isNull(name));
+  return unset === undefined ? fields : fields.refuse(unset, "must not be null: leave it out");
+}
+
+function changed(before: Rights, fields: Fields): Rights {
+  const rights: Rights = {
+    name: nameIn(fields) ?? before.name,
+    role: fields.choice("role", roles) ?? before.role,
+    groups: textsIn(fields, "groups", maxGroups, checkGroup) ?? before.groups,
+    prefixes: prefixesIn(fields) ?? before.prefixes,
+    expiresAtMs: expiryIn(fields, before.expiresAtMs),
+    quotas: fields.has("quotas") ? quotasIn(fields, before.quotas) : before.quotas,
+  };
+  if (rights.role === "admin" && rights.prefixes.length > 0) {
+    fields.refuse("prefixes", "can't limit an admin, who administers whole groups");
+  }
+  return rights;
+}
+
+function nameIn(fields: Fields): string | undefined {
+  const name = fields.text("name");
+  if (name === undefined || (name.trim() !== "" && name.length <= maxAuthorLength)) return name;
+  return fields.refuse("name", `must have 1 to ${maxAuthorLength} characters`);
+}
+
+function prefixesIn(fields: Fields): readonly string[] | undefined {
+  return fields.value("prefixes") === "all" ? [] : textsIn(fields, "prefixes", maxPrefixes, checkPrefix);
+}
+
+/** A list that is empty by mistake must not mean "all". */
+function textsIn(
+  fields: Fields,
+  name: string,
+  most: number,
+  mistakeIn: (text: string) => string | undefined,
+): readonly string[] | undefined {
+  const list = fields.list(name);
+  if (list === undefined) return undefined;
+  if (list.length === 0) {
+    fields.refuse(name, `must not be empty: write ${name === "groups" ? '["*"]' : '"all"'} for all`);
+  }
+  if (list.length > most) fields.refuse(name, `must have at most ${most} entries`);
+  return list.map((text, at) => {
+    const mistake = typeof text === "string" && text.isWellFormed() ? mistakeIn(text) : "must be a string";
+    return mistake === undefined ? (text as string) : fields.refuse(`${name}[${at}]`, mistake);
+  });
+}
+
+function checkGroup(text: string): string | undefined {
+  const isPattern = text.endsWith("*") && (text === "*" || isIdentifier(text.slice(0, -1)));
+  return isPattern || isIdentifier(text) ? undefined : 'must be the name of a group, or its beginning and a "*"';
+}
+
+function checkPrefix(text: string): string | undefined {
+  const length = encoder.encode(text).length;
+  return length >= 1 && length <= maxKeyBytes / 8 ? undefined : `must have 1 to ${maxKeyBytes / 8} bytes`;
+}
+
+function expiryIn(fields: Fields, before: number | null): number | null {
+  const [ttl, expiresAt] = [fields.words("ttl"), fields.words("expires_at")];
+  if (ttl === undefined && expiresAt === undefined) return before;
+  if (expiresAt === "never") return null;
+  const nowMs = Date.now();
+  const words = { ttl, expires_at: expiresAt, lease: undefined, keep_lease: false };
+  return nowMs + Math.min(maxTtlMs, lifetimeOf(words, nowMs, fields.refuse).ttlMs);
+}
+
+function quotasIn(fields: Fields, before: Quotas): Quotas {
+  const quotas = fieldsOf(fields.value("quotas"), "quotas", quotaFields);
+  const read = (name: (typeof quotaFields)[number], known: number): number =>
+    quotas.has(name) ? quotas.number(name) : known;
+  return {
+    keys: read("keys", before.keys),
+    bytes: read("bytes", before.bytes),
+    requestsPerSecond: read("requests_per_second", before.requestsPerSecond),
+  };
+}
+
+export function tokenJson({ id, record }: StoredToken): Record<string, unknown> {
+  const { createdAtMs, createdBy, deletedGroups = [] } = record;
+  const lost = deletedGroups.filter((group) => !record.groups.includes(group));
+  return {
+    id,
+    ...rightsJson(record),
+    created_at: new Date(createdAtMs).toISOString(),
+    ...(createdBy !== undefined && { created_by: createdBy }),
+    ...(lost.length > 0 && { deleted_groups: lost }),
+  };
+}
+
+/** Names rights that are valid, but seldom what was meant. */
+export function warningOf({ groups, prefixes, quotas }: Rights): { readonly warning?: string } {
+  const starred = prefixes.find((prefix) => prefix.includes("*"));
+  const isUnbounded = (quotas.keys > 0 || quotas.bytes > 0) && groups.some((group) => group.endsWith("*"));
+  const warnings = [
+    ...(starred === undefined ? [] : [`The * in the prefix ${starred} is a character of the keys, not a pattern.`]),
+    ...(isUnbounded
+      ? ["Quotas count in each group, and this token may use any number of groups. Name them in groups."]
+      : []),
+  ];
+  return warnings.length === 0 ? {} : { warning: warnings.join(" ") };
+}
+
+export function rightsJson({ name, role, groups, prefixes, expiresAtMs, quotas }: Rights): Record<string, unknown> {
+  return {
+    name,
+    role,
+    groups,
+    prefixes,
+    expires_at: expiresAtMs === null ? null : new Date(expiresAtMs).toISOString(),
+    quotas: quotasJson(quotas),
+  };
+}
+
+/** Null for what is not limited. */
+export function quotasJson({ keys, bytes, requestsPerSecond }: Quotas): Record<string, number | null> {
+  return { keys: keys || null, bytes: bytes || null, requests_per_second: requestsPerSecond || null };
+}

@@ -1,0 +1,92 @@
+/** Reads the text of request bodies, however it is compressed and encoded. */
+
+import { type BodyLimit, readBody, readStream } from "./body.ts";
+import { ApiError } from "../../cluster/errors.ts";
+
+export type Compression = "gzip" | "deflate" | "deflate-raw";
+
+/** Not UTF-16 and the like, because the bytes themselves show these. */
+const charset = /;\s*charset\s*=\s*"?(?!utf-?(?:16|32))([^\s";]+)/i;
+/** HTTP libraries declare these by themselves, whatever the program sends. */
+const habitual = /^(?:utf-?8|iso-8859-1|latin-?1|(?:us-)?ascii)$/i;
+
+export const brokenCompression =
+  "The compressed body ended early, or is damaged. It must be one file, not several joined ones.";
+/** Some clients name a character set here. */
+const notCompressions = /^(?:identity|utf-?8|(?:us-)?ascii|iso-8859-1|)$/;
+/** How JSON can begin, with the marks of UTF-8 and UTF-16. No compressed JSON begins so. */
+const startOfText = /^[{["\s\0\xef\xfe\xff]/;
+
+type Unicode = "utf-8" | "utf-16le" | "utf-16be";
+
+/** The whole body as text. The limit holds for the decompressed bytes, too. */
+export async function readText(request: Request, limit: BodyLimit): Promise<string> {
+  const isDeflate = declaresDeflate(request.headers);
+  const bytes = await readBody(request, limit);
+  const compression = compressionOf(bytes, isDeflate);
+  const contentType = request.headers.get("content-type") ?? "";
+  if (compression === undefined) return decodeText(bytes, contentType);
+  const plain = new Blob([bytes]).stream().pipeThrough(new DecompressionStream(compression));
+  return decodeText(await readStream(plain, limit, brokenCompression), contentType);
+}
+
+/** The first bytes show gzip, and whether the body is compressed at all, whatever `Content-Encoding` says. */
+export function compressionOf([first = 0, second]: Uint8Array, isDeflate: boolean): Compression | undefined {
+  if (first === 0x1f && second === 0x8b) return "gzip";
+  if (!isDeflate || startOfText.test(String.fromCharCode(first))) return undefined;
+  // Some clients leave out the header of zlib (RFC 9110, section 8.4.1.2).
+  return first === 0x78 ? "deflate" : "deflate-raw";
+}
+
+/** Throws for an encoding that is not supported. */
+export function declaresDeflate(headers: Headers): boolean {
+  const given = headers.get("content-encoding");
+  if (given === null) return false;
+  const codings = given.toLowerCase().split(",");
+  const [coding = "gzip", ...more] = codings.map((one) => one.trim()).filter((one) => !notCompressions.test(one));
+  if (more.length === 0 && /^(?:x-gzip|gzip|deflate)$/.test(coding)) return coding === "deflate";
+  throw new ApiError("unsupported_encoding", "The Content-Encoding of JSON must be gzip, deflate or identity.");
+}
+
+/**
+ * Decodes UTF-8, UTF-16 with or without a byte order mark, and the character set that `contentType` declares. Refuses
+ * invalid bytes instead of replacing them.
+ */
+export function decodeText(bytes: Uint8Array, contentType = ""): string {
+  const unicode = unicodeOf(bytes);
+  const [, declared = "utf-8"] = charset.exec(contentType) ?? [];
+  const candidates = habitual.test(declared) ? [unicode, declared] : [declared, unicode];
+  for (const encoding of unicode === "utf-8" ? candidates : [unicode]) {
+    const text = decodeAs(encoding, bytes);
+    if (text === undefined) continue;
+    // Two files with a mark each may have been joined.
+    if (!text.includes("\0")) return text.replace(/^\uFEFF+/, "");
+    throw new ApiError("invalid_body", "The body must be UTF-8, and has zero bytes.");
+  }
+  throw new ApiError("invalid_body", mistakeIn(bytes, unicode));
+}
+
+/** JSON begins with an ASCII character and has no zero bytes, so they show UTF-16 without a mark (RFC 4627, section 3). */
+export function unicodeOf([first, second]: Uint8Array): Unicode {
+  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return "utf-16le";
+  return (first === 0xfe && second === 0xff) || (first === 0 && second !== 0) ? "utf-16be" : "utf-8";
+}
+
+const strict = { fatal: true, ignoreBOM: false };
+const utf8Decoder = new TextDecoder("utf-8", strict);
+
+/** Undefined if the bytes are invalid in this encoding, or if the encoding is unknown. */
+function decodeAs(encoding: string, bytes: Uint8Array): string | undefined {
+  try {
+    return (encoding === "utf-8" ? utf8Decoder : new TextDecoder(encoding, strict)).decode(bytes);
+  } catch {
+    return undefined;
+  }
+}
+
+function mistakeIn(bytes: Uint8Array, unicode: Unicode): string {
+  if (unicode !== "utf-8") return "The body must be UTF-8. It looks like UTF-16, but has invalid characters.";
+  const before = new TextDecoder().decode(bytes).split("\uFFFD", 1)[0] ?? "";
+  const line = before.split(/\r\n|\r|\n/).length;
+  return `The body must be UTF-8, and line ${line} is not. Save it as UTF-8, or name its charset in Content-Type.`;
+}

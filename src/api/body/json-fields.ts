@@ -1,0 +1,158 @@
+/** Reads fields of JSON objects from clients, with errors that name the invalid field. */
+
+import { decodeBase64 } from "../../bytes/base64.ts";
+import { encodeText } from "../../bytes/writer.ts";
+import { readText } from "./body-text.ts";
+import { ApiError } from "../../cluster/errors.ts";
+import { isObject } from "../../protocol/json.ts";
+import { parseStrictJson } from "./strict-json.ts";
+import { parseCount, parseInt64 } from "../parse.ts";
+
+type Json = Readonly<Record<string, unknown>>;
+
+/** A command has less than 2 MB, and JSON may escape a byte as six characters. */
+const maxJsonBytes = 4 * 1024 * 1024;
+
+const maxShownLength = 64;
+
+/** They have no UTF-8 encoding: the store would hold another text. Python has them in the names of some files. */
+export const noSurrogates = "must be valid Unicode, without lone surrogates such as \\udcff";
+
+/** Refuses unknown fields, because a mistyped option would silently have no effect. Null counts as missing. */
+export class Fields {
+  /** The path of this object in the body, for error messages. Empty for the body itself. */
+  private readonly place: string;
+  readonly given: Json;
+
+  constructor(value: unknown, place: string, known: readonly string[]) {
+    this.place = place;
+    if (!isObject(value)) this.refuseAll("must be a JSON object");
+    this.given = value;
+    const unknown = Object.keys(value).find((name) => !known.includes(name));
+    if (unknown === undefined) return;
+    this.refuseAll(`has an unknown field ${unknown.slice(0, maxShownLength)}: use ${known.join(", ")}`);
+  }
+
+  /** The path of a field in the body. */
+  placeOf(name: string): string {
+    return this.place === "" ? name : `${this.place}.${name}`;
+  }
+
+  refuse = (name: string, rule: string): never => {
+    throw new ApiError("invalid_body", `${this.placeOf(name)} ${rule}.`);
+  };
+
+  /** Refuses the object as a whole. */
+  refuseAll(rule: string): never {
+    throw new ApiError("invalid_body", `${sentenceStart(this.place)} ${rule}.`);
+  }
+
+  has(name: string): boolean {
+    return this.value(name) !== undefined;
+  }
+
+  isNull(name: string): boolean {
+    return Object.hasOwn(this.given, name) && this.given[name] === null;
+  }
+
+  value(name: string): unknown {
+    return Object.hasOwn(this.given, name) ? (this.given[name] ?? undefined) : undefined;
+  }
+
+  text(name: string): string | undefined {
+    const value = this.value(name);
+    if (value === undefined) return undefined;
+    if (typeof value !== "string") return this.refuse(name, "must be a string");
+    return value.isWellFormed() ? value : this.refuse(name, noSurrogates);
+  }
+
+  /** False unless given. Spreadsheets and templates write it as text. */
+  flag(name: string): boolean {
+    const value = this.value(name) ?? false;
+    const flag = typeof value === "string" ? { true: true, false: false }[value.toLowerCase()] : value;
+    return typeof flag === "boolean" ? flag : this.refuse(name, "must be true or false");
+  }
+
+  choice<Choice extends string>(name: string, choices: readonly Choice[]): Choice | undefined {
+    const value = this.value(name);
+    if (value === undefined) return undefined;
+    return choices.find((choice) => choice === value) ?? this.refuse(name, `must be one of ${choices.join(", ")}`);
+  }
+
+  /** A number, or a string of digits. 0 unless given. */
+  number(name: string): number {
+    const value = this.value(name) ?? 0;
+    const count = isNumeric(value) || typeof value === "string" ? parseCount(String(value)) : undefined;
+    return count ?? this.refuse(name, "must be an integer from 0 to 2^53 - 1");
+  }
+
+  /** A 64-bit integer in canonical digits. */
+  int64(name: string): string | undefined {
+    const value = this.value(name);
+    if (value === undefined) return undefined;
+    // A caller of the binding may have lost the digits of a larger number.
+    const isExact = typeof value === "string" || typeof value === "bigint" || Number.isSafeInteger(value);
+    const digits = isExact ? parseInt64(`${value as string | bigint | number}`) : undefined;
+    return digits ?? this.refuse(name, "must be a 64-bit integer, as a string if it is beyond 2^53");
+  }
+
+  /** A string, or a number as text, for values that URLs have as text. */
+  words(name: string): string | undefined {
+    const value = this.value(name);
+    return isNumeric(value) ? String(value) : this.text(name);
+  }
+
+  list(name: string): readonly unknown[] | undefined {
+    const value = this.value(name);
+    if (value === undefined || Array.isArray(value)) return value as readonly unknown[] | undefined;
+    return this.refuse(name, "must be a list");
+  }
+
+  /**
+   * Bytes from UTF-8 text, or from base64 if the field `encodingName` says so. Callers of the binding may pass bytes
+   * directly.
+   */
+  bytes(name: string, encodingName: string): Uint8Array | undefined {
+    const given = this.value(name);
+    if (given instanceof Uint8Array) return given;
+    const encoding = this.choice(encodingName, ["utf8", "base64"]) ?? "utf8";
+    const text = this.text(name);
+    if (text === undefined) return undefined;
+    if (encoding === "utf8") return encodeText(text);
+    return decodeBase64(text) ?? this.refuse(name, "must be base64");
+  }
+}
+
+/** Parses the body. Refuses an empty one, which a failed command before `curl --data-binary @-` leaves. */
+export async function readJsonBody(request: Request): Promise<unknown> {
+  const text = await readJsonText(request, maxJsonBytes);
+  if (text === "") throw new ApiError("invalid_body", "The body must be a JSON object, but it is empty.");
+  return parseJsonText(text, "The body");
+}
+
+/** Parses the body. An empty one counts as an empty object. */
+export async function readOptionalJsonBody(request: Request, maxBytes = maxJsonBytes): Promise<unknown> {
+  const text = await readJsonText(request, maxBytes);
+  return text === "" ? {} : parseJsonText(text, "The body");
+}
+
+async function readJsonText(request: Request, maxBytes: number): Promise<string> {
+  const message = `The JSON body must be at most ${maxBytes} bytes long.`;
+  const text = await readText(request, { maxBytes, message });
+  return text.trim() === "" ? "" : text;
+}
+
+export function parseJsonText(text: string, what: string): unknown {
+  return parseStrictJson(text, (mistake) => {
+    throw new ApiError("invalid_body", `${what} must be JSON. ${mistake}`);
+  });
+}
+
+/** Bodies have large integers as bigints. */
+function isNumeric(value: unknown): value is number | bigint {
+  return typeof value === "number" || typeof value === "bigint";
+}
+
+function sentenceStart(place: string): string {
+  return place === "" ? "The body" : place;
+}

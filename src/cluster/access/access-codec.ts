@@ -1,0 +1,51 @@
+/** Writes what a caller may do as text, for a connection that leads from the caller to a node. */
+
+import { type Access, accessTo, type Grant } from "./access.ts";
+import { bytesFromLatin1, latin1FromBytes } from "../../kv/store/key-text.ts";
+
+/** What a stream of commands is opened with, if its client is limited. */
+export interface LimitedStream {
+  /** As a client without limits sends it alone. */
+  readonly session: string;
+  readonly access: Access;
+  /** After this time the client has to open another stream, so that it is authorized again. In milliseconds since 1970. */
+  readonly endsAtMs: number;
+}
+
+/** The ranges are missing if they follow from the prefixes: a node keeps this text, and has little room for it. */
+interface Encoded extends Pick<LimitedStream, "session" | "endsAtMs">, Partial<Pick<Access, "reads" | "writes">> {
+  readonly grant: Omit<Grant, "prefixes">;
+  /** As Latin-1. */
+  readonly prefixes: readonly string[];
+}
+
+/** No session of a client begins with it. */
+const mark = "\n";
+
+export function encodeLimitedStream({ session, access, endsAtMs }: LimitedStream): string {
+  const { name, role, expiresAtMs, quotas, scope, prefixes, reads, writes } = access;
+  // The stream belongs to one group, and its caller may use that.
+  const grant = { name, role, groups: [], expiresAtMs, quotas, scope };
+  const usual = accessTo({ ...grant, prefixes });
+  const isUsual = JSON.stringify([usual.reads, usual.writes]) === JSON.stringify([reads, writes]);
+  const encoded: Encoded = {
+    session,
+    endsAtMs,
+    grant,
+    prefixes: prefixes.map(latin1FromBytes),
+    ...(!isUsual && { reads, writes }),
+  };
+  return mark + JSON.stringify(encoded);
+}
+
+/** Undefined for the session of a client without limits. */
+export function decodeLimitedStream(text: string): LimitedStream | undefined {
+  if (!text.startsWith(mark)) return undefined;
+  // It comes from a Worker of this deployment.
+  const { session, endsAtMs, grant, prefixes, ...ranges } = JSON.parse(text) as Encoded;
+  return {
+    session,
+    endsAtMs,
+    access: { ...accessTo({ ...grant, prefixes: prefixes.map(bytesFromLatin1) }), ...ranges },
+  };
+}

@@ -1,0 +1,180 @@
+/** What a caller may do: its role, its groups, and the keys that it may read and write. */
+
+import { systemGroup } from "../../env.ts";
+import type { KeySpan, Origin } from "../../kv/model.ts";
+import { keysWithPrefix } from "../../kv/operations.ts";
+import {
+  bytesFromLatin1,
+  endOfKeys,
+  firstKey,
+  type KeyRange,
+  keyRange,
+  latin1FromBytes,
+} from "../../kv/store/key-text.ts";
+import { callerHeader } from "../../protocol/stream.ts";
+import { ApiError } from "../errors.ts";
+import { logAccess } from "./log.ts";
+import { isTokenId } from "../tokens/secret.ts";
+
+/** A `reader` changes nothing. An `admin` also changes members and deletes history. */
+export const roles = ["reader", "writer", "admin"] as const;
+export type Role = (typeof roles)[number];
+
+/** How much a caller may use. 0 for no limit. */
+export interface Quotas {
+  readonly keys: number;
+  readonly bytes: number;
+  readonly requestsPerSecond: number;
+}
+
+/** What a token, a claim, or the props of a binding grant. */
+export interface Grant {
+  /** The author of its writes. */
+  readonly name: string;
+  readonly role: Role;
+  /** Names of groups. A `*` at the end stands for any ending. */
+  readonly groups: readonly string[];
+  /** The keys begin with one of these. Empty for all keys. */
+  readonly prefixes: readonly Uint8Array[];
+  /** In milliseconds since 1970. Null for never. */
+  readonly expiresAtMs: number | null;
+  readonly quotas: Quotas;
+  /** Callers with the same scope share their idempotency keys. Empty: they share them with callers without a limit. */
+  readonly scope: string;
+}
+
+/** A target without one may do everything. */
+export interface Access extends Grant {
+  /** The keys that it may read and those that it may write. Null for all. */
+  readonly reads: readonly KeyRange[] | null;
+  readonly writes: readonly KeyRange[] | null;
+  /** Stored with its writes. */
+  readonly origin: Origin;
+  /** The groups that the caller could use until they were deleted. */
+  readonly deletedGroups?: readonly string[];
+  /**
+   * Returns what the caller may do now. Throws an `ApiError` if that is nothing, or unknown. Missing: it never changes.
+   *
+   * @param maxAgeMs how old the caller's record may be
+   */
+  renew?(maxAgeMs?: number): Promise<Access>;
+}
+
+/** How old a record may be when a connection opens. So a client that was disconnected can't come back with its former rights. */
+export const openingAgeMs = 1000;
+
+/** Reads the caller's record again before a connection opens. `authorized` then uses it, or the former one if it can't be read. */
+export async function refreshAccess({ access }: { readonly access?: Access | undefined }): Promise<void> {
+  await access?.renew?.(openingAgeMs).catch(() => undefined);
+}
+
+/** The header by which a node can later find the connections of a token. */
+export function callerHeaders(access: Access | undefined): Readonly<Record<string, string>> {
+  return access !== undefined && isTokenId(access.scope) ? { [callerHeader]: access.scope } : {};
+}
+
+/** What the caller may do at present in a group. Throws an `ApiError` if that is nothing. */
+async function presentAccess(access: Access, group: string): Promise<Access> {
+  const present = (await access.renew?.()) ?? access;
+  if (present.expiresAtMs !== null && present.expiresAtMs <= Date.now()) throw expired();
+  requireGroup(present, group);
+  return present;
+}
+
+/** Calls `work` with what the caller may do at present. Undefined: everything. */
+export function authorized<Value>(
+  { access, group }: { readonly access?: Access | undefined; readonly group: string },
+  work: (access: Access | undefined) => Promise<Value>,
+): Promise<Value> {
+  return access === undefined ? work(access) : presentAccess(access, group).then(work);
+}
+
+function expired(): ApiError {
+  return new ApiError("unauthorized", "This token has expired.");
+}
+
+/** No pattern includes the system group: a caller that could write there could give itself any right. */
+export function hasGroup({ groups }: Pick<Grant, "groups">, group: string): boolean {
+  if (group === systemGroup) return false;
+  return groups.some((name) => (name.endsWith("*") ? group.startsWith(name.slice(0, -1)) : group === name));
+}
+
+export function requireGroup(access: Access, group: string): void {
+  if (hasGroup(access, group)) return;
+  if (access.deletedGroups?.includes(group) === true) throw new ApiError("group_deleted", "This group was deleted.");
+  throw forbidden(access, "use this group");
+}
+
+/** @param what completes "You may not …" */
+export function requireRole(access: Access | undefined, least: Role, what: string): void {
+  if (access !== undefined && roles.indexOf(access.role) < roles.indexOf(least)) throw forbidden(access, what);
+}
+
+/** Throws `forbidden` for a caller that does not administer all groups. */
+export function requireWholeDeployment(access: Access | undefined): void {
+  const what = "administer the whole deployment";
+  requireRole(access, "admin", what);
+  if (access !== undefined && !access.groups.includes("*")) throw forbidden(access, what);
+}
+
+/** @param what completes "You may not …" */
+export function forbidden({ name, scope }: Access, what: string): ApiError {
+  logAccess({ event: "forbidden", name, token: scope, reason: `may not ${what}` });
+  return new ApiError("forbidden", `You may not ${what}. GET /v1/token shows what you may do.`);
+}
+
+/** Whether all keys of a span are in the ranges. */
+export function covers(ranges: readonly KeyRange[] | null, span: KeySpan): boolean {
+  return ranges === null || coversRange(ranges, keyRange(span));
+}
+
+/** Ranges may overlap, and a wanted range may need several. */
+export function coversRange(ranges: readonly KeyRange[], { from, to }: KeyRange): boolean {
+  let reached = from;
+  for (const range of ranges.toSorted((one, other) => (one.from < other.from ? -1 : 1))) {
+    if (range.from <= reached && range.to > reached) reached = range.to;
+  }
+  return reached >= to;
+}
+
+/** The keys that none of the ranges has. */
+export function keysOutside(ranges: readonly KeyRange[]): readonly KeyRange[] {
+  const gaps: KeyRange[] = [];
+  let reached = firstKey;
+  for (const { from, to } of ranges.toSorted((one, other) => (one.from < other.from ? -1 : 1))) {
+    if (from > reached) gaps.push({ from: reached, to: from });
+    if (to > reached) reached = to;
+  }
+  return reached < endOfKeys ? [...gaps, { from: reached, to: endOfKeys }] : gaps;
+}
+
+export function accessTo(grant: Grant): Access {
+  const { name, quotas } = grant;
+  const all = spaceOf(grant);
+  const ranges = all.length === 0 ? null : all.map((prefix) => keyRange(keysWithPrefix(prefix)));
+  const hasQuota = quotas.keys > 0 || quotas.bytes > 0;
+  const quota = hasQuota ? { prefixes: all, maxKeys: quotas.keys, maxBytes: quotas.bytes } : null;
+  return { ...grant, reads: ranges, writes: ranges, origin: { author: name, quota } };
+}
+
+/** For a caller that has not authenticated. */
+export const noAccess: Access = accessTo({
+  name: "",
+  role: "reader",
+  groups: [],
+  prefixes: [],
+  expiresAtMs: null,
+  quotas: { keys: 0, bytes: 0, requestsPerSecond: 0 },
+  scope: "",
+});
+
+/** The beginnings of all keys that a caller may use. Empty for all keys. */
+export function spaceOf({ prefixes }: Pick<Grant, "prefixes">): readonly Uint8Array[] {
+  return prefixes.flatMap(withCoordination);
+}
+
+/** Adds the prefixes of the places in the locks and elections whose names begin with this one, as in `storedName`. */
+function withCoordination(prefix: Uint8Array): readonly Uint8Array[] {
+  const name = latin1FromBytes(prefix).replaceAll("%", "%25").replaceAll("/", "%2F");
+  return [prefix, bytesFromLatin1(`locks/${name}`), bytesFromLatin1(`elections/${name}`)];
+}

@@ -1,0 +1,302 @@
+/** Checks encoded commands, queries and watches against what their caller may do. */
+
+import { decodeCommand, encodeCommand } from "../../kv/command-codec.ts";
+import type { Command, KeySpan, LeaseId, ListQuery, Operation, TxnOperation } from "../../kv/model.ts";
+import { noLease } from "../../kv/model.ts";
+import { keysWithPrefix, oneKey } from "../../kv/operations.ts";
+import { isOwnedBy } from "../../kv/session-id.ts";
+import { decodeQuery } from "../../kv/query-codec.ts";
+import { type KeyRange, keyRange, latin1FromBytes, prefixEnd } from "../../kv/store/key-text.ts";
+import { decodeWatchStart } from "../../kv/watch-codec.ts";
+import { ApiError, storeRefusal } from "../errors.ts";
+import type { LeaseLookup } from "./lease-lookup.ts";
+import { asFirstLine } from "../store/lines.ts";
+import type { BatchAnswer } from "../routing/proposals.ts";
+import { type Access, covers, coversRange, forbidden, keysOutside, requireRole } from "./access.ts";
+
+/** The leases that a command uses, each with the keys that it attaches. */
+type UsedLeases = Map<LeaseId, Uint8Array[]>;
+
+const beyond = {
+  read: "read all of these keys",
+  write: "write all of these keys",
+  lease: "use this lease, because other keys depend on it",
+  owner: "use this lease, because it belongs to another token",
+  whole: "do this, because it concerns all keys of the group",
+  known: "send what this version can't check",
+} as const;
+
+/** Returns the command as the caller may propose it, still without its origin. Throws `forbidden` if it may not. */
+export async function permitCommand(access: Access, bytes: Uint8Array, lookup: LeaseLookup): Promise<Uint8Array> {
+  const command = decodeCommand(bytes);
+  if (command === undefined) throw forbidden(access, beyond.known);
+  const leases: UsedLeases = new Map();
+  permitBody(access, command, leases);
+  // A key that joins a lease later depends on all who may use the lease: its writer has agreed to that.
+  if (access.writes !== null) {
+    const { writes } = access;
+    const permit = command.body.kind === "leaseKeepAlive" ? permitRenewal : permitLease;
+    for (const [lease, keys] of leases) {
+      await Promise.all([permit(access, writes, lease, lookup), permitOwner(access, writes, lease, keys, lookup)]);
+    }
+  }
+  return command.idempotency === null ? bytes : encodeCommand(await scoped(access, command));
+}
+
+/**
+ * Proposes those of several commands that the caller may propose. The others get an error.
+ *
+ * @param areLines whether a command that could not be checked stops the later ones, because a repetition may propose it
+ */
+export async function proposePermitted(
+  access: Access,
+  commands: readonly Uint8Array[],
+  lookup: LeaseLookup,
+  propose: (permitted: readonly Uint8Array[]) => Promise<BatchAnswer>,
+  areLines = false,
+): Promise<BatchAnswer> {
+  const verdicts = await Promise.all(
+    commands.map((command) => permitCommand(access, command, lookup).catch(refusalIn)),
+  );
+  const first = verdicts.findIndex((verdict) => verdict instanceof Uint8Array);
+  if (areLines && first > 0) {
+    verdicts[first] = await permitCommand(access, asFirstLine(commands, first), lookup).catch(refusalIn);
+  }
+  const unchecked = verdicts.find((verdict) => verdict instanceof ApiError && verdict.code !== "forbidden");
+  if (areLines && unchecked !== undefined) verdicts.fill(unchecked, verdicts.indexOf(unchecked));
+  const permitted = verdicts.filter((verdict) => verdict instanceof Uint8Array);
+  const proposed = permitted.length === 0 ? [] : (await propose(permitted)).answers;
+  // There is one answer for each permitted command.
+  const inOrder = proposed.values();
+  return { answers: verdicts.map((verdict) => (verdict instanceof ApiError ? verdict : next(inOrder))) };
+}
+
+function next(answers: Iterator<BatchAnswer["answers"][number]>): BatchAnswer["answers"][number] {
+  return answers.next().value as BatchAnswer["answers"][number];
+}
+
+function refusalIn(error: unknown): ApiError {
+  if (error instanceof ApiError) return error;
+  throw error;
+}
+
+/** Throws `forbidden` if the caller may not send the query. */
+export async function permitQuery(access: Access, bytes: Uint8Array, lookup: LeaseLookup): Promise<void> {
+  const query = decodeQuery(bytes);
+  const { reads } = access;
+  switch (query?.kind) {
+    case "range":
+    case "rank":
+      return permitRead(access, query);
+    case "list":
+      if (reads !== null && !coversRange(reads, rangeOfList(query))) throw forbidden(access, beyond.read);
+      return;
+    case "getMany":
+      for (const key of query.keys) permitRead(access, oneKey(key));
+      return;
+    case "reads":
+      for (const { txn } of query.reads) permitReads(access, txn);
+      return;
+    case "pastLeases":
+      for (const { key } of query.keys) permitRead(access, oneKey(key));
+      return;
+    case "history":
+      return permitRead(access, oneKey(query.key));
+    case "usage":
+      for (const prefix of query.prefixes) permitRead(access, keysWithPrefix(prefix));
+      return query.prefixes.length === 0 ? permitWhole(access) : undefined;
+    case "lease":
+      return reads === null ? undefined : permitLeaseRead(access, reads, query, lookup);
+    case "leaseGrant":
+      return reads === null ? undefined : permitLeaseRead(access, reads, { id: query.id, withKeys: false }, lookup);
+    case "sessions":
+      return query.owner === access.origin.author && query.owner !== "" ? undefined : permitAllSessions(access);
+    case "leaseOwner":
+    case "leases":
+    case "hash":
+      return permitWhole(access);
+    case "status":
+    case "times":
+      // Each answer has the revision, too.
+      return;
+    default:
+      throw forbidden(access, beyond.known);
+  }
+}
+
+/** Throws `forbidden` if the caller may not read all that a transaction without writes reads. */
+export function permitReads(access: Access, txn: TxnOperation): void {
+  permitTxn(access, txn, new Map());
+}
+
+/** Throws `forbidden` if the caller may not see all events of the watch. */
+export function permitWatch(access: Access | undefined, bytes: Uint8Array): void {
+  if (access === undefined) return;
+  const start = decodeWatchStart(bytes);
+  if (start === undefined) throw forbidden(access, beyond.known);
+  permitRead(access, start.request);
+}
+
+/** Throws `forbidden` for a caller that may read only a part of the keys. */
+export function permitWhole(access: Access | undefined): void {
+  if (access !== undefined && access.reads !== null) throw forbidden(access, beyond.whole);
+}
+
+/** Adds the leases to `leases` that the command uses. */
+function permitBody(access: Access, { body, idempotency }: Command, leases: UsedLeases): void {
+  // The key is stored.
+  if (idempotency !== null) requireRole(access, "writer", "use an Idempotency-Key without the right to write");
+  switch (body.kind) {
+    case "txn":
+      return permitTxn(access, body, leases);
+    case "leaseRevoke":
+      requireRole(access, "writer", "revoke leases");
+      leases.set(body.id, []);
+      return;
+    case "leaseKeepAlive":
+      requireRole(access, "writer", "renew leases");
+      for (const id of body.ids) leases.set(id, []);
+      return;
+    case "leaseGrant":
+      return requireRole(access, "writer", "grant leases");
+    case "sessionOpen":
+      return requireRole(access, "writer", "open sessions");
+    case "raise":
+      requireRole(access, "admin", "raise the revision");
+      return permitWhole(access);
+    case "trimSessions":
+      requireRole(access, "writer", "close sessions");
+      return body.ids.every((id) => isOwnedBy(access.origin.author, id)) ? undefined : permitAllSessions(access);
+    case "compact":
+    case "timer":
+    case "trimIdempotency":
+    case "reclaim":
+      requireRole(access, "admin", "delete history");
+      return permitWhole(access);
+  }
+}
+
+function permitAllSessions(access: Access): void {
+  requireRole(access, "admin", "use the sessions of others");
+  permitWhole(access);
+}
+
+function permitTxn(access: Access, { compares, success, failure }: TxnOperation, leases: UsedLeases): void {
+  for (const compare of compares) permitRead(access, compare);
+  for (const operation of success) permitOperation(access, operation, leases);
+  for (const operation of failure) permitOperation(access, operation, leases);
+}
+
+function permitOperation(access: Access, operation: Operation, leases: UsedLeases): void {
+  switch (operation.kind) {
+    case "txn":
+      return permitTxn(access, operation, leases);
+    case "range":
+      return permitRead(access, operation);
+    case "increment":
+      // It returns the value.
+      permitRead(access, oneKey(operation.key));
+      return permitWrite(access, oneKey(operation.key));
+    case "put":
+      if (operation.lease !== noLease) {
+        leases.set(operation.lease, [...(leases.get(operation.lease) ?? []), operation.key]);
+      }
+      if (operation.previous !== "none") permitRead(access, oneKey(operation.key));
+      return permitWrite(access, oneKey(operation.key));
+    case "delete":
+      if (operation.previous !== "none") permitRead(access, operation);
+      return permitWrite(access, operation);
+  }
+}
+
+function permitRead(access: Access, span: KeySpan): void {
+  if (!covers(access.reads, span)) throw forbidden(access, beyond.read);
+}
+
+function permitWrite(access: Access, span: KeySpan): void {
+  requireRole(access, "writer", "write");
+  if (!covers(access.writes, span)) throw forbidden(access, beyond.write);
+}
+
+async function permitLease(
+  access: Access,
+  ranges: readonly KeyRange[],
+  lease: LeaseId,
+  lookup: LeaseLookup,
+): Promise<void> {
+  if (await lookup.hasKeys(lease, keysOutside(ranges))) throw forbidden(access, beyond.lease);
+}
+
+/** The owner renews a lease that has keys of its own in any case. Otherwise a key that someone else attaches would end those. */
+async function permitRenewal(
+  access: Access,
+  ranges: readonly KeyRange[],
+  lease: LeaseId,
+  lookup: LeaseLookup,
+): Promise<void> {
+  if (!(await lookup.hasKeys(lease, keysOutside(ranges)))) return;
+  const [owner, hasOwn] = await Promise.all([lookup.ownerOf(lease), lookup.hasKeys(lease, ranges)]);
+  if (owner === "" || owner !== access.origin.author || !hasOwn) throw forbidden(access, beyond.lease);
+}
+
+/**
+ * A lease of another author is usable only as far as its keys are the caller's own. With a further key, or while it has none,
+ * the caller could take it from its owner.
+ */
+async function permitOwner(
+  access: Access,
+  ranges: readonly KeyRange[],
+  lease: LeaseId,
+  attached: readonly Uint8Array[],
+  lookup: LeaseLookup,
+): Promise<void> {
+  const owner = await lookup.ownerOf(lease);
+  if (owner === "" || owner === access.origin.author) return;
+  for (const needed of attached.length === 0 ? [ranges] : attached.map((key) => [keyRange(oneKey(key))])) {
+    if (!(await lookup.hasKeys(lease, needed))) throw forbidden(access, beyond.owner);
+  }
+}
+
+/** The caller may know how long a key lives that it may read, but not which other keys have the same lease. */
+async function permitLeaseRead(
+  access: Access,
+  ranges: readonly KeyRange[],
+  { id, withKeys }: { readonly id: LeaseId; readonly withKeys: boolean },
+  lookup: LeaseLookup,
+): Promise<void> {
+  if (withKeys) return await permitLease(access, ranges, id, lookup);
+  const isOfCaller = (await lookup.hasKeys(id, ranges)) || !(await lookup.hasKeys(id, keysOutside(ranges)));
+  if (!isOfCaller) throw forbidden(access, beyond.lease);
+}
+
+/** All keys that the pages of a list can have. */
+function rangeOfList({ prefix, start, end }: ListQuery): KeyRange {
+  const first = latin1FromBytes(prefix);
+  const [from = first] = start === null ? [] : [first, latin1FromBytes(start)].toSorted().slice(-1);
+  const [to = prefixEnd(first)] = end === null ? [] : [prefixEnd(first), latin1FromBytes(end)].toSorted();
+  return { from, to };
+}
+
+/** Callers of another scope neither find the result of this command, nor does their key count as used. */
+async function scoped(access: Access, command: Command): Promise<Command> {
+  const { idempotency } = command;
+  if (idempotency === null || access.scope === "") return command;
+  // Otherwise another caller could guess the id, and displace the results of the session. Clients open another one after
+  // this error, also if their token has a new name.
+  const { key, session } = idempotency;
+  if (session !== "" && !isOwnedBy(access.origin.author, session)) throw storeRefusal({ reason: "session_expired" });
+  const laterKeys = await Promise.all(command.laterKeys?.map((later) => scopedName(access, later)) ?? []);
+  return { ...command, idempotency: { ...idempotency, key: await scopedName(access, key) }, laterKeys };
+}
+
+const encoder = new TextEncoder();
+
+/** Replaces a name that a caller has chosen by one that callers of other scopes do not use. */
+export async function scopedName<Name extends string | undefined>(
+  { scope }: Access,
+  name: Name,
+): Promise<Name | string> {
+  if (scope === "" || name === undefined) return name;
+  const digest = await crypto.subtle.digest("SHA-256", encoder.encode(`${scope}\n${name}`));
+  return Array.from(new Uint8Array(digest), (byte) => byte.toString(16).padStart(2, "0")).join("");
+}

@@ -1,0 +1,182 @@
+/** Calls one node from the Worker. */
+
+import type { Env } from "../../env.ts";
+import { type Attempt, encodeAttempt } from "../../protocol/attempt.ts";
+import { linesHeader } from "../../protocol/batch.ts";
+import {
+  type Consistency,
+  internalHeader,
+  internalOrigin,
+  internalPath,
+  type MemberSpecification,
+  type NodeStatus,
+  objectName,
+  type ReadBounds,
+  type Refusal,
+  refusalStatus,
+} from "../../protocol/calls.ts";
+import { parseJson } from "../../protocol/json.ts";
+import { readBody, requestParts, ShortBodyReaders } from "../../protocol/short-body.ts";
+import type { DeletedRefusal, memberRecord } from "../../protocol/membership.ts";
+import { type Position, readPosition } from "./position.ts";
+
+/** Keeps work alive that the platform would end with the request which has begun it. */
+export type KeepAlive = (work: Promise<unknown>) => void;
+
+export type CallResult =
+  | { readonly kind: "answer"; readonly body: Uint8Array; readonly position: Position }
+  | { readonly kind: "refusal"; readonly refusal: Refusal; readonly position: Position }
+  /** The node did not respond. The call may have reached it and taken effect. */
+  | { readonly kind: "unreachable"; readonly reason: "timeout" | "unreachable" }
+  /**
+   * The platform has too many calls queued for this object, and did not deliver this one. If it was a retry of its own, an
+   * earlier attempt may have reached the object (`isRetried`).
+   */
+  | { readonly kind: "overloaded" };
+
+export interface NodeCall {
+  readonly env: Env;
+  readonly group: string;
+  readonly path: (typeof internalPath)[keyof typeof internalPath] | typeof memberRecord.path;
+  readonly body: Uint8Array | null;
+  /** Only for `status`, see `internalHeader.suspect`. Empty for no leader in particular. */
+  readonly suspect?: string;
+  /** Only for `propose` and `proposeAll`: the number of this attempt. */
+  readonly which?: Attempt;
+  /** Only for `proposeAll`, see `linesHeader`. */
+  readonly areLines?: boolean;
+  /** Only for `query` and `subscribe`, as the bounds are. */
+  readonly consistency: Consistency;
+  readonly bounds?: ReadBounds;
+  /** See `internalHeader.rate`. */
+  readonly rate?: string;
+  /** How long to wait for the response. */
+  readonly timeoutMs: number;
+  readonly keepAlive?: KeepAlive;
+}
+
+/** The node's timeout is shorter than the caller's by up to this time, so that its refusal still arrives. */
+const maxReturnMs = 250;
+
+export async function callNode(
+  member: MemberSpecification,
+  call: NodeCall,
+  readers: ShortBodyReaders,
+): Promise<CallResult> {
+  const object = objectName(call.group, member.id);
+  const { path, timeoutMs } = call;
+  const { method, headers, body } = requestParts(call.body, readers.includes(object));
+  const startMs = Date.now();
+  try {
+    const response = await stubOf(member, call).fetch(internalOrigin + path, {
+      method,
+      headers: { ...callHeaders(member, call), ...headers },
+      body,
+      signal: AbortSignal.timeout(Math.max(1, timeoutMs)),
+    });
+    readers.responded(object, response.headers);
+    const result = readAnswer(response.status, response.headers, await readBody(response));
+    // An object that runs an earlier release again has refused the call because of its method.
+    if (method === "POST" || !isBadRequest(result)) return result;
+    return await callNode(member, { ...call, timeoutMs: timeoutMs - (Date.now() - startMs) }, new ShortBodyReaders());
+  } catch (error) {
+    return readError(error);
+  }
+}
+
+/**
+ * Changes of the group, whose errors are ambiguous once a call may have reached the node. The platform retries these calls
+ * if they did not, for example because the object is just restarting. An object refuses a retry that it has received before
+ * (Durable Objects docs, "Automatic retries", 2026-11), so nothing takes effect twice.
+ */
+const retriedPaths: ReadonlySet<string> = new Set([
+  internalPath.propose,
+  internalPath.proposeAll,
+  internalPath.members,
+  internalPath.transfer,
+  internalPath.recover,
+]);
+
+/** Whether the platform retries calls of this path by itself. */
+export function isRetried(path: string): boolean {
+  return retriedPaths.has(path);
+}
+
+/**
+ * A new stub for a node's object. Each call needs its own, because a stub that has failed once may keep failing. Without the
+ * platform's retries an error comes at once, and the caller can ask another node.
+ */
+export function stubOf(member: MemberSpecification, { env, group, path }: NodeCall): DurableObjectStub {
+  return env.RAFT_NODE.getByName(objectName(group, member.id), {
+    // wrangler.toml may name regions that these types do not know.
+    ...(member.locationHint !== undefined && { locationHint: member.locationHint as DurableObjectLocationHint }),
+    ...(!isRetried(path) && { retry: { maxRetries: 0 } }),
+  });
+}
+
+export function callHeaders(member: MemberSpecification, call: NodeCall): Record<string, string> {
+  return {
+    [internalHeader.group]: call.group,
+    [internalHeader.node]: member.id,
+    [internalHeader.timeoutMs]: String(patienceMs(call.timeoutMs)),
+    [internalHeader.consistency]: call.consistency,
+    ...(call.which !== undefined && { [internalHeader.attempt]: encodeAttempt(call.which) }),
+    ...(call.areLines === true && { [linesHeader]: "1" }),
+    ...(call.rate !== undefined && { [internalHeader.rate]: call.rate }),
+    ...(call.suspect !== undefined && { [internalHeader.suspect]: call.suspect }),
+    ...boundHeaders(call.bounds),
+  };
+}
+
+/** How long a node may wait for the outcome of a call. */
+export function patienceMs(timeoutMs: number): number {
+  return Math.max(1, Math.floor(timeoutMs - Math.min(timeoutMs / 4, maxReturnMs)));
+}
+
+function boundHeaders({ maxStalenessMs, minIndex }: ReadBounds = {}): Record<string, string> {
+  return {
+    ...(maxStalenessMs !== undefined && { [internalHeader.maxStalenessMs]: String(maxStalenessMs) }),
+    ...(minIndex !== undefined && { [internalHeader.minIndex]: String(minIndex) }),
+  };
+}
+
+/** Whether the platform or the node itself has too many requests. Another call would add to them. */
+export function isOverloaded(attempt: Exclude<CallResult, { readonly kind: "answer" }>): boolean {
+  return attempt.kind === "overloaded" || (attempt.kind === "refusal" && attempt.refusal.code === "overloaded");
+}
+
+/** Whether the object refused the call before it took effect, as one does that runs an earlier release. */
+export function isBadRequest(result: CallResult): boolean {
+  return result.kind === "refusal" && result.refusal.code === "bad_request";
+}
+
+/** Interprets a response whose body was read. */
+export function readAnswer(status: number, headers: Headers, body: Uint8Array): CallResult {
+  // The platform responds itself if it cannot reach an object. Only a node sets this header.
+  if (headers.get(internalHeader.node) === null) return { kind: "unreachable", reason: "unreachable" };
+  const position = readPosition(headers);
+  if (status === 200) return { kind: "answer", body, position };
+  const refusal = status === refusalStatus ? (parseJson(body) as Partial<Refusal> | null | undefined) : undefined;
+  if (typeof refusal?.code !== "string") return { kind: "unreachable", reason: "unreachable" };
+  // A refusal may have taken effect unless it says otherwise.
+  const { code, message = "", ambiguous = true, members = [] } = refusal;
+  const { epoch } = refusal as Partial<DeletedRefusal>;
+  const deleted = code === "deleted" && typeof epoch === "number" && { epoch };
+  return { kind: "refusal", refusal: { code, message, ambiguous, members, ...deleted }, position };
+}
+
+/** Reads the status of a node, which may run another version. Undefined if a field is missing that this version needs. */
+export function readStatus(bytes: Uint8Array): NodeStatus | undefined {
+  const status = parseJson(bytes) as Partial<NodeStatus> | null | undefined;
+  const log: Partial<NodeStatus["log"]> = status?.log ?? {};
+  const numbers = [status?.term, log.firstIndex, log.lastIndex, log.commitIndex, log.appliedIndex];
+  return numbers.every(Number.isSafeInteger) ? (status as NodeStatus) : undefined;
+}
+
+/** Interprets an error that a stub has thrown. */
+export function readError(error: unknown): Exclude<CallResult, { kind: "answer" | "refusal" }> {
+  // Cloudflare documents this property of errors thrown by stubs. Such a call must not be repeated.
+  if (error instanceof Error && "overloaded" in error && error.overloaded === true) return { kind: "overloaded" };
+  const timedOut = error instanceof Error && error.name === "TimeoutError";
+  return { kind: "unreachable", reason: timedOut ? "timeout" : "unreachable" };
+}

@@ -1,0 +1,77 @@
+/** Decides what the Worker does after a node has refused a call, and which error the client gets. */
+
+import type { Refusal, RefusalCode } from "../../protocol/calls.ts";
+import { type ErrorCode, isMembershipRefusal, sentenceOf } from "../errors.ts";
+
+/** Why an attempt failed that may be followed by another one. */
+export type Failure = "no_leader" | "timeout" | "unavailable" | "group_deleted";
+
+export const failureMessages: Readonly<Record<Failure, string>> = {
+  no_leader: "No reachable node knows a leader. An election may be in progress, or too few nodes are reachable.",
+  timeout: "The leader did not get a majority for the request in time.",
+  unavailable: "No node responded in time.",
+  group_deleted: "This group was deleted.",
+};
+
+export const overloadedSentence = "This group has more requests than it can answer in time. Try again later.";
+
+export interface Handling {
+  /** The error if no later attempt succeeds. */
+  readonly failure: Failure;
+  /** What the refusal shows about a node that was called as the leader. */
+  readonly leader?: "other" | "uncertain";
+  /** Whether the node repeats the refusal until an operator intervenes. */
+  readonly isLasting?: true;
+  /** The error that ends the request, given the node's reason. */
+  readonly final?: (reason: string) => FinalError;
+  /** Whether `final` holds for this node only. Another one may serve a read. */
+  readonly isLocal?: true;
+}
+
+export interface FinalError {
+  readonly code: ErrorCode;
+  readonly message: string;
+}
+
+const failure = "unavailable";
+const passedOn = (code: ErrorCode): Handling => ({
+  failure,
+  final: (reason) => ({ code, message: sentenceOf(reason) }),
+});
+
+const handlings: Readonly<Partial<Record<RefusalCode, Handling>>> = {
+  not_leader: { failure: "no_leader", leader: "other" },
+  joining: { failure, leader: "other" },
+  removed: { failure, leader: "other", isLasting: true },
+  fenced: { failure, leader: "other", isLasting: true },
+  deleted: { failure: "group_deleted", leader: "other", isLasting: true },
+  superseded: { failure: "no_leader" },
+  timeout: { failure: "timeout", leader: "uncertain" },
+  slow_read: { failure: "timeout" },
+  overloaded: { failure, isLocal: true, final: () => ({ code: "overloaded", message: overloadedSentence }) },
+  bad_request: {
+    failure,
+    isLocal: true,
+    isLasting: true,
+    final: () => ({ code: failure, message: "The leader runs another version, which does not support this call." }),
+  },
+  too_large: {
+    failure,
+    final: (reason) => ({ code: "too_large", message: `${sentenceOf(reason)} Split the request.` }),
+  },
+  store_full: passedOn("store_full"),
+  read_failed: passedOn("read_failed"),
+  future_index: passedOn("future_index"),
+  quota_exceeded: passedOn("quota_exceeded"),
+};
+
+/** A newer node may refuse with a code that is unknown here. Such a call is retried. */
+export function handlingOf(code: RefusalCode): Handling {
+  if (isMembershipRefusal(code)) return passedOn(code);
+  return (Object.hasOwn(handlings, code) ? handlings[code] : undefined) ?? { failure };
+}
+
+/** The error for a refusal of the leader that another attempt would not change. Undefined for other refusals. */
+export function finalError({ code, message }: Pick<Refusal, "code" | "message">): FinalError | undefined {
+  return handlingOf(code).final?.(message);
+}

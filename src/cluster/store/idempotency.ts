@@ -1,0 +1,82 @@
+/** Idempotency keys of commands, and commands that only ask what the store remembers under one. */
+
+import { encodeHex, sha256 } from "../../bytes/digest.ts";
+import { decodeCommand, encodeCommand } from "../../kv/command-codec.ts";
+import type { Command, CommandBody, CommandResult, TxnOperation } from "../../kv/model.ts";
+
+/** A command with this key takes effect once, however often it is sent. */
+export interface IdempotencyKey {
+  readonly key: string;
+  /** The session that the key belongs to. Empty for none. */
+  readonly session: string;
+}
+
+export const emptyTxn: TxnOperation = { kind: "txn", compares: [], success: [], failure: [] };
+
+/** Its result differs from all that a request can leave under a key: that has a write, or at most one operation. */
+const probe: TxnOperation = { ...emptyTxn, success: [emptyTxn, emptyTxn] };
+
+/**
+ * Encodes a command that does nothing, under the idempotency key of a transaction that only reads. It is refused if
+ * another request has used the key, and renews the session of the key. As a line, it fixes the revision of the read.
+ */
+export function encodeKeyCheck(
+  txn: TxnOperation,
+  once: IdempotencyKey,
+  line: Pick<Command, "isLine" | "laterKeys"> = {},
+): Promise<Uint8Array> {
+  return encodeInPlaceOf(txn, once, { body: emptyTxn, ...line });
+}
+
+/**
+ * Encodes a command that returns the remembered result of a request, and never executes the request. As a line, it also
+ * ensures that no repetition does.
+ *
+ * @param request with points in time that count from 1970
+ */
+export function encodeProbe(
+  request: CommandBody,
+  once: IdempotencyKey,
+  line: Pick<Command, "isLine" | "laterKeys"> = {},
+): Promise<Uint8Array> {
+  return encodeInPlaceOf(request, once, { body: probe, ...line });
+}
+
+/** Turns an encoded line into a probe, so that no repetition executes it. Undefined for a command that the store never executes. */
+export function cancellationOf(line: Uint8Array): Uint8Array | undefined {
+  const command = decodeCommand(line);
+  return command && encodeCommand({ ...command, body: probe });
+}
+
+/** Whether a result is that of a probe, so the request was not executed. */
+export function isProbeResult(result: CommandResult | undefined): boolean {
+  if (result?.status !== "txn") return false;
+  const { results } = result.txn;
+  return results.length === 2 && results.every((one) => one.kind === "txn" && one.results.length === 0);
+}
+
+async function encodeInPlaceOf(
+  request: CommandBody,
+  once: IdempotencyKey,
+  command: Omit<Command, "idempotency">,
+): Promise<Uint8Array> {
+  return encodeCommand({ ...command, idempotency: { ...once, fingerprint: await fingerprintOf(request) } });
+}
+
+/** Identifies a request among those with the same idempotency key. Workers of all releases must compute the same one. */
+export async function fingerprintOf(body: CommandBody): Promise<Uint8Array> {
+  return await sha256(encodeCommand({ body, idempotency: null }));
+}
+
+/** A name that all requests with this key share. Undefined without a key. */
+export async function nameOfWrite(once: IdempotencyKey): Promise<string>;
+export async function nameOfWrite(once: IdempotencyKey | null): Promise<string | undefined>;
+export async function nameOfWrite(once: IdempotencyKey | null): Promise<string | undefined> {
+  if (once === null) return undefined;
+  return encodeHex((await sha256(`${once.session}\n${once.key}`)).subarray(0, 16));
+}
+
+/** The key under which the store remembers a read that belongs to a request. */
+export async function keyOfRead(once: IdempotencyKey): Promise<IdempotencyKey> {
+  return { key: `read ${await nameOfWrite(once)}`, session: once.session };
+}

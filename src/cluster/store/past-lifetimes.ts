@@ -1,0 +1,95 @@
+/** Finds out which lifetimes keys had at a revision. */
+
+import { type Item, type LeaseId, type LeaseTerms, noLease, type Query } from "../../kv/model.ts";
+import { encodeQuery, isUnknownQuery } from "../../kv/query-codec.ts";
+import type { NodeAnswer } from "../cluster-client.ts";
+import { ApiError } from "../errors.ts";
+import { foundIn, type StoreClient } from "./store.ts";
+
+/** Sends a query to a node that has the revisions in question. */
+export type Ask = (query: Query) => Promise<NodeAnswer>;
+
+/** Nodes of an earlier release do not say whether a lease with one key is its own, or a granted one. */
+export type FoundLease = LeaseTerms & { readonly isGuessed?: boolean };
+
+/** How many keys one query has. With the longest keys it stays below 1 MB. */
+const queryKeys = 250;
+/** How many leases are read at the same time from nodes of an earlier release. */
+const together = 64;
+/** A key outlives its lease by less than this while the group has a leader. */
+const lateExpiryMs = 5000;
+
+/**
+ * What was left of a lease at a time at which one of its keys existed. The terms may be those of another renewal: after a
+ * later one the lease had no more than its time to live, and a lease that has outlived its terms was renewed.
+ */
+export function leftMsAt({ ttlMs, expiresAtMs }: Omit<LeaseTerms, "isOwn">, timeMs: number): number {
+  if (timeMs > expiresAtMs + lateExpiryMs) return ttlMs;
+  return Math.max(1, Math.min(ttlMs, expiresAtMs - timeMs));
+}
+
+/** The cluster time of a revision, or the present one for 0. Nodes of an earlier release know neither. */
+export async function readTimeMs(ask: Ask, revision: number): Promise<number> {
+  const answer = await ask({ kind: "times", first: revision, limit: revision === 0 ? 0 : 1 });
+  if (isUnknownQuery(answer.body)) return Date.now();
+  const { times, nowMs } = foundIn("times", answer);
+  return times[0]?.timeMs ?? nowMs;
+}
+
+/**
+ * Returns the leases of the items in their order. Null for an item without one, and for a lease that ended under an earlier
+ * release.
+ *
+ * @param revision at which the items were read. Missing: each at its own
+ */
+export async function readLeases(ask: Ask, items: readonly Item[], revision?: number): Promise<(FoundLease | null)[]> {
+  const leased = items.filter(({ lease }) => lease !== noLease);
+  const found = new Map<Item, LeaseTerms | null>();
+  for (let from = 0; from < leased.length; from += queryKeys) {
+    const part = leased.slice(from, from + queryKeys);
+    const keys = part.map(({ key, modRevision }) => ({ key, revision: revision ?? modRevision }));
+    const answer = await ask({ kind: "pastLeases", keys });
+    const leases = isUnknownQuery(answer.body) ? [] : foundIn("pastLeases", answer).leases;
+    for (const [at, item] of part.entries()) found.set(item, leases[at] ?? null);
+  }
+  const open = new Set(leased.flatMap((item) => (found.get(item) === null ? [item.lease] : [])));
+  const present = await readPresentLeases(ask, [...open]);
+  return items.map((item) => found.get(item) ?? present.get(item.lease) ?? null);
+}
+
+/** Whether the granted lease of an item still exists, and the caller may add a key to it. */
+export async function mayJoin(store: StoreClient, { lease: id, modRevision }: Item): Promise<boolean> {
+  // A caller may list the keys of a lease if it may use the lease.
+  const withKeys = (store.target.access?.writes ?? null) !== null;
+  try {
+    if ((await store.query("lease", { kind: "lease", id, withKeys })).lease === null) return false;
+    const answer = await store.cluster.query(store.target, encodeQuery({ kind: "leaseGrant", id }));
+    // An id can be chosen again after its lease has ended. Nodes of an earlier release can't rule that out.
+    if (isUnknownQuery(answer.body)) return false;
+    return (foundIn("leaseGrant", answer).grantRevision ?? modRevision) < modRevision;
+  } catch (error) {
+    if (error instanceof ApiError && ["forbidden", "answer_too_large"].includes(error.code)) return false;
+    throw error;
+  }
+}
+
+async function readPresentLeases(ask: Ask, ids: LeaseId[]): Promise<ReadonlyMap<LeaseId, FoundLease | null>> {
+  const found = new Map<LeaseId, FoundLease | null>();
+  const nowMs = ids.length === 0 ? 0 : await readTimeMs(ask, 0);
+  while (ids.length > 0) {
+    await Promise.all(ids.splice(0, together).map(async (id) => found.set(id, await readPresentLease(ask, id, nowMs))));
+  }
+  return found;
+}
+
+async function readPresentLease(ask: Ask, id: LeaseId, nowMs: number, withKeys = true): Promise<FoundLease | null> {
+  try {
+    const { lease, keys } = foundIn("lease", await ask({ kind: "lease", id, withKeys }));
+    const isOwn = withKeys && keys.length === 1;
+    return lease && { ttlMs: lease.grantedTtlMs, expiresAtMs: nowMs + lease.remainingMs, isOwn, isGuessed: isOwn };
+  } catch (error) {
+    // The lease has too many keys for an answer, or some that the reader may not see.
+    if (!(error instanceof ApiError) || !["answer_too_large", "forbidden"].includes(error.code)) throw error;
+    return withKeys ? await readPresentLease(ask, id, nowMs, false) : null;
+  }
+}

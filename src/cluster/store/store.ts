@@ -1,0 +1,302 @@
+/** Typed client of one group's key-value store: results are values, and refusals are errors. */
+
+import { encodeCommand } from "../../kv/command-codec.ts";
+import { decodeAnswer, encodeQuery } from "../../kv/query-codec.ts";
+import { maxResponseBytes } from "../../kv/limits.ts";
+import type {
+  Command,
+  CommandBody,
+  CommandResult,
+  LeaseId,
+  Query,
+  QueryAnswer,
+  RangeOperation,
+  TxnOperation,
+} from "../../kv/model.ts";
+import { onlyReads, returnsMany } from "../../kv/operations.ts";
+import { decodeResult } from "../../kv/result-codec.ts";
+import type { Consistency, ReadBounds } from "../../protocol/calls.ts";
+import { Deadline } from "../../support/time.ts";
+import type { ClusterClient, NodeAnswer } from "../cluster-client.ts";
+import { ApiError, notUnderstood, storeRefusal } from "../errors.ts";
+import { permitReads } from "../access/guard.ts";
+import {
+  encodeKeyCheck,
+  encodeProbe,
+  fingerprintOf,
+  type IdempotencyKey,
+  isProbeResult,
+  nameOfWrite,
+} from "./idempotency.ts";
+import { drawLeaseId } from "./lease-id.ts";
+import type { Position } from "../routing/position.ts";
+import type { Target } from "../target.ts";
+
+/** The result of a command, with the position of the node that returned it. */
+export type StoreOutcome<Status extends CommandResult["status"]> = Extract<
+  CommandResult,
+  { readonly status: Status }
+> & {
+  readonly position: Position;
+  /** True if an earlier attempt may also have taken effect, before or after this one. */
+  readonly ambiguous: boolean;
+};
+/** The result of a query, with the position of the node that returned it. */
+export type Found<Status extends QueryAnswer["status"]> = Extract<QueryAnswer, { readonly status: Status }> & {
+  readonly position: Position;
+};
+
+/** Makes a command safe to send again after its result was lost. Without either option it is sent once. */
+export interface Repetition {
+  /** A string is a key without a session. */
+  readonly idempotencyKey?: IdempotencyKey | string | null;
+  /**
+   * The command may take effect several times, in any order with others. That excludes one that ends or creates something by
+   * a name which can be used again in between: see `exactlyOnce`.
+   */
+  readonly harmless?: boolean;
+}
+
+/** For a command that the Worker repeats by itself, although its client has sent no idempotency key. */
+export function exactlyOnce(): Repetition {
+  return { idempotencyKey: crypto.randomUUID() };
+}
+
+/** Builds a command in which points in time are durations from `nowMs` on. Throws an `ApiError` for invalid input. */
+export type BuildCommand = (nowMs: number) => CommandBody;
+
+/** All methods throw an `ApiError` if the store refuses the request, or no leader responds in time. */
+export class StoreClient {
+  readonly cluster: ClusterClient;
+  readonly target: Target;
+
+  constructor(cluster: ClusterClient, target: Target) {
+    this.cluster = cluster;
+    this.target = target;
+  }
+
+  /** The same store with another timeout. */
+  withTimeout(timeoutMs: number): StoreClient {
+    return new StoreClient(this.cluster, { ...this.target, timeoutMs });
+  }
+
+  txn(operation: TxnOperation, repetition: Repetition = {}): Promise<StoreOutcome<"txn">> {
+    return this.command("txn", operation, repetition);
+  }
+
+  grantLease(id: LeaseId, ttlMs: number, repetition: Repetition = {}): Promise<StoreOutcome<"lease">> {
+    return this.command("lease", { kind: "leaseGrant", id, ttlMs }, repetition);
+  }
+
+  /** Grants a lease with a random id. If a repeated attempt finds the id in use, an earlier attempt has granted it. */
+  async grantNewLease(ttlMs: number): Promise<StoreOutcome<"lease">> {
+    const id = drawLeaseId();
+    try {
+      return await this.command("lease", { kind: "leaseGrant", id, ttlMs }, { harmless: true });
+    } catch (error) {
+      const isGranted = error instanceof ApiError && error.code === "lease_exists" && error.ambiguous;
+      if (!isGranted) throw error;
+      const { ttlsMs, ...kept } = await this.keepAlive([id]);
+      // A short lease may have expired before its result arrived.
+      if (ttlsMs[0] === null) return await this.grantNewLease(ttlMs);
+      return { ...kept, status: "lease", id, ttlMs };
+    }
+  }
+
+  /** Also deletes the lease's keys. Another client may then grant the id, so a repetition must not be executed. */
+  revokeLease(id: LeaseId, idempotencyKey: IdempotencyKey | null = null): Promise<StoreOutcome<"revoked">> {
+    const repetition = idempotencyKey === null ? exactlyOnce() : { idempotencyKey };
+    return this.command("revoked", { kind: "leaseRevoke", id }, repetition);
+  }
+
+  /** Returns the new time to live of each lease in the order of the ids, null for an unknown lease. */
+  keepAlive(ids: readonly LeaseId[]): Promise<StoreOutcome<"keptAlive">> {
+    return this.command("keptAlive", { kind: "leaseKeepAlive", ids }, { harmless: true });
+  }
+
+  range(operation: RangeOperation): Promise<Found<"range">> {
+    return this.query("range", operation);
+  }
+
+  /** Replicates a command, and returns its result if that has the expected status. */
+  async command<Status extends CommandResult["status"]>(
+    status: Status,
+    command: CommandBody | BuildCommand,
+    repetition: Repetition = {},
+  ): Promise<StoreOutcome<Status>> {
+    const build = typeof command === "function" ? command : () => command;
+    const nowMs = Date.now();
+    const body = buildAt(build, nowMs);
+    if (body instanceof ApiError) return await this.recall(status, build(0), repetition, body);
+    if (body.kind === "txn" && onlyReads(body)) return await this.read(status, body, repetition);
+    return outcomeOf(status, await this.propose(command, repetition, nowMs));
+  }
+
+  /**
+   * Returns the result that an earlier request with the same idempotency key got, for a command that can no longer be
+   * executed. Throws `reason` if there is none.
+   *
+   * @param command with points in time that count from 1970
+   */
+  async recall<Status extends CommandResult["status"]>(
+    status: Status,
+    command: CommandBody,
+    repetition: Repetition,
+    reason: ApiError,
+  ): Promise<StoreOutcome<Status>> {
+    const once = keyOf(repetition);
+    if (once === null) throw reason;
+    const { cluster, target } = this;
+    // The probe does not show which keys the result has.
+    if (target.access !== undefined && command.kind === "txn") permitReads(target.access, command);
+    const answer = await cluster.propose(target, await encodeProbe(command, once), true, await nameOfWrite(once));
+    if (isProbeResult(decodeResult(answer.body))) throw reason;
+    return outcomeOf(status, answer);
+  }
+
+  /** Reads with the given consistency, linearizable by default. */
+  async query<Status extends QueryAnswer["status"]>(
+    status: Status,
+    query: Query,
+    options: ReadOptions = {},
+  ): Promise<Found<Status>> {
+    return foundIn(status, await askNodes(this.cluster, this.target, options, encodeQuery(query)));
+  }
+
+  /** A transaction that only reads needs no entry in the log. */
+  private async read<Status extends CommandResult["status"]>(
+    status: Status,
+    txn: TxnOperation,
+    repetition: Repetition,
+  ): Promise<StoreOutcome<Status>> {
+    const once = keyOf(repetition);
+    const deadline = new Deadline(this.target.timeoutMs);
+    if (once !== null) {
+      const check = await encodeKeyCheck(txn, once);
+      outcomeOf("txn", await this.cluster.propose(this.target, check, true, await nameOfWrite(once)));
+    }
+    const { timeoutMs } = deadline;
+    const reads = { kind: "reads", reads: [{ txn, revision: 0 }], maxAnswerBytes: maxResponseBytes } as const;
+    const { body, position } = await this.cluster.query({ ...this.target, timeoutMs }, encodeQuery(reads));
+    const answer = decodeAnswer(body);
+    // Nodes of an earlier version do not know this query.
+    const isUnknown = answer?.status === "refused" && answer.refusal.reason === "malformed";
+    if (isUnknown) return outcomeOf(status, await this.propose(txn, repetition));
+    if (answer?.status !== "reads") throw notUnderstood({ position });
+    return outcomeIn(status, answer.results[0], { position, ambiguous: false });
+  }
+
+  private async propose(
+    command: CommandBody | BuildCommand,
+    repetition: Repetition,
+    nowMs?: number,
+  ): Promise<NodeAnswer> {
+    const once = keyOf(repetition);
+    const harmless = repetition.harmless === true;
+    const bytes = await encodeWrite(command, once, {}, nowMs);
+    return await this.cluster.propose(this.target, bytes, harmless || once !== null, await nameOfWrite(once));
+  }
+}
+
+export interface ReadOptions {
+  /** Default `linearizable`. */
+  readonly consistency?: Consistency | undefined;
+  /** The node to read from. Missing: any. */
+  readonly node?: string | undefined;
+  readonly bounds?: ReadBounds | undefined;
+}
+
+/** Reads with the given consistency. Throws an `ApiError` if no node can. */
+export async function askNodes(
+  cluster: ClusterClient,
+  target: Target,
+  { consistency = "linearizable", node, bounds = {} }: ReadOptions,
+  query: Uint8Array,
+): Promise<NodeAnswer> {
+  const asked = { query, consistency, bounds };
+  if (node !== undefined) {
+    return await cluster.queryNodes(target, { ...asked, members: [await cluster.findMember(target, node)] });
+  }
+  if (consistency === "linearizable") return await cluster.query(target, query, bounds);
+  const members = cluster.members(target);
+  if (bounds.maxStalenessMs === undefined) return await cluster.queryNodes(target, { ...asked, members });
+  const deadline = new Deadline(target.timeoutMs);
+  try {
+    return await cluster.queryNodes(target, { ...asked, members, once: true });
+  } catch (error) {
+    // No node is certain to be recent enough. The leader is, and it can be found or elected in the remaining time.
+    const timeoutMs = deadline.remainingMs;
+    if (timeoutMs <= 0 || (error instanceof ApiError && error.code === "future_index")) throw error;
+    return await cluster.query({ ...target, timeoutMs }, query, bounds);
+  }
+}
+
+function keyOf({ idempotencyKey = null }: Repetition): IdempotencyKey | null {
+  return typeof idempotencyKey === "string" ? { key: idempotencyKey, session: "" } : idempotencyKey;
+}
+
+/** Decodes the result of a command. Throws if the store refused the command, or the result has another status. */
+export function outcomeOf<Status extends CommandResult["status"]>(
+  status: Status,
+  { body, ...facts }: NodeAnswer,
+): StoreOutcome<Status> {
+  return outcomeIn(status, decodeResult(body), facts);
+}
+
+/** The same for a decoded result. Undefined if it was invalid. */
+export function outcomeIn<Status extends CommandResult["status"]>(
+  status: Status,
+  result: CommandResult | undefined,
+  { position, ambiguous }: Omit<NodeAnswer, "body">,
+): StoreOutcome<Status> {
+  // The refusal belongs to the last attempt. An earlier attempt may still take effect.
+  if (result?.status === "refused") throw storeRefusal(result.refusal, { position, ambiguous }, result.revision);
+  if (result?.status !== status) throw notUnderstood({ position, ambiguous: true });
+  return { ...(result as Extract<CommandResult, { readonly status: Status }>), position, ambiguous };
+}
+
+/** Decodes the result of a query. Throws if the store refused the query, or the result has another status. */
+export function foundIn<Status extends QueryAnswer["status"]>(
+  status: Status,
+  { body, position }: Pick<NodeAnswer, "body" | "position">,
+): Found<Status> {
+  const answer = decodeAnswer(body);
+  if (answer?.status === "refused") throw storeRefusal(answer.refusal, { position }, answer.revision);
+  if (answer?.status !== status) throw notUnderstood({ position });
+  return { ...(answer as Extract<QueryAnswer, { readonly status: Status }>), position };
+}
+
+/**
+ * Encodes a command, with an idempotency key if it has one.
+ *
+ * @param nowMs the time from which its durations count
+ */
+export async function encodeWrite(
+  command: CommandBody | BuildCommand,
+  once: IdempotencyKey | null,
+  options: Pick<Command, "maxAnswerBytes" | "isLine" | "laterKeys"> = {},
+  nowMs = Date.now(),
+): Promise<Uint8Array<ArrayBuffer>> {
+  const build = typeof command === "function" ? command : () => command;
+  const body = build(nowMs);
+  const isLarge = body.kind === "txn" && returnsMany(body);
+  const all = { ...(isLarge && { maxAnswerBytes: maxResponseBytes }), ...options };
+  if (once === null) return encodeCommand({ body, idempotency: null, ...all });
+  // The fingerprint must be the same for each attempt, so points in time count from 1970.
+  const idempotency = { ...once, fingerprint: await fingerprintOf(build(0)) };
+  return encodeCommand({ body, idempotency, ...all });
+}
+
+/**
+ * Builds a command for the present time. Returns the error if only the time is against it, such as an `expires_at` that has
+ * passed: an earlier attempt may have come in time. Throws all other errors.
+ */
+export function buildAt<Body>(build: (nowMs: number) => Body, nowMs: number): Body | ApiError {
+  try {
+    return build(nowMs);
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+    build(0);
+    return error;
+  }
+}

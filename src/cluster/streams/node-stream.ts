@@ -1,0 +1,151 @@
+/** One stream of messages from one node, as HTTP or as a WebSocket. */
+
+import { internalHeader, internalOrigin, type MemberSpecification } from "../../protocol/calls.ts";
+import { encodeBase64Url } from "../../bytes/base64.ts";
+import { pause } from "../../support/time.ts";
+import { type ChunkReader, chunkReader } from "./chunk-reader.ts";
+import { type CallResult, callHeaders, type NodeCall, readAnswer, readError, stubOf } from "../routing/node-call.ts";
+import { type Position, readPosition } from "../routing/position.ts";
+import { PartsReader } from "../../bytes/parts.ts";
+
+/** The outcome of opening a stream at a node. */
+export type Opening<Opened> =
+  | { readonly kind: "open"; readonly opened: Opened; readonly position: Position }
+  | Exclude<CallResult, { kind: "answer" }>;
+
+/** The maximum size of one message. */
+export const maxMessageBytes = 64 * 1024 * 1024;
+
+/** The interval of checks for silence. A node sends at least an empty part in about this time. */
+const lookMs = 10_000;
+/** After this many checks without data the node counts as failed. */
+const maxSilentLooks = 3;
+
+/** Asks a node for a stream of messages. The call's time limits how long the stream takes to begin. */
+export async function openNodeStream(
+  member: MemberSpecification,
+  call: NodeCall,
+  more: Readonly<Record<string, string>> = {},
+): Promise<Opening<NodeStream>> {
+  const request = { method: "POST", headers: { ...callHeaders(member, call), ...more }, body: call.body };
+  return await open(member, call, request, ({ status, body }, controller) => {
+    return status === 200 && body !== null ? new NodeStream(body as ReadableStream<Uint8Array>, controller) : null;
+  });
+}
+
+/**
+ * How long a new WebSocket waits before it goes to the client. If the client has reset its connection by then, the runtime ends
+ * the request, and the node learns it. Later, the node would keep the socket for good (workerd 1.20261023).
+ */
+const departureMs = 5;
+
+/** Asks a node for a WebSocket of messages. The Worker passes the connection on, and takes no part in it after that. */
+export async function openNodeSocket(
+  member: MemberSpecification,
+  call: NodeCall,
+  more: Readonly<Record<string, string>> = {},
+): Promise<Opening<Response>> {
+  const headers = {
+    ...callHeaders(member, call),
+    upgrade: "websocket",
+    [internalHeader.subscription]: encodeBase64Url(call.body ?? new Uint8Array(0)),
+    ...more,
+  };
+  const opening = await open(member, call, { headers }, (response) => (response.webSocket === null ? null : response));
+  if (opening.kind === "open") await pause(departureMs);
+  return opening;
+}
+
+/** `take` returns what the response has opened, null if that is nothing. */
+async function open<Opened>(
+  member: MemberSpecification,
+  call: NodeCall,
+  request: RequestInit,
+  take: (response: Response, controller: AbortController) => Opened | null,
+): Promise<Opening<Opened>> {
+  const controller = new AbortController();
+  const timer = setTimeout(() => controller.abort(new DOMException("no answer", "TimeoutError")), call.timeoutMs);
+  try {
+    const response = await stubOf(member, call).fetch(internalOrigin + call.path, {
+      ...request,
+      signal: controller.signal,
+    });
+    const position = readPosition(response.headers);
+    const opened = position.node === "" ? null : take(response, controller);
+    if (opened !== null) return { kind: "open", opened, position };
+    const body = new Uint8Array(await response.arrayBuffer());
+    const attempt = readAnswer(response.status, response.headers, body);
+    return attempt.kind === "answer" ? { kind: "unreachable", reason: "unreachable" } : attempt;
+  } catch (error) {
+    return readError(error);
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+export class NodeStream {
+  private readonly reader: ChunkReader;
+  private readonly controller: AbortController;
+  private readonly parts = new PartsReader(maxMessageBytes);
+  private waiting: Uint8Array[] = [];
+  /** Whether a read is pending. Without one, silence says nothing about the node. */
+  private listening = false;
+  private silentLooks = 0;
+  private timer: ReturnType<typeof setTimeout>;
+
+  constructor(body: ReadableStream<Uint8Array>, controller: AbortController) {
+    this.reader = chunkReader(body);
+    this.controller = controller;
+    this.timer = setTimeout(() => this.look(), lookMs);
+  }
+
+  /** Returns the next message, "ended" after the last one, or "broken" if messages may be missing. */
+  async next(): Promise<Uint8Array | "ended" | "broken"> {
+    for (;;) {
+      const part = this.takeArrived();
+      if (part !== undefined) return part;
+      const more = this.parts.ended ? "ended" : await this.read();
+      if (more === null) continue;
+      this.cancel();
+      return more;
+    }
+  }
+
+  /** Returns the next message if it has already arrived. */
+  takeArrived(): Uint8Array | undefined {
+    // An empty part only shows that the node is alive.
+    while (this.waiting[0]?.length === 0) this.waiting.shift();
+    return this.waiting.shift();
+  }
+
+  /** Closes the stream. This notifies the node, and ends a pending read. */
+  cancel(): void {
+    clearTimeout(this.timer);
+    // One of these is enough, but either may fail. On a failed stream, `cancel` rejects.
+    void this.reader.cancel().catch(() => undefined);
+    this.controller.abort();
+  }
+
+  /** Reads more parts. Returns null if there are any. */
+  private async read(): Promise<"broken" | null> {
+    this.silentLooks = 0;
+    this.listening = true;
+    try {
+      const chunk = await this.reader.read();
+      if (chunk === undefined) return "broken";
+      this.waiting = this.parts.take(chunk);
+      return null;
+    } catch {
+      // The platform's error has no useful details. Malformed data cannot come from a node.
+      return "broken";
+    } finally {
+      this.listening = false;
+    }
+  }
+
+  private look(): void {
+    if (this.listening) this.silentLooks += 1;
+    if (this.silentLooks > maxSilentLooks) this.cancel();
+    else this.timer = setTimeout(() => this.look(), lookMs);
+  }
+}

@@ -1,0 +1,81 @@
+/** Builds a node's HTTP responses to internal calls. */
+
+import { internalHeader, type Refusal, type RefusalCode, refusalStatus } from "../../protocol/calls.ts";
+import type { ResponseParts } from "../../protocol/short-body.ts";
+import { deletedRefusal } from "../membership/deletion.ts";
+import type { FrameRefusal } from "../transport/frame-refusal.ts";
+
+/** The state of the responding node, which every response carries. */
+export interface AnsweredBy {
+  readonly node: string;
+  /** The term of the known leader. Without a leader, the term of the last entry. */
+  readonly term: number;
+  readonly index: number;
+  readonly leader: string | null;
+  /** The generation of the node's group. Each recovery increases it. */
+  readonly generation: number;
+}
+
+/** The state of an object without a node. */
+export function nodeless(node: string): AnsweredBy {
+  return { node, term: 0, index: 0, leader: null, generation: 0 };
+}
+
+export function answer(body: BodyInit | null, by: AnsweredBy, contentType = "application/octet-stream"): Response {
+  return new Response(body, { headers: { ...headersOf(by), "content-type": contentType } });
+}
+
+/** Builds the response to a call whose result is often short. */
+export function answerParts({ body, headers }: ResponseParts, by: AnsweredBy): Response {
+  return new Response(body, { headers: { ...headersOf(by), ...headers } });
+}
+
+/** Builds the response to a peer, whose frame carries everything else. */
+export function answerPeer(frame: ResponseParts, node: string, rules: number, store: string, note: string): Response {
+  const headers = {
+    ...frame.headers,
+    [internalHeader.node]: node,
+    [internalHeader.rules]: String(rules),
+    [internalHeader.store]: store,
+    [internalHeader.note]: note,
+  };
+  return new Response(frame.body, { headers });
+}
+
+export function refuse(refusal: Refusal, by: AnsweredBy | null): Response {
+  // The refusal may be the outcome of a call, whose mark is no part of the response.
+  return Response.json(
+    { ...refusal, done: undefined },
+    { status: refusalStatus, headers: by === null ? {} : headersOf(by) },
+  );
+}
+
+/** Refuses a call to a group that was deleted up to this epoch. */
+export function refuseDeleted(
+  { group, node }: { readonly group: string; readonly node: string },
+  epoch: number,
+): Response {
+  return refuse(deletedRefusal(group, epoch), nodeless(node));
+}
+
+/** Refuses a peer's frame. */
+export function refuseFrame(refusal: FrameRefusal, by: AnsweredBy): Response {
+  return Response.json({ ...refusal, ambiguous: false }, { status: refusalStatus, headers: headersOf(by) });
+}
+
+/** Refuses a call that does not follow this protocol. */
+export function badRequest(message: string, by: AnsweredBy | null): Response {
+  const code: RefusalCode = "bad_request";
+  return refuse({ code, message, ambiguous: false }, by);
+}
+
+/** Encodes the node's state as the headers of a response. */
+export function headersOf({ node, term, index, leader, generation }: AnsweredBy): Record<string, string> {
+  const headers = {
+    [internalHeader.node]: node,
+    [internalHeader.term]: String(term),
+    [internalHeader.index]: String(index),
+    ...(generation > 0 && { [internalHeader.generation]: String(generation) }),
+  };
+  return leader === null ? headers : { ...headers, [internalHeader.leader]: leader };
+}

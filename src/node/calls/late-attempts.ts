@@ -1,0 +1,86 @@
+/** Refuses an attempt of a write that was sent before a later attempt was taken. */
+
+import type { Attempt } from "../../protocol/attempt.ts";
+import type { Refusal } from "../../protocol/calls.ts";
+
+/** The number of writes whose last attempt a leader remembers. */
+const maxWrites = 50_000;
+
+interface Taken extends Pick<Attempt, "request" | "number"> {
+  /** The last index of the leader's log before the attempt. No node had applied more at that time. */
+  readonly lastIndex: number;
+}
+
+/** The last and the applied index of the leader's log. */
+export interface LogPosition {
+  readonly lastIndex: number;
+  readonly appliedIndex: number;
+}
+
+/**
+ * The Worker repeats a write after an attempt with an unknown outcome, and so does a client. The caller gets the
+ * outcome of the last attempt, so an earlier attempt must not take effect after it. A leader takes an attempt only in
+ * the term that the attempt names:
+ *
+ * - If an attempt names an earlier term than the last one, every leader since then refuses it. The leader of the
+ *   earlier term can commit nothing that was not in the log before the last attempt, because the last attempt was
+ *   committed in a later term.
+ * - If an attempt names the same term, it reaches the same leader, which remembers the last attempt. An earlier attempt
+ *   of the same request has a lower number. An attempt of an earlier request was sent before the last attempt was
+ *   taken, so its caller had seen no later index than existed then. A caller that is still waiting is refused as well;
+ *   it learns the index and tries again.
+ *
+ * An attempt that was taken before the last one precedes it in the log. There the idempotency key and the state detect
+ * it. If the leader no longer remembers a write, it assumes that the last attempt was taken when the last forgotten one
+ * was.
+ */
+export class LateAttempts {
+  /** By write, in the order in which they were taken. */
+  private readonly taken = new Map<string, Taken>();
+  private readonly limit: number;
+  private forgottenIndex = -1;
+
+  constructor(limit = maxWrites) {
+    this.limit = limit;
+  }
+
+  /** Takes an attempt that names the term of this leadership. Returns null if it may be proposed. */
+  take({ write, request, number, seenIndex }: Attempt, { lastIndex, appliedIndex }: LogPosition): Refusal | null {
+    const last = this.taken.get(write);
+    const takenIndex = last?.lastIndex ?? this.forgottenIndex;
+    if (last?.request === request) {
+      if (number <= last.number) return number === last.number ? repeated : tooLate;
+    } else if (seenIndex <= takenIndex) return appliedIndex <= takenIndex ? underWay : tooLate;
+    this.taken.delete(write);
+    this.taken.set(write, { request, number, lastIndex });
+    if (this.taken.size > this.limit) this.forgetOldest();
+    return null;
+  }
+
+  private forgetOldest(): void {
+    const [oldest] = this.taken;
+    if (oldest === undefined) return;
+    const [write, { lastIndex }] = oldest;
+    this.forgottenIndex = lastIndex;
+    this.taken.delete(write);
+  }
+}
+
+const tooLate: Refusal = {
+  code: "superseded",
+  message: "a later attempt of this write was accepted after this one was sent",
+  ambiguous: false,
+};
+
+/** For a call that was delivered twice. The receiver of this answer does not know the first one. */
+const repeated: Refusal = {
+  code: "superseded",
+  message: "this attempt was accepted before",
+  ambiguous: true,
+};
+
+const underWay: Refusal = {
+  code: "timeout",
+  message: "another attempt of this write is not committed yet",
+  ambiguous: true,
+};

@@ -1,0 +1,202 @@
+/** Handles calls that create a node, replace it, take it past an entry, recover its group, or delete it. */
+
+import { type Env, identifiersIn, isGroupName, isIdentifier } from "../../env.ts";
+import { internalHeader, internalPath, type SkipAnswer } from "../../protocol/calls.ts";
+import { parseJson } from "../../protocol/json.ts";
+import {
+  epochOf,
+  type JoinAnswer,
+  type JoinRefusal,
+  memberRecord,
+  recoveryConfirmation,
+} from "../../protocol/membership.ts";
+import { answer, badRequest, nodeless, refuse, refuseDeleted } from "./answers.ts";
+import { isAmong } from "../turn/applier.ts";
+import { readEpoch, readFoundRequest, readJoinRequest } from "../membership/administrative-requests.ts";
+import { bootstrap, decideJoin, type ExistingNode, join, joinRefusal, readUntold } from "../membership/bootstrap.ts";
+import { findExistingGroup } from "../membership/existing-group.ts";
+import { found, foundAfterAsking } from "../membership/founding.ts";
+import { isConfirmed, recover, repeatedAnswer, requestedGroup, type SurvivorPosition } from "../membership/recovery.ts";
+import type { Node } from "../node.ts";
+import type { NodeLifecycle, NodeName } from "../node-lifecycle.ts";
+import { readSkipRequest } from "../replica/skip-request.ts";
+import { setbacks } from "../room/setbacks.ts";
+import type { RunningNode } from "../start-node.ts";
+
+export class LifecycleCalls {
+  private readonly lifecycle: NodeLifecycle;
+  private readonly env: Env;
+  /** The running search for an existing group, for an object without a node. */
+  private groupSearch: ReturnType<typeof findExistingGroup> | null = null;
+
+  constructor(lifecycle: NodeLifecycle, env: Env) {
+    this.lifecycle = lifecycle;
+    this.env = env;
+  }
+
+  /** Creates and starts a node at the first call to it. Returns an error message if it must not be created. */
+  async bootstrap({ group, node }: NodeName): Promise<RunningNode | string> {
+    const { lifecycle, env } = this;
+    if (!isGroupName(group)) return "The group's name is missing or invalid.";
+    // Concurrent calls share one search: a second one would find the record of the first.
+    this.groupSearch ??= findExistingGroup(env, group, node).finally(() => (this.groupSearch = null));
+    const existing = await this.groupSearch;
+    // Another call may have created the node in the meantime.
+    const running = lifecycle.resume();
+    if (running !== null) return running;
+    if (typeof existing === "string") return existing;
+    if (lifecycle.tables.deletedEpoch !== null) return "The group was deleted.";
+    const { nodes, memberships } = lifecycle.tables.open();
+    const mistake = bootstrap(nodes, memberships, env, { group, node }, existing);
+    return mistake ?? lifecycle.resume() ?? "The node could not be created.";
+  }
+
+  /** Handles a leader's request to join its group, whether this object has a node or not. */
+  async join({ group, node }: NodeName, body: Uint8Array): Promise<Response> {
+    const { lifecycle } = this;
+    if (!isGroupName(group) || !isIdentifier(node)) {
+      return badRequest("The group or node name is missing or invalid.", null);
+    }
+    const request = readJoinRequest(body);
+    if (request === null) return badRequest("The body is not a valid join request.", null);
+    const { deletedEpoch } = lifecycle.tables;
+    // The leader may have missed the deletion.
+    if (deletedEpoch !== null && epochOf(request.groupId) <= deletedEpoch) {
+      return refuseDeleted({ group, node }, deletedEpoch);
+    }
+    if (deletedEpoch !== null) await lifecycle.clear();
+    else if (lifecycle.tables.epoch() < epochOf(request.groupId)) await lifecycle.replaceGroup(() => undefined);
+    const before = lifecycle.resume()?.node ?? null;
+    const decision = before === null ? "replace" : decideJoin(existingNodeOf(before), request);
+    if (decision !== "keep" && decision !== "replace") {
+      const groupId = before?.stored.identity.groupId ?? "";
+      const message = joinRefusal(decision, node);
+      const refusal: JoinRefusal = { code: "node_in_use", message, ambiguous: false, groupId };
+      return refuse(refusal, before?.answeredBy() ?? null);
+    }
+    if (decision === "replace") {
+      if (before !== null) await lifecycle.clear();
+      const { nodes, memberships, recoveries } = lifecycle.tables.open();
+      join(nodes, memberships, { group, node }, request);
+      recoveries.save({ made: null, untold: readUntold(parseJson(body)) });
+    }
+    return this.answerStarted(({ stored }): JoinAnswer => ({ storageId: stored.identity.storageId }));
+  }
+
+  /** Deletes this object's data because its group is deleted. A later group of the same name keeps its data. */
+  async delete(name: NodeName, body: Uint8Array): Promise<Response> {
+    const epoch = readEpoch(body);
+    if (epoch === null) return badRequest("The body is not a valid request to delete.", null);
+    if (this.lifecycle.tables.epoch() <= epoch) await this.lifecycle.erase(name, epoch);
+    return answer(null, nodeless(name.node));
+  }
+
+  /** Makes this object a founder of a group in place of deleted ones. A late or repeated call changes nothing. */
+  async found(name: NodeName, body: Uint8Array): Promise<Response> {
+    const { lifecycle } = this;
+    const request = readFoundRequest(body);
+    if (request === null) return badRequest("The body is not a valid request to create.", null);
+    const { epoch, founding: given } = request;
+    const founding =
+      given === undefined && this.isBefore(epoch) ? await foundAfterAsking(this.env, name, epoch) : given;
+    // Another call may have created or deleted the node in the meantime.
+    if (this.isBefore(epoch)) {
+      if (typeof founding === "string") return badRequest(founding, nodeless(name.node));
+      if (!founding || ![...founding.voters, ...founding.learners].includes(name.node)) {
+        return answer("null", nodeless(name.node), "application/json");
+      }
+      await lifecycle.replaceGroup(() => found(lifecycle.openSurvivor(), name, epoch, founding));
+    }
+    const present = lifecycle.tables.epoch();
+    return present > epoch ? refuseDeleted(name, present - 1) : this.answerStarted((node) => node.status());
+  }
+
+  /** Makes a group of this node alone, because a majority of the voters is gone for good. */
+  recover(request: unknown, node: Node): Response {
+    const { lifecycle } = this;
+    const outside = node.requests.nonMemberRefusal();
+    if (outside !== null) return refuse(outside, node.answeredBy());
+    const { identity } = node.stored;
+    if (!isConfirmed(request, identity.node)) {
+      return notConfirmed(
+        `The request must name this node and contain the confirmation: ${recoveryConfirmation}`,
+        node,
+      );
+    }
+    const { configuration } = node.driver.raft;
+    const before = repeatedAnswer(request, configuration, identity, lifecycle.tables.open().recoveries.read());
+    if (before !== null) return answer(JSON.stringify(before), node.answeredBy(), "application/json");
+    if ((requestedGroup(request) ?? identity.groupId) !== identity.groupId) {
+      return notConfirmed("The request names the group as it was before its recovery.", node);
+    }
+    if (node.driver.replica.isEmptied) {
+      return notConfirmed("This node has deleted its data to make room for a snapshot. Recover another one.", node);
+    }
+    lifecycle.stop();
+    const recovered = lifecycle.rewrite(() => recover(lifecycle.openSurvivor(), positionOf(node), readUntold(request)));
+    node.recovered(recovered);
+    const running = lifecycle.resume()?.node ?? node;
+    return answer(JSON.stringify(recovered), running.answeredBy(), "application/json");
+  }
+
+  /** Lets this node skip an entry. If it has failed there, it takes part again at once. */
+  skip(body: Uint8Array, node: Node): Response {
+    const { lifecycle } = this;
+    const request = readSkipRequest(body);
+    if (request === null) return badRequest("The body is not a valid request to skip an entry.", node.answeredBy());
+    const { step, ...entries } = request;
+    const answered: SkipAnswer = { hasApplied: node.driver.replica.hasApplied(request) };
+    if (step !== "ask") node.driver.skip({ ...entries, isDecided: step === "decide" }, node.nowMs());
+    const failed = setbacks.of(lifecycle.name, Date.now())?.entry;
+    if (step !== "ask" && failed !== undefined && isAmong(failed, [entries])) {
+      setbacks.forgetObject(lifecycle.name);
+      if (node.isPaused) lifecycle.stop();
+    }
+    return answer(JSON.stringify(answered), (lifecycle.resume()?.node ?? node).answeredBy(), "application/json");
+  }
+
+  /** Handles a call to the record of members: adds nodes and returns the earlier ones, or deletes the record. */
+  async record({ headers }: Request, path: string, body: Uint8Array): Promise<Response> {
+    const { tables } = this.lifecycle;
+    const record = tables.openMemberRecord();
+    if (path === internalPath.delete) {
+      // A new group of this name may have recorded its nodes since the caller has read the directory.
+      if (record.epoch <= (readEpoch(body) ?? 0)) await tables.clear();
+      return answer(null, nodeless(memberRecord.node));
+    }
+    const epoch = Number(headers.get(internalHeader.epoch) ?? 0);
+    const before = record.add(identifiersIn(parseJson(body)), epoch);
+    return Response.json(before, { headers: { [internalHeader.node]: memberRecord.node } });
+  }
+
+  /** Whether this object has not yet had a node of this epoch or a later one. */
+  private isBefore(epoch: number): boolean {
+    const { tables } = this.lifecycle;
+    return tables.epoch() < epoch || (tables.epoch() === epoch && tables.identity() === null);
+  }
+
+  /** Starts the node unless it runs already, and responds with something about it. */
+  private answerStarted(describe: (node: Node) => object): Response {
+    const running = this.lifecycle.resume();
+    if (running === null) return badRequest("The node could not be created.", null);
+    return answer(JSON.stringify(describe(running.node)), running.node.answeredBy(), "application/json");
+  }
+}
+
+function notConfirmed(message: string, node: Node): Response {
+  return refuse({ code: "not_confirmed", message, ambiguous: false }, node.answeredBy());
+}
+
+function existingNodeOf({ stored, membership, driver }: Node): ExistingNode {
+  const { appliedIndex, lastIndex } = driver.raft.log;
+  return { groupId: stored.identity.groupId, standing: membership.state.status, appliedIndex, lastIndex };
+}
+
+function positionOf({ stored, driver, membership }: Node): SurvivorPosition {
+  const { identity } = stored;
+  const { term, configuration, log } = driver.raft;
+  const { appliedIndex, lastIndex } = log;
+  const locationHint = membership.hintOf(identity.node);
+  const now = { timeMs: log.timeMs(lastIndex), systemMs: Date.now() };
+  return { identity, configuration, locationHint, term, appliedIndex, lastIndex, ...now };
+}

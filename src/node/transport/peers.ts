@@ -1,0 +1,140 @@
+/** Calls the peers of a node: sends them messages and pages of snapshots, and observes how the calls end. */
+
+import { members } from "../../raft/configuration.ts";
+import { firstGuardedRules, type NodeId } from "../../raft/entry.ts";
+import type { Raft } from "../../raft/raft.ts";
+import type { Message } from "../../raft/message.ts";
+import type { Driver } from "../turn/driver.ts";
+import type { GroupMembership } from "../membership/group-membership.ts";
+import type { NodeEvents } from "../metrics/node-events.ts";
+import type { NodeMetrics } from "../metrics/node-metrics.ts";
+import type { SnapshotPage } from "../snapshot/snapshot-page.ts";
+import type { PartOutcome } from "./peer-calls.ts";
+import { SparePeers } from "./spare-peers.ts";
+import { type CallAnswer, type CallFailure, Transport } from "./transport.ts";
+
+export interface PeerEnvironment {
+  readonly membership: GroupMembership;
+  call(to: NodeId, messages: readonly Message[]): Promise<CallAnswer>;
+  sendPart(to: NodeId, part: SnapshotPage): Promise<PartOutcome>;
+  /** The newest rules that a peer's state machine knows (`StateMachine.rules`). Null if it has never responded. */
+  rulesOf(peer: NodeId): number | null;
+}
+
+export interface PeersHost {
+  readonly environment: PeerEnvironment;
+  readonly events: NodeEvents;
+  readonly metrics: NodeMetrics;
+  driver(): Driver;
+  /** The newest rules that this node's state machine knows. */
+  rules(): number;
+  /** See `StateMachine.needsRules`. */
+  needsRules(): boolean;
+  nowMs(): number;
+  /** Called after each call that a peer has answered. */
+  answered(): void;
+}
+
+export class Peers {
+  private readonly host: PeersHost;
+  private readonly transport: Transport;
+  private readonly spares: SparePeers;
+  /** How many requests the node had accepted when it sent the last page of a snapshot. */
+  private requestsBefore = 0;
+
+  constructor(host: PeersHost) {
+    this.host = host;
+    this.spares = new SparePeers(() => host.driver().raft);
+    this.transport = new Transport({
+      call: (to, messages) => host.environment.call(to, messages),
+      receive: (messages) => void host.driver().receive(messages, null, host.nowMs()),
+      scheduleSend: () => void setTimeout(() => this.transport.sendPostponed(), postponeMs),
+      isSpare: (peer) => this.spares.includes(peer, host.nowMs()),
+      waited: (messages) => this.spares.waited(messages, host.nowMs()),
+      unreachable: (peer) => host.driver().unreachable(peer, host.nowMs()),
+      observe: (peer, answer, messages) => this.observe(peer, answer, messages),
+    });
+  }
+
+  send(to: NodeId, messages: readonly Message[]): void {
+    this.transport.send(to, messages);
+  }
+
+  /** Called when these nodes are the members. */
+  configured(ids: readonly NodeId[]): void {
+    this.transport.configured(ids);
+  }
+
+  /** Sends a peer an empty frame. */
+  async probe(peer: NodeId): Promise<CallAnswer> {
+    const answer = await this.host.environment.call(peer, []);
+    this.observe(peer, answer, []);
+    return answer;
+  }
+
+  async sendPart(to: NodeId, part: SnapshotPage): Promise<void> {
+    const { environment, metrics } = this.host;
+    await new Promise((resolve) => void setTimeout(resolve, this.pauseMs()));
+    const outcome = await environment.sendPart(to, part);
+    this.observe(to, outcome, []);
+    if (outcome.result === "ok") metrics.snapshotBytes.add({ direction: "sent" }, part.page.bytes.length);
+    this.host.driver().partAnswered(part, outcome.result === "ok" ? outcome.answer : null, this.host.nowMs());
+  }
+
+  /** How long to leave the processor to others before the next page. Even 0 ms let all waiting events come first. */
+  private pauseMs(): number {
+    const requests = this.host.driver().acceptedRequests;
+    const isBusy = requests !== this.requestsBefore;
+    this.requestsBefore = requests;
+    return isBusy ? busyPauseMs : 0;
+  }
+
+  /**
+   * Lets the leader write entries by the newest rules that every member knows. Until it has written one, a member that has
+   * returned to an earlier release takes the permission back. A new group does not wait for a member that has never
+   * responded: if that member runs an earlier release, it refuses the entries until it is upgraded.
+   */
+  agreeOnRules(): void {
+    const rules = this.host.rules();
+    if (rules === 0) return;
+    const { raft } = this.host.driver();
+    const peers = members(raft.configuration).filter((id) => id !== raft.id);
+    const known = peers.map((id) => this.host.environment.rulesOf(id));
+    const common = Math.min(rules, ...known.map((ofPeer) => ofPeer ?? rules));
+    const mayAssume = (): boolean =>
+      common >= firstGuardedRules && isNew(raft.log, this.host.environment.membership.startIndex);
+    raft.commonRules = !known.includes(null) || mayAssume() ? common : 0;
+    if (!this.host.needsRules()) return;
+    const answered = [rules, ...known.filter((ofPeer) => ofPeer !== null).filter((ofPeer) => ofPeer > 0)];
+    const lowest = Math.min(...answered);
+    if (lowest >= firstGuardedRules && 2 * answered.length > raft.configuration.voters.length) {
+      raft.commonRules = lowest;
+    }
+  }
+
+  private observe(peer: NodeId, answer: { readonly result: "ok" } | CallFailure, messages: readonly Message[]): void {
+    this.host.events.called(peer, answer, messages);
+    if (answer.result !== "ok") return;
+    this.agreeOnRules();
+    this.host.answered();
+  }
+}
+
+/** Whether a log begins at the first entry of its group, and no command is in it yet. */
+function isNew(log: Raft["log"], startIndex: number): boolean {
+  const { firstIndex, lastIndex } = log;
+  if (firstIndex !== startIndex + 1 || lastIndex > startIndex + maxFirstEntries) return false;
+  return (
+    lastIndex === startIndex ||
+    log.read(firstIndex, lastIndex, Number.POSITIVE_INFINITY).every(({ kind }) => kind !== "command")
+  );
+}
+
+/** Each election adds an entry. */
+const maxFirstEntries = 16;
+
+/** A message that can wait does so for this long, and up to twice as long, to travel with later ones. */
+const postponeMs = 5;
+
+/** The pause before a page of a snapshot, if requests have arrived since the last one. */
+const busyPauseMs = 5;

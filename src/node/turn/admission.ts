@@ -1,0 +1,90 @@
+/** Limits how many requests a node works on at the same time, so that each accepted one is answered soon. */
+
+import type { CallOutcome } from "../../protocol/calls.ts";
+
+/** An accepted request waits about this long at most. Requests that would wait longer are refused. */
+export const maxWaitMs = 500;
+/** The node always takes this many requests, however slow it is: with so few, the network or a peer is the cause. */
+export const leastRequests = 128;
+/** The limit of a node that does not know its rate yet: what a Durable Object serves in a second. */
+export const firstRequests = 1000;
+/** How long the node measures before it changes the limit. */
+const windowMs = 250;
+
+/**
+ * The node answers `rate` requests a second, so a request that finds `rate * maxWaitMs` others waits for `maxWaitMs`
+ * (Little's law). That number is the limit.
+ *
+ * The rate is that of the node only while requests queue up. Otherwise it is that of the clients, and says nothing
+ * about what the node could do. Requests queue up if even the fastest one waits for long, in one window after another
+ * (CoDel, RFC 8289, section 3). After a burst or a slow request others are fast, and after an outage the next window is.
+ */
+export class Admission {
+  /** How many requests were refused. */
+  refused = 0;
+  private limit = firstRequests;
+  private accepted = 0;
+  private nowMs = Number.NEGATIVE_INFINITY;
+  /** Whether all requests of the window before this one were slow. */
+  private wasSlow = false;
+  private window = { startMs: Number.NEGATIVE_INFINITY, answered: 0, fastestMs: Number.POSITIVE_INFINITY, full: false };
+
+  /** Whether the caller has to refuse the next request: it would wait for too long, and is not urgent. */
+  refuses(isUrgent: () => boolean = () => false): boolean {
+    if (this.accepted < this.limit || isUrgent()) return false;
+    this.refused += 1;
+    this.window.full = true;
+    return true;
+  }
+
+  /** Counts a request until its outcome is known. */
+  accept(outcome: Promise<CallOutcome | readonly CallOutcome[]>, nowMs: number): void {
+    this.passed(nowMs);
+    if (this.accepted === 0) {
+      // A burst may have been shorter than a window. It shows all the same that the node can do more.
+      this.growIfFast();
+      this.startWindow();
+    }
+    this.accepted += 1;
+    const end = (ended: CallOutcome | readonly CallOutcome[]): void => {
+      this.accepted -= 1;
+      // How long a request without a result has waited says nothing about the others.
+      if ([ended].flat().some(({ done }) => done)) this.answered(nowMs);
+    };
+    // The caller handles the error of a turn that has failed.
+    outcome.then(end, () => end([]));
+  }
+
+  /** Called at each event of the node. Outcomes become known during one. */
+  passed(nowMs: number): void {
+    this.nowMs = Math.max(this.nowMs, nowMs);
+  }
+
+  private answered(acceptedAtMs: number): void {
+    const { window, nowMs } = this;
+    window.answered += 1;
+    window.fastestMs = Math.min(window.fastestMs, nowMs - acceptedAtMs);
+    if (nowMs - window.startMs >= windowMs) this.adapt();
+  }
+
+  private adapt(): void {
+    const { startMs, answered, fastestMs } = this.window;
+    const isSlow = fastestMs > maxWaitMs;
+    if (isSlow && this.wasSlow) {
+      this.limit = Math.max(leastRequests, Math.ceil((answered / (this.nowMs - startMs)) * maxWaitMs));
+    } else {
+      this.growIfFast();
+    }
+    this.wasSlow = isSlow;
+    this.startWindow();
+  }
+
+  private growIfFast(): void {
+    const { full, fastestMs } = this.window;
+    if (full && fastestMs < maxWaitMs / 2) this.limit *= 2;
+  }
+
+  private startWindow(): void {
+    this.window = { startMs: this.nowMs, answered: 0, fastestMs: Number.POSITIVE_INFINITY, full: false };
+  }
+}

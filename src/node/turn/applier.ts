@@ -1,0 +1,396 @@
+/**
+ * Applies committed entries to the state machine, at once or with the next writes, and returns the results to callers.
+ */
+
+import { equalBytes } from "../../bytes/compare.ts";
+import type { SkippedEntries } from "../../protocol/calls.ts";
+import type { CommittedCommand, StateMachine } from "../../state-machine.ts";
+import { assert } from "../../raft/assert.ts";
+import { type Entry, firstGuardedRules } from "../../raft/entry.ts";
+import { defaultOptions, type RaftOptions } from "../../raft/options.ts";
+import type { Ready } from "../../raft/ready.ts";
+import { ApplyDelays } from "../metrics/apply-delays.ts";
+import { predictResult } from "./deprecated-names.ts";
+import { clockErrorMs, HeldCommands } from "./held-commands.ts";
+import type { NodeStorage } from "../storage/storage.ts";
+import type { LateResult, Read, Waiters } from "./waiters.ts";
+
+/** The results of commands by index. */
+export type Results = ReadonlyMap<number, Uint8Array | LateResult["steps"]>;
+
+const noResult = new Uint8Array(0);
+
+/** Identifies an entry of the log. */
+export type EntryId = Pick<Entry, "index" | "term">;
+
+export interface ApplyObserver {
+  /**
+   * Reports how long an entry waited here from its storing until it was applied. Not called for entries that were
+   * stored before the start.
+   */
+  applied(delayMs: number): void;
+  /** Called when a proposal of this node was committed and applied. */
+  committed(latencyMs: number): void;
+}
+
+export interface ApplierHost {
+  readonly storage: NodeStorage;
+  /** The state machine at the start. */
+  readonly machine: StateMachine;
+  /**
+   * Schedules a call of `Driver.flush` after this many milliseconds. With 0 it runs after all events that are already queued.
+   */
+  scheduleFlush(afterMs: number): void;
+  readonly observer: ApplyObserver;
+}
+
+/** The members of a state machine that may see a state without the held commands, because they give it to no caller. */
+export type MachineHints = Omit<
+  StateMachine,
+  "apply" | "query" | "queryInSteps" | "prepare" | "timerCommand" | "digest" | "subscribe" | "publish"
+>;
+
+/** Gets the state machine at the requested entry, or null if the state has passed that entry. */
+type Look = (machine: StateMachine | null) => void;
+
+export class Applier {
+  /** The last entry that the state includes. The core also counts the commands that wait as applied. */
+  stateIndex = 0;
+  /** While true, this node changes nothing and sends nothing. It answers stale reads. */
+  isPaused = false;
+  /** Entries that have no effect. */
+  skips: readonly SkippedEntries[] = [];
+  /** Whether the state was deleted. No command is applied then, because a snapshot will include them all. */
+  isEmptied = false;
+  /** The entry that the state machine is applying, if that is a single one. An exception leaves it here. */
+  applying: EntryId | null = null;
+  /** Another one replaces it when a snapshot is installed. */
+  private instance: StateMachine;
+  /** Whether commands were applied, or a snapshot was installed, since subscribers were last notified. */
+  private hasUnpublished = false;
+  private readonly host: ApplierHost;
+  private readonly waiters: Waiters;
+  private readonly timer: { changed(): void };
+  private readonly delays = new ApplyDelays();
+  private readonly serve: (read: Read, nowMs: number) => void;
+  private readonly finish: (late: LateResult) => void;
+  private readonly held: HeldCommands;
+  /** The last prediction: entries are looked at when they are stored, and again when they are committed. */
+  private predicted: {
+    readonly entries: readonly Entry[];
+    readonly results: readonly Uint8Array[] | null;
+  } | null = null;
+  /** See `lookAt`. */
+  private waitingLook: { readonly index: number; readonly look: Look } | null = null;
+  /** When the scheduled call of `flush` comes. */
+  private flushAtMs = 0;
+
+  /**
+   * @param serve answers reads that have waited for commands to be applied
+   * @param finish reads a long result, and returns it to the caller
+   * @param options limits how much is applied in one transaction
+   */
+  constructor(
+    host: ApplierHost,
+    waiters: Waiters,
+    timer: { changed(): void },
+    serve: (read: Read, nowMs: number) => void,
+    finish: (late: LateResult) => void,
+    options: Pick<RaftOptions, "maxApplyBytes"> = defaultOptions,
+  ) {
+    this.held = new HeldCommands(options);
+    this.host = host;
+    this.instance = host.machine;
+    this.waiters = waiters;
+    this.timer = timer;
+    this.serve = serve;
+    this.finish = finish;
+  }
+
+  /**
+   * The only way to read the state. Held commands may have been acknowledged, and the core counts them as applied, so they are
+   * applied first.
+   */
+  current(nowMs: number): StateMachine {
+    this.applyDeferred(nowMs);
+    return this.instance;
+  }
+
+  get machine(): MachineHints {
+    return this.instance;
+  }
+
+  /** Whether the state machine has an optional member. */
+  has(member: "prepare" | "digest"): boolean {
+    return this.instance[member] !== undefined;
+  }
+
+  /** Returns the state machine if its state has changed since the last call. A node with subscribers holds no commands. */
+  takeUnpublished(): StateMachine | null {
+    const { hasUnpublished } = this;
+    this.hasUnpublished = false;
+    return hasUnpublished ? this.instance : null;
+  }
+
+  /** Whether committed commands wait to be applied. */
+  get isBehind(): boolean {
+    return !this.held.isEmpty;
+  }
+
+  /** The committed entries that wait to be applied. */
+  get waiting(): readonly Entry[] {
+    return this.held.entries;
+  }
+
+  /** Whether they have waited for other writes in vain. */
+  isDue(nowMs: number): boolean {
+    return nowMs >= this.held.overdueAtMs - clockErrorMs;
+  }
+
+  /** Called when entries are being stored. */
+  saved(entries: readonly Entry[], nowMs: number): void {
+    this.delays.saved(entries, nowMs);
+  }
+
+  /**
+   * Answers commands before they are applied, so that their callers do not wait for the disk a second time. This needs a turn
+   * that writes nothing else. It is safe: a majority has stored the commands, and after a crash they are applied again like
+   * all committed ones. They are applied before the next read of the state, and before the next command whose result
+   * depends on them.
+   *
+   * @returns whether the commands were answered; the turn then has nothing else to do
+   */
+  answerEarly(ready: Ready, nowMs: number): boolean {
+    const { committed } = ready;
+    if (committed.length === 0 || !onlySendsMessages({ ...ready, committed: [] })) return false;
+    if (!this.held.hasRoomFor(committed)) return false;
+    if (!committed.every(({ index, term }) => this.waiters.awaits(index, term))) return false;
+    if (this.changesTables(committed)) return false;
+    const results = this.predict(committed);
+    if (results === null) return false;
+    for (const [position, entry] of committed.entries()) this.hold(entry, results[position] ?? noResult, nowMs);
+    for (const [position, entry] of committed.entries()) this.settle(entry, results[position] ?? noResult, nowMs);
+    return true;
+  }
+
+  /**
+   * Lets a follower's committed commands wait, if they are few and short, and no caller waits here.
+   *
+   * @returns whether they wait; the turn then at most stores entries
+   */
+  postpone(ready: Ready, nowMs: number): boolean {
+    const { committed } = ready;
+    const mayWait =
+      committed.length > 0 && onlyStoresEntries(ready) && !this.held.areRipe(nowMs) && !this.waiters.areAny;
+    if (!mayWait || !this.held.hasRoomFor(committed) || !committed.every((entry) => this.isLight(entry))) return false;
+    if (this.changesTables(committed)) return false;
+    for (const entry of committed) this.hold(entry, null, nowMs);
+    return true;
+  }
+
+  /**
+   * Whether the commands that wait can do so beyond this turn, which applies no others.
+   *
+   * @param leads a leader lets them wait only if it can predict the result of the next command all the same
+   */
+  mayWait(ready: Ready, leads: boolean, nowMs: number): boolean {
+    if (this.held.isEmpty) return true;
+    if (!onlyStoresEntries(ready) || this.isDue(nowMs)) return false;
+    const { entries } = ready;
+    if (entries.length === 0) return true;
+    if (this.held.areRipe(nowMs)) return false;
+    return !leads || (this.held.hasRoomFor(entries) && this.predict(entries) !== null);
+  }
+
+  /** Schedules a look at the commands that wait, unless one is scheduled. */
+  ensureApplied(nowMs: number): void {
+    if (!this.isBehind || nowMs < this.flushAtMs - clockErrorMs) return;
+    const afterMs = Math.max(1, this.held.overdueAtMs - nowMs);
+    this.flushAtMs = nowMs + afterMs;
+    this.host.scheduleFlush(afterMs);
+  }
+
+  /**
+   * Applies the commands that wait.
+   *
+   * @param isFollowed whether this turn applies later entries too. The core already counts them as applied, so reads
+   *   wait for them.
+   */
+  applyDeferred(nowMs: number, isFollowed = false): void {
+    if (this.held.isEmpty || this.isPaused) return;
+    const held = this.held.take();
+    const last = held.at(-1);
+    if (last === undefined) return;
+    const { storage } = this.host;
+    const results = storage.transaction(() => {
+      const applied = this.apply(held.map(({ entry }) => entry));
+      storage.saveAppliedIndex(last.entry.index);
+      return applied;
+    });
+    for (const { entry, result } of held) {
+      const applied = results.get(entry.index);
+      assert(
+        result === null || (applied instanceof Uint8Array && equalBytes(applied, result)),
+        "the command's result differs from the predicted one",
+      );
+      this.observe(entry, nowMs);
+    }
+    if (!isFollowed) this.changed(last.entry.index, nowMs);
+  }
+
+  /** Whether these entries will change the definitions of tables. */
+  changesTables(committed: readonly Entry[]): boolean {
+    const machine = this.instance;
+    return machine.changesTables?.(this.commandsIn(committed)) === true;
+  }
+
+  /**
+   * Calls `look` when the state is that after an entry, even in the middle of a batch. Replaces an earlier request.
+   */
+  lookAt(index: number, look: Look): void {
+    this.waitingLook = { index, look };
+    this.reached(this.stateIndex);
+  }
+
+  /** Called when a snapshot has replaced the state. */
+  replace(machine: StateMachine, index: number): void {
+    this.instance = machine;
+    this.stateIndex = index;
+    this.waitingLook = null;
+  }
+
+  /** Applies committed commands to the state machine. Must run in the transaction that also saves the applied index. */
+  apply(committed: readonly Entry[]): Results {
+    this.predicted = null;
+    const count = committed.findIndex(({ index }) => index === this.waitingLook?.index) + 1;
+    if (count > 0 && count < committed.length) {
+      return new Map([...this.apply(committed.slice(0, count)), ...this.apply(committed.slice(count))]);
+    }
+    const results = this.applyCommands(this.commandsIn(committed));
+    this.reached(committed.at(-1)?.index ?? this.stateIndex);
+    return results;
+  }
+
+  private reached(index: number): void {
+    this.stateIndex = index;
+    const waiting = this.waitingLook;
+    if (waiting === null || waiting.index > index) return;
+    this.waitingLook = null;
+    waiting.look(waiting.index === index ? this.instance : null);
+  }
+
+  private commandsIn(entries: readonly Entry[]): readonly CommittedCommand[] {
+    if (this.isEmptied) return [];
+    return entries.filter((entry) => entry.kind === "command" && !isAmong(entry, this.skips)).map(commandOf);
+  }
+
+  private applyCommands(commands: readonly CommittedCommand[]): Results {
+    if (commands.length === 0) return new Map();
+    const rules = commands.at(-1)?.rules ?? 0;
+    assert(rules < firstGuardedRules || rules <= (this.instance.rules ?? 0), "the log needs a newer state machine");
+    const late = new Map<number, LateResult["steps"]>();
+    this.applying = commands.length === 1 ? (commands[0] ?? null) : null;
+    const results = this.instance.apply(commands, (index, begin) => {
+      const term = commands.find((command) => command.index === index)?.term ?? 0;
+      if (this.waiters.awaits(index, term)) late.set(index, begin());
+    });
+    assert(results.length === commands.length, "the state machine must return one result for each command");
+    this.applying = null;
+    return new Map(commands.map(({ index }, position) => [index, late.get(index) ?? results[position] ?? noResult]));
+  }
+
+  /** Returns the results of applied commands to their callers. */
+  applied(committed: readonly Entry[], results: Results, nowMs: number): void {
+    for (const entry of committed) {
+      // To its caller, a skipped command is like one that another leader's entry has replaced. No entry has term 0.
+      const settled = isAmong(entry, this.skips) ? { ...entry, term: 0 } : entry;
+      this.settle(settled, results.get(entry.index) ?? noResult, nowMs);
+      this.observe(entry, nowMs);
+    }
+  }
+
+  /** Called when commands up to this index were applied, or a snapshot that includes them was installed. */
+  changed(appliedIndex: number, nowMs: number): void {
+    this.hasUnpublished = true;
+    this.timer.changed();
+    this.waiters.reached(appliedIndex, (read) => this.serve(read, nowMs));
+  }
+
+  private hold(entry: Entry, result: Uint8Array | null, nowMs: number): void {
+    this.held.add(entry, result, nowMs);
+    this.predicted = null;
+    this.ensureApplied(nowMs);
+  }
+
+  private isLight({ kind, data }: Entry): boolean {
+    return kind === "command" && (this.instance.workOf?.(data) ?? 0) === 0;
+  }
+
+  /** Predicts the results of commands that follow the waiting ones. Null if one of them can't be predicted. */
+  private predict(entries: readonly Entry[]): readonly Uint8Array[] | null {
+    const { predicted } = this;
+    if (predicted?.entries.length === entries.length && predicted.entries[0] === entries[0]) return predicted.results;
+    const results = this.predictNow(entries);
+    this.predicted = { entries, results };
+    return results;
+  }
+
+  /** An error only ends the prediction, because only `apply` decides what happens to the command. */
+  private predictNow(entries: readonly Entry[]): readonly Uint8Array[] | null {
+    const { instance: machine, held } = this;
+    const earlier = held.entries.map(commandOf);
+    const results: Uint8Array[] = [];
+    for (const entry of entries) {
+      if (entry.kind !== "command" || isAmong(entry, this.skips)) return null;
+      const command = commandOf(entry);
+      try {
+        const result =
+          earlier.length === 0 ? predictResult(machine, command) : machine.predictAfter?.(earlier, command);
+        if (result === null || result === undefined) return null;
+        results.push(result);
+      } catch {
+        return null;
+      }
+      earlier.push(command);
+    }
+    return results;
+  }
+
+  private settle({ index, term }: Entry, result: Uint8Array | LateResult["steps"], nowMs: number): void {
+    const proposedAtMs = this.waiters.applied(index, term, (settle) => {
+      if (result instanceof Uint8Array) settle({ done: true, result, index });
+      else this.finish({ steps: result, index, settle });
+    });
+    if (proposedAtMs !== null) this.host.observer.committed(nowMs - proposedAtMs);
+  }
+
+  private observe({ index }: Entry, nowMs: number): void {
+    const delayMs = this.delays.applied(index, nowMs);
+    if (delayMs !== null) this.host.observer.applied(delayMs);
+  }
+}
+
+/** Whether a turn at most sends messages: it neither writes nor reads the state. */
+export function onlySendsMessages(ready: Ready): boolean {
+  const { hardState, snapshot, configuration, quiescent } = ready;
+  const changesNothing = hardState === null && snapshot === null && configuration === null && quiescent === null;
+  const looks = ready.reads.length > 0 || ready.messages.some(({ type }) => type === "installSnapshot");
+  return changesNothing && ready.entries.length === 0 && ready.committed.length === 0 && !looks;
+}
+
+/** Whether a turn at most stores entries and sends messages, apart from the entries that it applies. */
+function onlyStoresEntries(ready: Ready): boolean {
+  return onlySendsMessages({ ...ready, entries: [], committed: [] });
+}
+
+export function isAmong({ index, term }: EntryId, skips: readonly SkippedEntries[]): boolean {
+  return skips.some((skip) =>
+    skip.lastIndex === undefined
+      ? skip.index === index && skip.term === term
+      : skip.index <= index && index <= skip.lastIndex && term <= skip.term,
+  );
+}
+
+function commandOf({ index, term, timeMs, data, rules = 0 }: Entry): CommittedCommand {
+  return { index, term, timeMs, command: data, rules };
+}

@@ -1,0 +1,218 @@
+/** Answers reads from the state machine, long ones in steps, between which the node handles other events. */
+
+import type { Raft } from "../../raft/raft.ts";
+import type { StateMachine } from "../../state-machine.ts";
+import { largeAnswerBytes } from "../calls/answer-memory.ts";
+import { failedRead, lostResult, type Refused, slowRead, tooManyReads } from "../refusals.ts";
+import type { LateResult, Read } from "./waiters.ts";
+
+interface StartedRead {
+  readonly read: Read;
+  /** Null before the first step, and after the state that it read was deleted. */
+  steps: Steps | null;
+  machine: StateMachine | null;
+  /** The index of the state that it reads. */
+  index: number;
+  /** How often it had to begin again, because its state was deleted. */
+  restarts: number;
+  readonly startedAtMs: number;
+}
+
+type Steps = Iterator<unknown, Uint8Array | null, void>;
+
+/** The most long reads that proceed in turn. Others wait until one of them ends. */
+const maxRunning = 4;
+/** The most reads that are not finished. Beyond it, further ones are refused. */
+const maxReads = 256;
+/** How many reads may take a long first step, or have a large answer, without other events in between. */
+const maxFirstSteps = 4;
+/** A read takes twice as many steps at once after each third of its time, so that it ends in time on a busy node. */
+const hurries = 3;
+/** The most steps that a read takes at once, if its state is also deleted again and again. */
+const maxHurriedSteps = 16;
+
+/** How long to wait before the next look whether answers were sent. */
+const memoryPauseMs = 10;
+
+/** The most bytes that unfinished results of commands hold, before the last one. */
+const maxHeldBytes = 16 * 1024 * 1024;
+
+const noResult = new Uint8Array(0);
+
+export class Reads {
+  private readonly current: (nowMs: number) => StateMachine;
+  private readonly raft: Pick<Raft, "log" | "clusterTime">;
+  private readonly schedule: (afterMs: number) => void;
+  private readonly isMemoryFull: () => boolean;
+  private running: StartedRead[] = [];
+  private waiting: StartedRead[] = [];
+  /** Reads without a first step. Most reads need no other, so they go before the long ones. */
+  private fresh: Read[] = [];
+  /** Results of commands. They go first, because they hold up a compaction and were promised. */
+  private results: LateResult[] = [];
+  private firstSteps = 0;
+  private isScheduled = false;
+
+  /**
+   * @param current see `Applier.current`
+   * @param schedule requests a call of `proceed`
+   * @param isMemoryFull returns whether so many answers wait to be sent that no further large one may be prepared
+   */
+  constructor(
+    current: (nowMs: number) => StateMachine,
+    raft: Pick<Raft, "log" | "clusterTime">,
+    schedule: (afterMs: number) => void,
+    isMemoryFull: () => boolean = () => false,
+  ) {
+    this.current = current;
+    this.raft = raft;
+    this.schedule = schedule;
+    this.isMemoryFull = isMemoryFull;
+  }
+
+  /** Answers a read from the present state, at once if that is quick. */
+  serve(read: Read, nowMs: number): void {
+    const { query, settle } = read;
+    if (query === null) return settle({ done: true, result: noResult, index: this.raft.log.appliedIndex });
+    if (this.running.length + this.waiting.length + this.fresh.length >= maxReads) return settle(tooManyReads);
+    if (this.firstSteps < maxFirstSteps && !this.isMemoryFull()) this.begin(read, nowMs);
+    else this.fresh.push(read);
+    this.ensureProgress();
+  }
+
+  /** Whether unfinished results of commands hold so much memory that there must not be many more. */
+  get holdMuch(): boolean {
+    return this.results.reduce((sum, { steps }) => sum + (steps.heldBytes ?? 0), 0) >= maxHeldBytes;
+  }
+
+  /** Reads the result of a command that has taken effect, so it is never refused. */
+  finish(late: LateResult): void {
+    this.results.push(late);
+    this.ensureProgress();
+  }
+
+  /** Continues one read by one step. */
+  proceed(nowMs: number): void {
+    // This may add reads that have waited for the held commands.
+    this.current(nowMs);
+    this.isScheduled = false;
+    this.firstSteps = 0;
+    this.expire(nowMs);
+    if (!this.isMemoryFull()) {
+      if (this.results.length > 0) this.continueResult();
+      else if (this.fresh.length > 0) this.beginNext(nowMs);
+      else this.continueNext(nowMs);
+    }
+    this.ensureProgress();
+  }
+
+  /** Ends all reads with this refusal. */
+  stop(refusal: Refused): void {
+    const reads = [...this.fresh, ...[...this.running, ...this.waiting].map(({ read }) => read)];
+    [this.fresh, this.running, this.waiting] = [[], [], []];
+    for (const { settle } of reads) settle(refusal);
+    for (const { settle } of this.results) settle(lostResult);
+    this.results = [];
+  }
+
+  private continueResult(): void {
+    const [late] = this.results;
+    if (late === undefined) return;
+    const { steps, index, settle } = late;
+    try {
+      const { done, value } = steps.next();
+      if (done !== true) return;
+      settle({ done: true, result: value, index });
+    } catch {
+      settle(lostResult);
+    }
+    this.results.shift();
+  }
+
+  private beginNext(nowMs: number): void {
+    while (this.firstSteps === 0) {
+      const read = this.fresh.shift();
+      if (read === undefined) return;
+      this.begin(read, nowMs);
+    }
+  }
+
+  private continueNext(nowMs: number): void {
+    const next = this.running.shift();
+    if (next === undefined) return;
+    let ended = false;
+    for (let steps = stepsAtOnce(next, nowMs); steps > 0 && !ended; steps -= 1) {
+      ended = this.step(next, nowMs);
+    }
+    if (!ended) this.running.push(next);
+    while (this.running.length < maxRunning) {
+      const first = this.waiting.shift();
+      if (first === undefined) return;
+      this.running.push(first);
+    }
+  }
+
+  private begin(read: Read, nowMs: number): void {
+    const started: StartedRead = { read, steps: null, machine: null, index: 0, restarts: 0, startedAtMs: nowMs };
+    if (this.step(started, nowMs)) return;
+    this.firstSteps += 1;
+    (this.running.length < maxRunning ? this.running : this.waiting).push(started);
+  }
+
+  /** Returns whether the read has ended. */
+  private step(started: StartedRead, nowMs: number): boolean {
+    const { query, settle } = started.read;
+    const machine = this.current(nowMs);
+    try {
+      // The tables of a former state machine have the rows of another state.
+      if (started.steps === null || started.machine !== machine) {
+        started.steps = stepsOf(machine, query ?? noResult, this.raft.clusterTime.read(nowMs));
+        started.machine = machine;
+        started.index = this.raft.log.appliedIndex;
+      }
+      const { done, value } = started.steps.next();
+      if (done !== true) return false;
+      if (value === null) {
+        started.steps = null;
+        started.restarts += 1;
+        return false;
+      }
+      // Others come in between, and this answer can be sent.
+      if (value.length >= largeAnswerBytes) this.firstSteps += 1;
+      settle({ done: true, result: value, index: started.index });
+    } catch (error) {
+      settle(failedRead(error));
+    }
+    return true;
+  }
+
+  private expire(nowMs: number): void {
+    const isOver = ({ expiresAtMs }: Read): boolean => expiresAtMs <= nowMs;
+    const isStartedOver = ({ read }: StartedRead): boolean => isOver(read);
+    const slow = this.running.filter(isStartedOver);
+    const late = [...this.fresh.filter(isOver), ...this.waiting.filter(isStartedOver).map(({ read }) => read)];
+    if (slow.length + late.length === 0) return;
+    for (const { read } of slow) read.settle(slowRead);
+    // Another attempt would wait as long.
+    for (const { settle } of late) settle(tooManyReads);
+    this.fresh = this.fresh.filter((read) => !isOver(read));
+    this.running = this.running.filter(({ read }) => !isOver(read));
+    this.waiting = this.waiting.filter(({ read }) => !isOver(read));
+  }
+
+  private ensureProgress(): void {
+    if (this.isScheduled || this.running.length + this.fresh.length + this.results.length === 0) return;
+    this.isScheduled = true;
+    this.schedule(this.isMemoryFull() ? memoryPauseMs : 0);
+  }
+}
+
+function stepsAtOnce({ read, restarts, startedAtMs }: StartedRead, nowMs: number): number {
+  const usedTime = (nowMs - startedAtMs) / (read.expiresAtMs - startedAtMs);
+  return Math.min(2 ** (restarts + Math.floor(usedTime * hurries)), maxHurriedSteps);
+}
+
+/** A state machine without steps does everything in the first one. */
+function stepsOf(machine: StateMachine, query: Uint8Array, timeMs: number): Steps {
+  return machine.queryInSteps?.(query, timeMs) ?? { next: () => ({ done: true, value: machine.query(query, timeMs) }) };
+}

@@ -1,0 +1,90 @@
+/**
+ * Connects the state machine's timers with the core: it reports the next due time, and proposes the command when it is
+ * due.
+ */
+
+import type { StateMachine } from "../../state-machine.ts";
+import type { Raft } from "../../raft/raft.ts";
+import { type Preparation, proposeEntries } from "./preparation.ts";
+import type { ProposalGate } from "../room/proposal-gate.ts";
+
+/**
+ * Long work is divided into many timer commands, and requests are served in between. A workerd process that runs all
+ * nodes reads its connections only when it is idle (1.20261023). So the next command waits until the process was idle
+ * for a moment, which it was if this pause ended on time.
+ */
+const pauseMs = 10;
+/** A pause that ends later than this was too short, and is repeated for up to a heartbeat. */
+const lateMs = 5;
+
+export class StateMachineTimerSource {
+  private readonly raft: Raft;
+  private isTold = false;
+  private nowMs = 0;
+  /** The term of the pauses. Another leader's cluster time may be earlier. */
+  private pauseTerm = 0;
+  /** The last timer command that this node has proposed. Null when it is applied. */
+  private proposed: { readonly index: number; readonly term: number } | null = null;
+  /** In cluster time. The next command is not proposed earlier. */
+  private pauseEndsMs = Number.NEGATIVE_INFINITY;
+  /** In cluster time. No pause begins later. */
+  private lastPauseMs = Number.NEGATIVE_INFINITY;
+
+  constructor(raft: Raft) {
+    this.raft = raft;
+  }
+
+  /** Called when the state may have changed. */
+  changed(): void {
+    this.isTold = false;
+    const { log, term, clusterTime, timing } = this.raft;
+    if (this.proposed === null || log.appliedIndex < this.proposed.index) return;
+    // In a later term, another leader may have replaced the entry.
+    if (this.proposed.term === term) {
+      const appliedMs = clusterTime.read(this.nowMs);
+      this.pauseTerm = term;
+      this.pauseEndsMs = appliedMs + pauseMs;
+      this.lastPauseMs = appliedMs + timing.heartbeatMs;
+    }
+    this.proposed = null;
+  }
+
+  /** Reports to the core when the next timer is due. Only a leader or a quiescent node needs to know. */
+  tell(machine: Pick<StateMachine, "nextTimerMs"> & { readonly timerCommand?: unknown }): void {
+    if (this.isTold || (this.raft.role !== "leader" && !this.raft.quiescent)) return;
+    this.isTold = true;
+    if (this.raft.term !== this.pauseTerm) {
+      this.pauseEndsMs = Number.NEGATIVE_INFINITY;
+      this.lastPauseMs = Number.NEGATIVE_INFINITY;
+    }
+    const timerMs = machine.timerCommand === undefined ? null : (machine.nextTimerMs?.() ?? null);
+    // Only a command that is due again at once needs a pause.
+    if (timerMs === null || timerMs > this.pauseEndsMs) this.lastPauseMs = Number.NEGATIVE_INFINITY;
+    this.raft.awaitTimer(timerMs === null ? null : Math.max(timerMs, this.pauseEndsMs));
+  }
+
+  /** Called at the beginning of a turn. Proposes the timer command if it is due and this node is the leader. */
+  propose(current: () => StateMachine, preparation: Preparation, nowMs: number, room?: ProposalGate): void {
+    // A held command may have ended the timer.
+    if (this.raft.timerIsDue(nowMs)) this.tell(current());
+    this.nowMs = nowMs;
+    if (!this.raft.timerIsDue(nowMs)) return;
+    const machine = current();
+    if (preparation.isBehind) {
+      this.raft.deferTimer();
+      return;
+    }
+    const clusterMs = this.raft.clusterTime.read(nowMs);
+    if (clusterMs > this.pauseEndsMs + lateMs && clusterMs < this.lastPauseMs) {
+      this.pauseEndsMs = clusterMs + pauseMs;
+      this.isTold = false;
+      this.tell(machine);
+      return;
+    }
+    const command = machine.timerCommand?.(room?.whenFull());
+    if (command === undefined) return;
+    const [entries = []] = preparation.entriesFor([command], nowMs);
+    const proposal = proposeEntries(entries, (entry) => this.raft.proposeTimer(entry, nowMs));
+    if (proposal.accepted) this.proposed = proposal;
+  }
+}

@@ -1,0 +1,38 @@
+/** Connects the runner of effects with the group of its object. */
+
+import { groupTarget } from "../../cluster/target.ts";
+import type { Env } from "../../env.ts";
+import { Backoff } from "../../support/time.ts";
+import { encodePartCommand } from "../call-codec.ts";
+import { partNumbers } from "../class-machine.ts";
+import { tryEffect } from "./effect-maker.ts";
+import type { EffectHost } from "./effect-runner.ts";
+import { type Attempt, encodeAttempts } from "./effects.ts";
+import { propose } from "../object-calls.ts";
+
+/** A full or busy object refuses reports at once. */
+const firstPauseMs = 1000;
+const maxPauseMs = 30_000;
+
+/** @param group the name of the object */
+export function effectHost(env: Env, group: string, leads: () => boolean): EffectHost {
+  /** Goes on until the report is stored, because without it the effects would happen again. */
+  const report = async (attempts: readonly Attempt[]): Promise<boolean> => {
+    const command = encodePartCommand(partNumbers.effects, encodeAttempts(attempts));
+    for (const backoff = new Backoff(firstPauseMs, maxPauseMs); leads();) {
+      try {
+        // Another node may lead by now, so this goes the way of all commands.
+        await propose(groupTarget(env, group), command);
+        return true;
+      } catch {
+        await backoff.wait();
+      }
+    }
+    return false;
+  };
+  return {
+    leads,
+    make: async (effect, done) => done(await tryEffect(effect, env)),
+    report: async (attempts, done) => done(await report(attempts)),
+  };
+}

@@ -1,0 +1,175 @@
+/** Tries an effect once: sends its request, its message or its call. */
+
+import { ApiError } from "../../cluster/errors.ts";
+import { groupTarget } from "../../cluster/target.ts";
+import { effectHosts, groupEnvironment } from "../deployment.ts";
+import type { FetchAnswer, FetchEffect, ObjectEffect, QueueEffect, ServiceEffect } from "./effect.ts";
+import { hostRefusal } from "./effect-hosts.ts";
+import type { Attempt, DueEffect } from "./effects.ts";
+import { write } from "../object-calls.ts";
+import { groupOf } from "../object-names.ts";
+import { encodeValue } from "../values.ts";
+
+type Outcome = { readonly kind: Attempt["kind"]; readonly value: unknown };
+
+const timeoutMs = 30_000;
+const maxAnswerBytes = 1_000_000;
+/** Their pauses take as long together as the longest try. */
+const triesInConflict = 5;
+/** Other nodes may have begun this effect before it ended, and the clocks of callers differ. */
+const keptLongerMs = 3_600_000;
+
+/** Never throws. */
+export async function tryEffect(due: DueEffect, env: object): Promise<Attempt> {
+  const { target, number, id } = due;
+  const { kind, value } = await outcomeOf(due, env).catch((error: unknown): Outcome => ({
+    kind: "failed",
+    value: String(error).slice(0, 1000),
+  }));
+  return { target, number, id, ...encoded(kind, value) };
+}
+
+/** The effect has happened, so an answer that can't be kept must not lead to another try. */
+function encoded(kind: Attempt["kind"], value: unknown): Pick<Attempt, "kind" | "value"> {
+  try {
+    const bytes = encodeValue(value, "The answer contains");
+    if (bytes.length > maxAnswerBytes) throw tooLong();
+    return { kind, value: bytes };
+  } catch (error) {
+    return { kind: "threw", value: encodeValue(error, "") };
+  }
+}
+
+function outcomeOf({ effect, id, endsMs, tries }: DueEffect, env: object): Promise<Outcome> {
+  if ("fetch" in effect) return request(effect, id, tries, env);
+  if ("queue" in effect) return send(effect, env);
+  if ("service" in effect) return callService(effect, env);
+  return callObject(effect, id, endsMs, env);
+}
+
+async function request(effect: FetchEffect, id: string, tries: number, env: object): Promise<Outcome> {
+  const refusal = hostRefusal(effect.fetch, effectHosts(env));
+  if (refusal !== null) return impossible(refusal);
+  const missingSecret = Object.values(effect.secretHeaders ?? {}).find(
+    (name) => typeof bindingOf(env, name) !== "string",
+  );
+  if (missingSecret !== undefined) return impossible(`the deployment has no secret ${missingSecret}`);
+  const init = initOf(effect, id, env);
+  // The error would show the secret.
+  if (init === null) return impossible("the request has an invalid method, header or body");
+  const response = await fetch(effect.fetch, { ...init, signal: AbortSignal.timeout(timeoutMs) });
+  if (isTemporary(response.status, tries)) {
+    await response.body?.cancel();
+    return { kind: "failed", value: `the server responded with status ${response.status}` };
+  }
+  const text = await readText(response);
+  if (text === null) return { kind: "threw", value: tooLong() };
+  const value: FetchAnswer = { status: response.status, headers: Object.fromEntries(response.headers), body: text };
+  return { kind: "returned", value };
+}
+
+/** Null for a request that can't be built. */
+function initOf(
+  { fetch: url, method = "GET", body, ...effect }: FetchEffect,
+  id: string,
+  env: object,
+): RequestInit | null {
+  try {
+    const headers = new Headers({ "idempotency-key": id, ...effect.headers });
+    for (const [header, name] of Object.entries(effect.secretHeaders ?? {})) {
+      headers.set(header, String(bindingOf(env, name)));
+    }
+    // A redirect may lead to any host, so the method gets it as the answer.
+    const init = { method, headers, body: body ?? null, redirect: "manual" } as const;
+    void new Request(url, init);
+    return init;
+  } catch {
+    return null;
+  }
+}
+
+/**
+ * Timeouts, too many requests, and failures of the server. 409 may say that an earlier try is still under way ("The
+ * Idempotency-Key HTTP Header Field", IETF draft), which can't be true any more after some tries.
+ */
+function isTemporary(status: number, tries: number): boolean {
+  return status >= 500 || [408, 425, 429].includes(status) || (status === 409 && tries <= triesInConflict);
+}
+
+function tooLong(): RangeError {
+  return new RangeError(`The answer has more than ${maxAnswerBytes} bytes.`);
+}
+
+async function readText({ body }: Response): Promise<string | null> {
+  if (body === null) return "";
+  const decoder = new TextDecoder();
+  let text = "";
+  let bytes = 0;
+  for await (const chunk of body as AsyncIterable<Uint8Array>) {
+    bytes += chunk.length;
+    if (bytes > maxAnswerBytes) return null;
+    text += decoder.decode(chunk, { stream: true });
+  }
+  return text + decoder.decode();
+}
+
+async function send({ queue, message }: QueueEffect, env: object): Promise<Outcome> {
+  const binding = bindingOf(env, queue) as Queue | undefined;
+  if (binding === undefined) return missing(queue);
+  await inTime(binding.send(message));
+  return { kind: "returned", value: undefined };
+}
+
+async function callService({ service, call, args = [] }: ServiceEffect, env: object): Promise<Outcome> {
+  const binding = bindingOf(env, service) as Record<string, (...given: readonly unknown[]) => unknown> | undefined;
+  if (binding === undefined) return missing(service);
+  return { kind: "returned", value: await inTime(Promise.resolve(binding[call]?.(...args))) };
+}
+
+/** Its result is final, also if the method threw. */
+async function callObject(effect: ObjectEffect, id: string, endsMs: number, env: object): Promise<Outcome> {
+  const namespace = bindingOf(env, effect.object) as DurableObjectNamespace | undefined;
+  if (namespace === undefined) return missing(effect.object);
+  // The object may have forgotten an earlier try, and would make the call again.
+  if (Date.now() >= endsMs + keptLongerMs / 2) return impossible("there was no answer in time");
+  const target = groupTarget(groupEnvironment(namespace, env), await groupOf(effect.name), timeoutMs);
+  const keptMs = Math.max(0, endsMs - Date.now()) + keptLongerMs;
+  const call = { id: bytesOf(id), keptMs, method: effect.call, args: effect.args ?? [] };
+  try {
+    const result = await write(target, call);
+    if (result.kind === "returned") return result;
+    if (result.kind === "threw") return { kind: "threw", value: result.error };
+    return { kind: "failed", value: "the object runs another version of its class" };
+  } catch (error) {
+    if (error instanceof ApiError && error.code === "too_large") return impossible(error.message);
+    throw error;
+  }
+}
+
+/** The bytes of a UUID. */
+function bytesOf(id: string): Uint8Array {
+  return Uint8Array.from(id.replaceAll("-", "").match(/../g) ?? [], (digits) => Number.parseInt(digits, 16));
+}
+
+function bindingOf(env: object, name: string): unknown {
+  return Object.hasOwn(env, name) ? (env as Record<string, unknown>)[name] : undefined;
+}
+
+function missing(name: string): Outcome {
+  return impossible(`wrangler.toml has no binding ${name}`);
+}
+
+function impossible(reason: string): Outcome {
+  return { kind: "impossible", value: reason };
+}
+
+/** A call that ends later counts as failed, and is repeated. */
+async function inTime<Result>(work: Promise<Result>): Promise<Result> {
+  const { promise: late, reject } = Promise.withResolvers<never>();
+  const timer = setTimeout(() => reject(new Error(`no answer within ${timeoutMs} ms`)), timeoutMs);
+  try {
+    return await Promise.race([work, late]);
+  } finally {
+    clearTimeout(timer);
+  }
+}

@@ -1,0 +1,247 @@
+/** Keeps the effects that methods asked for until they have happened or were given up. */
+
+import type { ByteReader } from "../../bytes/reader.ts";
+import { ByteWriter } from "../../bytes/writer.ts";
+import type { Sql } from "../../state-machine.ts";
+import { type Effect, type EffectResult, targetOf } from "./effect.ts";
+import type { CommandContext, Part } from "../parts.ts";
+import { decodeValue, encodeValue } from "../values.ts";
+
+/** An effect that is to happen now. */
+export interface DueEffect {
+  readonly target: string;
+  /** Grows from one effect to the next. */
+  readonly number: number;
+  /** The same at each try. */
+  readonly id: string;
+  readonly effect: Effect;
+  /** When it is given up, on the clock of methods. */
+  readonly endsMs: number;
+  /** How many tries its target has had, with this one, since it last answered. */
+  readonly tries: number;
+}
+
+/** What came of one try. */
+export interface Attempt extends Pick<DueEffect, "target" | "number" | "id"> {
+  /** `failed` may work later, and `impossible` can't. Both have a text with the reason. */
+  readonly kind: (typeof attemptKinds)[number];
+  /** Made by `encodeValue`. */
+  readonly value: Uint8Array;
+}
+
+const attemptKinds = ["returned", "threw", "failed", "impossible"] as const;
+
+/** The leader looks at effects in this part's tables. */
+export interface EffectQueue {
+  /** The targets that are not in a pause between two tries. */
+  targets(): readonly string[];
+  /** The first effect for this target behind the one with this number. */
+  next(target: string, after: number): DueEffect | null;
+}
+
+/** After this long without a result, the group wakes, and its leader looks whether the effect is under way. */
+export const patienceMs = 60_000;
+const firstPauseMs = 1000;
+const longestPauseMs = 600_000;
+const defaultWithinMs = 3_600_000;
+export const longestWithinMs = 7 * 86_400_000;
+/** More than this wait only for a target that does not answer. */
+const mostPerTarget = 10_000;
+/** So many targets are handled in one command of the timer. */
+const targetsPerCommand = 20;
+/** So many targets the leader sees at once. */
+const targetsPerLook = 100;
+/** SQLite's rows have at most 2 MB. */
+const maxEffectBytes = 1_000_000;
+
+type EffectRow = { number: number; id: string; ends_ms: number; effect: ArrayBuffer; tries: number };
+type TargetRow = { target: string; tries: number; is_paused: number };
+
+export class Effects implements Part, EffectQueue {
+  private readonly sql: Sql;
+  private readonly changed: (queue: EffectQueue) => void;
+  private readonly givenUp: (id: string, reason: string) => void;
+
+  /**
+   * @param changed called on each node after commands were applied
+   * @param givenUp reports an effect that ended without a method that learns it
+   */
+  constructor(sql: Sql, changed: (queue: EffectQueue) => void, givenUp: (id: string, reason: string) => void) {
+    this.sql = sql;
+    this.changed = changed;
+    this.givenUp = givenUp;
+    sql.exec(`CREATE TABLE IF NOT EXISTS replicated_effects (target TEXT NOT NULL, number INTEGER NOT NULL,
+      id TEXT NOT NULL, ends_ms INTEGER NOT NULL, method TEXT, effect BLOB NOT NULL,
+      PRIMARY KEY (target, number)) WITHOUT ROWID`);
+    sql.exec(`CREATE TABLE IF NOT EXISTS replicated_targets (target TEXT NOT NULL PRIMARY KEY,
+      effects INTEGER NOT NULL, tries INTEGER NOT NULL, is_paused INTEGER NOT NULL, due_ms INTEGER NOT NULL)
+      WITHOUT ROWID`);
+    sql.exec("CREATE INDEX IF NOT EXISTS replicated_targets_due ON replicated_targets (is_paused, due_ms)");
+  }
+
+  /** Returns the id of the effect. */
+  add(given: Effect, command: CommandContext): string {
+    const { then: method = null, withinMs = defaultWithinMs, ...effect } = given;
+    const target = targetOf(effect, command.hosts);
+    if (!(withinMs >= 0 && withinMs <= longestWithinMs)) {
+      throw new RangeError(`withinMs must be from 0 to ${longestWithinMs}.`);
+    }
+    const encoded = encodeValue(effect, "The effect contains");
+    if (encoded.length > maxEffectBytes) throw new RangeError(`The effect has more than ${maxEffectBytes} bytes.`);
+    // Within a call this is the same on every node.
+    const id = crypto.randomUUID();
+    const number = command.nextNumber();
+    this.count(target, command);
+    const endsMs = command.timeMs + Math.ceil(withinMs);
+    const insert = "INSERT INTO replicated_effects VALUES (?, ?, ?, ?, ?, ?)";
+    this.sql.exec(insert, target, number, id, endsMs, method, encoded);
+    return id;
+  }
+
+  targets(): readonly string[] {
+    const oldest = "SELECT target FROM replicated_targets WHERE is_paused = 0 ORDER BY due_ms LIMIT ?";
+    return this.sql
+      .exec<{ target: string }>(oldest, targetsPerLook)
+      .toArray()
+      .map(({ target }) => target);
+  }
+
+  next(target: string, after: number): DueEffect | null {
+    const row = this.sql
+      .exec<EffectRow>(
+        `SELECT number, id, ends_ms, effect, tries FROM replicated_effects JOIN replicated_targets USING (target)
+          WHERE target = ? AND number > ? ORDER BY number LIMIT 1`,
+        target,
+        after,
+      )
+      .toArray()[0];
+    if (row === undefined) return null;
+    const effect = decodeValue(new Uint8Array(row.effect)) as Effect;
+    return { target, number: row.number, id: row.id, effect, endsMs: row.ends_ms, tries: row.tries };
+  }
+
+  nextTimerMs(): number | null {
+    const next = `SELECT min(first_ms) AS next_ms FROM (
+      SELECT min(due_ms) AS first_ms FROM replicated_targets WHERE is_paused = 0 UNION ALL
+      SELECT min(due_ms) FROM replicated_targets WHERE is_paused = 1)`;
+    return this.sql.exec<{ next_ms: number | null }>(next).toArray()[0]?.next_ms ?? null;
+  }
+
+  /** Begins the next tries, and gives up those of which no leader has reported a result. */
+  timeHasCome(command: CommandContext): void {
+    const due = this.sql
+      .exec<TargetRow>(
+        `SELECT target, tries, is_paused FROM replicated_targets WHERE is_paused IN (0, 1) AND due_ms <= ?
+          ORDER BY due_ms, target LIMIT ?`,
+        command.clusterMs,
+        targetsPerCommand,
+      )
+      .toArray();
+    for (const { target, tries, is_paused: isPaused } of due) {
+      if (command.isFull) return;
+      const first = isPaused === 0 ? this.next(target, 0) : null;
+      if (first !== null && command.timeMs >= first.endsMs) this.giveUp(first, "there was no answer", command);
+      else this.begin(target, tries + isPaused, command);
+    }
+  }
+
+  /** Applies what the leader reports of its tries. A result that comes again finds its effect no more. */
+  apply(reader: ByteReader, command: CommandContext): void {
+    for (const { target, number, id, kind, value: encoded } of decodeAttempts(reader)) {
+      // The leader makes the others again, with the same ids.
+      if (command.isFull) return;
+      const row = this.next(target, number - 1);
+      if (row?.number !== number || row.id !== id) continue;
+      const value = decodeValue(encoded);
+      if (kind === "failed") this.failed(target, String(value), command);
+      else if (kind === "impossible") this.giveUp(row, String(value), command);
+      else if (kind === "returned") this.end(row, { id, ok: true, value }, command);
+      else this.end(row, { id, ok: false, error: errorOf(value), givenUp: false }, command);
+    }
+  }
+
+  publish(): void {
+    this.changed(this);
+  }
+
+  /** Counts one more effect for the target, and begins with it if there are no others. */
+  private count(target: string, command: CommandContext): void {
+    const select = "SELECT effects FROM replicated_targets WHERE target = ?";
+    const [row] = this.sql.exec<{ effects: number }>(select, target).toArray();
+    // Before anything is written, because the method may catch the error.
+    if ((row?.effects ?? 0) >= mostPerTarget) {
+      throw new RangeError(`${mostPerTarget} effects already wait for an answer of: ${target}`);
+    }
+    const insert =
+      "INSERT INTO replicated_targets VALUES (?, 1, 1, 0, ?) ON CONFLICT DO UPDATE SET effects = effects + 1";
+    this.sql.exec(insert, target, command.clusterMs + patienceMs);
+  }
+
+  private begin(target: string, tries: number, { clusterMs }: CommandContext): void {
+    const update = "UPDATE replicated_targets SET tries = ?, due_ms = ?, is_paused = 0 WHERE target = ?";
+    this.sql.exec(update, tries, clusterMs + patienceMs, target);
+  }
+
+  /** Only the first effect of a target is tried again and again, and the others wait for it. */
+  private failed(target: string, reason: string, command: CommandContext): void {
+    const first = this.next(target, 0);
+    if (first === null) return;
+    if (command.timeMs >= first.endsMs) {
+      this.giveUp(first, reason, command);
+      return;
+    }
+    const [row] = this.sql
+      .exec<{ tries: number }>("SELECT tries FROM replicated_targets WHERE target = ?", target)
+      .toArray();
+    const pauseMs = Math.min(firstPauseMs * 2 ** Math.min((row?.tries ?? 1) - 1, 20), longestPauseMs);
+    const update = "UPDATE replicated_targets SET due_ms = ?, is_paused = 1 WHERE target = ?";
+    // The last try comes when the time ends.
+    const leftMs = Math.max(0, first.endsMs - command.timeMs);
+    this.sql.exec(update, command.clusterMs + Math.min(pauseMs, leftMs), target);
+  }
+
+  private giveUp(first: DueEffect, reason: string, command: CommandContext): void {
+    const error = new Error(`The effect was given up: ${reason}.`);
+    this.end(first, { id: first.id, ok: false, error, givenUp: true }, command);
+  }
+
+  /** Deletes the effect, so that its method runs once, and begins with the next one. */
+  private end({ target, number, id }: DueEffect, result: EffectResult, command: CommandContext): void {
+    const { sql } = this;
+    const [row] = sql
+      .exec<{ method: string | null }>(
+        "DELETE FROM replicated_effects WHERE target = ? AND number = ? RETURNING method",
+        target,
+        number,
+      )
+      .toArray();
+    sql.exec("UPDATE replicated_targets SET effects = effects - 1 WHERE target = ?", target);
+    sql.exec("DELETE FROM replicated_targets WHERE target = ? AND effects = 0", target);
+    this.begin(target, 1, command);
+    const method = row?.method ?? null;
+    if (method !== null) command.run(method, [result]);
+    else if (!result.ok) this.givenUp(id, result.error.message);
+  }
+}
+
+/** Encodes what came of tries, in their order. */
+export function encodeAttempts(attempts: readonly Attempt[]): Uint8Array<ArrayBuffer> {
+  return new ByteWriter()
+    .list(attempts, (writer, { target, number, id, kind, value }) => {
+      writer.text(target).u53(number).text(id).u8(attemptKinds.indexOf(kind)).bytes(value);
+    })
+    .finish();
+}
+
+function decodeAttempts(reader: ByteReader): readonly Attempt[] {
+  const attempts = reader.list((): Attempt => {
+    const [target, number, id] = [reader.text(), reader.u53(), reader.text()];
+    return { target, number, id, kind: reader.choice(attemptKinds), value: reader.bytes() };
+  });
+  reader.end();
+  return attempts;
+}
+
+function errorOf(thrown: unknown): Error {
+  return thrown instanceof Error ? thrown : new Error(String(thrown), { cause: thrown });
+}

@@ -1,0 +1,126 @@
+/** Turns what clients send over their WebSockets into calls of `onMessage`, in the order of each client. */
+
+import { callIdBytes, type CallResult, decodeResult, nameOfCall, type WriteCall } from "../call-codec.ts";
+import type { Live, Viewer } from "./live.ts";
+import type { Connection } from "./presence.ts";
+
+export interface ClientCallsHost {
+  /** Makes the calls in their order. Returns false if one of them may not have taken effect. */
+  callAll(calls: readonly WriteCall[]): Promise<boolean>;
+}
+
+/** The browser side repeats a message for a minute at most. */
+const keptMs = 5 * 60_000;
+const maxMessageLength = 65_536;
+/** So many messages of a client may wait for an answer. */
+const maxOpenMessages = 1000;
+/** So many, with so many characters, take part in one call to the leader. */
+const batchMessages = 100;
+const batchLength = 4 * maxMessageLength;
+
+interface ClientMessage {
+  readonly id: number;
+  readonly length: number;
+  readonly message: unknown;
+}
+
+interface Inbox {
+  readonly waiting: ClientMessage[];
+  /** Resolves when all messages have answers. */
+  done: Promise<void> | null;
+  /** Whether a call has failed. What comes later must not pass it: the client sends everything again. */
+  hasFailed: boolean;
+}
+
+const encoder = new TextEncoder();
+
+export class ClientCalls {
+  private readonly host: ClientCallsHost;
+  private readonly inboxes = new WeakMap<Viewer, Inbox>();
+  /** Where messages of clients wait for answers, by the keys of the clients. */
+  private readonly busy = new Map<string, Live>();
+
+  constructor(host: ClientCallsHost) {
+    this.host = host;
+  }
+
+  /** Resolves when the message has an answer: until then the object must not hibernate. */
+  receive(live: Live, viewer: Viewer, message: string | ArrayBuffer): Promise<void> {
+    const read = typeof message === "string" && message.length <= maxMessageLength ? readMessage(message) : undefined;
+    if (read === undefined) {
+      live.refuse(viewer, `A message is JSON with at most ${maxMessageLength} characters.`);
+      return Promise.resolve();
+    }
+    const inbox = this.inboxes.get(viewer) ?? { waiting: [], done: null, hasFailed: false };
+    this.inboxes.set(viewer, inbox);
+    if (inbox.hasFailed) return Promise.resolve();
+    // A snapshot has replaced the state, and the answers to earlier messages are lost. The client sends all of them again.
+    if ((this.busy.get(viewer.request.key) ?? live) !== live) {
+      inbox.hasFailed = true;
+      live.end(viewer);
+      return Promise.resolve();
+    }
+    if (inbox.waiting.push(read) > maxOpenMessages) {
+      live.refuse(viewer, `More than ${maxOpenMessages} messages wait for an answer.`);
+      return Promise.resolve();
+    }
+    const { key } = viewer.request;
+    this.busy.set(key, live);
+    inbox.done ??= this.empty(inbox, live, viewer).finally(() => {
+      inbox.done = null;
+      this.busy.delete(key);
+    });
+    return inbox.done;
+  }
+
+  /** While some calls are made, further messages gather for the next ones. */
+  private async empty(inbox: Inbox, live: Live, viewer: Viewer): Promise<void> {
+    const { waiting } = inbox;
+    while (waiting.length > 0) {
+      const batch = waiting.splice(0, sizeOfBatch(waiting));
+      const calls = await Promise.all(batch.map((message) => callOf(viewer, message)));
+      for (const [place, call] of calls.entries()) {
+        const id = batch[place]?.id ?? 0;
+        live.await(viewer, nameOfCall(call.id), (result) => answerText(id, decodeResult(result)));
+      }
+      if (await this.host.callAll(calls)) continue;
+      inbox.hasFailed = true;
+      live.end(viewer);
+      return;
+    }
+  }
+}
+
+function sizeOfBatch(waiting: readonly ClientMessage[]): number {
+  let length = 0;
+  const beyond = waiting.findIndex((message) => (length += message.length) > batchLength);
+  return Math.min(beyond < 1 ? waiting.length : beyond, batchMessages);
+}
+
+function readMessage(text: string): ClientMessage | undefined {
+  try {
+    const { id, message } = JSON.parse(text) as Partial<ClientMessage>;
+    return typeof id === "number" ? { id, message, length: text.length } : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** A client that repeats a message uses the same id again. No other client knows its key. */
+async function callOf({ request }: Viewer, { id, message }: ClientMessage): Promise<WriteCall> {
+  const digest = await crypto.subtle.digest("SHA-256", encoder.encode(`${request.key}:${id}`));
+  const connection: Connection = { id: request.id, data: JSON.parse(request.data) as unknown };
+  const callId = new Uint8Array(digest).slice(0, callIdBytes);
+  return { method: "onMessage", args: [connection, message], id: callId, keptMs };
+}
+
+function answerText(id: number, result: CallResult): string {
+  try {
+    if (result.kind === "returned") return JSON.stringify({ type: "result", id, value: result.value });
+  } catch (error) {
+    return answerText(id, { kind: "threw", error });
+  }
+  const error = result.kind === "threw" ? result.error : new Error("onMessage() can't be one of the class's reads.");
+  const { name, message } = error instanceof Error ? error : new Error(String(error));
+  return JSON.stringify({ type: "error", id, name, message });
+}

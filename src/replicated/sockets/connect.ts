@@ -1,0 +1,66 @@
+/** Connects clients of a Worker to the copy of a replicated object that is nearest to it. */
+
+import { ApiError } from "../../cluster/errors.ts";
+import type { Target } from "../../cluster/target.ts";
+import { encodeLiveRequest, type LiveRequest } from "./live-request.ts";
+import { liveModule } from "./live-module.ts";
+import { checkTopic } from "./messages.ts";
+import { clientOf } from "../object-calls.ts";
+
+export interface ConnectOptions {
+  /** The topics whose messages the client gets. */
+  readonly topics: readonly string[];
+  /** What `onMessage` and other connections learn about this one, such as a name. JSON must be able to have it. */
+  readonly data?: unknown;
+  /** Whether `connected` and the other connections list it. Default: false, which costs nothing while no message is sent. */
+  readonly present?: boolean;
+  /** A read method without arguments, whose result the client gets first. */
+  readonly state?: string;
+}
+
+/** The platform stores so much for a WebSocket that hibernates. */
+const maxRequestBytes = 14_000;
+const encoder = new TextEncoder();
+
+/** Answers a request of `durable-raft/live`, or any other request with that module. */
+export async function connectTo(target: Target, request: Request, options: ConnectOptions): Promise<Response> {
+  if (request.headers.get("upgrade")?.toLowerCase() !== "websocket") {
+    const headers = { "content-type": "text/javascript; charset=utf-8", "cache-control": "max-age=300" };
+    return new Response(liveModule, { headers });
+  }
+  const encoded = encodeLiveRequest(await requestOf(new URL(request.url).searchParams, options));
+  if (encoded.length > maxRequestBytes) {
+    throw new RangeError(`The topics and the data of a connection can have at most ${maxRequestBytes} bytes.`);
+  }
+  try {
+    const { webSocket } = await clientOf(target).subscribeSocket(target, { request: encoded });
+    return new Response(null, { status: 101, webSocket });
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+    // The client tries again by itself.
+    return new Response(error.message, { status: 503 });
+  }
+}
+
+async function requestOf(parameters: URLSearchParams, options: ConnectOptions): Promise<LiveRequest> {
+  const { topics, data = null, present = false, state = null } = options;
+  for (const topic of topics) checkTopic(topic);
+  const key = parameters.get("key") ?? crypto.randomUUID();
+  const after = Number(parameters.get("after") ?? Number.NaN);
+  return {
+    id: await publicId(key),
+    key,
+    data: JSON.stringify(data),
+    topics: [...new Set(topics)],
+    isPresent: present,
+    state,
+    after: Number.isSafeInteger(after) && after >= 0 ? after : null,
+    ...(parameters.has("lines") && { takesLines: true }),
+  };
+}
+
+/** Others see it, and must not be able to speak for this client. */
+async function publicId(key: string): Promise<string> {
+  const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", encoder.encode(`id:${key}`)));
+  return Array.from(digest.subarray(0, 8), (byte) => byte.toString(16).padStart(2, "0")).join("");
+}

@@ -1,0 +1,51 @@
+/** Connects the clients of a node with the group of its object. */
+
+import { ApiError } from "../../cluster/errors.ts";
+import { groupTarget, type Target } from "../../cluster/target.ts";
+import type { Env } from "../../env.ts";
+import { Attendant } from "./attendant.ts";
+import { encodePartCommand, encodeTimer, encodeWrite, type WriteCall } from "../call-codec.ts";
+import { partNumbers } from "../class-machine.ts";
+import { ClientCalls } from "./client-calls.ts";
+import { clientOf } from "../object-calls.ts";
+import { encodeAttendance } from "./presence.ts";
+import type { Clients } from "../replicated-class.ts";
+
+/** @param object the name of the node's object */
+export function liveClients(env: Env, object: string): Clients {
+  const [group = "", node = ""] = object.split("/");
+  const target = (): Target => groupTarget(env, group);
+  const calls = new ClientCalls({ callAll: (made) => callAll(target(), made) });
+  const propose = async (command: Uint8Array): Promise<number | null> => {
+    try {
+      return indexOf(await clientOf(target()).propose(target(), command, true));
+    } catch {
+      return null;
+    }
+  };
+  const attendant = new Attendant({
+    node,
+    report: (attendance) => propose(encodePartCommand(partNumbers.presence, encodeAttendance(attendance))),
+    schedule: (work, afterMs) => void setTimeout(work, afterMs),
+    nowMs: () => Date.now(),
+  });
+  return {
+    updateTables: async (done) => done(await propose(encodeTimer())),
+    changed: (live, hasEnded) => attendant.changed(live, hasEnded),
+    receive: (live, viewer, message) => calls.receive(live, viewer, message),
+  };
+}
+
+async function callAll(target: Target, calls: readonly WriteCall[]): Promise<boolean> {
+  const commands = calls.map(encodeWrite);
+  try {
+    const { answers } = await clientOf(target).proposeAll(target, commands, true);
+    return !answers.some((answer) => answer instanceof ApiError);
+  } catch {
+    return false;
+  }
+}
+
+function indexOf({ position }: { readonly position: { readonly index: string } }): number {
+  return Number(position.index);
+}

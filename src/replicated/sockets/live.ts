@@ -1,0 +1,277 @@
+/** Sends the messages of an object to the WebSockets that end at this node. */
+
+import type { Sink, Subscription } from "../../state-machine.ts";
+import { decodeLiveRequest, encodeLiveRequest, type LiveRequest } from "./live-request.ts";
+import type { Messages, SentMessage } from "./messages.ts";
+import type { PresentConnections } from "./presence.ts";
+
+export interface LiveHost {
+  /** Whether the tables have to be created or migrated before they are read. */
+  isBehind(): boolean;
+  /** Replicates a command that does so. `done` gets its index in the log, or null if it has failed. */
+  updateTables(done: (index: number | null) => void): Promise<void>;
+  /** Returns the result of a read method as JSON. Throws what the method throws. */
+  read(method: string): string;
+  /** The result of a call that has taken effect here, as it is stored. */
+  resultOf(call: string): Uint8Array | undefined;
+  /** The last entry of the log that this node has applied. */
+  appliedIndex(): number;
+  /** Called when a connection that others see has begun or ended here. */
+  changed(live: Live, hasEnded: boolean): void;
+  /** Handles a message of a client. Resolves when it has an answer or the connection has ended. */
+  receive(live: Live, viewer: Viewer, message: string | ArrayBuffer): Promise<void>;
+}
+
+/** So many messages are read at a time. */
+const batchMessages = 64;
+/**
+ * Further batches follow in the same event, up to this many messages for all connections, and this many characters for each.
+ * With one batch an event, an object that sends many short messages would delete them faster than it delivers them.
+ */
+const maxEventMessages = 16_384;
+const maxEventChars = 1024 * 1024;
+/** A connection with more unread bytes gets no further messages until it has read them. */
+const maxPendingBytes = 1024 * 1024;
+/** So many waiting connections continue with each commit. Each may need a read of its own. */
+const maxHurried = 8;
+/** Frames are joined up to this length. */
+const maxJoinedChars = 32 * 1024;
+
+export class Live {
+  readonly presence: PresentConnections;
+  private readonly messages: Messages;
+  private readonly host: LiveHost;
+  private readonly viewers = new Set<Viewer>();
+  /** Those that get nothing before they have read what they have. */
+  private readonly waiting = new Set<Viewer>();
+  /** Those that wait for the tables, with the index of the command that updates them. */
+  private readonly early = new Map<Viewer, number>();
+  /** The number of the newest message, as it was looked up last. */
+  private last = 0;
+  /** The messages that were read last: most connections need the same ones. */
+  private lastRead: { readonly after: number; readonly frames: readonly Frame[] } | null = null;
+
+  constructor(messages: Messages, presence: PresentConnections, host: LiveHost) {
+    this.messages = messages;
+    this.presence = presence;
+    this.host = host;
+  }
+
+  subscribe(bytes: Uint8Array, sink: Sink): Subscription {
+    const request = decodeLiveRequest(bytes);
+    const viewer = new Viewer(request, sink);
+    sink.onMessage?.((message) => this.host.receive(this, viewer, message));
+    if (request.state !== null && this.host.isBehind()) this.awaitTables(viewer);
+    else this.open(viewer);
+    return {
+      resumption: () => (this.viewers.has(viewer) ? encodeLiveRequest({ ...request, after: viewer.position }) : bytes),
+      close: () => this.remove(viewer),
+    };
+  }
+
+  /** Called after commands were applied and stored. */
+  publish(): void {
+    this.look();
+    // The turn of a waiting connection comes late on a busy node, whose calls meanwhile delete old messages.
+    const ready = [...this.waiting].filter(({ sink }) => sink.pendingBytes <= maxPendingBytes);
+    for (const viewer of ready.slice(0, maxHurried)) if (viewer.position < this.last) this.sendMessages(viewer);
+    for (const viewer of this.viewers) this.proceed(viewer);
+    for (const [viewer, index] of this.early) {
+      if (!this.host.isBehind() || this.host.appliedIndex() >= index) this.open(viewer);
+    }
+  }
+
+  /** The last entry of the log that this node has applied. */
+  appliedIndex(): number {
+    return this.host.appliedIndex();
+  }
+
+  /** Whether a connection has to read what it has before it gets more. */
+  get hasPendingMessages(): boolean {
+    return this.waiting.size > 0;
+  }
+
+  /** Answers the client as soon as this node has made the call, behind all messages that the call sends. */
+  await(viewer: Viewer, call: string, answer: (result: Uint8Array) => string): void {
+    viewer.awaited.set(call, answer);
+    this.look();
+    this.proceed(viewer);
+  }
+
+  /** Ends a connection. Its client opens another one, and sends again what has no answer. */
+  end(viewer: Viewer): void {
+    if (!this.viewers.has(viewer) && !this.early.has(viewer)) return;
+    this.remove(viewer);
+    viewer.sink.end();
+  }
+
+  /** Ends a connection whose client must not go on as it does. */
+  refuse(viewer: Viewer, reason: string): void {
+    if (!this.viewers.has(viewer) && !this.early.has(viewer)) return;
+    this.remove(viewer);
+    this.fail(viewer.sink, reason);
+  }
+
+  /** The requests of the connections that others see. */
+  present(): LiveRequest[] {
+    return Array.from(this.viewers, ({ request }) => request).filter(({ isPresent }) => isPresent);
+  }
+
+  private awaitTables(viewer: Viewer): void {
+    this.early.set(viewer, Number.POSITIVE_INFINITY);
+    void this.host.updateTables((index) => {
+      if (!this.early.has(viewer)) return;
+      if (index === null) this.end(viewer);
+      else if (this.host.appliedIndex() >= index) this.open(viewer);
+      else this.early.set(viewer, index);
+    });
+  }
+
+  private open(viewer: Viewer): void {
+    this.early.delete(viewer);
+    try {
+      this.begin(viewer);
+    } catch (error) {
+      this.fail(viewer.sink, String(error));
+      return;
+    }
+    this.viewers.add(viewer);
+    this.look();
+    this.proceed(viewer);
+    if (viewer.request.isPresent) this.host.changed(this, false);
+  }
+
+  private look(): void {
+    const { last } = this.messages;
+    if (last !== this.last) this.lastRead = null;
+    this.last = last;
+  }
+
+  private fail(sink: Sink, reason: string): void {
+    sink.write(JSON.stringify({ type: "failed", reason }));
+    sink.end();
+  }
+
+  private remove(viewer: Viewer): void {
+    this.early.delete(viewer);
+    this.waiting.delete(viewer);
+    if (this.viewers.delete(viewer) && viewer.request.isPresent) this.host.changed(this, true);
+  }
+
+  /** Sends the state, unless the client goes on from one that it has. */
+  private begin(viewer: Viewer): void {
+    const { after } = viewer.request;
+    if (after !== null && this.messages.hasAllAfter(after)) viewer.position = after;
+    else this.sendState(viewer, after !== null);
+  }
+
+  private sendState(viewer: Viewer, hasMissed: boolean): void {
+    const { id, topics, state } = viewer.request;
+    const { last } = this.messages;
+    const connected = Object.fromEntries(topics.map((topic) => [topic, this.presence.in(topic)]));
+    const opening = JSON.stringify({ type: "state", number: last, missed: hasMissed, id, connected }).slice(0, -1);
+    viewer.sink.write(state === null ? `${opening}}` : `${opening},"state":${this.host.read(state)}}`);
+    viewer.position = last;
+  }
+
+  /** Sends what the connection has room for. */
+  private proceed(viewer: Viewer): void {
+    if (this.waiting.has(viewer) || !this.viewers.has(viewer)) return;
+    if (viewer.position < this.last) this.sendMessages(viewer);
+    if (viewer.position < this.last) return this.wait(viewer);
+    for (const [call, answer] of viewer.awaited) {
+      const result = this.host.resultOf(call);
+      // Calls of one client take effect in their order.
+      if (result === undefined) return;
+      viewer.awaited.delete(call);
+      viewer.sink.write(answer(result));
+    }
+  }
+
+  private sendMessages(viewer: Viewer): void {
+    const { sink, topics } = viewer;
+    if (sink.pendingBytes > maxPendingBytes) return;
+    const frames = this.framesAfter(viewer.position);
+    if (frames === null) return this.sendStateAgain(viewer);
+    const texts = frames.filter(({ topic }) => topics.has(topic)).map(({ text }) => text);
+    for (const text of viewer.request.takesLines === true ? joined(texts) : texts) sink.write(text);
+    viewer.position = frames.at(-1)?.number ?? viewer.position;
+  }
+
+  /** Messages were deleted while the connection was full. */
+  private sendStateAgain(viewer: Viewer): void {
+    try {
+      this.sendState(viewer, true);
+    } catch (error) {
+      this.refuse(viewer, String(error));
+    }
+  }
+
+  /** Continues in an event of its own, so that a long stream leaves time for calls. */
+  private wait(viewer: Viewer): void {
+    const { sink } = viewer;
+    if (sink.onRoom === undefined) return;
+    this.waiting.add(viewer);
+    sink.onRoom(() => {
+      this.waiting.delete(viewer);
+      this.look();
+      this.proceed(viewer);
+    });
+  }
+
+  /** Returns null if some of them were deleted. */
+  private framesAfter(after: number): readonly Frame[] | null {
+    if (this.lastRead?.after === after) return this.lastRead.frames;
+    if (!this.messages.hasAllAfter(after)) return null;
+    const frames: Frame[] = [];
+    const most = maxEventMessages / this.viewers.size;
+    for (let [position, chars] = [after, 0]; position < this.last && frames.length < most && chars < maxEventChars;) {
+      const batch = this.messages.after(position, batchMessages).map(frameOf);
+      frames.push(...batch);
+      position = batch.at(-1)?.number ?? this.last;
+      for (const { text } of batch) chars += text.length;
+    }
+    this.lastRead = { after, frames };
+    return frames;
+  }
+}
+
+/** A connection that ends at this node. */
+export class Viewer {
+  readonly request: LiveRequest;
+  readonly sink: Sink;
+  readonly topics: ReadonlySet<string>;
+  /** Its calls without an answer, in their order. */
+  readonly awaited = new Map<string, (result: Uint8Array) => string>();
+  /** The last message that it has got, or that none of its topics has. */
+  position = 0;
+
+  constructor(request: LiveRequest, sink: Sink) {
+    this.request = request;
+    this.sink = sink;
+    this.topics = new Set(request.topics);
+  }
+}
+
+interface Frame {
+  readonly number: number;
+  readonly topic: string;
+  /** JSON, encoded once for all connections. */
+  readonly text: string;
+}
+
+/** A message of a WebSocket costs its reader more than a short frame does, above all if it is compressed. */
+function joined(texts: readonly string[]): string[] {
+  const messages: string[] = [];
+  for (const text of texts) {
+    const last = messages.at(-1);
+    if (last === undefined || last.length + text.length >= maxJoinedChars) messages.push(text);
+    else messages[messages.length - 1] = `${last}\n${text}`;
+  }
+  return messages;
+}
+
+function frameOf({ number, topic, event, body }: SentMessage): Frame {
+  const text = `{"type":"${event}","number":${number},"topic":${JSON.stringify(topic)},"message":${body}}`;
+  return { number, topic, text };
+}

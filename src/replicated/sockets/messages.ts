@@ -1,0 +1,128 @@
+/** The messages that an object has sent to its topics, of which the newest are kept for connections that come back. */
+
+import type { Sql } from "../../state-machine.ts";
+
+/** `message` was sent by a method, the others tell who is connected. */
+export type MessageEvent = "message" | "joined" | "left";
+
+export interface SentMessage {
+  /** Counted from 1, over all topics. */
+  readonly number: number;
+  readonly topic: string;
+  readonly event: MessageEvent;
+  /** JSON. */
+  readonly body: string;
+}
+
+export interface SendingTime {
+  readonly timeMs: number;
+}
+
+/** A connection that comes back later is told that it has missed something. */
+const keptMessages = 1000;
+const keptMs = 3_600_000;
+/** Unless a message has expired, only one of this many new ones deletes old ones: that costs each node more than the insertion. */
+const deletionInterval = 16;
+/** So many old messages are deleted at most: by such a message, and by each timer, which a full object also has for this. */
+const deletedAtOnce = { message: 3 * deletionInterval, timer: 100 } as const;
+
+const maxMessageLength = 65_536;
+export const maxTopicLength = 256;
+/** After the loss of a majority, others may have seen so many messages that are gone. */
+const recoveryGap = 1_000_000;
+
+type MessageRow = { number: number; topic: string; event: MessageEvent; body: string };
+
+export class Messages {
+  private readonly sql: Sql;
+
+  constructor(sql: Sql) {
+    this.sql = sql;
+    sql.exec(`CREATE TABLE IF NOT EXISTS replicated_messages (number INTEGER PRIMARY KEY, time_ms INTEGER NOT NULL,
+      topic TEXT NOT NULL, event TEXT NOT NULL, body TEXT NOT NULL)`);
+  }
+
+  /** Sends any value that JSON can have. */
+  send(topic: string, message: unknown, time: SendingTime): void {
+    checkTopic(topic);
+    const body = JSON.stringify(message) as string | undefined;
+    if (body === undefined) throw new TypeError("send() takes a topic, and a message that JSON can have.");
+    if (body.length > maxMessageLength) {
+      throw new RangeError(`A message can have at most ${maxMessageLength} characters of JSON.`);
+    }
+    this.add(topic, "message", body, time);
+  }
+
+  add(topic: string, event: MessageEvent, body: string, { timeMs }: SendingTime): void {
+    // The statement counts, and not the leader: after a forced recovery the numbers have changed when it is repeated.
+    this.sql.exec(
+      "INSERT INTO replicated_messages SELECT ifnull(max(number), 0) + 1, ?, ?, ?, ? FROM replicated_messages",
+      timeMs,
+      topic,
+      event,
+      body,
+    );
+    if (this.isDeletionDue(timeMs)) this.deleteOld(timeMs, "message");
+  }
+
+  private isDeletionDue(timeMs: number): boolean {
+    const select = `SELECT time_ms < ? OR (SELECT max(number) FROM replicated_messages) % ? = 0 AS due
+      FROM replicated_messages ORDER BY number LIMIT 1`;
+    return this.sql.exec<{ due: number }>(select, timeMs - keptMs, deletionInterval).toArray()[0]?.due === 1;
+  }
+
+  hasOld(timeMs: number): boolean {
+    const select = "SELECT number FROM replicated_messages WHERE time_ms < ? ORDER BY number LIMIT 1";
+    const [oldest] = this.sql.exec<{ number: number }>(select, timeMs - keptMs).toArray();
+    return oldest !== undefined && oldest.number < this.last;
+  }
+
+  deleteOld(timeMs: number, by: keyof typeof deletedAtOnce): void {
+    const [last, oldest] = [
+      "SELECT max(number) FROM replicated_messages",
+      "SELECT number, time_ms FROM replicated_messages",
+    ];
+    this.sql.exec(
+      // The newest stays, because the next number follows from it.
+      `DELETE FROM replicated_messages WHERE number IN (SELECT number FROM (${oldest} ORDER BY number LIMIT ?)
+        WHERE number <= (${last}) - ? OR (time_ms < ? AND number < (${last})))`,
+      deletedAtOnce[by],
+      keptMessages,
+      timeMs - keptMs,
+    );
+  }
+
+  /** The number of the newest message; 0 before the first one. */
+  get last(): number {
+    return this.number("max");
+  }
+
+  /** Whether all messages after this one are still here. */
+  hasAllAfter(number: number): boolean {
+    return number <= this.last && number >= this.number("min") - 1;
+  }
+
+  after(number: number, limit: number): readonly SentMessage[] {
+    const select =
+      "SELECT number, topic, event, body FROM replicated_messages WHERE number > ? ORDER BY number LIMIT ?";
+    return this.sql.exec<MessageRow>(select, number, limit).toArray();
+  }
+
+  /** Uses no number again that a lost node may have given to another message. */
+  recovered(): void {
+    const { last } = this;
+    if (last === 0) return;
+    this.sql.exec("DELETE FROM replicated_messages WHERE number < ?", last);
+    this.sql.exec("UPDATE replicated_messages SET number = number + ?", recoveryGap);
+  }
+
+  private number(which: "min" | "max"): number {
+    const select = `SELECT ifnull(${which}(number), 0) AS number FROM replicated_messages`;
+    return this.sql.exec<{ number: number }>(select).toArray()[0]?.number ?? 0;
+  }
+}
+
+export function checkTopic(topic: unknown): void {
+  if (typeof topic === "string" && topic !== "" && topic.length <= maxTopicLength) return;
+  throw new TypeError(`A topic is a text with 1 to ${maxTopicLength} characters.`);
+}

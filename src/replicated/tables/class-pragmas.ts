@@ -1,0 +1,105 @@
+/** Keeps the pragmas that a class sets to its call: on the node's connection they would stay, and reach no other node. */
+
+import { quoted } from "../../node/snapshot/table-shape.ts";
+import { folded } from "../../sql/tokens.ts";
+import type { Sql } from "../../state-machine.ts";
+import { actingParents } from "./reach.ts";
+import { type Statement, tableAfter } from "./statement.ts";
+import { childrenOf, type WatchedSchema } from "./watched-schema.ts";
+
+/** The statements that every node runs before and after a definition. */
+export interface Frame {
+  readonly before: readonly string[];
+  readonly after: readonly string[];
+}
+
+const defaults = { foreign_keys: true, defer_foreign_keys: false, legacy_alter_table: false };
+type Name = keyof typeof defaults;
+
+/**
+ * SQLite ignores `foreign_keys = OFF` within a transaction, and each call is one. So the checks are deferred and then discarded,
+ * and triggers skip the actions of `DROP TABLE`.
+ */
+export class ClassPragmas {
+  /** Whether checks have been deferred, so that they are due at the end of the call. */
+  hasDeferred = false;
+  /** Whether a statement has written without foreign keys, so that they need not hold at the end. */
+  hasIgnoredKeys = false;
+  private readonly values = { ...defaults };
+  private readonly sql: Sql;
+
+  constructor(sql: Sql) {
+    this.sql = sql;
+  }
+
+  get hasForeignKeys(): boolean {
+    return this.values.foreign_keys;
+  }
+
+  /** Returns the statement to run in place of this pragma. */
+  take({ text, tokens }: Statement): string {
+    const at = tokens.findIndex(({ key }) => key === "pragma") + 1;
+    const [first, ...rest] = tokens.slice(tokens[at + 1]?.key === "." ? at + 2 : at);
+    if (first === undefined || !Object.hasOwn(defaults, first.value)) return text;
+    const name = first.value as Name;
+    const value = rest.find(({ key }) => !["=", "(", "+"].includes(key))?.value;
+    if (value === undefined) return `SELECT ${Number(this.values[name])} AS ${name}`;
+    this.values[name] = ["on", "yes", "true"].includes(value) || Number(value) > 0;
+    this.hasDeferred ||= this.values.defer_foreign_keys;
+    if (name !== "legacy_alter_table") this.sql.exec(`PRAGMA defer_foreign_keys = ${this.defers ? "ON" : "OFF"}`);
+    return "SELECT 1 WHERE 0";
+  }
+
+  /** Throws an error for a write that would run actions which the class has switched off. No trigger could skip only those. */
+  allowWrite(statement: Statement, schema: WatchedSchema): void {
+    if (this.hasForeignKeys) return;
+    const [parent] = actingParents(statement, schema);
+    if (parent !== undefined) {
+      throw new Error(
+        `PRAGMA foreign_keys = OFF can't keep this statement from changing the rows that refer to ${parent.name}. ` +
+          "Use UPDATE or ON CONFLICT DO UPDATE and keep the keys, or copy the rows to a new table and drop the old one.",
+      );
+    }
+    this.hasIgnoredKeys = true;
+  }
+
+  /** Returns what makes each node run this definition by the present pragmas. */
+  frameOf(statement: Statement, schema: () => WatchedSchema): Frame {
+    const dropped = this.hasForeignKeys ? undefined : tableAfter("drop", statement);
+    if (dropped !== undefined) {
+      this.hasIgnoredKeys = true;
+      const guards = childrenOf(dropped, schema()).flatMap(({ name, number }) =>
+        ["UPDATE", "DELETE"].map((event) => ({
+          trigger: `raft_watch_keep_${number}_${event}`,
+          on: `${event} ON ${quoted(name)}`,
+        })),
+      );
+      return {
+        before: guards.map(
+          ({ trigger, on }) => `CREATE TRIGGER ${trigger} BEFORE ${on} BEGIN SELECT RAISE(IGNORE); END`,
+        ),
+        after: guards.map(({ trigger }) => `DROP TRIGGER IF EXISTS ${trigger}`),
+      };
+    }
+    const altered = this.values.legacy_alter_table ? tableAfter("alter", statement) : undefined;
+    if (altered === undefined) return { before: [], after: [] };
+    const { tokens } = statement;
+    const renames = tokens.at(-3)?.key === "rename" && tokens.at(-2)?.key === "to";
+    if (renames && !this.hasForeignKeys && childrenOf(altered, schema()).some(({ name }) => folded(name) !== altered)) {
+      throw new Error(
+        `The foreign keys that refer to ${altered} would follow its new name, in spite of the pragmas. ` +
+          "Create the new table under another name, drop the old one, and rename the new one.",
+      );
+    }
+    return { before: ["PRAGMA legacy_alter_table = ON"], after: ["PRAGMA legacy_alter_table = OFF"] };
+  }
+
+  /** Call it when the code of the class has ended, in any way. */
+  close(): void {
+    if (this.defers) this.sql.exec("PRAGMA defer_foreign_keys = OFF");
+  }
+
+  private get defers(): boolean {
+    return this.values.defer_foreign_keys || !this.hasForeignKeys;
+  }
+}

@@ -1,0 +1,300 @@
+/** The database as the code of a class sees it during one call. */
+
+import { quoted } from "../../node/snapshot/table-shape.ts";
+import type { Value } from "../../sql/insert-rows.ts";
+import { folded } from "../../sql/tokens.ts";
+import type { Sql, SqlRow } from "../../state-machine.ts";
+import { ClassPragmas } from "./class-pragmas.ts";
+import type { DeferredCall } from "../deferred-calls.ts";
+import { withinFence } from "./fence.ts";
+import { countOrphans, noOrphans, type Orphans } from "./orphans.ts";
+import { ReadCursor } from "./read-cursor.ts";
+import { hasActions, mayHaveFailedInAction, readsSearch, withViews } from "./reach.ts";
+import { type Change, changeOf } from "./recorder.ts";
+import { failureOf, isStorageFailure, type Scope, StorageFailure } from "../replicated-class.ts";
+import type { RowCapture } from "./row-capture.ts";
+import { mayVary, readStatements, replaces, type Statement, tableAfter } from "./statement.ts";
+import type { Runner } from "../steps.ts";
+import type { WatchedSchema, WatchedTable } from "./watched-schema.ts";
+
+/** Only the end of its rows or an error closes a cursor. One with more unread rows than these is made to fail. */
+const manyUnreadRows = 10_000;
+/** One that reads no table any more can't fail, and may have no end. */
+const mostUnreadRows = 1_000_000;
+
+export interface SqlHost {
+  /** Not recorded. */
+  readonly sql: Sql;
+  readonly capture: RowCapture;
+  readonly runner: Runner;
+}
+
+export class ClassSql implements Sql {
+  /** Set when the storage has failed, even if the method caught the error. */
+  failure: StorageFailure | null = null;
+  /** The last error of a statement, which a library may have replaced with a vaguer one. */
+  lastError: unknown = null;
+  /** Whether a transaction of the class was undone by the error of one of its statements. */
+  hasUndoneError = false;
+  /** The rows that violate deferred foreign keys when the code has returned. Its caller compares them with those before. */
+  orphans = noOrphans;
+  /** The statements that were to change rows. */
+  readonly writes: Change[] = [];
+  /** What the code has called on bindings. */
+  readonly deferred: DeferredCall[] = [];
+  private readonly statements = new Set<Statement>();
+  private readonly cursors: Iterable<unknown>[] = [];
+  private readonly pragmas: ClassPragmas;
+  private readonly runner: Runner;
+  /** Why the whole call must be undone, even if the code goes on. */
+  private spoiled: string | null = null;
+  private readonly sql: Sql;
+  private readonly capture: RowCapture;
+  private readonly changes: Scope["changes"];
+  private readonly rewrite: (statement: Statement) => Statement;
+
+  /** @param rewrite changes each definition before it runs */
+  constructor(
+    { sql, capture, runner }: SqlHost,
+    changes: Scope["changes"],
+    rewrite = (statement: Statement): Statement => statement,
+  ) {
+    this.sql = sql;
+    this.capture = capture;
+    this.runner = runner;
+    this.pragmas = new ClassPragmas(sql);
+    this.changes = changes;
+    this.rewrite = rewrite;
+  }
+
+  /** Returns the platform's cursor, as the class of a plain object knows it. */
+  exec<Row extends SqlRow>(text: string, ...bindings: Value[]): SqlStorageCursor<Row> {
+    try {
+      const statements = readStatements(text).map(withinFence);
+      // Bindings belong to the last one.
+      const cursors = statements.map((statement, at) =>
+        this.run<Row>(statement, at === statements.length - 1 ? bindings : null),
+      );
+      return cursors.at(-1) as SqlStorageCursor<Row>;
+    } catch (error) {
+      this.lastError = error;
+      if (isStorageFailure(error) && !(failureOf(error) === "SQLITE_FULL" && this.capture.isOutOfRowids)) {
+        this.failure = new StorageFailure(String(error), { cause: error });
+      }
+      throw error;
+    }
+  }
+
+  /** Runs a transaction of the class. */
+  attempt<Result>(transaction: () => Result): Result {
+    const { lastError } = this;
+    try {
+      return transaction();
+    } catch (error) {
+      this.hasUndoneError ||= this.lastError !== lastError;
+      throw error;
+    }
+  }
+
+  /**
+   * Begins a transaction of the class that awaits, and returns the function that undoes it. A real one would let other objects run
+   * meanwhile. So the whole call is undone in its place.
+   */
+  begin(): () => void {
+    const { mark } = this.capture;
+    return () => {
+      if (this.capture.mark === mark) return;
+      this.spoiled ??=
+        "ctx.storage.transaction() can undo its writes only with the whole call. Use transactionSync() to undo a part.";
+    };
+  }
+
+  /** Whether SQL may have drawn a value, or read the clock. */
+  get mayHaveVaried(): boolean {
+    const { hasVaryingCode, tables } = this.capture.watch();
+    const hasDefaults = tables.some(({ varyingDefaults }) => varyingDefaults.length > 0);
+    return hasVaryingCode || hasDefaults || [...this.statements].some(({ tokens }) => mayVary(tokens));
+  }
+
+  /** Whether a change of a row may have caused others: by a trigger, a foreign key, or `REPLACE` on a second unique key. */
+  get mayHaveCausedChanges(): boolean {
+    const { hasReactions, hasReplacements, tables } = this.capture.watch();
+    if (hasReactions) return true;
+    if (tables.every(({ conflicts }) => conflicts.length === 1)) return false;
+    return hasReplacements || [...this.statements].some(({ tokens }) => replaces(tokens));
+  }
+
+  /** Records the changed rows. Call it when the code has returned. */
+  finish(): void {
+    if (this.spoiled !== null) throw new Error(this.spoiled);
+    if (this.changes === "nothing") return;
+    const changed = this.capture.record(this.changes === "rows");
+    this.orphans = this.findOrphans(this.changes === "tables" ? this.capture.watch().tables : changed);
+  }
+
+  /** Call it when the code has ended, in any way. */
+  close(): void {
+    this.closeCursors();
+    this.pragmas.close();
+    this.capture.lastWrite.forget();
+  }
+
+  /** @param bindings null for a statement that is not the last of its text, and whose rows nothing reads */
+  private run<Row extends SqlRow>(statement: Statement, bindings: readonly Value[] | null): SqlStorageCursor<Row> {
+    const { kind, text, tokens } = statement;
+    const { capture, changes } = this;
+    this.statements.add(statement);
+    const values = (bindings ?? []).map(valueOf);
+    const open = (chosen = text): SqlStorageCursor<Row> =>
+      this.sql.exec<Row>(chosen, ...values) as SqlStorageCursor<Row>;
+    if (kind === "read") {
+      if (this.writes.length > 0 && (mayVary(tokens) || capture.watch().hasVaryingCode)) {
+        capture.lastWrite.restore(true);
+      }
+      const cursor = open();
+      // SQLite has the last word on what a statement does. It makes all changes before the first row.
+      if (tokens[0]?.key !== "select" && cursor.rowsWritten > 0) {
+        this.spoiled ??= `This statement was taken for a read, and has written: ${text.slice(0, 100)}`;
+      }
+      return bindings === null ? new ReadCursor(cursor) : this.keep(cursor);
+    }
+    // Statistics would make a node choose other plans than the rest.
+    if (kind === "upkeep" || (kind === "pragma" && tokens.some(({ value }) => value === "optimize"))) {
+      return new ReadCursor(open("SELECT 1 WHERE 0"));
+    }
+    if (kind === "pragma") return new ReadCursor(open(this.pragmas.take(statement)));
+    if (kind === "define") {
+      if (changes !== "tables") {
+        // Libraries make sure of their tables once in each instance.
+        if (createsExisting(statement, capture.watch())) return new ReadCursor(open("SELECT 1 WHERE 0"));
+        throw new Error(
+          "Tables can be changed in onCreate() and onMigrate() only, so that all nodes have the same ones.",
+        );
+      }
+      refuseVaryingRows(statement, () => capture.watch());
+      // SQLite drops nothing while rows are still to be read.
+      if (tokens[0]?.key === "drop") this.closeCursors();
+      const chosen = this.rewrite(statement);
+      return this.define(chosen, values, () => new ReadCursor(open(chosen.text)));
+    }
+    if (changes === "nothing") throw new Error("This method is one of the class's reads, so it may not write.");
+    this.refuseSearchSettings(statement);
+    this.pragmas.allowWrite(statement, capture.watch());
+    const change = changeOf(text, values);
+    this.writes.push(change);
+    try {
+      const [cursor, notes] = capture.write(statement, change, () => new ReadCursor(open()));
+      cursor.rowsWritten -= notes;
+      return cursor;
+    } catch (error) {
+      if (mayHaveFailedInAction(error, capture.watch())) {
+        this.spoiled ??= `RAISE(FAIL) can leave the action of a foreign key half done, so the call is undone. Use RAISE(ABORT). ${String(error)}`;
+      }
+      throw error;
+    }
+  }
+
+  /** `DROP TABLE` runs the actions of foreign keys, and nothing would note what they do. So its rows are deleted before. */
+  private define<Result>(statement: Statement, values: readonly Value[], run: () => Result): Result {
+    const { capture, pragmas } = this;
+    const define = (): Result =>
+      capture.define(
+        statement,
+        values,
+        pragmas.frameOf(statement, () => capture.watch()),
+        run,
+      );
+    const dropped = pragmas.hasForeignKeys ? tableAfter("drop", statement) : undefined;
+    if (dropped === undefined) return define();
+    const schema = capture.watch();
+    const table = schema.tables.find(({ name }) => folded(name) === dropped);
+    const own = schema.entries.filter((entry) => entry.type === "trigger" && folded(entry.tbl_name) === dropped);
+    if (table === undefined || !hasActions(dropped, schema, "delete")) return define();
+    return this.runner.attempt(() => {
+      for (const { name } of own) this.exec(`DROP TRIGGER ${quoted(name)}`);
+      this.exec(`DELETE FROM ${quoted(table.name)}`);
+      return define();
+    });
+  }
+
+  private keep<Row extends SqlRow>(cursor: SqlStorageCursor<Row>): SqlStorageCursor<Row> {
+    // A migration can drop a table before it has read these rows.
+    if (this.changes === "tables") return new ReadCursor(cursor);
+    this.cursors.push(cursor);
+    return cursor;
+  }
+
+  /** An open cursor would keep the node from dropping tables, as snapshots and migrations do. */
+  private closeCursors(): void {
+    const long = this.cursors.splice(0).filter((cursor) => !skipRows(cursor, manyUnreadRows));
+    if (long.length === 0) return;
+    // When SQLite undoes a definition, it aborts all statements that read tables.
+    this.runner.undone(() => this.sql.exec("CREATE VIEW raft_watch_abort AS SELECT 1"));
+    for (const cursor of long) skipRows(cursor, mostUnreadRows);
+  }
+
+  private refuseSearchSettings({ tokens }: Statement): void {
+    const { searches } = this.capture.watch();
+    const at = tokens.findIndex(({ key }) => key === "into") + 1;
+    const isSearch = at > 0 && searches.some((name) => folded(name) === tokens[at]?.value);
+    if (!isSearch || tokens[at + 2]?.value !== tokens[at]?.value || tokens[at + 4]?.value !== "rank") return;
+    throw new Error(
+      "The settings of a full-text index would reach one node only. Pass them in each query, such as to bm25().",
+    );
+  }
+
+  /** SQLite checks deferred foreign keys when it commits, and this transaction is undone before. */
+  private findOrphans(changed: readonly WatchedTable[]): Orphans {
+    const { hasForeignKeys, tables } = this.capture.watch();
+    if (!hasForeignKeys || this.pragmas.hasIgnoredKeys) return noOrphans;
+    const names = changed.map(({ name }) => folded(name));
+    const checked = tables.filter(({ name, parents, definition }) => {
+      const isDeferred = parents.length > 0 && (this.pragmas.hasDeferred || /\bDEFERRED\b/i.test(definition));
+      return isDeferred && [folded(name), ...parents].some((one) => names.includes(one));
+    });
+    return countOrphans(
+      this.sql,
+      checked.map(({ name }) => name),
+    );
+  }
+}
+
+/** Returns whether the cursor has ended. */
+function skipRows(cursor: Iterable<unknown>, most: number): boolean {
+  try {
+    const rows = cursor[Symbol.iterator]();
+    for (let left = most; left > 0; left -= 1) if (rows.next().done === true) return true;
+    return false;
+  } catch {
+    // The class has not asked for the row that failed.
+    return true;
+  }
+}
+
+/** Whether it is `CREATE … IF NOT EXISTS` of something that exists. */
+function createsExisting({ tokens }: Statement, { entries }: WatchedSchema): boolean {
+  const at = tokens.slice(0, 6).findIndex(({ key }) => key === "exists");
+  if (tokens[0]?.key !== "create" || at < 0 || tokens[1]?.key.startsWith("temp") === true) return false;
+  const created = tokens[tokens[at + 1]?.value === "main" && tokens[at + 2]?.key === "." ? at + 3 : at + 1];
+  return entries.some(({ type, name }) => type === tokens[at - 3]?.key && folded(name) === created?.value);
+}
+
+function refuseVaryingRows({ tokens }: Statement, schema: () => WatchedSchema): void {
+  const selects =
+    tokens[1]?.key === "table" &&
+    tokens[0]?.key === "create" &&
+    tokens.some(({ key, depth }) => key === "as" && depth === 0);
+  if (!selects || !(mayVary(withViews(tokens, schema())) || readsSearch(tokens, schema()))) return;
+  throw new Error("CREATE TABLE … AS could compute other rows on each node. Create the table, and then insert them.");
+}
+
+/** The platform stores the bytes of all arrays, and the text of other objects. */
+function valueOf(value: unknown): Value {
+  if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
+  // oxlint-disable-next-line typescript/no-base-to-string
+  return isStored(value) ? value : String(value);
+}
+
+function isStored(value: unknown): value is Value {
+  return value === null || value instanceof ArrayBuffer || !["object", "function", "boolean"].includes(typeof value);
+}

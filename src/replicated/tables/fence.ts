@@ -1,0 +1,104 @@
+/** Keeps the SQL of a class away from its node, which shares a database and a transaction with it. */
+
+import { isOwnName, isOwnNameIn } from "../../node/snapshot/own-names.ts";
+import { literal } from "../../node/snapshot/table-shape.ts";
+import { tokensOf } from "../../sql/tokens.ts";
+import type { Sql } from "../../state-machine.ts";
+import { createsTrigger, type Statement } from "./statement.ts";
+
+/** Has a row while a node repeats changes. `deleting` and `indexes` are explained in `watched-schema.ts`. */
+export const modeTable = "raft_watch_mode";
+/** The schema as a class sees it. */
+const schemaView = "raft_watch_schema";
+/** A view has no rowid, so this one has a column in its place. */
+const numberedView = "raft_watch_schema_numbered";
+
+/** The name of what a statement changes follows one of these. SQLite also takes a string there. */
+const beforeNames = new Set(
+  "into update from table index trigger view on to references exists . replace ignore fail abort rollback".split(" "),
+);
+/** They would stay with one node's connection, and change what its statements do. */
+const settings = new Set([
+  "case_sensitive_like",
+  "ignore_check_constraints",
+  "recursive_triggers",
+  "reverse_unordered_selects",
+]);
+const fenced = new WeakMap<Statement, Statement>();
+
+export function createFence(sql: Sql): void {
+  sql.exec(`CREATE TABLE IF NOT EXISTS ${modeTable} (deleting INTEGER, indexes INTEGER NOT NULL)`);
+  const source = `FROM sqlite_schema WHERE NOT ${isOwnNameIn("name")} AND NOT ${isOwnNameIn("tbl_name")}`;
+  sql.exec(`CREATE VIEW IF NOT EXISTS ${schemaView} AS SELECT * ${source}`);
+  sql.exec(`CREATE VIEW IF NOT EXISTS ${numberedView} AS SELECT *, rowid AS rowid ${source}`);
+}
+
+/** Returns the statement to run in place of this one. Throws an error for one that a class must not run. */
+export function withinFence(statement: Statement): Statement {
+  const known = fenced.get(statement);
+  if (known !== undefined) return known;
+  if (statement.kind === "pragma") refuseSettings(statement);
+  else if (statement.kind !== "read") refuseChanges(statement);
+  const text = statement.kind === "define" ? withQuietTrigger(statement) : withOwnTables(withOwnSchema(statement));
+  const found = text === statement.text ? statement : { text, tokens: tokensOf(text), kind: statement.kind };
+  fenced.set(statement, found);
+  return found;
+}
+
+function refuseChanges({ tokens }: Statement): void {
+  for (const [at, { kind, key, value }] of tokens.entries()) {
+    const before = tokens[at - 1]?.key ?? "";
+    if (key === "rollback" && (before === "or" || before === "conflict" || tokens[at - 2]?.key === "raise")) {
+      throw new Error("ROLLBACK would undo other calls, too. Use ABORT, or throw an error to undo this call.");
+    }
+    if (kind === "other" || !beforeNames.has(before) || !isOwnName(value)) continue;
+    throw new Error(`The name ${value} belongs to the node of this object. A class can change its own tables only.`);
+  }
+}
+
+function refuseSettings({ tokens }: Statement): void {
+  const setting = tokens.find(({ value }, at) => settings.has(value) && at < tokens.length - 1);
+  if (setting === undefined) return;
+  throw new Error(`PRAGMA ${setting.value} can't be set in a replicated object, because it would reach one node only.`);
+}
+
+/** Code that lists all tables, to empty or to compare them, must find those of the class only. */
+function withOwnSchema({ text, tokens }: Statement): string {
+  const names = tokens.filter(({ kind, value }) => kind !== "string" && /^sqlite_(?:master|schema)$/.test(value));
+  const view = tokens.some(({ kind, value }) => kind !== "string" && value === "rowid") ? numberedView : schemaView;
+  return names.reduceRight((changed, { start, end }) => changed.slice(0, start) + view + changed.slice(end), text);
+}
+
+/** The same for `PRAGMA table_list` and its function. */
+function withOwnTables(text: string): string {
+  if (!/table_list/i.test(text)) return text;
+  const tokens = tokensOf(text);
+  const own = `WHERE NOT ${isOwnNameIn("name")}`;
+  if (tokens[0]?.key === "pragma") {
+    const listsAll = tokens.at(-1)?.value === "table_list" && (tokens.length === 2 || tokens.at(-2)?.key === ".");
+    const schema = tokens.length === 2 ? "" : ` AND schema = ${literal(tokens[1]?.value ?? "")}`;
+    return listsAll ? `SELECT * FROM pragma_table_list ${own}${schema}` : text;
+  }
+  const sources = tokens.filter(
+    ({ value }, at) =>
+      value === "pragma_table_list" &&
+      ["from", "join"].includes(tokens[at - 1]?.key ?? "") &&
+      tokens[at + 1]?.key !== "(",
+  );
+  // A subquery would not have the name by which the statement refers to its columns.
+  const isNamed = tokens.some(({ value }, at) => value === "pragma_table_list" && tokens[at + 1]?.key === ".");
+  const list = `(SELECT * FROM pragma_table_list ${own})${isNamed ? " AS pragma_table_list" : ""}`;
+  return sources.reduceRight((changed, { start, end }) => changed.slice(0, start) + list + changed.slice(end), text);
+}
+
+/** What a trigger does on the leader is among the changed rows, so it must not run again when a node repeats them. */
+function withQuietTrigger({ text, tokens }: Statement): string {
+  if (!createsTrigger(tokens)) return text;
+  const rest = tokens.slice(tokens.findIndex(({ key }) => key === "on") + 2);
+  const begin = rest.find(({ key, depth }, at) => key === "begin" && depth === 0 && rest[at - 1]?.key !== ".");
+  if (begin === undefined) return text;
+  const when = rest.find(({ key, start }) => key === "when" && start < begin.start);
+  const condition = when === undefined ? "" : ` AND (${text.slice(when.end, begin.start)})`;
+  const isLive = `WHEN NOT EXISTS (SELECT 1 FROM ${modeTable})`;
+  return `${text.slice(0, (when ?? begin).start)}${isLive}${condition} ${text.slice(begin.start)}`;
+}

@@ -1,0 +1,52 @@
+/** Keeps `last_insert_rowid()` and `changes()` those of the class, although the library writes between its statements. */
+
+import type { Sql } from "../../state-machine.ts";
+
+/** It has a row only in transactions that are undone. */
+const table = "raft_watch_last";
+
+export class LastWrite {
+  private readonly sql: Sql;
+  /** `present`: the connection has the values of the class. `none`: the class has not written in this call. */
+  private state: "none" | "present" | { readonly id: string; readonly count: number } = "none";
+
+  constructor(sql: Sql) {
+    this.sql = sql;
+    sql.exec(`CREATE TABLE IF NOT EXISTS ${table} (id INTEGER PRIMARY KEY)`);
+  }
+
+  /** Call it before the library writes. */
+  hold(): void {
+    if (this.state !== "present") return;
+    const select = "SELECT CAST(last_insert_rowid() AS TEXT) AS id, changes() AS count";
+    this.state = this.sql.exec<{ id: string; count: number }>(select).toArray()[0] ?? "none";
+  }
+
+  /**
+   * Call it before a statement of the class. SQL can set these values only by writing as many rows.
+   *
+   * @param withCount whether the statement may read `changes()`
+   */
+  restore(withCount: boolean): void {
+    if (typeof this.state === "string") return;
+    const count = withCount ? this.state.count : 1;
+    this.sql.exec(
+      `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ?)
+        INSERT OR REPLACE INTO ${table} SELECT CAST(? AS INTEGER) FROM n`,
+      count,
+      this.state.id,
+    );
+    if (count === 0) this.sql.exec(`DELETE FROM ${table} WHERE 0`);
+    this.state = "present";
+  }
+
+  /** Call it when a statement of the class has written. */
+  written(): void {
+    this.state = "present";
+  }
+
+  /** Call it when the code of the class has ended. */
+  forget(): void {
+    this.state = "none";
+  }
+}

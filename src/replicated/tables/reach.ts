@@ -1,0 +1,142 @@
+/** Tells from its text what a statement may reach through views, triggers and foreign keys, erring on the side of more. */
+
+import { folded, type Token, tokensOf } from "../../sql/tokens.ts";
+import { replaces, type Statement } from "./statement.ts";
+import { childrenOf, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
+
+/** Returns these tokens, and those of all views that they use. */
+export function withViews(tokens: readonly Token[], { entries }: WatchedSchema): readonly Token[] {
+  const found = new Set([tokens]);
+  const views = new Map(entries.filter(({ type }) => type === "view").map(({ name, sql }) => [folded(name), sql]));
+  for (const some of found) {
+    for (const { value } of some) {
+      const view = views.get(value);
+      views.delete(value);
+      if (view !== undefined) found.add(tokensOf(view));
+    }
+  }
+  return [...found].flat();
+}
+
+/**
+ * Whether an error can be that of `RAISE(FAIL)` within the action of a foreign key. SQLite then keeps the change of the parent
+ * row, and runs no trigger that would note it.
+ */
+export function mayHaveFailedInAction(error: unknown, { entries, tables }: WatchedSchema): boolean {
+  const acting = tables.filter(({ definition }) =>
+    tokensOf(definition).some(({ key }) => key === "cascade" || key === "set"),
+  );
+  const triggers = entries.filter(({ type }) => type === "trigger");
+  if (!triggers.some((trigger) => acting.some(({ name }) => folded(name) === folded(trigger.tbl_name)))) return false;
+  const message = folded(String(error));
+  // The rows that the action has not reached lack their parent, and SQLite reports that in place of the trigger's message.
+  const hidesCause = message.includes("foreign key constraint failed");
+  return triggers.some(({ sql }) =>
+    tokensOf(sql).some(({ key }, at, all) => {
+      const [text, next] = [all[at + 2], all[at + 3]];
+      const isOther = text?.kind === "string" && next?.key === ")" && !message.includes(text.value);
+      return key === "fail" && all[at - 2]?.key === "raise" && (hidesCause || !isOther);
+    }),
+  );
+}
+
+/** Whether SQL reads a full-text index. During a migration those of the nodes differ. */
+export function readsSearch(tokens: readonly Token[], schema: WatchedSchema): boolean {
+  const searches = schema.searches.map(folded);
+  return (
+    searches.length > 0 &&
+    withViews(tokens, schema).some(({ value }, at, all) => {
+      const isTarget = all[at - 1]?.key === "into" || (all[at - 1]?.key === "(" && all[at - 3]?.key === "into");
+      return !isTarget && searches.includes(value);
+    })
+  );
+}
+
+/** Whether foreign keys change other rows when a row of this table is deleted, or gets another key. */
+export function hasActions(parent: string, schema: WatchedSchema, event: "delete" | "update"): boolean {
+  return childrenOf(parent, schema).some(({ definition }) => {
+    const tokens = tokensOf(definition);
+    return tokens.some(({ key }, at) => {
+      if (key !== event || !["cascade", "set"].includes(tokens[at + 1]?.key ?? "")) return false;
+      return (
+        tokens[tokens.findLastIndex((token, place) => place < at && token.key === "references") + 1]?.value === parent
+      );
+    });
+  });
+}
+
+/** The tables for whose rows the statement may run the actions of foreign keys. */
+export function actingParents(statement: Statement, schema: WatchedSchema): readonly WatchedTable[] {
+  const writes = withTriggers(statement, schema);
+  const isReplacing = writes.some(replaces);
+  return schema.tables.filter((table) => {
+    const name = folded(table.name);
+    const own = writes.filter((tokens) => targetOf(tokens) === name);
+    if (own.length === 0) return false;
+    const deletes =
+      isReplacing || replaces(tokensOf(table.definition)) || own.flat().some(({ key }) => key === "delete");
+    const keys = new Set([...table.uniqueColumns, "rowid", "_rowid_", "oid"].map(folded));
+    const moves = own.some((tokens) => assignedIn(tokens).some((column) => keys.has(column)));
+    return (deletes && hasActions(name, schema, "delete")) || (moves && hasActions(name, schema, "update"));
+  });
+}
+
+/** The actions of foreign keys run in the order in which a node has created its tables. Triggers and constraints can tell. */
+export function mayCascadeInOtherOrder(statement: Statement, schema: WatchedSchema): boolean {
+  const children = schema.tables.filter(({ parents }) => parents.length > 0);
+  return children.length > 1 && actingParents(statement, schema).length > 0;
+}
+
+/** The tables in which the statement may replace rows that no trigger can note. */
+export function replacedUnseen(statement: Statement, schema: WatchedSchema): readonly WatchedTable[] {
+  const tables = schema.tables.filter(({ hasHiddenConflicts }) => hasHiddenConflicts);
+  if (tables.length === 0 || !(schema.hasReplacements || replaces(statement.tokens))) return [];
+  const targets = withTriggers(statement, schema).map(targetOf);
+  // The action of a foreign key can run the triggers of any table.
+  return tables.filter(
+    ({ name }) =>
+      targets.includes(folded(name)) || (schema.hasForeignKeys && schema.hasTriggers && schema.hasReplacements),
+  );
+}
+
+/** Returns the tokens of the statement, and of each statement in the triggers of the tables to which they write. */
+export function withTriggers({ tokens }: Statement, { entries }: WatchedSchema): readonly (readonly Token[])[] {
+  const found = [tokens];
+  const triggers = new Set(entries.filter(({ type }) => type === "trigger"));
+  for (const some of found) {
+    const target = targetOf(some);
+    for (const trigger of triggers) {
+      if (folded(trigger.tbl_name) !== target) continue;
+      triggers.delete(trigger);
+      const all = tokensOf(trigger.sql);
+      let from = all.findIndex(({ key, depth }, at) => key === "begin" && depth === 0 && all[at - 1]?.key !== ".") + 1;
+      for (const [at, { key }] of all.entries()) {
+        if (key !== ";") continue;
+        found.push(all.slice(from, at));
+        from = at + 1;
+      }
+    }
+  }
+  return found;
+}
+
+/** The table or view to which a statement writes. */
+function targetOf(tokens: readonly Token[]): string | undefined {
+  const verb = tokens.findIndex(({ key, depth }) => depth === 0 && ["into", "update", "delete"].includes(key));
+  if (verb < 0) return undefined;
+  const at = verb + (tokens[verb]?.key === "delete" ? 2 : tokens[verb + 1]?.key === "or" ? 3 : 1);
+  return tokens[tokens[at + 1]?.key === "." ? at + 2 : at]?.value;
+}
+
+/** The names on the left of the assignments of `SET`. */
+function assignedIn(tokens: readonly Token[]): readonly string[] {
+  const names: string[] = [];
+  let side: "outside" | "left" | "right" = "outside";
+  for (const { key, value, depth } of tokens) {
+    if (depth === 0 && (key === "set" || (key === "," && side === "right"))) side = "left";
+    else if (depth === 0 && key === "=" && side === "left") side = "right";
+    else if (depth === 0 && (key === "where" || key === "returning")) side = "outside";
+    else if (side === "left") names.push(value);
+  }
+  return names;
+}

@@ -1,0 +1,126 @@
+/** Collects the statements with which every node repeats a command. */
+
+import { equalBytes } from "../../bytes/compare.ts";
+import type { Value } from "../../sql/insert-rows.ts";
+import type { Sql, SqlCursor, SqlRow } from "../../state-machine.ts";
+import { failureOf } from "../replicated-class.ts";
+import { clockMark, readStatements } from "./statement.ts";
+import { decodeValue, encodeValue } from "../values.ts";
+
+export interface Change {
+  readonly statement: string;
+  /** Made by `encodeValue`, because a method can change its arrays afterwards. */
+  readonly bindings: Uint8Array;
+  /** How it failed (`failureOf`). Only earlier releases have recorded statements that failed. */
+  readonly failure: string | null;
+}
+
+interface Recorded extends Change {
+  /** About how many bytes it adds to the log, which has each text once. */
+  readonly bytes: number;
+  readonly hasNewText: boolean;
+}
+
+/** What a method writes is in the log at once, and in the memory of the nodes. */
+export const maxChangeBytes = 8_000_000;
+
+/** The keys of the changed rows are in memory at once. */
+export const maxChangedRows = 400_000;
+
+export function tooManyRows(): RangeError {
+  return new RangeError(
+    `The changed rows have more than ${maxChangeBytes} bytes or ${maxChangedRows} changes, and the statements could do something ` +
+      "else on another node. Divide the work into several calls.",
+  );
+}
+
+export class Recorder {
+  private changes: Recorded[] | null = null;
+  private readonly texts = new Set<string>();
+  /** About how many bytes the present record has in the log. */
+  bytes = 0;
+  /** Is called before each change by the library. */
+  beforeWrite = (): void => undefined;
+
+  /** Returns the same database, whose changes are recorded. It is for the library's statements, which do the same on every node. */
+  watch(sql: Sql): Sql {
+    return {
+      exec: <Row extends SqlRow>(statement: string, ...values: Value[]): SqlCursor<Row> => {
+        const isChange = this.changes !== null && readStatements(statement)[0]?.kind !== "read";
+        if (isChange) this.beforeWrite();
+        const cursor = sql.exec<Row>(statement, ...values);
+        if (isChange) this.add(changeOf(statement, values));
+        return cursor;
+      },
+    };
+  }
+
+  /** Begins a record. Returns the list that receives its changes. */
+  begin(): readonly Change[] {
+    this.end();
+    this.changes = [];
+    return this.changes;
+  }
+
+  end(): void {
+    this.changes = null;
+    this.texts.clear();
+    this.bytes = 0;
+  }
+
+  /** How many changes the present record has. */
+  get length(): number {
+    return this.changes?.length ?? 0;
+  }
+
+  since(length: number): readonly Change[] {
+    return this.changes?.slice(length) ?? [];
+  }
+
+  add(change: Change): void {
+    const { statement, bindings, failure } = change;
+    const hasNewText = !this.texts.has(statement);
+    this.texts.add(statement);
+    const bytes = bindings.length + 12 + (hasNewText ? statement.length : 0);
+    this.bytes += bytes;
+    this.changes?.push({ statement, bindings, failure, bytes, hasNewText });
+  }
+
+  undoTo(length: number): void {
+    for (const { statement, bytes, hasNewText } of this.changes?.splice(length) ?? []) {
+      this.bytes -= bytes;
+      if (hasNewText) this.texts.delete(statement);
+    }
+  }
+}
+
+export function changeOf(statement: string, values: readonly Value[] = []): Change {
+  return { statement, bindings: encodeValue(values, "The bindings contain"), failure: null };
+}
+
+/**
+ * Makes the changes again, from the state from which they were recorded. Throws an error if a statement does not end as it did
+ * on the leader: then this node, and no other, has failed or differs, and must not go on.
+ */
+export function repeat(changes: readonly Change[], sql: Sql): void {
+  for (const { statement, bindings, failure } of changes) {
+    let cause: unknown = null;
+    try {
+      // A statement with `RETURNING` ends when its rows are read, and until then no transaction can begin.
+      sql.exec(statement, ...(decodeValue(bindings) as Value[])).toArray();
+    } catch (error) {
+      cause = error;
+    }
+    if ((cause === null ? null : failureOf(cause)) === failure) continue;
+    if (String(cause).includes(clockMark)) throw tooManyRows();
+    const found = cause instanceof Error ? String(cause) : "success";
+    throw new Error(`A statement of the log ended with ${found}, and on the leader with ${failure ?? "success"}.`, {
+      cause,
+    });
+  }
+}
+
+export function isSameChange(one: Change | undefined, other: Change | undefined): boolean {
+  if (one === undefined || other === undefined) return one === other;
+  return one.statement === other.statement && equalBytes(one.bindings, other.bindings);
+}

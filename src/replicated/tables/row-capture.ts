@@ -1,0 +1,434 @@
+/** Finds the rows that statements change, whatever computes them, and records them for the other nodes. */
+
+import { readSequences, rebuilding, settingSequence } from "../../node/snapshot/definitions.ts";
+import { triggerPrefix } from "../../node/snapshot/own-names.ts";
+import { cutPrefixes } from "../../node/snapshot/table-cut.ts";
+import { compareKey, listed, quoted, toRead } from "../../node/snapshot/table-shape.ts";
+import { type Exact, joined, maxValues, readExact, sizeOf } from "../../sql/exact.ts";
+import type { Value } from "../../sql/insert-rows.ts";
+import { folded } from "../../sql/tokens.ts";
+import type { Sql } from "../../state-machine.ts";
+import type { Frame } from "./class-pragmas.ts";
+import { createFence } from "./fence.ts";
+import { LastWrite } from "./last-write.ts";
+import { mayCascadeInOtherOrder, readsSearch, replacedUnseen, withTriggers } from "./reach.ts";
+import {
+  type Change,
+  changeOf,
+  maxChangeBytes,
+  maxChangedRows,
+  type Recorder,
+  repeat,
+  tooManyRows,
+} from "./recorder.ts";
+import { statementsOf, type TableEdits, withoutChecks, withoutTriggers } from "./row-edits.ts";
+import { mayVary, readStatements, type Statement, variesBesideDates, withoutClock } from "./statement.ts";
+import { noted, notesTable, readWatchedSchema, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
+
+/** A statement that has written, with those before it. */
+interface Written {
+  readonly statement: Statement;
+  /** Null if it has failed after it had written something. */
+  readonly change: Change | null;
+  readonly before: Written | null;
+}
+
+/** What has happened since the last record of rows. */
+interface Open {
+  readonly sequences: ReadonlyMap<string, string | null>;
+  readonly notes: number;
+  readonly last: Written | null;
+}
+
+/** Beyond so many notes, statements go to the log in place of their rows, if they do the same on every node. */
+const manyNotes = 10_000;
+/** Up to so many, JavaScript groups them faster than SQLite sets up its temporary tables. */
+const fewNotes = 100;
+const maxRowid = String(2n ** 63n - 1n);
+
+/**
+ * Triggers note the key of each changed row in a table, so that whatever SQLite undoes loses its notes, too. At the end the rows
+ * with these keys are read as they are then. This knows nothing of methods: it only needs `save` to be called for transactions.
+ */
+export class RowCapture {
+  /** Whether the class has had a virtual table, if only in a transaction that was undone. */
+  hasHadSearches = false;
+  /** How many records have statements that fail if they read the clock. The leader must repeat such a record before it proposes it. */
+  doubtfulRecords = 0;
+  readonly lastWrite: LastWrite;
+  private readonly sql: Sql;
+  private readonly recorder: Recorder;
+  /** Null while the library's triggers may not fit the tables. */
+  private watched: WatchedSchema | null = null;
+  private open: Open | null = null;
+
+  /** @param sql is not recorded */
+  constructor(sql: Sql, recorder: Recorder) {
+    this.sql = sql;
+    this.recorder = recorder;
+    createFence(sql);
+    this.lastWrite = new LastWrite(sql);
+    recorder.beforeWrite = () => this.lastWrite.hold();
+    const keys = Array.from({ length: 32 }, (_, at) => `k${at}`);
+    sql.exec(`CREATE TABLE IF NOT EXISTS ${notesTable} (number, what, ${keys.join(", ")})`);
+  }
+
+  /** Returns the tables of the class, and creates their triggers if these are missing. */
+  watch(): WatchedSchema {
+    if (this.watched !== null) return this.watched;
+    const schema = readWatchedSchema(this.sql);
+    const present = this.triggers([triggerPrefix]).map(({ text }) => text);
+    if (present.join() !== schema.triggers.join()) {
+      this.dropTriggers([triggerPrefix]);
+      for (const trigger of schema.triggers) this.sql.exec(trigger);
+    }
+    this.hasHadSearches ||= schema.searches.length > 0;
+    this.watched = schema;
+    return schema;
+  }
+
+  /** Changes with each write. */
+  get mark(): string {
+    return `${this.recorder.length} ${this.open?.notes ?? 1}`;
+  }
+
+  /** Whether a table has handed out the last rowid, which SQLite reports as a full disk, and the transaction has survived that. */
+  get isOutOfRowids(): boolean {
+    if (this.open === null || this.sql.exec(`SELECT 1 FROM ${notesTable} LIMIT 1`).toArray().length === 0) return false;
+    return [...readSequences(this.sql, this.watch().counting).values()].includes(maxRowid);
+  }
+
+  /** Call it when a transaction begins. Returns the function to call if the transaction is undone. */
+  save(): () => void {
+    const { watched, open, recorder } = this;
+    const { length } = recorder;
+    return () => {
+      Object.assign(this, { watched, open });
+      recorder.undoTo(length);
+    };
+  }
+
+  /**
+   * Runs a statement that changes rows. Returns the result of `run`, and how many rows of notes it has written.
+   *
+   * @param change the same statement with its bindings
+   */
+  write<Result>(statement: Statement, change: Change, run: () => Result): readonly [Result, number] {
+    const open = this.open ?? this.begin();
+    const schema = this.watch();
+    const listedTables = replacedUnseen(statement, schema);
+    for (const table of listedTables) this.listKeys(table);
+    this.lastWrite.restore(schema.hasVaryingCode || mayVary(statement.tokens));
+    const count = (succeeded: boolean): number => {
+      this.lastWrite.written();
+      const own = this.lastNote();
+      for (const table of listedTables) this.noteMissing(table);
+      const notes = listedTables.length === 0 ? own : this.lastNote();
+      const isRelevant = succeeded || notes > open.notes;
+      const last = isRelevant ? { statement, change: succeeded ? change : null, before: open.last } : open.last;
+      this.open = { sequences: open.sequences, notes, last };
+      return own - open.notes;
+    };
+    let result: Result;
+    try {
+      result = run();
+    } catch (error) {
+      count(false);
+      throw error;
+    }
+    return [result, count(true)];
+  }
+
+  /** Runs a statement that changes definitions, which every node repeats. */
+  define<Result>({ text, tokens }: Statement, values: readonly Value[], frame: Frame, run: () => Result): Result {
+    this.lastWrite.hold();
+    this.record(false);
+    this.hasHadSearches ||= tokens[1]?.key === "virtual";
+    const change = changeOf(text, values);
+    // It deletes the rows first, and so runs the actions of foreign keys. No triggers note what those do.
+    const schema = tokens[0]?.key === "drop" && tokens[1]?.key === "table" ? this.watch() : null;
+    const framed = [...frame.before.map((one) => changeOf(one)), change, ...frame.after.map((one) => changeOf(one))];
+    const changes = schema === null ? framed : withoutTriggers(framed, schema, false);
+    const position = changes.indexOf(change);
+    this.unwatch();
+    repeat(changes.slice(0, position), this.sql);
+    try {
+      const result = run();
+      for (const one of schema === null ? changes : withoutChecks(changes, schema)) this.recorder.add(one);
+      return result;
+    } finally {
+      repeat(changes.slice(position + 1), this.sql);
+    }
+  }
+
+  /**
+   * Records what has changed since the last call. Returns the tables that may have changed.
+   *
+   * @param indexes whether full-text indexes follow the rows. After a migration they are built anew
+   */
+  record(indexes: boolean): readonly WatchedTable[] {
+    const { open, sql } = this;
+    if (open === null) return [];
+    const schema = this.watch();
+    const statements = (takesDates: boolean): readonly Change[] | null =>
+      (indexes && schema.searches.length > 0) || this.mayHaveDrawnRowids(schema)
+        ? null
+        : repeatable(open.last, schema, takesDates);
+    const instead = open.notes > manyNotes ? statements(false) : null;
+    const edits = instead !== null || open.notes > maxChangedRows ? null : this.readEdits(schema, open.notes);
+    const changes =
+      edits === null
+        ? (instead ?? statements(true))
+        : [...statementsOf(edits, schema, indexes), ...this.sequences(open, edits)];
+    if (changes === null) throw tooManyRows();
+    if (edits === null && instead === null) this.doubtfulRecords += 1;
+    for (const change of changes) this.recorder.add(change);
+    sql.exec(`DELETE FROM ${notesTable}`);
+    this.open = null;
+    return edits?.map(({ table }) => table) ?? schema.tables;
+  }
+
+  /** Makes these edits without the triggers and foreign keys of the class, and records them. */
+  edit(edits: TableEdits, more: readonly Change[]): void {
+    const changes = [...statementsOf([edits], this.watch(), true), ...more];
+    this.repeat(changes);
+    for (const change of changes) this.recorder.add(change);
+  }
+
+  /** Repeats the changes of a command. */
+  repeat(changes: readonly Change[]): void {
+    const { hasForeignKeys } = this.watch();
+    try {
+      repeat(changes, this.sql);
+    } catch (error) {
+      if (hasForeignKeys) this.sql.exec("PRAGMA defer_foreign_keys = OFF");
+      throw error;
+    }
+  }
+
+  /** Repeats the changes of a migration, between which the triggers must follow the definitions. */
+  repeatMigration(changes: readonly Change[]): void {
+    const { sql } = this;
+    try {
+      for (const change of changes) {
+        const kinds = readStatements(change.statement).map(({ kind }) => kind);
+        if (kinds.includes("define")) this.unwatch();
+        else if (kinds.includes("write")) this.watch();
+        repeat([change], sql);
+      }
+    } finally {
+      sql.exec("PRAGMA defer_foreign_keys = OFF");
+      sql.exec("PRAGMA legacy_alter_table = OFF");
+    }
+    for (const search of this.watch().searches) sql.exec(rebuilding(search));
+  }
+
+  private begin(): Open {
+    const { counting } = this.watch();
+    this.lastWrite.hold();
+    this.sql.exec(`INSERT INTO ${notesTable} (rowid) VALUES (1)`);
+    return { sequences: readSequences(this.sql, counting), notes: 1, last: null };
+  }
+
+  private lastNote(): number {
+    return this.sql.exec<{ notes: number }>(`SELECT max(rowid) AS notes FROM ${notesTable}`).toArray()[0]?.notes ?? 0;
+  }
+
+  /** Lists all keys of a table in front of the notes, where they do not count. */
+  private listKeys({ name, number, key }: WatchedTable): void {
+    const place = `(SELECT min(min(rowid), 0) FROM ${notesTable}) - row_number() OVER ()`;
+    this.lastWrite.hold();
+    this.sql.exec(`INSERT INTO ${notesTable} (rowid, number, ${keyColumns(key)})
+      SELECT ${place}, ${number}, ${listed(key)} FROM ${quoted(name)}`);
+  }
+
+  /** Notes the listed keys whose rows are gone. */
+  private noteMissing({ name, number, key, collations }: WatchedTable): void {
+    const isListed = `rowid < 0 AND number = ${number}`;
+    const same = collations.map((collation, at) => `n.k${at}${collation}`).join(", ");
+    this.lastWrite.hold();
+    this.sql.exec(`INSERT INTO ${notesTable} (number, what, ${keyColumns(key)})
+      SELECT number, '${noted.removed}', ${keyColumns(key)} FROM ${notesTable} AS n WHERE ${isListed}
+      AND NOT EXISTS (SELECT 1 FROM ${quoted(name)} AS t WHERE (${listed(key, "t.")}) = (${same}))`);
+    this.sql.exec(`DELETE FROM ${notesTable} WHERE ${isListed}`);
+  }
+
+  /** SQLite draws the rowids of a table that has the highest one. */
+  private mayHaveDrawnRowids({ tables }: WatchedSchema): boolean {
+    const finds = (source: string): boolean =>
+      this.sql.exec(`SELECT 1 FROM ${source} = ${maxRowid} LIMIT 1`).toArray().length > 0;
+    const hasHighest = ({ name, number, key }: WatchedTable): boolean =>
+      key.length === 1 &&
+      finds(`${quoted(name)} WHERE ${listed(key)}`) &&
+      this.sql
+        .exec(`SELECT 1 FROM ${notesTable} WHERE number = ${number} AND what = '${noted.added}' LIMIT 1`)
+        .toArray().length > 0;
+    return finds(`${notesTable} WHERE k0`) || tables.some(hasHighest);
+  }
+
+  /** SQLite refuses to drop a column that a trigger names. A snapshot's triggers are there only in transactions that are undone. */
+  private unwatch(): void {
+    this.watched = null;
+    this.dropTriggers([triggerPrefix, ...cutPrefixes]);
+  }
+
+  private triggers(prefixes: readonly string[]): readonly { readonly name: string; readonly text: string }[] {
+    const select = "SELECT name, sql AS text FROM sqlite_schema WHERE type = 'trigger' ORDER BY rowid";
+    const all = this.sql.exec<{ name: string; text: string }>(select).toArray();
+    return all.filter(({ name }) => prefixes.some((prefix) => name.startsWith(prefix)));
+  }
+
+  private dropTriggers(prefixes: readonly string[]): void {
+    for (const { name } of this.triggers(prefixes)) this.sql.exec(`DROP TRIGGER ${quoted(name)}`);
+  }
+
+  /** Returns null if the rows are too large. */
+  private readEdits({ tables }: WatchedSchema, count: number): readonly TableEdits[] | null {
+    const { sql } = this;
+    const select = `SELECT ${count > fewNotes ? "DISTINCT" : ""} number FROM ${notesTable}`;
+    const numbers =
+      tables.length === 1
+        ? [0]
+        : sql
+            .exec(select)
+            .toArray()
+            .map((row) => row["number"]);
+    const all: TableEdits[] = [];
+    let bytes = 0;
+    for (const table of tables.filter(({ number }) => numbers.includes(number))) {
+      const edits: TableEdits = { table, deleted: [], columns: table.columns, inserted: [], updated: [] };
+      all.push(edits);
+      const notes = this.readNotes(table, count);
+      if (notes.some(({ what }) => what.includes(noted.added))) bytes += this.addInserts(edits, maxChangeBytes - bytes);
+      for (const { key, what } of notes) {
+        bytes += this.addEdit(edits, key, what).reduce<number>((sum, value) => sum + sizeOf(value) + 2, 0);
+        if (bytes > maxChangeBytes) return null;
+      }
+    }
+    return all;
+  }
+
+  /** Returns what has happened to each key of a table. `count` is that of all notes. */
+  private readNotes(table: WatchedTable, count: number): readonly { key: readonly Exact[]; what: readonly string[] }[] {
+    const keys = toRead(table, table.key).map(({ affinity }, at) => ({ name: `k${at}`, affinity }));
+    const read = (what: string, end: string): Exact[][] =>
+      readExact(this.sql, [{ name: what, affinity: "other" }, ...keys], `FROM ${notesTable} WHERE number = ? ${end}`, [
+        table.number,
+      ]);
+    // Other keys can be equal for SQLite only.
+    const mayBeNumbers = keys.length === 1 && keys[0]?.affinity === "numeric";
+    const all = count <= fewNotes && mayBeNumbers ? read("what", "") : null;
+    if (all?.every(([, key]) => typeof key === "number") === true) {
+      const byKey = Map.groupBy(all, ([, key = null]) => key);
+      return Array.from(byKey, ([key, notes]) => ({ key: [key], what: notes.map(([what]) => what as string) }));
+    }
+    const groups = table.collations.map((collation, at) => `k${at}${collation}`).join(", ");
+    const grouped = read("group_concat(DISTINCT what)", `GROUP BY ${groups}`);
+    return grouped.map(([what, ...key]) => ({ key, what: (what as string).split(",") }));
+  }
+
+  /** Reads all new rows with one statement, unless they have more than `maxBytes`. Returns their size. */
+  private addInserts({ table, inserted }: TableEdits, maxBytes: number): number {
+    const { name, number, key, collations, columns } = table;
+    const keys = key.map((column, at) => quoted(column) + (collations[at] ?? "")).join(", ");
+    const added = `SELECT ${collations.map((collation, at) => `k${at}${collation}`).join(", ")} FROM ${notesTable} WHERE number = ${number} AND what = '${noted.added}'`;
+    const source = `FROM ${quoted(name)} WHERE (${listed(key)}) IN (${added})`;
+    const size = joined(
+      columns.map((column) => `ifnull(octet_length(${quoted(column)}), 0)`),
+      "+",
+    );
+    const [measured] = this.sql.exec<{ bytes: number }>(`SELECT total(${size}) AS bytes ${source}`).toArray();
+    const bytes = measured?.bytes ?? 0;
+    if (bytes > maxBytes) return bytes;
+    for (const row of readExact(this.sql, toRead(table, columns), `${source} ORDER BY ${keys}`)) inserted.push(row);
+    return bytes;
+  }
+
+  /** Adds what else has happened to a key. Returns the values that this has added. */
+  private addEdit(edits: TableEdits, key: readonly Exact[], what: readonly string[]): readonly Exact[] {
+    const { table } = edits;
+    const read = (columns: readonly string[]): Exact[] | undefined => {
+      const values: Value[] = [];
+      const source = `FROM ${quoted(table.name)} WHERE ${compareKey(table, "=", key, values)}`;
+      return readExact(this.sql, toRead(table, columns), source, values)[0];
+    };
+    const columns = table.looseColumns.filter((_, at) => what.some((digits) => digits[at] === "1"));
+    const isRemoved = what.includes(noted.removed);
+    if (what.includes(noted.added)) {
+      if (!isRemoved && !what.includes(noted.inTheWay)) return [];
+      edits.deleted.push(key);
+      return key;
+    }
+    // One statement can't have so many values.
+    if (!isRemoved && columns.length + key.length > maxValues) {
+      const row = read(table.columns);
+      edits.deleted.push(key);
+      if (row !== undefined) edits.inserted.push(row);
+      return row ?? key;
+    }
+    const values = isRemoved ? undefined : read(columns.length > 0 ? columns : table.key);
+    if (values === undefined) edits.deleted.push(key);
+    else if (columns.length > 0) edits.updated.push({ key, columns, values });
+    else return [];
+    return [...key, ...(values ?? [])];
+  }
+
+  /** An insert moves the counter of its table by itself, and one that was deleted again does not. */
+  private sequences({ sequences: before }: Open, edits: readonly TableEdits[]): readonly Change[] {
+    const hasInserts = (name: string): boolean =>
+      edits.some(({ table, inserted }) => table.name === name && inserted.length > 0);
+    const changed = [...readSequences(this.sql, [...before.keys()])].filter(
+      ([name, last]) => last !== before.get(name) || hasInserts(name),
+    );
+    return changed.flatMap(([name, last]) => settingSequence(name, last)).map((statement) => changeOf(statement));
+  }
+}
+
+function keyColumns(key: readonly string[]): string {
+  return key.map((_, at) => `k${at}`).join(", ");
+}
+
+/**
+ * Returns these statements if they name nothing by which a node could get other rows, and null otherwise.
+ *
+ * @param takesDates whether they may pass a value to a function such as `date`. That is slower, so it is for rows that the log
+ * can't take
+ */
+function repeatable(last: Written | null, schema: WatchedSchema, takesDates: boolean): readonly Change[] | null {
+  const changes: Change[] = [];
+  for (let written = last; written !== null; written = written.before) {
+    const { statement, change } = written;
+    if (
+      change === null ||
+      schema.hasVaryingCode ||
+      (takesDates ? variesBesideDates : mayVary)(statement.tokens) ||
+      readsSearch(withTriggers(statement, schema).flat(), schema) ||
+      mayUseVaryingDefault(statement, schema) ||
+      mayCascadeInOtherOrder(statement, schema) ||
+      // A node that sends a snapshot would not see these rows go.
+      replacedUnseen(statement, schema).length > 0
+    ) {
+      return null;
+    }
+    changes.push({ ...change, statement: withoutClock(statement) });
+  }
+  // The triggers of the class expect their full-text indexes, which a migration otherwise builds at its end.
+  const builds = schema.hasTriggers ? schema.searches.map((search) => changeOf(rebuilding(search))) : [];
+  return withoutChecks([...builds, ...changes.toReversed()], schema);
+}
+
+function mayUseVaryingDefault({ tokens }: Statement, { tables }: WatchedSchema): boolean {
+  return tables.some(({ name, definition, varyingDefaults }) => {
+    const at = tokens.findIndex(({ value }, place) => value === folded(name) && tokens[place - 1]?.key === "into");
+    if (varyingDefaults.length === 0 || !tokens.some(({ value }) => value === folded(name))) return false;
+    // `REPLACE` puts the default in place of a null.
+    if (tokens.some(({ key }) => key === "replace") || /\bREPLACE\b/i.test(definition)) return true;
+    if (at < 0) return tokens.some(({ key }, place) => key === "into" && tokens[place + 2]?.key === ".");
+    if (["select", "values", "with"].includes(tokens[at + 1]?.key ?? "")) return false;
+    const named = tokens.slice(
+      at + 1,
+      tokens.findIndex(({ key }, place) => place > at && key === ")"),
+    );
+    return !varyingDefaults.every((column) => named.some(({ value }) => value === folded(column)));
+  });
+}

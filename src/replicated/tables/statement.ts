@@ -1,0 +1,157 @@
+/** Divides the SQL of a class into statements, and tells their kinds apart. */
+
+import { isOwnName } from "../../node/snapshot/own-names.ts";
+import { type Token, tokensOf } from "../../sql/tokens.ts";
+
+export interface Statement {
+  readonly text: string;
+  readonly tokens: readonly Token[];
+  /** `upkeep` changes neither rows nor definitions, such as `ANALYZE`. */
+  readonly kind: "read" | "write" | "define" | "pragma" | "upkeep";
+}
+
+const kinds = new Map<string, Statement["kind"]>([
+  ["select", "read"],
+  ["values", "read"],
+  ...["insert", "replace", "update", "delete"].map((key) => [key, "write"] as const),
+  ...["create", "alter", "drop"].map((key) => [key, "define"] as const),
+  ["pragma", "pragma"],
+  ["analyze", "upkeep"],
+  ["reindex", "upkeep"],
+]);
+
+/** The texts of a class are few, unless it writes values into them. */
+const known = new Map<string, readonly Statement[]>();
+const mostKnown = 1000;
+const longestKnown = 2000;
+
+/** Returns one statement at least. */
+export function readStatements(text: string): readonly Statement[] {
+  const before = known.get(text);
+  if (before !== undefined) return before;
+  const found = divide(text);
+  if (known.size >= mostKnown) known.clear();
+  if (text.length <= longestKnown) known.set(text, found);
+  return found;
+}
+
+function divide(text: string): readonly Statement[] {
+  const lists: Token[][] = [[]];
+  for (const token of tokensOf(text)) {
+    const list = lists.at(-1) ?? [];
+    // A trigger has statements of its own.
+    const isOver =
+      token.key === ";" && (!createsTrigger(list) || (list.at(-1)?.key === "end" && list.at(-2)?.key === ";"));
+    if (isOver) lists.push([]);
+    else list.push(token);
+  }
+  const texts = lists.filter((list) => list.length > 0).map((list) => text.slice(list[0]?.start, list.at(-1)?.end));
+  return (texts.length === 0 ? [text] : texts).map((one) => {
+    const tokens = tokensOf(one);
+    return { text: one, tokens, kind: kindOf(tokens) };
+  });
+}
+
+export function createsTrigger([first, second, third]: readonly Token[]): boolean {
+  const isTemporary = second?.key === "temp" || second?.key === "temporary";
+  return first?.key === "create" && (isTemporary ? third : second)?.key === "trigger";
+}
+
+/** The table of `DROP TABLE` or `ALTER TABLE`, as SQLite compares names. Undefined for other statements. */
+export function tableAfter(verb: "drop" | "alter", { tokens }: Statement): string | undefined {
+  if (tokens[0]?.key !== verb || tokens[1]?.key !== "table") return undefined;
+  const at = tokens[2]?.key === "if" && tokens[3]?.key === "exists" ? 4 : 2;
+  return tokens[tokens[at + 1]?.key === "." ? at + 2 : at]?.value;
+}
+
+/** Whether SQL resolves conflicts with `REPLACE`, which is also the name of a function. */
+export function replaces(tokens: readonly Token[]): boolean {
+  return tokens.some(({ key }, at) => key === "replace" && tokens[at + 1]?.key !== "(");
+}
+
+/** What is not known here, SQLite or the platform refuses. */
+function kindOf(tokens: readonly Token[]): Statement["kind"] {
+  const first = tokens[0]?.key ?? "";
+  // SQLite carries out a pragma while it compiles it.
+  if (first === "explain") return tokens.slice(0, 4).some(({ key }) => key === "pragma") ? "pragma" : "read";
+  if (first !== "with") return kinds.get(first) ?? "read";
+  const main = tokens.find(({ key, depth }, at) => depth === 0 && tokens[at - 1]?.key === ")" && kinds.has(key));
+  return kinds.get(main?.key ?? "") ?? "read";
+}
+
+const functions = new Set("random randomblob changes total_changes last_insert_rowid".split(" "));
+const dates = new Set("date time datetime julianday unixepoch strftime timediff".split(" "));
+const sources = /^(?:current_(?:date|time|timestamp)$|sqlite_|pragma_)/;
+
+/** Whether SQL names anything by which it might do something else on another node: the clock, chance, or the node's past. */
+export function mayVary(tokens: readonly Token[]): boolean {
+  return variesBesideDates(tokens) || tokens.some((_, at) => callsDate(tokens, at));
+}
+
+/** The same, but a function such as `date` counts only without a time. `withoutClock` covers the others. */
+export function variesBesideDates(tokens: readonly Token[]): boolean {
+  return tokens.some(({ kind, value }, at) => {
+    if (kind === "other") return false;
+    // The library's own conditions in triggers read the mode.
+    if (sources.test(value) || (isOwnName(value) && value !== "raft_watch_mode")) return true;
+    return callsDate(tokens, at)
+      ? timesOf(tokens, at).length === 0
+      : functions.has(value) && tokens[at + 1]?.key === "(";
+  });
+}
+
+/** Is in the error of a statement of `withoutClock` that would have read the clock. */
+export const clockMark = "raft_reads_the_clock";
+
+/** Returns a statement that does the same, but fails where a value such as `'now'` would make `date` or the like read the clock. */
+export function withoutClock({ text, tokens }: Statement): string {
+  if (!tokens.some((_, at) => callsDate(tokens, at))) return text;
+  const pieces = numbered(tokens, text);
+  const ends = new Map(tokens.flatMap((_, at) => (callsDate(tokens, at) ? timesOf(tokens, at) : [])));
+  const guarded = (from: number, to: number): string => {
+    const time = textOf(from, to, from);
+    const isNow = `lower(substr(CAST((${time}) AS TEXT), 1, 6)) IN ('now', 'subsec')`;
+    return ` CASE WHEN ${isNow} THEN json_extract('{}', '${clockMark}') ELSE (${time}) END`;
+  };
+  const textOf = (from: number, to: number, guardedAt = -1): string => {
+    let found = "";
+    for (let at = from; at < to;) {
+      const end = at === guardedAt ? undefined : ends.get(at);
+      found += end === undefined ? (pieces[at] ?? "") : guarded(at, end);
+      at = end ?? at + 1;
+    }
+    return found;
+  };
+  return textOf(0, tokens.length);
+}
+
+/** Returns the text of each token. Each `?` gets its number, so that it can stand twice. */
+function numbered(tokens: readonly Token[], text: string): readonly string[] {
+  const names = new Set<string>();
+  let highest = 0;
+  return tokens.map(({ key, start, end }, at) => {
+    const own = text.slice(start, end);
+    if (/^\?\d/.test(key)) highest = Math.max(highest, Number(key.slice(1)));
+    else if (key === "?" || (/^[:@$]/.test(key) && !names.has(own))) highest += 1;
+    names.add(own);
+    return (tokens[at - 1]?.end === start ? "" : " ") + (key === "?" ? `?${highest}` : own);
+  });
+}
+
+function callsDate(tokens: readonly Token[], at: number): boolean {
+  return dates.has(tokens[at]?.value ?? "") && tokens[at + 1]?.key === "(" && tokens[at - 1]?.key !== "into";
+}
+
+/** Returns the places, from and to, of the arguments that are times. `at` is that of the name of a function such as `date`. */
+function timesOf(tokens: readonly Token[], at: number): readonly (readonly [number, number])[] {
+  const { value, depth } = tokens[at] as Token;
+  const all: (readonly [number, number])[] = [];
+  for (let [from, to] = [at + 2, at + 2]; to < tokens.length; to += 1) {
+    const token = tokens[to] as Token;
+    if (token.depth > depth && !(token.key === "," && token.depth === depth + 1)) continue;
+    if (to > from) all.push([from, to]);
+    if (token.depth === depth) break;
+    from = to + 1;
+  }
+  return value === "strftime" ? all.slice(1, 2) : all.slice(0, value === "timediff" ? 2 : 1);
+}

@@ -1,0 +1,172 @@
+/** Refuses tables that not every node could keep, before they reach the log. */
+
+import { DefinedSnapshots } from "../../node/snapshot/defined-snapshots.ts";
+import { isVirtual, machineTables } from "../../node/snapshot/definitions.ts";
+import { listed, quoted, type SchemaEntry } from "../../node/snapshot/table-shape.ts";
+import { simpleConfiguration } from "../../raft/configuration.ts";
+import { folded, tokensOf } from "../../sql/tokens.ts";
+import type { Sql } from "../../state-machine.ts";
+import { isStorageFailure } from "../replicated-class.ts";
+import type { RowCapture } from "./row-capture.ts";
+import type { Statement } from "./statement.ts";
+import type { Runner } from "../steps.ts";
+import { optionOf, refuseShadowNames, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
+
+/** All objects of a class have the same definitions, so an isolate rehearses them once. */
+const rehearsed = new Set<string>();
+const mostRehearsed = 100;
+/** Of larger tables only the first rows are copied. */
+const rehearsedBytes = 1_000_000;
+
+/** Call it after the class has created or changed its tables. Throws an error that says what to change. */
+export function requireCopies(sql: Sql, capture: RowCapture, runner: Runner): void {
+  const schema = capture.watch();
+  for (const table of schema.tables) requireGeneratedValues(sql, table);
+  const definitions = schema.entries.map((entry) => entry.sql).join(";");
+  if (rehearsed.has(definitions)) return;
+  for (const table of schema.tables) {
+    refuseVaryingChecks(table);
+    refuseRepeatedKeys(sql, table);
+  }
+  for (const search of schema.entries.filter(isVirtual)) requireRowNumbers(sql, search);
+  try {
+    runner.undone(() => rehearse(sql, schema));
+  } catch (error) {
+    if (isStorageFailure(error)) throw error;
+    throw new Error(`The tables can't be copied to other nodes: ${String(error)}`, { cause: error });
+  }
+  if (rehearsed.size >= mostRehearsed) rehearsed.clear();
+  rehearsed.add(definitions);
+}
+
+/** Sends a real snapshot from this node to itself. */
+function rehearse(sql: Sql, { tables }: WatchedSchema): void {
+  const store = new DefinedSnapshots(sql);
+  const snapshot = { index: 0, term: 0, timeMs: 0, configuration: simpleConfiguration([]) };
+  store.openCut(
+    "",
+    "",
+    snapshot,
+    tables.map(({ name }) => name),
+  );
+  // SQLite compiles triggers and foreign keys only with a statement that needs them.
+  for (const { name, key, columns } of tables) {
+    const [table, column] = [quoted(name), listed(columns.slice(-1))];
+    sql.exec(`INSERT INTO ${table} (${column}) SELECT NULL WHERE 0`);
+    sql.exec(`UPDATE ${table} SET (${listed(key)}) = (${listed(key)}) WHERE 0`);
+    sql.exec(`DELETE FROM ${table} WHERE 0`);
+  }
+  store.beginStaging("", snapshot);
+  const page = store.readCut(rehearsedBytes);
+  store.stage(page, 0);
+  if (page.done) store.installStaging();
+}
+
+/** Throws an error for a virtual table that a node could not derive from an ordinary one. */
+export function requireContent({ entries, tables }: WatchedSchema): void {
+  refuseShadowNames(entries);
+  for (const entry of entries.filter(isVirtual)) {
+    const isSearch = tokensOf(entry.sql).some(({ value }, at, all) => value === "fts5" && all[at - 1]?.key === "using");
+    if (isSearch && tables.some(({ name }) => folded(name) === optionOf(entry, "content"))) continue;
+    throw new Error(
+      `The virtual table ${entry.name} can't be copied to other nodes. Only FTS5 can, as an index of an ordinary table: ` +
+        "USING fts5(…, content = 'table').",
+    );
+  }
+}
+
+/** A full-text index whose rows lack numbers, or share them, depends on its past. One that a node has built anew would differ. */
+function requireRowNumbers(sql: Sql, search: SchemaEntry): void {
+  const [table = "", column = "rowid"] = [optionOf(search, "content"), optionOf(search, "content_rowid")];
+  const select = `SELECT 1 FROM pragma_table_xinfo(?1) AS c WHERE c.name = ?2 COLLATE NOCASE
+    AND NOT (c.pk > 0 AND NOT EXISTS (SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk'))
+    AND NOT (c."notnull" AND EXISTS (SELECT 1 FROM pragma_index_list(?1) AS i WHERE i."unique" AND NOT i.partial
+      AND (SELECT group_concat(cid) FROM pragma_index_info(i.name)) = CAST(c.cid AS TEXT)))`;
+  if (sql.exec(select, table, column).toArray().length === 0) return;
+  throw new Error(
+    `The content_rowid of ${search.name} must be the rowid of ${table}, or a column that is NOT NULL and UNIQUE. ` +
+      "Otherwise the index could differ from node to node.",
+  );
+}
+
+/** SQLite adds a generated column without computing it. A node that receives the rows computes it for each of them. */
+function requireGeneratedValues(sql: Sql, { name }: WatchedTable): void {
+  const columns = sql.exec<{ name: string }>("SELECT name FROM pragma_table_xinfo(?) WHERE hidden = 2", name).toArray();
+  for (const column of columns) {
+    try {
+      sql.exec(`SELECT count(${quoted(column.name)}) FROM ${quoted(name)} NOT INDEXED`).toArray();
+    } catch (error) {
+      if (isStorageFailure(error)) throw error;
+      throw new Error(
+        `The column ${column.name} can't be computed for every row of ${name}, so the rows can't be copied to other nodes. ` +
+          `Mend them in the migration, or let the expression take them. ${String(error)}`,
+        { cause: error },
+      );
+    }
+  }
+}
+
+/** Rows are found by their keys, with one collation for each column. */
+function refuseRepeatedKeys(sql: Sql, { name, hasHiddenKey }: WatchedTable): void {
+  const select = `SELECT 1 FROM pragma_index_list(?) AS i, pragma_index_xinfo(i.name) AS c
+    WHERE i.origin = 'pk' AND c.key = 1 GROUP BY c.cid HAVING count(*) > 1`;
+  if (hasHiddenKey || sql.exec(select, name).toArray().length === 0) return;
+  throw new Error(
+    `The primary key of ${name} has a column twice, so other nodes could not find its rows. Name it once.`,
+  );
+}
+
+/** Each node checks a row again when it stores it. SQLite itself refuses `'now'` there. */
+function refuseVaryingChecks({ name, definition }: WatchedTable): void {
+  let checkDepth = Number.POSITIVE_INFINITY;
+  for (const [at, { key, value, depth }] of tokensOf(definition).entries()) {
+    if (key === ")" && depth === checkDepth) checkDepth = Number.POSITIVE_INFINITY;
+    if (key === "check") checkDepth = depth;
+    const isCall =
+      /^(?:random(?:blob)?|(?:total_)?changes|last_insert_rowid)$/.test(value) &&
+      tokensOf(definition)[at + 1]?.key === "(";
+    if (depth > checkDepth && (isCall || /^current_(?:date|time|timestamp)$/.test(key))) {
+      throw new Error(
+        `Leave out ${value} in the check of the table ${name}: it could fail on another node. Use a trigger.`,
+      );
+    }
+  }
+}
+
+/**
+ * Changes a definition for a group in which nodes of earlier releases remain. Their snapshots have no rowids, so a table with a
+ * primary key of its own gets none.
+ */
+export function withoutRowids(statement: Statement, sql: Sql, runner: Runner): Statement {
+  const { text, tokens } = statement;
+  const options = tokens.slice(tokens.findLastIndex(({ key }) => key === ")") + 1);
+  if (tokens[0]?.key !== "create" || tokens[1]?.key !== "table" || options.some(({ key }) => key === "without")) {
+    return statement;
+  }
+  // The platform refuses pragmas about its own tables.
+  const select = "SELECT 1 FROM pragma_index_list(?) WHERE origin = 'pk'";
+  const count = (): number => machineTables(sql).filter((name) => sql.exec(select, name).toArray().length > 0).length;
+  const before = count();
+  const hasOwnKey = runner.undone(() => {
+    sql.exec(text);
+    return count() > before;
+  });
+  return hasOwnKey ? { ...statement, text: `${text}${options.length > 0 ? "," : ""} WITHOUT ROWID` } : statement;
+}
+
+/** Throws an error for tables that nodes of earlier releases can't keep. */
+export function requirePortable({ tables, entries, hasReactions, counting }: WatchedSchema): void {
+  const isPortable = (table: WatchedTable): boolean =>
+    !table.hasHiddenKey &&
+    table.varyingDefaults.length === 0 &&
+    table.conflicts.every((conflict) => !/\(SELECT |COLLATE "(?!BINARY)/.test(conflict));
+  if (
+    !hasReactions &&
+    counting.length === 0 &&
+    entries.every(({ type }) => type !== "view") &&
+    tables.every(isPortable)
+  ) {
+    return;
+  }
+  throw new Error("These tables need this release of durable-raft on every node. Call again when the deploy is over.");
+}

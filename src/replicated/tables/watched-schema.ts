@@ -1,0 +1,194 @@
+/** Reads the tables of a class, and derives the triggers with which a node notes and repeats changes of their rows. */
+
+import { countingTables, isVirtual, machineTables, parentsOf } from "../../node/snapshot/definitions.ts";
+import { isOwnName, triggerPrefix } from "../../node/snapshot/own-names.ts";
+import {
+  listed,
+  quoted,
+  readSchema,
+  readShape,
+  type SchemaEntry,
+  type TableShape,
+} from "../../node/snapshot/table-shape.ts";
+import { joined } from "../../sql/exact.ts";
+import { folded, tokensOf } from "../../sql/tokens.ts";
+import type { Sql } from "../../state-machine.ts";
+import { modeTable } from "./fence.ts";
+import { mayVary, replaces } from "./statement.ts";
+
+export interface WatchedTable extends TableShape {
+  /** Its position among the tables, which is the same on every node. */
+  readonly number: number;
+  /** The columns that a row can change in place: no unique index, and so no foreign key, depends on them. */
+  readonly looseColumns: readonly string[];
+  /** The tables that it refers to. */
+  readonly parents: readonly string[];
+  /** The columns whose defaults may differ from node to node. */
+  readonly varyingDefaults: readonly string[];
+}
+
+export interface WatchedSchema {
+  readonly entries: readonly SchemaEntry[];
+  readonly tables: readonly WatchedTable[];
+  readonly hasForeignKeys: boolean;
+  /** Whether a change of a row can cause others. */
+  readonly hasReactions: boolean;
+  readonly hasTriggers: boolean;
+  /** Whether a constraint or a trigger resolves conflicts with `REPLACE`. */
+  readonly hasReplacements: boolean;
+  /** Whether a trigger, a view or the action of a foreign key may do something else on another node. */
+  readonly hasVaryingCode: boolean;
+  /** The tables with `AUTOINCREMENT`. */
+  readonly counting: readonly string[];
+  /** The full-text indexes. */
+  readonly searches: readonly string[];
+  /** The statements that create the library's triggers. */
+  readonly triggers: readonly string[];
+}
+
+/** The keys of the rows that have changed. Triggers add to it while it has a first row. */
+export const notesTable = "raft_watch_notes";
+/** What has happened to a key. An update in place has a digit for each loose column instead: 1 if it has changed. */
+export const noted = { added: "+", removed: "-", inTheWay: "?" } as const;
+
+export function readWatchedSchema(sql: Sql): WatchedSchema {
+  const entries = readSchema(sql).filter(({ tbl_name: table }) => !isOwnName(table));
+  const names = machineTables(sql).filter((name) => !isOwnName(name));
+  const tables = names.map((name, number) => readTable(sql, name, number));
+  const searches = entries.filter(isVirtual);
+  const hasForeignKeys = tables.some(({ parents }) => parents.length > 0);
+  const hasTriggers = entries.some(({ type }) => type === "trigger");
+  const hasIndirectDefaults = hasTriggers || entries.some((entry) => /\bSET\s+DEFAULT\b/i.test(entry.sql));
+  const triggers = [
+    ...tables.flatMap((table) => [...noting(table), ...guarding(table)]),
+    ...searches.flatMap((search) => indexing(sql, search, tables)),
+  ];
+  return {
+    entries,
+    tables,
+    hasForeignKeys,
+    hasReactions: hasForeignKeys || hasTriggers || searches.length > 0,
+    hasTriggers,
+    hasReplacements: entries.some((entry) => /replace/i.test(entry.sql) && replaces(tokensOf(entry.sql))),
+    hasVaryingCode:
+      entries.some((entry) => ["trigger", "view"].includes(entry.type) && mayVary(tokensOf(entry.sql))) ||
+      (hasIndirectDefaults && tables.some(({ varyingDefaults }) => varyingDefaults.length > 0)),
+    counting: countingTables(entries),
+    searches: searches.map(({ name }) => name),
+    triggers: triggers.map((trigger, at) => `CREATE TRIGGER ${triggerPrefix}${at} ${trigger}`),
+  };
+}
+
+export function refersToItself({ name, parents }: WatchedTable): boolean {
+  return parents.includes(folded(name));
+}
+
+/** The tables that refer to this one, whose name is as SQLite compares it. */
+export function childrenOf(parent: string, { tables }: WatchedSchema): readonly WatchedTable[] {
+  return tables.filter(({ parents }) => parents.includes(parent));
+}
+
+/** Returns the value of an option of a virtual table, as SQLite compares names. */
+export function optionOf({ sql }: SchemaEntry, option: string): string | undefined {
+  const tokens = tokensOf(sql);
+  return tokens.find((_, at) => tokens[at - 1]?.key === "=" && tokens[at - 2]?.key === option)?.value;
+}
+
+/** SQLite takes a table with such a name for a part of the full-text index, although the index has none. No copy would have it. */
+export function refuseShadowNames(entries: readonly SchemaEntry[]): void {
+  for (const search of entries.filter(isVirtual)) {
+    const unused = ["content", ...(optionOf(search, "columnsize") === "0" ? ["docsize"] : [])];
+    const names = unused.map((part) => folded(`${search.name}_${part}`));
+    const table = entries.find(({ type, name }) => type === "table" && names.includes(folded(name)));
+    if (table === undefined || optionOf(search, "content") === undefined) continue;
+    throw new Error(
+      `SQLite reserves the name ${table.name} for the full-text index ${search.name}. Rename one of them.`,
+    );
+  }
+}
+
+function readTable(sql: Sql, name: string, number: number): WatchedTable {
+  const shape = readShape(sql, name);
+  const select = "SELECT name, dflt_value AS text FROM pragma_table_xinfo(?) WHERE dflt_value IS NOT NULL";
+  const defaults = sql.exec<{ name: string; text: string }>(select, name).toArray();
+  return {
+    ...shape,
+    number,
+    looseColumns: shape.columns.filter((column) => !shape.uniqueColumns.has(column)),
+    parents: parentsOf(shape.definition),
+    varyingDefaults: defaults.filter(({ text }) => mayVary(tokensOf(text))).map((column) => column.name),
+  };
+}
+
+/**
+ * `OR REPLACE` deletes rows without their triggers, so those in the way of a new row are noted before. SQLite runs the newest
+ * trigger first, so no trigger of the class can skip these with `RAISE(IGNORE)`.
+ */
+function noting({ name, number, key, columns, looseColumns, conflicts }: WatchedTable): readonly string[] {
+  const into = `INSERT INTO ${notesTable} (number, what, ${key.map((_, at) => `k${at}`).join(", ")})`;
+  const note = (what: string, row: string, source = ""): string =>
+    // SQLite passes the rows of a `SELECT` through a temporary table here.
+    source === ""
+      ? `${into} VALUES (${number}, ${what}, ${listed(key, row)});`
+      : `${into} SELECT ${number}, ${what}, ${listed(key, row)} ${source};`;
+  const on = (event: string, body: readonly string[], and = ""): string =>
+    `${event} ON ${quoted(name)} WHEN EXISTS (SELECT 1 FROM ${notesTable})${and} BEGIN ${body.join(" ")} END`;
+  const inTheWay = conflicts.map((conflict) =>
+    note(`'${noted.inTheWay}'`, "t.", `FROM ${quoted(name)} AS t WHERE ${conflict}`),
+  );
+  const unique = columns.filter((column) => !looseColumns.includes(column));
+  const moves = joined(unique.map(differs), "OR");
+  const digits = joined(["''", ...looseColumns.map(differs)], "||");
+  return [
+    on("BEFORE INSERT", inTheWay),
+    on(
+      `BEFORE UPDATE OF ${listed([...new Set([...unique, ...["rowid", "_rowid_", "oid"].filter((alias) => !columns.some((column) => folded(column) === alias))])])}`,
+      inTheWay,
+    ),
+    on("AFTER INSERT", [note(`'${noted.added}'`, "NEW.")]),
+    on("AFTER DELETE", [note(`'${noted.removed}'`, "OLD.")]),
+    on("AFTER UPDATE", [note(`'${noted.removed}'`, "OLD."), note(`'${noted.added}'`, "NEW.")], ` AND (${moves})`),
+    on("AFTER UPDATE", [note(digits, "NEW.")], ` AND NOT (${moves})`),
+  ];
+}
+
+function differs(column: string): string {
+  const [before, after] = [`OLD.${quoted(column)}`, `NEW.${quoted(column)}`];
+  // No comparison tells 0.0 from -0.0.
+  const isZero = `typeof(${after}) = 'real' AND ${after} = 0`;
+  return `(${before} IS NOT ${after} COLLATE BINARY OR typeof(${before}) <> typeof(${after}) OR ${isZero})`;
+}
+
+/**
+ * The actions of foreign keys can't be switched off within a transaction, but a trigger can skip their rows. While `deleting` is
+ * not null, only the table with that number loses rows, and one that refers to itself only a single row.
+ */
+function guarding(table: WatchedTable): readonly string[] {
+  if (table.parents.length === 0) return [];
+  const on = `ON ${quoted(table.name)} WHEN (SELECT deleting FROM ${modeTable}) IS NOT NULL`;
+  const once = refersToItself(table) ? `UPDATE ${modeTable} SET deleting = -1;` : "";
+  return [
+    `BEFORE UPDATE ${on} BEGIN SELECT RAISE(IGNORE); END`,
+    `BEFORE DELETE ${on} BEGIN SELECT RAISE(IGNORE) FROM ${modeTable} WHERE deleting <> ${table.number}; ${once} END`,
+  ];
+}
+
+/** No trigger can watch a virtual table. So while `indexes` is 1, each node derives a full-text index from its content. */
+function indexing(sql: Sql, search: SchemaEntry, tables: readonly WatchedTable[]): readonly string[] {
+  const content = tables.find(({ name }) => folded(name) === optionOf(search, "content"));
+  if (content === undefined) return [];
+  const found = sql.exec<{ name: string }>("SELECT name FROM pragma_table_info(?)", search.name).toArray();
+  const columns = found.map(({ name }) => name);
+  const indexed = [optionOf(search, "content_rowid") ?? "rowid", ...columns];
+  const values = (row: string): string => listed(indexed, row);
+  const name = quoted(search.name);
+  const add = `INSERT INTO ${name} (rowid, ${listed(columns)}) VALUES (${values("NEW.")});`;
+  const remove = `INSERT INTO ${name} (${name}, rowid, ${listed(columns)}) VALUES ('delete', ${values("OLD.")});`;
+  const on = `ON ${quoted(content.name)} WHEN (SELECT indexes FROM ${modeTable}) = 1`;
+  return [
+    `AFTER INSERT ${on} BEGIN ${add} END`,
+    `AFTER DELETE ${on} BEGIN ${remove} END`,
+    // `UPDATE OF` would miss generated columns.
+    `AFTER UPDATE ${on} AND (${joined(indexed.map(differs), "OR")}) BEGIN ${remove} ${add} END`,
+  ];
+}

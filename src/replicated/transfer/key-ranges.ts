@@ -1,0 +1,83 @@
+/** Reads the rows of a table from one key to another, a few at a time. */
+
+import { compareKey, quoted, type TableShape } from "../../node/snapshot/table-shape.ts";
+import { affinityOf, type Exact, joined, type ReadColumn, readExact } from "../../sql/exact.ts";
+import type { Value } from "../../sql/insert-rows.ts";
+import type { Sql } from "../../state-machine.ts";
+
+type Row = readonly Exact[];
+
+/** The last row can exceed this, and a row has 2 MB at most. */
+const sliceBytes = 200_000;
+const sliceRows = 5000;
+
+/** Returns the columns `wanted` of the first rows of a range, and the size of these rows with all their columns. */
+export function readFirstRows(
+  sql: Sql,
+  table: TableShape,
+  after: Row | null,
+  upTo: Row | null,
+  wanted: readonly ReadColumn[],
+): { readonly rows: Exact[][]; readonly bytes: number; readonly hasMore: boolean } {
+  const { name, key, collations, columns } = table;
+  const { condition, values } = rangeOf(table, after, upTo);
+  // Without its table, a name in `ORDER BY` first means a column of the result.
+  const order = key.map((column, at) => `${quoted(name)}.${quoted(column)}${collations[at] ?? ""}`);
+  const source = `FROM ${quoted(name)} ${condition} ORDER BY ${order.join(", ")} LIMIT ?`;
+  const size = joined(
+    columns.map((column) => `ifnull(octet_length(${quoted(column)}), 0)`),
+    "+",
+  );
+  const sizes = sql.exec<{ size: number }>(`SELECT ${size} AS size ${source}`, ...values, sliceRows + 1).toArray();
+  let [count, bytes] = [0, 0];
+  for (; count < Math.min(sizes.length, sliceRows) && bytes < sliceBytes; count += 1) {
+    bytes += (sizes[count]?.size ?? 0) + 5 * columns.length;
+  }
+  return { rows: readExact(sql, wanted, source, [...values, count]), bytes, hasMore: count < sizes.length };
+}
+
+/** The same table, ordered by these columns. They compare as in its primary key, or else by their bytes. */
+export function orderedBy(sql: Sql, shape: TableShape, key: readonly string[]): TableShape {
+  if (key.join() === shape.key.join()) return shape;
+  const select = `SELECT c.name, c.coll FROM pragma_index_list(?) AS i, pragma_index_xinfo(i.name) AS c
+    WHERE i.origin = 'pk' AND c.key = 1`;
+  const parts = sql.exec<{ name: string; coll: string }>(select, shape.name).toArray();
+  const collationOf = (column: string): string => parts.find(({ name }) => name === column)?.coll ?? "BINARY";
+  return { ...shape, key, collations: key.map((column) => ` COLLATE ${quoted(collationOf(column))}`) };
+}
+
+/** Describes how each of these columns converts values, and how it orders them if it belongs to the key. */
+export function typesOf(
+  sql: Sql,
+  { name, key, collations }: TableShape,
+  columns: readonly string[],
+): readonly string[] {
+  const select = "SELECT c.name, c.type, t.strict FROM pragma_table_list(?1) AS t, pragma_table_xinfo(?1) AS c";
+  const declared = sql.exec<{ name: string; type: string; strict: number }>(select, name).toArray();
+  return columns.map((column) => {
+    const { type = "INTEGER", strict = 0 } = declared.find((one) => one.name === column) ?? {};
+    const collation = (collations[key.indexOf(column)] ?? "").replaceAll('"', "").toUpperCase();
+    return affinityName(type, strict === 1) + collation.replace(" COLLATE BINARY", "");
+  });
+}
+
+/** SQLite's documentation of datatypes, section 3.1. `INTEGER` and `NUMERIC` store the same. */
+function affinityName(type: string, isStrict: boolean): string {
+  const affinity = /^ANY$/i.test(type) && !isStrict ? "numeric" : affinityOf(type);
+  if (affinity === "other") return /CHAR|CLOB|TEXT/i.test(type) ? "TEXT" : "REAL";
+  return affinity === "numeric" ? "INTEGER or NUMERIC" : "untyped or BLOB";
+}
+
+/** The condition for the keys behind `after`, up to `upTo`. */
+export function rangeOf(
+  shape: TableShape,
+  after: Row | null,
+  upTo: Row | null,
+): { readonly condition: string; readonly values: readonly Value[] } {
+  const values: Value[] = [];
+  const conditions = [
+    ...(after === null ? [] : [compareKey(shape, ">", after, values)]),
+    ...(upTo === null ? [] : [compareKey(shape, "<=", upTo, values)]),
+  ];
+  return { condition: conditions.length === 0 ? "" : `WHERE ${conditions.join(" AND ")}`, values };
+}

@@ -1,0 +1,86 @@
+/** Moves the tables of a plain Durable Object into a replicated one, which takes its place. */
+
+import { env as workerEnvironment } from "cloudflare:workers";
+import { groupTarget, type Target } from "../../cluster/target.ts";
+import { groupEnvironment } from "../deployment.ts";
+import { groupOf } from "../object-names.ts";
+import { endMove, sendPages } from "./page-calls.ts";
+import type { Replicated } from "../replicated.ts";
+import { TableCopy } from "./table-copy.ts";
+
+const movedKey = "durable-raft:moved";
+/** Is set with it, until the replicated object knows of the move. */
+const untoldKey = "durable-raft:moved-untold";
+/** So many times the tables are compared while calls go on. Then few changes are left. */
+const mostUpdates = 5;
+const fewPages = 5;
+const timeoutMs = 25_000;
+/** The copies of the objects in this isolate. */
+const running = new WeakMap<DurableObjectState, Promise<void>>();
+const keeping = new WeakSet<DurableObjectStorage>();
+
+/**
+ * Copies all SQL tables of a plain object into the replicated object of this name. Meanwhile the plain one serves. At the end its
+ * calls wait for a moment, until the last changes are copied, and from then on `hasMoved` is true. If it fails, call it again.
+ *
+ * @param ctx the context of the plain object, which calls this function
+ * @param namespace the binding of the replicated class. It needs the same tables, as `onCreate` makes them
+ */
+export async function moveTables<Class extends Replicated>(
+  ctx: DurableObjectState,
+  namespace: DurableObjectNamespace<Class>,
+  name: string,
+  env: object = workerEnvironment,
+): Promise<void> {
+  if (hasMoved(ctx) && ctx.storage.kv.get(untoldKey) === undefined) return;
+  // A second copy would go on after the end of the first one, and undo what the replicated object has done since.
+  const moving = running.get(ctx) ?? move(ctx, namespace, name, env).finally(() => running.delete(ctx));
+  running.set(ctx, moving);
+  await moving;
+}
+
+async function move<Class extends Replicated>(
+  ctx: DurableObjectState,
+  namespace: DurableObjectNamespace<Class>,
+  name: string,
+  env: object,
+): Promise<void> {
+  const target = groupTarget(groupEnvironment(namespace, env), await groupOf(name), timeoutMs);
+  if (!hasMoved(ctx)) await copyTables(ctx, target, name);
+  await endMove(target, String(ctx.id));
+  ctx.storage.kv.delete(untoldKey);
+}
+
+async function copyTables(ctx: DurableObjectState, target: Target, name: string): Promise<void> {
+  const source = String(ctx.id);
+  const copy = new TableCopy(ctx.storage.sql, Date.now(), (page) => sendPages(target, [{ ...page, source }]));
+  for (let updates = 0; updates < mostUpdates; updates += 1) {
+    if ((await copy.update()) <= fewPages) break;
+  }
+  await ctx.blockConcurrencyWhile(async () => {
+    await copy.update();
+    ctx.storage.kv.put(movedKey, name);
+    ctx.storage.kv.put(untoldKey, true);
+    keepMark(ctx.storage, name);
+  });
+}
+
+/** Whether `moveTables` has moved this plain object. From then on it must pass its calls to the replicated one. */
+export function hasMoved(ctx: DurableObjectState): boolean {
+  const name = ctx.storage.kv.get(movedKey);
+  if (name !== undefined) keepMark(ctx.storage, name);
+  return name !== undefined;
+}
+
+/** Without the mark, writes would go to the plain object again. So `deleteAll` leaves it, in an instance that has seen it. */
+function keepMark(storage: DurableObjectStorage, name: unknown): void {
+  if (keeping.has(storage)) return;
+  keeping.add(storage);
+  const deleteAll = storage.deleteAll.bind(storage);
+  storage.deleteAll = async (options) => {
+    const deleted = deleteAll(options);
+    // The platform commits both together.
+    storage.kv.put(movedKey, name);
+    await deleted;
+  };
+}

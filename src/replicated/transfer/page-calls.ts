@@ -1,0 +1,45 @@
+/** Sends pages of tables to a replicated object, in calls that its log can take. */
+
+import type { Target } from "../../cluster/target.ts";
+import { callIdBytes } from "../call-codec.ts";
+import { write } from "../object-calls.ts";
+import { importMethod, type ImportStep, type TablePage } from "./table-import.ts";
+import { encodeValue } from "../values.ts";
+
+const callBytes = 1_000_000;
+const keptMs = 5 * 60_000;
+
+/** Returns when all pages have taken effect, in their order. */
+export async function sendPages(target: Target, pages: readonly TablePage[]): Promise<void> {
+  const sizes = pages.map((page) => encodeValue(page, "").length);
+  for (let first = 0; first < pages.length;) {
+    let [to, bytes] = [first + 1, sizes[first] ?? 0];
+    for (; to < pages.length && bytes + (sizes[to] ?? 0) <= callBytes; to += 1) bytes += sizes[to] ?? 0;
+    const batch = bytes > callBytes ? [await sendParts(target, pages[first] as TablePage)] : pages.slice(first, to);
+    first += await call(target, batch);
+  }
+}
+
+/** Makes the object refuse all later pages of this plain object. */
+export async function endMove(target: Target, source: string): Promise<void> {
+  await call(target, [{ moved: source }]);
+}
+
+/** A row can be larger than a call. Returns the rest of the page. */
+async function sendParts(target: Target, page: TablePage): Promise<TablePage> {
+  const { copy, exact = new Uint8Array(0) } = page;
+  const parts = Math.floor(exact.length / callBytes);
+  for (let position = 0; position < parts; position += 1) {
+    await call(target, [{ copy, position, bytes: exact.subarray(position * callBytes, (position + 1) * callBytes) }]);
+  }
+  return { ...page, parts, exact: exact.subarray(parts * callBytes) };
+}
+
+/** Returns how many of the pages the object has taken. */
+async function call(target: Target, args: readonly ImportStep[]): Promise<number> {
+  const id = crypto.getRandomValues(new Uint8Array(callIdBytes));
+  const result = await write(target, { id, keptMs: target.timeoutMs + keptMs, method: importMethod, args });
+  if (result.kind === "threw") throw result.error;
+  if (result.kind === "returned" && typeof result.value === "number") return result.value;
+  throw new Error("The leader of this object runs an earlier release, which can't take these rows.");
+}

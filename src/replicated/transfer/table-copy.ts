@@ -1,0 +1,126 @@
+/** Copies the tables of a plain object while it serves, range by range, and then again what has changed. */
+
+import { isVirtual, machineTables } from "../../node/snapshot/definitions.ts";
+import { readSchema, readShape, type TableShape } from "../../node/snapshot/table-shape.ts";
+import type { Sql } from "../../state-machine.ts";
+import { orderedBy } from "./key-ranges.ts";
+import type { TablePage } from "./table-import.ts";
+import { digestOf, type Page, pageOf, readPage, type Row } from "./table-pages.ts";
+import { optionOf, refuseShadowNames } from "../tables/watched-schema.ts";
+
+/** A part of a table as it was sent. */
+interface Range {
+  readonly table: TableShape;
+  readonly after: Row | null;
+  readonly upTo: Row | null;
+  /** Of its page. Null if it was not sent yet. */
+  readonly digest: string | null;
+}
+
+/** Other calls come in between after this much was read. */
+const breakAfterBytes = 2_000_000;
+/** A table whose unique values collide so often in one update does not fit the replicated one. */
+const mostRestarts = 5;
+
+export class TableCopy {
+  private readonly sql: Sql;
+  private readonly copy: number;
+  private readonly send: (page: TablePage) => Promise<void>;
+  private ranges: readonly Range[];
+
+  /**
+   * @param copy a number that is larger than that of all earlier copies
+   * @param send returns when the page has taken effect
+   */
+  constructor(sql: Sql, copy: number, send: (page: TablePage) => Promise<void>) {
+    this.sql = sql;
+    this.copy = copy;
+    this.send = send;
+    this.ranges = tablesOf(sql).map(whole);
+  }
+
+  /** Sends what has changed since the last call, and returns the number of pages. The first call sends everything. */
+  async update(): Promise<number> {
+    let ranges: Range[] = [];
+    const tables = tablesOf(this.sql);
+    // A table that was altered meanwhile is sent again.
+    const kept = this.ranges.filter(({ table }) =>
+      tables.every(({ name, definition }) => name !== table.name || definition === table.definition),
+    );
+    const isNew = ({ name }: TableShape): boolean => !kept.some(({ table }) => table.name === name);
+    let open = [...kept, ...tables.filter(isNew).map(whole)];
+    let [sent, readBytes] = [0, 0];
+    const restarts = new Map<string, number>();
+    for (let before = open.shift(); before !== undefined; before = open.shift()) {
+      const { table } = before;
+      for (let after = before.after, isOver = false; !isOver;) {
+        const { page, last } = readPage(this.sql, table, after, before.upTo);
+        isOver = last === null;
+        const upTo = last ?? before.upTo;
+        const digest = digestOf(page);
+        const isSame = after === before.after && isOver && digest === before.digest;
+        if (!isSame) sent += 1;
+        const again = isSame ? null : await this.sendRange(table, page, restarts.get(table.name) ?? 0);
+        if (again !== null) {
+          restarts.set(table.name, (restarts.get(table.name) ?? 0) + 1);
+          const isOther = (range: Range): boolean => range.table !== table;
+          ranges = ranges.filter(isOther);
+          open = [whole(again), ...open.filter(isOther)];
+          break;
+        }
+        ranges.push({ table, after, upTo, digest });
+        after = upTo;
+        readBytes += page.exact.length;
+        if (readBytes < breakAfterBytes) continue;
+        readBytes = 0;
+        await new Promise((resolve) => void setTimeout(resolve, 0));
+      }
+    }
+    this.ranges = ranges;
+    return sent;
+  }
+
+  /** Returns the table in the form in which it has to be sent again from its beginning, or null. */
+  private async sendRange(table: TableShape, page: Page, restarts: number): Promise<TableShape | null> {
+    try {
+      await this.send({ ...page, copy: this.copy });
+      return null;
+    } catch (error) {
+      const hasRowids = table.hasHiddenKey && String(error).includes(`has no column ${table.key[0]}.`);
+      if (hasRowids) return byPrimaryKey(this.sql, table, error);
+      if (restarts === mostRestarts || !String(error).includes("UNIQUE constraint failed")) throw error;
+      // A row has a unique value that an old row of a later range still has there.
+      await this.send({ ...pageOf(table, null, null, []), copy: this.copy });
+      return table;
+    }
+  }
+}
+
+function whole(table: TableShape): Range {
+  return { table, after: null, upTo: null, digest: null };
+}
+
+/** All tables of the object's own. A replicated object derives its full-text indexes from them. */
+function tablesOf(sql: Sql): readonly TableShape[] {
+  const virtual = readSchema(sql).find((entry) => isVirtual(entry) && (optionOf(entry, "content") ?? "") === "");
+  if (virtual !== undefined) {
+    throw new Error(`The virtual table ${virtual.name} has rows of its own, which can't be moved.`);
+  }
+  refuseShadowNames(readSchema(sql));
+  return machineTables(sql).map((name) => readShape(sql, name));
+}
+
+/** For a table that an earlier release has created without rowids. Throws `error` if it has no primary key. */
+function byPrimaryKey(sql: Sql, table: TableShape, error: unknown): TableShape {
+  const select = "SELECT name FROM pragma_table_info(?) WHERE pk > 0 ORDER BY pk";
+  const key = sql
+    .exec<{ name: string }>(select, table.name)
+    .toArray()
+    .map(({ name }) => name);
+  if (key.length === 0) throw error;
+  return {
+    ...orderedBy(sql, table, key),
+    hasHiddenKey: false,
+    columns: [...new Set([...key, ...table.columns.slice(1)])],
+  };
+}

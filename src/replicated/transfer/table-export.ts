@@ -1,0 +1,60 @@
+/** Reads the rows of a replicated object for an export, some megabytes at a time. */
+
+import { machineTables } from "../../node/snapshot/definitions.ts";
+import { isOwnName } from "../../node/snapshot/own-names.ts";
+import { readShape } from "../../node/snapshot/table-shape.ts";
+import type { Sql } from "../../state-machine.ts";
+import { tableVersionIn } from "../replicated-class.ts";
+import { contentOf, exportedParts } from "./table-import.ts";
+import { digestOf, type Page, pageOf, readPage } from "./table-pages.ts";
+
+/** The name by which an export calls `exportRanges`. No class can have a method of this name. */
+export const exportMethod = "#export";
+
+export interface ExportRange {
+  /** A page without rows. */
+  readonly bounds: Page;
+  /** Of the page that the caller has. Null if it has none. */
+  readonly digest: string | null;
+}
+
+export interface ExportRequest {
+  readonly ranges: readonly ExportRange[];
+  /** Whether these are all ranges that the caller knows, so that other tables are new. */
+  readonly isAll: boolean;
+  /** The version of the tables that the ranges belong to. */
+  readonly version: number;
+}
+
+export interface ExportAnswer {
+  readonly version: number;
+  /** The ranges as they are divided now. Without a page the caller's is still right. */
+  readonly read: readonly (ExportRange & { readonly page: Page | null })[];
+  /** The ranges for which this answer has no room. */
+  readonly rest: readonly ExportRange[];
+}
+
+const answerBytes = 4_000_000;
+
+export function exportRanges(sql: Sql, request: ExportRequest): ExportAnswer {
+  const version = tableVersionIn({ sql });
+  const asked = request.version === version ? request.ranges : [];
+  const isNew = (name: string): boolean => request.isAll && !asked.some(({ bounds }) => bounds.table === name);
+  const tables = machineTables(sql).filter((name) => !isOwnName(name) || exportedParts.includes(name));
+  const shapes = new Map(tables.map((name) => [name, readShape(sql, name)]));
+  const added = [...shapes.values()].filter(({ name }) => isNew(name));
+  const rest = [...asked, ...added.map((shape) => ({ bounds: pageOf(shape, null, null, []), digest: null }))];
+  const read: ExportAnswer["read"][number][] = [];
+  for (let bytes = 0; bytes < answerBytes;) {
+    const range = rest.shift();
+    const shape = shapes.get(range?.bounds.table ?? "");
+    if (range === undefined || shape === undefined) break;
+    const { after, upTo } = contentOf(range.bounds);
+    const { page, last } = readPage(sql, shape, after, upTo);
+    const digest = digestOf(page);
+    read.push({ bounds: pageOf(shape, after, last ?? upTo, []), digest, page: digest === range.digest ? null : page });
+    if (digest !== range.digest) bytes += page.exact.length;
+    if (last !== null) rest.unshift({ bounds: pageOf(shape, last, upTo, []), digest: null });
+  }
+  return { version, read, rest };
+}

@@ -1,0 +1,314 @@
+/** Takes rows of another object's tables into a replicated one, a range of keys at a time. */
+
+import { ByteWriter } from "../../bytes/writer.ts";
+import { settingSequence } from "../../node/snapshot/definitions.ts";
+import { decodePage } from "../../node/snapshot/page-codec.ts";
+import { quoted, readShape, toRead } from "../../node/snapshot/table-shape.ts";
+import { type Exact, insertExact } from "../../sql/exact.ts";
+import type { Sql } from "../../state-machine.ts";
+import { orderedBy, rangeOf, readFirstRows, typesOf } from "./key-ranges.ts";
+import { readMark, writeMark } from "../marks.ts";
+import type { Clock } from "../parts.ts";
+import { type Change, changeOf, type Recorder } from "../tables/recorder.ts";
+import { failureOf, tableVersionIn } from "../replicated-class.ts";
+import type { RowCapture } from "../tables/row-capture.ts";
+import { withoutChecks, withoutTriggers } from "../tables/row-edits.ts";
+import type { Runner } from "../steps.ts";
+import { createValues } from "../tables/stored-values.ts";
+import type { WatchedTable } from "../tables/watched-schema.ts";
+
+/** The name by which a copy calls `importPages`. No class can have a method of this name. */
+export const importMethod = "#import";
+
+/** The tables of the library that belong to an export. Schedules come last, so that none runs before its rows are there. */
+export const exportedParts: readonly string[] = ["replicated_values", "replicated_schedules"];
+
+type Row = readonly Exact[];
+
+/** The present rows of a table, from one key to another. */
+export interface TablePage {
+  /** Grows from one copy to the next. */
+  readonly copy: number;
+  readonly table: string;
+  /** The columns by which the rows are ordered. */
+  readonly key: readonly string[];
+  readonly columns: readonly string[];
+  /** Those of the columns, by `typesOf`. Earlier releases send none. */
+  readonly types?: readonly string[];
+  /** The id of the plain object that a move comes from. */
+  readonly source?: string;
+  /** The range begins behind this key. Null: at the first one. */
+  readonly after?: Row | null;
+  /** The range ends with this key. Null: with the last one. */
+  readonly upTo?: Row | null;
+  readonly rows?: readonly Row[];
+  /**
+   * These three as blocks of a snapshot's page, in their place. Earlier releases send only them, and fail on a page without
+   * them: they would change some values.
+   */
+  readonly exact?: Uint8Array;
+  /** The digits of the last rowid that the table has handed out, if it has `AUTOINCREMENT`. */
+  readonly sequence?: string | null;
+  /** How many parts, which were sent before, come in front of `exact`. */
+  readonly parts?: number;
+  /** The version that the tables must have. A restore has it, and empties all tables before it sends rows. */
+  readonly version?: number;
+  /** Whether to check only that the table would take these rows. */
+  readonly isCheck?: boolean;
+  /** Whether it completes its restore. */
+  readonly isLast?: boolean;
+}
+
+/** Some bytes of a page that is too large for one call. */
+export interface PagePart {
+  readonly copy: number;
+  readonly position: number;
+  readonly bytes: Uint8Array;
+}
+
+/** Says that a plain object has moved. Its rows are out of date from then on. */
+export interface MoveEnd {
+  readonly moved: string;
+}
+
+export type ImportStep = TablePage | PagePart | MoveEnd;
+
+export interface ImportHost {
+  /** Not recorded. */
+  readonly sql: Sql;
+  readonly recorder: Recorder;
+  readonly capture: RowCapture;
+  readonly runner: Pick<Runner, "undone">;
+}
+
+interface Range {
+  readonly key: readonly string[];
+  readonly after: Row | null;
+  readonly upTo: Row | null;
+}
+
+/** A call ends when it has recorded or deleted so much. The next slice or page must still fit into its record. */
+const fullRecordBytes = 3_000_000;
+const mostDeletedBytes = 20_000_000;
+
+/**
+ * Every node has this table, because snapshots hold all of them. `copy` is negative from the first change of a restore to its last.
+ * Nodes of earlier releases have no other column for that.
+ */
+export function createImports(sql: Sql): void {
+  sql.exec(
+    "CREATE TABLE IF NOT EXISTS replicated_imports (id INTEGER PRIMARY KEY CHECK (id = 1), copy INTEGER NOT NULL)",
+  );
+}
+
+/** Whether a restore has replaced only a part of the rows. No code of the class may see them. */
+export function isHalfRestored(sql: Sql): boolean {
+  return latestCopy(sql) < 0;
+}
+
+export function halfRestored(): Error {
+  return new Error(
+    "A restore of this object is under way or was interrupted. Calls fail until $admin.restore() has succeeded.",
+  );
+}
+
+/**
+ * Replaces the rows in the range of each page, unseen by the triggers and foreign keys of the class. Returns how many pages it has
+ * taken. The next one can have lost some of its old rows, and has to be sent again.
+ */
+export function importPages(host: ImportHost, pages: readonly ImportStep[], now: Clock): number {
+  const sql = host.recorder.watch(host.sql);
+  const recordedBytes = host.recorder.bytes;
+  let deletedBytes = 0;
+  const goesOn = (bytes: number): boolean => {
+    deletedBytes += bytes;
+    return deletedBytes < mostDeletedBytes && host.recorder.bytes - recordedBytes < fullRecordBytes;
+  };
+  for (const [at, page] of pages.entries()) {
+    if ("moved" in page) {
+      writeMark(sql, `moved ${page.moved}`, 1);
+      continue;
+    }
+    if ("source" in page && readMark(sql, `moved ${page.source}`) !== undefined) {
+      throw new Error(
+        "This object has moved before, and its storage was erased since. Another move would replace newer rows.",
+      );
+    }
+    const isRestore = !("position" in page) && page.version !== undefined && page.isCheck !== true;
+    requireLatest(sql, page.copy, isRestore);
+    if ("position" in page) keepPart(sql, page);
+    // Workers of earlier releases send nothing again.
+    else if (page.exact === undefined) importPage(host, page, now, () => true);
+    else if (!goesOn(0) || !importPage(host, withParts(sql, page, page.exact), now, goesOn)) return at;
+    else if (page.isLast === true) sql.exec("UPDATE replicated_imports SET copy = abs(copy)");
+  }
+  return pages.length;
+}
+
+/** @param goesOn gets the size of the rows that were just deleted */
+function importPage(host: ImportHost, page: TablePage, now: Clock, goesOn: (bytes: number) => boolean): boolean {
+  const { sql, capture, recorder } = host;
+  const { table: name, sequence } = page;
+  if (page.version !== undefined && page.version !== tableVersionIn({ sql })) {
+    throw new Error(
+      `The export has tables of version ${page.version}, and this object of version ${tableVersionIn({ sql })}.`,
+    );
+  }
+  if (exportedParts.includes(name)) {
+    if (page.isCheck !== true) importPart(recorder.watch(sql), page, now);
+    return true;
+  }
+  const { tables, counting } = capture.watch();
+  const table = tables.find((one) => one.name === name);
+  if (table === undefined) throw new Error(`The replicated class has no table ${name}. Create it in onCreate().`);
+  const { range, columns, rows } = fitted(page, table);
+  requireSameValues(sql, page, table, columns);
+  if (page.isCheck === true) {
+    host.runner.undone(() => insert(capture, table, columns, rows, " ON CONFLICT DO NOTHING"));
+    return true;
+  }
+  if (range !== null && !deleteRange(host, table, range, goesOn)) return false;
+  for (const change of insert(capture, table, columns, rows)) recorder.add(change);
+  if (sequence !== undefined && counting.includes(name) && /^-?\d+$/.test(sequence ?? "0")) {
+    for (const statement of settingSequence(name, sequence)) recorder.watch(sql).exec(statement);
+  }
+  return true;
+}
+
+/** Returns whether the range is empty now. */
+function deleteRange(
+  { sql, capture }: ImportHost,
+  table: WatchedTable,
+  { key, after, upTo }: Range,
+  goesOn: (bytes: number) => boolean,
+): boolean {
+  const ordered = orderedBy(sql, table, key);
+  for (;;) {
+    const { rows, bytes, hasMore } = readFirstRows(sql, ordered, after, upTo, toRead(table, table.key));
+    capture.edit({ table, deleted: rows, columns: table.columns, inserted: [], updated: [] }, []);
+    if (!goesOn(bytes) || !hasMore) return !hasMore;
+  }
+}
+
+/** Returns the rows of a page for this table, and the range that they replace. */
+function fitted(
+  page: TablePage,
+  table: WatchedTable,
+): {
+  readonly range: Range | null;
+  readonly columns: readonly string[];
+  readonly rows: readonly Row[];
+} {
+  const { key, columns } = page;
+  const { after, upTo, rows } = contentOf(page);
+  const [missing, ...more] = columns.filter((column) => !table.columns.includes(column));
+  if (missing === undefined) return { range: { key, after, upTo }, columns, rows };
+  // An earlier release has created this table without rowids. A move starts again by the primary key, which an export can't.
+  const dropsRowids = page.version !== undefined && missing === key[0] && /^(?:rowid|_rowid_|oid)$/.test(missing);
+  if (!dropsRowids || more.length > 0) {
+    throw new Error(
+      `The table ${table.name} of the replicated class has no column ${dropsRowids ? more[0] : missing}.`,
+    );
+  }
+  const range = after === null && upTo === null ? { key: table.key, after, upTo } : null;
+  return { range, columns: columns.slice(1), rows: rows.map((row) => row.slice(1)) };
+}
+
+/** The log has the rows as they were sent. So every node must store just those, and find them in the same order. */
+function requireSameValues(sql: Sql, page: TablePage, table: WatchedTable, columns: readonly string[]): void {
+  const varying = table.varyingDefaults.find((column) => !columns.includes(column));
+  if (varying !== undefined) {
+    throw new Error(
+      `The rows for ${table.name} lack the column ${varying}, whose default could differ from node to node. Add it to the source first.`,
+    );
+  }
+  const own = typesOf(sql, orderedBy(sql, table, page.key), page.columns);
+  const at = page.types?.findIndex((type, place) => type !== own[place]) ?? -1;
+  if (at < 0) return;
+  throw new Error(
+    `The column ${page.columns[at]} of ${table.name} is ${own[at]} in the replicated class, and ${page.types?.[at]} in the source. ` +
+      "Declare it the same way, and change it later in onMigrate().",
+  );
+}
+
+/** Returns the changes that it has made. `OR ABORT` overrides the table's own `ON CONFLICT`, which would drop rows unseen. */
+function insert(
+  capture: RowCapture,
+  table: WatchedTable,
+  columns: readonly string[],
+  rows: readonly Row[],
+  upsert = "",
+): readonly Change[] {
+  const inserts: Change[] = [];
+  const sql: Sql = {
+    exec: (statement, ...values) => {
+      inserts.push(changeOf(statement + upsert, values));
+      return Object.assign([], { toArray: () => [], rowsWritten: 0 });
+    },
+  };
+  insertExact(sql, { table: quoted(table.name), columns: columns.map(quoted), insertion: "INSERT OR ABORT" }, rows);
+  const changes = withoutChecks(withoutTriggers(inserts, capture.watch(), true), capture.watch());
+  try {
+    capture.repeat(changes);
+  } catch (error) {
+    const cause = error instanceof Error ? error.cause : undefined;
+    if (failureOf(cause) !== "SQLITE_CONSTRAINT") throw error;
+    throw new Error(`The table ${table.name} of the replicated class refuses a row. ${String(cause)}`, {
+      cause: error,
+    });
+  }
+  return changes;
+}
+
+/** The log creates the table when it is first needed, because nodes of earlier releases don't. */
+function keepPart(sql: Sql, { position, bytes }: PagePart): void {
+  sql.exec("CREATE TABLE IF NOT EXISTS replicated_import_parts (position INTEGER PRIMARY KEY, bytes BLOB NOT NULL)");
+  sql.exec("DELETE FROM replicated_import_parts WHERE position >= ?", position);
+  sql.exec("INSERT INTO replicated_import_parts VALUES (?, ?)", position, bytes);
+}
+
+function withParts(sql: Sql, page: TablePage, rest: Uint8Array): TablePage {
+  if ((page.parts ?? 0) === 0) return page;
+  const select = "SELECT bytes FROM replicated_import_parts ORDER BY position";
+  const parts = sql.exec<{ bytes: ArrayBuffer }>(select).toArray();
+  if (parts.length !== page.parts) throw new Error("Another copy of these tables is under way.");
+  sql.exec("DELETE FROM replicated_import_parts");
+  const writer = new ByteWriter();
+  for (const { bytes } of parts) writer.raw(new Uint8Array(bytes));
+  return { ...page, exact: writer.raw(rest).finish() };
+}
+
+function importPart(sql: Sql, page: TablePage, { clusterMs, timeMs }: Clock): void {
+  const { after, upTo, rows } = contentOf(page);
+  if (page.table === "replicated_values") createValues(sql);
+  const shape = readShape(sql, page.table);
+  const { condition, values } = rangeOf(shape, after, upTo);
+  sql.exec(`DELETE FROM ${shape.name} ${condition}`, ...values);
+  insertExact(sql, { table: shape.name, columns: shape.columns, insertion: "INSERT" }, rows);
+  // Each group has a cluster time of its own.
+  if (page.table === "replicated_schedules") {
+    sql.exec(`UPDATE ${shape.name} SET due_ms = ? + max(0, time_ms - ?) ${condition}`, clusterMs, timeMs, ...values);
+  }
+}
+
+export function contentOf({ after = null, upTo = null, rows = [], exact }: Omit<TablePage, "copy">): {
+  after: Row | null;
+  upTo: Row | null;
+  rows: readonly Row[];
+} {
+  if (exact === undefined) return { after, upTo, rows };
+  const [first, last, all] = decodePage(exact);
+  return { after: first?.rows[0] ?? null, upTo: last?.rows[0] ?? null, rows: all?.rows ?? [] };
+}
+
+/** A page that was on its way when its copy was given up must not replace a newer one. */
+function requireLatest(sql: Sql, copy: number, isRestore: boolean): void {
+  const latest = latestCopy(sql);
+  if (Math.abs(latest) > copy) throw new Error("A later copy of these tables has begun.");
+  const stored = isRestore || latest < 0 ? -copy : copy;
+  if (stored !== latest) sql.exec("INSERT OR REPLACE INTO replicated_imports VALUES (1, ?)", stored);
+}
+
+function latestCopy(sql: Sql): number {
+  return sql.exec<{ copy: number }>("SELECT copy FROM replicated_imports").toArray()[0]?.copy ?? 0;
+}

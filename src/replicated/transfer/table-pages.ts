@@ -1,0 +1,47 @@
+/** Reads a table as pages, each with the rows from one key to another. */
+
+import { countingTables, readSequences } from "../../node/snapshot/definitions.ts";
+import { encodePage } from "../../node/snapshot/page-codec.ts";
+import { readSchema, type TableShape, toRead } from "../../node/snapshot/table-shape.ts";
+import type { Exact } from "../../sql/exact.ts";
+import type { Sql } from "../../state-machine.ts";
+import { readFirstRows, typesOf } from "./key-ranges.ts";
+import type { TablePage } from "./table-import.ts";
+
+export type Row = readonly Exact[];
+export type Page = Omit<TablePage, "copy"> & { readonly exact: Uint8Array };
+
+/** Returns the first page of a range. `last` is the key of its last row if the range has more. */
+export function readPage(
+  sql: Sql,
+  table: TableShape,
+  after: Row | null,
+  upTo: Row | null,
+): { readonly page: Page; readonly last: Row | null } {
+  const { name, key, columns } = table;
+  const { rows, hasMore } = readFirstRows(sql, table, after, upTo, toRead(table, columns));
+  const last = hasMore ? (rows.at(-1)?.slice(0, key.length) ?? null) : null;
+  const page = { ...pageOf(table, after, last ?? upTo, rows), types: typesOf(sql, table, columns) };
+  if ((last ?? upTo) !== null || countingTables(readSchema(sql, name)).length === 0) return { page, last };
+  return { page: { ...page, sequence: readSequences(sql, [name]).get(name) ?? null }, last };
+}
+
+export function pageOf(
+  { name, key, columns }: Pick<TableShape, "name" | "key" | "columns">,
+  after: Row | null,
+  upTo: Row | null,
+  rows: readonly Row[],
+): Page {
+  const bounds = [after, upTo].map((bound) => ({ table: "", columns: key, rows: bound === null ? [] : [bound] }));
+  return { table: name, key, columns, exact: encodePage([...bounds, { table: "", columns, rows }], 0) };
+}
+
+/** Two hashes of 32 bits (FNV-1a), which begin with different numbers. */
+export function digestOf({ exact: bytes, sequence }: Page): string {
+  let [one, other] = [0x811c_9dc5, 0x0f1e_2d3c];
+  for (const byte of bytes) {
+    one = Math.imul(one ^ byte, 0x0100_0193);
+    other = Math.imul(other ^ byte, 0x85eb_ca6b) ^ (other >>> 15);
+  }
+  return `${bytes.length} ${one >>> 0} ${other >>> 0} ${sequence}`;
+}

@@ -1,0 +1,239 @@
+/** Tests calls of one isolate that travel together: each caller gets its own outcome, as for a single call. */
+
+import { beforeEach, describe, expect, test } from "vitest";
+import { endOfParts, encodeLengthPrefixed } from "../../../src/bytes/parts.ts";
+import { ClusterClient } from "../../../src/cluster/cluster-client.ts";
+import { ApiError } from "../../../src/cluster/errors.ts";
+import { maxBatchBytes } from "../../../src/protocol/batch.ts";
+import { type BundledCall, decodeBundle, encodeBundledAnswer } from "../../../src/protocol/bundle.ts";
+import { internalPath, type CallOutcome } from "../../../src/protocol/calls.ts";
+import type { FakeGroup } from "../fake-group.ts";
+import { FakeNamespace } from "../fake-namespace.ts";
+import { type Call, exceptStatus, faults } from "../faults.ts";
+import { elapse, useVirtualTime } from "../virtual-time.ts";
+
+useVirtualTime();
+
+const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
+const text = (from: Uint8Array): string => new TextDecoder().decode(from);
+const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
+
+type Answer = (call: Call) => Response | Promise<Response>;
+
+let nodes: FakeNamespace;
+let group: FakeGroup;
+/** Handles all calls except those for the status. */
+let answer: Answer;
+let client: ClusterClient;
+/** What travelled in each request to a node, in order. */
+let requests: string[];
+
+/** Answers each call of a bundle with the given outcome, or not at all. */
+type Serve = (command: string, call: BundledCall) => CallOutcome | null;
+const echo: Serve = (command) => ({ done: true, result: bytes(`${command}!`), index: 100 + command.length });
+
+function serve(each: Serve, isWhole = true): void {
+  answer = async (call: Call) => {
+    if (call.path !== internalPath.bundle) {
+      requests.push(text(call.body));
+      await pause(20);
+      return group.respond(call.node, `${text(call.body)}!`);
+    }
+    const calls = decodeBundle(call.body);
+    requests.push(calls.map(({ body }) => text(body)).join(" "));
+    await pause(20);
+    const parts = calls.flatMap((bundled, place) => {
+      const outcome = each(text(bundled.body), bundled);
+      if (outcome === null) return [];
+      const at = { term: 3, index: outcome.done ? outcome.index : 50, generation: 0, leader: group.leader };
+      return [encodeLengthPrefixed(encodeBundledAnswer({ place, ...at, outcome }))];
+    });
+    // The last answer comes first: callers are told apart by their places.
+    const chunks = [...parts.toReversed(), ...(isWhole ? [endOfParts] : [])];
+    return group.respond(call.node, new Blob(chunks).stream());
+  };
+}
+
+beforeEach(() => {
+  nodes = new FakeNamespace();
+  group = nodes.group();
+  group.index = 7;
+  group.fail(exceptStatus((call) => answer(call)));
+  client = new ClusterClient();
+  requests = [];
+  serve(echo);
+});
+
+/** The result of a write, or the code of its error with a mark for an unknown outcome. */
+async function write(command: string, { timeoutMs = 10_000, repeatable = false } = {}): Promise<string> {
+  const target = { ...nodes.target(timeoutMs), keepAlive: () => {} };
+  try {
+    const { body, position } = await client.propose(target, bytes(command), repeatable);
+    return `${text(body)} ${position.index}`;
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+    return `${error.code}${error.ambiguous ? "?" : ""}`;
+  }
+}
+
+async function read(query: string): Promise<string> {
+  const target = { ...nodes.target(), keepAlive: () => {} };
+  return text((await client.query(target, bytes(query))).body);
+}
+
+describe("calls to the same leader", () => {
+  test("go alone while no other is under way", async () => {
+    await elapse(write("a"));
+    await elapse(write("b"));
+    expect(requests).toEqual(["a", "b"]);
+  });
+
+  test("gather while one is under way, and each caller gets its own result", async () => {
+    const { value } = await elapse(Promise.all(["a", "bb", "ccc", "dddd"].map((command) => write(command))));
+    expect(value).toEqual(["a! 7", "bb! 102", "ccc! 103", "dddd! 104"]);
+    expect(requests).toEqual(["a", "bb ccc dddd"]);
+  });
+
+  test("do not mix reads with writes, which the platform repeats", async () => {
+    await elapse(read("the leader"));
+    requests = [];
+    const calls = [write("a"), read("x"), write("b"), read("y"), write("c")];
+    const { value } = await elapse(Promise.all(calls));
+    expect(value).toEqual(["a! 7", "x!", "b! 101", "y!", "c! 101"]);
+    expect(requests.toSorted()).toEqual(["a", "b c", "x", "y"]);
+  });
+
+  test("leave after a moment although none is answered", async () => {
+    const first = answer;
+    answer = (call) => (text(call.body) === "hangs" ? untilAborted(call) : first(call));
+    const hanging = write("hangs", { timeoutMs: 3000 });
+    const { value, elapsedMs } = await elapse(Promise.all([write("b"), write("c")]));
+    expect(value).toEqual(["b! 101", "c! 101"]);
+    expect(elapsedMs).toBeLessThan(50);
+    expect((await elapse(hanging)).value).toBe("timeout?");
+  });
+
+  test("wait no longer for a request whose client may have left", async () => {
+    const first = answer;
+    answer = (call) => (text(call.body) === "hangs" ? untilAborted(call) : first(call));
+    const hanging = write("hangs", { timeoutMs: 3000 });
+    await elapse(pause(200));
+    await elapse(write("b"));
+    expect(requests).toEqual(["b"]);
+    await elapse(hanging);
+  });
+});
+
+describe("each call of a bundle", () => {
+  test("has its own time", async () => {
+    serve((command, call) => (command === "slow" ? null : echo(command, call)), false);
+    answer = holdStream(answer);
+    const calls = [write("a"), write("b"), write("slow", { timeoutMs: 500 })];
+    const { value, elapsedMs } = await elapse(Promise.all(calls));
+    expect(value).toEqual(["a! 7", "b! 101", "timeout?"]);
+    expect(elapsedMs).toBe(500);
+  });
+
+  test("has its own refusal", async () => {
+    serve((command, call) =>
+      command === "no" ? { done: false, code: "store_full", message: "full", ambiguous: false } : echo(command, call),
+    );
+    const { value } = await elapse(Promise.all(["a", "b", "no"].map((command) => write(command))));
+    expect(value).toEqual(["a! 7", "b! 101", "store_full"]);
+  });
+
+  test("has an unknown outcome when its answer is missing", async () => {
+    serve((command, call) => (command === "c" ? null : echo(command, call)), false);
+    const { value } = await elapse(Promise.all(["a", "b", "c"].map((command) => write(command))));
+    expect(value).toEqual(["a! 7", "b! 101", "unavailable?"]);
+  });
+
+  test("names its attempt, so that a late one has no effect", async () => {
+    const attempts: (number | undefined)[] = [];
+    serve((command, call) => {
+      attempts.push(call.attempt?.number);
+      return attempts.length === 1 ? null : echo(command, call);
+    }, false);
+    const { value } = await elapse(Promise.all(["a", "b"].map((command) => write(command, { repeatable: true }))));
+    expect(value).toEqual(["a! 7", "b! 7"]);
+    expect(attempts).toEqual([1]);
+    expect(requests).toEqual(["a", "b", "b"]);
+  });
+});
+
+test("however many calls come at once, none but the first goes alone", async () => {
+  await elapse(Promise.all(Array.from({ length: 2500 }, () => write("a"))));
+  expect(requests.length).toBeLessThan(10);
+  expect(requests.join(" ").length).toBe(2 * 2500 - 1);
+});
+
+test("a bundle is no larger than a batch", async () => {
+  const commands = Array.from({ length: 300 }, (_, at) => `${at} `.padEnd(60_000, "x"));
+  await elapse(Promise.all(commands.map((command) => write(command))));
+  const sizes = requests.map((commandsOfOne) => commandsOfOne.length);
+  expect(Math.max(...sizes)).toBeGreaterThan(maxBatchBytes / 2);
+  expect(Math.max(...sizes)).toBeLessThan(maxBatchBytes + 1000);
+});
+
+test("a call that may outlast the request of its bundle goes alone", async () => {
+  const calls = ["a", "b", "patient", "c"].map((command) =>
+    write(command, { timeoutMs: command === "patient" ? 60_000 : 10_000 }),
+  );
+  await elapse(Promise.all(calls));
+  expect(requests.toSorted()).toEqual(["a", "b c", "patient"]);
+});
+
+test("a lost bundle leaves the outcome of all its writes open", async () => {
+  const first = answer;
+  answer = (call) => (call.path === internalPath.bundle ? faults.throwing() : first(call));
+  const { value } = await elapse(Promise.all(["a", "b", "c"].map((command) => write(command))));
+  expect(value).toEqual(["a! 7", "unavailable?", "unavailable?"]);
+});
+
+test("an object of an earlier release gets single calls", async () => {
+  const first = answer;
+  let refused = 0;
+  answer = (call) => {
+    if (call.path !== internalPath.bundle) return first(call);
+    refused += 1;
+    return group.refuse(call.node, "bad_request");
+  };
+  for (let round = 0; round < 3; round += 1) {
+    const { value } = await elapse(Promise.all(["a", "b", "c"].map((command) => write(command))));
+    expect(value).toEqual(["a! 7", "b! 7", "c! 7"]);
+  }
+  expect(refused).toBe(1);
+});
+
+test("an object of an earlier release gets no write whose caller has given up", async () => {
+  const first = answer;
+  answer = async (call) => {
+    if (call.path !== internalPath.bundle) return first(call);
+    await pause(700);
+    return group.refuse(call.node, "bad_request");
+  };
+  const calls = [write("a"), write("late", { timeoutMs: 500 }), write("b")];
+  const { value } = await elapse(Promise.all(calls));
+  expect(value).toEqual(["a! 7", "timeout?", "b! 7"]);
+  expect(requests).toEqual(["a", "b"]);
+});
+
+test("without a way to keep work alive, each call goes alone", async () => {
+  const calls = ["a", "b", "c"].map((command) => client.propose(nodes.target(), bytes(command), false));
+  await elapse(Promise.all(calls));
+  expect(requests.toSorted()).toEqual(["a", "b", "c"]);
+});
+
+function untilAborted({ signal }: Call): Promise<never> {
+  return new Promise((_, reject) => signal?.addEventListener("abort", () => reject(signal.reason as Error)));
+}
+
+/** The streams of bundles stay open after their last chunk. */
+function holdStream(first: Answer): Answer {
+  return async (call) => {
+    const response = await first(call);
+    if (call.path !== internalPath.bundle || response.body === null) return response;
+    const keepOpen = new TransformStream<Uint8Array, Uint8Array>({ flush: () => new Promise(() => {}) });
+    return new Response(response.body.pipeThrough(keepOpen), { headers: response.headers });
+  };
+}

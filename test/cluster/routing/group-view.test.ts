@@ -1,0 +1,56 @@
+/** Tests the isolate's cache of groups. */
+
+import { describe, expect, test } from "vitest";
+import { GroupView } from "../../../src/cluster/routing/group-view.ts";
+
+const at = (term: number, leader: string | null, generation = 0) => ({
+  node: "n1",
+  term: String(term),
+  index: "7",
+  leader,
+  generation,
+});
+
+describe("a group's view", () => {
+  test("follows responses of the same or a later term only", () => {
+    const view = new GroupView();
+    view.see(at(9, "n1"));
+    view.see(at(10, "n2"));
+    view.see(at(9, "n1"));
+    expect([view.leader, view.position]).toEqual(["n2", at(10, "n2")]);
+    view.see(at(10, null));
+    expect(view.leader).toBeNull();
+  });
+
+  test("hazard-37 follows a recovered group, and ignores the group from before the recovery in any term", () => {
+    const view = new GroupView();
+    view.see(at(9, "n1"));
+    view.see(at(3, "n2", 1));
+    view.see(at(50, "n1"));
+    expect(view.leader).toBe("n2");
+  });
+
+  test("has the members from the node with the longest log", () => {
+    const view = new GroupView();
+    const list = (...ids: string[]) => ids.map((id) => ({ id, role: "voter" }) as const);
+    expect(view.members).toBeUndefined();
+    view.learn({ members: list("n1", "n4"), index: 5, generation: 0 });
+    view.learn({ members: list("n1"), index: 4, generation: 0 });
+    view.learn({ members: [], index: 9, generation: 0 });
+    expect(view.members).toEqual(list("n1", "n4"));
+    view.learn({ members: list("n1"), index: 4, generation: 1 });
+    view.learn({ members: list("n2"), index: 90, generation: 0 });
+    expect(view.members).toEqual(list("n1"));
+    view.forgetMembers();
+    expect(view.members).toBeUndefined();
+  });
+
+  test("drops a failed leader, unless another one is known", () => {
+    const view = new GroupView();
+    view.see(at(1, "n1"));
+    view.forgetLeader("n2");
+    expect(view.leader).toBe("n1");
+    view.forgetLeader("n1");
+    expect([view.leader, view.position]).toEqual([null, at(1, "n1")]);
+  });
+});

@@ -1,0 +1,101 @@
+/** Tests calls to single nodes: retries of the platform and releases that differ make nothing take effect twice. */
+
+import { expect, test } from "vitest";
+import { createApp } from "../../../src/app.ts";
+import { callNode, type CallResult, type NodeCall } from "../../../src/cluster/routing/node-call.ts";
+import type { Env } from "../../../src/env.ts";
+import { internalHeader, internalPath, refusalStatus } from "../../../src/protocol/calls.ts";
+import { readBody, responseParts, ShortBodyReaders } from "../../../src/protocol/short-body.ts";
+import { type Loss, withPlatformRetries } from "../platform-retries.ts";
+import { FakeNamespace } from "../fake-namespace.ts";
+
+const increment = { path: "kv/n/increment", called: internalPath.propose, body: null };
+const batch = { path: "batch", called: internalPath.proposeAll, body: '{"increment":{"key":"n"}}\n' };
+
+interface Outcome {
+  readonly isDone: boolean;
+  readonly isAmbiguous: boolean;
+  /** How often the write took effect. */
+  readonly count: number;
+}
+
+/** Sends a write while these attempts of its call get lost. */
+async function send({ path, called, body }: typeof increment | typeof batch, key: string | null, losses: Loss[]) {
+  const nodes = new FakeNamespace();
+  const app = createApp();
+  const env = withPlatformRetries(nodes.env(), called, losses);
+  const headers = { ...(key !== null && { "idempotency-key": key }) };
+  const url = `http://localhost/v1/${path}?timeout=1s`;
+  const text = await (await app.fetch(new Request(url, { method: "POST", headers, body }), env)).text();
+  const read = await app.fetch(new Request("http://localhost/v1/kv/n"), nodes.env());
+  const count = read.status === 404 ? 0 : Number(await read.text());
+  return { isDone: !text.includes('"error"'), isAmbiguous: text.includes('"ambiguous":true'), count } satisfies Outcome;
+}
+
+const done = { isDone: true, isAmbiguous: false, count: 1 };
+const unknown = { isDone: false, isAmbiguous: true };
+
+test.for([increment, batch])("POST $path succeeds if its call reaches the node at last", async (write) => {
+  for (const key of [null, "once"]) {
+    expect(await send(write, key, ["request"])).toEqual(done);
+    expect(await send(write, key, ["request", "request", "request", "request"])).toEqual(done);
+  }
+});
+
+test.for([increment, batch])("POST $path takes effect once if the response is lost", async (write) => {
+  for (const losses of [["response"], ["request", "response"]] as const) {
+    expect(await send(write, null, [...losses])).toEqual({ ...unknown, count: 1 });
+    // The Worker repeats this one, and the store returns the first result.
+    expect(await send(write, "once", [...losses])).toEqual(done);
+  }
+});
+
+test("a write is ambiguous if the platform gives up", async () => {
+  const losses: Loss[] = Array.from({ length: 5 }, () => "request");
+  expect(await send(increment, null, losses)).toEqual({ ...unknown, count: 0 });
+});
+
+test("a read is not retried by the platform but by the Worker, which can ask another node", async () => {
+  const nodes = new FakeNamespace();
+  const losses: Loss[] = ["request", "request"];
+  const env = withPlatformRetries(nodes.env(), internalPath.query, losses);
+  const response = await createApp().fetch(new Request("http://localhost/v1/kv/n?consistency=stale"), env);
+  expect([response.status, losses]).toEqual([404, []]);
+  expect(nodes.requests.map(({ node, path }) => [node, path])).toEqual([["n3", internalPath.query]]);
+});
+
+test("a write takes effect once if its node has returned to a release that reads no headers", async () => {
+  const received: string[] = [];
+  let readsHeader = true;
+  const fetch = async (url: string, init: RequestInit): Promise<Response> => {
+    const request = new Request(url, init);
+    const headers = { [internalHeader.node]: "n1" };
+    if (request.method !== "POST" && !readsHeader) {
+      return Response.json({ code: "bad_request", message: "", ambiguous: false }, { status: refusalStatus, headers });
+    }
+    const body = await readBody(request);
+    received.push(`${request.method} ${new TextDecoder().decode(body)}`);
+    const parts = responseParts(body as Uint8Array<ArrayBuffer>, readsHeader ? request.headers : new Headers());
+    return new Response(parts.body, { headers: { ...headers, ...parts.headers } });
+  };
+  const env = { RAFT_NODE: { getByName: () => ({ fetch }) } as unknown as Env["RAFT_NODE"] } as Env;
+  const readers = new ShortBodyReaders();
+  const write = async (text: string): Promise<CallResult> => {
+    const body = new TextEncoder().encode(text);
+    const call: NodeCall = {
+      env,
+      group: "g",
+      path: internalPath.propose,
+      body,
+      consistency: "linearizable",
+      timeoutMs: 1000,
+    };
+    return await callNode({ id: "n1", role: "voter" }, call, readers);
+  };
+  for (const text of ["a", "b"]) expect(await write(text)).toMatchObject({ kind: "answer" });
+  readsHeader = false;
+  for (const text of ["c", "d"]) {
+    expect(await write(text)).toMatchObject({ kind: "answer", body: new TextEncoder().encode(text) });
+  }
+  expect(received).toEqual(["POST a", "GET b", "POST c", "POST d"]);
+});

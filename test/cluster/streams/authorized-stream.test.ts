@@ -1,0 +1,42 @@
+/** Tests how long a stream without messages stays open for a reader who may no longer read it. */
+
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { accessTo } from "../../../src/cluster/access/access.ts";
+import { ApiError } from "../../../src/cluster/errors.ts";
+import { AuthorizedStream } from "../../../src/cluster/streams/authorized-stream.ts";
+import type { MessageStream } from "../../../src/cluster/streams/subscription.ts";
+import { encodeWatchRequest } from "../../../src/kv/watch-codec.ts";
+import { allKeys } from "../../../src/kv/operations.ts";
+import { FakeNamespace } from "../fake-namespace.ts";
+
+beforeEach(() => void vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "Date"] }));
+afterEach(() => void vi.useRealTimers());
+
+test("an hour, and a valid reader goes on", async () => {
+  const ended = vi.fn<MessageStream["return"]>(() => Promise.resolve({ done: true, value: undefined }));
+  const silent = { next: () => new Promise(() => undefined), return: ended } as unknown as MessageStream;
+  const quotas = { keys: 0, bytes: 0, requestsPerSecond: 0 };
+  const grant = {
+    name: "ann",
+    role: "reader",
+    groups: ["*"],
+    prefixes: [],
+    expiresAtMs: null,
+    quotas,
+    scope: "1",
+  } as const;
+  const access = accessTo(grant);
+  const renew = vi.fn(() => Promise.resolve(access));
+  const target = { ...new FakeNamespace().target(), access: { ...access, renew } };
+  const flags = { format: "binary", startRevision: 0, withPrevious: false, noPut: false, noDelete: false } as const;
+  const request = encodeWatchRequest({ ...allKeys, ...flags, progressMs: 0, fragment: true });
+  const next = new AuthorizedStream(silent, target, request).next().catch((error: unknown) => error);
+  await vi.advanceTimersByTimeAsync(3_599_999);
+  expect(renew).not.toHaveBeenCalled();
+  await vi.advanceTimersByTimeAsync(1);
+  expect([renew.mock.calls.length, ended.mock.calls.length]).toEqual([1, 0]);
+  renew.mockRejectedValue(new ApiError("unauthorized", "revoked"));
+  await vi.advanceTimersByTimeAsync(3_600_000);
+  expect(await next).toMatchObject({ code: "unauthorized" });
+  expect(ended).toHaveBeenCalledOnce();
+});

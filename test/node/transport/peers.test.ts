@@ -1,0 +1,31 @@
+/** How a node paces the pages of a snapshot that it sends. */
+
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { Peers, type PeersHost } from "../../../src/node/transport/peers.ts";
+import type { SnapshotPage } from "../../../src/node/snapshot/snapshot-page.ts";
+
+const part = { page: { bytes: new Uint8Array(1), done: false } } as SnapshotPage;
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+test("a page of a snapshot waits only if requests have arrived since the last one", async () => {
+  const driver = { acceptedRequests: 0, partAnswered: () => {} };
+  const sendPart = vi.fn(() => Promise.resolve({ result: "unreachable", detail: "" }));
+  const host = { environment: { sendPart }, events: { called: () => {} }, driver: () => driver, nowMs: () => 0 };
+  const peers = new Peers(host as unknown as PeersHost);
+  /** Whether the next page leaves as soon as the waiting events were handled. */
+  const leavesAtOnce = async (): Promise<boolean> => {
+    const before = sendPart.mock.calls.length;
+    const sent = peers.sendPart("n2", part);
+    await vi.advanceTimersByTimeAsync(0);
+    const atOnce = sendPart.mock.calls.length > before;
+    await vi.advanceTimersByTimeAsync(1000);
+    await sent;
+    return atOnce;
+  };
+  expect(await leavesAtOnce()).toBe(true);
+  driver.acceptedRequests += 1;
+  expect(await leavesAtOnce()).toBe(false);
+  expect(await leavesAtOnce()).toBe(true);
+});

@@ -1,0 +1,54 @@
+/** Long results of commands: only the node whose caller waits reads them, after the turn. */
+
+import { expect, test } from "vitest";
+import { Applier } from "../../../src/node/turn/applier.ts";
+import type { DriverHost } from "../../../src/node/turn/driver-host.ts";
+import type { StateMachineTimerSource } from "../../../src/node/turn/state-machine-timer-source.ts";
+import { type LateResult, Waiters } from "../../../src/node/turn/waiters.ts";
+import type { CallOutcome } from "../../../src/protocol/calls.ts";
+import type { Entry } from "../../../src/raft/entry.ts";
+import type { StateMachine } from "../../../src/state-machine.ts";
+
+test("a long result is begun for a waiting caller alone", () => {
+  const begun: number[] = [];
+  const machine: StateMachine = {
+    tables: [],
+    apply: (commands, finishLater) =>
+      commands.map(({ index }) => {
+        finishLater?.(index, () => {
+          begun.push(index);
+          return { next: () => ({ done: true, value: Uint8Array.of(index) }) };
+        });
+        return new Uint8Array(0);
+      }),
+    query: () => new Uint8Array(0),
+  };
+  const waiters = new Waiters(1);
+  const outcomes: CallOutcome[] = [];
+  const late: LateResult[] = [];
+  const host = { machine, observer: { committed: () => {}, applied: () => {} } } as unknown as DriverHost;
+  const timer = {} as StateMachineTimerSource;
+  const applier = new Applier(
+    host,
+    waiters,
+    timer,
+    () => {},
+    (result) => void late.push(result),
+  );
+  const settle = (outcome: CallOutcome): void => void outcomes.push(outcome);
+  waiters.addProposal(7, { term: 2, proposedAtMs: 0, expiresAtMs: 1000, settle });
+  // The entry of another leader has taken the place of this proposal.
+  waiters.addProposal(8, { term: 1, proposedAtMs: 0, expiresAtMs: 1000, settle });
+  const entries = [6, 7, 8].map((index): Entry => ({
+    index,
+    term: 2,
+    kind: "command",
+    data: new Uint8Array(1),
+    timeMs: 0,
+  }));
+  applier.applied(entries, applier.apply(entries), 0);
+  expect(begun).toEqual([7]);
+  expect(outcomes).toMatchObject([{ done: false, code: "superseded" }]);
+  expect(late).toMatchObject([{ index: 7 }]);
+  expect(late[0]?.steps.next().value).toEqual(Uint8Array.of(7));
+});

@@ -1,0 +1,120 @@
+/** Tests how commands are proposed whose effects the leader has to compute first. */
+
+import { beforeEach, expect, test } from "vitest";
+import type { Applier } from "../../../src/node/turn/applier.ts";
+import { Preparation } from "../../../src/node/turn/preparation.ts";
+import { Proposals } from "../../../src/node/turn/proposals.ts";
+import type { RequestGate } from "../../../src/node/turn/request-gate.ts";
+import { Waiters } from "../../../src/node/turn/waiters.ts";
+import type { Raft } from "../../../src/raft/raft.ts";
+
+const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
+
+let log: { appliedIndex: number; commitIndex: number; lastIndex: number };
+let entries: string[];
+let outcomes: string[];
+/** So many entries fit into the log. */
+let room: number;
+let timerIsDue: boolean;
+let leadership: { acceptsProposals: boolean } | null;
+let proposals: Proposals;
+
+/** Prepares two commands at most, each with the number of entries that it meets. */
+const machine = {
+  prepare: (commands: readonly Uint8Array[], { index }: { readonly index: number }): Uint8Array[][] => {
+    return commands.slice(0, 2).map((command, place) => {
+      const text = `${decoder.decode(command)}@${index + place}`;
+      return (text.startsWith("long") ? [`part of ${text}`, text] : [text]).map((entry) => encoder.encode(entry));
+    });
+  },
+};
+
+beforeEach(() => {
+  log = { appliedIndex: 0, commitIndex: 0, lastIndex: 0 };
+  [entries, outcomes, room, timerIsDue] = [[], [], 100, false];
+  leadership = { acceptsProposals: true };
+  const raft = {
+    log,
+    term: 1,
+    role: "leader",
+    options: { maxUncommittedBytes: 1000 },
+
+    get leadership() {
+      return leadership;
+    },
+    clusterTime: { read: () => 0 },
+    timerIsDue: () => timerIsDue,
+    propose: (command: Uint8Array) => {
+      if (entries.length === room) return { accepted: false, reason: "overloaded" };
+      entries.push(decoder.decode(command));
+      log.lastIndex += 1;
+      return { accepted: true, index: log.lastIndex, term: 1 };
+    },
+  } as unknown as Raft;
+  const gate = { refusesWrite: () => false, acceptWrite: () => {} } as unknown as RequestGate;
+  const turns = { areTaken: () => true, take: (_: number, event: () => void) => event(), wakeGroup: () => {} };
+  const preparation = new Preparation(raft, {
+    has: () => machine.prepare !== undefined,
+    current: () => machine,
+  } as unknown as Applier);
+  const limits = { workOf: () => 0, mustWait: () => false, mustHold: () => false, room: undefined };
+  proposals = new Proposals(raft, new Waiters(1), gate, turns, preparation, limits, () => {});
+});
+
+function call(...commands: readonly string[]): void {
+  for (const command of commands) void callOne(command);
+}
+
+async function callOne(command: string): Promise<void> {
+  const [outcome] = await proposals.proposeAll([encoder.encode(command)], 1000, 0);
+  outcomes.push(`${command} ${outcome?.done}`);
+}
+
+/** Proposes what can be proposed, and returns it. */
+function next(): string[] {
+  entries = [];
+  proposals.waited(0);
+  return entries;
+}
+
+function applyAll(): void {
+  log.appliedIndex = log.commitIndex = log.lastIndex;
+}
+
+test("commands wait until the log is applied, and keep their order", () => {
+  call("a", "b", "c", "d");
+  expect(next()).toEqual(["a@1", "b@2"]);
+  expect(next()).toEqual([]);
+  log.commitIndex = log.lastIndex;
+  expect(next()).toEqual([]);
+  applyAll();
+  expect(next()).toEqual(["c@3", "d@4"]);
+});
+
+test("a due timer goes first", () => {
+  call("a", "b");
+  timerIsDue = true;
+  expect(next()).toEqual([]);
+  timerIsDue = false;
+  expect(next()).toEqual(["a@1", "b@2"]);
+});
+
+test("what follows a command without room is prepared again, because that command has no effect", async () => {
+  call("long", "b");
+  room = 1;
+  expect(next()).toEqual(["part of long@1"]);
+  await new Promise((resolve) => setImmediate(resolve));
+  expect(outcomes).toEqual(["long false"]);
+  room = 100;
+  applyAll();
+  expect(next()).toEqual(["b@2"]);
+});
+
+test("a node that leads no more refuses at once what waits for its log", async () => {
+  call("a", "b", "c");
+  expect(next()).toEqual(["a@1", "b@2"]);
+  leadership = null;
+  expect(next()).toEqual([]);
+  await new Promise((resolve) => setImmediate(resolve));
+  expect(outcomes).toEqual(["c false"]);
+});

@@ -1,0 +1,234 @@
+/** Waiting callers: each gets exactly one answer, which never claims more than is known. */
+
+import type { CallOutcome } from "../../../src/protocol/calls.ts";
+import { beforeEach, describe, expect, test } from "vitest";
+import { type Read, Waiters } from "../../../src/node/turn/waiters.ts";
+
+const bytes = (...values: readonly number[]): Uint8Array => Uint8Array.from(values);
+
+let waiters: Waiters;
+/** What every caller got, in order. */
+let answers: { readonly caller: string; readonly outcome: CallOutcome }[];
+
+beforeEach(() => {
+  waiters = new Waiters(1);
+  answers = [];
+});
+
+function settle(caller: string): (outcome: CallOutcome) => void {
+  return (outcome) => void answers.push({ caller, outcome });
+}
+
+function propose(caller: string, index: number, term: number, expiresAtMs = 1000): void {
+  waiters.addProposal(index, { term, proposedAtMs: index, expiresAtMs, settle: settle(caller) });
+}
+
+function applied(index: number, term: number, result: number): number | null {
+  return waiters.applied(index, term, (end) => end({ done: true, result: bytes(result), index }));
+}
+
+function reading(caller: string, minIndex: number, expiresAtMs = 1000): Parameters<Waiters["addRead"]>[0] {
+  return { query: bytes(1), minIndex, askedAtMs: 5, expiresAtMs, settle: settle(caller) };
+}
+
+function read(caller: string, expiresAtMs = 1000): number {
+  return waiters.addRead(reading(caller, 0, expiresAtMs));
+}
+
+/** Answers a read with these bytes at once. */
+function answering(index: number, ...values: readonly number[]): (read: Read) => void {
+  return ({ query, settle: end }) => end({ done: true, result: bytes(...query!, ...values), index });
+}
+
+/** Code and ambiguity of each answer, `done` for those that have a result. */
+function ends(): string[] {
+  return answers.map(({ caller, outcome }) =>
+    outcome.done ? `${caller} done` : `${caller} ${outcome.code}${outcome.ambiguous ? " ambiguous" : ""}`,
+  );
+}
+
+describe("a proposal", () => {
+  test("is answered with its result and its place when it is applied, once", () => {
+    propose("a", 7, 2);
+    expect(applied(7, 2, 42)).toBe(7);
+    expect(answers).toEqual([{ caller: "a", outcome: { done: true, result: bytes(42), index: 7 } }]);
+    expect(applied(7, 2, 42)).toBeNull();
+    waiters.expire(5000);
+    expect(answers).toHaveLength(1);
+  });
+
+  test("that another leader's entry took the place of did certainly not happen", () => {
+    propose("a", 7, 2);
+    expect(applied(7, 3, 0)).toBeNull();
+    expect(ends()).toEqual(["a superseded"]);
+  });
+
+  test("that this node itself replaced in a later term waits for the one that is committed", () => {
+    propose("a", 7, 2);
+    propose("b", 7, 4);
+    expect(ends()).toEqual([]);
+    applied(7, 4, 1);
+    expect(ends()).toEqual(["a superseded", "b done"]);
+  });
+
+  test("that this node itself replaced may be the one: another node held it, and won", () => {
+    propose("a", 7, 2);
+    propose("b", 7, 4);
+    expect(applied(7, 2, 1)).toBe(7);
+    expect(ends()).toEqual(["b superseded", "a done"]);
+  });
+
+  test("has its own latency, even if others wait for its index", () => {
+    propose("a", 7, 2, 100);
+    propose("b", 7, 4, 200);
+    waiters.expire(100);
+    expect(ends()).toEqual(["a timeout ambiguous"]);
+    expect(waiters.deadlineMs).toBe(200);
+    applied(7, 4, 1);
+    expect(ends()).toEqual(["a timeout ambiguous", "b done"]);
+  });
+
+  test("hazard-32 whose time is over may still happen", () => {
+    propose("a", 7, 2, 100);
+    waiters.expire(99);
+    expect(ends()).toEqual([]);
+    waiters.expire(100);
+    expect(ends()).toEqual(["a timeout ambiguous"]);
+    expect(applied(7, 2, 1)).toBeNull();
+    expect(answers).toHaveLength(1);
+  });
+
+  test("outlives the leadership: its entry may yet be committed", () => {
+    propose("a", 7, 2);
+    waiters.refuseReads();
+    expect(ends()).toEqual([]);
+    applied(7, 2, 1);
+    expect(ends()).toEqual(["a done"]);
+  });
+
+  test("is not touched by an entry that was applied elsewhere in the log", () => {
+    propose("a", 7, 2);
+    expect(applied(6, 2, 1)).toBeNull();
+    expect(applied(8, 2, 1)).toBeNull();
+    expect(ends()).toEqual([]);
+  });
+});
+
+describe("a read", () => {
+  test("is answered from the state at the moment of its confirmation, once", () => {
+    const context = read("a");
+    waiters.confirmed(context, 9, answering(9, 5));
+    waiters.confirmed(context, 10, answering(10, 6));
+    expect(answers).toEqual([{ caller: "a", outcome: { done: true, result: bytes(1, 5), index: 9 } }]);
+  });
+
+  test("has a unique number", () => {
+    const contexts = ["a", "b", "c"].map((caller) => read(caller));
+    expect(new Set(contexts).size).toBe(3);
+    waiters.confirmed(contexts[1]!, 1, answering(1));
+    expect(ends()).toEqual(["b done"]);
+  });
+
+  test("whose time is over was simply not answered", () => {
+    const context = read("a", 100);
+    waiters.expire(100);
+    waiters.confirmed(context, 1, answering(1));
+    expect(ends()).toEqual(["a timeout"]);
+  });
+
+  test("is refused when the node stops leading", () => {
+    read("a");
+    read("b");
+    waiters.refuseReads();
+    waiters.refuseReads();
+    expect(ends()).toEqual(["a not_leader", "b not_leader"]);
+  });
+
+  test("is not confirmed by an unknown context", () => {
+    read("a");
+    waiters.confirmed(99, 1, answering(1));
+    expect(ends()).toEqual([]);
+  });
+});
+
+describe("a read that must see an index", () => {
+  test("waits until this node has applied it", () => {
+    waiters.addBehind(reading("a", 7));
+    waiters.reached(6, answering(6));
+    expect(ends()).toEqual([]);
+    waiters.reached(8, answering(8));
+    waiters.reached(9, answering(9));
+    expect(answers).toEqual([{ caller: "a", outcome: { done: true, result: bytes(1), index: 8 } }]);
+  });
+
+  test("is refused when the proof of leadership shows that no caller can have seen it", () => {
+    const context = waiters.addRead(reading("a", 7));
+    expect(waiters.confirmed(context, 6, answering(6))).toBe(5);
+    expect(ends()).toEqual(["a future_index"]);
+    const next = waiters.addRead(reading("b", 7));
+    waiters.confirmed(next, 7, answering(7));
+    expect(ends()).toEqual(["a future_index", "b done"]);
+  });
+
+  test("waits on when this node stops leading: it needs no leader here any more", () => {
+    waiters.addBehind(reading("a", 7));
+    waiters.refuseReads();
+    expect(ends()).toEqual([]);
+  });
+
+  test("was not answered when its time is over", () => {
+    waiters.addBehind(reading("a", 7, 100));
+    expect(waiters.deadlineMs).toBe(100);
+    waiters.expire(100);
+    waiters.reached(7, answering(7));
+    expect(ends()).toEqual(["a timeout"]);
+  });
+});
+
+test("reads of another incarnation have other names", () => {
+  const names = [1, 2, 3].flatMap((incarnation) => {
+    const incarnate = new Waiters(incarnation);
+    return Array.from({ length: 50 }, () => incarnate.addRead(reading("a", 0)));
+  });
+  expect(new Set(names).size).toBe(150);
+  expect(names.every((name) => Number.isSafeInteger(name))).toBe(true);
+});
+
+describe("the deadline", () => {
+  test("is infinite without callers", () => {
+    expect(waiters.deadlineMs).toBe(Number.POSITIVE_INFINITY);
+  });
+
+  test("is infinite again when all calls are answered, so that an idle node stays idle", () => {
+    propose("a", 1, 1, 300);
+    const context = read("b", 200);
+    waiters.addBehind(reading("c", 1, 100));
+    applied(1, 1, 0);
+    waiters.confirmed(context, 1, answering(1));
+    waiters.reached(1, answering(1));
+    expect(ends()).toHaveLength(3);
+    expect(waiters.deadlineMs).toBe(Number.POSITIVE_INFINITY);
+  });
+
+  test("is that of the caller whose time is over first, command or read", () => {
+    propose("a", 1, 1, 300);
+    read("b", 200);
+    propose("c", 2, 1, 400);
+    expect(waiters.deadlineMs).toBe(200);
+    waiters.expire(200);
+    expect(ends()).toEqual(["b timeout"]);
+    expect(waiters.deadlineMs).toBe(300);
+    waiters.expire(300);
+    expect(waiters.deadlineMs).toBe(400);
+    waiters.expire(10_000);
+    expect(ends()).toEqual(["b timeout", "a timeout ambiguous", "c timeout ambiguous"]);
+    expect(waiters.deadlineMs).toBe(Number.POSITIVE_INFINITY);
+  });
+
+  test("ends all that are over at once", () => {
+    for (let index = 1; index <= 100; index += 1) propose(`p${index}`, index, 1, index);
+    waiters.expire(60);
+    expect(answers).toHaveLength(60);
+    expect(waiters.deadlineMs).toBe(61);
+  });
+});

@@ -1,0 +1,178 @@
+/** Tests the effects that methods ask for, from their call to their result. */
+
+import { expect, test } from "vitest";
+import { encodePartCommand } from "../../../src/replicated/call-codec.ts";
+import { partNumbers } from "../../../src/replicated/class-machine.ts";
+import type { Effect, EffectResult } from "../../../src/replicated/effects/effect.ts";
+import { type Attempt, type DueEffect, encodeAttempts } from "../../../src/replicated/effects/effects.ts";
+import { encodeValue } from "../../../src/replicated/values.ts";
+import { ClassNode, TestClass, write } from "../class-node.ts";
+
+const minuteMs = 60_000;
+const hourMs = 60 * minuteMs;
+
+class Shop extends TestClass {
+  create(): void {
+    this.sql.exec("CREATE TABLE events (id INTEGER PRIMARY KEY, text TEXT NOT NULL)");
+  }
+
+  ask(effect: Effect): string {
+    const { parts, command } = this.scope;
+    if (command === undefined) throw new Error("no command");
+    return parts.effects.add(effect, command);
+  }
+
+  /** Goes on without the effects that were refused. */
+  askOften(effect: Effect, times: number): number {
+    let refused = 0;
+    for (let time = 0; time < times; time += 1) {
+      try {
+        this.ask(effect);
+      } catch {
+        refused += 1;
+      }
+    }
+    return refused;
+  }
+
+  askAndFail(effect: Effect): void {
+    this.ask(effect);
+    throw new Error("no");
+  }
+
+  ended(result: EffectResult): void {
+    this.sql.exec("INSERT INTO events (text) VALUES (?)", result.ok ? String(result.value) : result.error.message);
+  }
+}
+
+const node = (): ClassNode => new ClassNode(new Shop());
+const eventsOf = ({ sql }: ClassNode): string[] => {
+  return sql
+    .exec<{ text: string }>("SELECT text FROM events ORDER BY id")
+    .toArray()
+    .map(({ text }) => text);
+};
+const due = ({ effects }: ClassNode, target: string): DueEffect => {
+  const found = effects.next(target, 0);
+  if (found === null) throw new Error(`nothing for ${target}`);
+  return found;
+};
+const report = (...attempts: readonly Attempt[]): Uint8Array => {
+  return encodePartCommand(partNumbers.effects, encodeAttempts(attempts));
+};
+const attempt = ({ target, number, id }: DueEffect, kind: Attempt["kind"], value: unknown): Attempt => {
+  return { target, number, id, kind, value: encodeValue(value, "") };
+};
+const message = (text: string, queue = "Q"): Effect => ({ queue, message: text, then: "ended" });
+
+test("an effect is due after its call, and never if the call throws", () => {
+  const one = node();
+  one.apply(write("askAndFail", message("a")));
+  expect(one.effects.targets()).toEqual([]);
+  expect(one.machine.nextTimerMs()).toBeNull();
+  const { value: id } = one.apply(write("ask", message("b"))) as { readonly value: string };
+  expect(due(one, "queue Q")).toMatchObject({ id, effect: { queue: "Q", message: "b" } });
+});
+
+test("a result takes effect once, even if two leaders report it", () => {
+  const one = node();
+  one.apply(write("ask", message("a")));
+  const effect = due(one, "queue Q");
+  one.apply(report(attempt(effect, "returned", "first")));
+  one.apply(report(attempt(effect, "returned", "second")));
+  expect(eventsOf(one)).toEqual(["first"]);
+  expect(one.machine.nextTimerMs()).toBeNull();
+});
+
+test("a target that fails is tried after growing pauses, and the others go on", () => {
+  const one = node();
+  for (const queue of ["Q", "R"]) one.apply(write("ask", message("a", queue)));
+  const pauses: number[] = [];
+  for (let nowMs = 0; pauses.length < 12;) {
+    one.apply(report(attempt(due(one, "queue Q"), "failed", "busy")), { timeMs: nowMs });
+    expect(one.effects.targets()).toEqual(["queue R"]);
+    const [row] = one.sql
+      .exec<{ due_ms: number }>("SELECT due_ms FROM replicated_targets WHERE target = 'queue Q'")
+      .toArray();
+    pauses.push((row?.due_ms ?? 0) - nowMs);
+    nowMs = row?.due_ms ?? 0;
+    one.apply(one.machine.timerCommand(), { timeMs: nowMs });
+    expect(one.effects.targets()).toContain("queue Q");
+  }
+  expect(pauses.slice(0, 4)).toEqual([1000, 2000, 4000, 8000]);
+  expect(Math.max(...pauses)).toBe(10 * minuteMs);
+});
+
+test("an effect that fails for an hour is given up, its method learns it, and the next one has its turn", () => {
+  const one = node();
+  one.apply(write("ask", message("a")));
+  one.apply(write("ask", message("b")));
+  const { id, endsMs } = due(one, "queue Q");
+  one.nowMs = endsMs - 1;
+  one.apply(report(attempt(due(one, "queue Q"), "failed", "busy")));
+  expect(due(one, "queue Q").id).toBe(id);
+  one.nowMs = endsMs;
+  one.apply(report(attempt(due(one, "queue Q"), "failed", "busy")));
+  expect(eventsOf(one)).toEqual(["The effect was given up: busy."]);
+  expect(due(one, "queue Q").effect).toEqual({ queue: "Q", message: "b" });
+});
+
+test("without any report the group wakes each minute, and gives the effect up in the end", () => {
+  const one = node();
+  one.apply(write("ask", { queue: "Q", message: "a", withinMs: 10 * minuteMs }));
+  const { id, endsMs } = due(one, "queue Q");
+  expect(one.machine.nextTimerMs()).toBe(minuteMs);
+  one.apply(one.machine.timerCommand(), { timeMs: minuteMs });
+  expect(one.machine.nextTimerMs()).toBe(2 * minuteMs);
+  expect(one.effects.targets()).toEqual(["queue Q"]);
+  one.nowMs = endsMs;
+  one.apply(report(), { timeMs: minuteMs });
+  one.apply(one.machine.timerCommand(), { timeMs: 2 * minuteMs });
+  expect(one.machine.nextTimerMs()).toBeNull();
+  expect(one.failures).toEqual([`${id}: The effect was given up: there was no answer.`]);
+});
+
+test("an effect that was refused leaves nothing behind, even if its method goes on", () => {
+  const one = node();
+  expect(one.apply(write("askOften", { queue: "Q", message: "a" }, 10_003))).toMatchObject({ value: 3 });
+  const attempts: Attempt[] = [];
+  for (let next = one.effects.next("queue Q", 0); next !== null; next = one.effects.next("queue Q", next.number)) {
+    attempts.push(attempt(next, "returned", null));
+  }
+  one.apply(report(...attempts));
+  expect(one.machine.nextTimerMs()).toBeNull();
+});
+
+test("a request that could never be sent is refused, and does not hold up those behind it", () => {
+  const one = node();
+  const circumstances = one.object.circumstances();
+  one.object.circumstances = () => ({ ...circumstances, hosts: ["example.com"] });
+  const fetch = "https://example.com/";
+  for (const wrong of [
+    { body: "without a method" },
+    { method: "NO METHOD" },
+    { headers: { note: "two\nlines" } },
+    { secretHeaders: { "no name": "KEY" } },
+  ]) {
+    expect(one.apply(write("ask", { fetch, ...wrong }))).toMatchObject({
+      error: { message: expect.stringContaining("This request can't be sent") as string },
+    });
+  }
+  one.apply(write("ask", { fetch, method: "POST", body: "good" }));
+  expect(due(one, "fetch https://example.com").effect).toMatchObject({ body: "good" });
+});
+
+test("refuses what can't be an effect", () => {
+  const one = node();
+  const refused = (effect: unknown, text: string): void => {
+    expect(one.apply(write("ask", effect))).toMatchObject({
+      error: { message: expect.stringContaining(text) as string },
+    });
+  };
+  refused({}, "one of the fields");
+  refused({ object: "CART", name: 7, call: "add" }, "name of an object");
+  refused({ fetch: "https://example.com/" }, "RAFT_EFFECT_HOSTS");
+  refused({ ...message("a"), withinMs: 8 * 24 * hourMs }, "withinMs");
+  refused({ ...message("a".repeat(1_000_001)) }, "more than 1000000 bytes");
+  expect(one.effects.targets()).toEqual([]);
+});

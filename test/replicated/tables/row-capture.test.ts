@@ -1,0 +1,539 @@
+/** Tests that all nodes get the rows that one plain SQLite would have. */
+
+import { expect, test } from "vitest";
+import { DefinedSnapshots } from "../../../src/node/snapshot/defined-snapshots.ts";
+import type { Sql } from "../../../src/state-machine.ts";
+import { Random } from "../../sim/random.ts";
+import { extent } from "../../support/extent.ts";
+import { NodeSql } from "../../support/node-sql.ts";
+import { ClassNode, TestClass, write } from "../class-node.ts";
+import { bySnapshot, exactRows } from "../copies.ts";
+import { drawStatement, ordinarySchema } from "../ordinary-sql.ts";
+
+/** Runs the statements, and goes on after each error. A list is a transaction that is undone. */
+function perform(
+  sql: Sql,
+  attempt: (work: () => void) => void,
+  steps: readonly (string | readonly string[])[],
+): readonly string[] {
+  return steps.map((step) => {
+    try {
+      if (typeof step === "string") sql.exec(step).toArray();
+      else {
+        attempt(() => {
+          perform(sql, attempt, step);
+          throw new Error("undo");
+        });
+      }
+      return "done";
+    } catch (error) {
+      return String(error);
+    }
+  });
+}
+
+class Any extends TestClass {
+  private readonly versions: readonly (readonly string[])[];
+
+  constructor(...versions: readonly (readonly string[])[]) {
+    super();
+    this.versions = versions;
+  }
+
+  create(): void {
+    this.migrate(0);
+  }
+
+  override migrate(from: number): void {
+    for (const statement of this.versions[from] ?? []) this.sql.exec(statement);
+  }
+
+  run(...steps: readonly (string | readonly string[])[]): readonly string[] {
+    return perform(this.sql, this.scope.attempt, steps);
+  }
+
+  select(statement: string): unknown {
+    return this.sql.exec(statement).toArray();
+  }
+}
+
+const failureOf = (...statements: readonly string[]): string =>
+  String((new ClassNode(new Any(statements)).apply(write("run")) as { readonly error?: unknown }).error);
+
+const seeds = Array.from({ length: extent({ share: 8, all: 24 }) }, (_, at) => at + 1);
+
+test.each(seeds)(
+  "nodes have the rows of a plain SQLite, also through snapshots and changes of leader: seed %i",
+  (seed) => {
+    const random = new Random(seed);
+    const draw = (): string => drawStatement((count) => random.below(count));
+    const plain = new NodeSql();
+    for (const statement of ordinarySchema) plain.exec(statement);
+    let [leader, other] = [new ClassNode(new Any(ordinarySchema)), new ClassNode(new Any(ordinarySchema))];
+    const call = (others: readonly ClassNode[]): void => {
+      const steps = Array.from({ length: 1 + random.below(5) }, () => (random.chance(0.1) ? [draw(), draw()] : draw()));
+      const value = plain.transaction(() => perform(plain, (work) => plain.transaction(work), steps));
+      expect([steps, leader.apply(write("run", ...steps), {}, others)]).toEqual([steps, { kind: "returned", value }]);
+    };
+    for (let round = 0; round < 2; round += 1) {
+      for (let count = 0; count < 25; count += 1) call([other]);
+      for (const node of [leader, other]) expect(exactRows(node.sql)).toEqual(exactRows(plain));
+      let left = 10;
+      const meanwhile = (): void => void ((left -= 1) > 0 && call([]));
+      [leader, other] = [bySnapshot(leader, new Any(ordinarySchema), meanwhile, other), leader];
+      for (const node of [leader, other]) {
+        expect(exactRows(node.sql)).toEqual(exactRows(plain));
+        node.sql.exec("INSERT INTO search (search, rank) VALUES ('integrity-check', 1)");
+      }
+    }
+  },
+);
+
+test("what SQL draws or reads from the clock is stored as the caller has seen it", () => {
+  const schema = [
+    "CREATE TABLE t (id DEFAULT (hex(randomblob(8))) PRIMARY KEY, n, at DEFAULT (strftime('%f')))",
+    "CREATE TABLE log (n)",
+    "CREATE TRIGGER logs AFTER INSERT ON t BEGIN INSERT INTO log VALUES (random()); END",
+    "INSERT INTO t (n) VALUES (random() % 1000000)",
+  ];
+  const [leader, other] = [
+    new ClassNode(new Any(schema), { isEmpty: true, checksMethods: true }),
+    new ClassNode(new Any(schema), { isEmpty: true }),
+  ];
+  const { value } = leader.apply(write("select", "INSERT INTO t (n) VALUES (random() % 1000000) RETURNING *"), {}, [
+    other,
+  ]) as { value: unknown };
+  expect(other.sql.exec("SELECT * FROM t WHERE rowid = 2").toArray()).toEqual(value);
+  expect(exactRows(other.sql)).toEqual(exactRows(leader.sql));
+  expect(exactRows(other.sql)).toHaveLength(4);
+});
+
+test("a deferred foreign key fails the call that leaves it violated", () => {
+  const schema = [
+    "CREATE TABLE a (id INTEGER PRIMARY KEY)",
+    "CREATE TABLE b (a REFERENCES a DEFERRABLE INITIALLY DEFERRED)",
+  ];
+  const node = new ClassNode(new Any(schema));
+  expect(node.apply(write("run", "INSERT INTO b VALUES (1)", "INSERT INTO a VALUES (1)"))).toEqual({
+    kind: "returned",
+    value: ["done", "done"],
+  });
+  expect(node.apply(write("run", "DELETE FROM a"))).toMatchObject({
+    error: { message: expect.stringContaining("FOREIGN KEY") as string },
+  });
+  expect(exactRows(node.sql)).toHaveLength(2);
+});
+
+test("a row that has long lacked its parent holds up no call or migration", () => {
+  const first = [
+    "CREATE TABLE a (id INTEGER PRIMARY KEY)",
+    "CREATE TABLE b (a REFERENCES a DEFERRABLE INITIALLY DEFERRED)",
+    "PRAGMA foreign_keys = OFF",
+    "INSERT INTO b VALUES (99)",
+  ];
+  const { sql } = new ClassNode(new Any(first));
+  const failure = { error: { message: expect.stringContaining("FOREIGN KEY") as string } };
+  const deployed = (statement: string): ClassNode => new ClassNode(new Any(first, [statement]), { version: 2, sql });
+  expect(deployed("INSERT INTO b VALUES (2)").apply(write("run"))).toMatchObject(failure);
+  const node = deployed("INSERT INTO a VALUES (1)");
+  node.index = 9;
+  expect(node.apply(write("run", "INSERT INTO b VALUES (1)"))).toMatchObject({ value: ["done"] });
+  expect(node.apply(write("run", "INSERT INTO b VALUES (2)"))).toMatchObject(failure);
+});
+
+test("a migration rebuilds a table that is larger than the log takes, and a call can change all its rows", () => {
+  const first = ["CREATE TABLE t (id INTEGER PRIMARY KEY, text, at DEFAULT CURRENT_TIMESTAMP)"];
+  const second = [
+    "CREATE TABLE next (id INTEGER PRIMARY KEY, text, at DEFAULT CURRENT_TIMESTAMP, note)",
+    "INSERT INTO next (id, text, at) SELECT id, text, at FROM t",
+    "DROP TABLE t",
+    "ALTER TABLE next RENAME TO t",
+    "UPDATE t SET note = random() % 1000",
+  ];
+  const [one, two] = [new ClassNode(new Any(first)), new ClassNode(new Any(first))];
+  for (let count = 0; count < 9; count += 1) {
+    one.apply(write("run", "INSERT INTO t (text) VALUES (hex(zeroblob(480000)))"), {}, [two]);
+  }
+  const deployed = ({ sql }: ClassNode): ClassNode => new ClassNode(new Any(first, second), { version: 2, sql });
+  const [leader, other] = [deployed(one), deployed(two)];
+  leader.index = one.index;
+  expect(leader.apply(write("run", "UPDATE t SET text = text || length(strftime('%w', at))"), {}, [other])).toEqual({
+    kind: "returned",
+    value: ["done"],
+  });
+  for (const value of [
+    "random()",
+    "date()",
+    "date('NOW')",
+    "strftime('%s')",
+    "(SELECT count(*) FROM t JOIN raft_watch_last)",
+  ]) {
+    expect(leader.apply(write("run", `UPDATE t SET text = text || ${value}`), {}, [other])).toMatchObject({
+      error: { name: "RangeError" },
+    });
+  }
+  const rows = ({ sql }: ClassNode): unknown[] =>
+    sql.exec("SELECT id, length(text) AS length, at, note FROM t").toArray();
+  expect(rows(other)).toEqual(rows(leader));
+  expect(rows(other)).toMatchObject(Array.from({ length: 9 }, () => ({ length: 960_001 })));
+});
+
+test.each([
+  ["date(at)", "'Now'"],
+  ["strftime('%f', at, '+1 day')", "'subsec'"],
+  ["timediff(?, date(at))", "x'6e6f77'"],
+  ["unixepoch(ifnull(at, 'n' || 'ow'))", "NULL"],
+])("more rows than the log takes can be computed from %s, unless that reads the clock", (value, now) => {
+  class Dated extends Any {
+    update(): void {
+      const bindings = value.includes("?") ? ["2030-01-01", 0] : [0];
+      this.sql.exec(`UPDATE t SET seen = ${value}, text = text || 'x' WHERE rowid > ?`, ...bindings);
+    }
+  }
+  const schema = ["CREATE TABLE t (at, seen, text)"];
+  const [leader, other] = [new ClassNode(new Dated(schema)), new ClassNode(new Dated(schema))];
+  const fill = `${series(5)} INSERT INTO t SELECT '2020-02-02', 0, hex(zeroblob(900000)) FROM s`;
+  leader.apply(write("run", fill), {}, [other]);
+  expect(leader.apply(write("update"), {}, [other])).toMatchObject({ kind: "returned" });
+  const wrong = `SELECT 1 FROM t WHERE seen IS NOT ${value.replace("?", "'2030-01-01'")}`;
+  expect(other.sql.exec(wrong).toArray()).toEqual([]);
+  leader.apply(write("run", `UPDATE t SET at = ${now} WHERE rowid = 5`), {}, [other]);
+  const rows = exactRows(leader.sql);
+  expect(leader.apply(write("update"), {}, [other])).toMatchObject({
+    error: { name: "RangeError", message: expect.stringContaining("8000000 bytes") as string },
+  });
+  expect(exactRows(other.sql)).toEqual(rows);
+});
+
+test("a class can drop a column while its node sends a snapshot", () => {
+  const first = ["CREATE TABLE t (id INTEGER PRIMARY KEY, old)", "INSERT INTO t VALUES (1, 1)"];
+  const node = new ClassNode(new Any(first, ["ALTER TABLE t DROP COLUMN old"]), {
+    version: 2,
+    sql: new ClassNode(new Any(first)).sql,
+  });
+  new DefinedSnapshots(node.sql).openCut("cut", "n2", {} as never, node.machine.tables);
+  const [entries = []] = node.machine.prepare([write("run")], {
+    index: 9,
+    timeMs: 0,
+    most: 1,
+    rules: node.machine.rules,
+  });
+  expect(node.machine.changesTables(entries.map((command) => ({ index: 9, term: 1, timeMs: 0, command })))).toBe(true);
+  expect(node.sql.exec("SELECT 1 FROM sqlite_schema WHERE name = 'raft_cut_t_before_update'").toArray()).toHaveLength(
+    1,
+  );
+});
+
+test("a class finds only its own tables in the schema", () => {
+  const node = new ClassNode(new Any(["CREATE TABLE t (a)"]));
+  expect(node.apply(write("select", "SELECT sqlite_master.name FROM sqlite_master ORDER BY rowid"))).toEqual({
+    kind: "returned",
+    value: [{ name: "t" }],
+  });
+  for (const list of [
+    "PRAGMA main.table_list",
+    "SELECT l.name FROM pragma_table_list l WHERE schema = 'main'",
+    "SELECT pragma_table_list.name FROM pragma_table_list WHERE schema = 'main'",
+  ]) {
+    const { value } = node.apply(write("select", list)) as { value: { name: string }[] };
+    expect(value.map(({ name }) => name).toSorted()).toEqual(["sqlite_schema", "t"]);
+  }
+});
+
+test.each([
+  ["CREATE VIRTUAL TABLE f USING fts5(a)", "content = 'table'"],
+  ["CREATE TABLE raft_log (a)", "belongs to the node"],
+  ["PRAGMA case_sensitive_like = ON", "would reach one node only"],
+  ["CREATE TABLE t (a UNIQUE ON CONFLICT ROLLBACK)", "would undo other calls"],
+  ["CREATE TABLE t (a CHECK (a < CURRENT_TIMESTAMP))", "could fail on another node"],
+  ["CREATE TABLE t AS SELECT random()", "could compute other rows"],
+  ["CREATE TABLE t (a REFERENCES missing)", "can't be copied to other nodes"],
+  ["CREATE TABLE t (a, PRIMARY KEY (a, a COLLATE NOCASE)) WITHOUT ROWID", "has a column twice"],
+  ["CREATE TABLE t (rowid, oid, _rowid_)", "all three names"],
+])("a class learns at once that it can't have %s", (statement, reason) => {
+  expect(failureOf(statement)).toMatch(new RegExp(`onCreate\\(\\) failed: .*${reason}`));
+});
+
+test("beside nodes of an earlier release a class gets only tables that those can keep", () => {
+  const keyed = new ClassNode(new Any(["CREATE TABLE t (id TEXT PRIMARY KEY) STRICT"]), { isEmpty: true });
+  expect(keyed.apply(write("select", "SELECT wr FROM pragma_table_list('t')"), { rules: 1 })).toMatchObject({
+    value: [{ wr: 1 }],
+  });
+  const counting = new ClassNode(new Any(["CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT)"]), { isEmpty: true });
+  expect(counting.apply(write("run"), { rules: 1 })).toMatchObject({
+    error: { message: expect.stringContaining("deploy") as string },
+  });
+  expect(counting.apply(write("run"))).toMatchObject({ kind: "returned" });
+});
+
+test("a digest comes to its end in a table whose keys no number can tell apart", () => {
+  const fill =
+    "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 300) INSERT INTO t SELECT (1 << 62) + i FROM n";
+  const { machine } = new ClassNode(new Any(["CREATE TABLE t (id INTEGER PRIMARY KEY)", fill]));
+  let part = machine.digest("", 20);
+  for (let left = 100; left > 0 && part.next !== ""; left -= 1) part = machine.digest(part.next, 20);
+  expect(part.next).toBe("");
+});
+
+const series = (count: number): string =>
+  `WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < ${count})`;
+const family = (action: string): readonly string[] => [
+  `CREATE TABLE users (id INTEGER PRIMARY KEY, name, boss REFERENCES users ${action})`,
+  `CREATE TABLE posts (author REFERENCES users ${action})`,
+  "CREATE TABLE log (what)",
+  "CREATE TRIGGER logs AFTER DELETE ON posts BEGIN INSERT INTO log VALUES (OLD.author); END",
+  "INSERT INTO users VALUES (1, 'ann', NULL), (2, 'bob', 1)",
+  "INSERT INTO posts VALUES (1), (2)",
+];
+const rebuild = [
+  "CREATE TABLE next (id INTEGER PRIMARY KEY, name NOT NULL)",
+  "INSERT INTO next SELECT id, name FROM users",
+  "DROP TABLE users",
+  "ALTER TABLE next RENAME TO users",
+];
+const legacy = (...statements: readonly string[]): readonly string[] => [
+  "CREATE TABLE t (a)",
+  "CREATE VIEW v AS SELECT * FROM t",
+  "CREATE TRIGGER adds INSTEAD OF INSERT ON v BEGIN INSERT INTO t VALUES (NEW.a); END",
+  "PRAGMA legacy_alter_table = ON",
+  ...statements,
+];
+
+test.each<[string, readonly string[], readonly string[]]>([
+  ...["", "ON DELETE CASCADE", "ON DELETE SET NULL", "ON DELETE RESTRICT"].map(
+    (action): [string, string[], string[]] => [
+      `a table that is rebuilt without foreign keys ${action}`,
+      [...family(action), "PRAGMA foreign_keys=OFF", ...rebuild, "PRAGMA foreign_keys=ON"],
+      ["INSERT INTO posts VALUES (3)", "DELETE FROM users WHERE id = 2"],
+    ],
+  ),
+  [
+    "writes without foreign keys",
+    [
+      ...family("ON DELETE CASCADE ON UPDATE CASCADE"),
+      "PRAGMA main.foreign_keys(0)",
+      "INSERT INTO posts VALUES (7)",
+      "UPDATE users SET name = 'x' WHERE id = 1",
+    ],
+    [],
+  ],
+  ["a dropped table whose children have triggers", [...family("ON DELETE CASCADE"), ...rebuild], []],
+  ["a legacy rename", legacy("ALTER TABLE t RENAME TO old", "CREATE TABLE t (a)"), ["INSERT INTO v VALUES (1)"]],
+  [
+    "a table that is rebuilt under a view",
+    legacy("CREATE TABLE n (a)", "DROP TABLE t", "ALTER TABLE n RENAME TO t", "PRAGMA legacy_alter_table = 0"),
+    ["INSERT INTO v VALUES (1)"],
+  ],
+  [
+    "rows that are replaced by way of their rowids",
+    [
+      "CREATE TABLE t (id INTEGER PRIMARY KEY, v)",
+      "CREATE UNIQUE INDEX ring ON t (id % 3)",
+      "CREATE TABLE u (id INTEGER PRIMARY KEY, v, a AS (id % 2), b AS (a + 1) UNIQUE ON CONFLICT REPLACE)",
+    ],
+    [1, 2, 3, 4].flatMap((v) => [`REPLACE INTO t (v) VALUES (${v}), (0)`, `INSERT INTO u (v) VALUES (${v})`]),
+  ],
+  [
+    "rows that are replaced by way of their defaults",
+    [
+      "CREATE TABLE t (a, b NOT NULL DEFAULT (abs(1)), v, UNIQUE (a, b))",
+      "CREATE TABLE u (a NOT NULL DEFAULT 1, b AS (a + 1) UNIQUE, v)",
+    ],
+    [1, 2].flatMap((v) => [`REPLACE INTO t VALUES (1, NULL, ${v})`, `REPLACE INTO u VALUES (NULL, ${v})`]),
+  ],
+  [
+    "rows that are replaced by way of a comparison",
+    ["CREATE TABLE t (k PRIMARY KEY, u, active TEXT) WITHOUT ROWID", "CREATE UNIQUE INDEX i ON t (u, active = 1)"],
+    ["REPLACE INTO t VALUES (1, 1, 1)", "REPLACE INTO t VALUES (2, 1, 1)"],
+  ],
+  [
+    "rows for which the expression of a partial index would fail",
+    [
+      "CREATE TABLE t (data, v)",
+      "CREATE UNIQUE INDEX i ON t (data ->> 'id') WHERE json_valid(data)",
+      "CREATE TABLE u (kind TEXT, data, v)",
+      "CREATE UNIQUE INDEX j ON u (data ->> 'id') WHERE kind = 1",
+    ],
+    [1, 2].flatMap((v) => [
+      `REPLACE INTO t VALUES ('text', ${v}), ('{"id":1}', ${v})`,
+      `REPLACE INTO u VALUES (0, 'text', ${v}), (1, '{"id":1}', ${v})`,
+      `UPDATE t SET data = 'other' WHERE data = 'text'`,
+    ]),
+  ],
+  [
+    "many cascades that run triggers",
+    [
+      ...family("ON DELETE CASCADE"),
+      "CREATE TABLE likes (author REFERENCES users ON DELETE CASCADE)",
+      "CREATE TRIGGER counts AFTER DELETE ON likes BEGIN INSERT INTO log VALUES ('like'); END",
+    ],
+    [`${series(5100)} INSERT INTO likes SELECT 1 FROM s`, "DELETE FROM users", "DELETE FROM log WHERE rowid > 5"],
+  ],
+  [
+    "many cascades whose order decides about a constraint",
+    [
+      "CREATE TABLE users (id INTEGER PRIMARY KEY)",
+      ...["topics", "posts"].map(
+        (name) => `CREATE TABLE ${name} (id INTEGER PRIMARY KEY REFERENCES users ON DELETE CASCADE)`,
+      ),
+      "CREATE TABLE links (post REFERENCES posts ON DELETE CASCADE, topic NOT NULL REFERENCES topics ON DELETE SET NULL)",
+      ...["users", "topics", "posts"].map((name) => `INSERT INTO ${name} VALUES (1)`),
+    ],
+    [`${series(10_001)} INSERT INTO links SELECT 1, 1 FROM s`, "DELETE FROM users"],
+  ],
+  [
+    "a large migration with a new full-text index",
+    [
+      "CREATE TABLE t (a)",
+      `${series(10_001)} INSERT INTO t SELECT 'word' FROM s`,
+      "CREATE VIRTUAL TABLE f USING fts5(a, content = 't')",
+      "INSERT INTO f (f) VALUES ('rebuild')",
+      "CREATE TABLE found (id)",
+      "INSERT INTO found SELECT rowid FROM f('word')",
+      "CREATE TRIGGER u AFTER UPDATE ON t BEGIN INSERT INTO f (f, rowid, a) VALUES ('delete', OLD.rowid, OLD.a); END",
+      "UPDATE t SET a = 'other'",
+      "CREATE TABLE counted AS SELECT count(*) FROM found",
+      "DROP TABLE found",
+      "DELETE FROM t WHERE rowid > 3",
+    ],
+    [],
+  ],
+])("all nodes have the rows of a plain SQLite after %s", (_, schema, calls) => {
+  const plain = new NodeSql();
+  for (const statement of schema) plain.exec(statement);
+  const nodes = [0, 1].map(() => new ClassNode(new Any(schema), { isEmpty: true })) as [ClassNode, ClassNode];
+  const [leader, other] = nodes;
+  expect(leader.apply(write("run"), {}, [other])).toEqual({ kind: "returned", value: [] });
+  const others = [other, bySnapshot(leader, new Any(schema))];
+  for (const call of calls) {
+    const value = perform(plain, (work) => plain.transaction(work), [call]);
+    expect(leader.apply(write("run", call), {}, others)).toEqual({ kind: "returned", value });
+  }
+  const rows = exactRows(plain);
+  for (const { sql } of [leader, ...others]) {
+    expect(exactRows(sql)).toEqual(rows);
+    expect(sql.exec("PRAGMA legacy_alter_table").toArray()).toEqual([{ legacy_alter_table: 0 }]);
+  }
+});
+
+test.each([
+  "DELETE FROM users",
+  "INSERT OR REPLACE INTO users (id) VALUES (1)",
+  "UPDATE users SET name = 'x', (id) = (id + 5)",
+  "INSERT INTO log VALUES (1)",
+])("without foreign keys, %s is refused before it runs their actions", (statement) => {
+  const trigger = "CREATE TRIGGER clears AFTER INSERT ON log BEGIN SELECT 1; DELETE FROM users; END";
+  const node = new ClassNode(new Any([...family("ON DELETE CASCADE ON UPDATE CASCADE"), trigger]));
+  const before = exactRows(node.sql);
+  expect(node.apply(write("run", "PRAGMA foreign_keys = OFF", statement))).toMatchObject({
+    value: ["done", expect.stringContaining("the rows that refer to users") as string],
+  });
+  expect(exactRows(node.sql)).toEqual(before);
+  expect(node.apply(write("select", "PRAGMA foreign_keys"))).toMatchObject({ value: [{ foreign_keys: 1 }] });
+});
+
+test("a full-text index follows a generated column", () => {
+  const node = new ClassNode(
+    new Any([
+      "CREATE TABLE t (data, title AS (data ->> 'title'))",
+      "CREATE VIRTUAL TABLE f USING fts5(title, content = 't')",
+      `INSERT INTO t VALUES ('{"title":"apple"}')`,
+    ]),
+  );
+  node.apply(write("run", `UPDATE t SET data = '{"title":"pear"}'`));
+  const select = "SELECT (SELECT count(*) FROM f('apple')) AS apples, (SELECT count(*) FROM f('pear')) AS pears";
+  expect(node.sql.exec(select).toArray()).toEqual([{ apples: 0, pears: 1 }]);
+});
+
+test.each([
+  ["n INTEGER PRIMARY KEY", true],
+  ["n INTEGER NOT NULL UNIQUE", true],
+  ["n INTEGER UNIQUE", false],
+  ["n INTEGER NOT NULL, UNIQUE (n, a)", false],
+])("whether a full-text index can number its rows by %s: %s", (column, isAllowed) => {
+  const search = "CREATE VIRTUAL TABLE f USING fts5(a, content = 't', content_rowid = 'n')";
+  expect(failureOf(`CREATE TABLE t (a, ${column})`, search)).toMatch(isAllowed ? /^undefined$/ : /NOT NULL and UNIQUE/);
+});
+
+test("a migration can't add a column that fails for a row, however far back that is", () => {
+  const rows = [
+    "CREATE TABLE t (data)",
+    `${series(4)} INSERT INTO t SELECT json_quote(hex(zeroblob(200000))) FROM s`,
+    "INSERT INTO t VALUES ('')",
+  ];
+  expect(failureOf(...rows, "ALTER TABLE t ADD kind AS (data ->> 'kind')")).toContain("for every row of t");
+});
+
+test("a table can't be created from views that draw values", () => {
+  const views = ["CREATE VIEW a AS SELECT random() AS n", "CREATE VIEW b AS SELECT * FROM a"];
+  expect(failureOf(...views, "CREATE TABLE t AS SELECT * FROM b")).toContain("could compute other rows");
+});
+
+test("all nodes have the rowids that SQLite has drawn for many rows", () => {
+  const schema = ["CREATE TABLE t (id INTEGER PRIMARY KEY, v)", "INSERT INTO t VALUES (9223372036854775807, 0)"];
+  const [leader, other] = [new ClassNode(new Any(schema)), new ClassNode(new Any(schema))];
+  leader.apply(write("run", `${series(10_001)} INSERT INTO t (v) SELECT i FROM s`), {}, [other]);
+  const select = "SELECT quote(id) FROM t WHERE v = 1";
+  expect(leader.sql.exec(select).toArray()).toHaveLength(1);
+  expect(other.sql.exec(select).toArray()).toEqual(leader.sql.exec(select).toArray());
+});
+
+test("the last rowid and the count of changes are those of the class, whatever the library writes", () => {
+  class Sending extends Any {
+    add(): unknown {
+      const { sql, parts } = this.scope;
+      const last = "SELECT last_insert_rowid() AS id, changes() AS count";
+      return ["INSERT INTO t VALUES (41), (42)", "UPDATE t SET id = 0 WHERE 0"].flatMap((statement) => {
+        sql.exec(statement);
+        parts.values.put([["key", statement]]);
+        return sql.exec(last).toArray();
+      });
+    }
+  }
+  const node = new ClassNode(new Sending(["CREATE TABLE t (id INTEGER PRIMARY KEY)"]));
+  expect(node.apply(write("add"))).toMatchObject({
+    value: [
+      { id: 42, count: 2 },
+      { id: 42, count: 0 },
+    ],
+  });
+});
+
+test("a write behind any space that SQLite knows, and a change of the sign of zero, reach all nodes", () => {
+  const [leader, other] = [1, 2].map(() => new ClassNode(new Any(["CREATE TABLE t (v)"]))) as [ClassNode, ClassNode];
+  leader.apply(write("run", "WITH x AS (SELECT 0.0) \vINSERT INTO t SELECT * FROM x"), {}, [other]);
+  leader.apply(write("run", "UPDATE t SET v = -0.0"), {}, [other]);
+  expect(other.sql.exec("SELECT v FROM t").toArray()).toEqual([{ v: -0 }]);
+});
+
+test("a call fails as a whole if it catches a RAISE(FAIL) within the action of a foreign key", () => {
+  const node = new ClassNode(
+    new Any([
+      "CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE c (p REFERENCES p ON DELETE CASCADE)",
+      "CREATE TRIGGER x BEFORE DELETE ON c BEGIN SELECT RAISE(FAIL, 'kept'); END",
+      "INSERT INTO p VALUES (1); INSERT INTO c VALUES (1)",
+    ]),
+  );
+  expect(String((node.apply(write("run", "DELETE FROM p")) as { readonly error?: unknown }).error)).toContain(
+    "half done",
+  );
+});
+
+test("a table with a name that SQLite reserves for a full-text index is refused", () => {
+  const search = "CREATE VIRTUAL TABLE s USING fts5(body, content = 'd')";
+  expect(failureOf("CREATE TABLE d (body)", "CREATE TABLE s_content (v)", search)).toContain(
+    "reserves the name s_content",
+  );
+});
+
+test("a method can make sure of definitions that exist, and of no others", () => {
+  const node = new ClassNode(new Any(["CREATE TABLE t (v); CREATE INDEX i ON t (v)"]));
+  const steps = [
+    'TABLE IF NOT EXISTS "T" (v)',
+    "UNIQUE INDEX IF NOT EXISTS main.i ON t (v)",
+    "TABLE IF NOT EXISTS u (v)",
+  ];
+  expect(node.apply(write("run", ...steps.map((step) => `CREATE ${step}`)))).toMatchObject({
+    value: ["done", "done", expect.stringContaining("onCreate()")],
+  });
+});

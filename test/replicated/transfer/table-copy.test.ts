@@ -1,0 +1,226 @@
+/** Tests the copy of a plain object's tables while it changes. */
+
+import * as fc from "fast-check";
+import { expect, test } from "vitest";
+import { TableCopy } from "../../../src/replicated/transfer/table-copy.ts";
+import {
+  createImports,
+  importMethod,
+  importPages,
+  type ImportStep,
+  type TablePage,
+} from "../../../src/replicated/transfer/table-import.ts";
+import { Recorder } from "../../../src/replicated/tables/recorder.ts";
+import { RowCapture } from "../../../src/replicated/tables/row-capture.ts";
+import { decodeValue, encodeValue } from "../../../src/replicated/values.ts";
+import type { Sql } from "../../../src/state-machine.ts";
+import { Random } from "../../sim/random.ts";
+import { NodeSql } from "../../support/node-sql.ts";
+import { ClassNode, TestClass, write } from "../class-node.ts";
+import { exactRows } from "../copies.ts";
+import { drawStatement, ordinarySchema } from "../ordinary-sql.ts";
+
+const create = (sql: Sql): void => {
+  sql.exec("CREATE TABLE items (b TEXT, a INTEGER, text TEXT, bytes BLOB, number REAL, PRIMARY KEY (a, b))");
+  sql.exec('CREATE TABLE "odd ""name" (id BLOB PRIMARY KEY) WITHOUT ROWID');
+};
+const content = (sql: Sql): unknown => [
+  sql.exec("SELECT * FROM items ORDER BY a, b").toArray(),
+  sql.exec('SELECT * FROM "odd ""name" ORDER BY id').toArray(),
+];
+
+function take(sql: NodeSql, page: ImportStep): void {
+  const recorder = new Recorder();
+  const host = {
+    sql,
+    recorder,
+    capture: new RowCapture(sql, recorder),
+    runner: { undone: () => expect.unreachable() },
+  };
+  expect(sql.transaction(() => importPages(host, [page], { clusterMs: 0, timeMs: 0 }))).toBe(1);
+}
+
+/** A plain object's database, the replicated one, and the copy between them. `meanwhile` runs before each page. */
+function pair(meanwhile: (plain: Sql) => void = () => {}) {
+  const [plain, replicated] = [new NodeSql(), new NodeSql()];
+  for (const sql of [plain, replicated]) create(sql);
+  createImports(replicated);
+  const pages: TablePage[] = [];
+  const copy = new TableCopy(plain, 1, (page) => {
+    meanwhile(plain);
+    pages.push(page);
+    take(replicated, decodeValue(encodeValue(page, "")) as TablePage);
+    return Promise.resolve();
+  });
+  return { plain, replicated, copy, pages };
+}
+
+const put = (sql: Sql, a: number, b: string, text: string): void => {
+  sql.exec("INSERT OR REPLACE INTO items VALUES (?, ?, ?, ?, ?)", b, a, text, new Uint8Array([a % 256]), a / 3);
+};
+
+test("all rows arrive, in pages, and a second time only what has changed", async () => {
+  const { plain, replicated, copy, pages } = pair();
+  for (let a = 0; a < 1000; a += 1) put(plain, a, "x", "t".repeat(1000));
+  plain.exec('INSERT INTO "odd ""name" VALUES (?)', new Uint8Array([1, 2]));
+  const sent = await copy.update();
+  expect(sent).toBeGreaterThan(5);
+  expect(content(replicated)).toEqual(content(plain));
+  expect(await copy.update()).toBe(0);
+  put(plain, 500, "x", "changed");
+  plain.exec("DELETE FROM items WHERE a = 501");
+  put(plain, 2000, "y", "new");
+  expect(await copy.update()).toBe(2);
+  expect(content(replicated)).toEqual(content(plain));
+  expect(pages).toHaveLength(sent + 2);
+});
+
+test("whatever changes during the copy is there after a last update", async () => {
+  const change = fc.tuple(
+    fc.integer({ min: 0, max: 300 }),
+    fc.constantFrom("x", "y"),
+    fc.integer({ min: 0, max: 9000 }),
+  );
+  const changes = fc.array(change, { maxLength: 60 });
+  await fc.assert(
+    fc.asyncProperty(changes, changes, async (before, during) => {
+      const left = [...during];
+      const apply = (sql: Sql, [a, b, length]: readonly [number, string, number]): void => {
+        if (length % 3 === 0) sql.exec("DELETE FROM items WHERE a = ?", a);
+        else put(sql, a, b, "t".repeat(length * 10));
+      };
+      const { plain, replicated, copy } = pair((sql) => {
+        for (const one of left.splice(0, 3)) apply(sql, one);
+      });
+      for (const one of before) apply(plain, one);
+      await copy.update();
+      for (const one of left.splice(0)) apply(plain, one);
+      await copy.update();
+      expect(content(replicated)).toEqual(content(plain));
+    }),
+    { seed: 7, numRuns: 100 },
+  );
+});
+
+test("a unique value can move to another row during the copy", async () => {
+  const { plain, replicated, copy } = pair();
+  for (const sql of [plain, replicated]) sql.exec("CREATE UNIQUE INDEX texts ON items (text)");
+  for (let a = 0; a < 500; a += 1) put(plain, a, "x", `${a}`.padStart(1000));
+  await copy.update();
+  put(plain, 499, "x", "free");
+  put(plain, 0, "x", "499".padStart(1000));
+  await copy.update();
+  expect(content(replicated)).toEqual(content(plain));
+  expect(await copy.update()).toBe(0);
+});
+
+test.each(["IGNORE", "REPLACE"])("a table with ON CONFLICT %s loses no row when a unique value moves", async (way) => {
+  const { plain, replicated, copy } = pair();
+  for (const sql of [plain, replicated]) sql.exec(`CREATE TABLE seats (seat UNIQUE ON CONFLICT ${way}, note)`);
+  for (const seat of [1, 2, 3]) plain.exec("INSERT INTO seats VALUES (?, zeroblob(200000))", seat);
+  await copy.update();
+  for (const change of ["seat = 4 WHERE rowid = 3", "seat = 3 WHERE rowid = 1"]) {
+    plain.exec(`UPDATE seats SET ${change}`);
+  }
+  await copy.update();
+  expect(exactRows(replicated)).toEqual(exactRows(plain));
+});
+
+test("a copy ends with an error if only the replicated table wants unique values", async () => {
+  const { plain, replicated, copy } = pair();
+  replicated.exec("CREATE UNIQUE INDEX texts ON items (text)");
+  for (const a of [1, 2]) put(plain, a, "x", "same");
+  await expect(copy.update()).rejects.toThrow("UNIQUE constraint failed: items.text");
+});
+
+test.each(["c0", "C1", "size"])("a key can have the name %s, like a column of the library's queries", async (key) => {
+  const { plain, replicated, copy } = pair();
+  for (const sql of [plain, replicated]) sql.exec(`CREATE TABLE named (${key} INTEGER PRIMARY KEY, text)`);
+  for (let at = 0; at < 12; at += 1) {
+    plain.exec("INSERT INTO named VALUES (?, ?)", at, String((at * 5) % 12).repeat(90_000 - at * 7000));
+  }
+  await copy.update();
+  expect(exactRows(replicated)).toEqual(exactRows(plain));
+});
+
+test("a page of an earlier copy is refused, and so are tables that the class lacks", async () => {
+  const { plain, replicated, copy } = pair();
+  await copy.update();
+  const page = { copy: 0, table: "items", key: ["a", "b"], after: null, upTo: null, columns: ["a", "b"], rows: [] };
+  expect(() => take(replicated, page)).toThrow("A later copy");
+  expect(() => take(replicated, { ...page, copy: 1, columns: ["c"] })).toThrow("no column c");
+  plain.exec("CREATE TABLE more (id INTEGER PRIMARY KEY)");
+  const send = (sent: TablePage): Promise<void> => Promise.resolve(take(replicated, sent));
+  await expect(new TableCopy(plain, 2, send).update()).rejects.toThrow("no table more");
+});
+
+test("a table that an earlier release has created without rowids gets its rows by their primary key", async () => {
+  const { plain, replicated, copy } = pair();
+  replicated.exec("DROP TABLE items");
+  replicated.exec(
+    "CREATE TABLE items (b TEXT, a INTEGER, text TEXT, bytes BLOB, number REAL, PRIMARY KEY (a, b)) WITHOUT ROWID",
+  );
+  for (let a = 500; a > 0; a -= 1) put(plain, a, "x", "t".repeat(1000));
+  await copy.update();
+  expect(content(replicated)).toEqual(content(plain));
+});
+
+test.each([1, 2, 3])(
+  "all that SQLite can store moves exactly, past triggers and foreign keys: seed %i",
+  async (seed) => {
+    class Target extends TestClass {
+      create(): void {
+        for (const statement of ordinarySchema) this.sql.exec(statement);
+      }
+    }
+    const [plain, node, random] = [new NodeSql(), new ClassNode(new Target()), new Random(seed)];
+    for (const statement of ordinarySchema) plain.exec(statement);
+    const copy = new TableCopy(plain, 1, (page) => {
+      const result = node.apply(write(importMethod, page));
+      if (result.kind === "threw") throw result.error;
+      return Promise.resolve();
+    });
+    for (let round = 0; round < 3; round += 1) {
+      for (let count = 0; count < 80; count += 1) {
+        try {
+          plain.exec(drawStatement((most) => random.below(most)));
+        } catch {
+          // Many violate a constraint.
+        }
+      }
+      await copy.update();
+      expect(exactRows(node.sql)).toEqual(exactRows(plain));
+    }
+  },
+);
+
+test.each([
+  ["(id INTEGER PRIMARY KEY)", "(id INTEGER PRIMARY KEY, token DEFAULT (random()))", "lack the column token"],
+  ["(id INTEGER PRIMARY KEY)", "(id TEXT PRIMARY KEY)", "is TEXT in the replicated class"],
+  ["(id INTEGER)", "(id)", "is untyped or BLOB in the replicated class"],
+  ["(id TEXT PRIMARY KEY) WITHOUT ROWID", "(id TEXT PRIMARY KEY COLLATE NOCASE) WITHOUT ROWID", "TEXT COLLATE NOCASE"],
+  ["(id TEXT PRIMARY KEY COLLATE NOCASE) WITHOUT ROWID", "(id TEXT PRIMARY KEY)", "TEXT COLLATE NOCASE"],
+])("rows of %s are refused by %s, which would store or order them otherwise", async (from, to, cause) => {
+  const { plain, replicated, copy } = pair();
+  plain.exec(`CREATE TABLE other ${from}`);
+  replicated.exec(`CREATE TABLE other ${to}`);
+  await expect(copy.update()).rejects.toThrow(cause);
+});
+
+test("a column that is added during the copy arrives with its values", async () => {
+  const { plain, replicated, copy } = pair();
+  replicated.exec("ALTER TABLE items ADD note DEFAULT 'open'");
+  put(plain, 1, "x", "one");
+  await copy.update();
+  plain.exec("ALTER TABLE items ADD note DEFAULT 'paid'");
+  await copy.update();
+  expect(content(replicated)).toEqual(content(plain));
+});
+
+test("an object that has moved can't replace the rows again", () => {
+  const { replicated } = pair();
+  const page = { copy: 1, table: "items", key: ["a", "b"], columns: ["a", "b"] };
+  take(replicated, { moved: "one" });
+  expect(() => take(replicated, { ...page, source: "one" })).toThrow("has moved before");
+  take(replicated, { ...page, source: "other" });
+});
