@@ -1,5 +1,6 @@
 /** Writes all keys at one revision as lines of JSON. */
 
+import type { Position } from "../cluster/routing/node-call.ts";
 import { prefixJson } from "../kv/item-json.ts";
 import { maxPageItems } from "../kv/limits.ts";
 import type { Item, ListQuery, Revisions } from "../kv/model.ts";
@@ -8,7 +9,6 @@ import { Checksum } from "../kv/store/checksum.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError, errorJson } from "../cluster/errors.ts";
 import { type Ask, readLeases, readTimeMs } from "../cluster/store/past-lifetimes.ts";
-import type { Position } from "../cluster/routing/position.ts";
 import { type Found, foundIn, type StoreClient } from "../cluster/store/store.ts";
 import type { Target } from "../cluster/target.ts";
 import { pause } from "../support/time.ts";

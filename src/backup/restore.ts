@@ -1,7 +1,7 @@
 /** Writes a state from an archive to a group, and compares the group with it. */
 
 import { ApiError } from "../cluster/errors.ts";
-import type { Position } from "../cluster/routing/position.ts";
+import type { Position } from "../cluster/routing/node-call.ts";
 import type { StoreClient } from "../cluster/store/store.ts";
 import { maxGetKeys } from "../kv/limits.ts";
 import type { Item, TxnOperation } from "../kv/model.ts";

@@ -1,33 +1,82 @@
-/** Client of Raft groups, for the Worker in front: commands, reads, streams and administration. */
+/** Client of Raft groups for the Worker: it authorizes each request, and repeats it until a node serves it. */
 
-import { internalHeader, internalPath, type MemberSpecification, type ReadBounds } from "../protocol/calls.ts";
 import { encodeBase64Url } from "../bytes/base64.ts";
+import {
+  type Consistency,
+  internalHeader,
+  internalPath,
+  type MemberSpecification,
+  type ReadBounds,
+} from "../protocol/calls.ts";
 import { endsAtHeader, limitedMark } from "../protocol/stream.ts";
-import { type Access, callerHeaders, authorized, refreshAccess, requireRole } from "./access/access.ts";
+import { Deadline } from "../support/time.ts";
 import { encodeLimitedStream } from "./access/access-codec.ts";
-import { type NodeQuery, type Open, openAtNode, queryNodes, type SubscribeRequest } from "./routing/any-node.ts";
-import { ApiError, notUnderstood } from "./errors.ts";
-import { GroupCalls, type NodeAttempt, nodeCall } from "./routing/group-calls.ts";
-import { KnownGroups } from "./groups/known-groups.ts";
-import { permitQuery, permitWatch, permitWhole, proposePermitted, scopedName } from "./access/guard.ts";
-import { AuthorizedStream } from "./streams/authorized-stream.ts";
-import { type GroupStatus, LeaderCalls, type NodeAnswer } from "./routing/leader-calls.ts";
-import { Attempts, firstDiscoveryMs } from "./routing/leader-search.ts";
+import { type Access, authorized, callerHeaders, refreshAccess, requireRole } from "./access/access.ts";
+import { permitCommands, permitQuery, permitWatch, permitWhole, scopedName } from "./access/guard.ts";
 import { LeaseLookup } from "./access/lease-lookup.ts";
-import { sendLines } from "./store/lines.ts";
-import type { CallResult, NodeCall } from "./routing/node-call.ts";
-import { type Send, sendWithOrigin } from "./access/origin.ts";
-import type { Position } from "./routing/position.ts";
-import { type BatchAnswer, proposeAll } from "./routing/proposals.ts";
-import { type MessageStream, openStream, type SubscribeOptions } from "./streams/subscription.ts";
-import { openNodeSocket } from "./streams/node-stream.ts";
+import { ApiError, notUnderstood, sentenceOf } from "./errors.ts";
+import { KnownGroups } from "./groups/known-groups.ts";
+import { askForLeader, Attempts, type LeaderCall, LeaderSearch } from "./routing/leader-search.ts";
+import {
+  type CallResult,
+  type GroupStatus,
+  isBadRequest,
+  isOverloaded,
+  type NodeAnswer,
+  type NodeCall,
+  type Position,
+  statusIn,
+  type Unserved,
+} from "./routing/node-call.ts";
+import { firstDiscoveryMs, type NodeAttempt, nodeCall, NodeClient, statusCall } from "./routing/node-client.ts";
+import {
+  type BatchAnswer,
+  type CommandAnswer,
+  type Send,
+  sendBatch,
+  sendLines,
+  sendWithOrigin,
+} from "./routing/proposals.ts";
+import { handlingOf } from "./routing/refusals.ts";
+import { AuthorizedStream } from "./streams/authorized-stream.ts";
+import { type Opened, type Opening, openNodeSocket, openNodeStream } from "./streams/node-stream.ts";
+import {
+  type MessageStream,
+  type OpenStream,
+  ResumingStream,
+  type SubscribeOptions,
+  type SubscribeRequest,
+} from "./streams/subscription.ts";
 import type { Target } from "./target.ts";
 
-export type { SubscribeRequest } from "./routing/any-node.ts";
-export type { NodeAttempt } from "./routing/group-calls.ts";
-export type { NodeAnswer } from "./routing/leader-calls.ts";
+export type { NodeAnswer } from "./routing/node-call.ts";
+export type { NodeAttempt } from "./routing/node-client.ts";
 export type { BatchAnswer } from "./routing/proposals.ts";
-export type { MessageStream, SubscribeOptions } from "./streams/subscription.ts";
+export type { MessageStream, SubscribeOptions, SubscribeRequest } from "./streams/subscription.ts";
+
+export interface NodeQuery {
+  readonly query: Uint8Array;
+  /** The nodes to call, in this order. */
+  readonly members: readonly MemberSpecification[];
+  readonly consistency: Consistency;
+  readonly bounds?: ReadBounds;
+  /** Calls each node once, because the caller has another way if all fail. */
+  readonly once?: boolean;
+}
+
+/** A call that any node may serve. */
+interface NodeRounds<Served> {
+  /** The nodes of the next round, in their order. */
+  members(): Promise<readonly MemberSpecification[]> | readonly MemberSpecification[];
+  call(member: MemberSpecification): Promise<Served | Unserved>;
+  /** Whether no further round follows these failures. */
+  isLast?(failures: readonly Unserved[]): boolean;
+  /** Runs between two rounds. */
+  prepare(): Promise<void>;
+}
+
+/** How commands travel: `alone` is one command in a call of its own kind, and `lines` is a batch that is a sequence. */
+type Travel = "alone" | "batch" | "lines";
 
 /** Paths of the leader for changes of its group. */
 export type AdministrationPath = typeof internalPath.members | typeof internalPath.transfer;
@@ -41,14 +90,13 @@ const encoder = new TextEncoder();
 const maxCommandsMs = 60_000;
 const maxWatchMs = 5 * 60_000;
 
-function endOf({ expiresAtMs }: Access, longestMs: number): number {
-  return Math.min(Date.now() + longestMs, expiresAtMs ?? Number.POSITIVE_INFINITY);
+function endOf({ expiresAtMs }: Access, maxMs: number): number {
+  return Math.min(Date.now() + maxMs, expiresAtMs ?? Number.POSITIVE_INFINITY);
 }
 
 /** Each method that reaches a group refuses what the target's access does not allow. */
 export class ClusterClient {
-  private readonly nodes = new GroupCalls();
-  private readonly leaders = new LeaderCalls(this.nodes);
+  private readonly nodes = new NodeClient();
   private readonly groups = new KnownGroups((target, query) => this.query(target, query));
 
   /** The position of the group in the last response to this isolate, without the node that returned it. */
@@ -67,9 +115,22 @@ export class ClusterClient {
     return this.authorized(target, () => this.nodes.findMember(target, id));
   }
 
-  /** The linearizable status of the group, with its members and its leader. */
+  /**
+   * The linearizable status of the group, with its members and its leader. A single node may be missing committed membership
+   * changes. So the leader first confirms that it leads and has applied all committed entries. Its status can only be newer.
+   */
   leaderStatus(target: Target): Promise<GroupStatus> {
-    return this.authorized(target, () => this.leaders.status(target));
+    return this.authorized(target, async () => {
+      for (const deadline = new Deadline(target.timeoutMs); ;) {
+        const { position } = await this.confirmLeader(target, deadline.remainingMs);
+        const leader = this.members(target).find(({ id }) => id === position.node);
+        const result = leader && (await this.nodes.call(leader, statusCall(target, deadline.remainingMs)));
+        const status = result && statusIn(result);
+        if (result?.kind === "answer" && status !== undefined) return { status, position: result.position };
+        // That node has failed since, so another one leads or soon will.
+        this.nodes.view(target).forgetLeader(position.node);
+      }
+    });
   }
 
   /** Sends a change of the group to its leader. */
@@ -77,7 +138,7 @@ export class ClusterClient {
     const body = encoder.encode(JSON.stringify(request));
     return this.authorized(target, (access) => {
       requireRole(access, "admin", "administer groups");
-      return this.leaders.ask(target, { path, body, repeatable: false });
+      return this.askLeader(target, { path, body, repeatable: false });
     });
   }
 
@@ -87,23 +148,14 @@ export class ClusterClient {
     const member = this.members(target).find(({ id }) => id === node) ?? { id: node, role: "voter" };
     return this.authorized(target, (access) => {
       requireRole(access, "admin", "administer groups");
-      const sent = this.nodes.call(member, nodeCall(target, path, body, "stale", target.timeoutMs));
+      const sent = this.nodes.call(member, nodeCall(target, path, body, target.timeoutMs));
       return target.writes?.track(path, sent) ?? sent;
     });
   }
 
   /** Replicates a command. Set `repeatable` if it has an idempotency key, and `name` to the key's `nameOfWrite`. */
   async propose(target: Target, command: Uint8Array, repeatable: boolean, name?: string): Promise<NodeAnswer> {
-    const { answers } = await this.replicate(
-      target,
-      [command],
-      name,
-      false,
-      async ([body = command], timed, attempts) => ({
-        answers: [await this.leaders.ask(timed, { path: internalPath.propose, body, repeatable, attempts })],
-      }),
-    );
-    const [answer = notUnderstood()] = answers;
+    const [answer = notUnderstood()] = (await this.replicate(target, [command], "alone", repeatable, name)).answers;
     if (answer instanceof ApiError) throw answer;
     return answer;
   }
@@ -120,7 +172,7 @@ export class ClusterClient {
     repeatable: boolean,
     name?: string,
   ): Promise<BatchAnswer> {
-    return this.proposeEach(target, commands, { repeatable, areLines: false }, name);
+    return this.replicate(target, commands, "batch", repeatable, name);
   }
 
   /**
@@ -128,63 +180,36 @@ export class ClusterClient {
    * one that is refused before the log has decided it, the later ones are refused too: a repetition would put it behind them.
    */
   proposeLines(target: Target, commands: readonly Uint8Array[], name: string): Promise<BatchAnswer> {
-    return this.proposeEach(target, commands, { repeatable: true, areLines: true }, name);
-  }
-
-  private proposeEach(
-    target: Target,
-    commands: readonly Uint8Array[],
-    kind: { readonly repeatable: boolean; readonly areLines: boolean },
-    name: string | undefined,
-  ): Promise<BatchAnswer> {
-    return this.replicate(target, commands, name, kind.areLines, (bodies, timed, attempts) => {
-      return proposeAll(this.nodes, this.leaders, timed, bodies, { ...kind, attempts });
-    });
-  }
-
-  /** Every write passes here: it is checked against the caller's rights, gets its origin, and is then sent by `call`. */
-  private replicate(
-    target: Target,
-    commands: readonly Uint8Array[],
-    name: string | undefined,
-    areLines: boolean,
-    call: (commands: readonly Uint8Array[], target: Target, attempts: Attempts) => Promise<BatchAnswer>,
-  ): Promise<BatchAnswer> {
-    const sender = (write: string | undefined): Send => {
-      const send: Send = (bodies, timeoutMs) => call(bodies, { ...target, timeoutMs }, new Attempts(write));
-      return areLines ? (bodies, timeoutMs) => sendLines(bodies, timeoutMs, send) : send;
-    };
-    return this.authorized(target, (access) => {
-      if (access === undefined) return sender(name)(commands, target.timeoutMs);
-      const send = async (bodies: readonly Uint8Array[]): Promise<BatchAnswer> =>
-        await sendWithOrigin(access.origin, bodies, target.timeoutMs, sender(await scopedName(access, name)));
-      return proposePermitted(access, commands, this.leaseLookup(target), send, areLines);
-    });
+    return this.replicate(target, commands, "lines", true, name);
   }
 
   /** A linearizable read at the leader. */
   query(target: Target, query: Uint8Array, bounds: ReadBounds = {}): Promise<NodeAnswer> {
     return this.read(target, query, () => {
-      return this.leaders.ask(target, { path: internalPath.query, body: query, repeatable: true, bounds });
+      return this.askLeader(target, { path: internalPath.query, body: query, repeatable: true, bounds });
     });
   }
 
   /** Reads at the given nodes, and returns the first result. */
   queryNodes(target: Target, query: NodeQuery): Promise<NodeAnswer> {
-    return this.read(target, query.query, () => queryNodes(this.nodes, this.leaders, target, query));
+    return this.read(target, query.query, () => this.queryInTurn(target, query));
   }
 
   /**
    * Opens a stream of the state machine's messages. If its node fails, the stream continues at another one. Throws an
    * `ApiError` if no node opens it within the target's time.
    */
-  subscribe(target: Target, options: SubscribeOptions): Promise<MessageStream> {
-    return this.authorizedAfresh(target, (access) => {
-      permitWatch(access, options.request);
-      const opening = openStream(this.nodes, this.leaders, target, options);
-      if (access === undefined) return opening;
-      return opening.then((stream) => new AuthorizedStream(stream, target, options.request));
-    });
+  async subscribe(target: Target, options: SubscribeOptions): Promise<MessageStream> {
+    // Each opening is authorized: the node may have ended the stream because the caller's token has changed.
+    const open: OpenStream = (request, timeoutMs, avoid) =>
+      this.authorizedAfresh(target, (access) => {
+        permitWatch(access, request);
+        options.signal?.throwIfAborted();
+        const headers = callerHeaders(target.access);
+        return this.openAtNode({ ...target, timeoutMs }, { ...options, request }, openNodeStream, headers, avoid);
+      });
+    const stream = new ResumingStream(await open(options.request, target.timeoutMs), options, open);
+    return target.access === undefined ? stream : new AuthorizedStream(stream, target, options.request);
   }
 
   /**
@@ -195,9 +220,7 @@ export class ClusterClient {
     return this.authorizedAfresh(target, async (access) => {
       permitWatch(access, request.request);
       const ending = access === undefined ? {} : { [endsAtHeader]: String(endOf(access, maxWatchMs)) };
-      const open: Open<Response> = (member, call) =>
-        openNodeSocket(member, call, { ...ending, ...callerHeaders(access) });
-      return (await openAtNode(this.nodes, this.leaders, target, request, open)).opened;
+      return (await this.openAtNode(target, request, openNodeSocket, { ...ending, ...callerHeaders(access) })).opened;
     });
   }
 
@@ -208,54 +231,44 @@ export class ClusterClient {
    * @param name a new stream replaces an earlier one of this name. Empty for none
    */
   openCommands(target: Target, name: string): Promise<Response> {
-    return this.authorizedAfresh(target, (access) => {
-      if (access === undefined) return this.openStreamOfCommands(target, name);
-      const limited = { session: name, access, endsAtMs: endOf(access, maxCommandsMs) };
-      return this.openStreamOfCommands(target, encodeLimitedStream(limited), limitedMark);
+    return this.authorizedAfresh(target, async (access) => {
+      const limited = access && encodeLimitedStream({ session: name, access, endsAtMs: endOf(access, maxCommandsMs) });
+      const body = encoder.encode(limited ?? name);
+      const subscription = (access === undefined ? "" : limitedMark) + encodeBase64Url(body);
+      const headers = { [internalHeader.subscription]: subscription, ...callerHeaders(target.access) };
+      let opened: Response | undefined;
+      const call = { path: internalPath.stream, body, repeatable: true } as const;
+      const { position } = await this.askLeader(target, call, async (member, attempt) => {
+        const opening = await openNodeSocket(member, attempt, headers);
+        this.nodes.learn(opening, attempt);
+        if (opening.kind !== "open") return opening;
+        ({ opened } = opening);
+        return { kind: "answer", body: new Uint8Array(0), position: opening.position };
+      });
+      if (opened === undefined) throw notUnderstood({ position });
+      return opened;
     });
-  }
-
-  private async openStreamOfCommands(target: Target, name: string, mark = ""): Promise<Response> {
-    let opened: Response | undefined;
-    const body = encoder.encode(name);
-    const call = { path: internalPath.stream, body, repeatable: true } as const;
-    const subscription = {
-      [internalHeader.subscription]: mark + encodeBase64Url(body),
-      ...callerHeaders(target.access),
-    };
-    const { position } = await this.leaders.ask(target, call, async (member, attempt) => {
-      const opening = await openNodeSocket(member, attempt, subscription);
-      this.nodes.learn(opening, attempt);
-      if (opening.kind !== "open") return opening;
-      ({ opened } = opening);
-      return { kind: "answer", body: new Uint8Array(0), position: opening.position };
-    });
-    if (opened === undefined) throw notUnderstood({ position });
-    return opened;
   }
 
   /** Calls all nodes at the same time, and waits up to `limitMs` for each. */
   callAll(target: Target, path: NodeCall["path"], limitMs: number): Promise<NodeAttempt[]> {
-    return this.authorized(target, (access) => {
-      // The metrics count the requests and the bytes of all callers.
-      if (path !== internalPath.status) permitWhole(access);
-      return this.callEachMember(target, path, limitMs);
+    return this.authorized(target, async (access) => {
+      const timeoutMs = Math.min(target.timeoutMs, limitMs);
+      if (path !== internalPath.status) {
+        // The metrics count the requests and the bytes of all callers.
+        permitWhole(access);
+        // The status of any node includes members that wrangler.toml does not list.
+        const isKnown = this.nodes.view(target).members !== undefined;
+        if (!isKnown) await askForLeader(this.nodes, target, Math.min(timeoutMs, firstDiscoveryMs));
+      }
+      const call = nodeCall(target, path, null, timeoutMs);
+      const asked = await this.nodes.callEach(this.members(target), call);
+      const learned = this.members(target).filter(({ id }) => !asked.some(({ member }) => member.id === id));
+      const all = [...asked, ...(await this.nodes.callEach(learned, call))];
+      if (all.every(({ attempt }) => attempt.kind === "unreachable")) this.nodes.view(target).forgetMembers();
+      const members = this.members(target);
+      return all.filter(({ member }) => members.some(({ id }) => id === member.id));
     });
-  }
-
-  private async callEachMember(target: Target, path: NodeCall["path"], limitMs: number): Promise<NodeAttempt[]> {
-    const timeoutMs = Math.min(target.timeoutMs, limitMs);
-    const call = nodeCall(target, path, null, "stale", timeoutMs);
-    // The status of any node includes members that wrangler.toml does not list.
-    if (path !== internalPath.status && this.nodes.view(target).members === undefined) {
-      await this.leaders.askAll(target, Math.min(timeoutMs, firstDiscoveryMs));
-    }
-    const asked = await this.nodes.callEach(this.members(target), call);
-    const told = this.members(target).filter(({ id }) => !asked.some(({ member }) => member.id === id));
-    const all = [...asked, ...(await this.nodes.callEach(told, call))];
-    if (all.every(({ attempt }) => attempt.kind === "unreachable")) this.nodes.view(target).forgetMembers();
-    const members = this.members(target);
-    return all.filter(({ member }) => members.some(({ id }) => id === member.id));
   }
 
   /** Every call to a group passes here. */
@@ -282,5 +295,164 @@ export class ClusterClient {
 
   private leaseLookup(target: Target): LeaseLookup {
     return new LeaseLookup(async (query) => (await this.query({ ...target, access: undefined }, query)).body);
+  }
+
+  /** Every write passes here: it is checked against the caller's rights, gets its origin, and is then sent. */
+  private replicate(
+    target: Target,
+    commands: readonly Uint8Array[],
+    travel: Travel,
+    repeatable: boolean,
+    name: string | undefined,
+  ): Promise<BatchAnswer> {
+    return this.authorized(target, async (access) => {
+      const sender = (write: string | undefined): Send => this.sender(target, travel, repeatable, write);
+      if (access === undefined) return { answers: await sender(name)(commands, target.timeoutMs) };
+      const verdicts = await permitCommands(access, commands, this.leaseLookup(target), travel === "lines");
+      const permitted = verdicts.filter((verdict) => verdict instanceof Uint8Array);
+      const send = sender(await scopedName(access, name));
+      // There is one answer for each permitted command.
+      const sent = (await sendWithOrigin(access.origin, permitted, target.timeoutMs, send)).values();
+      return { answers: verdicts.map((one) => (one instanceof ApiError ? one : (sent.next().value as CommandAnswer))) };
+    });
+  }
+
+  private sender(target: Target, travel: Travel, repeatable: boolean, name: string | undefined): Send {
+    const ask = (call: LeaderCall, timeoutMs: number): Promise<NodeAnswer> =>
+      this.askLeader({ ...target, timeoutMs }, call);
+    const send: Send = async (commands, timeoutMs) => {
+      const repetition = { repeatable, areLines: travel === "lines", attempts: new Attempts(name) };
+      const [body = null] = commands;
+      if (travel === "alone") return [await ask({ path: internalPath.propose, body, ...repetition }, timeoutMs)];
+      return await sendBatch(commands, timeoutMs, repetition, ask, this.nodes.view(target));
+    };
+    return travel === "lines" ? (commands, timeoutMs) => sendLines(commands, timeoutMs, send) : send;
+  }
+
+  /**
+   * Returns the leader's result, and finds the leader first if necessary. Throws an `ApiError` if there is no result within the
+   * target's time.
+   *
+   * @param send makes one call
+   */
+  private async askLeader(
+    target: Target,
+    call: LeaderCall,
+    send = (leader: MemberSpecification, attempt: NodeCall): Promise<CallResult> => this.nodes.call(leader, attempt),
+  ): Promise<NodeAnswer> {
+    const search = new LeaderSearch(this.nodes, target, call);
+    search.refuseDuringOverload();
+    for (;;) {
+      const leader = this.nodes.knownLeader(target) ?? (await search.discover());
+      if (leader !== undefined) {
+        const sent = send(leader, search.nextCall("linearizable"));
+        const answer = search.takeResult(leader.id, await (target.writes?.track(call.path, sent) ?? sent));
+        if (answer !== undefined) return answer;
+      }
+      await search.next(this.nodes.view(target).leader !== null);
+    }
+  }
+
+  private confirmLeader(target: Target, timeoutMs: number): Promise<NodeAnswer> {
+    return this.askLeader({ ...target, timeoutMs }, { path: internalPath.confirm, body: null, repeatable: true });
+  }
+
+  /**
+   * Wakes the leader if a node has failed because it knows none. A node that starts while its group is quiescent hears of the
+   * leader only when that wakes up, and a learner cannot wake the group itself. If a node knows of a deletion, this finds out
+   * whether there is a new group of the same name.
+   */
+  private async wakeLeader({ failure, target, remainingMs }: LeaderSearch): Promise<void> {
+    if (failure === "no_leader" || failure === "group_deleted") await this.confirmLeader(target, remainingMs);
+  }
+
+  private async queryInTurn(
+    target: Target,
+    { query, members, consistency, bounds = {}, once = false }: NodeQuery,
+  ): Promise<NodeAnswer> {
+    const search = new LeaderSearch(this.nodes, target, {
+      path: internalPath.query,
+      body: query,
+      repeatable: true,
+      bounds,
+    });
+    let waitedInVain = false;
+    const { body, position } = await callInTurn<Exclude<CallResult, Unserved>>(search, {
+      members: () => members,
+      call: async (member) => {
+        // Only the leader knows whether the group has reached the index that this node has waited for.
+        const result = await this.nodes.call(member, search.nextCall(waitedInVain ? "linearizable" : consistency));
+        const isTimeout = result.kind === "refusal" && result.refusal.code === "timeout";
+        waitedInVain = bounds.minIndex !== undefined && !waitedInVain && isTimeout;
+        return result;
+      },
+      isLast: (failures) =>
+        once || failures.every((one) => one.kind === "refusal" && handlingOf(one.refusal.code).isLasting === true),
+      prepare: () => this.wakeLeader(search),
+    });
+    return { body, position, ambiguous: false };
+  }
+
+  /** Near nodes are tried first. The leader follows, because it has the most work, and the node `avoid` is last. */
+  private async openAtNode<Stream>(
+    target: Target,
+    { request, node, consistency = "linearizable", bounds = {} }: SubscribeRequest,
+    open: (member: MemberSpecification, call: NodeCall, headers: Record<string, string>) => Promise<Opening<Stream>>,
+    headers: Record<string, string>,
+    avoid?: string,
+  ): Promise<Opened<Stream>> {
+    const { nodes } = this;
+    const search = new LeaderSearch(nodes, target, {
+      path: internalPath.subscribe,
+      body: request,
+      repeatable: true,
+      bounds,
+    });
+    // The discovery also measures which nodes are near.
+    const isLeaderNeeded = node === undefined && consistency === "linearizable";
+    if (isLeaderNeeded && nodes.knownLeader(target) === undefined) await search.discover();
+    return await callInTurn<Opened<Stream>>(search, {
+      members: async () => {
+        if (node !== undefined) return [await nodes.findMember(target, node)];
+        const view = nodes.view(target);
+        const rank = ({ id }: MemberSpecification): number => (id === avoid ? 2 : id === view.leader ? 1 : 0);
+        return view.nearest(nodes.members(target)).toSorted((one, other) => rank(one) - rank(other));
+      },
+      call: async (member) => {
+        const call = search.nextCall(consistency);
+        const opening = await open(member, call, headers);
+        nodes.learn(opening, call);
+        // A request that one node cannot read is malformed for all nodes.
+        if (opening.kind === "refusal" && isBadRequest(opening)) {
+          throw search.error("unavailable", sentenceOf(opening.refusal.message));
+        }
+        return opening;
+      },
+      prepare: async () => {
+        // A quiescent group that has lost its leader elects a new one only on request.
+        await search.discover();
+        if (node !== undefined) await this.wakeLeader(search);
+      },
+    });
+  }
+}
+
+/** Calls one node after another, and returns the first result. Throws an `ApiError` if no node serves the call in time. */
+async function callInTurn<Served extends { readonly kind: "answer" | "open" }>(
+  search: LeaderSearch,
+  rounds: NodeRounds<Served>,
+): Promise<Served> {
+  for (;;) {
+    const failures: Unserved[] = [];
+    for (const member of await rounds.members()) {
+      const result = await rounds.call(member);
+      if (result.kind === "answer" || result.kind === "open") return result;
+      failures.push(result as Unserved);
+      search.failedNode(result as Unserved);
+    }
+    if (failures.every(isOverloaded)) throw search.error("overloaded", "The nodes have too many streams or requests.");
+    if (rounds.isLast?.(failures) === true) throw search.exhausted();
+    await search.next(false);
+    await rounds.prepare();
   }
 }

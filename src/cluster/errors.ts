@@ -4,7 +4,7 @@ import type { MembershipRefusalCode } from "../protocol/membership.ts";
 import { maxLeases, maxOperations, maxReadKeys, maxResponseBytes, maxSessions, maxTxnDepth } from "../kv/limits.ts";
 import type { StoreRefusal } from "../kv/model.ts";
 import { maxReadOperations } from "../kv/operation-codec.ts";
-import type { Position } from "./routing/position.ts";
+import type { Position } from "./routing/node-call.ts";
 
 type StoreRefusalCode = Exclude<StoreRefusal["reason"], "malformed">;
 
@@ -117,7 +117,7 @@ interface ErrorDetails {
   readonly isConclusive?: boolean;
   readonly headers?: Readonly<Record<string, string>>;
   /** The position of the node that responded. */
-  readonly position?: Position;
+  readonly position?: Position | undefined;
   /** Details that a client may act on: further members of `error` in the body. */
   readonly facts?: Readonly<Record<string, unknown>>;
 }
@@ -147,7 +147,7 @@ export class ApiError extends Error {
 export function inDoubt(error: ApiError): ApiError {
   if (error.ambiguous) return error;
   const { code, message, headers, position, facts } = error;
-  const details = { ambiguous: true, headers, facts, ...(position !== undefined && { position }) };
+  const details = { ambiguous: true, headers, facts, position };
   return new ApiError(code, `${message} The request may have taken effect, fully or in part.`, details);
 }
 
@@ -157,8 +157,7 @@ const inconclusive: ReadonlySet<StoreRefusal["reason"]> = new Set(["session_expi
 /** The error for a request beyond the rate of its token. */
 export function rateExceeded(limit: number, position?: Position): ApiError {
   const facts = { unit: "requests_per_second", limit };
-  const details = position === undefined ? { facts } : { facts, position };
-  return new ApiError("quota_exceeded", `This token may send ${limit} requests a second.`, details);
+  return new ApiError("quota_exceeded", `This token may send ${limit} requests a second.`, { facts, position });
 }
 
 /** Turns a refusal of the store into an error. `revision` is the store's. */

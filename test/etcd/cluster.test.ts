@@ -2,14 +2,13 @@
 
 import { describe, expect, test } from "vitest";
 import type { Authorizer } from "../../src/api/auth/authorizer.ts";
-import { readStatus } from "../../src/cluster/routing/node-call.ts";
+import { type Position, readStatus } from "../../src/cluster/routing/node-call.ts";
 import { type Call, memberIdOf } from "../../src/etcd/call.ts";
 import { methods } from "../../src/etcd/methods.ts";
 import type { UnaryMethod } from "../../src/etcd/method.ts";
 import { statusOf } from "../../src/etcd/status.ts";
 import type { ClusterClient, NodeAnswer } from "../../src/cluster/cluster-client.ts";
 import { ApiError, type ErrorCode } from "../../src/cluster/errors.ts";
-import type { Position } from "../../src/cluster/routing/position.ts";
 import type { StoreClient } from "../../src/cluster/store/store.ts";
 import { internalPath, type MemberStatus, type NodeStatus } from "../../src/protocol/calls.ts";
 import type { ChangeRequest, RequestedChange } from "../../src/protocol/membership.ts";

@@ -1,9 +1,9 @@
 /** Streams of watch messages that a test writes itself, instead of a node. */
 
 import type { Authorizer } from "../../src/api/auth/authorizer.ts";
+import type { Position } from "../../src/cluster/routing/node-call.ts";
 import type { Call } from "../../src/etcd/call.ts";
 import type { ClusterClient, MessageStream } from "../../src/cluster/cluster-client.ts";
-import type { Position } from "../../src/cluster/routing/position.ts";
 import type { StoreClient } from "../../src/cluster/store/store.ts";
 import type { SubscribeOptions } from "../../src/cluster/streams/subscription.ts";
 import type { Item, WatchEvent, WatchMessage, WatchRequest } from "../../src/kv/model.ts";

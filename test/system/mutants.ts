@@ -1,7 +1,7 @@
 /** Deliberate bugs that the system simulator must find. */
 
-import { CallBundler, type WaitingCall } from "../../src/cluster/routing/call-bundler.ts";
 import { ClusterClient } from "../../src/cluster/cluster-client.ts";
+import { CallBundler, type WaitingCall } from "../../src/cluster/routing/node-client.ts";
 import { reportGroup } from "../../src/cluster/routing/node-status.ts";
 import { WaitQueue } from "../../src/cluster/coordination/wait-queue.ts";
 import { SentWrites } from "../../src/cluster/routing/sent-writes.ts";

@@ -1,5 +1,6 @@
 /** Checks encoded commands, queries and watches against what their caller may do. */
 
+import { encodeHex, sha256 } from "../../bytes/digest.ts";
 import { decodeCommand, encodeCommand } from "../../kv/command-codec.ts";
 import type { Command, KeySpan, LeaseId, ListQuery, Operation, TxnOperation } from "../../kv/model.ts";
 import { noLease } from "../../kv/model.ts";
@@ -11,7 +12,6 @@ import { decodeWatchStart } from "../../kv/watch-codec.ts";
 import { ApiError, storeRefusal } from "../errors.ts";
 import type { LeaseLookup } from "./lease-lookup.ts";
 import { asFirstLine } from "../store/lines.ts";
-import type { BatchAnswer } from "../routing/proposals.ts";
 import { type Access, covers, coversRange, forbidden, keysOutside, requireRole } from "./access.ts";
 
 /** The leases that a command uses, each with the keys that it attaches. */
@@ -40,21 +40,23 @@ export async function permitCommand(access: Access, bytes: Uint8Array, lookup: L
       await Promise.all([permit(access, writes, lease, lookup), permitOwner(access, writes, lease, keys, lookup)]);
     }
   }
-  return command.idempotency === null ? bytes : encodeCommand(await scoped(access, command));
+  const { idempotency } = command;
+  return idempotency === null || access.scope === ""
+    ? bytes
+    : encodeCommand(await scoped(access, command, idempotency));
 }
 
 /**
- * Proposes those of several commands that the caller may propose. The others get an error.
+ * Returns each command as `permitCommand` does, or its error.
  *
  * @param areLines whether a command that could not be checked stops the later ones, because a repetition may propose it
  */
-export async function proposePermitted(
+export async function permitCommands(
   access: Access,
   commands: readonly Uint8Array[],
   lookup: LeaseLookup,
-  propose: (permitted: readonly Uint8Array[]) => Promise<BatchAnswer>,
-  areLines = false,
-): Promise<BatchAnswer> {
+  areLines: boolean,
+): Promise<readonly (Uint8Array | ApiError)[]> {
   const verdicts = await Promise.all(
     commands.map((command) => permitCommand(access, command, lookup).catch(refusalIn)),
   );
@@ -64,15 +66,7 @@ export async function proposePermitted(
   }
   const unchecked = verdicts.find((verdict) => verdict instanceof ApiError && verdict.code !== "forbidden");
   if (areLines && unchecked !== undefined) verdicts.fill(unchecked, verdicts.indexOf(unchecked));
-  const permitted = verdicts.filter((verdict) => verdict instanceof Uint8Array);
-  const proposed = permitted.length === 0 ? [] : (await propose(permitted)).answers;
-  // There is one answer for each permitted command.
-  const inOrder = proposed.values();
-  return { answers: verdicts.map((verdict) => (verdict instanceof ApiError ? verdict : next(inOrder))) };
-}
-
-function next(answers: Iterator<BatchAnswer["answers"][number]>): BatchAnswer["answers"][number] {
-  return answers.next().value as BatchAnswer["answers"][number];
+  return verdicts;
 }
 
 function refusalIn(error: unknown): ApiError {
@@ -278,9 +272,11 @@ function rangeOfList({ prefix, start, end }: ListQuery): KeyRange {
 }
 
 /** Callers of another scope neither find the result of this command, nor does their key count as used. */
-async function scoped(access: Access, command: Command): Promise<Command> {
-  const { idempotency } = command;
-  if (idempotency === null || access.scope === "") return command;
+async function scoped(
+  access: Access,
+  command: Command,
+  idempotency: NonNullable<Command["idempotency"]>,
+): Promise<Command> {
   // Otherwise another caller could guess the id, and displace the results of the session. Clients open another one after
   // this error, also if their token has a new name.
   const { key, session } = idempotency;
@@ -289,14 +285,10 @@ async function scoped(access: Access, command: Command): Promise<Command> {
   return { ...command, idempotency: { ...idempotency, key: await scopedName(access, key) }, laterKeys };
 }
 
-const encoder = new TextEncoder();
-
 /** Replaces a name that a caller has chosen by one that callers of other scopes do not use. */
 export async function scopedName<Name extends string | undefined>(
   { scope }: Access,
   name: Name,
 ): Promise<Name | string> {
-  if (scope === "" || name === undefined) return name;
-  const digest = await crypto.subtle.digest("SHA-256", encoder.encode(`${scope}\n${name}`));
-  return Array.from(new Uint8Array(digest), (byte) => byte.toString(16).padStart(2, "0")).join("");
+  return scope === "" || name === undefined ? name : encodeHex(await sha256(`${scope}\n${name}`));
 }

@@ -2,7 +2,7 @@
 
 import type { LeaseId } from "../../kv/model.ts";
 import { ApiError, storeRefusal } from "../errors.ts";
-import type { Position } from "../routing/position.ts";
+import type { Position } from "../routing/node-call.ts";
 import type { Repetition, StoreClient } from "../store/store.ts";
 import type { Contender, EnterResult, QueuePlace, WaitQueue } from "./wait-queue.ts";
 import { hexOfLease } from "../store/lease-id.ts";

@@ -3,7 +3,7 @@
 import type { KeySpan, WatchEvent } from "../../kv/model.ts";
 import { pause } from "../../support/time.ts";
 import { ApiError } from "../errors.ts";
-import type { Position } from "../routing/position.ts";
+import type { Position } from "../routing/node-call.ts";
 import type { StoreClient } from "../store/store.ts";
 import { openWatch } from "../watch/store-watch.ts";
 import { placeOf, type QueuePlace, type WaitQueue } from "./wait-queue.ts";

@@ -13,7 +13,7 @@ import type {
   TxnOperation,
 } from "../../kv/model.ts";
 import { deleteOperation, oneKey, putOperation, rangeOperation } from "../../kv/operations.ts";
-import type { Position } from "../routing/position.ts";
+import type { Position } from "../routing/node-call.ts";
 import { type Found, foundIn, type StoreOutcome, type Repetition, type StoreClient } from "../store/store.ts";
 
 /** A place in the queue. The place with the lowest token is first: it holds the lock, or leads. */

@@ -3,7 +3,7 @@
 import { decodeAnswer, encodeQuery } from "../../kv/query-codec.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { ApiError, notUnderstood } from "../errors.ts";
-import type { NodeAnswer } from "../routing/leader-calls.ts";
+import type { NodeAnswer } from "../routing/node-call.ts";
 import { systemTarget, type Target } from "../target.ts";
 
 /** Limits the memory of an isolate that serves many groups. */

@@ -1,7 +1,7 @@
 /** Holds all that this isolate knows of one group. */
 
 import type { MemberSpecification } from "../../protocol/calls.ts";
-import type { Position } from "./position.ts";
+import type { Position } from "./node-call.ts";
 
 /** The members of a group at `index`, up to which the reporting node had applied the log. */
 export interface GroupMembers {

@@ -1,13 +1,25 @@
-/** The state of one request on its way to a node: its time, its failed attempts and its error. */
+/** The search of one request for a node that serves it: the discovery of the leader, the failed attempts and the final error. */
 
+import { identifiersIn } from "../../env.ts";
+import { isUrgentCommand, isUrgentQuery } from "../../kv/urgent.ts";
 import type { Attempt } from "../../protocol/attempt.ts";
-import { internalPath, type ReadBounds } from "../../protocol/calls.ts";
+import { type Consistency, internalPath, type MemberSpecification, type ReadBounds } from "../../protocol/calls.ts";
+import { parseJson } from "../../protocol/json.ts";
+import { memberRecord } from "../../protocol/membership.ts";
 import { Backoff, Deadline, pause } from "../../support/time.ts";
 import { ApiError, type ErrorCode, rateExceeded, sentenceOf } from "../errors.ts";
-import { type CallResult, isRetried } from "./node-call.ts";
-import type { Position } from "./position.ts";
-import { type Failure, failureMessages, type FinalError, handlingOf, overloadedSentence } from "./refusals.ts";
 import type { Target } from "../target.ts";
+import type { GroupView } from "./group-view.ts";
+import {
+  type CallResult,
+  isRetried,
+  type NodeAnswer,
+  type NodeCall,
+  type Position,
+  type Unserved,
+} from "./node-call.ts";
+import { firstDiscoveryMs, nodeCall, type NodeClient, statusCall } from "./node-client.ts";
+import { type Failure, failureMessages, type FinalError, handlingOf, overloadedSentence } from "./refusals.ts";
 
 /** A call to the leader. */
 export interface LeaderCall {
@@ -49,7 +61,15 @@ export class Attempts {
   }
 }
 
-type Refused = Extract<CallResult, { readonly kind: "refusal" }>;
+/** The leader, or the reason why none was found. */
+interface Discovered {
+  readonly leader: MemberSpecification | undefined;
+  readonly failure: Failure;
+  /** Whether the platform has too many calls queued for a node, and did not deliver this one. */
+  readonly overloaded: boolean;
+  /** The nodes that responded. */
+  readonly answered: readonly MemberSpecification[];
+}
 
 const firstBackoffMs = 10;
 /** An election after a crash or a restart takes some 200 ms. */
@@ -57,14 +77,14 @@ const maxBackoffMs = 80;
 /** A long search pauses for this share of the time that has passed, up to `maxLateBackoffMs`. */
 const backoffShare = 1 / 8;
 const maxLateBackoffMs = 1000;
-/** How long a node may take to return its status: two round trips around the world. */
-export const firstDiscoveryMs = 600;
+/** If a search takes longer, the cause may be more than an election. */
+const maxElectionMs = 2000;
 const maxDiscoveryMs = 5000;
 /** A repeatable attempt leaves time for another one, in case its node hangs. */
 const maxAttemptMs = 2500;
 /**
- * By how much longer the next attempt of a read may take after a timeout. A long read would end at no attempt if all were
- * short, and a lost call would hold up its client if the second could take all the time.
+ * After a timeout, the next attempt of a read may take this many times as long. If all attempts were short, a long read would
+ * never finish. If the second one could take all the time, a lost call would block its client.
  */
 const patienceFactor = 4;
 /** No attempt is shorter than a slow commit around the world. */
@@ -75,18 +95,20 @@ const harmlessPaths: ReadonlySet<string> = new Set([internalPath.query, internal
 
 export class LeaderSearch {
   readonly target: Target;
-  readonly call: LeaderCall;
   failure: Failure = "unavailable";
+  private readonly nodes: NodeClient;
+  private readonly call: LeaderCall;
   /** The last node's reason, if it is more precise than `failure`. */
-  reason: string | undefined;
+  private reason: string | undefined;
   /** The position of the node that refused last. */
-  position: Position | undefined;
+  private position: Position | undefined;
   /** The node that failed last as leader. A node of a quiescent group that knows no other leader starts an election. */
-  suspect: string | null = null;
-  private longestAttemptMs = maxAttemptMs;
+  private suspect: string | null = null;
+  private attemptLimitMs = maxAttemptMs;
   /** How many nodes were asked to start an election. */
-  electionRequests = 0;
-  private anyAmbiguous = false;
+  private electionRequests = 0;
+  /** Whether an attempt may still take effect. */
+  private ambiguous = false;
   /** How many leaders were called without a pause. */
   private hops = 0;
   private readonly backoff = new Backoff(firstBackoffMs, maxBackoffMs);
@@ -95,85 +117,156 @@ export class LeaderSearch {
   private readonly attempts: Attempts;
 
   /** The timeout starts here, after the client has sent its body. */
-  constructor(target: Target, call: LeaderCall) {
+  constructor(nodes: NodeClient, target: Target, call: LeaderCall) {
+    this.nodes = nodes;
     this.target = target;
     this.call = call;
     this.deadline = new Deadline(target.timeoutMs);
     this.attempts = call.attempts ?? new Attempts();
   }
 
-  /** Numbers the next attempt. Undefined if late attempts are harmless, or there is only one. */
-  nextAttempt({ term, index }: Pick<Position, "term" | "index">): Attempt | undefined {
-    const { path, repeatable } = this.call;
-    // The node that refused last may have returned a later index than a node that served another request since.
-    const seenIndex = Math.max(Number(index), Number(this.position?.index ?? 0));
-    const isWrite = path === internalPath.propose || path === internalPath.proposeAll;
-    return isWrite && repeatable ? this.attempts.next(Number(term), seenIndex) : undefined;
-  }
-
-  /** Whether an attempt may still take effect. */
-  get ambiguous(): boolean {
-    return this.anyAmbiguous;
-  }
-
   get remainingMs(): number {
     return this.deadline.remainingMs;
   }
 
-  get passedMs(): number {
+  private get passedMs(): number {
     return this.target.timeoutMs - this.remainingMs;
   }
 
   /** How long the next attempt may take; zero or less after the deadline. */
   get attemptMs(): number {
-    const { remainingMs, longestAttemptMs } = this;
+    const { remainingMs, attemptLimitMs } = this;
     if (!this.call.repeatable) return remainingMs;
-    const isFirst = longestAttemptMs === maxAttemptMs;
     // Timers take whole milliseconds.
     const firstMs = Math.max(minAttemptMs, Math.ceil(remainingMs / 2));
-    return Math.min(remainingMs, longestAttemptMs, isFirst ? firstMs : remainingMs);
+    return Math.min(remainingMs, attemptLimitMs, attemptLimitMs === maxAttemptMs ? firstMs : remainingMs);
   }
 
   /** How long to wait for the nodes' statuses. */
-  get discoveryMs(): number {
+  private get discoveryMs(): number {
     return Math.min(this.remainingMs, this.patienceMs);
   }
 
-  /** No leader was found. If no node responded, they may be overloaded: the next discovery waits longer for them. */
-  discovered(failure: Failure): void {
+  private get view(): GroupView {
+    return this.nodes.view(this.target);
+  }
+
+  /** Throws `overloaded` if the leader has just refused a call like this one for its load. */
+  refuseDuringOverload(): void {
+    const isPaused = this.view.isOverloaded(kindOf(this.call)) && isOrdinary(this.call);
+    if (isPaused) throw this.error("overloaded", overloadedSentence);
+  }
+
+  /**
+   * Asks all nodes for the leader, and returns the first one named. If there is none, or only the one that has just failed,
+   * it requests an election, because the nodes of a quiescent group do not notice a failure.
+   *
+   * This costs a write only time. If the write went to a random node instead, its outcome would be unknown if that node were
+   * down.
+   */
+  discover(): Promise<MemberSpecification | undefined> {
+    return this.view.discover(2 * this.discoveryMs, async () => {
+      const found = await askForLeader(this.nodes, this.target, this.discoveryMs, this.suspect);
+      const { leader } = found;
+      // If a leader is named, the reason why the last attempt failed stays the most precise one.
+      if (leader === undefined) this.foundNoLeader(found);
+      else if (leader.id !== this.suspect) return leader;
+      if (leader === undefined && this.passedMs >= maxElectionMs) await this.askRecordedNodes();
+      await this.requestElection(found.answered);
+      if (leader !== undefined) this.view.forgetLeader(leader.id);
+      // The next leader that is named gets a call, even if it is the same node.
+      this.suspect = null;
+      return undefined;
+    });
+  }
+
+  /** Throws if no further attempt may follow. */
+  private foundNoLeader({ failure, overloaded }: Discovered): void {
+    // That node may be the leader, and further calls would only add to its load.
+    if (overloaded) throw this.error("overloaded", overloadedSentence);
     this.failure = failure;
     this.reason = undefined;
+    if (failure === "group_deleted") throw this.exhausted();
+    // If no node responded, they may be overloaded: the next discovery waits longer for them.
     if (failure === "unavailable") this.patienceMs = Math.min(maxDiscoveryMs, this.patienceMs * 2);
   }
 
-  /** Records an attempt without a result. Throws if it may still take effect and must not be repeated. */
-  failedAttempt(failure: Failure, ambiguous: boolean, reason?: string): void {
-    this.failure = failure;
-    this.reason = reason;
-    const { path } = this.call;
-    if (path === internalPath.query && failure === "timeout") this.longestAttemptMs *= patienceFactor;
-    if (!ambiguous || harmlessPaths.has(path)) {
-      // After a write that may take effect, the request must not be refused for its rate.
-      const { rate, writes } = this.target;
-      if (rate !== undefined && writes?.mayHaveEffect !== true) rate.giveBack();
-      return;
-    }
-    this.anyAmbiguous = true;
-    if (!this.call.repeatable) throw this.exhausted();
+  /**
+   * Asks the other nodes that have ever joined the group. It may have moved to them, while the nodes that should point there
+   * are down, or have lost their data in a move back that failed.
+   */
+  private async askRecordedNodes(): Promise<void> {
+    const { nodes, target, discoveryMs } = this;
+    if (!this.view.mayReadRecord()) return;
+    const voter = (id: string): MemberSpecification => ({ id, role: "voter" });
+    const read = nodeCall(target, memberRecord.path, new TextEncoder().encode("[]"), discoveryMs);
+    const record = await nodes.call(voter(memberRecord.node), read);
+    const recorded = record.kind === "answer" ? identifiersIn(parseJson(record.body)) : [];
+    const others = recorded.filter((id) => !nodes.members(target).some((member) => member.id === id));
+    await nodes.callEach(others.map(voter), statusCall(target, discoveryMs));
   }
 
-  /** Records a refusal by the node that was called as the leader. Throws if no further attempt may follow. */
-  failedLeader({ refusal, position }: Refused): void {
-    this.position = position;
-    const { failure, leader, final } = handlingOf(refusal.code);
-    if (final !== undefined) throw this.finalError(final(refusal.message));
-    const reason = refusal.code === "slow_read" ? refusal.message : undefined;
-    // The discovery that follows finds out whether the whole group was deleted.
-    this.failedAttempt(leader === "other" ? "no_leader" : failure, refusal.ambiguous, reason);
+  /**
+   * Asks one node to start an election if its group is quiescent, because then no node monitors the leader. It asks one at a
+   * time: together they would split the vote.
+   */
+  private async requestElection(answered: readonly MemberSpecification[]): Promise<void> {
+    const candidates = answered.filter(({ id, role }) => role === "voter" && id !== this.suspect);
+    const chosen = candidates[this.electionRequests % candidates.length];
+    if (chosen === undefined) return;
+    this.electionRequests += 1;
+    await this.nodes.call(chosen, { ...statusCall(this.target, this.discoveryMs), suspect: this.suspect ?? "" });
+  }
+
+  /** The call of the next attempt. Throws after the deadline. */
+  nextCall(consistency: Consistency): NodeCall {
+    const { path, body, repeatable, areLines = false, bounds = {} } = this.call;
+    const timeoutMs = this.attemptMs;
+    if (timeoutMs <= 0) throw this.exhausted();
+    const call = { ...nodeCall(this.target, path, body, timeoutMs, consistency), areLines, bounds };
+    // An attempt needs no number if late ones are harmless, or if it is the only one.
+    if (!repeatable || (path !== internalPath.propose && path !== internalPath.proposeAll)) return call;
+    const { term = 0, index = 0 } = this.view.position ?? {};
+    // The node that refused last may have returned a later index than a node that served another request since.
+    const seenIndex = Math.max(Number(index), Number(this.position?.index ?? 0));
+    return { ...call, which: this.attempts.next(Number(term), seenIndex) };
+  }
+
+  /** Records the result of an attempt at the leader. Returns undefined if another attempt may follow, and throws if none may. */
+  takeResult(leader: string, result: CallResult): NodeAnswer | undefined {
+    switch (result.kind) {
+      case "answer":
+        return { body: result.body, position: result.position, ambiguous: this.ambiguous };
+      case "overloaded":
+        this.view.overloaded(kindOf(this.call));
+        // The connection may have broken during an earlier attempt of the platform's own. Only its last error is known.
+        this.ambiguous ||= isRetried(this.call.path);
+        throw this.error("overloaded", overloadedSentence);
+      case "unreachable":
+        this.view.forgetLeader(leader);
+        this.suspect = leader;
+        if (result.reason === "timeout") this.failedAttempt("timeout", true, "The leader did not respond in time.");
+        else this.failedAttempt("unavailable", true);
+        return undefined;
+      case "refusal": {
+        const { code, message, ambiguous } = result.refusal;
+        const { failure, leader: shown, final } = handlingOf(code);
+        // Its position has updated the view already, unless that was of an earlier term.
+        if (shown !== undefined) this.view.forgetLeader(leader);
+        if (shown === "other") this.suspect = leader;
+        if (code === "overloaded") this.view.overloaded(kindOf(this.call));
+        this.position = result.position;
+        if (final !== undefined) throw this.finalError(final(message));
+        const reason = code === "slow_read" ? message : undefined;
+        // The discovery that follows finds out whether the whole group was deleted.
+        this.failedAttempt(shown === "other" ? "no_leader" : failure, ambiguous, reason);
+        return undefined;
+      }
+    }
   }
 
   /** Records that a node did not serve a request which other nodes may serve. Throws if every node would refuse it. */
-  failedNode(attempt: Exclude<CallResult, { kind: "answer" }>): void {
+  failedNode(attempt: Unserved): void {
     if (attempt.kind !== "refusal") return this.failedAttempt("unavailable", false);
     const { code, message } = attempt.refusal;
     this.position = attempt.position;
@@ -182,9 +275,23 @@ export class LeaderSearch {
     this.failedAttempt(failure, false, code === "not_leader" || code === "deleted" ? undefined : sentenceOf(message));
   }
 
-  /**
-   * Waits before the next attempt. A newly named leader is called at once, up to once a member. Throws after the deadline.
-   */
+  /** Records an attempt without a result. Throws if it may still take effect and must not be repeated. */
+  private failedAttempt(failure: Failure, ambiguous: boolean, reason?: string): void {
+    this.failure = failure;
+    this.reason = reason;
+    const { path } = this.call;
+    if (path === internalPath.query && failure === "timeout") this.attemptLimitMs *= patienceFactor;
+    if (!ambiguous || harmlessPaths.has(path)) {
+      // After a write that may take effect, the request must not be refused for its rate.
+      const { rate, writes } = this.target;
+      if (rate !== undefined && writes?.mayHaveEffect !== true) rate.giveBack();
+      return;
+    }
+    this.ambiguous = true;
+    if (!this.call.repeatable) throw this.exhausted();
+  }
+
+  /** Waits before the next attempt, unless a new leader was named: at most once per member. Throws after the deadline. */
   async next(leaderNamed: boolean): Promise<void> {
     if (leaderNamed && this.hops < this.target.members.length) {
       this.hops += 1;
@@ -223,18 +330,66 @@ export class LeaderSearch {
     );
   }
 
-  /**
-   * The error for a call that the platform did not deliver because of its load. The connection may have broken during an
-   * earlier attempt of the platform's own, and only the error of the last one is known.
-   */
-  undelivered(): ApiError {
-    this.anyAmbiguous ||= isRetried(this.call.path);
-    return this.error("overloaded", overloadedSentence);
-  }
-
   error(code: ErrorCode, message: string): ApiError {
-    return leaderError(this.call, code, message, { ambiguous: this.anyAmbiguous, position: this.position });
+    return leaderError(this.call, code, message, { ambiguous: this.ambiguous, position: this.position });
   }
+}
+
+/**
+ * Asks all nodes for their status, until one names a leader. If it names the suspect, this also waits for a voter that can
+ * start an election.
+ */
+export function askForLeader(
+  nodes: NodeClient,
+  target: Target,
+  timeoutMs: number,
+  suspect: string | null = null,
+): Promise<Discovered> {
+  const call = statusCall(target, timeoutMs);
+  const members = nodes.members(target);
+  const asked = members.length;
+  const isVoter = ({ role }: MemberSpecification): boolean => role === "voter";
+  const voters = members.filter(isVoter).length;
+  const answered: MemberSpecification[] = [];
+  let failures = 0;
+  let deletions = 0;
+  let overloaded = false;
+  return new Promise((resolve) => {
+    const heard = (attempt: CallResult, member: MemberSpecification): void => {
+      if (attempt.kind === "answer") answered.push(member);
+      else failures += 1;
+      if (attempt.kind === "refusal" && attempt.refusal.code === "deleted") deletions += 1;
+      overloaded ||= attempt.kind === "overloaded";
+      const leader = nodes.knownLeader(target);
+      // If a majority of the voters knows no leader, there is none, or it will be known in a moment. Learners do not count:
+      // only a voter can start an election.
+      const isKnownToNone = answered.filter(isVoter).length * 2 > voters;
+      const isUseful = leader?.id !== suspect || answered.some((other) => isVoter(other) && other.id !== suspect);
+      const isGone = deletions * 2 > asked;
+      const isOver = isKnownToNone || isGone || answered.length + failures === asked;
+      if (failures === asked || isGone) nodes.view(target).forgetMembers();
+      if (!isOver && !(leader !== undefined && isUseful)) return;
+      // A new group of the same name begins on the nodes in wrangler.toml, so only they know that there is none.
+      const isDeleted = isGone && leader === undefined && members === target.members;
+      const failure = answered.length > 0 ? "no_leader" : "unavailable";
+      resolve({ leader, failure: isDeleted ? "group_deleted" : failure, overloaded, answered });
+    };
+    for (const member of members) {
+      void nodes.call(member, call).then((attempt) => heard(attempt, member));
+    }
+  });
+}
+
+/** A leader limits its reads and its writes separately. */
+function kindOf({ path }: LeaderCall): "reads" | "writes" {
+  return path === internalPath.query ? "reads" : "writes";
+}
+
+/** Whether an overloaded leader refuses the call. */
+function isOrdinary({ path, body }: LeaderCall): boolean {
+  if (path === internalPath.query) return body === null || !isUrgentQuery(body);
+  if (path === internalPath.propose) return body === null || !isUrgentCommand(body);
+  return path === internalPath.proposeAll;
 }
 
 interface ErrorContext {
@@ -249,7 +404,7 @@ export function leaderError(
   message: string,
   { ambiguous, position }: ErrorContext,
 ): ApiError {
-  const details = position === undefined ? { ambiguous } : { ambiguous, position };
+  const details = { ambiguous, position };
   if (!ambiguous) return new ApiError(code, message, details);
   if (path === internalPath.members || path === internalPath.transfer) {
     const advice = "It may still take effect. Check with GET cluster/members of this group.";

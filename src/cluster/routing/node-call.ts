@@ -1,4 +1,4 @@
-/** Calls one node from the Worker. */
+/** The format of a call from the Worker to one node, and of its result. */
 
 import type { Env } from "../../env.ts";
 import { type Attempt, encodeAttempt } from "../../protocol/attempt.ts";
@@ -6,7 +6,6 @@ import { linesHeader } from "../../protocol/batch.ts";
 import {
   type Consistency,
   internalHeader,
-  internalOrigin,
   internalPath,
   type MemberSpecification,
   type NodeStatus,
@@ -16,12 +15,35 @@ import {
   refusalStatus,
 } from "../../protocol/calls.ts";
 import { parseJson } from "../../protocol/json.ts";
-import { readBody, requestParts, ShortBodyReaders } from "../../protocol/short-body.ts";
 import type { DeletedRefusal, memberRecord } from "../../protocol/membership.ts";
-import { type Position, readPosition } from "./position.ts";
 
 /** Keeps work alive that the platform would end with the request which has begun it. */
 export type KeepAlive = (work: Promise<unknown>) => void;
+
+/** The state of a node when it responded. The headers of the internal calls have the same names. */
+export interface Position {
+  /** The id of the node that responded. Empty if none did. */
+  readonly node: string;
+  readonly term: string;
+  readonly index: string;
+  /** Null if the node knows no leader. */
+  readonly leader: string | null;
+  /** The generation of the node's group. A recovery replaces the group by one of a higher generation. */
+  readonly generation: number;
+}
+
+/** The result that a node returned. */
+export interface NodeAnswer {
+  readonly body: Uint8Array;
+  readonly position: Position;
+  /** True when an earlier attempt of the same write may still take effect. */
+  readonly ambiguous: boolean;
+}
+
+export interface GroupStatus {
+  readonly status: NodeStatus;
+  readonly position: Position;
+}
 
 export type CallResult =
   | { readonly kind: "answer"; readonly body: Uint8Array; readonly position: Position }
@@ -33,6 +55,8 @@ export type CallResult =
    * earlier attempt may have reached the object (`isRetried`).
    */
   | { readonly kind: "overloaded" };
+
+export type Unserved = Exclude<CallResult, { readonly kind: "answer" }>;
 
 export interface NodeCall {
   readonly env: Env;
@@ -49,40 +73,16 @@ export interface NodeCall {
   readonly consistency: Consistency;
   readonly bounds?: ReadBounds;
   /** See `internalHeader.rate`. */
-  readonly rate?: string;
+  readonly rate?: string | undefined;
   /** How long to wait for the response. */
   readonly timeoutMs: number;
-  readonly keepAlive?: KeepAlive;
+  readonly keepAlive?: KeepAlive | undefined;
 }
+
+export const unreachable: Unserved = { kind: "unreachable", reason: "unreachable" };
 
 /** The node's timeout is shorter than the caller's by up to this time, so that its refusal still arrives. */
 const maxReturnMs = 250;
-
-export async function callNode(
-  member: MemberSpecification,
-  call: NodeCall,
-  readers: ShortBodyReaders,
-): Promise<CallResult> {
-  const object = objectName(call.group, member.id);
-  const { path, timeoutMs } = call;
-  const { method, headers, body } = requestParts(call.body, readers.includes(object));
-  const startMs = Date.now();
-  try {
-    const response = await stubOf(member, call).fetch(internalOrigin + path, {
-      method,
-      headers: { ...callHeaders(member, call), ...headers },
-      body,
-      signal: AbortSignal.timeout(Math.max(1, timeoutMs)),
-    });
-    readers.responded(object, response.headers);
-    const result = readAnswer(response.status, response.headers, await readBody(response));
-    // An object that runs an earlier release again has refused the call because of its method.
-    if (method === "POST" || !isBadRequest(result)) return result;
-    return await callNode(member, { ...call, timeoutMs: timeoutMs - (Date.now() - startMs) }, new ShortBodyReaders());
-  } catch (error) {
-    return readError(error);
-  }
-}
 
 /**
  * Changes of the group, whose errors are ambiguous once a call may have reached the node. The platform retries these calls
@@ -141,7 +141,7 @@ function boundHeaders({ maxStalenessMs, minIndex }: ReadBounds = {}): Record<str
 }
 
 /** Whether the platform or the node itself has too many requests. Another call would add to them. */
-export function isOverloaded(attempt: Exclude<CallResult, { readonly kind: "answer" }>): boolean {
+export function isOverloaded(attempt: Unserved): boolean {
   return attempt.kind === "overloaded" || (attempt.kind === "refusal" && attempt.refusal.code === "overloaded");
 }
 
@@ -150,14 +150,24 @@ export function isBadRequest(result: CallResult): boolean {
   return result.kind === "refusal" && result.refusal.code === "bad_request";
 }
 
+export function readPosition(headers: Headers): Position {
+  return {
+    node: headers.get(internalHeader.node) ?? "",
+    term: headers.get(internalHeader.term) ?? "0",
+    index: headers.get(internalHeader.index) ?? "0",
+    leader: headers.get(internalHeader.leader),
+    generation: Number(headers.get(internalHeader.generation) ?? 0),
+  };
+}
+
 /** Interprets a response whose body was read. */
 export function readAnswer(status: number, headers: Headers, body: Uint8Array): CallResult {
   // The platform responds itself if it cannot reach an object. Only a node sets this header.
-  if (headers.get(internalHeader.node) === null) return { kind: "unreachable", reason: "unreachable" };
+  if (headers.get(internalHeader.node) === null) return unreachable;
   const position = readPosition(headers);
   if (status === 200) return { kind: "answer", body, position };
   const refusal = status === refusalStatus ? (parseJson(body) as Partial<Refusal> | null | undefined) : undefined;
-  if (typeof refusal?.code !== "string") return { kind: "unreachable", reason: "unreachable" };
+  if (typeof refusal?.code !== "string") return unreachable;
   // A refusal may have taken effect unless it says otherwise.
   const { code, message = "", ambiguous = true, members = [] } = refusal;
   const { epoch } = refusal as Partial<DeletedRefusal>;
@@ -171,6 +181,11 @@ export function readStatus(bytes: Uint8Array): NodeStatus | undefined {
   const log: Partial<NodeStatus["log"]> = status?.log ?? {};
   const numbers = [status?.term, log.firstIndex, log.lastIndex, log.commitIndex, log.appliedIndex];
   return numbers.every(Number.isSafeInteger) ? (status as NodeStatus) : undefined;
+}
+
+/** The status in the result of a call. Undefined if the node returned none. */
+export function statusIn(result: CallResult): NodeStatus | undefined {
+  return result.kind === "answer" ? readStatus(result.body) : undefined;
 }
 
 /** Interprets an error that a stub has thrown. */

@@ -3,8 +3,7 @@
 import { internalPath, type MemberSpecification, type NodeStatus } from "../../protocol/calls.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { ApiError } from "../errors.ts";
-import { type CallResult, readStatus } from "./node-call.ts";
-import type { Position } from "./position.ts";
+import { type CallResult, type Position, readStatus } from "./node-call.ts";
 import { failureMessages } from "./refusals.ts";
 import type { Target } from "../target.ts";
 

@@ -1,150 +1,162 @@
-/** Replicates several commands in one call, and repeats those without a result. */
+/** Sends commands in rounds: again after a change of leader, and in an earlier format while some nodes run an earlier release. */
 
-import { decodeOutcomes, maxBatchBytes, maxBatchCommands } from "../../protocol/batch.ts";
-import { MalformedError } from "../../bytes/reader.ts";
-import { internalPath, type CallOutcome } from "../../protocol/calls.ts";
 import { encodeParts } from "../../bytes/parts.ts";
+import { MalformedError } from "../../bytes/reader.ts";
+import { decodeCommand, withOrigin } from "../../kv/command-codec.ts";
+import type { Origin } from "../../kv/model.ts";
+import { isMalformed } from "../../kv/result-codec.ts";
+import { decodeOutcomes, maxBatchBytes, maxBatchCommands } from "../../protocol/batch.ts";
+import { type CallOutcome, internalPath } from "../../protocol/calls.ts";
 import { Backoff, Deadline } from "../../support/time.ts";
-import { ApiError, type ErrorCode, notUnderstood } from "../errors.ts";
-import type { GroupCalls } from "./group-calls.ts";
-import type { LeaderCalls, NodeAnswer } from "./leader-calls.ts";
+import { ApiError, notUnderstood } from "../errors.ts";
+import { withoutLine } from "../store/lines.ts";
+import type { GroupView } from "./group-view.ts";
 import { type LeaderCall, leaderError } from "./leader-search.ts";
-import type { Position } from "./position.ts";
-import { type Failure, failureMessages, finalError, handlingOf } from "./refusals.ts";
-import type { Target } from "../target.ts";
+import type { NodeAnswer, Position } from "./node-call.ts";
+import { type Failure, failureMessages, type FinalError, finalError, handlingOf } from "./refusals.ts";
+
+/** The result or the error of one command. */
+export type CommandAnswer = NodeAnswer | ApiError;
 
 /** The result or the error of each command of a batch, in the order of the commands. */
 export interface BatchAnswer {
-  readonly answers: readonly (NodeAnswer | ApiError)[];
+  readonly answers: readonly CommandAnswer[];
 }
 
-type Repetition = Pick<LeaderCall, "repeatable" | "areLines" | "attempts">;
+/** Proposes commands within a timeout, and returns an answer for each. */
+export type Send = (commands: readonly Uint8Array[], timeoutMs: number) => Promise<readonly CommandAnswer[]>;
 
-export async function proposeAll(
-  nodes: GroupCalls,
-  leaders: LeaderCalls,
-  target: Target,
+/** The commands of a round, by their index in the batch. */
+type Round = ReadonlyMap<number, Uint8Array>;
+
+interface Rounds {
+  send(round: Round, timeoutMs: number): Promise<readonly CommandAnswer[]>;
+  /** Selects the commands of the next round, given the latest answer of each. `count` rounds are over. */
+  next(answers: readonly CommandAnswer[], count: number): Round;
+  /** Runs between two rounds. */
+  wait?(deadline: Deadline): Promise<void> | undefined;
+  /** Replaces the last answer of a command that the deadline keeps from its next round. */
+  expire?(answer: CommandAnswer): CommandAnswer;
+}
+
+/** Returns the last answer of each command. */
+async function sendInRounds(
   commands: readonly Uint8Array[],
-  repetition: Repetition,
-): Promise<BatchAnswer> {
-  refuseTooLarge(commands);
-  const batch = new Batch(commands, repetition);
-  const deadline = new Deadline(target.timeoutMs);
-  const backoff = new Backoff(10, 250);
-  while (batch.open.length > 0) {
-    const timeoutMs = deadline.remainingMs;
-    if (timeoutMs <= 0) {
-      batch.giveUp();
-      break;
-    }
-    try {
-      const answer = await leaders.ask({ ...target, timeoutMs }, batch.call());
-      batch.take(answer);
-      // This node returned no result for some commands, so look for the leader again.
-      if (batch.open.length > 0) nodes.view(target).forgetLeader(answer.position.node);
-    } catch (error) {
-      // A request beyond the caller's rate is refused as a whole.
-      if (!(error instanceof ApiError) || error.code === "quota_exceeded") throw error;
-      batch.fail(error);
-    }
-    if (batch.open.length > 0) await backoff.wait(deadline);
+  timeoutMs: number,
+  rounds: Rounds,
+): Promise<CommandAnswer[]> {
+  const deadline = new Deadline(timeoutMs);
+  const answers: CommandAnswer[] = [];
+  let round: Round = new Map(commands.entries());
+  for (let count = 1, remainingMs = timeoutMs; round.size > 0 && (count === 1 || remainingMs > 0); count += 1) {
+    const indexes = [...round.keys()];
+    const latest = await rounds.send(round, remainingMs);
+    for (const [at, answer] of latest.entries()) answers[indexes[at] as number] = answer;
+    round = rounds.next(answers, count);
+    if (round.size > 0) await rounds.wait?.(deadline);
+    ({ remainingMs } = deadline);
   }
-  return { answers: batch.answers() };
+  return answers.map((answer, index) => (round.has(index) ? (rounds.expire?.(answer) ?? answer) : answer));
 }
 
-function refuseTooLarge(commands: readonly Uint8Array[]): void {
+type AskLeader = (call: LeaderCall, timeoutMs: number) => Promise<NodeAnswer>;
+
+/**
+ * Replicates several commands in one call, and repeats those without a result.
+ *
+ * @param repetition each call is an attempt of the same request, even if it carries only some of the commands
+ */
+export function sendBatch(
+  commands: readonly Uint8Array[],
+  timeoutMs: number,
+  repetition: Pick<LeaderCall, "repeatable" | "areLines" | "attempts">,
+  ask: AskLeader,
+  view: GroupView,
+): Promise<CommandAnswer[]> {
   const size = commands.reduce((sum, command) => sum + command.length, 0);
-  if (commands.length <= maxBatchCommands && size <= maxBatchBytes) return;
-  const limits = `${maxBatchCommands} commands with ${maxBatchBytes} bytes in total`;
-  throw new ApiError("too_large", `A batch can have up to ${limits}.`);
+  if (commands.length > maxBatchCommands || size > maxBatchBytes) {
+    const limits = `${maxBatchCommands} commands with ${maxBatchBytes} bytes in total`;
+    throw new ApiError("too_large", `A batch can have up to ${limits}.`);
+  }
+  return sendInRounds(
+    commands,
+    timeoutMs,
+    new BatchRounds({ path: internalPath.proposeAll, ...repetition }, ask, view),
+  );
 }
 
-class Batch {
-  /** The positions of the commands without a result or an error. */
-  open: readonly number[];
-  private readonly commands: readonly Uint8Array[];
-  private readonly repeatable: boolean;
-  /** Each call is an attempt of the same request, even if it carries only the open commands. */
-  private readonly repetition: Repetition;
-  /** The commands of which an earlier attempt may still take effect. */
-  private readonly doubtful = new Set<number>();
-  private readonly settled = new Map<number, NodeAnswer | ApiError>();
+class BatchRounds implements Rounds {
+  private readonly call: Omit<LeaderCall, "body">;
+  private readonly ask: AskLeader;
+  private readonly view: GroupView;
+  private readonly backoff = new Backoff(10, 250);
+  /** The commands that have got neither a result nor a final error in the last round. */
+  private open = new Map<number, Uint8Array>();
+  /** The indexes of the commands of which an earlier attempt may still take effect. */
+  private readonly ambiguous = new Set<number>();
   private failure: Failure = "unavailable";
   private position: Position | undefined;
 
-  constructor(commands: readonly Uint8Array[], repetition: Repetition) {
-    this.commands = commands;
-    this.repeatable = repetition.repeatable;
-    this.repetition = repetition;
-    this.open = [...commands.keys()];
+  constructor(call: Omit<LeaderCall, "body">, ask: AskLeader, view: GroupView) {
+    this.call = call;
+    this.ask = ask;
+    this.view = view;
   }
 
-  /** The call for all open commands. */
-  call(): LeaderCall {
-    const commands = this.commands.filter((_, place) => !this.settled.has(place));
-    return { path: internalPath.proposeAll, body: encodeParts(commands), ...this.repetition };
+  async send(round: Round, timeoutMs: number): Promise<CommandAnswer[]> {
+    this.open = new Map();
+    try {
+      return this.take(round, await this.ask({ ...this.call, body: encodeParts([...round.values()]) }, timeoutMs));
+    } catch (error) {
+      // A request beyond the caller's rate is refused as a whole.
+      if (!(error instanceof ApiError) || error.code === "quota_exceeded") throw error;
+      return [...round.keys()].map((index) =>
+        this.ambiguous.has(index) && !error.ambiguous ? this.error(index, error) : error,
+      );
+    }
   }
 
-  take({ body, position, ambiguous }: NodeAnswer): void {
+  next(): Round {
+    return this.open;
+  }
+
+  wait(deadline: Deadline): Promise<void> {
+    return this.backoff.wait(deadline);
+  }
+
+  private take(round: Round, { body, position, ambiguous }: NodeAnswer): CommandAnswer[] {
     this.position = position;
-    const outcomes = readOutcomes(body, this.open.length);
-    for (const [at, place] of this.open.entries()) {
-      if (ambiguous) this.doubtful.add(place);
+    const outcomes = readOutcomes(body, round.size);
+    const answers = [...round].map(([index, command], at) => {
+      if (ambiguous) this.ambiguous.add(index);
       const outcome = outcomes?.[at];
-      if (outcome === undefined) this.settle(place, notUnderstood({ position, ambiguous: true }));
-      else this.takeOutcome(place, outcome, position);
-    }
-    this.open = this.open.filter((place) => !this.settled.has(place));
+      if (outcome === undefined) return notUnderstood({ position, ambiguous: true });
+      const answer = this.answerOf(index, outcome, position);
+      if (answer === undefined) this.open.set(index, command);
+      return answer ?? index;
+    });
+    // This node returned no result for some commands, so look for the leader again.
+    if (this.open.size > 0) this.view.forgetLeader(position.node);
+    // An open command keeps this error if the deadline comes before the next round.
+    return answers.map((answer) => (typeof answer === "number" ? this.error(answer) : answer));
   }
 
-  /** Ends the open commands with an error of the whole call. */
-  fail(error: ApiError): void {
-    for (const place of this.open) {
-      const doubted = this.doubtful.has(place) && !error.ambiguous;
-      this.settle(place, doubted ? this.error(place, error.code, error.message) : error);
-    }
-    this.open = [];
-  }
-
-  /** Ends the open commands at the deadline. */
-  giveUp(): void {
-    const { failure } = this;
-    for (const place of this.open) this.settle(place, this.error(place, failure, failureMessages[failure]));
-    this.open = [];
-  }
-
-  /** Requires that no command is open. */
-  answers(): (NodeAnswer | ApiError)[] {
-    return this.commands.flatMap((_, place) => this.settled.get(place) ?? []);
-  }
-
-  private takeOutcome(place: number, outcome: CallOutcome, position: Position): void {
+  /** Undefined if the command may be sent again. */
+  private answerOf(index: number, outcome: CallOutcome, position: Position): CommandAnswer | undefined {
     if (outcome.done) {
-      const { result, index } = outcome;
-      const ambiguous = this.doubtful.has(place);
-      this.settle(place, { body: result, position: { ...position, index: String(index) }, ambiguous });
-      return;
+      const applied = { ...position, index: String(outcome.index) };
+      return { body: outcome.result, position: applied, ambiguous: this.ambiguous.has(index) };
     }
-    const { code, ambiguous } = outcome;
+    if (outcome.ambiguous) this.ambiguous.add(index);
     const final = finalError(outcome);
-    if (final !== undefined) {
-      this.settle(place, this.error(place, final.code, final.message, ambiguous));
-      return;
-    }
-    this.failure = handlingOf(code).failure;
-    if (ambiguous) this.doubtful.add(place);
-    if (!ambiguous || this.repeatable) return;
-    this.settle(place, this.error(place, this.failure, failureMessages[this.failure]));
+    if (final !== undefined) return this.error(index, final);
+    this.failure = handlingOf(outcome.code).failure;
+    return outcome.ambiguous && !this.call.repeatable ? this.error(index) : undefined;
   }
 
-  private settle(place: number, answer: NodeAnswer | ApiError): void {
-    this.settled.set(place, answer);
-  }
-
-  private error(place: number, code: ErrorCode, message: string, ambiguous = false): ApiError {
-    const call = { path: internalPath.proposeAll, repeatable: this.repeatable };
-    const { position } = this;
-    return leaderError(call, code, message, { ambiguous: ambiguous || this.doubtful.has(place), position });
+  private error(index: number, reason?: FinalError): ApiError {
+    const { code, message } = reason ?? { code: this.failure, message: failureMessages[this.failure] };
+    return leaderError(this.call, code, message, { ambiguous: this.ambiguous.has(index), position: this.position });
   }
 }
 
@@ -157,4 +169,59 @@ function readOutcomes(body: Uint8Array, count: number): CallOutcome[] | undefine
     if (error instanceof MalformedError) return undefined;
     throw error;
   }
+}
+
+/**
+ * The leader accepts origins after it has heard from every member that its code knows them: in a new group within
+ * milliseconds, during a deploy later. Until then a command is sent without its origin. But one with a quota may not take
+ * effect unchecked, and a new session belongs to its author. So these wait, and then fail as `unavailable`.
+ */
+export function sendWithOrigin(
+  origin: Origin,
+  commands: readonly Uint8Array[],
+  timeoutMs: number,
+  send: Send,
+): Promise<CommandAnswer[]> {
+  const named = commands.map((command) => withOrigin(command, origin));
+  const backoff = new Backoff(50, 1000);
+  let needsOrigin = false;
+  return sendInRounds(named, timeoutMs, {
+    send: (round, remainingMs) => send([...round.values()], remainingMs),
+    next: (answers, count) => {
+      if (!answers.some(isUnknown) || (count > 1 && !needsOrigin)) return new Map();
+      needsOrigin ||= origin.quota !== null || commands.some((one) => decodeCommand(one)?.body.kind === "sessionOpen");
+      return new Map([...(needsOrigin ? named : commands).entries()].filter(([index]) => isUnknown(answers[index])));
+    },
+    wait: (deadline) => (needsOrigin ? backoff.wait(deadline) : undefined),
+    expire: ({ position, ambiguous }) => new ApiError("unavailable", unknownOrigin, { position, ambiguous }),
+  });
+}
+
+const unknownOrigin =
+  "Some nodes still run a version without tokens, so the group cannot accept this write from a token. Try again later.";
+
+/**
+ * Until every member knows lines (`Command.isLine`), the store refuses them as `malformed`. They are then sent as ordinary
+ * commands with the same keys, unless that would put them behind a later line that the store has decided.
+ */
+export function sendLines(commands: readonly Uint8Array[], timeoutMs: number, send: Send): Promise<CommandAnswer[]> {
+  return sendInRounds(commands, timeoutMs, {
+    send: (round, remainingMs) => send([...round.values()], remainingMs),
+    next: (answers, count) => {
+      const plain = new Map<number, Uint8Array>();
+      for (const [index, answer] of count === 1 ? answers.entries() : []) {
+        const command = commands[index] as Uint8Array;
+        const unknown = isUnknown(answer) ? withoutLine(command) : undefined;
+        const mayBeDecided = !(answer instanceof ApiError) || answer.ambiguous;
+        if (unknown !== undefined) plain.set(index, unknown);
+        else if (plain.size > 0 && mayBeDecided && withoutLine(command) !== undefined) plain.clear();
+      }
+      return plain;
+    },
+  });
+}
+
+/** Whether the nodes did not understand the command. */
+function isUnknown(answer: CommandAnswer | undefined): boolean {
+  return answer !== undefined && !(answer instanceof ApiError) && isMalformed(answer.body);
 }

@@ -20,6 +20,7 @@ import { Deadline } from "../../support/time.ts";
 import type { ClusterClient, NodeAnswer } from "../cluster-client.ts";
 import { ApiError, notUnderstood, storeRefusal } from "../errors.ts";
 import { permitReads } from "../access/guard.ts";
+import type { Position } from "../routing/node-call.ts";
 import {
   encodeKeyCheck,
   encodeProbe,
@@ -29,7 +30,6 @@ import {
   nameOfWrite,
 } from "./idempotency.ts";
 import { drawLeaseId } from "./lease-id.ts";
-import type { Position } from "../routing/position.ts";
 import type { Target } from "../target.ts";
 
 /** The result of a command, with the position of the node that returned it. */

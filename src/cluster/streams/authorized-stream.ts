@@ -2,7 +2,7 @@
 
 import { authorized } from "../access/access.ts";
 import { permitWatch } from "../access/guard.ts";
-import type { Position } from "../routing/position.ts";
+import type { Position } from "../routing/node-call.ts";
 import type { MessageStream } from "./subscription.ts";
 import type { Target } from "../target.ts";
 

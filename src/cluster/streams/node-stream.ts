@@ -4,28 +4,42 @@ import { internalHeader, internalOrigin, type MemberSpecification } from "../../
 import { encodeBase64Url } from "../../bytes/base64.ts";
 import { pause } from "../../support/time.ts";
 import { type ChunkReader, chunkReader } from "./chunk-reader.ts";
-import { type CallResult, callHeaders, type NodeCall, readAnswer, readError, stubOf } from "../routing/node-call.ts";
-import { type Position, readPosition } from "../routing/position.ts";
+import {
+  callHeaders,
+  type NodeCall,
+  type Position,
+  readAnswer,
+  readError,
+  readPosition,
+  stubOf,
+  unreachable,
+  type Unserved,
+} from "../routing/node-call.ts";
 import { PartsReader } from "../../bytes/parts.ts";
 
+/** A stream that a node has opened. */
+export interface Opened<Stream> {
+  readonly kind: "open";
+  readonly opened: Stream;
+  readonly position: Position;
+}
+
 /** The outcome of opening a stream at a node. */
-export type Opening<Opened> =
-  | { readonly kind: "open"; readonly opened: Opened; readonly position: Position }
-  | Exclude<CallResult, { kind: "answer" }>;
+export type Opening<Stream> = Opened<Stream> | Unserved;
 
 /** The maximum size of one message. */
 export const maxMessageBytes = 64 * 1024 * 1024;
 
 /** The interval of checks for silence. A node sends at least an empty part in about this time. */
-const lookMs = 10_000;
+const checkIntervalMs = 10_000;
 /** After this many checks without data the node counts as failed. */
-const maxSilentLooks = 3;
+const maxSilentChecks = 3;
 
 /** Asks a node for a stream of messages. The call's time limits how long the stream takes to begin. */
 export async function openNodeStream(
   member: MemberSpecification,
   call: NodeCall,
-  more: Readonly<Record<string, string>> = {},
+  more: Readonly<Record<string, string>>,
 ): Promise<Opening<NodeStream>> {
   const request = { method: "POST", headers: { ...callHeaders(member, call), ...more }, body: call.body };
   return await open(member, call, request, ({ status, body }, controller) => {
@@ -43,7 +57,7 @@ const departureMs = 5;
 export async function openNodeSocket(
   member: MemberSpecification,
   call: NodeCall,
-  more: Readonly<Record<string, string>> = {},
+  more: Readonly<Record<string, string>>,
 ): Promise<Opening<Response>> {
   const headers = {
     ...callHeaders(member, call),
@@ -57,12 +71,12 @@ export async function openNodeSocket(
 }
 
 /** `take` returns what the response has opened, null if that is nothing. */
-async function open<Opened>(
+async function open<Stream>(
   member: MemberSpecification,
   call: NodeCall,
   request: RequestInit,
-  take: (response: Response, controller: AbortController) => Opened | null,
-): Promise<Opening<Opened>> {
+  take: (response: Response, controller: AbortController) => Stream | null,
+): Promise<Opening<Stream>> {
   const controller = new AbortController();
   const timer = setTimeout(() => controller.abort(new DOMException("no answer", "TimeoutError")), call.timeoutMs);
   try {
@@ -75,7 +89,7 @@ async function open<Opened>(
     if (opened !== null) return { kind: "open", opened, position };
     const body = new Uint8Array(await response.arrayBuffer());
     const attempt = readAnswer(response.status, response.headers, body);
-    return attempt.kind === "answer" ? { kind: "unreachable", reason: "unreachable" } : attempt;
+    return attempt.kind === "answer" ? unreachable : attempt;
   } catch (error) {
     return readError(error);
   } finally {
@@ -90,13 +104,13 @@ export class NodeStream {
   private waiting: Uint8Array[] = [];
   /** Whether a read is pending. Without one, silence says nothing about the node. */
   private listening = false;
-  private silentLooks = 0;
+  private silentChecks = 0;
   private timer: ReturnType<typeof setTimeout>;
 
   constructor(body: ReadableStream<Uint8Array>, controller: AbortController) {
     this.reader = chunkReader(body);
     this.controller = controller;
-    this.timer = setTimeout(() => this.look(), lookMs);
+    this.timer = setTimeout(() => this.checkSilence(), checkIntervalMs);
   }
 
   /** Returns the next message, "ended" after the last one, or "broken" if messages may be missing. */
@@ -128,7 +142,7 @@ export class NodeStream {
 
   /** Reads more parts. Returns null if there are any. */
   private async read(): Promise<"broken" | null> {
-    this.silentLooks = 0;
+    this.silentChecks = 0;
     this.listening = true;
     try {
       const chunk = await this.reader.read();
@@ -143,9 +157,9 @@ export class NodeStream {
     }
   }
 
-  private look(): void {
-    if (this.listening) this.silentLooks += 1;
-    if (this.silentLooks > maxSilentLooks) this.cancel();
-    else this.timer = setTimeout(() => this.look(), lookMs);
+  private checkSilence(): void {
+    if (this.listening) this.silentChecks += 1;
+    if (this.silentChecks > maxSilentChecks) this.cancel();
+    else this.timer = setTimeout(() => this.checkSilence(), checkIntervalMs);
   }
 }

@@ -1,15 +1,21 @@
 /** A stream of a state machine's messages that continues at another node if its node fails. */
 
+import type { Consistency, ReadBounds } from "../../protocol/calls.ts";
 import { Backoff } from "../../support/time.ts";
-import { callerHeaders, authorized, refreshAccess } from "../access/access.ts";
-import { type Open, openAtNode, type Reached, type SubscribeRequest } from "../routing/any-node.ts";
 import { ApiError } from "../errors.ts";
-import type { GroupCalls } from "../routing/group-calls.ts";
-import { permitWatch } from "../access/guard.ts";
-import type { LeaderCalls } from "../routing/leader-calls.ts";
-import { type NodeStream, openNodeStream } from "./node-stream.ts";
-import type { Position } from "../routing/position.ts";
-import type { Target } from "../target.ts";
+import type { Position } from "../routing/node-call.ts";
+import type { NodeStream, Opened } from "./node-stream.ts";
+
+/** A subscription to the messages of the state machine. */
+export interface SubscribeRequest {
+  /** The argument for `subscribe` of the state machine. */
+  readonly request: Uint8Array;
+  /** The node that serves the stream. Missing: any node, preferably a follower. */
+  readonly node?: string;
+  /** The consistency of the state at the start of the stream. Default `linearizable`, as for a query. */
+  readonly consistency?: Consistency;
+  readonly bounds?: ReadBounds;
+}
 
 export interface SubscribeOptions extends SubscribeRequest {
   /**
@@ -40,51 +46,27 @@ export interface MessageStream extends AsyncIterableIterator<Uint8Array> {
 export const maxBreakMs = 30_000;
 
 /** If a node's stream fails sooner and without a message, the next one opens only after a pause. */
-const leastLifeMs = 1000;
+const minLifeMs = 1000;
 
-type Reopen = (request: Uint8Array, timeoutMs: number, avoid?: string) => Promise<Reached<NodeStream>>;
-
-export async function openStream(
-  nodes: GroupCalls,
-  leaders: LeaderCalls,
-  target: Target,
-  options: SubscribeOptions,
-): Promise<MessageStream> {
-  const openOne: Open<NodeStream> = (member, call) => openNodeStream(member, call, callerHeaders(target.access));
-  const open: Reopen = (request, timeoutMs, avoid) =>
-    openAtNode(nodes, leaders, { ...target, timeoutMs }, { ...options, request }, openOne, avoid);
-  // The node may have ended the stream because the caller's token has changed.
-  const reopen: Reopen = async (request, timeoutMs, avoid) => {
-    await refreshAccess(target);
-    return await authorized(target, (access) => {
-      permitWatch(access, request);
-      return open(request, timeoutMs, avoid);
-    });
-  };
-  options.signal?.throwIfAborted();
-  return new ResumingStream(
-    await open(options.request, target.timeoutMs),
-    options,
-    target.access === undefined ? open : reopen,
-  );
-}
+/** Opens the stream at some node. The node `avoid` is tried last. */
+export type OpenStream = (request: Uint8Array, timeoutMs: number, avoid?: string) => Promise<Opened<NodeStream>>;
 
 const ended: IteratorResult<Uint8Array, undefined> = { done: true, value: undefined };
 
-class ResumingStream implements MessageStream {
+export class ResumingStream implements MessageStream {
   position: Position;
   private stream: NodeStream;
   private readonly options: SubscribeOptions;
-  private readonly reopen: Reopen;
+  private readonly reopen: OpenStream;
   private readonly stopped: Promise<void>;
   private stop: () => void = () => undefined;
   private over = false;
   private openedMs = Date.now();
-  /** Since when no node has served the stream for at least `leastLifeMs` or with a message. Null while one does. */
+  /** Since when no node has served the stream for at least `minLifeMs` or with a message. Null while one does. */
   private brokenSinceMs: number | null = null;
   private readonly backoff = new Backoff(50, 1000);
 
-  constructor(first: Reached<NodeStream>, options: SubscribeOptions, reopen: Reopen) {
+  constructor(first: Opened<NodeStream>, options: SubscribeOptions, reopen: OpenStream) {
     this.position = first.position;
     this.stream = first.opened;
     this.options = options;
@@ -109,7 +91,7 @@ class ResumingStream implements MessageStream {
         return { done: false, value: message };
       }
       if (message === "ended") this.over = true;
-      else await Promise.race([this.goOn(), this.stopped]);
+      else await Promise.race([this.resume(), this.stopped]);
     }
     return ended;
   }
@@ -128,10 +110,10 @@ class ResumingStream implements MessageStream {
   }
 
   /** Opens the next node's stream, unless the caller has stopped. Throws if no node opens one in time. */
-  private async goOn(): Promise<void> {
+  private async resume(): Promise<void> {
     if (this.over) return;
     const nowMs = Date.now();
-    if (this.brokenSinceMs === null || nowMs - this.openedMs >= leastLifeMs) {
+    if (this.brokenSinceMs === null || nowMs - this.openedMs >= minLifeMs) {
       this.brokenSinceMs = nowMs;
       this.backoff.reset();
     } else {
@@ -142,7 +124,7 @@ class ResumingStream implements MessageStream {
     this.replace(await this.reopen(this.options.resume(), timeoutMs, this.position.node));
   }
 
-  private replace({ opened, position }: Reached<NodeStream>): void {
+  private replace({ opened, position }: Opened<NodeStream>): void {
     this.stream = opened;
     this.position = position;
     this.openedMs = Date.now();

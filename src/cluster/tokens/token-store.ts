@@ -3,7 +3,7 @@
 import type { ClusterClient } from "../cluster-client.ts";
 import { ApiError, notUnderstood } from "../errors.ts";
 import { deletedKey } from "../groups/directory.ts";
-import type { Position } from "../routing/position.ts";
+import type { Position } from "../routing/node-call.ts";
 import { exactlyOnce, StoreClient } from "../store/store.ts";
 import type { Target } from "../target.ts";
 import { maxPageItems } from "../../kv/limits.ts";

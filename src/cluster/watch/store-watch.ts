@@ -4,7 +4,7 @@ import type { KeySpan, WatchRequest } from "../../kv/model.ts";
 import { encodeWatchRequest } from "../../kv/watch-codec.ts";
 import type { ClusterClient, MessageStream } from "../cluster-client.ts";
 import { ApiError, notUnderstood, storeRefusal } from "../errors.ts";
-import type { Position } from "../routing/position.ts";
+import type { Position } from "../routing/node-call.ts";
 import type { ReadOptions } from "../store/store.ts";
 import type { Target } from "../target.ts";
 import { decodeSharedMessage } from "./shared-messages.ts";

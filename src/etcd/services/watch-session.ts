@@ -1,10 +1,10 @@
 /** The watches of one stream, identified by their ids. */
 
+import type { Position } from "../../cluster/routing/node-call.ts";
 import { maxKeyBytes } from "../../kv/limits.ts";
 import type { Item, WatchEvent } from "../../kv/model.ts";
 import { compareBytes } from "../../bytes/compare.ts";
 import { ApiError } from "../../cluster/errors.ts";
-import type { Position } from "../../cluster/routing/position.ts";
 import { openWatch, type StoreWatch } from "../../cluster/watch/store-watch.ts";
 import type { SeenEvent, SeenMessage } from "../../cluster/watch/watch-cursor.ts";
 import { type Call, header } from "../call.ts";

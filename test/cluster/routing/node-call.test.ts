@@ -2,7 +2,8 @@
 
 import { expect, test } from "vitest";
 import { createApp } from "../../../src/app.ts";
-import { callNode, type CallResult, type NodeCall } from "../../../src/cluster/routing/node-call.ts";
+import type { CallResult, NodeCall } from "../../../src/cluster/routing/node-call.ts";
+import { callNode } from "../../../src/cluster/routing/node-client.ts";
 import type { Env } from "../../../src/env.ts";
 import { internalHeader, internalPath, refusalStatus } from "../../../src/protocol/calls.ts";
 import { readBody, responseParts, ShortBodyReaders } from "../../../src/protocol/short-body.ts";

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { ApiError } from "../../../src/cluster/errors.ts";
-import { type Send, sendWithOrigin } from "../../../src/cluster/access/origin.ts";
+import { type Send, sendWithOrigin } from "../../../src/cluster/routing/proposals.ts";
 import { decodeCommand, encodeCommand } from "../../../src/kv/command-codec.ts";
 import type { Origin } from "../../../src/kv/model.ts";
 import { encodeResult } from "../../../src/kv/result-codec.ts";
@@ -21,8 +21,8 @@ const position = { node: "n1", term: "1", index: "7", leader: "n1", generation: 
 /** A group that knows origins from a certain time on. Returns the authors of the commands that took effect. */
 function groupFrom(knownAtMs: number): { send: Send; authors: (string | undefined)[] } {
   const authors: (string | undefined)[] = [];
-  const send: Send = async (sent) => ({
-    answers: sent.map((command) => {
+  const send: Send = async (sent) =>
+    sent.map((command) => {
       const author = decodeCommand(command)?.origin?.author;
       const isRefused = author !== undefined && Date.now() < knownAtMs;
       if (!isRefused) authors.push(author);
@@ -30,8 +30,7 @@ function groupFrom(knownAtMs: number): { send: Send; authors: (string | undefine
         ? encodeResult({ status: "refused", revision: 1, refusal: { reason: "malformed" } })
         : encodeResult({ status: "revoked", revision: 1 });
       return { body, position, ambiguous: false };
-    }),
-  });
+    });
   return { send, authors };
 }
 
@@ -45,7 +44,7 @@ test("without a quota they are sent again without it", async () => {
   const { send, authors } = groupFrom(Number.POSITIVE_INFINITY);
   const { value, elapsedMs } = await elapse(sendWithOrigin(named, commands, 1000, send));
   expect(authors).toEqual([undefined, undefined]);
-  expect(value.answers.map((answer) => answer instanceof ApiError)).toEqual([false, false]);
+  expect(value.map((answer) => answer instanceof ApiError)).toEqual([false, false]);
   expect(elapsedMs).toBe(0);
 });
 
@@ -65,6 +64,6 @@ test("with a quota they never take effect unchecked", async () => {
   const { send, authors } = groupFrom(Number.POSITIVE_INFINITY);
   const { value, elapsedMs } = await elapse(sendWithOrigin(limited, commands, 1000, send));
   expect(authors).toEqual([]);
-  expect(value.answers).toEqual([expect.objectContaining({ code: "unavailable" }), expect.anything()]);
+  expect(value).toEqual([expect.objectContaining({ code: "unavailable" }), expect.anything()]);
   expect(elapsedMs).toBe(1000);
 });

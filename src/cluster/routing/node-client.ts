@@ -1,0 +1,342 @@
+/** Makes calls to nodes, alone or in bundles, and learns the position, leader and members of their group from the responses. */
+
+import { PartsReader } from "../../bytes/parts.ts";
+import { isIdentifier } from "../../env.ts";
+import { maxBatchBytes } from "../../protocol/batch.ts";
+import {
+  type BundledAnswer,
+  type BundledCall,
+  decodeBundledAnswer,
+  encodeBundle,
+  maxBundledCalls,
+} from "../../protocol/bundle.ts";
+import {
+  type Consistency,
+  internalHeader,
+  internalOrigin,
+  internalPath,
+  type MemberSpecification,
+  objectName,
+} from "../../protocol/calls.ts";
+import { memberRecord } from "../../protocol/membership.ts";
+import { readBody, requestParts, ShortBodyReaders } from "../../protocol/short-body.ts";
+import { BoundedMap } from "../../support/bounded-map.ts";
+import { Deadline, pause } from "../../support/time.ts";
+import { ApiError } from "../errors.ts";
+import { chunkReader } from "../streams/chunk-reader.ts";
+import { maxMessageBytes, type Opening } from "../streams/node-stream.ts";
+import type { Target } from "../target.ts";
+import { GroupView } from "./group-view.ts";
+import {
+  callHeaders,
+  type CallResult,
+  isBadRequest,
+  type NodeCall,
+  patienceMs,
+  type Position,
+  readAnswer,
+  readError,
+  statusIn,
+  stubOf,
+  unreachable,
+} from "./node-call.ts";
+
+/** The outcome of a call to one of several nodes. */
+export interface NodeAttempt {
+  readonly member: MemberSpecification;
+  readonly attempt: CallResult;
+}
+
+/** Limits the memory of an isolate that serves many groups. */
+const maxGroups = 10_000;
+/** How long a node may take to return its status: two round trips around the world. */
+export const firstDiscoveryMs = 600;
+
+export class NodeClient {
+  private readonly views = new BoundedMap<string, GroupView>(maxGroups);
+  private readonly bundler = new CallBundler();
+
+  view({ group }: Pick<Target, "group">): GroupView {
+    return this.views.ensure(group, () => new GroupView());
+  }
+
+  /** The position of a group in its last response. The name may be anything that a client has sent. */
+  lastPosition(group: string): Position | undefined {
+    return this.views.get(group)?.position;
+  }
+
+  /** The nodes of a group, as the group last reported them. For an unknown group, the nodes in wrangler.toml. */
+  members(target: Target): readonly MemberSpecification[] {
+    return this.view(target).members ?? target.members;
+  }
+
+  /** The member with this id. If it is unknown here, it may have joined since, so this asks all nodes. */
+  async findMember(target: Target, id: string): Promise<MemberSpecification> {
+    const find = (): MemberSpecification | undefined => this.members(target).find((member) => member.id === id);
+    const known = find();
+    if (known !== undefined) return known;
+    if (isIdentifier(id)) {
+      await this.callEach(this.members(target), statusCall(target, Math.min(target.timeoutMs, firstDiscoveryMs)));
+    }
+    const joined = find();
+    if (joined !== undefined) return joined;
+    const ids = this.members(target).map((member) => member.id);
+    throw new ApiError("invalid_parameter", `node must be a member of this group: ${ids.join(", ")}.`);
+  }
+
+  knownLeader(target: Target): MemberSpecification | undefined {
+    const { leader } = this.view(target);
+    return this.members(target).find(({ id }) => id === leader);
+  }
+
+  async call(member: MemberSpecification, call: NodeCall): Promise<CallResult> {
+    const startMs = Date.now();
+    const attempt = await this.bundler.call(member, call);
+    // Other responses wait for further nodes, so they do not measure the latency.
+    if (call.path === internalPath.status && attempt.kind === "answer") {
+      this.view(call).responded(member.id, Date.now() - startMs);
+    }
+    this.learn(attempt, call);
+    return attempt;
+  }
+
+  callEach(members: readonly MemberSpecification[], call: NodeCall): Promise<NodeAttempt[]> {
+    return Promise.all(members.map(async (member) => ({ member, attempt: await this.call(member, call) })));
+  }
+
+  /** Reads the members from each status, and from refusals of nodes that were removed. */
+  learn(attempt: CallResult | Opening<unknown>, { group, path }: Pick<NodeCall, "group" | "path">): void {
+    if (attempt.kind === "unreachable" || attempt.kind === "overloaded" || path === memberRecord.path) return;
+    const view = this.view({ group });
+    view.see(attempt.position);
+    const isStatus = attempt.kind === "answer" && (path === internalPath.status || path === internalPath.found);
+    const status = isStatus ? statusIn(attempt) : undefined;
+    const members = attempt.kind === "refusal" ? attempt.refusal.members : status?.members;
+    const { generation, index } = attempt.position;
+    if (members !== undefined) view.learn({ members, index: Number(index), generation });
+  }
+}
+
+export function nodeCall(
+  { env, group, keepAlive, rate }: Target,
+  path: NodeCall["path"],
+  body: Uint8Array | null,
+  timeoutMs: number,
+  consistency: Consistency = "stale",
+): NodeCall {
+  return { env, group, path, body, consistency, timeoutMs, keepAlive, rate: rate?.take(path) };
+}
+
+export function statusCall(target: Target, timeoutMs: number): NodeCall {
+  return nodeCall(target, internalPath.status, null, timeoutMs);
+}
+
+export async function callNode(
+  member: MemberSpecification,
+  call: NodeCall,
+  readers: ShortBodyReaders,
+): Promise<CallResult> {
+  const object = objectName(call.group, member.id);
+  const { method, headers, body } = requestParts(call.body, readers.includes(object));
+  const deadline = new Deadline(call.timeoutMs);
+  try {
+    const response = await stubOf(member, call).fetch(internalOrigin + call.path, {
+      method,
+      headers: { ...callHeaders(member, call), ...headers },
+      body,
+      signal: AbortSignal.timeout(Math.max(1, call.timeoutMs)),
+    });
+    readers.responded(object, response.headers);
+    const result = readAnswer(response.status, response.headers, await readBody(response));
+    // An object that runs an earlier release again has refused the call because of its method.
+    if (method === "POST" || !isBadRequest(result)) return result;
+    return await callNode(member, { ...call, timeoutMs: deadline.remainingMs }, new ShortBodyReaders());
+  } catch (error) {
+    return readError(error);
+  }
+}
+
+/** The longest time that a call waits for others. */
+const maxWaitMs = 5;
+/** A request without a response after this time no longer delays other calls: its client may have disconnected. */
+const maxBusyMs = 100;
+/** Larger calls go alone: the cost of a request hardly counts for them. */
+const maxBundledBytes = 64 * 1024;
+/**
+ * The platform ends all work of a request 30 seconds after its client has left or has its response (Workers docs, "Context",
+ * 2026-12). A call that may take longer goes alone, because the request that sends the others' calls may be over by then.
+ */
+const maxBundledMs = 25_000;
+/** How long an object that runs an earlier release gets no bundles. */
+const unsupportedMs = 60_000;
+
+export interface WaitingCall {
+  readonly call: NodeCall;
+  readonly deadlineMs: number;
+  readonly settle: (attempt: CallResult) => void;
+}
+
+/** The calls of one kind to one object. */
+interface Lane {
+  readonly name: string;
+  /** The last request that was sent, until its response arrives. */
+  latest: { readonly sentAtMs: number } | null;
+  waiting: WaitingCall[];
+  /** The caller that will send the waiting calls, and the function that wakes it. */
+  sender: { readonly sinceMs: number; readonly wake: () => void } | null;
+}
+
+/**
+ * Each request costs the leader's object about as much as a write does, and an object takes only about 1,000 requests a
+ * second. So a single call is sent at once. While it is in flight, further calls queue up, and are then sent together.
+ *
+ * The platform cancels the work of a request when its client disconnects. So the caller that sends the others' calls is kept
+ * alive, and each caller has its own timer. If a bundle is lost, each caller gets `unreachable`, as for a lost call.
+ */
+export class CallBundler {
+  private readonly lanes = new BoundedMap<string, Lane>(maxGroups);
+  /** Until when an object gets no bundles. */
+  private readonly unsupported = new BoundedMap<string, number>(maxGroups);
+  private readonly readers = new ShortBodyReaders();
+
+  async call(member: MemberSpecification, call: NodeCall): Promise<CallResult> {
+    const object = objectName(call.group, member.id);
+    if (call.keepAlive === undefined || !isBundled(call) || Date.now() < (this.unsupported.get(object) ?? 0)) {
+      return callNode(member, call, this.readers);
+    }
+    const name = `${call.path} ${object}`;
+    const lane = this.lanes.ensure(name, () => ({ name, latest: null, waiting: [], sender: null }));
+    const nowMs = Date.now();
+    const isBusy = lane.latest !== null && nowMs - lane.latest.sentAtMs < maxBusyMs;
+    if (!isBusy && lane.waiting.length === 0) {
+      return await this.occupy(lane, () => callNode(member, call, this.readers));
+    }
+    const answer = join(lane, call, nowMs);
+    // If the sender has not sent by now, the platform has ended its request.
+    const hasSender = lane.sender !== null && nowMs - lane.sender.sinceMs < maxBusyMs;
+    if (!hasSender) call.keepAlive(this.sendWaiting(lane, member, call));
+    const result = await answer;
+    if (!isBadRequest(result)) return result;
+    return await callNode(member, { ...call, timeoutMs: nowMs + call.timeoutMs - Date.now() }, this.readers);
+  }
+
+  /** Makes a request of this lane. Its response wakes the sender of the waiting calls. */
+  private async occupy<Result>(lane: Lane, request: () => Promise<Result>): Promise<Result> {
+    const own = { sentAtMs: Date.now() };
+    lane.latest = own;
+    try {
+      return await request();
+    } finally {
+      if (lane.latest === own) lane.latest = null;
+      if (lane.sender !== null) lane.sender.wake();
+      else if (lane.latest === null && this.lanes.get(lane.name) === lane) this.lanes.delete(lane.name);
+    }
+  }
+
+  /** Waits for the response to the previous request, and then sends all waiting calls. */
+  private async sendWaiting(lane: Lane, member: MemberSpecification, call: NodeCall): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const own = { sinceMs: Date.now(), wake: resolve };
+    lane.sender = own;
+    setTimeout(resolve, maxWaitMs);
+    await promise;
+    // The clients that have just received a response send their next requests, which join this bundle.
+    await pause(0);
+    if (lane.sender === own) lane.sender = null;
+    const nowMs = Date.now();
+    const calls = lane.waiting.filter(({ deadlineMs }) => deadlineMs > nowMs);
+    lane.waiting = [];
+    await Promise.all(bundlesOf(calls).map((bundle) => this.occupy(lane, () => this.send(member, call, bundle))));
+  }
+
+  private async send(member: MemberSpecification, call: NodeCall, calls: readonly WaitingCall[]): Promise<void> {
+    const unanswered = await sendBundle(member, call, calls);
+    if (isBadRequest(unanswered)) this.unsupported.set(objectName(call.group, member.id), Date.now() + unsupportedMs);
+    for (const { settle } of calls) settle(unanswered);
+  }
+}
+
+function isBundled({ path, consistency, body, timeoutMs }: NodeCall): boolean {
+  const isKnown = path === internalPath.propose || (path === internalPath.query && consistency === "linearizable");
+  return isKnown && body !== null && body.length <= maxBundledBytes && timeoutMs <= maxBundledMs;
+}
+
+/** Divides calls so that the leader accepts each bundle: it would refuse some of the writes in a larger one. */
+function bundlesOf(calls: readonly WaitingCall[]): readonly (readonly WaitingCall[])[] {
+  const bundles: WaitingCall[][] = [];
+  let bytes = 0;
+  for (const waiting of calls) {
+    const length = waiting.call.body?.length ?? 0;
+    const last = bundles.at(-1);
+    if (last === undefined || last.length >= maxBundledCalls || bytes + length > maxBatchBytes) {
+      bundles.push([waiting]);
+      bytes = length;
+    } else {
+      last.push(waiting);
+      bytes += length;
+    }
+  }
+  return bundles;
+}
+
+async function join(lane: Lane, call: NodeCall, nowMs: number): Promise<CallResult> {
+  const { promise, resolve } = Promise.withResolvers<CallResult>();
+  const timer = setTimeout(() => resolve({ kind: "unreachable", reason: "timeout" }), call.timeoutMs);
+  lane.waiting.push({ call, deadlineMs: nowMs + call.timeoutMs, settle: resolve });
+  const attempt = await promise;
+  clearTimeout(timer);
+  return attempt;
+}
+
+/** Settles each call with its answer. Returns the outcome of those without one. */
+async function sendBundle(
+  member: MemberSpecification,
+  { env, group, path }: NodeCall,
+  calls: readonly WaitingCall[],
+): Promise<CallResult> {
+  const nowMs = Date.now();
+  const timeoutMs = Math.max(...calls.map(({ deadlineMs }) => deadlineMs - nowMs));
+  const request: NodeCall = { env, group, path, body: null, consistency: "linearizable", timeoutMs };
+  try {
+    const response = await stubOf(member, request).fetch(internalOrigin + internalPath.bundle, {
+      method: "POST",
+      headers: callHeaders(member, request),
+      body: encodeBundle(calls.map((call) => toBundled(call, nowMs))),
+      signal: AbortSignal.timeout(timeoutMs),
+    });
+    const { status, headers, body } = response;
+    if (status !== 200 || headers.get(internalHeader.node) === null || body === null) {
+      const refused = readAnswer(status, headers, new Uint8Array(await response.arrayBuffer()));
+      return refused.kind === "answer" ? unreachable : refused;
+    }
+    const reader = chunkReader(body as ReadableStream<Uint8Array>);
+    const parts = new PartsReader(maxMessageBytes);
+    for (let chunk = await reader.read(); chunk !== undefined; chunk = await reader.read()) {
+      for (const part of parts.take(chunk)) {
+        const answer = decodeBundledAnswer(part);
+        calls[answer.place]?.settle(toResult(answer, member.id));
+      }
+    }
+    return unreachable;
+  } catch (error) {
+    return readError(error);
+  }
+}
+
+function toBundled({ call, deadlineMs }: WaitingCall, nowMs: number): BundledCall {
+  return {
+    kind: call.path === internalPath.query ? "query" : "propose",
+    body: call.body ?? new Uint8Array(0),
+    timeoutMs: patienceMs(deadlineMs - nowMs),
+    attempt: call.which ?? null,
+    minIndex: call.bounds?.minIndex ?? 0,
+    rate: call.rate ?? "",
+  };
+}
+
+function toResult({ term, index, generation, leader, outcome }: BundledAnswer, node: string): CallResult {
+  const position = { node, term: String(term), index: String(index), generation, leader };
+  if (outcome.done) return { kind: "answer", body: outcome.result, position };
+  const { code, message, ambiguous } = outcome;
+  return { kind: "refusal", refusal: { code, message, ambiguous, members: [] }, position };
+}
