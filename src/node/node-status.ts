@@ -85,7 +85,7 @@ function peerStatus({ driver }: DescribedNode, nowMs: number): Pick<NodeStatus, 
     lastContactMs: passedMs(lastContactMs, nowMs),
     roundTripMs: roundTrips.p99Ms,
     // The next entry for the peer is no longer in the log, or the peer waits to be rebuilt.
-    ...((matchIndex + 1 < firstIndex || driver.isDivergent(id)) && problemOf(driver.snapshotRefusal(id))),
+    ...((matchIndex + 1 < firstIndex || driver.snapshots.isDivergent(id)) && problemOf(driver.snapshots.refusal(id))),
   }));
   return { peers };
 }

@@ -17,7 +17,6 @@ import { generationOf } from "./membership/identity.ts";
 import { PeerProbes } from "./membership/peer-probes.ts";
 import { NodeEvents } from "./metrics/node-events.ts";
 import { NodeMetrics } from "./metrics/node-metrics.ts";
-import { ReplicaEvents } from "./metrics/replica-events.ts";
 import type { EntryId } from "./turn/applier.ts";
 import { answerMemory } from "./calls/answer-memory.ts";
 import type { AnsweredBy } from "./calls/answers.ts";
@@ -30,6 +29,7 @@ import { RoomKeeper, type RoomHost } from "./room/room-keeper.ts";
 import { StoreGauge } from "./room/store-gauge.ts";
 import { encodeStoreSize, type StoreSize } from "./room/store-size.ts";
 import type { CallAnswer } from "./transport/transport.ts";
+import { runtimeTimers, Scheduler } from "./turn/scheduler.ts";
 
 /** The services that a node gets from its Durable Object. */
 export interface NodeEnvironment
@@ -69,6 +69,7 @@ export class Node {
   private readonly probes = new PeerProbes(this);
   private readonly store: StoreGauge;
   private readonly room: RoomKeeper;
+  private readonly scheduler = new Scheduler(runtimeTimers(() => this.nowMs()));
   private pause: Pause | null = null;
 
   constructor(stored: StoredNode, options: RaftOptions, environment: NodeEnvironment) {
@@ -94,6 +95,7 @@ export class Node {
       environment,
       events: this.events,
       metrics: this.metrics,
+      scheduler: this.scheduler,
       driver: () => this.driver,
       rules: () => this.rules,
       needsRules: () => this.driver.machine.needsRules === true,
@@ -132,7 +134,7 @@ export class Node {
   /** Called after the start of a node that has failed repeatedly. Until the end it only answers stale reads. */
   startPause(pause: Pause): void {
     this.pause = pause;
-    this.driver.pause();
+    this.driver.applier.isPaused = true;
     this.environment.timer.arm(pause.endsAtMs);
     const { reason, entry, count, endsAtMs } = pause;
     this.events.log("paused", { reason, entry, failures: count, forMs: endsAtMs - this.nowMs() });
@@ -289,7 +291,7 @@ export class Node {
         const { log } = this.driver.raft;
         return log.appliedIndex < log.lastIndex ? log.read(log.appliedIndex + 1, log.lastIndex, countedBytes) : [];
       },
-      propose: (command) => this.driver.propose(command, this.nowMs() + spaceTimeoutMs, this.nowMs()),
+      propose: (command) => this.driver.proposals.submit([command], this.nowMs() + spaceTimeoutMs, this.nowMs()),
     };
   }
 
@@ -313,27 +315,18 @@ export class Node {
       send: (to, messages) => this.peers.send(to, messages),
       arm: (deadlineMs) => environment.timer.arm(deadlineMs),
       toSystemMs: (timeMs) => environment.clock.toSystemMs(timeMs),
-      scheduleFlush: (afterMs) => void setTimeout(() => this.driver.flush(this.nowMs()), afterMs),
-      scheduleApply: () => void setTimeout(() => this.driver.applyNext(this.nowMs()), 0),
-      scheduleReads: (afterMs) => void setTimeout(() => this.driver.proceed(this.nowMs()), afterMs),
+      scheduler: this.scheduler,
       isMemoryFull: () => answerMemory.isFull,
       configured: (configuration) => this.configured(configuration),
       abort: (error) => this.abort(error),
       random: () => environment.random(),
       replicaStorage: environment.replicaStorage,
-      replicaObserver: new ReplicaEvents(this.events, this.metrics),
-      observer: {
-        roleChanged: (change) => {
-          this.events.log("role", change);
-          if (change.leader !== null) this.probes.learnStorages();
-          if (change.role === "leader") this.peers.agreeOnRules();
-        },
-        saved: (count) => this.metrics.batchEntries.observe(count),
-        applied: (delayMs) => this.metrics.applyDelaySeconds.observe(delayMs / 1000),
-        committed: (latencyMs) => this.metrics.commitSeconds.observe(latencyMs / 1000),
-        compacted: (count) => this.metrics.compactedEntries.add({}, count),
-        snapshotSent: (peer, delivered) => this.events.snapshotSent(peer, delivered),
-        snapshotInstalled: (index) => this.events.snapshotInstalled(index),
+      replicaObserver: this.events,
+      observer: this.events,
+      roleChanged: (change) => {
+        this.events.log("role", change);
+        if (change.leader !== null) this.probes.learnStorages();
+        if (change.role === "leader") this.peers.agreeOnRules();
       },
     };
   }
@@ -348,7 +341,7 @@ export class Node {
   private abort(error: unknown): void {
     const reason = error instanceof Error ? `${error.name}: ${error.message}` : String(error);
     // The driver's first turn runs before the driver is known here.
-    const failed = (this.driver as Driver | undefined)?.failedEntry ?? null;
+    const failed = (this.driver as Driver | undefined)?.applier.applying ?? null;
     const entry = failed && { index: failed.index, term: failed.term };
     this.events.log("abort", { reason });
     this.environment.abort(reason, entry);

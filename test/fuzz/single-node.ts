@@ -120,7 +120,7 @@ export class SingleNode {
       return;
     }
     raft.campaign(this.object.node.nowMs());
-    driver.flush(this.object.node.nowMs());
+    driver.proposals.flush(this.object.node.nowMs());
     if (this.role === "preCandidate") return;
     await this.grant(true);
     if (this.role === "candidate") return;

@@ -6,7 +6,7 @@
 //
 // A step is a turn of one node: it handles a message or a request, and applies and stores all consequences before it
 // sends
-// anything, as src/node/driver.ts does. So a crash is a restart between two steps.
+// anything, as src/node/turn/driver.ts does. So a crash is a restart between two steps.
 // The network keeps messages for any time, in no order, and may deliver one many times.
 //
 // A follower never votes for the leader that it has followed, as if that had always led for a short time only.

@@ -5,6 +5,7 @@ import { simpleConfiguration } from "../../src/raft/configuration.ts";
 import type { Message } from "../../src/raft/message.ts";
 import { heartbeat } from "../raft/build.ts";
 import { settled, TestNode, threeVoters } from "./host.ts";
+import { proposeOne } from "./propose-one.ts";
 import { Disk, encode } from "./word-list.ts";
 
 let node: TestNode;
@@ -43,8 +44,8 @@ describe("proposals", () => {
     node.takeJournal();
     for (const word of ["b", "c", "d"]) void node.propose(word);
     expect(node.takeJournal()).toEqual([]);
-    expect(node.flushesAsked).toBe(1);
-    node.driver.flush(node.nowMs);
+    expect(node.timers.started.length).toBe(1);
+    node.flush();
     expect(node.takeJournal()).toEqual(["send n2 append 3,4,5 commit 1", "begin", "save entries 3..5", "commit"]);
     node.ack("n2");
     expect(await told()).toEqual([
@@ -62,7 +63,7 @@ describe("proposals", () => {
     node.takeJournal();
     node.ack("n2");
     expect(node.takeJournal()).toContain("send n2 append 3 commit 2");
-    node.driver.flush(node.nowMs);
+    node.flush();
     expect(node.takeJournal().filter((line) => line.startsWith("send"))).toEqual([]);
   });
 
@@ -70,16 +71,16 @@ describe("proposals", () => {
     node.lead();
     void node.propose("a");
     void node.propose("b");
-    node.driver.flush(node.nowMs);
+    node.flush();
     void node.propose("c");
-    expect(node.flushesAsked).toBe(2);
+    expect(node.timers.started.length).toBe(2);
   });
 
   test("hazard-40 of 64 callers are each applied once, in one order", async () => {
     node.lead();
     const words = Array.from({ length: 64 }, (_, position) => `w${position}`);
     const outcomes = words.map((word) => node.propose(word));
-    node.driver.flush(node.nowMs);
+    node.flush();
     node.ack("n2");
     const indexes = (await Promise.all(outcomes)).map((outcome) => (outcome.done ? outcome.index : 0));
     expect(indexes).toEqual(words.map((_, position) => position + 2));
@@ -89,7 +90,7 @@ describe("proposals", () => {
   test("hazard-45 are not answered before a majority has them", async () => {
     node.lead();
     void node.propose("a");
-    node.driver.flush(node.nowMs);
+    node.flush();
     node.wakeAtDeadline();
     expect(await told()).toEqual([]);
     node.ack("n3");
@@ -171,10 +172,11 @@ describe("a node that ends", () => {
     const { driver, nowMs } = node;
     const untilMs = nowMs + 10;
     const calls = {
-      propose: () => driver.propose(encode("a"), untilMs, nowMs),
-      change: () => driver.change({ changes: [{ type: "addVoter", id: "n4" }], transition: "auto" }, untilMs, nowMs),
-      confirm: () => driver.confirm(untilMs, nowMs),
-      query: () => driver.query(null, "linearizable", untilMs, nowMs),
+      propose: () => proposeOne(driver, encode("a"), untilMs, nowMs),
+      change: () =>
+        driver.proposals.change({ changes: [{ type: "addVoter", id: "n4" }], transition: "auto" }, untilMs, nowMs),
+      confirm: () => driver.proposals.confirm(untilMs, nowMs),
+      query: () => driver.reads.query(null, "linearizable", untilMs, nowMs),
     };
     expect(await calls[call]()).toMatchObject({ done: false, code: "not_leader", ambiguous: false });
   });
@@ -198,7 +200,7 @@ describe("the limit on bytes that wait", () => {
 
   test("refuses what exceeds it, in which case nothing happens, and lets in more after the commit", async () => {
     const outcomes = [node.propose(large), node.propose(large)];
-    node.driver.flush(node.nowMs);
+    node.flush();
     expect(await outcomes[1]).toMatchObject({ done: false, code: "overloaded", ambiguous: false });
     node.ack("n2");
     expect(await outcomes[0]).toMatchObject({ done: true });
@@ -217,7 +219,7 @@ describe("the limit on bytes that wait", () => {
     const outcomes = [];
     for (let batch = 0; batch < 10; batch += 1) {
       for (let word = 0; word < 4; word += 1) outcomes.push(node.propose("z".repeat(100)));
-      node.driver.flush(node.nowMs);
+      node.flush();
       node.ack("n2");
     }
     expect((await Promise.all(outcomes)).every(({ done }) => done)).toBe(true);
@@ -379,7 +381,7 @@ test("a read that waits for an index asks a leader that was not heard for long, 
   const { electionMaxMs } = node.driver.raft.timing;
   const read = (): void => {
     const untilMs = node.nowMs + 1000;
-    void node.driver.query(encode("r"), "stale", untilMs, node.nowMs, { minIndex: 5 });
+    void node.driver.reads.query(encode("r"), "stale", untilMs, node.nowMs, { minIndex: 5 });
   };
   node.takeSent();
   read();

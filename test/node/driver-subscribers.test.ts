@@ -1,6 +1,7 @@
 /** Tests the driver's turns with subscribers and batches of commands. */
 
 import { beforeEach, describe, expect, test } from "vitest";
+import { Scheduler } from "../../src/node/turn/scheduler.ts";
 import type { StateMachine } from "../../src/state-machine.ts";
 import { Driver } from "../../src/node/turn/driver.ts";
 import { defaultSnapshotLimits } from "../../src/node/snapshot/snapshots.ts";
@@ -52,16 +53,17 @@ function start(machine: StateMachine, more: Partial<typeof options> = {}): Drive
       sendPart: nothing,
       send: (_, messages) => void sent.push(...messages),
       arm: (timeMs) => void (deadlineMs = timeMs),
-      scheduleFlush: nothing,
-      scheduleApply: () => queueMicrotask(() => driver.applyNext(nowMs)),
-      scheduleReads: nothing,
+      scheduler: new Scheduler((task, afterMs) => {
+        if (afterMs === 0) queueMicrotask(() => task(nowMs));
+        return nothing;
+      }),
+      roleChanged: nothing,
       toSystemMs: (timeMs) => timeMs,
       configured: () => isMember,
       abort: (error) => journal.push(`abort ${String(error)}`),
       random: () => 0.5,
       observer: {
-        roleChanged: nothing,
-        saved: (count) => journal.push(`save ${count}`),
+        saved: (entries) => journal.push(`save ${entries.length}`),
         applied: nothing,
         committed: nothing,
         compacted: nothing,
@@ -113,7 +115,7 @@ function subscribe(name: string, request: Partial<NumbersRequest> = {}): () => v
 const commands = (...texts: readonly string[]): Uint8Array[] => texts.map((text) => new TextEncoder().encode(text));
 
 async function propose(...texts: readonly string[]): Promise<string[]> {
-  const outcomes = await driver.proposeAll(commands(...texts), nowMs + 1000, nowMs);
+  const outcomes = await driver.proposals.submit(commands(...texts), nowMs + 1000, nowMs);
   return outcomes.map((outcome) =>
     outcome.done ? `${new TextDecoder().decode(outcome.result)} at ${outcome.index}` : outcome.code,
   );
@@ -151,7 +153,7 @@ describe("subscribers", () => {
   test("are not notified by a turn that applies nothing", () => {
     lead();
     subscribe("a", { from: 1 });
-    driver.tickSubscribers(nowMs + 1);
+    driver.turn(nowMs + 1);
     driver.onTimer(nowMs + 2);
     expect(journal.filter((line) => line.startsWith("a"))).toEqual([]);
   });
@@ -159,7 +161,7 @@ describe("subscribers", () => {
   test("are notified of the time by any turn, once a second", () => {
     lead();
     subscribe("a", { ticks: true });
-    for (const afterMs of [1000, 1500, 2000]) driver.tickSubscribers(nowMs + afterMs);
+    for (const afterMs of [1000, 1500, 2000]) driver.turn(nowMs + afterMs);
     expect(journal.filter((line) => line.startsWith("a"))).toEqual(["a: at 11000", "a: at 12000"]);
   });
 
@@ -200,7 +202,7 @@ describe("subscribers", () => {
       return subscribing(request, sink);
     };
     driver.subscribe(numbersRequest({ from: 1 }), { ...outlet("a"), ...later }, nowMs);
-    driver.tickSubscribers(nowMs);
+    driver.turn(nowMs);
     machine.publish = () => {
       throw new Error("not published");
     };
@@ -223,13 +225,13 @@ describe("subscribers", () => {
 
   test("stay while their node leads or is quiescent, and are disconnected without contact to a leader", () => {
     subscribe("a");
-    driver.tickSubscribers(nowMs);
+    driver.turn(nowMs);
     expect(journal).toEqual([]);
-    driver.tickSubscribers(nowMs + maxOutOfTouchMs);
+    driver.turn(nowMs + maxOutOfTouchMs);
     expect(journal).toEqual(["a is broken off"]);
     lead();
     subscribe("b");
-    driver.tickSubscribers(nowMs + 10 * maxOutOfTouchMs);
+    driver.turn(nowMs + 10 * maxOutOfTouchMs);
     expect(journal).toEqual([]);
   });
 
@@ -276,6 +278,6 @@ describe("subscribers", () => {
     for (let count = 1; count < maxSubscriptions; count += 1) subscribe("b");
     expect(driver.mayServe()).toMatchObject({ code: "overloaded", ambiguous: false });
     leave();
-    expect([driver.mayServe(), driver.subscribers]).toEqual([null, maxSubscriptions - 1]);
+    expect([driver.mayServe(), driver.subscriptions.count]).toEqual([null, maxSubscriptions - 1]);
   });
 });

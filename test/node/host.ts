@@ -1,5 +1,6 @@
 /** Runs a driver with a manual clock, peers that the test plays, and a journal of all effects. */
 
+import { ApplyDelays } from "../../src/node/metrics/node-events.ts";
 import type { CallOutcome, ReadBounds } from "../../src/protocol/calls.ts";
 import { Driver, type DriverHost, type DriverObserver } from "../../src/node/turn/driver.ts";
 import { defaultSnapshotLimits } from "../../src/node/snapshot/snapshots.ts";
@@ -11,6 +12,8 @@ import type { Entry, HardState, NodeId } from "../../src/raft/entry.ts";
 import type { SnapshotPoint } from "../../src/raft/log.ts";
 import type { Message, Snapshot } from "../../src/raft/message.ts";
 import { defaultOptions, type RaftOptions } from "../../src/raft/options.ts";
+import { ManualTimers } from "./manual-timers.ts";
+import { proposeOne } from "./propose-one.ts";
 import { decode, type Disk, encode, WordList } from "./word-list.ts";
 
 export const options: RaftOptions = { ...defaultOptions, heartbeatMs: 50, electionMinMs: 150, electionMaxMs: 300 };
@@ -26,11 +29,7 @@ export class TestNode {
   readonly roles: string[] = [];
   /** The deadline of the node's timer. */
   deadlineMs = Number.POSITIVE_INFINITY;
-  flushesAsked = 0;
-  /** How often the node asked to apply more. */
-  appliesAsked = 0;
-  /** How often long reads asked to continue. */
-  readsAsked = 0;
+  readonly timers = new ManualTimers();
   /** Whether the state machine predicts results, also of commands that follow others, and whether correctly. */
   predicts: "nothing" | "results" | "several" | "wrongly" = "nothing";
   /** How far its clock is ahead of the system clock, which was set back. */
@@ -65,7 +64,7 @@ export class TestNode {
 
   /** Proposes a word, and writes the caller's result to the journal. */
   propose(word: string, timeoutMs = 10_000): Promise<CallOutcome> {
-    return this.noteEnd(word, this.driver.propose(encode(word), this.nowMs + timeoutMs, this.nowMs));
+    return this.noteEnd(word, proposeOne(this.driver, encode(word), this.nowMs + timeoutMs, this.nowMs));
   }
 
   read(
@@ -75,11 +74,22 @@ export class TestNode {
     bounds: ReadBounds = {},
   ): Promise<CallOutcome> {
     const query = encode(name);
-    return this.noteEnd(name, this.driver.query(query, consistency, this.nowMs + timeoutMs, this.nowMs, bounds));
+    return this.noteEnd(name, this.driver.reads.query(query, consistency, this.nowMs + timeoutMs, this.nowMs, bounds));
   }
 
   receive(...messages: readonly Message[]): void {
     this.driver.receive(messages, null, this.nowMs);
+  }
+
+  /** Proposes the queued commands, and applies the held ones if they are overdue at this time. */
+  flush(nowMs = this.nowMs): void {
+    this.driver.proposals.flush(nowMs);
+    this.timers.fire(nowMs, (afterMs) => afterMs > 0);
+  }
+
+  /** Runs the tasks that only wait for the queued events. */
+  continue(): void {
+    this.timers.fire(this.nowMs, (afterMs) => afterMs === 0);
   }
 
   /** Advances time to the node's deadline. */
@@ -156,9 +166,8 @@ export class TestNode {
       },
       arm: (deadlineMs) => void (this.deadlineMs = deadlineMs),
       toSystemMs: (timeMs) => timeMs - this.aheadMs,
-      scheduleFlush: () => void (this.flushesAsked += 1),
-      scheduleApply: () => void (this.appliesAsked += 1),
-      scheduleReads: () => void (this.readsAsked += 1),
+      scheduler: this.timers.scheduler,
+      roleChanged: ({ role, term, leader }) => void this.roles.push(`${role} ${term} ${leader}`),
       configured: () => true,
       abort: (error) => this.note(`abort ${error instanceof Error ? error.message : String(error)}`),
       random: () => 0.5,
@@ -167,10 +176,16 @@ export class TestNode {
   }
 
   private observer(): DriverObserver {
+    const delays = new ApplyDelays();
     return {
-      roleChanged: ({ role, term, leader }) => void this.roles.push(`${role} ${term} ${leader}`),
-      saved: (count) => void this.observed.saved.push(count),
-      applied: (delayMs) => void this.observed.applied.push(delayMs),
+      saved: (entries, nowMs) => {
+        delays.saved(entries, nowMs);
+        this.observed.saved.push(entries.length);
+      },
+      applied: (index, nowMs) => {
+        const delayMs = delays.applied(index, nowMs);
+        if (delayMs !== null) this.observed.applied.push(delayMs);
+      },
       committed: (latencyMs) => void this.observed.committed.push(latencyMs),
       compacted: () => {},
       snapshotSent: () => {},

@@ -40,11 +40,11 @@ describe("a single command", () => {
   test("is answered by a turn that writes nothing, and applied by the flush that follows", async () => {
     expect(writes(await commit("a"))).toEqual(['a: done "a" at 2']);
     expect(disk.words()).toEqual([]);
-    expect(node.flushesAsked).toBeGreaterThan(0);
-    node.driver.flush(node.nowMs + 50);
+    expect(node.timers.started.length).toBeGreaterThan(0);
+    node.flush(node.nowMs + 50);
     expect(writes(await journal())).toEqual(["begin", "apply a", "save applied 2", "commit"]);
     expect(disk.words()).toEqual(["a"]);
-    node.driver.flush(node.nowMs + 5);
+    node.flush(node.nowMs + 5);
     expect(writes(await journal())).toEqual([]);
   });
 
@@ -85,7 +85,7 @@ describe("a single command", () => {
   test("does not answer callers that wait for later ones", async () => {
     void node.read("r", "stale", 1000, { minIndex: 4 });
     for (const word of ["a", "b", "c"]) void node.propose(word);
-    node.driver.flush(node.nowMs + 5);
+    node.flush(node.nowMs + 5);
     node.ack("n2", 2);
     expect(disk.words()).toEqual([]);
     await journal();
@@ -100,7 +100,7 @@ describe("a single command", () => {
       void node.read("r", "stale", 10_000, { minIndex: raft.log.appliedIndex + 1 });
       await commit(`w${count}`);
       node.nowMs += 5;
-      node.driver.flush(node.nowMs);
+      node.flush();
     }
     expect(node.nowMs - beganMs).toBe(100);
     expect(raft.clusterTime.read(node.nowMs) - clusterMs).toBe(100);
@@ -122,7 +122,7 @@ describe("a single command", () => {
     Object.assign(node.driver.machine, { nextTimerMs: () => (disk.words().includes("cancel") ? null : dueMs) });
     await commit("a");
     node.nowMs += 50;
-    node.driver.flush(node.nowMs);
+    node.flush();
     await commit("cancel");
     const { lastIndex } = raft.log;
     node.nowMs += 20;
@@ -143,14 +143,14 @@ describe("a single command", () => {
     node = leader(2000);
     expect(disk.words()).toEqual(["a"]);
     await commit("b");
-    node.driver.flush(node.nowMs + 50);
+    node.flush(node.nowMs + 50);
     expect(disk.words()).toEqual(["a", "b"]);
   });
 
   test("stops the node if its result differs from the prediction", async () => {
     node.predicts = "wrongly";
     await commit("a");
-    expect(() => node.driver.flush(node.nowMs + 50)).toThrow("predicted");
+    expect(() => node.flush(node.nowMs + 50)).toThrow("predicted");
     expect(await journal()).toContain("abort the command's result differs from the predicted one");
   });
 });
@@ -167,7 +167,7 @@ describe("several commands, one after the other,", () => {
     node.ack("n2");
     expect(writes(await journal())).toEqual(['b: done "a b" at 3']);
     expect(disk.words()).toEqual([]);
-    node.driver.flush(node.nowMs + 50);
+    node.flush(node.nowMs + 50);
     expect(writes(await journal())).toEqual(["begin", "apply a b", "save applied 3", "commit"]);
   });
 
@@ -233,7 +233,7 @@ describe("a follower", () => {
     expect(disk.words()).toEqual([]);
     append(4, "", 3);
     expect(writes(await journal())).toEqual([]);
-    node.driver.flush(node.nowMs + 50);
+    node.flush(node.nowMs + 50);
     expect(writes(await journal())).toEqual(["begin", "apply a b c", "save applied 3", "commit"]);
   });
 
@@ -267,7 +267,7 @@ describe("applied before it is answered is", () => {
   test("a command that is committed with others", async () => {
     void node.propose("a");
     void node.propose("b");
-    node.driver.flush(node.nowMs + 5);
+    node.flush(node.nowMs + 5);
     await journal();
     node.ack("n2");
     expect(writes(await journal())).toEqual([
@@ -293,7 +293,7 @@ describe("applied before it is answered is", () => {
   test("one that follows a foretold one", async () => {
     void node.propose("a");
     void node.propose("b");
-    node.driver.flush(node.nowMs + 5);
+    node.flush(node.nowMs + 5);
     await journal();
     node.ack("n2", 2);
     expect(writes(await journal())).toEqual(['a: done "a" at 2']);

@@ -30,7 +30,7 @@ test.each(["n1", "n2"])("%s, quiescent since before a write, gets the write when
     (instance) => {
       const { nowMs } = instance;
       instance.ask(
-        (driver) => driver.query(null, "stale", nowMs + 5000, nowMs, { minIndex }),
+        (driver) => driver.reads.query(null, "stale", nowMs + 5000, nowMs, { minIndex }),
         (answered) => void (outcome = answered),
       );
     },

@@ -6,12 +6,14 @@ import type { SnapshotLimits } from "../../src/node/snapshot/snapshots.ts";
 import { SqlSnapshots } from "../../src/node/snapshot/sql-snapshots.ts";
 import type { Comparison } from "../../src/node/replica/check-rounds.ts";
 import { SqlNodeStorage } from "../../src/node/storage/sql-storage.ts";
+import { Scheduler, type Task } from "../../src/node/turn/scheduler.ts";
 import { simpleConfiguration } from "../../src/raft/configuration.ts";
 import type { NodeId } from "../../src/raft/entry.ts";
 import type { Message } from "../../src/raft/message.ts";
 import { defaultOptions } from "../../src/raft/options.ts";
 import type { Sql, StateMachine } from "../../src/state-machine.ts";
 import { NodeSql } from "../support/node-sql.ts";
+import { proposeOne } from "./propose-one.ts";
 import { encode, WordList } from "./word-list.ts";
 
 export const limits: SnapshotLimits = {
@@ -49,7 +51,7 @@ export class Member {
   readonly sql: NodeSql;
   driver: Driver | null = null;
   deadlineMs = Number.POSITIVE_INFINITY;
-  flushAtMs = Number.POSITIVE_INFINITY;
+  readonly timers = new Map<Task, number>();
   readonly installed: number[] = [];
   readonly sent: boolean[] = [];
   compacted = 0;
@@ -78,6 +80,7 @@ export class Member {
   }
 
   start(): void {
+    this.timers.clear();
     const storage = this.storage();
     const stored = storage.open();
     if (stored === null) throw new Error("nothing is stored");
@@ -86,6 +89,7 @@ export class Member {
   }
 
   crash(): void {
+    this.timers.clear();
     this.driver = null;
   }
 
@@ -114,9 +118,11 @@ export class Member {
       },
       sendPart: (to, part) => this.group.put({ type: "part", from: this.id, to, part }),
       arm: (deadlineMs) => void (this.deadlineMs = deadlineMs),
-      scheduleFlush: (afterMs) => void (this.flushAtMs = this.group.nowMs + afterMs),
-      scheduleApply: () => {},
-      scheduleReads: () => {},
+      scheduler: new Scheduler((task, afterMs) => {
+        this.timers.set(task, this.group.nowMs + afterMs);
+        return () => void this.timers.delete(task);
+      }),
+      roleChanged: () => {},
       abort: (error) => {
         throw error;
       },
@@ -130,7 +136,6 @@ export class Member {
         skips: () => {},
       },
       observer: {
-        roleChanged: () => {},
         saved: () => {},
         applied: () => {},
         committed: () => {},
@@ -202,9 +207,9 @@ export class SnapshotGroup {
     for (const endMs = this.nowMs + ms; this.nowMs < endMs; this.nowMs += 5) {
       for (const member of this.members.values()) {
         if (member.deadlineMs <= this.nowMs) member.driver?.onTimer(this.nowMs);
-        if (member.flushAtMs > this.nowMs) continue;
-        member.flushAtMs = Number.POSITIVE_INFINITY;
-        member.driver?.flush(this.nowMs);
+        for (const [task, atMs] of Array.from(member.timers)) {
+          if (atMs <= this.nowMs && member.timers.delete(task) && member.driver !== null) task(this.nowMs);
+        }
       }
       this.deliver();
     }
@@ -215,7 +220,7 @@ export class SnapshotGroup {
     const { raft } = this.node(id).running;
     for (let attempt = 0; attempt < 10 && raft.role !== "leader"; attempt += 1) {
       raft.campaign(this.nowMs, true);
-      this.node(id).running.flush(this.nowMs);
+      this.node(id).running.proposals.flush(this.nowMs);
       this.deliver();
     }
     if (raft.role !== "leader") throw new Error(`${id} does not lead`);
@@ -224,7 +229,7 @@ export class SnapshotGroup {
   /** Proposes words at the leader, each in its own batch, and delivers them. */
   write(id: NodeId, ...texts: readonly string[]): void {
     for (const text of texts) {
-      void this.node(id).running.propose(encode(text), this.nowMs + 60_000, this.nowMs);
+      void proposeOne(this.node(id).running, encode(text), this.nowMs + 60_000, this.nowMs);
       this.deliver();
     }
   }

@@ -2,6 +2,7 @@
 
 import type { CallOutcome, ReadBounds } from "../../src/protocol/calls.ts";
 import type { NodeId } from "../../src/raft/entry.ts";
+import { proposeOne } from "../node/propose-one.ts";
 import { demand, type Rule } from "./check/violation.ts";
 import { type History, isWriteKind, type Operation, type OperationKind } from "./history.ts";
 import type { Instance } from "./instance.ts";
@@ -191,7 +192,7 @@ export abstract class Caller {
       answer(() => this.refused(operation, outcome.ambiguous, leader));
     };
     return (instance) =>
-      instance.ask((driver) => driver.propose(bytes, instance.nowMs + patienceMs, instance.nowMs), answered);
+      instance.ask((driver) => proposeOne(driver, bytes, instance.nowMs + patienceMs, instance.nowMs), answered);
   }
 
   /** The request of a read. It must return committed state that satisfies its bounds. */
@@ -217,7 +218,7 @@ export abstract class Caller {
       };
       this.history.look(world.nowMs, checks.committedLog.lastIndex);
       const expiresAtMs = instance.nowMs + this.patienceMs(operation);
-      instance.ask((driver) => driver.query(bytes, consistency, expiresAtMs, instance.nowMs, bounds), answered);
+      instance.ask((driver) => driver.reads.query(bytes, consistency, expiresAtMs, instance.nowMs, bounds), answered);
     };
   }
 

@@ -3,6 +3,7 @@
  */
 
 import type { Refused } from "../../src/node/refusals.ts";
+import { Scheduler, type Task } from "../../src/node/turn/scheduler.ts";
 import type { CallOutcome } from "../../src/protocol/calls.ts";
 import type { StateMachine } from "../../src/state-machine.ts";
 import { AlarmTimer } from "../../src/node/alarm-timer.ts";
@@ -28,8 +29,8 @@ import type { SimulatedNode } from "./simulated-node.ts";
 import { Violation } from "./check/violation.ts";
 import { DigestMachine } from "./store/digest-machine.ts";
 
-/** Work that can wait to be combined with other work waits for at most this long. */
-const soonMs = 5;
+/** How long the events take at most that are queued before a timer of 0 ms. */
+const lateMs = 1;
 /** Nodes apply entries in steps of different lengths. Most of them stop at some of the multiples of this number. */
 const contentEvery = 16;
 
@@ -54,6 +55,7 @@ export class Instance {
   private inGroup: PlaceInGroup | null = null;
   private isQuiescent = false;
   private readonly punctuality: Punctuality;
+  private readonly scheduler = new Scheduler((task, afterMs) => this.setTimer(task, afterMs));
   private machine: StateMachine | null = null;
 
   constructor(node: SimulatedNode) {
@@ -67,7 +69,7 @@ export class Instance {
     this.transport = new Transport({
       call: (to, messages) => this.correspondence.call(to, messages),
       receive: (messages) => this.enter((driver) => void driver.receive(messages, null, this.nowMs)),
-      scheduleSend: () => this.soon(() => this.transport.sendPostponed()),
+      scheduler: this.scheduler,
       isSpare: (peer) => this.spares.includes(peer, this.nowMs),
       waited: (messages) => this.spares.waited(messages, this.nowMs),
       unreachable: (peer) => this.enter((driver) => driver.unreachable(peer, this.nowMs)),
@@ -245,9 +247,8 @@ export class Instance {
       },
       arm: (deadlineMs) => this.endTurn(deadlineMs),
       toSystemMs: (timeMs) => this.clock.toSystemMs(timeMs),
-      scheduleFlush: (afterMs) => this.soon((driver) => driver.flush(this.nowMs), afterMs),
-      scheduleApply: () => this.soon((driver) => driver.applyNext(this.nowMs)),
-      scheduleReads: () => this.soon((driver) => driver.proceed(this.nowMs)),
+      scheduler: this.scheduler,
+      roleChanged: ({ role, term, leader }) => this.node.note(() => `${role} in term ${term}, leader ${leader}`),
       configured: (configuration) => {
         this.transport.configured(members(configuration));
         return this.inGroup?.configured(configuration) ?? true;
@@ -271,7 +272,6 @@ export class Instance {
         skips: () => {},
       },
       observer: {
-        roleChanged: ({ role, term, leader }) => this.node.note(() => `${role} in term ${term}, leader ${leader}`),
         saved: () => {},
         applied: () => {},
         committed: () => {},
@@ -339,9 +339,14 @@ export class Instance {
     return intercept(membership, watched);
   }
 
-  private soon(work: (driver: Driver) => void, mostMs = soonMs): void {
+  /** A timer fires early by any amount, and a very short one also late. */
+  private setTimer(task: Task, afterMs: number): () => void {
     const { world, random } = this.node.setup;
-    world.after(random.nodes.between(0, mostMs), () => this.enter(work));
+    let isCanceled = false;
+    world.after(random.nodes.between(0, Math.max(afterMs, lateMs)), () => {
+      if (!isCanceled) this.enter(() => task(this.nowMs));
+    });
+    return () => void (isCanceled = true);
   }
 
   private settled(outcome: CallOutcome, answer: (outcome: CallOutcome, leader: NodeId | null) => void): void {

@@ -81,7 +81,7 @@ function ask({ setup }: Simulation, node: SimulatedNode, answer: (outcome: CallO
   const query = language.encodeRead("k0");
   const read = (instance: Instance): void =>
     instance.ask(
-      (driver) => driver.query(query, "linearizable", instance.nowMs + electionMaxMs, instance.nowMs),
+      (driver) => driver.reads.query(query, "linearizable", instance.nowMs + electionMaxMs, instance.nowMs),
       answer,
     );
   node.deliver(read, () => {});

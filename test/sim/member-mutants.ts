@@ -1,7 +1,7 @@
 /** Mutants of membership changes. */
 
-import { Driver } from "../../src/node/turn/driver.ts";
 import { FrameValidator } from "../../src/node/membership/frame-validator.ts";
+import { Proposals } from "../../src/node/turn/proposals.ts";
 import { Leader } from "../../src/raft/leader.ts";
 import { RaftLog } from "../../src/raft/log.ts";
 import { Membership } from "../../src/raft/membership.ts";
@@ -27,7 +27,7 @@ export const memberMutants: readonly Mutant[] = [
     withinSeeds: 200,
     adjust: withReplacements,
     install: () =>
-      patchMethod(Driver.prototype, "confirm", () =>
+      patchMethod(Proposals.prototype, "confirm", () =>
         Promise.resolve({ done: true, result: new Uint8Array(0), index: 0 }),
       ),
   },

@@ -2,9 +2,8 @@
 
 import { AlarmTimer } from "../../src/node/alarm-timer.ts";
 import { Applier } from "../../src/node/turn/applier.ts";
-import type { HeldCommands } from "../../src/node/turn/held-commands.ts";
-import { Driver } from "../../src/node/turn/driver.ts";
 import type { NodeStorage } from "../../src/node/storage/storage.ts";
+import { ReadRequests } from "../../src/node/turn/read-requests.ts";
 import { type Settle, Waiters } from "../../src/node/turn/waiters.ts";
 import { Candidate } from "../../src/raft/candidate.ts";
 import type { Configuration } from "../../src/raft/configuration.ts";
@@ -211,7 +210,7 @@ export const mutants: readonly Mutant[] = [
     hazard: 9,
     withinSeeds: 100,
     install: () =>
-      patchMethod(Driver.prototype, "query", (_self, inputs, original) => original(...inputs.slice(0, 4), {})),
+      patchMethod(ReadRequests.prototype, "query", (_self, inputs, original) => original(...inputs.slice(0, 4), {})),
   },
   {
     name: "a command with an early response is never applied",
@@ -219,7 +218,7 @@ export const mutants: readonly Mutant[] = [
     withinSeeds: 20,
     install: () =>
       patchMethod(Applier.prototype, "applyDeferred", (self) => {
-        (self["held"] as HeldCommands).take();
+        [self["held"], self["heldBytes"]] = [[], 0];
       }),
   },
   {
@@ -228,7 +227,7 @@ export const mutants: readonly Mutant[] = [
     withinSeeds: 200,
     install: () =>
       patchMethod(Applier.prototype, "applyDeferred", (self, [nowMs], original) => {
-        const { raft } = self["timer"] as { readonly raft: Raft };
+        const { raft } = self["driver"] as { readonly raft: Raft };
         original(nowMs, true);
         (self as unknown as Applier).changed(raft.log.appliedIndex, nowMs as number);
       }),

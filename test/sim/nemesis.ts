@@ -210,7 +210,7 @@ export class Nemesis {
       const { configuration } = driver.raft;
       // An explicit joint configuration only ends on request.
       const next = isJoint(configuration) && !configuration.autoLeave ? leaveJoint : change;
-      return driver.change(next, Number.POSITIVE_INFINITY, leader?.nowMs ?? 0);
+      return driver.proposals.change(next, Number.POSITIVE_INFINITY, leader?.nowMs ?? 0);
     };
     leader?.ask(ask, () => {});
   }

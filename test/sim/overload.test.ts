@@ -1,8 +1,8 @@
 /** Nodes that refuse requests for lack of time: the simulator's clients rely on a refusal having no effect. */
 
 import { expect, test } from "vitest";
-import { Driver } from "../../src/node/turn/driver.ts";
-import { RequestGate } from "../../src/node/turn/request-gate.ts";
+import { RequestGate } from "../../src/node/turn/admission.ts";
+import { Proposals } from "../../src/node/turn/proposals.ts";
 import { runSeeds, seedsFrom, tellFailure } from "./campaign.ts";
 import { patchMethod } from "./patch.ts";
 
@@ -30,10 +30,10 @@ test("a refused command never takes effect, and clients succeed later", { timeou
 
 test("a refusal after the proposal is found", { timeout: 180_000 }, async () => {
   let proposals = 0;
-  const undo = patchMethod(Driver.prototype, "propose", (_, inputs, propose) => {
+  const undo = patchMethod(Proposals.prototype, "submit", (_, inputs, propose) => {
     const outcome = propose(...inputs);
     const refusal = { done: false, code: "overloaded", message: "too late", ambiguous: false };
-    return (proposals += 1) % 3 === 0 ? Promise.resolve(refusal) : outcome;
+    return (proposals += 1) % 3 === 0 ? Promise.resolve([refusal]) : outcome;
   });
   try {
     expect((await runSeeds(seedsFrom(1, 2))).failures).not.toEqual([]);

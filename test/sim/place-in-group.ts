@@ -135,18 +135,21 @@ export class PlaceInGroup {
   private administrationOf(driver: Driver): Administration {
     const { instance, node } = this;
     // Starts a read, and does not wait for its result.
-    const query: Driver["query"] = (...inputs) => {
-      const outcome = driver.query(...inputs);
+    const query: Driver["reads"]["query"] = (...inputs) => {
+      const outcome = driver.reads.query(...inputs);
       outcome.catch((error: unknown) => instance.caught(error));
       return outcome;
     };
-    const confirm: Driver["confirm"] = (...inputs) => {
+    const confirm: Driver["proposals"]["confirm"] = (...inputs) => {
       const { configuration, log } = driver.raft;
       this.inForceAt.set(configuration, log.appliedIndex);
-      return driver.confirm(...inputs);
+      return driver.proposals.confirm(...inputs);
     };
     return new Administration({
-      driver: intercept(driver, { query, confirm }),
+      driver: intercept(driver, {
+        reads: intercept(driver.reads, { query }),
+        proposals: intercept(driver.proposals, { confirm }),
+      }),
       nowMs: () => {
         node.setup.world.expectPromises();
         return instance.nowMs;

@@ -3,6 +3,7 @@
 import type { CallOutcome } from "../../src/protocol/calls.ts";
 import type { Entry, NodeId } from "../../src/raft/entry.ts";
 import type { Raft } from "../../src/raft/raft.ts";
+import { proposeOne } from "../node/propose-one.ts";
 import type { Instance } from "./instance.ts";
 import { calmSettings, type Settings } from "./settings.ts";
 import { Simulation, type SimulationOptions } from "./simulation.ts";
@@ -91,7 +92,7 @@ export class Stage extends Simulation {
       (instance) => {
         const { nowMs } = instance;
         instance.ask(
-          (driver) => driver.propose(bytes, nowMs + patienceMs, nowMs),
+          (driver) => proposeOne(driver, bytes, nowMs + patienceMs, nowMs),
           (outcome) => {
             asked.outcome = outcome;
             if (outcome.done) checks.attempts.acknowledge(name, outcome.index, language.decodeResult(outcome.result));
@@ -112,7 +113,7 @@ export class Stage extends Simulation {
       (instance) => {
         const { nowMs } = instance;
         instance.ask(
-          (driver) => driver.query(bytes, "linearizable", nowMs + patienceMs, nowMs),
+          (driver) => driver.reads.query(bytes, "linearizable", nowMs + patienceMs, nowMs),
           (outcome) => {
             asked.outcome = outcome;
           },
@@ -143,6 +144,6 @@ const maxElections = 12;
 function stand(instance: Instance): void {
   instance.enter((driver) => {
     driver.raft.campaign(instance.nowMs, true);
-    driver.flush(instance.nowMs);
+    driver.proposals.flush(instance.nowMs);
   });
 }

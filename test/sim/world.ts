@@ -76,4 +76,4 @@ export class World {
 
 const over = Promise.resolve();
 /** More than the longest chain of promises that does not mark its event. */
-const longestChain = 4;
+const longestChain = 7;

@@ -122,7 +122,7 @@ export class SimulatedSystem {
   /** Returns a node, preferably the leader, or one that serves a watch, is isolated, or is about to be promoted. */
   pickNode(random: Random): string {
     const { leader, ids } = this;
-    const serving = ids.filter((id) => (this.node(id)?.driver.subscribers ?? 0) > 0);
+    const serving = ids.filter((id) => (this.node(id)?.driver.subscriptions.count ?? 0) > 0);
     const lonely = ids.filter((id) =>
       this.others(id, false).every((other) => this.network.isCut(other, `default/${id}`)),
     );

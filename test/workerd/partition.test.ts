@@ -179,7 +179,7 @@ test("a node that is cut off in a later term keeps no client from the group's le
   await runInDurableObject(group.stub(away), (instance) => {
     const { driver } = (instance as KeyValueNode)["running"]!.node;
     driver.raft.campaign(driver.raft.deadlineMs, true);
-    driver.flush(driver.raft.deadlineMs);
+    driver.proposals.flush(driver.raft.deadlineMs);
   });
   expect((await group.status(away)).term).toBe(leader.term + 1);
   const client = new ApiClient(group);

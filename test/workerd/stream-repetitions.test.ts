@@ -148,8 +148,8 @@ describe("a read of a stream", () => {
     const socket = await openStream(client);
     // The leader's next turn of applying is late, as on a busy machine.
     await leaderOf(group, ({ driver }) => {
-      const applyNext = driver.applyNext.bind(driver);
-      driver.applyNext = () => void setTimeout(() => applyNext(Date.now()), 700);
+      const applyNext = driver.applier["applyNext"];
+      Object.assign(driver.applier, { applyNext: () => void setTimeout(() => applyNext(Date.now()), 700) });
     });
     const lines = Array.from({ length: 999 }, (_, at) => put(`k/${at}`, "v".repeat(500)));
     const batch = client.fetch("POST", "batch", { body: textOf([...lines, put("x", "new")]) });

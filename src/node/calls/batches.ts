@@ -4,10 +4,10 @@ import { encodeOutcomes, maxBatchBytes, maxBatchCommands } from "../../protocol/
 import { MalformedError } from "../../bytes/reader.ts";
 import type { CallOutcome } from "../../protocol/calls.ts";
 import { decodeParts } from "../../bytes/parts.ts";
+import { type CommandSequence, refuseRest } from "../turn/proposals.ts";
 import { answerMemory } from "./answer-memory.ts";
 import { answer, badRequest, refuse } from "./answers.ts";
 import type { Node } from "../node.ts";
-import { type CommandSequence, refuseRest } from "../turn/proposal-batcher.ts";
 import { notLeader, refusal } from "../refusals.ts";
 
 /** The most bytes of a command. A SQLite row holds 2 MB on Cloudflare, and an entry is stored in one row. */

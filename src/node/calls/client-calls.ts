@@ -119,7 +119,7 @@ function lateAttemptRefusal(attempt: Attempt | null, node: Node, timeoutMs: numb
   // ones.
   if (late?.ambiguous === true && log.appliedIndex === log.lastIndex) {
     const nowMs = node.nowMs();
-    void driver.confirm(nowMs + timeoutMs, nowMs);
+    void driver.proposals.confirm(nowMs + timeoutMs, nowMs);
   }
   return late && { done: false, ...late };
 }

@@ -1,11 +1,11 @@
 /** Passes the requests of clients to a node's driver, and counts them. */
 
 import type { CallOutcome, Refusal } from "../../protocol/calls.ts";
+import type { CommandSequence } from "../turn/proposals.ts";
 import type { Freshness } from "./call-headers.ts";
 import type { Driver } from "../turn/driver.ts";
 import type { GroupMembership } from "../membership/group-membership.ts";
 import type { NodeMetrics } from "../metrics/node-metrics.ts";
-import type { CommandSequence } from "../turn/proposal-batcher.ts";
 import type { Refused } from "../refusals.ts";
 import { RequestRates } from "./request-rates.ts";
 import type { RoomKeeper } from "../room/room-keeper.ts";
@@ -35,7 +35,7 @@ export class ClientRequests {
     sequence?: CommandSequence,
   ): Promise<readonly CallOutcome[]> {
     const nowMs = this.host.nowMs();
-    const outcomes = await this.host.driver.proposeAll(commands, nowMs + timeoutMs, nowMs, sequence);
+    const outcomes = await this.host.driver.proposals.submit(commands, nowMs + timeoutMs, nowMs, sequence);
     // A write may have left a storage short of room.
     this.host.room.look();
     for (const outcome of outcomes) this.count(outcome);
@@ -44,7 +44,7 @@ export class ClientRequests {
 
   async query(query: Uint8Array, { consistency, timeoutMs, bounds }: Freshness): Promise<CallOutcome> {
     const nowMs = this.host.nowMs();
-    const outcome = await this.host.driver.query(query, consistency, nowMs + timeoutMs, nowMs, bounds);
+    const outcome = await this.host.driver.reads.query(query, consistency, nowMs + timeoutMs, nowMs, bounds);
     if (outcome.done) this.host.metrics.readSeconds.observe((this.host.nowMs() - nowMs) / 1000);
     this.count(outcome);
     return outcome;
@@ -53,7 +53,7 @@ export class ClientRequests {
   /** Waits until this node's state is recent enough. Returns a refusal if it is not in time. */
   async catchUpWith({ consistency, bounds, timeoutMs }: Freshness): Promise<Refused | null> {
     const nowMs = this.host.nowMs();
-    const outcome = await this.host.driver.query(null, consistency, nowMs + timeoutMs, nowMs, bounds);
+    const outcome = await this.host.driver.reads.query(null, consistency, nowMs + timeoutMs, nowMs, bounds);
     return outcome.done ? null : outcome;
   }
 
@@ -66,11 +66,6 @@ export class ClientRequests {
   /** Serves a subscriber. Returns a function that ends this. */
   subscribe(request: Uint8Array, outlet: Connection): () => void {
     return this.host.driver.subscribe(request, outlet, this.host.nowMs());
-  }
-
-  /** Notifies subscribers that time has passed. */
-  tickSubscribers(): void {
-    this.host.driver.tickSubscribers(this.host.nowMs());
   }
 
   /** Returns why this node refuses clients because it is not a member, or null for a member. */

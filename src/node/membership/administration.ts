@@ -73,7 +73,7 @@ export class Administration {
     const still = this.plan(request);
     if ("done" in still) return still;
     const changes = still.changes.map((change) => withAttributes(change, joined.get(change.id)));
-    const outcome = await driver.change({ changes, transition: "auto" }, untilMs, this.host.nowMs());
+    const outcome = await driver.proposals.change({ changes, transition: "auto" }, untilMs, this.host.nowMs());
     if (!outcome.done) return outcome;
     const left = (): true | undefined => (isJoint(driver.raft.configuration) ? undefined : true);
     if ((await driver.waitUntil(left, untilMs, this.host.nowMs())) === undefined) return notCompleted;
@@ -82,7 +82,7 @@ export class Administration {
 
   private async configure(settings: GroupSettings, untilMs: number): Promise<Ended> {
     const { driver } = this.host;
-    const outcome = await driver.change(settingsChange(settings), untilMs, this.host.nowMs());
+    const outcome = await driver.proposals.change(settingsChange(settings), untilMs, this.host.nowMs());
     return outcome.done ? { done: true, body: driver.raft.configuration } : outcome;
   }
 
@@ -154,7 +154,8 @@ export class Administration {
     const free = (): true | undefined => ((raft.leadership?.transferee ?? null) === null ? true : undefined);
     await driver.waitUntil(free, untilMs, this.host.nowMs());
     const { configuration, id } = raft;
-    const established = !isVoter(configuration, id) || (await driver.confirm(untilMs, this.host.nowMs())).done;
+    const established =
+      !isVoter(configuration, id) || (await driver.proposals.confirm(untilMs, this.host.nowMs())).done;
     return established ? { done: true, body: configuration } : notEstablished;
   }
 
@@ -168,7 +169,7 @@ export class Administration {
     if (leadership === null) return;
     const nowMs = this.host.nowMs();
     // A read wakes a quiescent group and starts a round to all peers.
-    if (driver.raft.quiescent) void driver.query(null, "linearizable", nowMs + timing.electionMaxMs, nowMs);
+    if (driver.raft.quiescent) void driver.reads.query(null, "linearizable", nowMs + timing.electionMaxMs, nowMs);
     const all = (): true | undefined => {
       const silent = [...leadership.peers.keys()].some((peer) => !this.hears(leadership, peer));
       return silent && driver.raft.leadership === leadership ? undefined : true;

@@ -1,20 +1,28 @@
 /** Counts the events of a node in its metrics, and logs those that an operator should see. */
 
 import type { Configuration } from "../../raft/configuration.ts";
-import type { NodeId } from "../../raft/entry.ts";
+import type { Entry, NodeId } from "../../raft/entry.ts";
 import type { Message } from "../../raft/message.ts";
+import { BoundedMap } from "../../support/bounded-map.ts";
+import type { Comparison } from "../replica/check-rounds.ts";
+import type { ReplicaObserver } from "../replica/replica.ts";
 import type { FrameRefusal } from "../transport/frame-refusal.ts";
 import type { CallFailure } from "../transport/transport.ts";
+import type { DriverObserver } from "../turn/driver-host.ts";
 import { log, type LogLine } from "./log-lines.ts";
 import type { NodeMetrics } from "./node-metrics.ts";
 
-export class NodeEvents {
+export class NodeEvents implements DriverObserver, ReplicaObserver {
   private readonly metrics: NodeMetrics;
   private readonly source: { readonly group: string; readonly node: string };
   /** The number of failed calls in a row, for each peer that does not respond. */
   private readonly failing = new Map<NodeId, number>();
-  private readonly refusedFrames = new Set<string>();
+  private readonly refusedFrames = new BoundedMap<string, true>(maxRefusalsRemembered);
+  private readonly delays = new ApplyDelays();
   private lastConfiguration: string | null = null;
+  /** A finding repeats with each check, and is logged once. */
+  private lastFinding = "";
+  private lastFailure = "";
 
   constructor(metrics: NodeMetrics, { group, node }: { readonly group: string; readonly node: string }) {
     this.metrics = metrics;
@@ -23,6 +31,24 @@ export class NodeEvents {
 
   log(event: LogLine["event"], fields: Readonly<Record<string, string | number | null>>): void {
     log({ event, ...this.source, ...fields });
+  }
+
+  saved(entries: readonly Entry[], nowMs: number): void {
+    this.delays.saved(entries, nowMs);
+    this.metrics.batchEntries.observe(entries.length);
+  }
+
+  applied(index: number, nowMs: number): void {
+    const delayMs = this.delays.applied(index, nowMs);
+    if (delayMs !== null) this.metrics.applyDelaySeconds.observe(delayMs / 1000);
+  }
+
+  committed(latencyMs: number): void {
+    this.metrics.commitSeconds.observe(latencyMs / 1000);
+  }
+
+  compacted(count: number): void {
+    this.metrics.compactedEntries.add({}, count);
   }
 
   called(peer: NodeId, answer: { readonly result: "ok" } | CallFailure, messages: readonly Message[]): void {
@@ -43,8 +69,7 @@ export class NodeEvents {
     this.metrics.framesRefused.add({ reason: code });
     // A removed or misconfigured node returns at every election timeout. Each reason is logged once.
     if (this.refusedFrames.has(message)) return;
-    if (this.refusedFrames.size >= maxRefusalsRemembered) this.refusedFrames.clear();
-    this.refusedFrames.add(message);
+    this.refusedFrames.set(message, true);
     this.log("refused", { code, message });
   }
 
@@ -77,7 +102,70 @@ export class NodeEvents {
     this.metrics.snapshotsInstalled.add();
     this.log("snapshot", { result: "installed", index });
   }
+
+  compared(comparison: Comparison): void {
+    const result = resultOf(comparison);
+    this.metrics.stateChecks.add({ result });
+    if (result === "incomplete") return;
+    const nodes = comparison.different.join(" ");
+    const finding = `${result} ${nodes}`;
+    if (result !== "equal" && finding !== this.lastFinding) {
+      this.log("divergence", { state: result, nodes, entry: comparison.check.index });
+    }
+    this.lastFinding = finding;
+  }
+
+  diverged(index: number): void {
+    this.log("divergence", { state: "rebuilding", entry: index });
+  }
+
+  rebuilt(): void {
+    this.metrics.rebuilds.add();
+    this.log("divergence", { state: "rebuilt" });
+  }
+
+  digestFailed(error: unknown): void {
+    const reason = error instanceof Error ? error.message : String(error);
+    if (reason !== this.lastFailure) this.log("divergence", { state: "unknown", reason });
+    this.lastFailure = reason;
+  }
+
+  skips(index: number): void {
+    this.log("skip", { entry: index });
+  }
+}
+
+function resultOf({ agreed, different }: Comparison): "equal" | "different" | "disputed" | "incomplete" {
+  if (different.length === 0) return agreed === null ? "incomplete" : "equal";
+  return agreed === null ? "disputed" : "different";
 }
 
 /** More than the misconfigured nodes that can be expected. */
 const maxRefusalsRemembered = 100;
+
+interface Stored {
+  readonly firstIndex: number;
+  readonly atMs: number;
+}
+
+export class ApplyDelays {
+  /** Batches that are not completely applied, in the order of the log. */
+  private readonly batches: Stored[] = [];
+
+  /** Called when entries are being stored. They replace all entries from the first one's index on. */
+  saved(entries: readonly Entry[], nowMs: number): void {
+    const first = entries[0];
+    if (first === undefined) return;
+    while ((this.batches.at(-1)?.firstIndex ?? 0) >= first.index) this.batches.pop();
+    this.batches.push({ firstIndex: first.index, atMs: nowMs });
+  }
+
+  /**
+   * Called for each applied entry in order. Returns how long it has waited, or null if it was stored before the start.
+   */
+  applied(index: number, nowMs: number): number | null {
+    while ((this.batches[1]?.firstIndex ?? Number.POSITIVE_INFINITY) <= index) this.batches.shift();
+    const batch = this.batches[0];
+    return batch === undefined || batch.firstIndex > index ? null : nowMs - batch.atMs;
+  }
+}

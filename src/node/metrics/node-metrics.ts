@@ -161,7 +161,7 @@ function registerRaft(registry: MetricsRegistry, source: () => MetricsSource): v
   gauge(
     "durable_raft_subscribers",
     "Streams and WebSockets that this node serves.",
-    ({ driver }) => driver.subscribers,
+    ({ driver }) => driver.subscriptions.count,
   );
   counter(
     "durable_raft_pre_votes_started_total",

@@ -14,8 +14,8 @@ import {
 } from "../../protocol/stream.ts";
 import { proposeFitting } from "../calls/batches.ts";
 import type { Node } from "../node.ts";
-import type { CommandSequence } from "../turn/proposal-batcher.ts";
 import { notLeader } from "../refusals.ts";
+import type { CommandSequence } from "../turn/proposals.ts";
 import type { SocketOutlet } from "./socket-outlet.ts";
 
 /** The state that survives hibernation. */

@@ -7,6 +7,7 @@ import { answer, badRequest, headersOf, refuse } from "../calls/answers.ts";
 import type { Freshness } from "../calls/call-headers.ts";
 import type { Node } from "../node.ts";
 import { failedRead, type Refused } from "../refusals.ts";
+import { runtimeTimers, Scheduler } from "../turn/scheduler.ts";
 import {
   closeCodes,
   maxCreditBytes,
@@ -32,7 +33,7 @@ export const maxRequestBytes = 1024 * 1024;
 const [ping, pong] = ["ping", "pong"];
 
 /** How often a node with open streams checks the time. */
-const lookMs = 1000;
+const tickMs = 1000;
 
 const clock: PacerClock = {
   nowMs: () => Date.now(),
@@ -50,7 +51,7 @@ export class Subscribers {
   private readonly sockets = new Map<WebSocket, { readonly outlet: SocketOutlet; readonly leave: () => void }>();
   /** Each with its `callerHeader`. */
   private readonly streams = new Map<StreamOutlet, string | null>();
-  private tickIsScheduled = false;
+  private readonly scheduler = new Scheduler(runtimeTimers(Date.now));
   private readonly pacer = new Pacer(clock);
   private readonly socketRoom = new SocketRoom(clock, this.pacer);
   private readonly credit: SocketCredit = { bytes: maxCreditBytes };
@@ -205,14 +206,15 @@ export class Subscribers {
    * start the timer unless they have pending messages: a client's `ping` makes room for them, but wakes no node.
    */
   private scheduleTick(): void {
-    if (this.tickIsScheduled || (this.streams.size === 0 && this.running()?.driver.hasPendingMessages !== true)) return;
-    this.tickIsScheduled = true;
-    setTimeout(() => {
-      this.tickIsScheduled = false;
-      this.running()?.requests.tickSubscribers();
-      this.scheduleTick();
-    }, lookMs);
+    const isNeeded = this.streams.size > 0 || this.running()?.driver.subscriptions.hasPendingMessages === true;
+    if (isNeeded) this.scheduler.after(tickMs, this.tick);
   }
+
+  private readonly tick = (): void => {
+    const node = this.running();
+    node?.driver.turn(node.nowMs());
+    this.scheduleTick();
+  };
 }
 
 function refuseWith({ code, message, ambiguous }: Refused, node: Node): Response {

@@ -1,6 +1,5 @@
 /** The subscribers of a node, which continue when its state machine is replaced. */
 
-import { hasPendingMessages } from "../turn/deprecated-names.ts";
 import type { Sink, StateMachine, Subscription } from "../../state-machine.ts";
 import { refusal, type Refused } from "../refusals.ts";
 import type { Pacer } from "./pacer.ts";
@@ -309,3 +308,9 @@ const tooManySubscriptions = refusal(
   "overloaded",
   `This node already serves ${maxSubscriptions} subscribers, which is the limit.`,
 );
+
+function hasPendingMessages(machine: StateMachine): boolean {
+  if (machine.hasPendingMessages !== undefined) return machine.hasPendingMessages();
+  // oxlint-disable-next-line typescript/no-deprecated -- released programs have it
+  return machine.owesMessages?.() === true;
+}

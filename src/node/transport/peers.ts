@@ -9,6 +9,7 @@ import type { GroupMembership } from "../membership/group-membership.ts";
 import type { NodeEvents } from "../metrics/node-events.ts";
 import type { NodeMetrics } from "../metrics/node-metrics.ts";
 import type { SnapshotPage } from "../snapshot/snapshot-page.ts";
+import type { Scheduler } from "../turn/scheduler.ts";
 import type { PartOutcome } from "./peer-calls.ts";
 import { SparePeers } from "./spare-peers.ts";
 import { type CallAnswer, type CallFailure, Transport } from "./transport.ts";
@@ -25,6 +26,7 @@ export interface PeersHost {
   readonly environment: PeerEnvironment;
   readonly events: NodeEvents;
   readonly metrics: NodeMetrics;
+  readonly scheduler: Scheduler;
   driver(): Driver;
   /** The newest rules that this node's state machine knows. */
   rules(): number;
@@ -48,7 +50,7 @@ export class Peers {
     this.transport = new Transport({
       call: (to, messages) => host.environment.call(to, messages),
       receive: (messages) => void host.driver().receive(messages, null, host.nowMs()),
-      scheduleSend: () => void setTimeout(() => this.transport.sendPostponed(), postponeMs),
+      scheduler: host.scheduler,
       isSpare: (peer) => this.spares.includes(peer, host.nowMs()),
       waited: (messages) => this.spares.waited(messages, host.nowMs()),
       unreachable: (peer) => host.driver().unreachable(peer, host.nowMs()),
@@ -74,7 +76,7 @@ export class Peers {
 
   async sendPart(to: NodeId, part: SnapshotPage): Promise<void> {
     const { environment, metrics } = this.host;
-    await new Promise((resolve) => void setTimeout(resolve, this.pauseMs()));
+    await new Promise((resolve) => this.host.scheduler.after(this.pauseMs(), resolve));
     const outcome = await environment.sendPart(to, part);
     this.observe(to, outcome, []);
     if (outcome.result === "ok") metrics.snapshotBytes.add({ direction: "sent" }, part.page.bytes.length);
@@ -83,7 +85,7 @@ export class Peers {
 
   /** How long to leave the processor to others before the next page. Even 0 ms let all waiting events come first. */
   private pauseMs(): number {
-    const requests = this.host.driver().acceptedRequests;
+    const requests = this.host.driver().gate.accepted;
     const isBusy = requests !== this.requestsBefore;
     this.requestsBefore = requests;
     return isBusy ? busyPauseMs : 0;
@@ -132,9 +134,6 @@ function isNew(log: Raft["log"], startIndex: number): boolean {
 
 /** Each election adds an entry. */
 const maxFirstEntries = 16;
-
-/** A message that can wait does so for this long, and up to twice as long, to travel with later ones. */
-const postponeMs = 5;
 
 /** The pause before a page of a snapshot, if requests have arrived since the last one. */
 const busyPauseMs = 5;

@@ -2,6 +2,7 @@
 
 import type { NodeId } from "../../raft/entry.ts";
 import { isReply, type Message } from "../../raft/message.ts";
+import type { Scheduler } from "../turn/scheduler.ts";
 
 /** The outcome of a call, as named in metrics and the log. */
 export type CallResult = "ok" | "refused" | "unreachable" | "timeout" | "malformed";
@@ -20,8 +21,7 @@ export interface TransportHost {
    */
   call(to: NodeId, messages: readonly Message[]): Promise<CallAnswer>;
   receive(messages: readonly Message[]): void;
-  /** Schedules a call of `sendPostponed` in a few milliseconds. */
-  scheduleSend(): void;
+  readonly scheduler: Scheduler;
   /** Whether entries for this peer can wait, because the others are a majority. */
   isSpare(peer: NodeId): boolean;
   /** Called with the messages that leave after they have waited. */
@@ -38,6 +38,9 @@ const maxCallsPerPeer = 4;
 /** More messages than any window allows. A peer that accepts none has lost its messages anyway. */
 const maxWaitingMessages = 256;
 
+/** A message that can wait does so for this long, and up to twice as long, to travel with later ones. */
+const postponeMs = 5;
+
 interface Line {
   waiting: Message[];
   /** Whether the waiting messages must leave as soon as possible. */
@@ -51,7 +54,6 @@ export class Transport {
   private readonly host: TransportHost;
   private readonly lines = new Map<NodeId, Line>();
   private members: readonly NodeId[] = [];
-  private scheduled = false;
 
   constructor(host: TransportHost) {
     this.host = host;
@@ -64,7 +66,7 @@ export class Transport {
     line.urgent ||= messages.some((message) => !this.canWait(message));
     if (line.waiting.length > maxWaitingMessages) drop(line);
     this.pump(to, line);
-    if (line.waiting.length > 0 && !line.urgent) this.schedule();
+    if (line.waiting.length > 0 && !line.urgent) this.host.scheduler.after(postponeMs, this.sendPostponed);
   }
 
   /**
@@ -81,8 +83,7 @@ export class Transport {
   }
 
   /** Sends what has waited for a whole interval, and schedules the next call for the rest. */
-  sendPostponed(): void {
-    this.scheduled = false;
+  private readonly sendPostponed = (): void => {
     for (const [to, line] of this.lines) {
       if (line.waiting.length === 0 || line.urgent) continue;
       if (line.overdue) {
@@ -91,10 +92,10 @@ export class Transport {
         this.pump(to, line);
       } else {
         line.overdue = true;
-        this.schedule();
+        this.host.scheduler.after(postponeMs, this.sendPostponed);
       }
     }
-  }
+  };
 
   /**
    * An append without entries carries a new commit index, or probes the peer's log. Under load the next entries follow within
@@ -103,12 +104,6 @@ export class Transport {
    */
   private canWait(message: Message): boolean {
     return message.type === "appendEntries" && (message.entries.length === 0 || this.host.isSpare(message.to));
-  }
-
-  private schedule(): void {
-    if (this.scheduled) return;
-    this.scheduled = true;
-    this.host.scheduleSend();
   }
 
   private pump(to: NodeId, line: Line): void {

@@ -1,11 +1,15 @@
 /** Limits how many requests a node works on at the same time, so that each accepted one is answered soon. */
 
 import type { CallOutcome } from "../../protocol/calls.ts";
+import type { StateMachine } from "../../state-machine.ts";
+import { refusal } from "../refusals.ts";
+
+type Outcomes = Promise<CallOutcome | readonly CallOutcome[]>;
 
 /** An accepted request waits about this long at most. Requests that would wait longer are refused. */
 export const maxWaitMs = 500;
 /** The node always takes this many requests, however slow it is: with so few, the network or a peer is the cause. */
-export const leastRequests = 128;
+export const minRequests = 128;
 /** The limit of a node that does not know its rate yet: what a Durable Object serves in a second. */
 export const firstRequests = 1000;
 /** How long the node measures before it changes the limit. */
@@ -38,7 +42,7 @@ export class Admission {
   }
 
   /** Counts a request until its outcome is known. */
-  accept(outcome: Promise<CallOutcome | readonly CallOutcome[]>, nowMs: number): void {
+  accept(outcome: Outcomes, nowMs: number): void {
     this.passed(nowMs);
     if (this.accepted === 0) {
       // A burst may have been shorter than a window. It shows all the same that the node can do more.
@@ -71,7 +75,7 @@ export class Admission {
     const { startMs, answered, fastestMs } = this.window;
     const isSlow = fastestMs > maxWaitMs;
     if (isSlow && this.wasSlow) {
-      this.limit = Math.max(leastRequests, Math.ceil((answered / (this.nowMs - startMs)) * maxWaitMs));
+      this.limit = Math.max(minRequests, Math.ceil((answered / (this.nowMs - startMs)) * maxWaitMs));
     } else {
       this.growIfFast();
     }
@@ -88,3 +92,47 @@ export class Admission {
     this.window = { startMs: this.nowMs, answered: 0, fastestMs: Number.POSITIVE_INFINITY, full: false };
   }
 }
+
+/** Reads and writes wait for different things, so each have a limit of their own. */
+export class RequestGate {
+  private readonly writes = new Admission();
+  private readonly reads = new Admission();
+  private readonly machine: () => Pick<StateMachine, "isUrgent">;
+  /** How many calls with reads or writes were accepted. */
+  accepted = 0;
+
+  constructor(machine: () => Pick<StateMachine, "isUrgent">) {
+    this.machine = machine;
+  }
+
+  refusesWrite(commands: readonly Uint8Array[]): boolean {
+    return this.writes.refuses(() => commands.every((command) => this.isUrgent(command, "command")));
+  }
+
+  /** A read without a query only confirms the leader, or opens a stream. It is never refused. */
+  refusesRead(query: Uint8Array | null): boolean {
+    return query !== null && this.reads.refuses(() => this.isUrgent(query, "query"));
+  }
+
+  acceptWrite(outcome: Outcomes, nowMs: number): void {
+    this.accepted += 1;
+    this.writes.accept(outcome, nowMs);
+  }
+
+  acceptRead(outcome: Outcomes, nowMs: number): void {
+    this.accepted += 1;
+    this.reads.accept(outcome, nowMs);
+  }
+
+  /** Called at each event of the node. */
+  passed(nowMs: number): void {
+    this.writes.passed(nowMs);
+    this.reads.passed(nowMs);
+  }
+
+  private isUrgent(request: Uint8Array, kind: "command" | "query"): boolean {
+    return this.machine().isUrgent?.(request, kind) ?? false;
+  }
+}
+
+export const tooManyRequests = refusal("overloaded", "this node has more requests than it can answer in time");

@@ -7,13 +7,11 @@ import type { SkippedEntries } from "../../protocol/calls.ts";
 import type { CommittedCommand, StateMachine } from "../../state-machine.ts";
 import { assert } from "../../raft/assert.ts";
 import { type Entry, firstGuardedRules } from "../../raft/entry.ts";
-import { defaultOptions, type RaftOptions } from "../../raft/options.ts";
 import type { Ready } from "../../raft/ready.ts";
-import { ApplyDelays } from "../metrics/apply-delays.ts";
-import { predictResult } from "./deprecated-names.ts";
-import { clockErrorMs, HeldCommands } from "./held-commands.ts";
 import type { NodeStorage } from "../storage/storage.ts";
-import type { LateResult, Read, Waiters } from "./waiters.ts";
+import type { ReadSteps } from "./reads.ts";
+import type { Turns } from "./turns.ts";
+import type { LateResult } from "./waiters.ts";
 
 /** The results of commands by index. */
 export type Results = ReadonlyMap<number, Uint8Array | LateResult["steps"]>;
@@ -24,11 +22,8 @@ const noResult = new Uint8Array(0);
 export type EntryId = Pick<Entry, "index" | "term">;
 
 export interface ApplyObserver {
-  /**
-   * Reports how long an entry waited here from its storing until it was applied. Not called for entries that were
-   * stored before the start.
-   */
-  applied(delayMs: number): void;
+  /** Called when an entry was applied. */
+  applied(index: number, nowMs: number): void;
   /** Called when a proposal of this node was committed and applied. */
   committed(latencyMs: number): void;
 }
@@ -37,12 +32,33 @@ export interface ApplierHost {
   readonly storage: NodeStorage;
   /** The state machine at the start. */
   readonly machine: StateMachine;
-  /**
-   * Schedules a call of `Driver.flush` after this many milliseconds. With 0 it runs after all events that are already queued.
-   */
-  scheduleFlush(afterMs: number): void;
   readonly observer: ApplyObserver;
 }
+
+export interface ApplierDriver extends Turns {
+  readonly timer: { changed(): void };
+  readonly readSteps: Pick<ReadSteps, "serve" | "finish">;
+}
+
+/** A committed command that waits to be applied with others, because each transaction takes time on the disk. */
+interface HeldCommand {
+  readonly entry: Entry;
+  /** What its caller was told. Null for a command without a caller here. */
+  readonly result: Uint8Array | null;
+}
+
+const maxHeld = { commands: 64, bytes: 256 * 1024 } as const;
+/** After this time held commands are applied by the next turn that writes, which costs the disk nothing more. */
+const sharedAfterMs = 25;
+/** After this time they are applied without any other write. */
+const aloneAfterMs = 50;
+/** By how much a timer may seem early, because the clock shows whole milliseconds. */
+const clockErrorMs = 1;
+
+/** A command of few rows takes as long as reading this many. */
+const minWork = 4;
+/** So many bytes of a command take as long as a row. */
+const bytesPerRow = 1024;
 
 /** The members of a state machine that may see a state without the held commands, because they give it to no caller. */
 export type MachineHints = Omit<
@@ -69,12 +85,12 @@ export class Applier {
   /** Whether commands were applied, or a snapshot was installed, since subscribers were last notified. */
   private hasUnpublished = false;
   private readonly host: ApplierHost;
-  private readonly waiters: Waiters;
-  private readonly timer: { changed(): void };
-  private readonly delays = new ApplyDelays();
-  private readonly serve: (read: Read, nowMs: number) => void;
-  private readonly finish: (late: LateResult) => void;
-  private readonly held: HeldCommands;
+  private readonly driver: ApplierDriver;
+  private held: HeldCommand[] = [];
+  private heldBytes = 0;
+  private heldSinceMs = 0;
+  /** How much more work this turn may apply, so that a node with a long backlog does other things too. */
+  private workLeft: number;
   /** The last prediction: entries are looked at when they are stored, and again when they are committed. */
   private predicted: {
     readonly entries: readonly Entry[];
@@ -82,29 +98,12 @@ export class Applier {
   } | null = null;
   /** See `lookAt`. */
   private waitingLook: { readonly index: number; readonly look: Look } | null = null;
-  /** When the scheduled call of `flush` comes. */
-  private flushAtMs = 0;
 
-  /**
-   * @param serve answers reads that have waited for commands to be applied
-   * @param finish reads a long result, and returns it to the caller
-   * @param options limits how much is applied in one transaction
-   */
-  constructor(
-    host: ApplierHost,
-    waiters: Waiters,
-    timer: { changed(): void },
-    serve: (read: Read, nowMs: number) => void,
-    finish: (late: LateResult) => void,
-    options: Pick<RaftOptions, "maxApplyBytes"> = defaultOptions,
-  ) {
-    this.held = new HeldCommands(options);
+  constructor(host: ApplierHost, driver: ApplierDriver) {
     this.host = host;
+    this.driver = driver;
     this.instance = host.machine;
-    this.waiters = waiters;
-    this.timer = timer;
-    this.serve = serve;
-    this.finish = finish;
+    this.workLeft = driver.raft.options.maxApplyWork;
   }
 
   /**
@@ -134,23 +133,39 @@ export class Applier {
 
   /** Whether committed commands wait to be applied. */
   get isBehind(): boolean {
-    return !this.held.isEmpty;
+    return this.held.length > 0;
   }
 
   /** The committed entries that wait to be applied. */
   get waiting(): readonly Entry[] {
-    return this.held.entries;
+    return this.held.map(({ entry }) => entry);
   }
 
-  /** Whether they have waited for other writes in vain. */
-  isDue(nowMs: number): boolean {
-    return nowMs >= this.held.overdueAtMs - clockErrorMs;
+  /** Returns how many of these entries the turn can still apply, from the first one on. */
+  readonly countOf = (entries: readonly Entry[]): number => {
+    const { maxApplyWork } = this.driver.raft.options;
+    let count = 0;
+    for (const { kind, data } of entries) {
+      if (this.workLeft <= 0 && this.workLeft < maxApplyWork) break;
+      // The last command may exceed the rest. A further turn for it would cost another write to the disk.
+      if (kind === "command") this.workLeft -= Math.max(this.workOf(data), minWork) + data.length / bytesPerRow;
+      count += 1;
+    }
+    return count;
+  };
+
+  /** Called at the end of a turn. If entries are left, turns for other events apply none until the scheduled one. */
+  turnEnded(): void {
+    const { raft, scheduler } = this.driver;
+    if (scheduler.has(this.applyNext)) return;
+    this.workLeft = raft.log.hasWork ? -1 : raft.options.maxApplyWork;
+    if (raft.log.hasWork) scheduler.after(0, this.applyNext);
   }
 
-  /** Called when entries are being stored. */
-  saved(entries: readonly Entry[], nowMs: number): void {
-    this.delays.saved(entries, nowMs);
-  }
+  private readonly applyNext = (nowMs: number): void => {
+    this.workLeft = this.driver.raft.options.maxApplyWork;
+    this.driver.turn(nowMs);
+  };
 
   /**
    * Answers commands before they are applied, so that their callers do not wait for the disk a second time. This needs a turn
@@ -163,8 +178,8 @@ export class Applier {
   answerEarly(ready: Ready, nowMs: number): boolean {
     const { committed } = ready;
     if (committed.length === 0 || !onlySendsMessages({ ...ready, committed: [] })) return false;
-    if (!this.held.hasRoomFor(committed)) return false;
-    if (!committed.every(({ index, term }) => this.waiters.awaits(index, term))) return false;
+    if (!this.canHold(committed)) return false;
+    if (!committed.every(({ index, term }) => this.driver.waiters.awaits(index, term))) return false;
     if (this.changesTables(committed)) return false;
     const results = this.predict(committed);
     if (results === null) return false;
@@ -181,8 +196,8 @@ export class Applier {
   postpone(ready: Ready, nowMs: number): boolean {
     const { committed } = ready;
     const mayWait =
-      committed.length > 0 && onlyStoresEntries(ready) && !this.held.areRipe(nowMs) && !this.waiters.areAny;
-    if (!mayWait || !this.held.hasRoomFor(committed) || !committed.every((entry) => this.isLight(entry))) return false;
+      committed.length > 0 && onlyStoresEntries(ready) && !this.isDue(nowMs) && !this.driver.waiters.areAny;
+    if (!mayWait || !this.canHold(committed) || !committed.every((entry) => this.isLight(entry))) return false;
     if (this.changesTables(committed)) return false;
     for (const entry of committed) this.hold(entry, null, nowMs);
     return true;
@@ -194,21 +209,20 @@ export class Applier {
    * @param leads a leader lets them wait only if it can predict the result of the next command all the same
    */
   mayWait(ready: Ready, leads: boolean, nowMs: number): boolean {
-    if (this.held.isEmpty) return true;
-    if (!onlyStoresEntries(ready) || this.isDue(nowMs)) return false;
+    if (!this.isBehind) return true;
+    if (!onlyStoresEntries(ready) || this.isOverdue(nowMs)) return false;
     const { entries } = ready;
     if (entries.length === 0) return true;
-    if (this.held.areRipe(nowMs)) return false;
-    return !leads || (this.held.hasRoomFor(entries) && this.predict(entries) !== null);
+    if (this.isDue(nowMs)) return false;
+    return !leads || (this.canHold(entries) && this.predict(entries) !== null);
   }
 
-  /** Schedules a look at the commands that wait, unless one is scheduled. */
-  ensureApplied(nowMs: number): void {
-    if (!this.isBehind || nowMs < this.flushAtMs - clockErrorMs) return;
-    const afterMs = Math.max(1, this.held.overdueAtMs - nowMs);
-    this.flushAtMs = nowMs + afterMs;
-    this.host.scheduleFlush(afterMs);
-  }
+  /** Applies the held commands if they have waited for other writes in vain. */
+  private readonly applyOverdue = (nowMs: number): void => {
+    if (!this.isBehind) return;
+    if (this.isOverdue(nowMs)) this.driver.turn(nowMs, () => this.applyDeferred(nowMs));
+    else this.driver.scheduler.after(this.heldSinceMs + aloneAfterMs - nowMs, this.applyOverdue);
+  };
 
   /**
    * Applies the commands that wait.
@@ -217,10 +231,10 @@ export class Applier {
    *   wait for them.
    */
   applyDeferred(nowMs: number, isFollowed = false): void {
-    if (this.held.isEmpty || this.isPaused) return;
-    const held = this.held.take();
+    const { held } = this;
     const last = held.at(-1);
-    if (last === undefined) return;
+    if (last === undefined || this.isPaused) return;
+    [this.held, this.heldBytes] = [[], 0];
     const { storage } = this.host;
     const results = storage.transaction(() => {
       const applied = this.apply(held.map(({ entry }) => entry));
@@ -233,7 +247,7 @@ export class Applier {
         result === null || (applied instanceof Uint8Array && equalBytes(applied, result)),
         "the command's result differs from the predicted one",
       );
-      this.observe(entry, nowMs);
+      this.host.observer.applied(entry.index, nowMs);
     }
     if (!isFollowed) this.changed(last.entry.index, nowMs);
   }
@@ -292,7 +306,7 @@ export class Applier {
     this.applying = commands.length === 1 ? (commands[0] ?? null) : null;
     const results = this.instance.apply(commands, (index, begin) => {
       const term = commands.find((command) => command.index === index)?.term ?? 0;
-      if (this.waiters.awaits(index, term)) late.set(index, begin());
+      if (this.driver.waiters.awaits(index, term)) late.set(index, begin());
     });
     assert(results.length === commands.length, "the state machine must return one result for each command");
     this.applying = null;
@@ -305,25 +319,46 @@ export class Applier {
       // To its caller, a skipped command is like one that another leader's entry has replaced. No entry has term 0.
       const settled = isAmong(entry, this.skips) ? { ...entry, term: 0 } : entry;
       this.settle(settled, results.get(entry.index) ?? noResult, nowMs);
-      this.observe(entry, nowMs);
+      this.host.observer.applied(entry.index, nowMs);
     }
   }
 
   /** Called when commands up to this index were applied, or a snapshot that includes them was installed. */
   changed(appliedIndex: number, nowMs: number): void {
     this.hasUnpublished = true;
-    this.timer.changed();
-    this.waiters.reached(appliedIndex, (read) => this.serve(read, nowMs));
+    this.driver.timer.changed();
+    this.driver.waiters.reached(appliedIndex, (read) => this.driver.readSteps.serve(read, nowMs));
   }
 
   private hold(entry: Entry, result: Uint8Array | null, nowMs: number): void {
-    this.held.add(entry, result, nowMs);
+    if (!this.isBehind) this.heldSinceMs = nowMs;
+    this.held.push({ entry, result });
+    this.heldBytes += entry.data.length;
     this.predicted = null;
-    this.ensureApplied(nowMs);
+    this.driver.scheduler.after(aloneAfterMs, this.applyOverdue);
+  }
+
+  private canHold(entries: readonly Entry[]): boolean {
+    const bytes = entries.reduce((sum, { data }) => sum + data.length, this.heldBytes);
+    const maxBytes = Math.min(maxHeld.bytes, this.driver.raft.options.maxApplyBytes);
+    return this.held.length + entries.length <= maxHeld.commands && bytes < maxBytes;
+  }
+
+  /** Whether a turn that writes has to apply the held commands. */
+  private isDue(nowMs: number): boolean {
+    return this.isBehind && nowMs - this.heldSinceMs >= sharedAfterMs;
+  }
+
+  private isOverdue(nowMs: number): boolean {
+    return nowMs - this.heldSinceMs >= aloneAfterMs - clockErrorMs;
+  }
+
+  private workOf(command: Uint8Array): number {
+    return this.instance.workOf?.(command) ?? 0;
   }
 
   private isLight({ kind, data }: Entry): boolean {
-    return kind === "command" && (this.instance.workOf?.(data) ?? 0) === 0;
+    return kind === "command" && this.workOf(data) === 0;
   }
 
   /** Predicts the results of commands that follow the waiting ones. Null if one of them can't be predicted. */
@@ -337,8 +372,8 @@ export class Applier {
 
   /** An error only ends the prediction, because only `apply` decides what happens to the command. */
   private predictNow(entries: readonly Entry[]): readonly Uint8Array[] | null {
-    const { instance: machine, held } = this;
-    const earlier = held.entries.map(commandOf);
+    const machine = this.instance;
+    const earlier = this.waiting.map(commandOf);
     const results: Uint8Array[] = [];
     for (const entry of entries) {
       if (entry.kind !== "command" || isAmong(entry, this.skips)) return null;
@@ -357,16 +392,11 @@ export class Applier {
   }
 
   private settle({ index, term }: Entry, result: Uint8Array | LateResult["steps"], nowMs: number): void {
-    const proposedAtMs = this.waiters.applied(index, term, (settle) => {
+    const proposedAtMs = this.driver.waiters.applied(index, term, (settle) => {
       if (result instanceof Uint8Array) settle({ done: true, result, index });
-      else this.finish({ steps: result, index, settle });
+      else this.driver.readSteps.finish({ steps: result, index, settle });
     });
     if (proposedAtMs !== null) this.host.observer.committed(nowMs - proposedAtMs);
-  }
-
-  private observe({ index }: Entry, nowMs: number): void {
-    const delayMs = this.delays.applied(index, nowMs);
-    if (delayMs !== null) this.host.observer.applied(delayMs);
   }
 }
 
@@ -393,4 +423,10 @@ export function isAmong({ index, term }: EntryId, skips: readonly SkippedEntries
 
 function commandOf({ index, term, timeMs, data, rules = 0 }: Entry): CommittedCommand {
   return { index, term, timeMs, command: data, rules };
+}
+
+function predictResult(machine: StateMachine, command: CommittedCommand): Uint8Array | null {
+  if (machine.predictResult !== undefined) return machine.predictResult(command);
+  // oxlint-disable-next-line typescript/no-deprecated -- released programs have it
+  return machine.foresee?.(command) ?? null;
 }

@@ -1,7 +1,7 @@
 /** The contract between a driver and its host: what the driver needs, and the events that it reports. */
 
 import type { Configuration } from "../../raft/configuration.ts";
-import type { NodeId } from "../../raft/entry.ts";
+import type { Entry, NodeId } from "../../raft/entry.ts";
 import type { Message } from "../../raft/message.ts";
 import type { RoleName } from "../../raft/role.ts";
 import type { ApplierHost, ApplyObserver } from "./applier.ts";
@@ -11,6 +11,7 @@ import type { HeadroomHost } from "../room/headroom.ts";
 import type { ProposalGate } from "../room/proposal-gate.ts";
 import type { SnapshotObserver, SnapshotsHost } from "../snapshot/snapshots.ts";
 import type { NodeStorage } from "../storage/storage.ts";
+import type { Scheduler } from "./scheduler.ts";
 
 /** The host of a driver. On Cloudflare it is a Durable Object, in tests a simulator. */
 export interface DriverHost extends ApplierHost, SnapshotsHost, HeadroomHost {
@@ -24,19 +25,16 @@ export interface DriverHost extends ApplierHost, SnapshotsHost, HeadroomHost {
   arm(deadlineMs: number): void;
   /** Converts a time of this node's clock to the system's clock. */
   toSystemMs(timeMs: number): number;
-  /** Schedules a call of `applyNext` after all events that are already queued. */
-  scheduleApply(): void;
-  /**
-   * Schedules a call of `proceed` after this many milliseconds. With 0 it runs after all events that are already queued.
-   */
-  scheduleReads(afterMs: number): void;
+  readonly scheduler: Scheduler;
   /** Returns whether so many answers wait to be sent that no further large one may be prepared. Missing: never. */
-  isMemoryFull?(): boolean;
+  readonly isMemoryFull?: () => boolean;
   /**
    * Called at the start, and when another configuration is in force. Returns whether this node may start elections. It
    * may not if the host knows that the group means another node by this name, or has removed this node.
    */
   configured(configuration: Configuration): boolean;
+  /** Called when the role, the term or the leader has changed. */
+  roleChanged(change: { readonly role: RoleName; readonly term: number; readonly leader: NodeId | null }): void;
   /** Ends this instance, because its memory may no longer match its storage. */
   abort(error: unknown): void;
   /** Returns evenly distributed numbers from 0 (included) to 1 (excluded). */
@@ -51,7 +49,6 @@ export interface DriverHost extends ApplierHost, SnapshotsHost, HeadroomHost {
 
 /** Observes events. An observer must not change anything. */
 export interface DriverObserver extends ApplyObserver, SnapshotObserver {
-  roleChanged(change: { readonly role: RoleName; readonly term: number; readonly leader: NodeId | null }): void;
   /** Called when entries were added to this node's log in one batch. */
-  saved(count: number): void;
+  saved(entries: readonly Entry[], nowMs: number): void;
 }

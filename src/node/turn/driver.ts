@@ -1,39 +1,34 @@
 /** Runs one turn for each event, until the core has nothing more to do. */
 
-import type { Consistency, CallOutcome, ReadBounds } from "../../protocol/calls.ts";
+import type { QuiescentState } from "../../raft/cluster-time.ts";
+import type { Ready } from "../../raft/ready.ts";
 import type { StateMachine } from "../../state-machine.ts";
-import type { ConfigurationChange } from "../../raft/configuration-change.ts";
 import type { Configuration } from "../../raft/configuration.ts";
 import { assert } from "../../raft/assert.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import { isReply, type Message } from "../../raft/message.ts";
-import type { ApplyLimit } from "../../raft/log.ts";
 import type { RaftOptions } from "../../raft/options.ts";
 import { Raft } from "../../raft/raft.ts";
 import type { TransferOutcome } from "../../raft/transfer.ts";
-import { ApplyPace } from "./apply-pace.ts";
-import { Applier, type EntryId, type MachineHints } from "./applier.ts";
+import { RequestGate } from "./admission.ts";
+import { Applier, type MachineHints, type Results } from "./applier.ts";
 import type { DriverHost } from "./driver-host.ts";
-import type { CommandSequence } from "./proposal-batcher.ts";
 import { Preparation } from "./preparation.ts";
 import { Proposals } from "./proposals.ts";
-import { ReadyHandler } from "./ready-handler.ts";
 import { ReadRequests } from "./read-requests.ts";
 import { notLeader, type Refused } from "../refusals.ts";
 import { decodeNote, emptyNote, type Skip } from "../replica/note.ts";
 import { Replica } from "../replica/replica.ts";
-import { RequestGate } from "./request-gate.ts";
 import { Headroom } from "../room/headroom.ts";
 import { Outbox } from "../transport/outbox.ts";
-import { Reads } from "./reads.ts";
+import { ReadSteps } from "./reads.ts";
 import type { PageAnswer, SnapshotPage } from "../snapshot/snapshot-page.ts";
 import { Snapshots } from "../snapshot/snapshots.ts";
+import type { Scheduler } from "./scheduler.ts";
 import { StateMachineTimerSource } from "./state-machine-timer-source.ts";
 import type { StoredNode } from "../storage/storage.ts";
 import { type Connection, Subscriptions } from "../streams/subscriptions.ts";
-import type { Turns } from "./turns.ts";
 import { Waiters } from "./waiters.ts";
-import { ConditionWaiters } from "./condition-waiters.ts";
 
 export type { DriverHost, DriverObserver } from "./driver-host.ts";
 
@@ -47,24 +42,24 @@ const emptied: Refused = { ...notLeader, message: "this node has deleted its sta
 
 export class Driver {
   readonly raft: Raft;
+  readonly proposals: Proposals;
+  readonly reads: ReadRequests;
+  readonly readSteps: ReadSteps;
+  readonly applier: Applier;
+  readonly preparation: Preparation;
+  readonly timer: StateMachineTimerSource;
+  readonly waiters: Waiters;
+  readonly gate = new RequestGate(() => this.machine);
+  readonly scheduler: Scheduler;
+  readonly subscriptions: Subscriptions;
+  readonly snapshots: Snapshots;
   readonly replica: Replica;
   private readonly host: DriverHost;
-  private readonly snapshots: Snapshots;
   private readonly headroom: Headroom;
-  private readonly applier: Applier;
-  private readonly applyPace: ApplyPace;
-  private readonly preparation: Preparation;
-  private readonly proposals: Proposals;
-  private readonly reads: Reads;
-  private readonly readRequests: ReadRequests;
-  private readonly readyHandler: ReadyHandler;
-  private readonly timer: StateMachineTimerSource;
-  private readonly waiters: Waiters;
-  private readonly conditionWaiters = new ConditionWaiters();
-  private readonly subscriptions: Subscriptions;
-  private readonly gate = new RequestGate(() => this.machine);
-  private stopped = false;
   private readonly outbox: Outbox;
+  private stopped = false;
+  /** The time of the last turn. */
+  private turnMs = 0;
   private lastChange = "";
   private configuration: Configuration;
   /** Whether elections were last forbidden because of this node's state. */
@@ -72,52 +67,27 @@ export class Driver {
 
   constructor(options: RaftOptions, stored: StoredNode, host: DriverHost, nowMs: number) {
     this.host = host;
+    this.scheduler = host.scheduler;
     this.outbox = new Outbox((to, messages) => host.send(to, messages));
     this.waiters = new Waiters(stored.incarnation);
     this.subscriptions = new Subscriptions(host.machine, (work) => {
-      if (!this.isInactive) this.guard(work);
+      if (this.isActive) this.guard(work);
     });
     this.raft = new Raft(stored.identity.node, options, stored, host.storage, () => host.random(), nowMs);
     this.snapshots = new Snapshots(host, this.raft, nowMs, {
       tables: () => this.machine.tables,
       empty: (remove, atMs) => this.replica.empty(remove, atMs),
     });
-    this.timer = new StateMachineTimerSource(this.raft);
-    this.applier = new Applier(
-      host,
-      this.waiters,
-      this.timer,
-      (read, atMs) => this.reads.serve(read, atMs),
-      (late) => this.reads.finish(late),
-      options,
-    );
-    const isMemoryFull = (): boolean => host.isMemoryFull?.() ?? false;
-    this.reads = new Reads(
-      (atMs) => this.current(atMs),
-      this.raft,
-      (afterMs) => host.scheduleReads(afterMs),
-      isMemoryFull,
-    );
-    const turns: Turns = {
-      areTaken: () => !this.isInactive,
-      take: (atMs, event) => void this.turn(atMs, event),
-      wakeGroup: (atMs) => this.wakeGroup(null, atMs),
-    };
-    const scheduleFlush = (afterMs: number): void => host.scheduleFlush(afterMs);
-    const workOf = (command: Uint8Array): number => this.machine.workOf?.(command) ?? 0;
-    this.applyPace = new ApplyPace(options.maxApplyWork, workOf, () => host.scheduleApply());
-    this.preparation = new Preparation(this.raft, this.applier);
-    const limits = {
-      workOf,
-      mustWait: (command: Uint8Array): boolean => this.machine.mustWait?.(command) ?? false,
-      mustHold: (): boolean => this.reads.holdMuch,
-      room: host.room,
-    };
-    this.proposals = new Proposals(this.raft, this.waiters, this.gate, turns, this.preparation, limits, scheduleFlush);
-    this.readRequests = new ReadRequests(this.raft, this.applier, this.reads, this.waiters, this.gate, turns);
-    const { raft, applier, snapshots, readRequests, subscriptions, outbox } = this;
+    this.applier = new Applier(host, this);
+    const { raft, applier, snapshots, scheduler } = this;
     applier.stateIndex = stored.log.appliedIndex;
-    const replica = new Replica({
+    this.timer = new StateMachineTimerSource(raft);
+    this.preparation = new Preparation(raft, applier, () => this.proposals.flush(this.turnMs));
+    this.proposals = new Proposals(this, host.room);
+    this.reads = new ReadRequests(this);
+    this.readSteps = new ReadSteps((atMs) => this.current(atMs), raft, scheduler, host.isMemoryFull);
+    this.headroom = new Headroom(host, raft, applier, snapshots);
+    this.replica = new Replica({
       raft,
       applier,
       storage: host.replicaStorage,
@@ -128,11 +98,6 @@ export class Driver {
         if (snapshots.peerIs(peer, state, atMs)) snapshots.rebuild(peer, applier.current(atMs).tables);
       },
     });
-    this.replica = replica;
-    const headroom = new Headroom(host, raft, applier, snapshots);
-    this.headroom = headroom;
-    const parts = { host, raft, applier, snapshots, headroom, replica, readRequests, subscriptions, outbox };
-    this.readyHandler = new ReadyHandler(parts);
     this.timer.tell(host.machine);
     this.configuration = stored.configuration;
     this.turn(nowMs, () => this.configurationChanged(nowMs));
@@ -140,9 +105,7 @@ export class Driver {
 
   /** Called when the scheduled time has come. An earlier or later call does no harm. */
   onTimer(nowMs: number): void {
-    this.turn(nowMs, () => {
-      this.raft.tick(nowMs);
-    });
+    this.turn(nowMs, () => this.raft.tick(nowMs));
   }
 
   /**
@@ -170,7 +133,7 @@ export class Driver {
    * @param note null if there was none
    */
   receiveNote(peer: NodeId, note: string | null, nowMs: number): void {
-    if (this.isInactive) return;
+    if (!this.isActive) return;
     // Nearly every call brings one of these, which give the core nothing to do.
     if (note === null || note === emptyNote) this.replica.heard(peer, note === null ? null : {}, nowMs);
     else this.turn(nowMs, () => this.replica.heard(peer, decodeNote(note), nowMs));
@@ -179,17 +142,7 @@ export class Driver {
   /** Records that an entry is not to be applied, even while this node is paused. */
   skip(skip: Skip, nowMs: number): void {
     this.guard(() => this.replica.skip(skip, nowMs));
-    this.turn(nowMs, () => {});
-  }
-
-  /** The entry at which the state machine has thrown, if it has and the entry is known. */
-  get failedEntry(): EntryId | null {
-    return this.applier.applying;
-  }
-
-  /** Whether a peer has told this leader that it waits to be rebuilt. */
-  isDivergent(peer: NodeId): boolean {
-    return this.snapshots.isDivergent(peer);
+    this.turn(nowMs);
   }
 
   /** Receives a page of a snapshot. */
@@ -205,21 +158,12 @@ export class Driver {
   /** Called when a sent page was answered. The answer is null if the receiver could not be reached. */
   partAnswered(part: SnapshotPage, answer: PageAnswer | null, nowMs: number): void {
     const replies = answer && { ...answer, messages: answer.messages.filter(isReply) };
-    this.turn(nowMs, () => {
-      this.snapshots.answered(part, replies, nowMs);
-    });
-  }
-
-  /** See `Snapshots.refusal`. */
-  snapshotRefusal(peer: NodeId): string | null {
-    return this.snapshots.refusal(peer);
+    this.turn(nowMs, () => this.snapshots.answered(part, replies, nowMs));
   }
 
   /** Called when messages to a peer were lost. */
   unreachable(peer: NodeId, nowMs: number): void {
-    this.turn(nowMs, () => {
-      this.raft.reportUnreachable(peer);
-    });
+    this.turn(nowMs, () => this.raft.reportUnreachable(peer));
   }
 
   /**
@@ -228,38 +172,7 @@ export class Driver {
    */
   wakeGroup(suspect: NodeId | null, nowMs: number): void {
     if (!this.raft.mayWake) return;
-    this.turn(nowMs, () => {
-      this.raft.wake(suspect, nowMs);
-    });
-  }
-
-  /** Replicates a command. Resolves when it is applied or refused, or at the deadline. */
-  propose(command: Uint8Array, expiresAtMs: number, nowMs: number): Promise<CallOutcome> {
-    return this.proposals.propose(command, expiresAtMs, nowMs);
-  }
-
-  /**
-   * Replicates commands together, each as its own entry, in their order. Returns the outcome of each.
-   *
-   * @param sequence has earlier commands that must come first
-   */
-  proposeAll(
-    commands: readonly Uint8Array[],
-    expiresAtMs: number,
-    nowMs: number,
-    sequence?: CommandSequence,
-  ): Promise<readonly CallOutcome[]> {
-    return this.proposals.proposeAll(commands, expiresAtMs, nowMs, sequence);
-  }
-
-  /** Replicates a membership change. Resolves when the change is in force; a joint configuration may remain. */
-  change(change: ConfigurationChange, expiresAtMs: number, nowMs: number): Promise<CallOutcome> {
-    return this.proposals.replicate(() => this.raft.proposeChange(change, nowMs), expiresAtMs, nowMs);
-  }
-
-  /** Replicates an empty entry. Resolves when a majority knows what was committed before it. */
-  confirm(expiresAtMs: number, nowMs: number): Promise<CallOutcome> {
-    return this.proposals.replicate(() => this.raft.proposeNoop(nowMs), expiresAtMs, nowMs);
+    this.turn(nowMs, () => this.raft.wake(suspect, nowMs));
   }
 
   /** Starts a transfer of leadership. The state of `raft` shows how it ends. */
@@ -271,18 +184,24 @@ export class Driver {
     return outcome;
   }
 
-  /** Resolves to the first value that `look` finds after this or a later turn, or to undefined at the deadline. */
-  waitUntil<Found>(look: () => Found | undefined, untilMs: number, nowMs: number): Promise<Found | undefined> {
+  /** Resolves to the first value that `find` returns after this or a later turn, or to undefined at the deadline. */
+  waitUntil<Found>(find: () => Found | undefined, untilMs: number, nowMs: number): Promise<Found | undefined> {
     // No later turn could find the value or end the wait.
-    if (this.isInactive) return Promise.resolve(look());
-    const found = this.conditionWaiters.waitUntil(look, untilMs);
-    this.turn(nowMs, () => {});
+    if (!this.isActive) return Promise.resolve(find());
+    const found = this.waiters.waitUntil(find, untilMs);
+    this.turn(nowMs);
     return found;
   }
 
-  /** Takes this node out of its group until its next start. It still answers stale reads. */
-  pause(): void {
-    this.applier.isPaused = true;
+  /** False when this node has stopped or is paused. */
+  get isActive(): boolean {
+    return !this.stopped && !this.applier.isPaused;
+  }
+
+  /** Why this node answers no reads at all. A paused node still answers stale reads. */
+  get readRefusal(): Refused | null {
+    if (this.stopped) return notLeader;
+    return this.replica.isSuspended ? this.stateRefusal : null;
   }
 
   get machine(): MachineHints {
@@ -294,25 +213,10 @@ export class Driver {
     return this.guard(() => this.applier.current(nowMs));
   }
 
-  /** How many calls with reads or writes this node has accepted. */
-  get acceptedRequests(): number {
-    return this.gate.accepted;
-  }
-
-  /** The number of subscribers. */
-  get subscribers(): number {
-    return this.subscriptions.count;
-  }
-
-  /** Whether subscribers have pending messages that are sent as time passes. */
-  get hasPendingMessages(): boolean {
-    return this.subscriptions.hasPendingMessages;
-  }
-
   /** Returns why this node cannot serve a subscriber now, or null if it can. */
   mayServe(): Refused | null {
     if (this.replica.isSuspended) return this.stateRefusal;
-    return this.isInactive ? notLeader : this.subscriptions.refusal;
+    return this.isActive ? this.subscriptions.refusal : notLeader;
   }
 
   /** Serves a subscriber, from the present state on. Returns a function that ends this. Call `mayServe` first. */
@@ -328,11 +232,6 @@ export class Driver {
     return leave;
   }
 
-  /** Called regularly while there are subscribers, whose state machine may act on the time. */
-  tickSubscribers(nowMs: number): void {
-    this.turn(nowMs, () => {});
-  }
-
   /**
    * Called when the host has learned that this node is no longer a member, which the configuration here does not show.
    */
@@ -346,9 +245,7 @@ export class Driver {
 
   /** Postpones this node's elections, or ends the postponement. */
   postponeElections(postponed: boolean, nowMs: number): void {
-    this.turn(nowMs, () => {
-      this.raft.postponeElections(postponed, nowMs);
-    });
+    this.turn(nowMs, () => this.raft.postponeElections(postponed, nowMs));
   }
 
   /** Stops this node for good, because its storage is about to become another node's. */
@@ -357,84 +254,106 @@ export class Driver {
     this.host.arm(Number.POSITIVE_INFINITY);
     this.stopped = true;
     this.waiters.expire(Number.POSITIVE_INFINITY);
-    this.reads.stop(notLeader);
-    this.conditionWaiters.look(Number.POSITIVE_INFINITY);
+    this.readSteps.stop(notLeader);
+    this.waiters.checkConditions(Number.POSITIVE_INFINITY);
     this.proposals.stop();
     this.subscriptions.breakOff();
   }
 
-  /** Proposes the collected commands. */
-  flush(nowMs: number): void {
-    this.turn(nowMs, () => this.proposals.waited(nowMs));
-    if (this.applier.isDue(nowMs)) this.turn(nowMs, () => this.applier.applyDeferred(nowMs));
-    else this.applier.ensureApplied(nowMs);
-  }
-
-  /** Applies further committed entries. */
-  applyNext(nowMs: number): void {
-    this.applyPace.resume();
-    this.turn(nowMs, () => {});
-  }
-
-  /** Continues the long reads. */
-  proceed(nowMs: number): void {
-    if (!this.stopped) this.reads.proceed(nowMs);
-  }
-
   /**
-   * Answers a read. A linearizable read waits for the proof that its leader still led after the read had arrived. A
-   * stale read with a bound does so only if this node's state may be too old. Without a query, the call only waits.
+   * Handles an event, and then does all that the core asks for. Returns the replies to `answering`, and sends all other
+   * messages.
    */
-  query(
-    query: Uint8Array | null,
-    consistency: Consistency,
-    expiresAtMs: number,
-    nowMs: number,
-    bounds: ReadBounds = {},
-  ): Promise<CallOutcome> {
-    if (this.stopped) return Promise.resolve(notLeader);
-    if (this.replica.isSuspended) return Promise.resolve(this.stateRefusal);
-    // If the read has to wait, the disk works in the meantime.
-    if (consistency === "stale") this.current(nowMs);
-    return this.readRequests.answer({ query, expiresAtMs }, consistency, nowMs, bounds);
-  }
-
-  private turn(nowMs: number, input: () => void, answering: NodeId | null = null): readonly Message[] {
-    if (this.isInactive) return [];
+  turn(nowMs: number, event?: () => void, answering: NodeId | null = null): readonly Message[] {
+    if (!this.isActive) return [];
+    this.turnMs = nowMs;
     this.gate.passed(nowMs);
     return this.guard(() => {
-      input();
+      event?.();
       this.replica.turn(nowMs);
       this.timer.propose(() => this.applier.current(nowMs), this.preparation, nowMs, this.host.room);
       this.proposals.proposeDue(nowMs);
-      const countOf: ApplyLimit = (entries) => this.applyPace.countOf(entries);
+      const { countOf } = this.applier;
       for (let ready = this.raft.ready(nowMs, countOf); ready !== null; ready = this.raft.ready(nowMs, countOf)) {
-        this.readyHandler.perform(ready, nowMs);
+        this.perform(ready, nowMs);
         const isRebuilt = this.wasSuspended && !this.replica.isSuspended;
         if (this.configuration !== this.raft.configuration || isRebuilt) this.configurationChanged(nowMs);
       }
-      this.applyPace.turnEnded(this.raft.log.hasWork);
-      this.notifySubscribers(nowMs);
+      this.applier.turnEnded();
+      this.publish();
+      this.subscriptions.tick(nowMs, this.raft.isInTouch(nowMs));
       this.timer.tell(this.applier.machine);
       // Compaction must not delete an entry that is not applied yet.
       if (!this.applier.isBehind) this.snapshots.cleanUp(nowMs);
       this.observeChange();
       for (const context of this.waiters.expire(nowMs)) this.raft.cancelRead(context);
-      this.conditionWaiters.look(nowMs);
-      this.proposals.ensureProposed();
+      this.waiters.checkConditions(nowMs);
+      this.proposals.schedule();
       const answer = this.outbox.dispatch(answering);
       this.arm();
       return answer;
     });
   }
 
+  /** Performs one `Ready` of the core: stores its entries, applies commands, sends messages and answers callers. */
+  private perform(ready: Ready, nowMs: number): void {
+    const { raft, applier, snapshots, headroom, reads, subscriptions, outbox } = this;
+    outbox.post(ready.early);
+    headroom.makeRoomFor(ready);
+    if (ready.entries.length > 0) this.host.observer.saved(ready.entries, nowMs);
+    // Subscribers are notified at once, so a node that has any applies every command first.
+    const mayWait = subscriptions.count === 0;
+    if (mayWait && applier.answerEarly(ready, nowMs)) return outbox.collect(ready.messages);
+    const leads = raft.role === "leader";
+    if (mayWait && !leads && applier.postpone(ready, nowMs)) {
+      this.write({ ...ready, committed: [] });
+      return outbox.collect(ready.messages);
+    }
+    const applies = ready.committed.length > 0 || ready.snapshot !== null;
+    if (applies || !mayWait || !applier.mayWait(ready, leads, nowMs)) applier.applyDeferred(nowMs, applies);
+    if (applier.changesTables(ready.committed)) snapshots.endSending();
+    const results = this.write(ready);
+    for (const message of ready.messages) {
+      if (message.type === "installSnapshot") snapshots.send(message, applier.current(nowMs).tables);
+      else outbox.collect([message]);
+    }
+    applier.applied(ready.committed, results, nowMs);
+    reads.confirmed(ready, nowMs);
+    if (applies) applier.changed(raft.log.appliedIndex, nowMs);
+  }
+
+  /** Stores everything in one transaction, and returns the results of the applied commands. */
+  private write({ hardState, entries, committed, configuration, snapshot, keepsLog, quiescent }: Ready): Results {
+    const { host, applier, snapshots, replica } = this;
+    const lastCommitted = committed.at(-1);
+    const state = hardState ?? snapshot ?? quiescent ?? lastCommitted ?? null;
+    if (state === null && entries.length === 0) return new Map();
+    const { storage } = host;
+    snapshots.compaction.saved(entries);
+    return storage.transaction(() => {
+      if (hardState !== null) storage.saveHardState(hardState);
+      if (quiescent !== null) storage.saveQuiescent(this.bySystemTime(quiescent));
+      if (snapshot !== null) {
+        applier.replace(snapshots.install(snapshot, keepsLog === true), snapshot.index);
+        replica.replaced();
+      }
+      storage.saveEntries(entries);
+      if (lastCommitted === undefined) return new Map();
+      const results = applier.apply(committed);
+      storage.saveAppliedIndex(lastCommitted.index);
+      if (configuration !== null) storage.saveConfiguration(configuration);
+      return results;
+    });
+  }
+
+  /** Converts the time to the system's clock: after a restart, the node's clock no longer has its lead over it. */
+  private bySystemTime(state: QuiescentState | false): QuiescentState | false {
+    return state !== false && { ...state, sinceMs: this.host.toSystemMs(state.sinceMs) };
+  }
+
   /** Why a suspended node serves nothing. */
   private get stateRefusal(): Refused {
     return this.replica.isDivergent ? divergent : emptied;
-  }
-
-  private get isInactive(): boolean {
-    return this.stopped || this.applier.isPaused;
   }
 
   private guard<Result>(work: () => Result): Result {
@@ -462,13 +381,8 @@ export class Driver {
     this.subscriptions.breakOff();
     this.waiters.refuseReads();
     for (const context of this.waiters.expire(Number.POSITIVE_INFINITY)) this.raft.cancelRead(context);
-    this.reads.stop(this.stateRefusal);
+    this.readSteps.stop(this.stateRefusal);
     this.proposals.stop();
-  }
-
-  private notifySubscribers(nowMs: number): void {
-    this.publish();
-    this.subscriptions.tick(nowMs, this.raft.isInTouch(nowMs));
   }
 
   private publish(): void {
@@ -478,9 +392,9 @@ export class Driver {
 
   /** Sets the alarm for the earliest deadline. */
   private arm(): void {
-    const { raft, waiters, conditionWaiters, subscriptions } = this;
+    const { raft, waiters, subscriptions } = this;
     raft.setCheckInterval(subscriptions.checkEveryMs);
-    this.host.arm(Math.min(raft.deadlineMs, waiters.deadlineMs, conditionWaiters.deadlineMs, subscriptions.deadlineMs));
+    this.host.arm(Math.min(raft.deadlineMs, waiters.deadlineMs, subscriptions.deadlineMs));
   }
 
   private observeChange(): void {
@@ -490,6 +404,6 @@ export class Driver {
     this.lastChange = change;
     // Waiting reads belong to the former role, term or leader.
     this.waiters.refuseReads();
-    this.host.observer.roleChanged({ role, term, leader });
+    this.host.roleChanged({ role, term, leader });
   }
 }

@@ -1,166 +1,240 @@
 /** Proposes the commands and membership changes of callers, commands in batches. */
 
 import type { CallOutcome } from "../../protocol/calls.ts";
+import type { ConfigurationChange } from "../../raft/configuration-change.ts";
 import type { Proposal } from "../../raft/leader.ts";
-import type { Raft } from "../../raft/raft.ts";
-import { CommandPace } from "./command-pace.ts";
-import { type Preparation, proposeEntries } from "./preparation.ts";
-import { type CommandSequence, ProposalBatcher, type QueuedProposal, refuseRest } from "./proposal-batcher.ts";
 import { changeRefused, notLeader, notProposed, overloaded, type Refused } from "../refusals.ts";
-import { type RequestGate, tooManyRequests } from "./request-gate.ts";
 import type { ProposalGate } from "../room/proposal-gate.ts";
+import { tooManyRequests } from "./admission.ts";
+import type { MachineHints } from "./applier.ts";
+import { type Preparation, proposeEntries } from "./preparation.ts";
 import type { Turns } from "./turns.ts";
-import type { Waiters } from "./waiters.ts";
+import type { Settle } from "./waiters.ts";
 
-/** Decides when a command can be proposed. */
-export interface ProposalLimits {
-  /** See `StateMachine.workOf`. */
-  workOf(command: Uint8Array): number;
-  /** See `StateMachine.mustWait`. */
-  mustWait(command: Uint8Array): boolean;
-  /** Whether all commands with much work have to wait. */
-  mustHold(): boolean;
-  /** Undefined if every command fits. */
-  readonly room: ProposalGate | undefined;
+/** Commands that are proposed in their order: those of one call, or of all calls of a stream. */
+export interface CommandSequence {
+  /** Why one of them was not proposed. No later one is proposed then, so a client can repeat them in their order. */
+  refusal: Refused | null;
+  /**
+   * Whether that includes a refusal for lack of room or for load. The log has not decided such a command, so in a
+   * repetition of the sequence it would take effect after the later ones.
+   */
+  readonly stopsAtRefusal?: boolean;
+  /** Refuses the commands that are offered from now on. Those that already wait come before the refused one, and go on. */
+  stoppedBy?: Refused;
 }
 
+/** Records the refusal of a command that has just been offered, and returns it. */
+export function refuseRest(sequence: CommandSequence, refusal: Refused): Refused {
+  if (sequence.stopsAtRefusal !== true) return refusal;
+  sequence.stoppedBy ??= { ...refusal, message: `An earlier command of the sequence was refused: ${refusal.message}` };
+  return refusal;
+}
+
+/** A command and its waiting caller. */
+interface QueuedProposal {
+  readonly command: Uint8Array;
+  readonly sequence: CommandSequence;
+  /** Its work (`StateMachine.workOf`). Missing until it is needed. */
+  work?: number;
+  /** What it may add to the storage, or why it does not fit. Missing until it is taken. */
+  room?: number | Refused;
+  /** The term in which the leader accepted the command. It is not proposed in any other term. */
+  readonly term: number;
+  readonly proposedAtMs: number;
+  readonly expiresAtMs: number;
+  readonly settle: Settle;
+}
+
+export interface ProposalsDriver extends Turns {
+  readonly preparation: Preparation;
+  readonly machine: Pick<MachineHints, "workOf" | "mustWait">;
+  /** While they hold much memory, all commands with much work have to wait. */
+  readonly readSteps: { readonly holdMuch: boolean };
+}
+
+/**
+ * How long the next batch waits at most while the previous one is on its way to a majority. Without this limit a slow
+ * network would delay it.
+ */
+const maxWaitMs = 5;
 /** How long a command waits at most for the state machine to make room, and for no more than half of its time. */
 const maxRoomWaitMs = 2000;
 
+/**
+ * Group commit. The command of a single client is proposed at once. With several clients, the batch first lets all
+ * queued events run, so it includes the next commands of clients that were just answered, and no client overtakes
+ * another. The previous batch shows how many clients there are.
+ */
 export class Proposals {
-  private readonly raft: Raft;
-  private readonly waiters: Waiters;
-  private readonly gate: RequestGate;
-  private readonly turns: Turns;
-  private readonly preparation: Preparation;
-  private readonly limits: ProposalLimits;
-  private readonly batcher: ProposalBatcher;
+  private readonly driver: ProposalsDriver;
+  private readonly room: ProposalGate | undefined;
   private readonly pace = new CommandPace();
+  private queue: QueuedProposal[] = [];
+  private queuedBytes = 0;
+  /** How many calls have added to the queue since the last batch, and before that batch. */
+  private callers = 0;
+  private lastCallers = 0;
   /** Whether a command had to wait for room or for a backlog when commands were last proposed. */
   private isHeldUp = false;
-  /** The time of the last turn. */
-  private turnMs = 0;
 
-  /** @param schedule schedules a call of `waited` (see `ProposalBatcher`) */
-  constructor(
-    raft: Raft,
-    waiters: Waiters,
-    gate: RequestGate,
-    turns: Turns,
-    preparation: Preparation,
-    limits: ProposalLimits,
-    schedule: (afterMs: number) => void,
-  ) {
-    this.raft = raft;
-    this.waiters = waiters;
-    this.gate = gate;
-    this.turns = turns;
-    this.preparation = preparation;
-    this.limits = limits;
-    this.batcher = new ProposalBatcher(schedule);
-    preparation.onReady = () => turns.take(this.turnMs, () => this.proposeBatch(this.turnMs));
+  /** @param room undefined if every command fits */
+  constructor(driver: ProposalsDriver, room: ProposalGate | undefined) {
+    this.driver = driver;
+    this.room = room;
   }
 
-  /** See `Driver.propose`. */
-  propose(command: Uint8Array, expiresAtMs: number, nowMs: number): Promise<CallOutcome> {
-    if (this.leads && this.gate.refusesWrite([command])) return Promise.resolve(tooManyRequests);
-    const outcome = this.enqueue(command, { refusal: null }, expiresAtMs, nowMs);
-    this.gate.acceptWrite(outcome, nowMs);
-    this.proposeSoon(nowMs);
-    return outcome;
-  }
-
-  /** See `Driver.proposeAll`. */
-  proposeAll(
+  /**
+   * Replicates commands, each as its own entry, in their order. Resolves when each is applied or refused, or at the deadline.
+   *
+   * @param sequence has earlier commands that must come first
+   */
+  submit(
     commands: readonly Uint8Array[],
     expiresAtMs: number,
     nowMs: number,
     sequence: CommandSequence = { refusal: null },
   ): Promise<readonly CallOutcome[]> {
-    if (this.leads && this.gate.refusesWrite(commands)) {
+    const { gate } = this.driver;
+    if (this.leads && gate.refusesWrite(commands)) {
       return Promise.resolve(commands.map(() => refuseRest(sequence, tooManyRequests)));
     }
     const outcomes = Promise.all(commands.map((command) => this.enqueue(command, sequence, expiresAtMs, nowMs)));
-    this.gate.acceptWrite(outcomes, nowMs);
-    this.proposeSoon(nowMs);
+    gate.acceptWrite(outcomes, nowMs);
+    if (this.queue.length > 0) this.callers += 1;
+    if (this.isDue) this.flush(nowMs);
+    else this.schedule();
     return outcomes;
   }
 
-  /** Proposes an entry in a turn of its own. Resolves when it is applied or refused, or at the deadline. */
-  replicate(propose: () => Proposal, expiresAtMs: number, nowMs: number): Promise<CallOutcome> {
-    if (!this.turns.areTaken()) return Promise.resolve(notLeader);
+  /** Replicates a membership change. Resolves when the change is in force; a joint configuration may remain. */
+  change(change: ConfigurationChange, expiresAtMs: number, nowMs: number): Promise<CallOutcome> {
+    return this.replicate(() => this.driver.raft.proposeChange(change, nowMs), expiresAtMs, nowMs);
+  }
+
+  /** Replicates an empty entry. Resolves when a majority knows what was committed before it. */
+  confirm(expiresAtMs: number, nowMs: number): Promise<CallOutcome> {
+    return this.replicate(() => this.driver.raft.proposeNoop(nowMs), expiresAtMs, nowMs);
+  }
+
+  /** Proposes the queued commands in a turn. */
+  readonly flush = (nowMs: number): void => void this.driver.turn(nowMs, () => this.proposeBatch(nowMs));
+
+  /** Called in each turn, before the core is asked what to do. */
+  proposeDue(nowMs: number): void {
+    if (this.isDue) this.proposeBatch(nowMs);
+  }
+
+  /** Schedules the next batch if commands are waiting. */
+  schedule(): void {
+    const { scheduler, preparation } = this.driver;
+    if (this.queue.length === 0 || preparation.isPostponed) return;
+    scheduler.after(this.batchUnderWay ? maxWaitMs : 0, this.flush);
+  }
+
+  /** Refuses the queued commands. */
+  stop(): void {
+    for (const { settle } of this.take(() => true)) settle(notLeader);
+  }
+
+  private replicate(propose: () => Proposal, expiresAtMs: number, nowMs: number): Promise<CallOutcome> {
+    const { driver } = this;
+    if (!driver.isActive) return Promise.resolve(notLeader);
     return new Promise((settle) => {
-      this.turns.take(nowMs, () => {
+      driver.turn(nowMs, () => {
         const proposal = propose();
         if (!proposal.accepted) return settle(changeRefused(proposal.reason));
-        this.waiters.addProposal(proposal.index, { term: proposal.term, proposedAtMs: nowMs, expiresAtMs, settle });
+        driver.waiters.addProposal(proposal.index, { term: proposal.term, proposedAtMs: nowMs, expiresAtMs, settle });
       });
     });
   }
 
-  /** Called in each turn, before the core is asked what to do. */
-  proposeDue(nowMs: number): void {
-    this.turnMs = nowMs;
-    if (this.batcher.isDue(this.batchUnderWay)) this.proposeBatch(nowMs);
+  private enqueue(
+    command: Uint8Array,
+    sequence: CommandSequence,
+    expiresAtMs: number,
+    nowMs: number,
+  ): Promise<CallOutcome> {
+    const { raft, isActive } = this.driver;
+    if (!isActive || !this.leads) {
+      if (raft.quiescent) this.driver.wakeGroup(null, nowMs);
+      return Promise.resolve(notLeader);
+    }
+    if (sequence.stoppedBy !== undefined) return Promise.resolve(sequence.stoppedBy);
+    // An empty queue takes a command of any size.
+    if (this.queue.length > 0 && this.queuedBytes + command.length > raft.options.maxUncommittedBytes) {
+      return Promise.resolve(refuseRest(sequence, overloaded));
+    }
+    this.queuedBytes += command.length;
+    return new Promise((settle) => {
+      this.queue.push({ command, sequence, term: raft.term, proposedAtMs: nowMs, expiresAtMs, settle });
+    });
   }
 
-  /** Called when a scheduled time has come. Must run in a turn. */
-  waited(nowMs: number): void {
-    this.batcher.waited();
-    this.proposeBatch(nowMs);
-  }
-
-  /** Proposes the collected commands. Must run in a turn. */
+  /** Must run in a turn. */
   private proposeBatch(nowMs: number): void {
-    const { raft, pace, preparation } = this;
-    pace.begin(raft.term, raft.log.appliedIndex, this.limits.mustHold());
-    if (this.leads) this.limits.room?.begin();
+    const { raft, preparation, readSteps } = this.driver;
+    this.pace.begin(raft.term, raft.log.appliedIndex, readSteps.holdMuch);
+    if (this.leads) this.room?.begin();
     this.isHeldUp = false;
-    const isRefused = (queued: QueuedProposal): boolean => this.refusalOf(queued, nowMs) !== null;
     const mustWait = preparation.mustWait(nowMs);
     const mayTake = (queued: QueuedProposal): boolean =>
       !mustWait &&
       !this.meetsBacklog(queued) &&
-      pace.take(this.workIn(queued), queued.command.length) &&
-      this.judge(queued, nowMs);
-    const taken = lightFirst(this.batcher.take((queued) => isRefused(queued) || mayTake(queued)));
+      this.pace.take(this.workIn(queued), queued.command.length) &&
+      this.checkRoom(queued, nowMs);
+    const taken = lightFirst(this.take((queued) => this.refusalOf(queued, nowMs) !== null || mayTake(queued)));
     if (preparation.isNeeded) this.proposePrepared(taken, nowMs);
     else for (const queued of taken) this.proposeNext(queued, [queued.command], nowMs);
   }
 
-  /** Schedules the next batch if commands are waiting. */
-  ensureProposed(): void {
-    if (!this.preparation.isPostponed) this.batcher.ensureTaken(this.batchUnderWay);
+  /**
+   * Removes the commands to propose from the queue, and returns them in their order.
+   *
+   * @param mayTake returns whether a command can be proposed now. If not, the later ones of its sequence wait with it.
+   */
+  private take(mayTake: (queued: QueuedProposal) => boolean): readonly QueuedProposal[] {
+    const taken: QueuedProposal[] = [];
+    const held = new Set<CommandSequence>();
+    const left = this.queue.filter((queued) => {
+      if (held.has(queued.sequence) || !mayTake(queued)) held.add(queued.sequence);
+      else taken.push(queued);
+      return held.has(queued.sequence);
+    });
+    this.replaceQueue(left);
+    if (taken.length > 0) [this.lastCallers, this.callers] = [this.callers, 0];
+    return taken;
   }
 
-  /** Refuses the collected commands. */
-  stop(): void {
-    for (const { settle } of this.batcher.take()) settle(notLeader);
+  private replaceQueue(queue: QueuedProposal[]): void {
+    this.queue = queue;
+    this.queuedBytes = queue.reduce((sum, { command }) => sum + command.length, 0);
   }
 
   /** What follows a command that can't be proposed has to be prepared again. */
   private proposePrepared(taken: readonly QueuedProposal[], nowMs: number): void {
     const open = taken.filter((queued) => !this.refuse(queued, nowMs));
     const commands = open.map(({ command }) => command);
-    const prepared = this.preparation.entriesFor(commands, nowMs);
+    const prepared = this.driver.preparation.entriesFor(commands, nowMs);
     const refused = open.findIndex((queued, position) => {
       const entries = prepared[position];
       return entries === undefined || !this.proposeNext(queued, entries, nowMs);
     });
-    if (refused >= 0) this.batcher.putBack(open.slice(Math.min(refused + 1, prepared.length)));
-    if (open.length > 0 && prepared.length === 0) this.batcher.postponed();
+    if (refused >= 0) this.replaceQueue([...open.slice(Math.min(refused + 1, prepared.length)), ...this.queue]);
+    // The whole batch is back in the queue, so its callers count for the next one.
+    if (open.length > 0 && prepared.length === 0) this.callers += this.lastCallers;
   }
 
   /** Returns whether the command is in the log. */
   private proposeNext(queued: QueuedProposal, entries: readonly Uint8Array[], nowMs: number): boolean {
     if (this.refuse(queued, nowMs)) return false;
     const { sequence, settle, expiresAtMs, proposedAtMs } = queued;
-    const proposal = proposeEntries(entries, (entry) => this.raft.propose(entry, nowMs));
+    const proposal = proposeEntries(entries, (entry) => this.driver.raft.propose(entry, nowMs));
     if (proposal.accepted) {
       const work = this.workIn(queued);
       if (work > 0) this.pace.proposed(proposal.index, work);
-      if (typeof queued.room === "number") this.limits.room?.proposed(proposal.index, queued.room);
-      this.waiters.addProposal(proposal.index, { term: proposal.term, settle, expiresAtMs, proposedAtMs });
+      if (typeof queued.room === "number") this.room?.proposed(proposal.index, queued.room);
+      this.driver.waiters.addProposal(proposal.index, { term: proposal.term, settle, expiresAtMs, proposedAtMs });
     } else if (proposal.reason === "overloaded") {
       settle(refuseQueued(sequence, overloaded));
     } else {
@@ -181,16 +255,16 @@ export class Proposals {
   }
 
   private meetsBacklog({ command }: QueuedProposal): boolean {
-    const mustWait = this.limits.mustWait(command);
+    const mustWait = this.driver.machine.mustWait?.(command) ?? false;
     this.isHeldUp ||= mustWait;
     return mustWait;
   }
 
   /** Returns false if it is not known yet whether the command fits. */
-  private judge(queued: QueuedProposal, nowMs: number): boolean {
+  private checkRoom(queued: QueuedProposal, nowMs: number): boolean {
     const { command, proposedAtMs, expiresAtMs } = queued;
     const mayWait = nowMs - proposedAtMs < Math.min(maxRoomWaitMs, (expiresAtMs - proposedAtMs) / 2);
-    const verdict = this.limits.room?.judge(command, mayWait) ?? 0;
+    const verdict = this.room?.judge(command, mayWait) ?? 0;
     if (verdict === "later") this.isHeldUp = true;
     else queued.room = verdict;
     return verdict !== "later";
@@ -199,50 +273,31 @@ export class Proposals {
   /** Why a command that has waited must not be proposed any more. */
   private refusalOf({ sequence, term, expiresAtMs }: QueuedProposal, nowMs: number): Refused | null {
     if (sequence.refusal !== null) return sequence.refusal;
+    const { raft } = this.driver;
     // After a loss of the majority, or during a transfer, another leader may take it at once.
-    if (term !== this.raft.term || this.raft.leadership?.acceptsProposals !== true) return notLeader;
+    if (term !== raft.term || raft.leadership?.acceptsProposals !== true) return notLeader;
     return expiresAtMs <= nowMs ? notProposed : null;
   }
 
-  /** Looks at each command once. */
+  /** Asks the state machine once for each command. */
   private workIn(proposal: QueuedProposal): number {
-    proposal.work ??= this.limits.workOf(proposal.command);
+    proposal.work ??= this.driver.machine.workOf?.(proposal.command) ?? 0;
     return proposal.work;
   }
 
-  private enqueue(
-    command: Uint8Array,
-    sequence: CommandSequence,
-    expiresAtMs: number,
-    nowMs: number,
-  ): Promise<CallOutcome> {
-    if (!this.turns.areTaken() || !this.leads) {
-      if (this.raft.quiescent) this.turns.wakeGroup(nowMs);
-      return Promise.resolve(notLeader);
-    }
-    const { maxUncommittedBytes } = this.raft.options;
-    if (sequence.stoppedBy !== undefined) return Promise.resolve(sequence.stoppedBy);
-    if (this.batcher.isFull(command.length, maxUncommittedBytes)) {
-      return Promise.resolve(refuseRest(sequence, overloaded));
-    }
-    return new Promise((settle) => {
-      this.batcher.add({ command, sequence, term: this.raft.term, proposedAtMs: nowMs, expiresAtMs, settle });
-    });
-  }
-
-  private proposeSoon(nowMs: number): void {
-    this.batcher.called();
-    if (this.batcher.isDue(this.batchUnderWay)) this.turns.take(nowMs, () => {});
-    else this.ensureProposed();
-  }
-
   private get leads(): boolean {
-    return this.raft.role === "leader";
+    return this.driver.raft.role === "leader";
+  }
+
+  /** Whether the queued commands are to be proposed at once. */
+  private get isDue(): boolean {
+    return this.queue.length > 0 && this.callers <= 1 && this.lastCallers <= 1 && !this.batchUnderWay;
   }
 
   /** After commands with much work, others get a few milliseconds before the next ones. */
   private get batchUnderWay(): boolean {
-    return this.leads && (this.pace.isBusy || this.isHeldUp || this.raft.log.commitIndex < this.raft.log.lastIndex);
+    const { commitIndex, lastIndex } = this.driver.raft.log;
+    return this.leads && (this.pace.isBusy || this.isHeldUp || commitIndex < lastIndex);
   }
 }
 
@@ -265,4 +320,74 @@ function lightFirst(taken: readonly QueuedProposal[]): readonly QueuedProposal[]
     return false;
   });
   return [...light, ...heavy];
+}
+
+/** The most work of commands that are proposed and not applied yet, unless it is a single one. */
+const maxWork = 4096;
+/** After so many bytes, further long commands wait for a few milliseconds. All nodes have to store them. */
+const maxBytes = 1024 * 1024;
+/** Longer commands are long. */
+const shortBytes = 1024;
+
+/**
+ * Only short commands without much work pass others. All others keep their order, because an attempt to repeat a command must
+ * follow the earlier attempt.
+ */
+class CommandPace {
+  /** The commands with work that are proposed and not applied yet, in order. */
+  private open: { readonly index: number; readonly work: number }[] = [];
+  private term = 0;
+  /** The work of the open commands, and of those that were taken since `begin`. */
+  private work = 0;
+  /** Whether a command has to wait until others are applied, and so all later ones with work. */
+  private isFull = false;
+  private isHeld = false;
+  /** The bytes of the long commands that were taken since `begin`. */
+  private bytes = 0;
+  /** Whether a long command has to wait, and so all later ones. */
+  private isLong = false;
+
+  /**
+   * Called before commands are proposed. In another term, the earlier ones may be lost.
+   *
+   * @param isHeld whether all commands with work have to wait
+   */
+  begin(term: number, appliedIndex: number, isHeld: boolean): void {
+    this.open = term === this.term ? this.open.filter(({ index }) => index > appliedIndex) : [];
+    this.term = term;
+    this.work = this.open.reduce((sum, { work }) => sum + work, 0);
+    this.isHeld = isHeld;
+    this.isFull = false;
+    this.bytes = 0;
+    this.isLong = false;
+  }
+
+  /** Whether commands had to wait for others when commands were last proposed. */
+  get isBusy(): boolean {
+    return this.isFull || this.isLong;
+  }
+
+  /** Returns whether a command with this work and length can be proposed now. */
+  take(work: number, bytes: number): boolean {
+    return this.takeBytes(bytes) && this.takeWork(work);
+  }
+
+  private takeBytes(bytes: number): boolean {
+    if (bytes <= shortBytes) return true;
+    this.isLong ||= this.bytes >= maxBytes;
+    if (!this.isLong) this.bytes += bytes;
+    return !this.isLong;
+  }
+
+  private takeWork(work: number): boolean {
+    if (work === 0) return true;
+    this.isFull ||= this.isHeld || (this.work > 0 && this.work + work > maxWork);
+    if (!this.isFull) this.work += work;
+    return !this.isFull;
+  }
+
+  /** Called when a command with work was proposed. */
+  proposed(index: number, work: number): void {
+    this.open.push({ index, work });
+  }
 }

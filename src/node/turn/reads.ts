@@ -4,6 +4,7 @@ import type { Raft } from "../../raft/raft.ts";
 import type { StateMachine } from "../../state-machine.ts";
 import { largeAnswerBytes } from "../calls/answer-memory.ts";
 import { failedRead, lostResult, type Refused, slowRead, tooManyReads } from "../refusals.ts";
+import type { Scheduler } from "./scheduler.ts";
 import type { LateResult, Read } from "./waiters.ts";
 
 interface StartedRead {
@@ -39,10 +40,10 @@ const maxHeldBytes = 16 * 1024 * 1024;
 
 const noResult = new Uint8Array(0);
 
-export class Reads {
+export class ReadSteps {
   private readonly current: (nowMs: number) => StateMachine;
   private readonly raft: Pick<Raft, "log" | "clusterTime">;
-  private readonly schedule: (afterMs: number) => void;
+  private readonly scheduler: Scheduler;
   private readonly isMemoryFull: () => boolean;
   private running: StartedRead[] = [];
   private waiting: StartedRead[] = [];
@@ -51,22 +52,20 @@ export class Reads {
   /** Results of commands. They go first, because they hold up a compaction and were promised. */
   private results: LateResult[] = [];
   private firstSteps = 0;
-  private isScheduled = false;
 
   /**
    * @param current see `Applier.current`
-   * @param schedule requests a call of `proceed`
    * @param isMemoryFull returns whether so many answers wait to be sent that no further large one may be prepared
    */
   constructor(
     current: (nowMs: number) => StateMachine,
     raft: Pick<Raft, "log" | "clusterTime">,
-    schedule: (afterMs: number) => void,
+    scheduler: Scheduler,
     isMemoryFull: () => boolean = () => false,
   ) {
     this.current = current;
     this.raft = raft;
-    this.schedule = schedule;
+    this.scheduler = scheduler;
     this.isMemoryFull = isMemoryFull;
   }
 
@@ -92,10 +91,9 @@ export class Reads {
   }
 
   /** Continues one read by one step. */
-  proceed(nowMs: number): void {
-    // This may add reads that have waited for the held commands.
-    this.current(nowMs);
-    this.isScheduled = false;
+  private readonly proceed = (nowMs: number): void => {
+    // This may add reads that have waited for the held commands. A stopped node has no reads, and must not touch its state.
+    if (!this.isIdle) this.current(nowMs);
     this.firstSteps = 0;
     this.expire(nowMs);
     if (!this.isMemoryFull()) {
@@ -104,7 +102,7 @@ export class Reads {
       else this.continueNext(nowMs);
     }
     this.ensureProgress();
-  }
+  };
 
   /** Ends all reads with this refusal. */
   stop(refusal: Refused): void {
@@ -201,9 +199,11 @@ export class Reads {
   }
 
   private ensureProgress(): void {
-    if (this.isScheduled || this.running.length + this.fresh.length + this.results.length === 0) return;
-    this.isScheduled = true;
-    this.schedule(this.isMemoryFull() ? memoryPauseMs : 0);
+    if (!this.isIdle) this.scheduler.after(this.isMemoryFull() ? memoryPauseMs : 0, this.proceed);
+  }
+
+  private get isIdle(): boolean {
+    return this.running.length + this.fresh.length + this.results.length === 0;
   }
 }
 

@@ -1,4 +1,4 @@
-/** Callers that wait for a proposal to be applied or for a read to be confirmed, until their deadline. */
+/** Holds the callers that wait for a proposal, a read or a condition of the node, until their deadline. */
 
 import type { CallOutcome } from "../../protocol/calls.ts";
 import type { LateSteps } from "../../state-machine.ts";
@@ -33,6 +33,12 @@ interface Reading extends Read {
   readonly askedAtMs: number;
 }
 
+interface Condition {
+  readonly expiresAtMs: number;
+  /** Returns whether the wait has ended. */
+  check(isExpired: boolean): boolean;
+}
+
 export class Waiters {
   /** By index. Several proposals wait at one index if this node has led in more than one term. */
   private readonly proposals = new Map<number, readonly Proposed[]>();
@@ -40,6 +46,7 @@ export class Waiters {
   private readonly reads = new Map<number, Reading>();
   /** Reads that wait until this node has applied their `minIndex`. */
   private readonly behind = new Map<number, Reading>();
+  private conditions: readonly Condition[] = [];
   private nextRead: number;
   private earliestMs = Number.POSITIVE_INFINITY;
 
@@ -51,8 +58,8 @@ export class Waiters {
   /** The earliest deadline of a waiting caller; infinite without callers. */
   get deadlineMs(): number {
     // Ignore the deadlines of answered requests: they would wake the node for nothing.
-    const waiting = this.proposals.size + this.reads.size + this.behind.size;
-    return waiting === 0 ? Number.POSITIVE_INFINITY : this.earliestMs;
+    const requestsMs = this.areAny ? this.earliestMs : Number.POSITIVE_INFINITY;
+    return this.conditions.reduce((earliestMs, { expiresAtMs }) => Math.min(earliestMs, expiresAtMs), requestsMs);
   }
 
   addProposal(index: number, proposal: Proposed): void {
@@ -148,6 +155,24 @@ export class Waiters {
       if (this.isOver(read, behindTimeout, nowMs) && this.behind.delete(context)) over.push(context);
     }
     return over;
+  }
+
+  /** Resolves to the first value that `find` returns, or to undefined at the deadline. */
+  waitUntil<Found>(find: () => Found | undefined, expiresAtMs: number): Promise<Found | undefined> {
+    return new Promise((resolve) => {
+      const check = (isExpired: boolean): boolean => {
+        const found = find();
+        if (found !== undefined || isExpired) resolve(found);
+        return found !== undefined || isExpired;
+      };
+      if (!check(false)) this.conditions = [...this.conditions, { expiresAtMs, check }];
+    });
+  }
+
+  /** Called after each turn. */
+  checkConditions(nowMs: number): void {
+    if (this.conditions.length === 0) return;
+    this.conditions = this.conditions.filter((condition) => !condition.check(condition.expiresAtMs <= nowMs));
   }
 
   private add(waiting: Map<number, Reading>, read: Reading): number {

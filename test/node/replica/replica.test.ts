@@ -131,7 +131,7 @@ describe("a state that differs from the majority's", () => {
     damage(node);
     group.pass(2000);
     node.start();
-    const read = await node.running.query(encode("q"), "stale", group.nowMs + 100, group.nowMs);
+    const read = await node.running.reads.query(encode("q"), "stale", group.nowMs + 100, group.nowMs);
     expect(read).toMatchObject({ done: false, code: "not_leader" });
     expect(node.running.mayServe()).toMatchObject({ code: "not_leader" });
     group.node("n1").crash();

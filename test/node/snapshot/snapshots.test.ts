@@ -458,7 +458,7 @@ describe("the log", () => {
     stored.start();
     const steps: number[] = [];
     for (let before = stored.compacted; ; before = stored.compacted) {
-      stored.running.flush(group.nowMs);
+      stored.running.proposals.flush(group.nowMs);
       if (stored.compacted === before) break;
       steps.push(stored.compacted - before);
     }

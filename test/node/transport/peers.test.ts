@@ -3,6 +3,7 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { Peers, type PeersHost } from "../../../src/node/transport/peers.ts";
 import type { SnapshotPage } from "../../../src/node/snapshot/snapshot-page.ts";
+import { runtimeTimers, Scheduler } from "../../../src/node/turn/scheduler.ts";
 
 const part = { page: { bytes: new Uint8Array(1), done: false } } as SnapshotPage;
 
@@ -10,9 +11,16 @@ beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
 test("a page of a snapshot waits only if requests have arrived since the last one", async () => {
-  const driver = { acceptedRequests: 0, partAnswered: () => {} };
+  const driver = { gate: { accepted: 0 }, partAnswered: () => {} };
   const sendPart = vi.fn(() => Promise.resolve({ result: "unreachable", detail: "" }));
-  const host = { environment: { sendPart }, events: { called: () => {} }, driver: () => driver, nowMs: () => 0 };
+  const scheduler = new Scheduler(runtimeTimers(() => 0));
+  const host = {
+    scheduler,
+    environment: { sendPart },
+    events: { called: () => {} },
+    driver: () => driver,
+    nowMs: () => 0,
+  };
   const peers = new Peers(host as unknown as PeersHost);
   /** Whether the next page leaves as soon as the waiting events were handled. */
   const leavesAtOnce = async (): Promise<boolean> => {
@@ -25,7 +33,7 @@ test("a page of a snapshot waits only if requests have arrived since the last on
     return atOnce;
   };
   expect(await leavesAtOnce()).toBe(true);
-  driver.acceptedRequests += 1;
+  driver.gate.accepted += 1;
   expect(await leavesAtOnce()).toBe(false);
   expect(await leavesAtOnce()).toBe(true);
 });

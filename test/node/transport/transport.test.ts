@@ -3,6 +3,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { type CallAnswer, Transport } from "../../../src/node/transport/transport.ts";
 import type { Message } from "../../../src/raft/message.ts";
+import { ManualTimers } from "../manual-timers.ts";
 
 interface Call {
   readonly to: string;
@@ -14,7 +15,7 @@ let calls: Call[];
 let received: Message[];
 let lost: string[];
 let observed: string[];
-let scheduled: number;
+let timers: ManualTimers;
 /** The peers whose entries can wait. */
 let spares: string[];
 /** The rounds of the messages that have waited. */
@@ -26,7 +27,7 @@ beforeEach(() => {
   received = [];
   lost = [];
   observed = [];
-  scheduled = 0;
+  timers = new ManualTimers();
   spares = [];
   waited = [];
   transport = new Transport({
@@ -39,7 +40,7 @@ beforeEach(() => {
         calls.push({ to, messages, answer });
       }),
     receive: (messages) => void received.push(...messages),
-    scheduleSend: () => void (scheduled += 1),
+    scheduler: timers.scheduler,
     isSpare: (peer) => spares.includes(peer),
     waited: (messages) => void waited.push(...messages.map((message) => ("round" in message ? message.round : 0))),
     unreachable: (peer) => void lost.push(peer),
@@ -152,15 +153,15 @@ describe("an append without entries", () => {
   test("waits for what it can travel with", () => {
     transport.send("b", [empty(1)]);
     expect(calls).toEqual([]);
-    expect(scheduled).toBe(1);
+    expect(timers.started.length).toBe(1);
     transport.send("b", [reply]);
     expect(calls.map(({ messages }) => messages)).toEqual([[empty(1), reply]]);
   });
 
   test("leaves by itself when nothing comes, once", () => {
     transport.send("b", [empty(1)]);
-    transport.sendPostponed();
-    transport.sendPostponed();
+    timers.fire();
+    timers.fire();
     expect(calls.map(({ messages }) => messages)).toEqual([[empty(1)]]);
   });
 
@@ -168,28 +169,28 @@ describe("an append without entries", () => {
     transport.send("b", [empty(1)]);
     transport.send("b", [empty(2)]);
     transport.send("b", [append(3)]);
-    transport.sendPostponed();
+    timers.fire();
     expect(calls.map(rounds)).toEqual([[3]]);
-    expect(scheduled).toBe(1);
+    expect(timers.started.length).toBe(1);
   });
 
   test("is asked for again after the last one has left", () => {
     transport.send("b", [empty(1)]);
-    transport.sendPostponed();
-    transport.sendPostponed();
-    expect(scheduled).toBe(2);
+    timers.fire();
+    timers.fire();
+    expect(timers.started.length).toBe(2);
     transport.send("b", [empty(2)]);
-    expect(scheduled).toBe(3);
-    transport.sendPostponed();
-    transport.sendPostponed();
+    expect(timers.started.length).toBe(3);
+    timers.fire();
+    timers.fire();
     expect(calls.map(rounds)).toEqual([[1], [2]]);
   });
 
   test("waits for its turn when four calls are under way", async () => {
     for (let round = 1; round <= 4; round += 1) transport.send("b", [append(round)]);
     transport.send("b", [empty(5)]);
-    transport.sendPostponed();
-    transport.sendPostponed();
+    timers.fire();
+    timers.fire();
     expect(calls).toHaveLength(4);
     await calls[0]!.answer(ok);
     expect(rounds(calls[4])).toEqual([5]);
@@ -199,7 +200,7 @@ describe("an append without entries", () => {
     transport.send("b", [append(1)]);
     transport.send("b", [empty(2)]);
     await calls[0]!.answer(failed);
-    transport.sendPostponed();
+    timers.fire();
     expect(calls).toHaveLength(1);
   });
 });
@@ -213,10 +214,10 @@ describe("entries for a spare peer", () => {
     transport.send("b", [append(1)]);
     transport.send("b", [empty(2)]);
     transport.send("b", [append(3)]);
-    expect([calls.length, scheduled]).toEqual([0, 1]);
-    transport.sendPostponed();
+    expect([calls.length, timers.started.length]).toEqual([0, 1]);
+    timers.fire();
     transport.send("b", [append(4)]);
-    transport.sendPostponed();
+    timers.fire();
     expect(calls.map(rounds)).toEqual([[1, 3, 4]]);
     expect(waited).toEqual([1, 3, 4]);
   });
@@ -290,7 +291,7 @@ describe("a call that fails", () => {
           });
         }),
       receive: () => {},
-      scheduleSend: () => {},
+      scheduler: timers.scheduler,
       isSpare: () => false,
       waited: () => {},
       unreachable: (peer) => answering.send(peer, [append(99)]),

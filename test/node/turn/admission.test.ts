@@ -2,7 +2,7 @@
 
 import type { CallOutcome } from "../../../src/protocol/calls.ts";
 import { beforeEach, describe, expect, test } from "vitest";
-import { Admission, firstRequests, leastRequests, maxWaitMs } from "../../../src/node/turn/admission.ts";
+import { Admission, firstRequests, minRequests, maxWaitMs } from "../../../src/node/turn/admission.ts";
 
 const done: CallOutcome = { done: true, result: new Uint8Array(), index: 1 };
 const timeout: CallOutcome = { done: false, code: "timeout", message: "", ambiguous: true };
@@ -96,9 +96,9 @@ describe("nothing is refused", () => {
 
   test("from a few clients, however slow the server is", async () => {
     for (let second = 0; second < 20; second += 1) {
-      expect(arrive(leastRequests)).toBe(0);
+      expect(arrive(minRequests)).toBe(0);
       nowMs += 3000;
-      await answer(leastRequests);
+      await answer(minRequests);
     }
   });
 

@@ -1,9 +1,8 @@
 /** Long results of commands: only the node whose caller waits reads them, after the turn. */
 
 import { expect, test } from "vitest";
-import { Applier } from "../../../src/node/turn/applier.ts";
+import { Applier, type ApplierDriver } from "../../../src/node/turn/applier.ts";
 import type { DriverHost } from "../../../src/node/turn/driver-host.ts";
-import type { StateMachineTimerSource } from "../../../src/node/turn/state-machine-timer-source.ts";
 import { type LateResult, Waiters } from "../../../src/node/turn/waiters.ts";
 import type { CallOutcome } from "../../../src/protocol/calls.ts";
 import type { Entry } from "../../../src/raft/entry.ts";
@@ -27,14 +26,8 @@ test("a long result is begun for a waiting caller alone", () => {
   const outcomes: CallOutcome[] = [];
   const late: LateResult[] = [];
   const host = { machine, observer: { committed: () => {}, applied: () => {} } } as unknown as DriverHost;
-  const timer = {} as StateMachineTimerSource;
-  const applier = new Applier(
-    host,
-    waiters,
-    timer,
-    () => {},
-    (result) => void late.push(result),
-  );
+  const readSteps = { finish: (result: LateResult) => void late.push(result) };
+  const applier = new Applier(host, { raft: { options: {} }, waiters, readSteps } as unknown as ApplierDriver);
   const settle = (outcome: CallOutcome): void => void outcomes.push(outcome);
   waiters.addProposal(7, { term: 2, proposedAtMs: 0, expiresAtMs: 1000, settle });
   // The entry of another leader has taken the place of this proposal.

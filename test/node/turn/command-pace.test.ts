@@ -1,25 +1,19 @@
 /** Long commands and those with much work: they are proposed a few at a time, and others pass them. */
 
 import { beforeEach, expect, test } from "vitest";
-import { Proposals } from "../../../src/node/turn/proposals.ts";
-import type { Applier } from "../../../src/node/turn/applier.ts";
-import { Preparation } from "../../../src/node/turn/preparation.ts";
-import type { RequestGate } from "../../../src/node/turn/request-gate.ts";
-import type { Turns } from "../../../src/node/turn/turns.ts";
-import { Waiters } from "../../../src/node/turn/waiters.ts";
+import type { Proposals } from "../../../src/node/turn/proposals.ts";
 import type { Raft } from "../../../src/raft/raft.ts";
+import { FakeDriver } from "./fake-driver.ts";
 
 let proposed: string[];
 let log: { appliedIndex: number; commitIndex: number; lastIndex: number };
 let raft: { term: number; role: string; quiescent: boolean };
 let ends: string[];
-let waits: number[];
 let proposals: Proposals;
-let isHeld: boolean;
+let driver: FakeDriver;
 
 beforeEach(() => {
-  [proposed, ends, waits] = [[], [], []];
-  isHeld = false;
+  [proposed, ends] = [[], []];
   log = { appliedIndex: 0, commitIndex: 0, lastIndex: 0 };
   raft = { term: 1, role: "leader", quiescent: false };
   const core = {
@@ -36,24 +30,15 @@ beforeEach(() => {
       return { accepted: true, index: log.lastIndex, term: raft.term };
     },
   } as unknown as Raft;
-  const gate = { refusesWrite: () => false, acceptWrite: () => {} } as unknown as RequestGate;
-  const turns: Turns = { areTaken: () => true, take: (_, event) => event(), wakeGroup: () => {} };
   const workOf = (command: Uint8Array): number => Number(/\d+/.exec(new TextDecoder().decode(command))?.[0] ?? 0);
-  proposals = new Proposals(
-    core,
-    new Waiters(1),
-    gate,
-    turns,
-    new Preparation(core, { has: () => false } as unknown as Applier),
-    { workOf, mustWait: () => false, mustHold: () => isHeld, room: undefined },
-    (afterMs) => void waits.push(afterMs),
-  );
+  driver = new FakeDriver(core, { workOf });
+  ({ proposals } = driver);
 });
 
 /** Sends commands in one call. The number in a command is its work. */
 function send(...commands: readonly string[]): void {
   const bytes = commands.map((command) => new TextEncoder().encode(command));
-  void proposals.proposeAll(bytes, 1000, 0).then((outcomes) => {
+  void proposals.submit(bytes, 1000, 0).then((outcomes) => {
     ends.push(...outcomes.map((outcome) => (outcome.done ? "done" : `${outcome.code} ${outcome.ambiguous}`)));
   });
 }
@@ -61,9 +46,12 @@ function send(...commands: readonly string[]): void {
 /** Proposes what can be proposed now, and returns it. */
 function next(nowMs = 0): string[] {
   proposed = [];
-  proposals.waited(nowMs);
+  driver.timers.fire(nowMs);
+  driver.flush(nowMs);
   return proposed;
 }
+
+const waits = (): number[] => [...driver.timers.pending.values()];
 
 function applyAll(): void {
   log.appliedIndex = log.lastIndex;
@@ -91,8 +79,8 @@ test("the same holds for long commands after the first megabyte, and the rest ne
   send(long("d"));
   send("f");
   expect(next()).toEqual([long("a"), long("b"), "f"]);
-  proposals.ensureProposed();
-  expect(waits.at(-1)).toBe(5);
+  proposals.schedule();
+  expect(waits()).toEqual([5]);
   send("g");
   expect(next()).toEqual([long("c"), "e", long("d"), "g"]);
 });
@@ -110,8 +98,8 @@ test("after much work, others get a few milliseconds before the next", () => {
   send("a 5000", "b 5000");
   next();
   applyAll();
-  proposals.ensureProposed();
-  expect(waits).toEqual([5]);
+  proposals.schedule();
+  expect(waits()).toEqual([5]);
 });
 
 test("a command that waits until its deadline has certainly not happened", async () => {
@@ -139,12 +127,12 @@ test("commands without much work come first in the log, but after earlier ones o
 });
 
 test("commands with much work wait while unfinished results hold much memory, and others do not", () => {
-  isHeld = true;
+  driver.readSteps.holdMuch = true;
   send("a 1");
   send("b");
   expect(next()).toEqual(["b"]);
-  proposals.ensureProposed();
-  expect(waits.at(-1)).toBe(5);
-  isHeld = false;
+  proposals.schedule();
+  expect(waits()).toEqual([5]);
+  driver.readSteps.holdMuch = false;
   expect(next()).toEqual(["a 1"]);
 });

@@ -1,42 +1,43 @@
 /** Callers that wait for the node to come into some state. */
 
+import { Waiters } from "../../../src/node/turn/waiters.ts";
+
 import { expect, test } from "vitest";
-import { ConditionWaiters } from "../../../src/node/turn/condition-waiters.ts";
 
-test("a watch ends at the first turn after which it finds something", async () => {
-  const watches = new ConditionWaiters();
+test("a wait ends at the first turn after which it finds something", async () => {
+  const waiters = new Waiters(1);
   const state: { found?: string } = {};
-  const watch = watches.waitUntil(() => state.found, 100);
-  expect(watches.deadlineMs).toBe(100);
-  watches.look(50);
+  const wait = waiters.waitUntil(() => state.found, 100);
+  expect(waiters.deadlineMs).toBe(100);
+  waiters.checkConditions(50);
   state.found = "it";
-  watches.look(60);
-  expect(await watch).toBe("it");
-  expect(watches.deadlineMs).toBe(Number.POSITIVE_INFINITY);
+  waiters.checkConditions(60);
+  expect(await wait).toBe("it");
+  expect(waiters.deadlineMs).toBe(Number.POSITIVE_INFINITY);
 });
 
-test("a watch that finds something at once waits for no turn", async () => {
-  const watches = new ConditionWaiters();
-  expect(await watches.waitUntil(() => true, 0)).toBe(true);
-  expect(watches.deadlineMs).toBe(Number.POSITIVE_INFINITY);
+test("a wait that finds something at once waits for no turn", async () => {
+  const waiters = new Waiters(1);
+  expect(await waiters.waitUntil(() => true, 0)).toBe(true);
+  expect(waiters.deadlineMs).toBe(Number.POSITIVE_INFINITY);
 });
 
-test("a watch ends without anything when its time is over, and the others go on", async () => {
-  const watches = new ConditionWaiters();
-  const short = watches.waitUntil(() => undefined, 100);
-  void watches.waitUntil(() => undefined, 200);
-  watches.look(99);
-  expect(watches.deadlineMs).toBe(100);
-  watches.look(100);
+test("a wait ends without anything when its time is over, and the others go on", async () => {
+  const waiters = new Waiters(1);
+  const short = waiters.waitUntil(() => undefined, 100);
+  void waiters.waitUntil(() => undefined, 200);
+  waiters.checkConditions(99);
+  expect(waiters.deadlineMs).toBe(100);
+  waiters.checkConditions(100);
   expect(await short).toBeUndefined();
-  expect(watches.deadlineMs).toBe(200);
+  expect(waiters.deadlineMs).toBe(200);
 });
 
 test("what is found in the turn in which the time is over counts", async () => {
-  const watches = new ConditionWaiters();
+  const waiters = new Waiters(1);
   const state: { found?: true } = {};
-  const watch = watches.waitUntil(() => state.found, 100);
+  const wait = waiters.waitUntil(() => state.found, 100);
   state.found = true;
-  watches.look(100);
-  expect(await watch).toBe(true);
+  waiters.checkConditions(100);
+  expect(await wait).toBe(true);
 });

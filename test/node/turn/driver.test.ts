@@ -245,7 +245,7 @@ describe("hazard-30 a failure while applying", () => {
     node.machine.failsAt = "b";
     void node.propose("a");
     void node.propose("b");
-    node.driver.flush(node.nowMs);
+    node.flush();
     node.takeJournal();
     expect(() => node.ack("n2")).toThrow("broken by b");
     await settled();
@@ -312,7 +312,7 @@ describe("a node that starts again", () => {
     const reborn = new TestNode(disk);
     expect(disk.words()).toEqual(["a", "b"]);
     reborn.receive(append(3, 3, ["d"], { commitIndex: 4 }));
-    reborn.driver.flush(reborn.nowMs + 50);
+    reborn.flush(reborn.nowMs + 50);
     expect(disk.words()).toEqual(["a", "b", "c", "d"]);
   });
 
@@ -373,29 +373,30 @@ describe("what is observed", () => {
 
 describe("a long backlog", () => {
   const words = ["a", "b", "c"];
+  const continuations = (): number => node.timers.started.filter((afterMs) => afterMs === 0).length;
 
   test("is applied in several turns, and turns for other events between them apply nothing", () => {
     node = new TestNode(disk, { maxApplyWork: 8 });
     node.receive(append(3, 0, words, { commitIndex: 3 }));
     expect(disk.words()).toEqual(["a", "b"]);
-    expect(node.appliesAsked).toBe(1);
+    expect(continuations()).toBe(1);
     node.receive(append(3, 3, ["d"], { commitIndex: 4 }));
     expect(disk.words()).toEqual(["a", "b"]);
-    node.driver.applyNext(node.nowMs);
-    node.driver.flush(node.nowMs + 50);
+    node.continue();
+    node.flush(node.nowMs + 50);
     expect(disk.words()).toEqual(["a", "b", "c", "d"]);
-    expect(node.appliesAsked).toBe(1);
+    expect(continuations()).toBe(1);
   });
 
   test("has a turn for each command that has more work than a turn may have", () => {
     node = new TestNode(disk, { maxApplyWork: 1 });
     node.receive(append(3, 0, words, { commitIndex: 3 }));
     for (const applied of [["a"], ["a", "b"], words]) {
-      node.driver.flush(node.nowMs + 50);
+      node.flush(node.nowMs + 50);
       expect(disk.words()).toEqual(applied);
-      node.driver.applyNext(node.nowMs);
+      node.continue();
     }
-    expect(node.appliesAsked).toBe(2);
+    expect(continuations()).toBe(2);
   });
 
   test("delays the answer to a read until its state is reached", async () => {
@@ -404,8 +405,8 @@ describe("a long backlog", () => {
     const read = node.read("words", "stale", 10_000, { minIndex: 3 });
     await settled();
     node.takeJournal();
-    node.driver.applyNext(node.nowMs);
-    node.driver.applyNext(node.nowMs);
+    node.continue();
+    node.continue();
     expect(await read).toMatchObject({ done: true, index: 3 });
   });
 });

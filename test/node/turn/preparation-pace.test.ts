@@ -1,7 +1,8 @@
 /** Tests how many commands the leader prepares in one turn. */
 
+import { PreparationPace } from "../../../src/node/turn/preparation.ts";
+
 import { expect, test } from "vitest";
-import { PreparationPace } from "../../../src/node/turn/preparation-pace.ts";
 
 /** Nodes that lead by turns: each leads until a batch takes longer than an election timeout, and so is lost. */
 function batches(eachMs: number, count: number, timeoutMs = 2500): number[] {

@@ -1,12 +1,8 @@
 /** Tests how commands are proposed whose effects the leader has to compute first. */
 
 import { beforeEach, expect, test } from "vitest";
-import type { Applier } from "../../../src/node/turn/applier.ts";
-import { Preparation } from "../../../src/node/turn/preparation.ts";
-import { Proposals } from "../../../src/node/turn/proposals.ts";
-import type { RequestGate } from "../../../src/node/turn/request-gate.ts";
-import { Waiters } from "../../../src/node/turn/waiters.ts";
 import type { Raft } from "../../../src/raft/raft.ts";
+import { FakeDriver } from "./fake-driver.ts";
 
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 
@@ -17,7 +13,7 @@ let outcomes: string[];
 let room: number;
 let timerIsDue: boolean;
 let leadership: { acceptsProposals: boolean } | null;
-let proposals: Proposals;
+let driver: FakeDriver;
 
 /** Prepares two commands at most, each with the number of entries that it meets. */
 const machine = {
@@ -51,14 +47,7 @@ beforeEach(() => {
       return { accepted: true, index: log.lastIndex, term: 1 };
     },
   } as unknown as Raft;
-  const gate = { refusesWrite: () => false, acceptWrite: () => {} } as unknown as RequestGate;
-  const turns = { areTaken: () => true, take: (_: number, event: () => void) => event(), wakeGroup: () => {} };
-  const preparation = new Preparation(raft, {
-    has: () => machine.prepare !== undefined,
-    current: () => machine,
-  } as unknown as Applier);
-  const limits = { workOf: () => 0, mustWait: () => false, mustHold: () => false, room: undefined };
-  proposals = new Proposals(raft, new Waiters(1), gate, turns, preparation, limits, () => {});
+  driver = new FakeDriver(raft, machine);
 });
 
 function call(...commands: readonly string[]): void {
@@ -66,14 +55,14 @@ function call(...commands: readonly string[]): void {
 }
 
 async function callOne(command: string): Promise<void> {
-  const [outcome] = await proposals.proposeAll([encoder.encode(command)], 1000, 0);
+  const [outcome] = await driver.proposals.submit([encoder.encode(command)], 1000, 0);
   outcomes.push(`${command} ${outcome?.done}`);
 }
 
 /** Proposes what can be proposed, and returns it. */
 function next(): string[] {
   entries = [];
-  proposals.waited(0);
+  driver.flush();
   return entries;
 }
 

@@ -1,7 +1,7 @@
 /** Tests commands that several calls propose in one sequence. */
 
 import { expect, test } from "vitest";
-import type { CommandSequence } from "../../../src/node/turn/proposal-batcher.ts";
+import type { CommandSequence } from "../../../src/node/turn/proposals.ts";
 import { settled, TestNode, threeVoters } from "../host.ts";
 import { Disk, encode } from "../word-list.ts";
 
@@ -11,7 +11,7 @@ test("no command of a sequence is proposed after one that was refused during a t
   const sequence: CommandSequence = { refusal: null };
   const ends: string[] = [];
   const propose = async (word: string, ...shared: readonly CommandSequence[]): Promise<void> => {
-    const [outcome] = await node.driver.proposeAll([encode(word)], node.nowMs + 10_000, node.nowMs, ...shared);
+    const [outcome] = await node.driver.proposals.submit([encode(word)], node.nowMs + 10_000, node.nowMs, ...shared);
     ends.push(`${word}: ${outcome?.done === true ? "done" : `${outcome?.code} ${outcome?.ambiguous}`}`);
   };
   node.driver.transfer("n3", node.nowMs);
@@ -23,7 +23,7 @@ test("no command of a sequence is proposed after one that was refused during a t
   }
   void propose("b", sequence);
   void propose("c");
-  node.driver.flush(node.nowMs);
+  node.flush();
   node.ack("n2");
   await settled();
   expect(ends).toEqual(["a: not_leader false", "b: not_leader false", "c: done"]);

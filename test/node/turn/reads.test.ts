@@ -1,10 +1,11 @@
 /** Long reads: they proceed in turn, leave room for others, and fail alone. */
 
 import { beforeEach, describe, expect, test } from "vitest";
-import { Reads } from "../../../src/node/turn/reads.ts";
+import { ReadSteps } from "../../../src/node/turn/reads.ts";
 import { notLeader } from "../../../src/node/refusals.ts";
 import type { CallOutcome } from "../../../src/protocol/calls.ts";
 import type { StateMachine } from "../../../src/state-machine.ts";
+import { ManualTimers } from "../manual-timers.ts";
 
 const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
 const decode = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
@@ -45,21 +46,17 @@ class Machine implements Pick<StateMachine, "tables" | "apply" | "query" | "quer
 
 let trace: string[];
 let answers: string[];
-let asked: number;
+let timers: ManualTimers;
 let machine: Machine;
 let log: { appliedIndex: number };
-let reads: Reads;
+let reads: ReadSteps;
 
 beforeEach(() => {
-  [trace, answers, asked] = [[], [], 0];
+  [trace, answers, timers] = [[], [], new ManualTimers()];
   machine = new Machine("one");
   log = { appliedIndex: 7 };
-  const raft = { log, clusterTime: { read: () => 0 } } as unknown as ConstructorParameters<typeof Reads>[1];
-  reads = new Reads(
-    () => machine,
-    raft,
-    () => void (asked += 1),
-  );
+  const raft = { log, clusterTime: { read: () => 0 } } as unknown as ConstructorParameters<typeof ReadSteps>[1];
+  reads = new ReadSteps(() => machine, raft, timers.scheduler);
 });
 
 function read(query: string | null, expiresAtMs = 1000): void {
@@ -79,9 +76,8 @@ function read(query: string | null, expiresAtMs = 1000): void {
 
 /** Lets the reads proceed as often as they ask for it. */
 function proceed(most = 1000, nowMs = 0): void {
-  for (let events = 0; asked > 0 && events < most; events += 1) {
-    asked -= 1;
-    reads.proceed(nowMs);
+  for (let events = 0; timers.pending.size > 0 && events < most; events += 1) {
+    timers.fire(nowMs);
   }
 }
 
@@ -90,7 +86,7 @@ describe("a read", () => {
     read("a");
     read(null);
     expect(answers).toEqual(["a: one@7", "none: @7"]);
-    expect(asked).toBe(0);
+    expect(timers.pending.size).toBe(0);
   });
 
   test("takes one step an event, and reports the index of its state", () => {

@@ -20,9 +20,9 @@ function words(count: number): string[] {
 test("writes beyond the limit are refused at once, and do not enter the log", async () => {
   for (const word of words(firstRequests)) void node.propose(word);
   expect(await node.propose("refused")).toMatchObject(refusal);
-  const batch = await node.driver.proposeAll([encode("x"), encode("y")], node.nowMs + 1000, node.nowMs);
+  const batch = await node.driver.proposals.submit([encode("x"), encode("y")], node.nowMs + 1000, node.nowMs);
   expect(batch).toMatchObject([refusal, refusal]);
-  node.driver.flush(node.nowMs);
+  node.flush();
   // The first entry is the leader's no-op.
   expect(node.driver.raft.log.lastIndex).toBe(1 + firstRequests);
 });
@@ -31,13 +31,13 @@ test("reads beyond the limit are refused, and neither writes nor the node's own 
   const reads = words(firstRequests).map((word) => node.read(word));
   expect(await node.read("refused")).toMatchObject(refusal);
   const { driver, nowMs } = node;
-  const others = [driver.query(null, "linearizable", nowMs + 1000, nowMs), node.propose("a")];
-  const change = driver.change(
+  const others = [driver.reads.query(null, "linearizable", nowMs + 1000, nowMs), node.propose("a")];
+  const change = driver.proposals.change(
     { changes: [{ type: "addLearner", id: "n4" }], transition: "auto" },
     nowMs + 1000,
     nowMs,
   );
-  node.driver.flush(nowMs);
+  node.flush(nowMs);
   node.ack("n2", undefined, 1_000_000);
   const outcomes = await Promise.all([...reads, ...others, change]);
   expect(outcomes.every(({ done }) => done)).toBe(true);

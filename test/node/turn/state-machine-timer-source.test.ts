@@ -96,7 +96,7 @@ describe("a timer", () => {
     passTo(timerMs + 500);
     expect(rings()).toEqual([3]);
     void node.propose("a");
-    node.driver.flush(node.nowMs);
+    node.flush();
     expect(rings()).toEqual([]);
     node.ack("n2");
     passTo(timerMs + 1500);

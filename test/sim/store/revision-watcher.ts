@@ -88,7 +88,7 @@ export class RevisionWatcher implements WatchReader {
       const expiresAtMs = instance.nowMs + electionMaxMs;
       const prove = instance.ask.bind(instance);
       prove(
-        (driver) => driver.query(null, "linearizable", expiresAtMs, instance.nowMs),
+        (driver) => driver.reads.query(null, "linearizable", expiresAtMs, instance.nowMs),
         (outcome) => outcome.done && open(instance),
       );
     };

@@ -143,7 +143,7 @@ export class WatchConnection {
   private look(instance: Instance): void {
     this.setup.world.after(lookMs, () => {
       const isServing = this.isOpen && this.instance === instance;
-      if (isServing && instance.enter((driver) => driver.tickSubscribers(instance.nowMs))) this.look(instance);
+      if (isServing && instance.enter((driver) => driver.turn(instance.nowMs))) this.look(instance);
     });
   }
 }

@@ -1,0 +1,41 @@
+/** Builds `Proposals` over a core and a state machine that a test plays. */
+
+import type { Applier } from "../../../src/node/turn/applier.ts";
+import { Preparation } from "../../../src/node/turn/preparation.ts";
+import { Proposals, type ProposalsDriver } from "../../../src/node/turn/proposals.ts";
+import { Waiters } from "../../../src/node/turn/waiters.ts";
+import type { Raft } from "../../../src/raft/raft.ts";
+import type { StateMachine } from "../../../src/state-machine.ts";
+import { ManualTimers } from "../manual-timers.ts";
+
+export class FakeDriver {
+  readonly timers = new ManualTimers();
+  readonly readSteps = { holdMuch: false };
+  readonly proposals: Proposals;
+  /** While false, only `flush` takes a turn, so that commands collect. */
+  takesTurns = false;
+
+  constructor(raft: Raft, machine: Partial<StateMachine>) {
+    const applier = { has: () => machine.prepare !== undefined, current: () => machine } as unknown as Applier;
+    const driver: ProposalsDriver = {
+      raft,
+      machine,
+      waiters: new Waiters(1),
+      gate: { refusesWrite: () => false, acceptWrite: () => {} } as unknown as ProposalsDriver["gate"],
+      scheduler: this.timers.scheduler,
+      preparation: new Preparation(raft, applier, () => {}),
+      readSteps: this.readSteps,
+      isActive: true,
+      turn: (_, event) => this.takesTurns && event?.(),
+      wakeGroup: () => {},
+    };
+    this.proposals = new Proposals(driver, undefined);
+  }
+
+  flush(nowMs = 0): void {
+    const { takesTurns } = this;
+    this.takesTurns = true;
+    this.proposals.flush(nowMs);
+    this.takesTurns = takesTurns;
+  }
+}

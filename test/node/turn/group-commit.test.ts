@@ -1,0 +1,98 @@
+/** Tests when concurrent commands are proposed. */
+
+import { beforeEach, describe, expect, test } from "vitest";
+import type { CallOutcome } from "../../../src/protocol/calls.ts";
+import type { Raft } from "../../../src/raft/raft.ts";
+import { FakeDriver } from "./fake-driver.ts";
+
+let log: { appliedIndex: number; commitIndex: number; lastIndex: number };
+let proposed: string[];
+let driver: FakeDriver;
+
+beforeEach(() => {
+  log = { appliedIndex: 0, commitIndex: 0, lastIndex: 0 };
+  proposed = [];
+  const propose = (command: Uint8Array) => {
+    proposed.push(new TextDecoder().decode(command));
+    return { accepted: true, index: (log.lastIndex += 1), term: 1 };
+  };
+  const [options, leadership] = [{ maxUncommittedBytes: 10 }, { acceptsProposals: true }];
+  driver = new FakeDriver({ log, term: 1, role: "leader", options, leadership, propose } as unknown as Raft, {});
+  driver.takesTurns = true;
+});
+
+function call(...words: readonly string[]): Promise<readonly CallOutcome[]> {
+  const commands = words.map((word) => new TextEncoder().encode(word));
+  return driver.proposals.submit(commands, 1000, 0);
+}
+
+function commit(): void {
+  log.commitIndex = log.lastIndex;
+  driver.proposals.proposeDue(0);
+  driver.proposals.schedule();
+}
+
+const waits = (): number[] => [...driver.timers.pending.values()];
+
+describe("commands of a single caller", () => {
+  test("are proposed at once, however many there are", () => {
+    void call("a");
+    commit();
+    void call("b", "c", "d");
+    expect(proposed).toEqual(["a", "b", "c", "d"]);
+    expect(driver.timers.started).toEqual([]);
+  });
+
+  test("wait while a batch is under way, until it is committed or for a few milliseconds", () => {
+    void call("a");
+    void call("b");
+    expect([proposed, waits()]).toEqual([["a"], [5]]);
+    commit();
+    expect(proposed).toEqual(["a", "b"]);
+    void call("c");
+    driver.timers.fire();
+    expect(proposed).toEqual(["a", "b", "c"]);
+  });
+
+  test("do not wait because of an earlier call without commands", () => {
+    void call();
+    void call("a");
+    expect(proposed).toEqual(["a"]);
+  });
+});
+
+describe("commands of several callers", () => {
+  beforeEach(() => {
+    for (const word of ["first", "a", "b"]) void call(word);
+    proposed = [];
+    commit();
+  });
+
+  test("wait only for the queued events once the batch before has ended", () => {
+    expect([proposed, waits()]).toEqual([[], [0]]);
+    driver.timers.fire();
+    expect([proposed, waits()]).toEqual([["a", "b"], []]);
+  });
+
+  test("make the next caller wait, but not the one after that", () => {
+    driver.timers.fire();
+    // A batch without commands does not count.
+    driver.flush();
+    commit();
+    void call("c");
+    expect(proposed).toEqual(["a", "b"]);
+    driver.timers.fire();
+    commit();
+    void call("d");
+    expect(proposed).toEqual(["a", "b", "c", "d"]);
+  });
+});
+
+test("as many bytes are queued as may be uncommitted, and one command whatever its size", async () => {
+  void call("longer than the limit");
+  void call("123456");
+  expect(await call("12345")).toMatchObject([{ code: "overloaded" }]);
+  void call("1234");
+  driver.timers.fire();
+  expect(proposed).toEqual(["longer than the limit", "123456", "1234"]);
+});
