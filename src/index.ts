@@ -6,6 +6,7 @@
 // Some exported classes can be declared with `using`. A project's own `lib` may lack the types for that.
 /// <reference lib="esnext.disposable" preserve="true" />
 
+export { maxCommandBytes } from "./node/calls/client-requests.ts";
 export type {
   CommittedCommand,
   DigestPart,
@@ -15,10 +16,10 @@ export type {
   SqlRow,
   SqlValue,
   StateMachine,
+  StateMachineHooks,
   Subscription,
 } from "./state-machine.ts";
 export { digestTables } from "./sql/digest-tables.ts";
-export { maxCommandBytes } from "./node/calls/batches.ts";
 export { ReplicatedObject } from "./node/replicated-object.ts";
 
 export { type Env, readMembers, readTiming, type Timing } from "./env.ts";

@@ -38,27 +38,6 @@ export interface CommittedCommand {
   readonly rules?: number;
 }
 
-/** The place in the log of the next entry. */
-export interface NextEntry extends Pick<CommittedCommand, "index" | "timeMs"> {
-  /** How many steps a command with several of them may take, so that the leader sends heartbeats in time. */
-  readonly most: number;
-  /** The newest rules that every member knows (`StateMachine.rules`). */
-  readonly rules: number;
-  /**
-   * Announces that `prepare` returns no entries yet. Returns the function to call after this turn, when they are ready. The leader
-   * then calls `prepare` again at once.
-   */
-  readonly postpone?: () => () => void;
-}
-
-/** What the leader knows beside the state when it chooses or judges a command. */
-export interface LeaderView {
-  /** The present cluster time. */
-  readonly timeMs: number;
-  /** The rules by which the next command is applied (`StateMachine.rules`). */
-  readonly rules: number;
-}
-
 /**
  * Takes a result that `apply` does not return, because reading it takes long. If a caller of this node waits for the
  * command at this index, `begin` is called at once. The node then takes all steps, the others of which may come after
@@ -91,7 +70,7 @@ export interface DigestPart {
  * order and must reach the same state. So `apply` may use the command, its time and the tables, but no other clock, no
  * randomness and no network.
  */
-export interface StateMachine {
+export interface StateMachine extends StateMachineHooks {
   /**
    * The names of the tables that hold all of its state. A node that is too far behind for the log receives a snapshot
    * of their rows from the leader, which continues to apply commands meanwhile. The node replaces its rows in one
@@ -102,20 +81,6 @@ export interface StateMachine {
   readonly tables: readonly string[];
 
   /**
-   * The newest version of the rules that this code knows. Missing: 0. Raise it when `apply` will reach another state or
-   * result than the released code, and continue to apply commands with a lower `CommittedCommand.rules` by the old
-   * rules. During a deploy, old and new nodes apply the same log. So the leader uses new rules only after the code of
-   * every member knows them.
-   */
-  readonly rules?: number;
-
-  /**
-   * Whether the leader may use new rules, from version 6 on, as soon as a majority knows them and no member that responds lacks
-   * them. A member that returns with older code must then cope with them. Missing: the leader waits for every member.
-   */
-  readonly needsRules?: boolean;
-
-  /**
    * Applies committed commands in order, and returns the result of each as bytes. It runs in the transaction that
    * stores the applied index, so each command takes effect exactly once. Return a result for an invalid command too,
    * and never throw: an exception means a broken invariant. It undoes the transaction and restarts the node with a new
@@ -124,6 +89,111 @@ export interface StateMachine {
    * @param finishLater takes long results, in whose places `apply` returns any bytes. Without it, return all results.
    */
   apply(commands: readonly CommittedCommand[], finishLater?: FinishLater): Uint8Array[];
+
+  /**
+   * Returns the result of a read of the present state. It writes nothing. An exception is reported to the caller of this
+   * read alone. `timeMs` is the cluster time as far as this node knows it. It may be ahead of the newest command, or
+   * behind the leader.
+   */
+  query(query: Uint8Array, timeMs: number): Uint8Array;
+
+  /**
+   * The newest version of the rules that this code knows. Missing: 0. Raise it when `apply` will reach another state or
+   * result than the released code, and continue to apply commands with a lower `CommittedCommand.rules` by the old
+   * rules. During a deploy, old and new nodes apply the same log. So the leader uses new rules only after the code of
+   * every member knows them.
+   */
+  readonly rules?: number;
+
+  /**
+   * Returns the digest of one part of the present state, without writing anything. The nodes of an active group compare one
+   * part after another, each after the same entry. A node whose digest differs from the majority's stops serving and voting,
+   * and is rebuilt from a snapshot. So the result must follow from the log alone, and not from restarts, snapshots or the
+   * sizes of batches. `digestTables` computes it for tables that are equal on all nodes. Missing: states are not compared.
+   *
+   * @param from the `next` of an earlier part, of any node and any earlier state. Empty for the first part
+   * @param work about how many short rows to read
+   */
+  digest?(from: string, work: number): DigestPart;
+
+  /** The cluster time of the next timer, such as the end of a lease. Null when there is none. */
+  nextTimerMs?(): number | null;
+
+  /**
+   * The command that the leader proposes when that time has come. The leader proposes it once, until it is applied.
+   *
+   * @param whenFull only given while a storage is full. If the command would enlarge the state, return one that makes room
+   */
+  timerCommand?(whenFull?: LeaderView): Uint8Array;
+
+  /**
+   * Opens a stream of messages about the state, on the node that the subscriber has reached. Never throws: for an
+   * invalid request it writes a message with the reason, and ends the stream. The node holds messages back until it has
+   * stored the state that they describe.
+   */
+  subscribe?(request: Uint8Array, sink: Sink): Subscription;
+
+  /** Called after commands were applied and stored. Sends subscribers what is new. */
+  publish?(): void;
+
+  /**
+   * Called when the group is recovered by force from this state. Commands that only lost nodes had are gone, but
+   * clients may hold numbers from them. So raise all numbers that the state machine hands out, such as revisions and
+   * tokens. It runs on the surviving node alone, in the transaction of the recovery, after all commands of its log. All
+   * other nodes receive the state as a snapshot.
+   */
+  recovered?(): void;
+
+  /**
+   * Called on the empty state of a group that takes the name of a deleted one. Clients may hold numbers of that group, all of
+   * them below `number`. So continue above it. Each of the first members runs this for itself: the result must depend on the
+   * argument alone.
+   */
+  recreated?(number: number): void;
+}
+
+/** The connection that receives the messages of a subscription. */
+export interface Sink {
+  /** How many bytes of earlier messages the subscriber's connection has not taken yet. */
+  readonly pendingBytes: number;
+  /** Sends one message. A string is sent as text if the connection distinguishes text from bytes. */
+  write(message: Uint8Array | string): void;
+  /** Ends the stream. Call nothing after it. */
+  end(): void;
+  /**
+   * Calls `proceed` once when the connection has room for more messages, in an event of its own. So a long stream flows
+   * as fast as its reader takes it, in pieces that leave time for commands. Without this method, continue in `tick`.
+   */
+  onRoom?(proceed: () => void): void;
+  /**
+   * Calls `receive` with each message that the subscriber sends. Without this call, such a message ends the connection. The
+   * node stays in memory until the promise resolves. Missing: this connection takes no messages.
+   */
+  onMessage?(receive: (message: string | ArrayBuffer) => Promise<void>): void;
+}
+
+export interface Subscription {
+  /**
+   * The request that continues the stream after the last written message, without a new opening message. The node
+   * passes it to the next state machine when this one is replaced.
+   */
+  resumption(): Uint8Array;
+  /** Called as time passes, for messages that need no command, such as progress. */
+  tick?(nowMs: number): void;
+  /** The subscriber has disconnected. */
+  close(): void;
+}
+
+/**
+ * The hooks by which the key-value store and replicated classes stay fast and within their storage under load. All are optional,
+ * and a state machine is correct without any.
+ */
+export interface StateMachineHooks {
+  /**
+   * Whether the leader may use new rules, from version 6 on, as soon as a majority knows them and no member that responds lacks
+   * them. A member that returns with older code must then cope with them. Missing: the leader waits for every member.
+   */
+  readonly needsRules?: boolean;
 
   /**
    * Returns what the log stores in place of these commands: one or more entries for each, the last of which has its result, or
@@ -169,27 +239,6 @@ export interface StateMachine {
    * ends what a client holds, such as a lock. Missing: no request is urgent.
    */
   isUrgent?(request: Uint8Array, kind: "command" | "query"): boolean;
-
-  /**
-   * Returns the digest of one part of the present state, without writing anything. The nodes of an active group compare one
-   * part after another, each after the same entry. A node whose digest differs from the majority's stops serving and voting,
-   * and is rebuilt from a snapshot. So the result must follow from the log alone, and not from restarts, snapshots or the
-   * sizes of batches. `digestTables` computes it for tables that are equal on all nodes. Missing: states are not compared.
-   *
-   * @param from the `next` of an earlier part, of any node and any earlier state. Empty for the first part
-   * @param work about how many short rows to read
-   */
-  digest?(from: string, work: number): DigestPart;
-
-  /** @deprecated Use `predictResult`. */
-  foresee?(command: CommittedCommand): Uint8Array | null;
-
-  /**
-   * Returns the result of a read of the present state. It writes nothing. An exception is reported to the caller of this
-   * read alone. `timeMs` is the cluster time as far as this node knows it. It may be ahead of the newest command, or
-   * behind the leader.
-   */
-  query(query: Uint8Array, timeMs: number): Uint8Array;
 
   /**
    * The same as `query` in steps of a few milliseconds, so that a long read does not hold up other requests. A generator
@@ -240,42 +289,11 @@ export interface StateMachine {
    */
   spaceCommand?(isFull?: boolean, view?: LeaderView): Uint8Array | null;
 
-  /** The cluster time of the next timer, such as the end of a lease. Null when there is none. */
-  nextTimerMs?(): number | null;
-
-  /**
-   * The command that the leader proposes when that time has come. The leader proposes it once, until it is applied.
-   *
-   * @param whenFull only given while a storage is full. If the command would enlarge the state, return one that makes room
-   */
-  timerCommand?(whenFull?: LeaderView): Uint8Array;
-
-  /**
-   * Opens a stream of messages about the state, on the node that the subscriber has reached. Never throws: for an
-   * invalid request it writes a message with the reason, and ends the stream. The node holds messages back until it has
-   * stored the state that they describe.
-   */
-  subscribe?(request: Uint8Array, sink: Sink): Subscription;
-
-  /** Called after commands were applied and stored. Sends subscribers what is new. */
-  publish?(): void;
-
   /**
    * Returns true while a subscriber's connection had no room for messages that are still to come. The node then
    * continues to call `tick`.
    */
   hasPendingMessages?(): boolean;
-
-  /** @deprecated Use `hasPendingMessages`. */
-  owesMessages?(): boolean;
-
-  /**
-   * Called when the group is recovered by force from this state. Commands that only lost nodes had are gone, but
-   * clients may hold numbers from them. So raise all numbers that the state machine hands out, such as revisions and
-   * tokens. It runs on the surviving node alone, in the transaction of the recovery, after all commands of its log. All
-   * other nodes receive the state as a snapshot.
-   */
-  recovered?(): void;
 
   /**
    * Called in a forced recovery before the commands that are not known to be committed. They are applied as usual, because
@@ -284,42 +302,30 @@ export interface StateMachine {
    */
   recovering?(): void;
 
-  /**
-   * Called on the empty state of a group that takes the name of a deleted one. Clients may hold numbers of that group, all of
-   * them below `number`. So continue above it. Each of the first members runs this for itself: the result must depend on the
-   * argument alone.
-   */
-  recreated?(number: number): void;
+  /** @deprecated Use `predictResult`. */
+  foresee?(command: CommittedCommand): Uint8Array | null;
+
+  /** @deprecated Use `hasPendingMessages`. */
+  owesMessages?(): boolean;
 }
 
-/** The connection that receives the messages of a subscription. */
-export interface Sink {
-  /** How many bytes of earlier messages the subscriber's connection has not taken yet. */
-  readonly pendingBytes: number;
-  /** Sends one message. A string is sent as text if the connection distinguishes text from bytes. */
-  write(message: Uint8Array | string): void;
-  /** Ends the stream. Call nothing after it. */
-  end(): void;
+/** The place in the log of the next entry. */
+export interface NextEntry extends Pick<CommittedCommand, "index" | "timeMs"> {
+  /** How many steps a command with several of them may take, so that the leader sends heartbeats in time. */
+  readonly most: number;
+  /** The newest rules that every member knows (`StateMachine.rules`). */
+  readonly rules: number;
   /**
-   * Calls `proceed` once when the connection has room for more messages, in an event of its own. So a long stream flows
-   * as fast as its reader takes it, in pieces that leave time for commands. Without this method, continue in `tick`.
+   * Announces that `prepare` returns no entries yet. Returns the function to call after this turn, when they are ready. The leader
+   * then calls `prepare` again at once.
    */
-  onRoom?(proceed: () => void): void;
-  /**
-   * Calls `receive` with each message that the subscriber sends. Without this call, such a message ends the connection. The
-   * node stays in memory until the promise resolves. Missing: this connection takes no messages.
-   */
-  onMessage?(receive: (message: string | ArrayBuffer) => Promise<void>): void;
+  readonly postpone?: () => () => void;
 }
 
-export interface Subscription {
-  /**
-   * The request that continues the stream after the last written message, without a new opening message. The node
-   * passes it to the next state machine when this one is replaced.
-   */
-  resumption(): Uint8Array;
-  /** Called as time passes, for messages that need no command, such as progress. */
-  tick?(nowMs: number): void;
-  /** The subscriber has disconnected. */
-  close(): void;
+/** What the leader knows beside the state when it chooses or judges a command. */
+export interface LeaderView {
+  /** The present cluster time. */
+  readonly timeMs: number;
+  /** The rules by which the next command is applied (`StateMachine.rules`). */
+  readonly rules: number;
 }

@@ -1,7 +1,7 @@
 /** The storage of an object: a node's tables, the mark of a deleted group, a record of members, or nothing. */
 
 import { epochOf } from "../protocol/membership.ts";
-import { markDeleted, readDeletion } from "./membership/deletion.ts";
+import type { Sql } from "../state-machine.ts";
 import { MemberRecord } from "./membership/member-record.ts";
 import { MembershipStorage } from "./membership/membership-storage.ts";
 import { RecoveryStorage } from "./membership/recovery-storage.ts";
@@ -75,4 +75,21 @@ export class NodeTables {
     this.deletion = epoch;
     await cleared;
   }
+}
+
+/**
+ * The mark is a view, which needs no page of its own. It has the name of the table that every node has, so an earlier
+ * release, which does not know the mark, fails to start a node here.
+ */
+export function markDeleted(sql: Sql, epoch: number): void {
+  // The statement of a view takes no parameters.
+  sql.exec(`CREATE VIEW raft_state AS SELECT ${Math.trunc(epoch)} AS deleted_epoch`);
+}
+
+/** Returns the last deleted epoch of this object's group, or null if the group was not deleted. */
+export function readDeletion(sql: Sql): number | null {
+  const mark = "SELECT name FROM sqlite_schema WHERE type = 'view' AND name = 'raft_state'";
+  if (sql.exec(mark).toArray().length === 0) return null;
+  const [row] = sql.exec<{ deleted_epoch: number }>("SELECT deleted_epoch FROM raft_state").toArray();
+  return row?.deleted_epoch ?? 0;
 }

@@ -1,16 +1,14 @@
 /** A running node: connects the driver with its storage, clock, alarm, peers, metrics and log. */
 
 import { type FailedEntry, type NodeStatus, objectName } from "../protocol/calls.ts";
-import type { ChangeRequest, RecoverAnswer, TransferAnswer } from "../protocol/membership.ts";
+import type { ChangeRequest, RecoverAnswer } from "../protocol/membership.ts";
 import { type Configuration, members } from "../raft/configuration.ts";
 import type { NodeId } from "../raft/entry.ts";
 import type { RaftOptions } from "../raft/options.ts";
 import { Administration, type AdministrationHost, type Ended } from "./membership/administration.ts";
-import type { AlarmTimer } from "./alarm-timer.ts";
+import type { AlarmTimer, MonotonicClock } from "./alarm-timer.ts";
 import { ClientRequests } from "./calls/client-requests.ts";
 import type { GroupMembership } from "./membership/group-membership.ts";
-import type { MonotonicClock } from "./clock.ts";
-import type { FrameRefusal } from "./transport/frame-refusal.ts";
 import type { NodeView } from "./membership/frame-validator.ts";
 import { Driver, type DriverHost } from "./turn/driver.ts";
 import { generationOf } from "./membership/identity.ts";
@@ -26,8 +24,7 @@ import { type PeerEnvironment, Peers } from "./transport/peers.ts";
 import type { PageAnswer, SnapshotPage } from "./snapshot/snapshot-page.ts";
 import type { StoredNode } from "./storage/storage.ts";
 import { RoomKeeper, type RoomHost } from "./room/room-keeper.ts";
-import { StoreGauge } from "./room/store-gauge.ts";
-import { encodeStoreSize, type StoreSize } from "./room/store-size.ts";
+import { encodeStoreSize, StoreGauge, type StoreSize } from "./room/store-size.ts";
 import type { CallAnswer } from "./transport/transport.ts";
 import { runtimeTimers, Scheduler } from "./turn/scheduler.ts";
 
@@ -58,17 +55,17 @@ export interface NodeEnvironment
 export class Node {
   readonly stored: StoredNode;
   readonly driver: Driver;
-  private readonly metrics: NodeMetrics;
+  readonly metrics: NodeMetrics;
   readonly membership: GroupMembership;
   /** Takes the requests of clients. */
   readonly requests: ClientRequests;
-  private readonly administration: Administration;
+  readonly administration: Administration;
   private readonly environment: NodeEnvironment;
   private readonly peers: Peers;
-  private readonly events: NodeEvents;
-  private readonly probes = new PeerProbes(this);
+  readonly events: NodeEvents;
+  readonly probes = new PeerProbes(this);
   private readonly store: StoreGauge;
-  private readonly room: RoomKeeper;
+  readonly room: RoomKeeper;
   private readonly scheduler = new Scheduler(runtimeTimers(() => this.nowMs()));
   private pause: Pause | null = null;
 
@@ -103,8 +100,7 @@ export class Node {
       answered: () => this.room.look(),
     });
     this.driver = new Driver(options, stored, this.driverHost(), this.nowMs());
-    const { driver, room, metrics, membership } = this;
-    this.requests = new ClientRequests({ driver, room, metrics, membership, nowMs: () => this.nowMs() });
+    this.requests = new ClientRequests(this);
     this.administration = new Administration({
       driver: this.driver,
       nowMs: () => this.nowMs(),
@@ -161,16 +157,6 @@ export class Node {
     if (nowMs >= this.driver.raft.deadlineMs) this.driver.onTimer(nowMs);
   }
 
-  /** Called on each client request. */
-  checkRemoval(): void {
-    this.probes.checkRemoval();
-  }
-
-  /** Called after the start. */
-  learnPeersBeforeElections(): Promise<void> {
-    return this.probes.learnStoragesBeforeElections();
-  }
-
   /** Sends a peer an empty frame. */
   probe(peer: NodeId): Promise<CallAnswer> {
     return this.peers.probe(peer);
@@ -195,19 +181,10 @@ export class Node {
     return ended;
   }
 
-  transfer(to: NodeId | null): Promise<Ended<TransferAnswer>> {
-    return this.administration.transfer(to);
-  }
-
   /** Called when this node has found out that it is no longer a member. It starts no election from now on. */
   retired({ standing, reason }: Retirement): void {
     this.events.log("standing", { standing, reason });
     this.driver.membershipEnded(this.nowMs());
-  }
-
-  /** Called when a peer's frame was refused. */
-  refusedFrame(refusal: FrameRefusal): void {
-    this.events.frameRefused(refusal);
   }
 
   /** Called when this node has become a group of its own. Another instance continues it. */

@@ -9,7 +9,6 @@ import { type GroupSettings, memberRecord } from "../protocol/membership.ts";
 import type { MessageReader } from "../protocol/stream.ts";
 import type { Sql, StateMachine } from "../state-machine.ts";
 import { answerPeer, badRequest, refuseDeleted, refuseFrame } from "./calls/answers.ts";
-import { addressedNode } from "./calls/call-headers.ts";
 import { answerClient } from "./calls/client-calls.ts";
 import { LifecycleCalls } from "./calls/lifecycle-calls.ts";
 import { log } from "./metrics/log-lines.ts";
@@ -21,8 +20,7 @@ import { SqlSnapshots } from "./snapshot/sql-snapshots.ts";
 import type { RunningNode } from "./start-node.ts";
 import { CommandSockets } from "./streams/command-sockets.ts";
 import { Subscribers } from "./streams/subscribers.ts";
-import { encodeFrame } from "./transport/frame.ts";
-import { FrameRefusedError } from "./transport/frame-refusal.ts";
+import { encodeFrame, FrameRefusedError } from "./transport/frame.ts";
 import type { PeerCalls } from "./transport/peer-calls.ts";
 
 /**
@@ -225,10 +223,15 @@ function answerFrame(
     return answerPeer(responseParts(frame, request), node.stored.identity.node, node.rules, node.storeHeader, note);
   } catch (error) {
     if (!(error instanceof FrameRefusedError)) throw error;
-    node.refusedFrame(error.refusal);
+    node.events.frameRefused(error.refusal);
     return refuseFrame(error.refusal, node.answeredBy());
   }
 }
 
 /** When a failed alarm is tried again. */
 const alarmRetryMs = 60_000;
+
+/** The group and the node that a call addresses; empty strings for missing headers. */
+function addressedNode(headers: Headers): { readonly group: string; readonly node: string } {
+  return { group: headers.get(internalHeader.group) ?? "", node: headers.get(internalHeader.node) ?? "" };
+}

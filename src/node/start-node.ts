@@ -5,18 +5,16 @@ import { epochOf } from "../protocol/membership.ts";
 import type { Sql, StateMachine } from "../state-machine.ts";
 import { members } from "../raft/configuration.ts";
 import { defaultOptions, type RaftOptions } from "../raft/options.ts";
-import { AlarmTimer } from "./alarm-timer.ts";
-import { MonotonicClock } from "./clock.ts";
+import { AlarmTimer, MonotonicClock } from "./alarm-timer.ts";
 import { callFounder } from "./membership/founding.ts";
 import { GroupMembership } from "./membership/group-membership.ts";
 import { generationOf } from "./membership/identity.ts";
 import { recordMembers } from "./membership/member-record.ts";
 import type { MembershipStorage } from "./membership/membership-storage.ts";
-import { RecoveryNotices } from "./membership/recovery-notices.ts";
+import { RecoveryNotices } from "./membership/peer-probes.ts";
 import type { RecoveryStorage } from "./membership/recovery-storage.ts";
 import { Node } from "./node.ts";
-import { storeSizeOf, withRoom } from "./room/make-room.ts";
-import { pauseMsAfter, type Setback, setbacks } from "./room/setbacks.ts";
+import { pauseMsAfter, type Setback, setbacks, storeSizeOf, withRoom } from "./room/setbacks.ts";
 import type { SnapshotStore } from "./snapshot/snapshot-store.ts";
 import { defaultSnapshotLimits, fitLimits } from "./snapshot/snapshots.ts";
 import type { SqlNodeStorage } from "./storage/sql-storage.ts";
@@ -154,7 +152,7 @@ function optionsOf(name: string, timing: ReturnType<typeof readTiming>): RaftOpt
 function participate({ node, notices }: RunningNode, { env }: NodeObject): void {
   const { membership } = node;
   const { identity } = node.stored;
-  void node.learnPeersBeforeElections();
+  void node.probes.learnStoragesBeforeElections();
   notices.send(node.nowMs());
   // Groups that were extended by an older version have no record yet.
   const isMember = membership.state.status === "member";

@@ -4,7 +4,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { maxCopiedKeys } from "../../src/cluster/copy/copy-page.ts";
 import { maxKeyBytes, maxMetadataBytes, maxValueBytes } from "../../src/kv/limits.ts";
 import { trimRules } from "../../src/kv/rules.ts";
-import { maxCommandBytes } from "../../src/node/calls/batches.ts";
+import { maxCommandBytes } from "../../src/node/calls/client-requests.ts";
 import { internalPath } from "../../src/protocol/calls.ts";
 import { failure, TestClient } from "./client.ts";
 

@@ -5,7 +5,7 @@ import type { Outcome } from "./fuzz-target.ts";
 import { unfitForClients } from "./documented-errors.ts";
 import type { SingleNode } from "./single-node.ts";
 
-/** The codes of refused frames in src/node/transport/frame-refusal.ts. */
+/** The codes of refused frames in src/node/transport/frame.ts. */
 const codes = new Set(["bad_request", "joining", "fenced", "other_group", "stranger", "replaced", "removed"]);
 /** After these refusals a node stores that it is no longer a member. */
 const lessons = new Set(["other_group", "replaced"]);

@@ -2,8 +2,7 @@
 
 import * as fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
-import { AlarmTimer } from "../../src/node/alarm-timer.ts";
-import { MonotonicClock } from "../../src/node/clock.ts";
+import { AlarmTimer, MonotonicClock } from "../../src/node/alarm-timer.ts";
 
 let systemMs: number;
 let alarms: number[];

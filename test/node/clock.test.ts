@@ -1,8 +1,9 @@
 /** Tests a node's clock while the system clock is set back and forth. */
 
+import { MonotonicClock } from "../../src/node/alarm-timer.ts";
+
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { MonotonicClock } from "../../src/node/clock.ts";
 
 /** A clock over a system clock that the test sets. */
 function clockOf(system: { timeMs: number }): MonotonicClock {

@@ -3,10 +3,10 @@
 import { beforeEach, expect, test } from "vitest";
 import type { Env } from "../../src/env.ts";
 import { GroupMembership } from "../../src/node/membership/group-membership.ts";
-import type { FrameRefusal } from "../../src/node/transport/frame-refusal.ts";
 import { join } from "../../src/node/membership/bootstrap.ts";
 import { newIdentity, recoveredGroupId } from "../../src/node/membership/identity.ts";
 import { MembershipStorage } from "../../src/node/membership/membership-storage.ts";
+import type { FrameRefusal } from "../../src/node/transport/frame.ts";
 import { PeerCalls } from "../../src/node/transport/peer-calls.ts";
 import { SqlNodeStorage } from "../../src/node/storage/sql-storage.ts";
 import type { StoredNode } from "../../src/node/storage/storage.ts";

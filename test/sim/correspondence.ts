@@ -2,8 +2,15 @@
 
 import { MalformedError } from "../../src/bytes/reader.ts";
 import type { FailedJoin } from "../../src/node/membership/administration.ts";
-import { decodeFrame, encodeFrame, type Frame, FrameVersionError } from "../../src/node/transport/frame.ts";
-import { type FrameRefusal, FrameRefusedError, readFrameRefusal } from "../../src/node/transport/frame-refusal.ts";
+import {
+  decodeFrame,
+  encodeFrame,
+  type Frame,
+  type FrameRefusal,
+  FrameRefusedError,
+  FrameVersionError,
+  readFrameRefusal,
+} from "../../src/node/transport/frame.ts";
 import type { FrameValidator } from "../../src/node/membership/frame-validator.ts";
 import {
   decodeSnapshotPage,

@@ -1,12 +1,12 @@
 /** The membership of an instance: the real validator and administration in a simulated host. */
 
+import { RemovalCheck } from "../../src/node/membership/peer-probes.ts";
 import type { Refusal } from "../../src/protocol/calls.ts";
 import type { ChangeRequest, JoinRequest, MembershipStatus } from "../../src/protocol/membership.ts";
 import { Administration, type Ended } from "../../src/node/membership/administration.ts";
 import { GroupMembership } from "../../src/node/membership/group-membership.ts";
 import type { Driver } from "../../src/node/turn/driver.ts";
 import { decideJoin, joinRefusal } from "../../src/node/membership/bootstrap.ts";
-import { RemovalCheck } from "../../src/node/membership/removal-check.ts";
 import type { MembershipStorage } from "../../src/node/membership/membership-storage.ts";
 import type { Configuration } from "../../src/raft/configuration.ts";
 import { demand } from "./check/violation.ts";

@@ -2,8 +2,8 @@
 
 import { reset } from "cloudflare:test";
 import { afterEach, describe, expect, test } from "vitest";
+import { maxCommandBytes } from "../../src/node/calls/client-requests.ts";
 import { internalHeader, internalPath } from "../../src/protocol/calls.ts";
-import { maxCommandBytes } from "../../src/node/calls/batches.ts";
 import { faults } from "./faults.ts";
 import { eventually, refusalOf, TestGroup } from "./test-group.ts";
 

@@ -1,9 +1,19 @@
 /** Builds a node's HTTP responses to internal calls. */
 
-import { internalHeader, type Refusal, type RefusalCode, refusalStatus } from "../../protocol/calls.ts";
+import { endOfParts } from "../../bytes/parts.ts";
+import { ByteWriter } from "../../bytes/writer.ts";
+import { encodeBundledAnswer } from "../../protocol/bundle.ts";
+import {
+  type CallOutcome,
+  internalHeader,
+  type Refusal,
+  type RefusalCode,
+  refusalStatus,
+} from "../../protocol/calls.ts";
+import type { DeletedRefusal } from "../../protocol/membership.ts";
 import type { ResponseParts } from "../../protocol/short-body.ts";
-import { deletedRefusal } from "../membership/deletion.ts";
-import type { FrameRefusal } from "../transport/frame-refusal.ts";
+import type { FrameRefusal } from "../transport/frame.ts";
+import { answerMemory } from "./answer-memory.ts";
 
 /** The state of the responding node, which every response carries. */
 export interface AnsweredBy {
@@ -16,6 +26,12 @@ export interface AnsweredBy {
   readonly generation: number;
 }
 
+interface Responder {
+  /** The name of the node's object. */
+  readonly object: string;
+  answeredBy(): AnsweredBy;
+}
+
 /** The state of an object without a node. */
 export function nodeless(node: string): AnsweredBy {
   return { node, term: 0, index: 0, leader: null, generation: 0 };
@@ -23,6 +39,10 @@ export function nodeless(node: string): AnsweredBy {
 
 export function answer(body: BodyInit | null, by: AnsweredBy, contentType = "application/octet-stream"): Response {
   return new Response(body, { headers: { ...headersOf(by), "content-type": contentType } });
+}
+
+export function answerJson(body: unknown, by: AnsweredBy): Response {
+  return answer(JSON.stringify(body), by, "application/json");
 }
 
 /** Builds the response to a call whose result is often short. */
@@ -55,7 +75,13 @@ export function refuseDeleted(
   { group, node }: { readonly group: string; readonly node: string },
   epoch: number,
 ): Response {
-  return refuse(deletedRefusal(group, epoch), nodeless(node));
+  const deleted: DeletedRefusal = {
+    code: "deleted",
+    message: `the group ${group} was deleted`,
+    ambiguous: false,
+    epoch,
+  };
+  return refuse(deleted, nodeless(node));
 }
 
 /** Refuses a peer's frame. */
@@ -78,4 +104,47 @@ export function headersOf({ node, term, index, leader, generation }: AnsweredBy)
     ...(generation > 0 && { [internalHeader.generation]: String(generation) }),
   };
   return leader === null ? headers : { ...headers, [internalHeader.leader]: leader };
+}
+
+/** Streams the outcomes of the calls of a bundle. */
+export class AnswerStream {
+  private readonly writer: WritableStreamDefaultWriter<Uint8Array>;
+  private readonly node: Responder;
+  private open: number;
+  private parts: Uint8Array[] = [];
+  private isSending = false;
+
+  constructor(writer: WritableStreamDefaultWriter<Uint8Array>, calls: number, node: Responder) {
+    this.writer = writer;
+    this.node = node;
+    this.open = calls;
+  }
+
+  /** Outcomes of the same turn leave together. */
+  add(place: number, outcome: CallOutcome): void {
+    const { term, index, generation, leader } = this.node.answeredBy();
+    const at = outcome.done ? outcome.index : index;
+    this.parts.push(encodeBundledAnswer({ place, term, index: at, generation, leader, outcome }));
+    this.settled();
+  }
+
+  /** Called for each call that has ended. One that has failed with an error gets no answer, as if the object had ended. */
+  settled(): void {
+    this.open -= 1;
+    if (!this.isSending) queueMicrotask(() => this.send());
+    this.isSending = true;
+  }
+
+  private send(): void {
+    this.isSending = false;
+    const bytes = this.parts.reduce((sum, part) => sum + 4 + part.length, endOfParts.length);
+    const chunk = new ByteWriter(bytes);
+    for (const part of this.parts) chunk.bytes(part);
+    this.parts = [];
+    if (this.open === 0) chunk.raw(endOfParts);
+    const release = answerMemory.hold(bytes, this.node.object);
+    // An error says that the caller has left.
+    this.writer.write(chunk.finish()).then(release, release);
+    if (this.open === 0) this.writer.close().catch(() => {});
+  }
 }

@@ -1,21 +1,26 @@
 /** Handles the Worker's calls to a node. */
 
-import { type Attempt, decodeAttempt } from "../../protocol/attempt.ts";
-import { linesHeader } from "../../protocol/batch.ts";
-import type { BundledCall } from "../../protocol/bundle.ts";
-import { type CallOutcome, internalHeader, internalPath, refusalStatus } from "../../protocol/calls.ts";
+import { decodeParts } from "../../bytes/parts.ts";
+import { MalformedError } from "../../bytes/reader.ts";
+import { decodeAttempt } from "../../protocol/attempt.ts";
+import { encodeOutcomes, linesHeader, maxBatchBytes, maxBatchCommands } from "../../protocol/batch.ts";
+import { type BundledCall, decodeBundle } from "../../protocol/bundle.ts";
+import {
+  type CallOutcome,
+  internalHeader,
+  internalPath,
+  type ReadBounds,
+  refusalStatus,
+} from "../../protocol/calls.ts";
 import { parseJson } from "../../protocol/json.ts";
 import { responseParts } from "../../protocol/short-body.ts";
 import type { Ended } from "../membership/administration.ts";
 import { readChangeRequest, readTransferRequest } from "../membership/administrative-requests.ts";
 import { answerMemory } from "./answer-memory.ts";
-import { answer, answerParts, type AnsweredBy, badRequest, refuse } from "./answers.ts";
-import { proposeFitting, takeBatch } from "./batches.ts";
-import { answerBundle } from "./bundles.ts";
-import { freshnessOf, timeoutMsOf } from "./call-headers.ts";
-import { LateAttempts } from "./late-attempts.ts";
+import { answer, type AnsweredBy, answerJson, answerParts, AnswerStream, badRequest, refuse } from "./answers.ts";
+import type { Freshness } from "./client-requests.ts";
 import type { Node } from "../node.ts";
-import { notLeader, refusal, type Refused } from "../refusals.ts";
+import { notLeader, refusal } from "../refusals.ts";
 import type { CommandSockets } from "../streams/command-sockets.ts";
 import type { Subscribers } from "../streams/subscribers.ts";
 
@@ -36,24 +41,23 @@ export async function answerClient(call: ClientCall, node: Node, sockets: Client
   if (membersCalls.has(path)) {
     const outside = node.requests.nonMemberRefusal();
     if (outside !== null) return refuse(outside, node.answeredBy());
-    node.checkRemoval();
+    node.probes.checkRemoval();
   }
   const rate = headers.get(internalHeader.rate) ?? "";
-  if (!mayRequest(rate, node)) return refuse(tooFrequent, node.answeredBy());
+  if (!node.requests.rates.take(rate, node.nowMs())) return refuse(tooFrequent, node.answeredBy());
   const response = await serve(call, node, sockets);
   if (response.status === refusalStatus) node.requests.rates.giveBack(rate);
   return response;
-}
-
-function mayRequest(rate: string, node: Node): boolean {
-  return rate === "" || node.requests.rates.take(rate, node.nowMs());
 }
 
 const tooFrequent = refusal("quota_exceeded", "the caller has sent more requests than it may");
 
 async function serve({ request, path, body }: ClientCall, node: Node, sockets: ClientSockets): Promise<Response> {
   const { headers } = request;
-  const late = lateAttemptRefusal(decodeAttempt(headers.get(internalHeader.attempt)), node, timeoutMsOf(headers));
+  const late = node.requests.lateAttemptRefusal(
+    decodeAttempt(headers.get(internalHeader.attempt)),
+    timeoutMsOf(headers),
+  );
   if (late !== null) return refuse(late, node.answeredBy());
   switch (path) {
     case internalPath.propose:
@@ -74,7 +78,7 @@ async function serve({ request, path, body }: ClientCall, node: Node, sockets: C
       return await confirm(node, timeoutMsOf(headers));
     case internalPath.status:
       wakeIfSuspected(headers.get(internalHeader.suspect), node);
-      return answer(JSON.stringify(node.status()), node.answeredBy(), "application/json");
+      return answerJson(node.status(), node.answeredBy());
     case internalPath.members:
       return await changeMembers(body, node, timeoutMsOf(headers));
     case internalPath.transfer:
@@ -99,33 +103,6 @@ const membersCalls: ReadonlySet<string> = new Set([
   internalPath.transfer,
 ]);
 
-/** The attempts of each leadership. Another leadership has another term. */
-const attempts = new WeakMap<object, LateAttempts>();
-
-/** Returns why the command of a repeated call must not be proposed, or null if it may be. */
-function lateAttemptRefusal(attempt: Attempt | null, node: Node, timeoutMs: number): Refused | null {
-  if (attempt === null) return null;
-  const { driver } = node;
-  // A node that becomes leader only now leads a later term than the one that the attempt names.
-  if (driver.raft.leadership === null) driver.wakeGroup(null, node.nowMs());
-  const { leadership, term } = driver.raft;
-  if (leadership === null || term < attempt.term) return notLeader;
-  if (term > attempt.term) return leadsLaterTerm;
-  const taken = attempts.get(leadership) ?? new LateAttempts();
-  attempts.set(leadership, taken);
-  const { log } = driver.raft;
-  const late = taken.take(attempt, log);
-  // The last attempt was refused without an entry. Only an entry after it can separate earlier attempts from later
-  // ones.
-  if (late?.ambiguous === true && log.appliedIndex === log.lastIndex) {
-    const nowMs = node.nowMs();
-    void driver.proposals.confirm(nowMs + timeoutMs, nowMs);
-  }
-  return late && { done: false, ...late };
-}
-
-const leadsLaterTerm = refusal("superseded", "this node leads in a later term; it did not propose the command");
-
 function disconnect(caller: unknown, node: Node, { subscribers, commands }: ClientSockets): Response {
   if (typeof caller !== "string") return badRequest("The body does not name a caller.", node.answeredBy());
   commands.disconnect(caller);
@@ -139,13 +116,54 @@ async function confirm(node: Node, timeoutMs: number): Promise<Response> {
 }
 
 async function propose(command: Uint8Array, node: Node, timeoutMs: number): Promise<CallOutcome> {
-  const [outcome = notLeader] = await proposeFitting([command], node, timeoutMs, { refusal: null });
+  const [outcome = notLeader] = await node.requests.proposeAll([command], timeoutMs);
   return outcome;
+}
+
+/**
+ * Replicates the commands in the body of a call.
+ *
+ * @param stopsAtRefusal see `CommandSequence`
+ */
+async function takeBatch(body: Uint8Array, node: Node, timeoutMs: number, stopsAtRefusal: boolean): Promise<Response> {
+  const commands = decoded(body, decodeParts);
+  if (commands === null) return badRequest("The body is not a valid batch of commands.", node.answeredBy());
+  const size = commands.reduce((sum, command) => sum + command.length, 0);
+  if (commands.length > maxBatchCommands || size > maxBatchBytes) return refuse(batchTooLarge, node.answeredBy());
+  // A node that is not the leader refuses the whole batch, as it would refuse a single command.
+  if (node.driver.raft.role !== "leader") node.driver.wakeGroup(null, node.nowMs());
+  if (node.driver.raft.role !== "leader") return refuse(notLeader, node.answeredBy());
+  const outcomes = await node.requests.proposeAll(commands, timeoutMs, { refusal: null, stopsAtRefusal });
+  return answer(answerMemory.bodyOf(encodeOutcomes(outcomes), node.object), node.answeredBy());
+}
+
+const batchTooLarge = refusal(
+  "too_large",
+  `A batch can have at most ${maxBatchCommands} commands and ${maxBatchBytes} bytes in total.`,
+);
+
+/** Answers the calls of a bundle, each as soon as its outcome is known. */
+export function answerBundle(
+  body: Uint8Array,
+  node: Node,
+  answerCall: (call: BundledCall) => Promise<CallOutcome>,
+): Response {
+  const calls = decoded(body, decodeBundle) ?? [];
+  if (calls.length === 0) return badRequest("The body is not a valid bundle of calls.", node.answeredBy());
+  const { readable, writable } = new IdentityTransformStream();
+  const answers = new AnswerStream(writable.getWriter(), calls.length, node);
+  for (const [place, call] of calls.entries()) {
+    answerCall(call).then(
+      (outcome) => answers.add(place, outcome),
+      () => answers.settled(),
+    );
+  }
+  return answer(readable, node.answeredBy());
 }
 
 /** Answers one call of a bundle as if it had come alone. */
 async function answerBundled(call: BundledCall, node: Node): Promise<CallOutcome> {
-  if (!mayRequest(call.rate, node)) return tooFrequent;
+  if (!node.requests.rates.take(call.rate, node.nowMs())) return tooFrequent;
   const outcome = await serveBundled(call, node);
   if (!outcome.done) node.requests.rates.giveBack(call.rate);
   return outcome;
@@ -156,7 +174,7 @@ async function serveBundled(call: BundledCall, node: Node): Promise<CallOutcome>
   if (kind === "query") {
     return await node.requests.query(body, { consistency: "linearizable", timeoutMs, bounds: { minIndex } });
   }
-  return lateAttemptRefusal(attempt, node, timeoutMs) ?? (await propose(body, node, timeoutMs));
+  return node.requests.lateAttemptRefusal(attempt, timeoutMs) ?? (await propose(body, node, timeoutMs));
 }
 
 async function changeMembers(body: Uint8Array, node: Node, timeoutMs: number): Promise<Response> {
@@ -168,7 +186,7 @@ async function changeMembers(body: Uint8Array, node: Node, timeoutMs: number): P
 async function transfer(body: Uint8Array, node: Node): Promise<Response> {
   const request = readTransferRequest(body);
   if (request === null) return badRequest("The body is not a valid transfer request.", node.answeredBy());
-  return respondJson(await node.transfer(request.to), node);
+  return respondJson(await node.administration.transfer(request.to), node);
 }
 
 function wakeIfSuspected(suspect: string | null, node: Node): void {
@@ -176,8 +194,7 @@ function wakeIfSuspected(suspect: string | null, node: Node): void {
 }
 
 function respondJson(ended: Ended<unknown>, node: Node): Response {
-  if (ended.done) return answer(JSON.stringify(ended.body), node.answeredBy(), "application/json");
-  return refuse(ended, node.answeredBy());
+  return ended.done ? answerJson(ended.body, node.answeredBy()) : refuse(ended, node.answeredBy());
 }
 
 function respond(outcome: CallOutcome, node: Node, request: Headers): Response {
@@ -185,4 +202,36 @@ function respond(outcome: CallOutcome, node: Node, request: Headers): Response {
   if (!outcome.done) return refuse(outcome, by);
   const parts = responseParts(answerMemory.bodyOf(outcome.result, node.object), request);
   return answerParts(parts, { ...by, index: outcome.index });
+}
+
+/** Returns null for malformed bytes. */
+function decoded<Value>(body: Uint8Array, decode: (body: Uint8Array) => Value): Value | null {
+  try {
+    return decode(body);
+  } catch (error) {
+    if (error instanceof MalformedError) return null;
+    throw error;
+  }
+}
+
+const defaultTimeoutMs = 10_000;
+
+/** How long the caller still waits. */
+function timeoutMsOf(headers: Headers): number {
+  const given = Number(headers.get(internalHeader.timeoutMs) ?? Number.NaN);
+  return Number.isFinite(given) && given > 0 ? given : defaultTimeoutMs;
+}
+
+function freshnessOf(headers: Headers): Freshness {
+  const consistency = headers.get(internalHeader.consistency) === "stale" ? "stale" : "linearizable";
+  return { consistency, bounds: boundsOf(headers), timeoutMs: timeoutMsOf(headers) };
+}
+
+function boundsOf(headers: Headers): ReadBounds {
+  const maxStalenessMs = headers.get(internalHeader.maxStalenessMs);
+  const minIndex = headers.get(internalHeader.minIndex);
+  return {
+    ...(maxStalenessMs === null ? {} : { maxStalenessMs: Number(maxStalenessMs) }),
+    ...(minIndex === null ? {} : { minIndex: Number(minIndex) }),
+  };
 }

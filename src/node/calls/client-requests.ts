@@ -1,15 +1,22 @@
-/** Passes the requests of clients to a node's driver, and counts them. */
+/** Admits the requests of clients to a node, and passes them to its driver. */
 
-import type { CallOutcome, Refusal } from "../../protocol/calls.ts";
-import type { CommandSequence } from "../turn/proposals.ts";
-import type { Freshness } from "./call-headers.ts";
-import type { Driver } from "../turn/driver.ts";
+import type { Attempt } from "../../protocol/attempt.ts";
+import type { CallOutcome, Consistency, ReadBounds, Refusal } from "../../protocol/calls.ts";
 import type { GroupMembership } from "../membership/group-membership.ts";
 import type { NodeMetrics } from "../metrics/node-metrics.ts";
-import type { Refused } from "../refusals.ts";
-import { RequestRates } from "./request-rates.ts";
+import { notLeader, refusal, type Refused } from "../refusals.ts";
 import type { RoomKeeper } from "../room/room-keeper.ts";
-import type { Connection } from "../streams/subscriptions.ts";
+import type { Driver } from "../turn/driver.ts";
+import { type CommandSequence, refuseRest } from "../turn/proposals.ts";
+import { LateAttempts } from "./late-attempts.ts";
+import { RequestRates } from "./request-rates.ts";
+
+/** How recent the state of a read must be, and how long the read may wait for that. */
+export interface Freshness {
+  readonly consistency: Consistency;
+  readonly bounds: ReadBounds;
+  readonly timeoutMs: number;
+}
 
 export interface ClientRequestsHost {
   readonly driver: Driver;
@@ -19,27 +26,79 @@ export interface ClientRequestsHost {
   nowMs(): number;
 }
 
+/** The most bytes of a command. A SQLite row holds 2 MB on Cloudflare, and an entry is stored in one row. */
+export const maxCommandBytes = 1_800_000;
+
+const commandTooLarge = refusal("too_large", `A command can have at most ${maxCommandBytes} bytes.`);
+const leadsLaterTerm = refusal("superseded", "this node leads in a later term; it did not propose the command");
+
+/**
+ * A write passes these gates in this order: the node's membership, the caller's rate, the order of its attempts, and its size.
+ * `Proposals` then checks the load and the space.
+ */
 export class ClientRequests {
-  /** How often each caller may send requests. */
   readonly rates = new RequestRates();
   private readonly host: ClientRequestsHost;
+  /** The attempts of each leadership. Another leadership has another term. */
+  private readonly attempts = new WeakMap<object, LateAttempts>();
 
   constructor(host: ClientRequestsHost) {
     this.host = host;
   }
 
-  /** @param sequence has earlier commands that must come first */
+  /** Returns why this node refuses clients because it is not a member, or null for a member. */
+  nonMemberRefusal(): Refusal | null {
+    const { status: standing, reason } = this.host.membership.state;
+    if (standing === "member") return null;
+    const code = standing === "superseded" ? "fenced" : standing;
+    return { code, message: reason ?? standing, ambiguous: false, members: this.host.membership.members };
+  }
+
+  /** Returns why the command of a repeated call must not be proposed, or null if it may be. */
+  lateAttemptRefusal(attempt: Attempt | null, timeoutMs: number): Refused | null {
+    if (attempt === null) return null;
+    const { driver } = this.host;
+    // A node that becomes leader only now leads a later term than the one that the attempt names.
+    if (driver.raft.leadership === null) driver.wakeGroup(null, this.host.nowMs());
+    const { leadership, term } = driver.raft;
+    if (leadership === null || term < attempt.term) return notLeader;
+    if (term > attempt.term) return leadsLaterTerm;
+    const taken = this.attempts.get(leadership) ?? new LateAttempts();
+    this.attempts.set(leadership, taken);
+    const { log } = driver.raft;
+    const late = taken.take(attempt, log);
+    // The last attempt was refused without an entry. Only an entry after it can separate earlier attempts from later
+    // ones.
+    if (late?.ambiguous === true && log.appliedIndex === log.lastIndex) {
+      const nowMs = this.host.nowMs();
+      void driver.proposals.confirm(nowMs + timeoutMs, nowMs);
+    }
+    return late && { done: false, ...late };
+  }
+
+  /**
+   * Replicates the commands of up to `maxCommandBytes`, and refuses the others.
+   *
+   * @param sequence has earlier commands that must come first
+   */
   async proposeAll(
     commands: readonly Uint8Array[],
     timeoutMs: number,
-    sequence?: CommandSequence,
+    sequence: CommandSequence = { refusal: null },
   ): Promise<readonly CallOutcome[]> {
     const nowMs = this.host.nowMs();
-    const outcomes = await this.host.driver.proposals.submit(commands, nowMs + timeoutMs, nowMs, sequence);
+    const fits = ({ length }: Uint8Array): boolean => length <= maxCommandBytes;
+    const stop = sequence.stopsAtRefusal === true ? commands.findIndex((command) => !fits(command)) : -1;
+    const offered = stop < 0 ? commands : commands.slice(0, stop);
+    const proposed = this.host.driver.proposals.submit(offered.filter(fits), nowMs + timeoutMs, nowMs, sequence);
+    if (stop >= 0) refuseRest(sequence, commandTooLarge);
+    const { stoppedBy } = sequence;
+    const outcomes = await proposed;
     // A write may have left a storage short of room.
     this.host.room.look();
     for (const outcome of outcomes) this.count(outcome);
-    return outcomes;
+    const next = outcomes.values();
+    return commands.map((command) => (fits(command) ? (next.next().value ?? stoppedBy ?? notLeader) : commandTooLarge));
   }
 
   async query(query: Uint8Array, { consistency, timeoutMs, bounds }: Freshness): Promise<CallOutcome> {
@@ -63,26 +122,9 @@ export class ClientRequests {
     return outside === null ? this.host.driver.mayServe() : { done: false, ...outside };
   }
 
-  /** Serves a subscriber. Returns a function that ends this. */
-  subscribe(request: Uint8Array, outlet: Connection): () => void {
-    return this.host.driver.subscribe(request, outlet, this.host.nowMs());
-  }
-
-  /** Returns why this node refuses clients because it is not a member, or null for a member. */
-  nonMemberRefusal(): Refusal | null {
-    const { status: standing, reason } = this.host.membership.state;
-    if (standing === "member") return null;
-    const code = standing === "superseded" ? "fenced" : standing;
-    return { code, message: reason ?? standing, ambiguous: false, members: this.host.membership.members };
-  }
-
   /** Counts the requests that get no answer for lack of time or room. */
   private count(outcome: CallOutcome): void {
-    if (outcome.done || !isRefusedForLoad(outcome.code)) return;
+    if (outcome.done || (outcome.code !== "overloaded" && outcome.code !== "store_full")) return;
     this.host.metrics.requestsRefused.add({ reason: outcome.code });
   }
-}
-
-function isRefusedForLoad(code: Refused["code"]): boolean {
-  return code === "overloaded" || code === "store_full";
 }

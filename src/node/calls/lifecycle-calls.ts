@@ -10,16 +10,20 @@ import {
   memberRecord,
   recoveryConfirmation,
 } from "../../protocol/membership.ts";
-import { answer, badRequest, nodeless, refuse, refuseDeleted } from "./answers.ts";
+import { answer, answerJson, badRequest, nodeless, refuse, refuseDeleted } from "./answers.ts";
 import { isAmong } from "../turn/applier.ts";
-import { readEpoch, readFoundRequest, readJoinRequest } from "../membership/administrative-requests.ts";
+import {
+  readEpoch,
+  readFoundRequest,
+  readJoinRequest,
+  readSkipRequest,
+} from "../membership/administrative-requests.ts";
 import { bootstrap, decideJoin, type ExistingNode, join, joinRefusal, readUntold } from "../membership/bootstrap.ts";
 import { findExistingGroup } from "../membership/existing-group.ts";
 import { found, foundAfterAsking } from "../membership/founding.ts";
 import { isConfirmed, recover, repeatedAnswer, requestedGroup, type SurvivorPosition } from "../membership/recovery.ts";
 import type { Node } from "../node.ts";
 import type { NodeLifecycle, NodeName } from "../node-lifecycle.ts";
-import { readSkipRequest } from "../replica/skip-request.ts";
 import { setbacks } from "../room/setbacks.ts";
 import type { RunningNode } from "../start-node.ts";
 
@@ -103,7 +107,7 @@ export class LifecycleCalls {
     if (this.isBefore(epoch)) {
       if (typeof founding === "string") return badRequest(founding, nodeless(name.node));
       if (!founding || ![...founding.voters, ...founding.learners].includes(name.node)) {
-        return answer("null", nodeless(name.node), "application/json");
+        return answerJson(null, nodeless(name.node));
       }
       await lifecycle.replaceGroup(() => found(lifecycle.openSurvivor(), name, epoch, founding));
     }
@@ -125,7 +129,7 @@ export class LifecycleCalls {
     }
     const { configuration } = node.driver.raft;
     const before = repeatedAnswer(request, configuration, identity, lifecycle.tables.open().recoveries.read());
-    if (before !== null) return answer(JSON.stringify(before), node.answeredBy(), "application/json");
+    if (before !== null) return answerJson(before, node.answeredBy());
     if ((requestedGroup(request) ?? identity.groupId) !== identity.groupId) {
       return notConfirmed("The request names the group as it was before its recovery.", node);
     }
@@ -136,7 +140,7 @@ export class LifecycleCalls {
     const recovered = lifecycle.rewrite(() => recover(lifecycle.openSurvivor(), positionOf(node), readUntold(request)));
     node.recovered(recovered);
     const running = lifecycle.resume()?.node ?? node;
-    return answer(JSON.stringify(recovered), running.answeredBy(), "application/json");
+    return answerJson(recovered, running.answeredBy());
   }
 
   /** Lets this node skip an entry. If it has failed there, it takes part again at once. */
@@ -152,7 +156,7 @@ export class LifecycleCalls {
       setbacks.forgetObject(lifecycle.name);
       if (node.isPaused) lifecycle.stop();
     }
-    return answer(JSON.stringify(answered), (lifecycle.resume()?.node ?? node).answeredBy(), "application/json");
+    return answerJson(answered, (lifecycle.resume()?.node ?? node).answeredBy());
   }
 
   /** Handles a call to the record of members: adds nodes and returns the earlier ones, or deletes the record. */
@@ -179,7 +183,7 @@ export class LifecycleCalls {
   private answerStarted(describe: (node: Node) => object): Response {
     const running = this.lifecycle.resume();
     if (running === null) return badRequest("The node could not be created.", null);
-    return answer(JSON.stringify(describe(running.node)), running.node.answeredBy(), "application/json");
+    return answerJson(describe(running.node), running.node.answeredBy());
   }
 }
 

@@ -20,6 +20,7 @@ export class RequestRates {
    * @param rate the value of `internalHeader.rate`
    */
   take(rate: string, nowMs: number): boolean {
+    if (rate === "") return true;
     const perSecond = Number.parseInt(rate, 10);
     const before = this.buckets.get(rate) ?? { room: perSecond, atMs: nowMs };
     const room = Math.min(perSecond, before.room + ((nowMs - before.atMs) / 1000) * perSecond);

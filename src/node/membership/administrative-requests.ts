@@ -1,6 +1,7 @@
 /** Parses the bodies of administrative calls, and returns null for invalid ones. */
 
 import { isIdentifier } from "../../env.ts";
+import type { SkipRequest } from "../../protocol/calls.ts";
 import { isObject, parseJson } from "../../protocol/json.ts";
 import {
   type ChangeRequest,
@@ -45,6 +46,14 @@ export function readFoundRequest(body: Uint8Array): FoundRequest | null {
   if (!isIndex(generation) || !isIndex(startMs) || !isIndex(startMs * numbersPerMs)) return null;
   if (!isListOfIds(voters) || voters.length === 0 || !isListOfIds(learners)) return null;
   return { epoch, founding: { generation, startMs, voters, learners } };
+}
+
+export function readSkipRequest(body: Uint8Array): SkipRequest | null {
+  const { index, term, lastIndex, step } = objectIn(body);
+  if (!isIndex(index) || !isIndex(term) || index === 0 || term === 0) return null;
+  if (step !== "ask" && step !== "mark" && step !== "decide") return null;
+  if (lastIndex === undefined) return { index, term, step };
+  return isIndex(lastIndex) && lastIndex >= index ? { index, term, lastIndex, step } : null;
 }
 
 /** Reads the epoch that a `delete` call names. */

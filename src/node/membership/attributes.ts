@@ -1,8 +1,9 @@
-/** The attributes in the configuration: each member's storage and location hint, and the settings of the group. */
+/** Reads and writes what a configuration says about its members and its group. */
 
+import type { MemberStatus } from "../../protocol/calls.ts";
 import type { GroupSettings } from "../../protocol/membership.ts";
 import type { ConfigurationChange } from "../../raft/configuration-change.ts";
-import { type Configuration, wholeGroup } from "../../raft/configuration.ts";
+import { type Configuration, members, wholeGroup } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
 
 /** Members of the first configuration have no attributes, because their storages were created after it. */
@@ -31,4 +32,24 @@ export function settingsOf({ attributes }: Configuration): GroupSettings {
 export function settingsChange(settings: GroupSettings): ConfigurationChange {
   const change = { type: "remove", id: wholeGroup, attributes: JSON.stringify(settings) } as const;
   return { changes: [change], transition: "auto" };
+}
+
+/** Returns the location hint of a node in wrangler.toml. */
+export type HintOf = (id: NodeId) => string | undefined;
+
+/** Returns a node's location hint: the one that it was added with, or else the one in wrangler.toml. */
+export function locationHintOf(configuration: Configuration, id: NodeId, listed: HintOf): string | undefined {
+  const attributes = attributesOf(configuration, id);
+  return attributes === null ? listed(id) : attributes.locationHint;
+}
+
+/** In a joint configuration, both a future voter and one that votes only until its end count as voters. */
+export function memberStatuses(configuration: Configuration, listed: HintOf): readonly MemberStatus[] {
+  const { voters, outgoing, learnersNext, promoting } = configuration;
+  return members(configuration).map((id) => {
+    const votes = voters.includes(id) || (outgoing.includes(id) && !learnersNext.includes(id));
+    const status: MemberStatus = { id, role: votes ? "voter" : "learner", promoting: promoting.includes(id) };
+    const locationHint = locationHintOf(configuration, id, listed);
+    return locationHint === undefined ? status : { ...status, locationHint };
+  });
 }

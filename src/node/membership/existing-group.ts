@@ -1,17 +1,10 @@
 /** Finds the group of a node that has lost its storage, before the node creates another group alone. */
 
 import { type Env, readMembers } from "../../env.ts";
-import {
-  internalHeader,
-  internalOrigin,
-  internalPath,
-  type NodeStatus,
-  objectName,
-  type Refusal,
-  refusalStatus,
-} from "../../protocol/calls.ts";
+import { internalPath, type NodeStatus, type Refusal, refusalStatus } from "../../protocol/calls.ts";
 import { parseJson } from "../../protocol/json.ts";
 import type { NodeId } from "../../raft/entry.ts";
+import { callObject } from "../transport/peer-calls.ts";
 import { firstConfiguration } from "./identity.ts";
 import { recordMembers } from "./member-record.ts";
 
@@ -53,20 +46,17 @@ function holdsLog(status: NodeStatus | null): boolean {
 
 /** Returns null for an object without a node. */
 async function askStatus(env: Env, group: string, id: NodeId): Promise<NodeStatus | null> {
-  const response = await env.RAFT_NODE.getByName(objectName(group, id), { retry: { maxRetries: 0 } }).fetch(
-    internalOrigin + internalPath.status,
-    {
-      method: "POST",
-      headers: { [internalHeader.group]: group, [internalHeader.node]: id },
-      signal: AbortSignal.timeout(statusTimeoutMs),
-    },
+  const { status, by, body } = await callObject(
+    env.RAFT_NODE,
+    { group, node: id },
+    internalPath.status,
+    statusTimeoutMs,
   );
-  const body = new Uint8Array(await response.arrayBuffer());
-  if (response.status === refusalStatus) {
+  if (status === refusalStatus) {
     if ((parseJson(body) as Partial<Refusal> | null | undefined)?.code === "deleted") throw new Error("it was deleted");
     return null;
   }
-  if (response.headers.get(internalHeader.node) !== id) throw new Error(`${id} does not respond`);
+  if (by !== id) throw new Error(`${id} does not respond`);
   // Only nodes set that header.
   return parseJson(body) as NodeStatus;
 }

@@ -1,11 +1,13 @@
 /** Begins a group in place of a deleted one, with the same state on all of its founders. */
 
 import { type Env, readMembers } from "../../env.ts";
-import { internalHeader, internalOrigin, internalPath, objectName } from "../../protocol/calls.ts";
+import { internalPath } from "../../protocol/calls.ts";
+import { parseJson } from "../../protocol/json.ts";
 import type { Founding, FoundRequest } from "../../protocol/membership.ts";
 import { members, simpleConfiguration } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Identity } from "../storage/storage.ts";
+import { callObject } from "../transport/peer-calls.ts";
 import { firstConfiguration, foundedGroupId, joiningIdentity, startIndexOf } from "./identity.ts";
 import type { Survivor } from "./recovery.ts";
 
@@ -61,29 +63,13 @@ export async function callFounder(
   id: NodeId,
   request: FoundRequest,
 ): Promise<"founded" | "none" | "unknown"> {
-  const { locationHint } = readMembers(env).find((member) => member.id === id) ?? {};
-  const stub = env.RAFT_NODE.getByName(objectName(group, id), {
-    // wrangler.toml may name regions that these types do not know.
-    ...(locationHint !== undefined && { locationHint: locationHint as DurableObjectLocationHint }),
-    retry: { maxRetries: 0 },
+  const hint = readMembers(env).find((member) => member.id === id)?.locationHint;
+  const call = callObject(env.RAFT_NODE, { group, node: id, hint }, internalPath.found, callTimeoutMs, {
+    body: JSON.stringify(request),
   });
-  const late = new AbortController();
-  const timer = setTimeout(() => late.abort(), callTimeoutMs);
-  try {
-    const response = await stub.fetch(internalOrigin + internalPath.found, {
-      method: "POST",
-      headers: { [internalHeader.group]: group, [internalHeader.node]: id },
-      body: JSON.stringify(request),
-      signal: late.signal,
-    });
-    const status = await response.text();
-    if (!response.ok || response.headers.get(internalHeader.node) !== id) return "unknown";
-    return status === "null" ? "none" : "founded";
-  } catch {
-    return "unknown";
-  } finally {
-    clearTimeout(timer);
-  }
+  const response = await call.catch(() => null);
+  if (response?.status !== 200 || response.by !== id) return "unknown";
+  return parseJson(response.body) === null ? "none" : "founded";
 }
 
 const callTimeoutMs = 3000;

@@ -1,16 +1,78 @@
 /** Validates frames from peers, and detects from refusals that this node is no longer a member. */
 
+import { maxElectionMs } from "../../env.ts";
 import type { MemberStatus } from "../../protocol/calls.ts";
 import { epochOf } from "../../protocol/membership.ts";
+import { type Configuration, isMember, members } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
-import { isFromLeader, type Message } from "../../raft/message.ts";
+import { type AppendEntries, isFromLeader, type Message } from "../../raft/message.ts";
+import { attributesOf } from "./attributes.ts";
 import type { MembershipState } from "./membership-state.ts";
-import type { Frame } from "../transport/frame.ts";
-import { type FrameRefusal, FrameRefusedError } from "../transport/frame-refusal.ts";
+import { type Frame, type FrameRefusal, FrameRefusedError } from "../transport/frame.ts";
 import { supersedes } from "./identity.ts";
-import type { PeerIdentities } from "./peer-identities.ts";
-import { messageError } from "../transport/validate-message.ts";
+import type { MembershipStorage } from "./membership-storage.ts";
 import type { Identity } from "../storage/storage.ts";
+
+/**
+ * A node that has lost its storage has also lost its votes and acknowledgements. Under its old name it could help to
+ * elect a second leader, or to lose committed entries. So a node is identified by its name and its storage together.
+ */
+export class PeerIdentities {
+  private readonly storage: MembershipStorage;
+  private readonly seen: Map<NodeId, string>;
+  private readonly configuration: () => Configuration;
+
+  /** @param configuration returns the configuration in force */
+  constructor(storage: MembershipStorage, configuration: () => Configuration) {
+    this.storage = storage;
+    this.configuration = configuration;
+    this.seen = storage.peers();
+  }
+
+  /** Returns the storage by which a peer is known, or null. */
+  of(id: NodeId): string | null {
+    return attributesOf(this.configuration(), id)?.storageId ?? this.seen.get(id) ?? null;
+  }
+
+  /** Whether a peer may use this storage: it is the known one, or the first one seen. */
+  accepts(id: NodeId, storageId: string): boolean {
+    const known = this.of(id);
+    if (known !== null) return known === storageId;
+    if (isMember(this.configuration(), id)) {
+      this.seen.set(id, storageId);
+      this.storage.savePeer(id, storageId);
+    }
+    return true;
+  }
+
+  /** The members whose storage is unknown. Any node with the name of one could be mistaken for it. */
+  unknown(self: NodeId): readonly NodeId[] {
+    return members(this.configuration()).filter((id) => id !== self && this.of(id) === null);
+  }
+
+  /** The known storages of all members, for a node that joins. */
+  known(): Record<NodeId, string> {
+    const ids = members(this.configuration());
+    return Object.fromEntries(
+      ids.flatMap((id) => {
+        const storageId = this.of(id);
+        return storageId === null ? [] : [[id, storageId]];
+      }),
+    );
+  }
+
+  /**
+   * Called when another configuration is in force. Deletes the storages of former members, which may return with
+   * another one.
+   */
+  configured(configuration: Configuration): void {
+    for (const id of this.seen.keys()) {
+      if (isMember(configuration, id)) continue;
+      this.seen.delete(id);
+      this.storage.forgetPeer(id);
+    }
+  }
+}
 
 /** The state of this node that the validation needs. */
 export interface NodeView {
@@ -213,4 +275,46 @@ function isReply({ type }: Message): boolean {
 
 function refused(refusal: FrameRefusal): FrameRefusedError {
   return new FrameRefusedError(refusal);
+}
+
+/** A term is one more than the one before. No group has this many elections, and no node can have missed this many. */
+export const maxTermLead = 2 ** 32;
+/** In milliseconds, more than 100,000 years. Sums with this time are still exact integers. */
+export const maxTimeMs = 2 ** 52;
+
+/** Returns what is wrong with a message to a node of the given term, or null if it is plausible. */
+export function messageError(message: Message, term: number): string | null {
+  if (message.term > term + maxTermLead) return "an impossible term";
+  switch (message.type) {
+    case "appendEntries":
+      return entriesError(message);
+    case "heartbeat":
+      if (message.leaseMs > maxElectionMs) return "a lease longer than any election timeout";
+      return message.timeMs > maxTimeMs ? "an impossible time" : null;
+    case "installSnapshot": {
+      const { snapshot } = message;
+      if (snapshot.term > message.term) return "a snapshot of a later term than its sender's";
+      return snapshot.timeMs > maxTimeMs ? "an impossible time" : null;
+    }
+    case "requestVote":
+      return message.lastLogTerm > message.term ? "a log of a later term than its sender's" : null;
+    case "voteReply":
+    case "appendReply":
+    case "heartbeatReply":
+    case "readIndexRequest":
+    case "readIndexReply":
+    case "timeoutNow":
+      return null;
+  }
+}
+
+/** Terms never decrease along a log, and a leader has no entry of a later term than its own. */
+function entriesError({ term, prevLogTerm, entries }: AppendEntries): string | null {
+  let lastTerm = prevLogTerm;
+  for (const entry of entries) {
+    if (entry.term < lastTerm) return "entries with decreasing terms";
+    if (entry.timeMs > maxTimeMs) return "an impossible time";
+    lastTerm = entry.term;
+  }
+  return lastTerm > term ? "entries of a later term than their leader's" : null;
 }

@@ -4,13 +4,11 @@ import type { MemberStatus } from "../../protocol/calls.ts";
 import type { Founding, GroupSettings, JoinRequest } from "../../protocol/membership.ts";
 import type { Configuration } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
-import { settingsOf } from "./attributes.ts";
+import { type HintOf, locationHintOf, memberStatuses, settingsOf } from "./attributes.ts";
 import { MembershipState } from "./membership-state.ts";
-import { FrameValidator, type NodeView } from "./frame-validator.ts";
+import { FrameValidator, type NodeView, PeerIdentities } from "./frame-validator.ts";
 import { foundingOf, startIndexOf } from "./identity.ts";
-import { type HintOf, locationHintOf, memberStatuses } from "./member-status.ts";
 import type { MembershipStorage, Retirement } from "./membership-storage.ts";
-import { PeerIdentities } from "./peer-identities.ts";
 import type { StoredNode } from "../storage/storage.ts";
 
 /** The node that this membership belongs to. */

@@ -1,11 +1,13 @@
 /** Records the nodes that may have a group's log, outside of the nodes' own storages. */
 
 import type { Env } from "../../env.ts";
-import { internalHeader, internalOrigin, objectName } from "../../protocol/calls.ts";
+import { internalHeader } from "../../protocol/calls.ts";
+import { parseJson } from "../../protocol/json.ts";
 import { epochOf, memberRecord } from "../../protocol/membership.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Sql } from "../../state-machine.ts";
 import type { Identity } from "../storage/storage.ts";
+import { callObject } from "../transport/peer-calls.ts";
 
 /**
  * A group that began with one voter can't do without this record. If that voter loses its storage, it is the majority of
@@ -44,19 +46,17 @@ export async function recordMembers(
   { group, groupId }: Pick<Identity, "group" | "groupId">,
   ids: readonly NodeId[],
 ): Promise<readonly NodeId[]> {
-  const response = await env.RAFT_NODE.getByName(objectName(group, memberRecord.node), {
-    retry: { maxRetries: 0 },
-  }).fetch(internalOrigin + memberRecord.path, {
-    method: "POST",
-    headers: {
-      [internalHeader.group]: group,
-      [internalHeader.node]: memberRecord.node,
-      [internalHeader.epoch]: String(epochOf(groupId)),
+  const response = await callObject(
+    env.RAFT_NODE,
+    { group, node: memberRecord.node },
+    memberRecord.path,
+    recordTimeoutMs,
+    {
+      headers: { [internalHeader.epoch]: String(epochOf(groupId)) },
+      body: JSON.stringify(ids),
     },
-    body: JSON.stringify(ids),
-    signal: AbortSignal.timeout(recordTimeoutMs),
-  });
-  const recorded: unknown = response.ok ? await response.json() : null;
+  );
+  const recorded = response.status === 200 ? parseJson(response.body) : null;
   if (!Array.isArray(recorded)) throw new Error(`the member record does not respond: HTTP ${response.status}`);
   // Only `MemberRecord` writes this response.
   return recorded as readonly NodeId[];

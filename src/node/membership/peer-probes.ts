@@ -1,10 +1,11 @@
-/** Sends other members empty frames, whose answers say which storage they have, and whether this node was removed. */
+/** Sends other nodes empty frames, whose identities show lost storages, removals and recoveries. */
 
 import type { NodeId } from "../../raft/entry.ts";
+import type { Raft } from "../../raft/raft.ts";
 import type { Driver } from "../turn/driver.ts";
 import type { CallAnswer } from "../transport/transport.ts";
 import type { GroupMembership } from "./group-membership.ts";
-import { RemovalCheck } from "./removal-check.ts";
+import type { RecoveryStorage } from "./recovery-storage.ts";
 
 export interface PeerProbesHost {
   readonly driver: Driver;
@@ -71,3 +72,80 @@ export class PeerProbes {
     this.removalCheck.ended(result === "ok" || result === "refused" ? this.host.nowMs() : null);
   }
 }
+
+/**
+ * A voter that missed its removal starts an election, and the leader's refusal notifies it. A learner and a quiescent
+ * node start none. Without this check they would consider themselves members for good, and serve stale reads from an
+ * outdated state.
+ */
+export class RemovalCheck {
+  private lastMs = Number.NEGATIVE_INFINITY;
+  /** The number of unanswered requests. While there are any, no peer is asked again, however many clients call. */
+  private underWay = 0;
+
+  /** Whether to ask now. Called when a client calls this node. */
+  isDue({ role, isVoter, quiescent, lastContactMs, timing }: Raft, nowMs: number): boolean {
+    if (this.underWay > 0 || role !== "follower" || (isVoter && !quiescent)) return false;
+    const silentSinceMs = lastContactMs ?? Number.NEGATIVE_INFINITY;
+    return nowMs - silentSinceMs > timing.electionMaxMs && nowMs - this.lastMs >= inquiryEveryMs;
+  }
+
+  /** Called when a peer is being asked. */
+  asked(): void {
+    this.underWay += 1;
+  }
+
+  /** @param answeredAtMs when the peer answered; null if it did not */
+  ended(answeredAtMs: number | null): void {
+    this.underWay -= 1;
+    this.lastMs = Math.max(this.lastMs, answeredAtMs ?? Number.NEGATIVE_INFINITY);
+  }
+}
+
+/** Clients that only read stale states must not keep a quiescent group in memory. */
+const inquiryEveryMs = 60_000;
+
+/**
+ * A recovered node has no other reason to call a former member. Without notices, a majority that was cut off but not
+ * lost, or another recovered node, would continue as a second group of the same name.
+ *
+ * A notice is an empty frame: each node learns from the other's identity which group continues. Notices are sent when a
+ * node starts and while clients call it, so an idle group sends none.
+ */
+export class RecoveryNotices {
+  private readonly storage: RecoveryStorage;
+  private readonly call: (to: NodeId) => Promise<CallAnswer>;
+  private untold: readonly NodeId[];
+  private readonly called = new Set<NodeId>();
+  private lastMs = Number.NEGATIVE_INFINITY;
+
+  /** @param call sends a peer an empty frame */
+  constructor(storage: RecoveryStorage, call: (to: NodeId) => Promise<CallAnswer>) {
+    this.storage = storage;
+    this.call = call;
+    this.untold = storage.read().untold;
+  }
+
+  /** Calls all members that may not know of the recovery, unless they were called a moment ago. */
+  send(nowMs: number): void {
+    if (this.untold.length === 0 || nowMs - this.lastMs < pauseMs) return;
+    this.lastMs = nowMs;
+    for (const id of this.untold) if (!this.called.has(id)) void this.notify(id);
+  }
+
+  private async notify(id: NodeId): Promise<void> {
+    this.called.add(id);
+    const { result } = await this.call(id);
+    this.called.delete(id);
+    // A node of another group evaluates the frame before it refuses it. A member of this group accepts it.
+    if (result !== "ok" && result !== "refused") return;
+    this.untold = this.untold.filter((other) => other !== id);
+    this.storage.save({ ...this.storage.read(), untold: this.untold });
+  }
+}
+
+/**
+ * Two groups that can reach each other coexist for this long, plus the timeout of a lost call. Calls to a lost member
+ * cost less than calls to a live one.
+ */
+const pauseMs = 1000;

@@ -6,7 +6,7 @@ import type { Message } from "../../raft/message.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import type { Comparison } from "../replica/check-rounds.ts";
 import type { ReplicaObserver } from "../replica/replica.ts";
-import type { FrameRefusal } from "../transport/frame-refusal.ts";
+import type { FrameRefusal } from "../transport/frame.ts";
 import type { CallFailure } from "../transport/transport.ts";
 import type { DriverObserver } from "../turn/driver-host.ts";
 import { log, type LogLine } from "./log-lines.ts";

@@ -2,7 +2,7 @@
 
 import type { Driver } from "../turn/driver.ts";
 import type { StoreStatus } from "../../protocol/calls.ts";
-import { type Counter, type Histogram, type Labels, MetricsRegistry } from "./metrics.ts";
+import { type Labels, MetricsRegistry } from "./metrics.ts";
 
 const secondBounds = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10] as const;
 const sizeBounds = [1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1024] as const;
@@ -19,97 +19,79 @@ export interface MetricsSource {
 }
 
 export class NodeMetrics {
-  readonly heartbeatsMissed: Counter;
-  readonly peerCalls: Counter;
-  readonly configurationChanges: Counter;
-  readonly changesRefused: Counter;
-  readonly transfers: Counter;
-  readonly framesRefused: Counter;
-  readonly requestsRefused: Counter;
-  readonly snapshotsSent: Counter;
-  readonly snapshotsInstalled: Counter;
-  readonly snapshotBytes: Counter;
-  readonly compactedEntries: Counter;
-  readonly stateChecks: Counter;
-  readonly rebuilds: Counter;
-  readonly commitSeconds: Histogram;
-  readonly readSeconds: Histogram;
-  readonly applyDelaySeconds: Histogram;
-  readonly batchEntries: Histogram;
   private readonly registry = new MetricsRegistry();
+  readonly heartbeatsMissed = this.registry.counter(
+    "durable_raft_heartbeats_missed_total",
+    "Heartbeats sent as leader whose call failed, by peer.",
+  );
+  readonly peerCalls = this.registry.counter("durable_raft_peer_calls_total", "Calls to peers, by peer and result.");
+  readonly configurationChanges = this.registry.counter(
+    "durable_raft_configuration_changes_total",
+    "Configurations that came into force at this node.",
+  );
+  readonly changesRefused = this.registry.counter(
+    "durable_raft_membership_changes_refused_total",
+    "Changes of the members that this node did not make, by reason.",
+  );
+  readonly transfers = this.registry.counter(
+    "durable_raft_transfers_total",
+    "Transfers of leadership that this leader began, by how they ended.",
+  );
+  readonly framesRefused = this.registry.counter(
+    "durable_raft_frames_refused_total",
+    "Frames of peers that this node did not take, by reason.",
+  );
+  readonly requestsRefused = this.registry.counter(
+    "durable_raft_requests_refused_total",
+    "Reads and writes of clients that this node refused for lack of time or room, by reason.",
+  );
+  readonly snapshotsSent = this.registry.counter(
+    "durable_raft_snapshots_sent_total",
+    "Snapshots whose sending has ended, by peer and result. A failed one goes on at a later heartbeat.",
+  );
+  readonly snapshotsInstalled = this.registry.counter(
+    "durable_raft_snapshots_installed_total",
+    "Snapshots that have replaced this node's state.",
+  );
+  readonly snapshotBytes = this.registry.counter(
+    "durable_raft_snapshot_bytes_total",
+    "Bytes of pages of snapshots, by direction.",
+  );
+  readonly compactedEntries = this.registry.counter(
+    "durable_raft_compacted_entries_total",
+    "Log entries that were deleted because the state includes them.",
+  );
+  readonly stateChecks = this.registry.counter(
+    "durable_raft_state_checks_total",
+    "Comparisons of a part of the members' states that this leader has made, by result.",
+  );
+  readonly rebuilds = this.registry.counter(
+    "durable_raft_rebuilds_total",
+    "Snapshots that have replaced a state that differed from the majority's.",
+  );
+  readonly commitSeconds = this.registry.histogram(
+    "durable_raft_commit_seconds",
+    "From the proposal at this leader until it was committed and applied.",
+    secondBounds,
+  );
+  readonly readSeconds = this.registry.histogram(
+    "durable_raft_read_seconds",
+    "From the arrival of a client's read at this node until its answer.",
+    secondBounds,
+  );
+  readonly applyDelaySeconds = this.registry.histogram(
+    "durable_raft_apply_delay_seconds",
+    "From the storing of an entry here until it was applied.",
+    secondBounds,
+  );
+  readonly batchEntries = this.registry.histogram(
+    "durable_raft_batch_entries",
+    "Entries written to the log in one transaction.",
+    sizeBounds,
+  );
 
   constructor(source: () => MetricsSource) {
-    const { registry } = this;
-    this.heartbeatsMissed = registry.counter(
-      "durable_raft_heartbeats_missed_total",
-      "Heartbeats sent as leader whose call failed, by peer.",
-    );
-    this.peerCalls = registry.counter("durable_raft_peer_calls_total", "Calls to peers, by peer and result.");
-    this.configurationChanges = registry.counter(
-      "durable_raft_configuration_changes_total",
-      "Configurations that came into force at this node.",
-    );
-    this.changesRefused = registry.counter(
-      "durable_raft_membership_changes_refused_total",
-      "Changes of the members that this node did not make, by reason.",
-    );
-    this.transfers = registry.counter(
-      "durable_raft_transfers_total",
-      "Transfers of leadership that this leader began, by how they ended.",
-    );
-    this.framesRefused = registry.counter(
-      "durable_raft_frames_refused_total",
-      "Frames of peers that this node did not take, by reason.",
-    );
-    this.requestsRefused = registry.counter(
-      "durable_raft_requests_refused_total",
-      "Reads and writes of clients that this node refused for lack of time or room, by reason.",
-    );
-    this.snapshotsSent = registry.counter(
-      "durable_raft_snapshots_sent_total",
-      "Snapshots whose sending has ended, by peer and result. A failed one goes on at a later heartbeat.",
-    );
-    this.snapshotsInstalled = registry.counter(
-      "durable_raft_snapshots_installed_total",
-      "Snapshots that have replaced this node's state.",
-    );
-    this.snapshotBytes = registry.counter(
-      "durable_raft_snapshot_bytes_total",
-      "Bytes of pages of snapshots, by direction.",
-    );
-    this.compactedEntries = registry.counter(
-      "durable_raft_compacted_entries_total",
-      "Log entries that were deleted because the state includes them.",
-    );
-    this.stateChecks = registry.counter(
-      "durable_raft_state_checks_total",
-      "Comparisons of a part of the members' states that this leader has made, by result.",
-    );
-    this.rebuilds = registry.counter(
-      "durable_raft_rebuilds_total",
-      "Snapshots that have replaced a state that differed from the majority's.",
-    );
-    this.commitSeconds = registry.histogram(
-      "durable_raft_commit_seconds",
-      "From the proposal at this leader until it was committed and applied.",
-      secondBounds,
-    );
-    this.readSeconds = registry.histogram(
-      "durable_raft_read_seconds",
-      "From the arrival of a client's read at this node until its answer.",
-      secondBounds,
-    );
-    this.applyDelaySeconds = registry.histogram(
-      "durable_raft_apply_delay_seconds",
-      "From the storing of an entry here until it was applied.",
-      secondBounds,
-    );
-    this.batchEntries = registry.histogram(
-      "durable_raft_batch_entries",
-      "Entries written to the log in one transaction.",
-      sizeBounds,
-    );
-    registerRaft(registry, source);
+    registerRaft(this.registry, source);
   }
 
   text(base: Labels): string {

@@ -2,17 +2,9 @@
 
 import type { Entry, NodeId } from "../../raft/entry.ts";
 import type { LeaderView } from "../../state-machine.ts";
+import type { Refused } from "../refusals.ts";
 import type { MachineHints } from "../turn/applier.ts";
-import type { ProposalGate, Verdict } from "./proposal-gate.ts";
-import type { StoreSize } from "./store-size.ts";
-
-/** From this share of its limit on, a node's state machine is asked for data that it can do without. */
-export const shortAt = 0.8;
-/**
- * From this share on, the leader refuses commands that enlarge the state. The rest is for all that must go on: deletions,
- * which add rows before a compaction frees them, the log, votes, ends of leases, and membership changes.
- */
-export const fullAt = 0.9;
+import { fullAt, hasMuchRoom, shortAt, type StoreSize } from "./store-size.ts";
 
 /** The same with what the state machine is still going to write (`StateMachine.deferredBytes`). */
 const fullLaterAt = 0.93;
@@ -23,14 +15,21 @@ const lastResortAt = 0.97;
 /** A command that makes room needs no more. It is proposed at any size, because a limit can be lowered below the size. */
 const small = { commandBytes: 8 * 1024, addedBytes: 256 * 1024 } as const;
 
-/** More than a node writes between two measurements of its storage. */
-const muchRoomBytes = 64 * 1024 * 1024;
 /** For pages that SQLite splits, and for the node's own row. */
 const spareBytes = 16 * 1024;
 
-/** Whether a storage is too far from full to be measured before each write. */
-export function hasMuchRoom({ bytes, limit }: StoreSize): boolean {
-  return fullAt * limit - bytes > muchRoomBytes;
+/** The bytes that a command may add, if it is to be proposed now. */
+export type Verdict = number | "later" | Refused;
+
+export interface ProposalGate {
+  /** Called before a batch of commands is judged. */
+  begin(): void;
+  /** @param mayWait whether its caller has the time to wait until the state machine has made room */
+  judge(command: Uint8Array, mayWait: boolean): Verdict;
+  /** Called when a judged command is in the log. */
+  proposed(index: number, bytes: number): void;
+  /** The argument of `StateMachine.timerCommand`. */
+  whenFull(): LeaderView | undefined;
 }
 
 export interface RoomHost {

@@ -1,5 +1,11 @@
 /** Remembers which nodes have ended themselves, so that the next instance does not fail in the same way at once. */
 
+import type { SnapshotPoint, StoredLog } from "../../raft/log.ts";
+import { BoundedMap } from "../../support/bounded-map.ts";
+import type { SnapshotStore } from "../snapshot/snapshot-store.ts";
+import type { NodeStorage, StoredNode } from "../storage/storage.ts";
+import type { StoreSize } from "./store-size.ts";
+
 /** Why instances of a node have ended themselves, one after the other. */
 export interface Setback {
   /** How many in a row. */
@@ -34,13 +40,12 @@ const maxRemembered = 10_000;
  * makes one attempt before it knows better.
  */
 export class Setbacks {
-  private readonly setbacks = new Map<string, Setback>();
-  private readonly caps = new Map<string, Cap>();
+  private readonly setbacks = new BoundedMap<string, Setback>(maxRemembered);
+  private readonly caps = new BoundedMap<string, Cap>(maxRemembered);
 
   /** Called when an instance of an object ends itself. */
   record(object: string, reason: string, nowMs: number, entry: Setback["entry"] | null = null): void {
     const before = this.of(object, nowMs);
-    if (this.setbacks.size >= maxRemembered) this.forget();
     this.setbacks.set(object, {
       count: (before?.count ?? 0) + 1,
       atMs: nowMs,
@@ -102,4 +107,50 @@ export function pauseMsAfter({ count }: Setback): number {
 /** SQLite's message for SQLITE_FULL. */
 export function isStorageFull(reason: string): boolean {
   return /\bdatabase or disk is full\b|\bSQLITE_FULL\b/i.test(reason);
+}
+
+/**
+ * Returns a function that measures an object's storage.
+ *
+ * @param configuredLimit returns the limit, which can change
+ */
+export function storeSizeOf(
+  object: string,
+  sql: { readonly databaseSize: number },
+  configuredLimit: () => number,
+): () => StoreSize {
+  setbacks.measured(object, sql.databaseSize);
+  return () => ({ bytes: sql.databaseSize, limit: setbacks.limitOf(object, configuredLimit(), Date.now()) });
+}
+
+/** After its storage was full, a node starts with a shorter log. After a second time it keeps nothing of it. */
+export function withRoom(
+  stored: StoredNode,
+  storage: NodeStorage,
+  snapshots: SnapshotStore,
+  { count }: Setback,
+): StoredNode {
+  return { ...stored, log: makeRoom(storage, snapshots, stored.log, count > 1 ? 0 : 1 / 4) };
+}
+
+/**
+ * Deletes snapshots in transfer, which are sent again, and the applied part of the log. Returns the shorter log.
+ *
+ * @param keepShare how much of the applied part to keep for followers that need it. Otherwise they need a snapshot.
+ */
+function makeRoom(storage: NodeStorage, snapshots: SnapshotStore, log: StoredLog, keepShare: number): StoredLog {
+  snapshots.discardStaging();
+  snapshots.closeCut();
+  const appliedBytes = storage.bytesUpTo(log.appliedIndex);
+  const batches = storage.oldestBatches(Number.MAX_SAFE_INTEGER);
+  const keepBytes = keepShare * (appliedBytes - (batches[0]?.endBytes ?? 0));
+  const last = batches.findLast(
+    ({ lastIndex, endBytes }) => lastIndex <= log.appliedIndex && appliedBytes - endBytes >= keepBytes,
+  );
+  if (last === undefined) return log;
+  const [entry] = storage.entries(last.lastIndex, last.lastIndex, 0);
+  if (entry === undefined) return log;
+  const point: SnapshotPoint = { index: entry.index, term: entry.term, timeMs: entry.timeMs };
+  storage.compactTo(point);
+  return { ...log, firstIndex: point.index + 1, previousTerm: point.term, previousTimeMs: point.timeMs };
 }

@@ -1,6 +1,24 @@
-/** The size of a node's storage, and the header in which nodes exchange it. */
+/** Tracks the sizes of the storages of a node and its peers. */
 
+import type { StoreStatus } from "../../protocol/calls.ts";
 import type { NodeId } from "../../raft/entry.ts";
+
+/** From this share of its limit on, a node's state machine is asked for data that it can do without. */
+export const shortAt = 0.8;
+
+/**
+ * From this share on, the leader refuses commands that enlarge the state. The rest is for all that must go on: deletions,
+ * which add rows before a compaction frees them, the log, votes, ends of leases, and membership changes.
+ */
+export const fullAt = 0.9;
+
+/** More than a node writes between two measurements of its storage. */
+const muchRoomBytes = 64 * 1024 * 1024;
+
+/** Whether a storage is too far from full to be measured before each write. */
+export function hasMuchRoom({ bytes, limit }: StoreSize): boolean {
+  return fullAt * limit - bytes > muchRoomBytes;
+}
 
 export interface StoreSize {
   /** The size of all used pages. Free pages do not count, because SQLite uses them again. */
@@ -64,3 +82,96 @@ export class PeerSizes {
 
 /** How long a silent peer counts. Restarts and deploys are over by then. */
 export const countsForMs = 60_000;
+
+type Level = "ok" | "short" | "full";
+const levels: readonly Level[] = ["ok", "short", "full"];
+
+/** The size has to fall this far below a threshold before the level does, so that the log does not repeat itself. */
+const slack = 0.02;
+
+/** How long a size is valid. SQLite takes a tenth of a millisecond to compute it, and every message carries it. */
+const validMs = { withMuchRoom: 100, otherwise: 25 } as const;
+
+/** Reads the size of this node's storage, and reports when it gets short of room. */
+export class StoreGauge {
+  private readonly measure: () => StoreSize;
+  private readonly onLevel: (level: Level, size: StoreSize) => void;
+  private readonly forecast = new FillForecast();
+  private level: Level = "ok";
+  private latest: StoreSize = { bytes: 0, limit: 1 };
+  private measuredAtMs = Number.NEGATIVE_INFINITY;
+
+  /** @param onLevel is called when the level has changed */
+  constructor(measure: () => StoreSize, onLevel: (level: Level, size: StoreSize) => void) {
+    this.measure = measure;
+    this.onLevel = onLevel;
+  }
+
+  /** Lets the next reading be a new one. */
+  expire(): void {
+    this.measuredAtMs = Number.NEGATIVE_INFINITY;
+  }
+
+  read(nowMs: number): StoreSize {
+    const { latest } = this;
+    if (nowMs - this.measuredAtMs < validMs[hasMuchRoom(latest) ? "withMuchRoom" : "otherwise"]) return latest;
+    const size = this.measure();
+    this.latest = size;
+    this.measuredAtMs = nowMs;
+    this.forecast.observe(size.bytes, nowMs);
+    const share = size.bytes / size.limit;
+    const [highest, lowest] = [levelAt(share), levelAt(share + slack)];
+    const next = levels.indexOf(highest) > levels.indexOf(this.level) ? highest : lowerOf(this.level, lowest);
+    if (next !== this.level) {
+      this.level = next;
+      this.onLevel(next, size);
+    }
+    return size;
+  }
+
+  status(nowMs: number): StoreStatus {
+    const { bytes, limit } = this.read(nowMs);
+    const isFull = bytes >= fullAt * limit;
+    return { bytes, limit, isFull, fullInMs: this.forecast.fullInMs(bytes, fullAt * limit, nowMs) };
+  }
+}
+
+function levelAt(share: number): Level {
+  if (share >= fullAt) return "full";
+  return share >= shortAt ? "short" : "ok";
+}
+
+function lowerOf(one: Level, other: Level): Level {
+  return levels.indexOf(one) < levels.indexOf(other) ? one : other;
+}
+
+interface Sample {
+  readonly atMs: number;
+  readonly bytes: number;
+}
+
+const everyMs = 10_000;
+const maxSamples = 360;
+/** A shorter time says nothing about the next hours. */
+const leastMs = 60_000;
+
+/** Estimates when a storage will be full, from its growth within the last hour. */
+export class FillForecast {
+  private readonly samples: Sample[] = [];
+
+  /** Called often with the present size. */
+  observe(bytes: number, nowMs: number): void {
+    const last = this.samples.at(-1);
+    if (last !== undefined && nowMs - last.atMs < everyMs) return;
+    if (this.samples.length >= maxSamples) this.samples.shift();
+    this.samples.push({ atMs: nowMs, bytes });
+  }
+
+  /** In how many milliseconds the storage reaches `fullBytes`. Null if it does not grow, or is not observed long enough. */
+  fullInMs(bytes: number, fullBytes: number, nowMs: number): number | null {
+    const first = this.samples.find(({ atMs }) => nowMs - atMs <= everyMs * maxSamples);
+    if (bytes >= fullBytes) return 0;
+    if (first === undefined || nowMs - first.atMs < leastMs || bytes <= first.bytes) return null;
+    return Math.round(((fullBytes - bytes) * (nowMs - first.atMs)) / (bytes - first.bytes));
+  }
+}

@@ -4,7 +4,7 @@ import { decodeBase64Url } from "../../bytes/base64.ts";
 import { internalHeader } from "../../protocol/calls.ts";
 import { callerHeader, limitedMark, type MessageReader, type StreamEnd, streamEnds } from "../../protocol/stream.ts";
 import { badRequest, headersOf, refuse } from "../calls/answers.ts";
-import type { Freshness } from "../calls/call-headers.ts";
+import type { Freshness } from "../calls/client-requests.ts";
 import type { Node } from "../node.ts";
 import { notLeader, refusal, type Refused } from "../refusals.ts";
 import { CommandStream, isLedElsewhere, type KeptStream } from "./command-stream.ts";

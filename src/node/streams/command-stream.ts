@@ -12,7 +12,6 @@ import {
   type StreamNode,
   streamEnds,
 } from "../../protocol/stream.ts";
-import { proposeFitting } from "../calls/batches.ts";
 import type { Node } from "../node.ts";
 import { notLeader } from "../refusals.ts";
 import type { CommandSequence } from "../turn/proposals.ts";
@@ -126,7 +125,7 @@ export class CommandStream implements StreamNode {
 
   async propose(commands: readonly Uint8Array[]): Promise<readonly CallOutcome[]> {
     const { leader: node, sequence } = this;
-    if (node !== null) return await proposeFitting(commands, node, commandTimeoutMs, sequence);
+    if (node !== null) return await node.requests.proposeAll(commands, commandTimeoutMs, sequence);
     sequence.refusal ??= notLeader;
     return commands.map(() => notLeader);
   }

@@ -4,9 +4,9 @@ import { decodeBase64Url } from "../../bytes/base64.ts";
 import { internalHeader } from "../../protocol/calls.ts";
 import { callerHeader, endsAtHeader } from "../../protocol/stream.ts";
 import { answer, badRequest, headersOf, refuse } from "../calls/answers.ts";
-import type { Freshness } from "../calls/call-headers.ts";
+import type { Freshness } from "../calls/client-requests.ts";
 import type { Node } from "../node.ts";
-import { failedRead, type Refused } from "../refusals.ts";
+import { failedRead } from "../refusals.ts";
 import { runtimeTimers, Scheduler } from "../turn/scheduler.ts";
 import {
   closeCodes,
@@ -73,7 +73,7 @@ export class Subscribers {
       return refuse({ code: "too_large", message, ambiguous: false }, node.answeredBy());
     }
     const refused = (await node.requests.catchUpWith(freshness)) ?? node.requests.mayServe();
-    if (refused !== null) return refuseWith(refused, node);
+    if (refused !== null) return refuse(refused, node.answeredBy());
     if (!isSocket) return this.openStream(asked, node, request);
     return this.openSocket(asked, node, request.headers);
   }
@@ -136,9 +136,9 @@ export class Subscribers {
     };
     const outlet = new StreamOutlet(writable.getWriter(), node.nowMs(), gone, this.pacer);
     try {
-      leave = node.requests.subscribe(request, outlet);
+      leave = node.driver.subscribe(request, outlet, node.nowMs());
     } catch (error) {
-      return refuseWith(failedRead(error), node);
+      return refuse(failedRead(error), node.answeredBy());
     }
     this.streams.set(outlet, headers.get(callerHeader));
     signal.addEventListener("abort", gone);
@@ -156,7 +156,7 @@ export class Subscribers {
     try {
       this.serve(server, request, node, endsAt, opening);
     } catch (error) {
-      return refuseWith(failedRead(error), node);
+      return refuse(failedRead(error), node.answeredBy());
     }
     opening.open(() => {
       this.ctx.acceptWebSocket(server, endsAt === null ? [] : [endsAt, ...callerTags(headers.get(callerHeader))]);
@@ -178,7 +178,7 @@ export class Subscribers {
       to,
       endsAtMs: endsAt === null ? undefined : Number(endsAt),
     });
-    this.sockets.set(socket, { outlet, leave: node.requests.subscribe(request, outlet) });
+    this.sockets.set(socket, { outlet, leave: node.driver.subscribe(request, outlet, node.nowMs()) });
   }
 
   private serveAgain(socket: WebSocket, request: Uint8Array, node: Node): void {
@@ -215,10 +215,6 @@ export class Subscribers {
     node?.driver.turn(node.nowMs());
     this.scheduleTick();
   };
-}
-
-function refuseWith({ code, message, ambiguous }: Refused, node: Node): Response {
-  return refuse({ code, message, ambiguous }, node.answeredBy());
 }
 
 /** The tags of a caller's sockets. The platform keeps them while the node is out of memory. */

@@ -3,11 +3,19 @@
 import { MalformedError } from "../../bytes/reader.ts";
 import type { Env } from "../../env.ts";
 import { internalHeader, internalOrigin, internalPath, objectName, type Refusal } from "../../protocol/calls.ts";
-import { readBody, requestParts, ShortBodyReaders } from "../../protocol/short-body.ts";
+import { readBody, type RequestParts, requestParts, ShortBodyReaders } from "../../protocol/short-body.ts";
 import type { JoinAnswer, JoinRequest } from "../../protocol/membership.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Message } from "../../raft/message.ts";
-import { decodeFrame, encodeFrame, type Frame, FrameVersionError } from "./frame.ts";
+import {
+  decodeFrame,
+  encodeFrame,
+  type Frame,
+  type FrameRefusal,
+  FrameRefusedError,
+  FrameVersionError,
+  readFrameRefusal,
+} from "./frame.ts";
 import {
   decodeSnapshotPage,
   decodePageAnswer,
@@ -15,7 +23,6 @@ import {
   type PageAnswer,
   type SnapshotPage,
 } from "../snapshot/snapshot-page.ts";
-import { type FrameRefusal, FrameRefusedError, readFrameRefusal } from "./frame-refusal.ts";
 import type { FrameValidator } from "../membership/frame-validator.ts";
 import type { StoredNode } from "../storage/storage.ts";
 import { PeerSizes } from "../room/store-size.ts";
@@ -60,7 +67,7 @@ export class PeerCalls {
     namespace: Env["RAFT_NODE"],
     stored: StoredNode,
     hintOf: (id: NodeId) => string | undefined,
-    gatekeeper: FrameValidator,
+    frameValidator: FrameValidator,
     timeoutMs: number,
     storeHeader: () => string | null = () => null,
   ) {
@@ -68,7 +75,7 @@ export class PeerCalls {
     this.storeHeader = storeHeader;
     this.stored = stored;
     this.hintOf = hintOf;
-    this.frameValidator = gatekeeper;
+    this.frameValidator = frameValidator;
     this.timeoutMs = timeoutMs;
   }
 
@@ -134,52 +141,32 @@ export class PeerCalls {
     return { groupId, from, to, storageId, incarnation, toStorageId, messages };
   }
 
-  private async post(to: NodeId, path: string, body: BodyInit, hint = this.hintOf(to)): Promise<Posted> {
+  private async post(to: NodeId, path: string, body: BodyInit, hint = this.hintOf(to)): Promise<ObjectResponse> {
     const { group } = this.stored.identity;
-    // A stub that has failed keeps failing, so each call gets its own. The platform's own retries are off: they would
-    // deliver messages seconds late (Durable Objects docs, "Automatic retries", 2026).
-    const stub = this.namespace.getByName(objectName(group, to), {
-      // There may be regions that these types do not list yet. The platform ignores an unknown hint.
-      ...(hint === undefined ? {} : { locationHint: hint as DurableObjectLocationHint }),
-      retry: { maxRetries: 0 },
-    });
-    // `AbortSignal.timeout` can't be canceled, and an object may have 10,000 timers (seen in workerd, 2026-11).
-    const late = new AbortController();
-    const timer = setTimeout(() => late.abort(), this.timeoutMs);
     const store = this.storeHeader();
     const parts = requestParts(body, this.shortBodyReaders.includes(to));
     try {
-      const response = await stub.fetch(internalOrigin + path, {
-        method: parts.method,
+      const response = await callObject(this.namespace, { group, node: to, hint }, path, this.timeoutMs, {
+        ...parts,
         headers: {
-          [internalHeader.group]: group,
-          [internalHeader.node]: to,
           ...(store !== null && { [internalHeader.store]: store }),
           ...(this.notes !== null && { [internalHeader.note]: this.notes.noteFor(to) }),
           ...parts.headers,
         },
-        body: parts.body,
-        signal: late.signal,
       });
-      const { status, headers } = response;
-      const by = headers.get(internalHeader.node);
+      const { status, headers, by } = response;
       this.shortBodyReaders.responded(to, headers);
       // Releases without rules send no such header. Neither does a refusal, which says nothing about rules.
       if (by !== to) this.doubtRules(to);
       else if (status === 200) this.rules.set(to, Number(headers.get(internalHeader.rules) ?? 0));
       if (by !== to) this.sizes.failed(to, Date.now());
       else if (status === 200) this.sizes.heard(to, headers.get(internalHeader.store));
-      return { status, by, note: headers.get(internalHeader.note), body: await readBody(response) };
+      return response;
     } catch (error) {
       this.doubtRules(to);
       this.shortBodyReaders.forget(to);
       this.sizes.failed(to, Date.now());
-      // The call is not rejected with the reason given to `abort`, nor with an error of its class (seen in workerd,
-      // 2026-11).
-      if (late.signal.aborted) throw new CallTimeoutError("no response in time");
       throw error;
-    } finally {
-      clearTimeout(timer);
     }
   }
 
@@ -196,7 +183,7 @@ export class PeerCalls {
   ): Promise<Answer | CallFailure> {
     let answered: { readonly answer: Answer; readonly note: string | null };
     try {
-      const { status, by, note, body } = await this.post(to, path, request);
+      const { status, by, headers, body } = await this.post(to, path, request);
       if (this.ended) return stopped;
       // A local cluster responds for an object that it can't find, and so may any proxy.
       if (by !== to) return failure("unreachable", `HTTP ${status}`);
@@ -205,7 +192,7 @@ export class PeerCalls {
         this.frameValidator.consider(refusal, to);
         return this.refused(refusal);
       }
-      answered = { answer: read(body), note };
+      answered = { answer: read(body), note: headers.get(internalHeader.note) };
     } catch (error) {
       return failureOf(error);
     }
@@ -228,12 +215,43 @@ export class PeerCalls {
   }
 }
 
-interface Posted {
+interface ObjectResponse {
   readonly status: number;
+  readonly headers: Headers;
   /** The node that responded; null if it was not a node. */
   readonly by: string | null;
-  readonly note: string | null;
   readonly body: Uint8Array;
+}
+
+/** Calls an object of a group once, and reads its whole response. Throws if that does not arrive in time. */
+export async function callObject(
+  namespace: Env["RAFT_NODE"],
+  { group, node, hint }: { readonly group: string; readonly node: string; readonly hint?: string | undefined },
+  path: string,
+  timeoutMs: number,
+  { method = "POST", headers, body = null }: Partial<RequestParts> = {},
+): Promise<ObjectResponse> {
+  // A stub that has failed keeps failing, so each call gets its own. The platform's own retries are off: they would
+  // deliver messages seconds late (Durable Objects docs, "Automatic retries", 2026).
+  const stub = namespace.getByName(objectName(group, node), {
+    // There may be regions that these types do not list yet. The platform ignores an unknown hint.
+    ...(hint !== undefined && { locationHint: hint as DurableObjectLocationHint }),
+    retry: { maxRetries: 0 },
+  });
+  // `AbortSignal.timeout` can't be canceled, and an object may have 10,000 timers (seen in workerd, 2026-11).
+  const late = new AbortController();
+  const timer = setTimeout(() => late.abort(), timeoutMs);
+  try {
+    const all = { [internalHeader.group]: group, [internalHeader.node]: node, ...headers };
+    const response = await stub.fetch(internalOrigin + path, { method, headers: all, body, signal: late.signal });
+    const by = response.headers.get(internalHeader.node);
+    return { status: response.status, headers: response.headers, by, body: await readBody(response) };
+  } catch (error) {
+    // The call is not rejected with the reason given to `abort`, nor with an error of its class (seen in workerd, 2026-11).
+    throw late.signal.aborted ? new CallTimeoutError("no response in time") : error;
+  } finally {
+    clearTimeout(timer);
+  }
 }
 
 function decode<Decoded>(bytes: Uint8Array, read: (bytes: Uint8Array) => Decoded): Decoded {

@@ -11,8 +11,7 @@ import type { NodeMetrics } from "../metrics/node-metrics.ts";
 import type { SnapshotPage } from "../snapshot/snapshot-page.ts";
 import type { Scheduler } from "../turn/scheduler.ts";
 import type { PartOutcome } from "./peer-calls.ts";
-import { SparePeers } from "./spare-peers.ts";
-import { type CallAnswer, type CallFailure, Transport } from "./transport.ts";
+import { type CallAnswer, type CallFailure, SparePeers, Transport } from "./transport.ts";
 
 export interface PeerEnvironment {
   readonly membership: GroupMembership;

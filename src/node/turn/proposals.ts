@@ -4,7 +4,7 @@ import type { CallOutcome } from "../../protocol/calls.ts";
 import type { ConfigurationChange } from "../../raft/configuration-change.ts";
 import type { Proposal } from "../../raft/leader.ts";
 import { changeRefused, notLeader, notProposed, overloaded, type Refused } from "../refusals.ts";
-import type { ProposalGate } from "../room/proposal-gate.ts";
+import type { ProposalGate } from "../room/room-keeper.ts";
 import { tooManyRequests } from "./admission.ts";
 import type { MachineHints } from "./applier.ts";
 import { type Preparation, proposeEntries } from "./preparation.ts";

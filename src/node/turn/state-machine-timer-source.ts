@@ -5,8 +5,8 @@
 
 import type { StateMachine } from "../../state-machine.ts";
 import type { Raft } from "../../raft/raft.ts";
+import type { ProposalGate } from "../room/room-keeper.ts";
 import { type Preparation, proposeEntries } from "./preparation.ts";
-import type { ProposalGate } from "../room/proposal-gate.ts";
 
 /**
  * Long work is divided into many timer commands, and requests are served in between. A workerd process that runs all

@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { PartsReader } from "../../../src/bytes/parts.ts";
-import { answerBundle } from "../../../src/node/calls/bundles.ts";
+import { answerBundle } from "../../../src/node/calls/client-calls.ts";
 import type { Node } from "../../../src/node/node.ts";
 import { type BundledAnswer, decodeBundledAnswer, encodeBundle } from "../../../src/protocol/bundle.ts";
 import type { CallOutcome } from "../../../src/protocol/calls.ts";

@@ -1,7 +1,7 @@
 /** Tests when a node without a leader asks whether it is still a member. */
 
 import { describe, expect, test } from "vitest";
-import { RemovalCheck } from "../../../src/node/membership/removal-check.ts";
+import { RemovalCheck } from "../../../src/node/membership/peer-probes.ts";
 import { heartbeat } from "../../raft/build.ts";
 import { group } from "../../raft/disk.ts";
 import { TestNode } from "../../raft/test-node.ts";

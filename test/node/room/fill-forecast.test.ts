@@ -1,7 +1,8 @@
 /** When a storage will be full at its present rate. */
 
+import { FillForecast } from "../../../src/node/room/store-size.ts";
+
 import { expect, test } from "vitest";
-import { FillForecast } from "../../../src/node/room/fill-forecast.ts";
 
 test("a steady growth is continued, and without growth there is no forecast", () => {
   const forecast = new FillForecast();

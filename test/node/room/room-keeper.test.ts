@@ -1,8 +1,7 @@
 /** Which commands a leader refuses when storages fill up, and when it asks the state machine for room. */
 
 import { beforeEach, expect, test } from "vitest";
-import { RoomKeeper } from "../../../src/node/room/room-keeper.ts";
-import type { Verdict } from "../../../src/node/room/proposal-gate.ts";
+import { RoomKeeper, type Verdict } from "../../../src/node/room/room-keeper.ts";
 import type { StoreSize } from "../../../src/node/room/store-size.ts";
 import type { Entry } from "../../../src/raft/entry.ts";
 import type { StateMachine } from "../../../src/state-machine.ts";

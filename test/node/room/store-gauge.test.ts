@@ -1,7 +1,8 @@
 /** When a node says that its storage gets short of room. */
 
+import { StoreGauge } from "../../../src/node/room/store-size.ts";
+
 import { expect, test } from "vitest";
-import { StoreGauge } from "../../../src/node/room/store-gauge.ts";
 
 test("the level is told when it changes, and not each time that the size wavers around a threshold", () => {
   let bytes = 0;

@@ -1,7 +1,7 @@
 /** Tests which peers can get their entries later, and that no majority waits for them. */
 
 import { expect, test } from "vitest";
-import { SparePeers } from "../../../src/node/transport/spare-peers.ts";
+import { SparePeers } from "../../../src/node/transport/transport.ts";
 import type { Configuration } from "../../../src/raft/configuration.ts";
 import type { AppendEntries } from "../../../src/raft/message.ts";
 import type { ProgressState } from "../../../src/raft/progress.ts";
