@@ -32,7 +32,7 @@ async function answers(
 
 test("answers arrive in the order in which they are known, with their places", async () => {
   const { arrived, isWhole } = await answers(["30", "10", "20"], async (text) => {
-    await new Promise((resolve) => setTimeout(resolve, Number(text)));
+    for (let event = 0; event < Number(text); event += 1) await new Promise((resolve) => setImmediate(resolve));
     return { done: true, result: new TextEncoder().encode(text), index: Number(text) };
   });
   expect([arrived.map(({ place, index }) => [place, index]), isWhole]).toEqual([
