@@ -93,6 +93,7 @@ export async function list(store: StoreClient, options: ListOptions): Promise<Li
   return {
     entries: items.map(entryOf),
     commonPrefixes: commonPrefixes.map(textFromUtf8),
+    commonPrefixBytes: commonPrefixes.map((prefix) => prefix.slice()),
     cursor: next === null ? null : encodeCursor(next),
     revision,
   };

@@ -1,8 +1,8 @@
-/** Opens the store that a command works on, and calls routes that only durable-raft has. */
+/** Connects a command to its server, and explains why a connection fails. */
 
 import { setMaxListeners } from "node:events";
-import { decoded, jsonWith } from "../client/http.ts";
-import { connect, RaftError } from "../client/index.ts";
+import { sentenceOf } from "../client/errors.ts";
+import { connect, type ConnectOptions, RaftAdmin, RaftError } from "../client/index.ts";
 import { EtcdStore } from "./etcd/etcd-store.ts";
 import { CliError, exitCode } from "./exit.ts";
 import { RaftStore } from "./raft-store.ts";
@@ -11,23 +11,9 @@ import type { Store } from "./store.ts";
 
 const defaultGroup = "default";
 const defaultTimeoutMs = 10_000;
-/** The longest time that the API accepts. */
-const maxServerMs = 60_000;
-/** For the way to the server and back. */
-const graceMs = 5000;
 
 /** Errors of a connection that another attempt may not have. Others, as of a certificate, stay. */
 const passing = /^(?:ECONNRESET|EPIPE|ETIMEDOUT|EAI_AGAIN|UND_ERR_\w+)$/;
-
-export interface ApiCall {
-  readonly method?: string;
-  readonly body?: string | ReadableStream | undefined;
-  readonly headers?: Readonly<Record<string, string>>;
-  readonly query?: Readonly<Record<string, string | undefined>>;
-  /** Whether the path is below `/v1` and not below a group. */
-  readonly global?: boolean;
-  readonly signal?: AbortSignal;
-}
 
 export class Connection {
   readonly settings: Settings;
@@ -53,11 +39,6 @@ export class Connection {
     return this.settings.group ?? (this.speaksEtcd ? undefined : defaultGroup);
   }
 
-  /** The parameter `timeout` of a request. */
-  get serverTimeout(): string {
-    return `${Math.min(this.timeoutMs, maxServerMs)}ms`;
-  }
-
   /** What messages call the store. */
   get name(): string {
     const { group } = this;
@@ -68,11 +49,15 @@ export class Connection {
   /** Runs `action` with the store. If the server turns out to be etcd, it runs again with that, as nothing happened. */
   async run<Result>(action: (store: Store) => Promise<Result>): Promise<Result> {
     if (this.speaksEtcd) return await action(this.etcd());
-    const { url, token, group } = this.settings;
-    const options = { url, token, group, timeoutMs: this.timeoutMs };
-    const client = connect({ ...options, fetch: (input, init) => this.fetch(input, init) });
+    const store = new RaftStore({
+      client: connect({ ...this.options, fetch: (input, init) => this.fetch(input, init) }),
+      watcher: connect(this.options),
+      admin: this.admin(),
+      absent: this.absent.signal,
+      probe: () => this.probe(),
+    });
     try {
-      return await action(new RaftStore(client, connect(options), this, this.absent.signal));
+      return await action(store);
     } catch (error) {
       if (!this.isForeign || !(await this.isEtcd())) throw this.explain(error);
       this.speaksEtcd = true;
@@ -80,8 +65,26 @@ export class Connection {
     }
   }
 
+  /** Runs `action` with the routes that only durable-raft has. */
+  async administer<Result>(action: (admin: RaftAdmin) => Promise<Result>): Promise<Result> {
+    try {
+      return await action(this.admin());
+    } catch (error) {
+      throw this.explain(error);
+    }
+  }
+
+  private get options(): ConnectOptions {
+    const { url, token, group } = this.settings;
+    return { url, token, group, timeoutMs: this.timeoutMs };
+  }
+
+  private admin(): RaftAdmin {
+    return new RaftAdmin(connect({ ...this.options, fetch: (input, init) => this.fetchFromRaft(input, init) }));
+  }
+
   /** Checks that there is a server, before a call that would wait for one. */
-  async probe(): Promise<void> {
+  private async probe(): Promise<void> {
     const signal = AbortSignal.timeout(this.timeoutMs);
     const response = await this.fetch(`${this.settings.url}/healthz`, { signal }).catch((error: unknown) => {
       const outcome = signal.aborted ? "did not respond in time" : "could not be reached";
@@ -91,73 +94,27 @@ export class Connection {
     if (this.isForeign) throw new RaftError("unreachable", `${this.settings.url} is not durable-raft.`);
   }
 
-  /** Calls a path of the HTTP API and returns its JSON, which must have `field`. Throws a `RaftError`. */
-  async call<Result>(path: string, field: keyof Result & string, options: ApiCall = {}): Promise<Result> {
-    const signal = AbortSignal.timeout(this.timeoutMs + graceMs);
-    return await this.json(path, field, { signal, ...options });
-  }
-
-  /** Like `call`, for work that can take long. A proxy can also respond with status 200, but not with this field. */
-  async json<Result>(path: string, field: keyof Result & string, options: ApiCall): Promise<Result> {
-    const writes = (options.method ?? "GET") !== "GET";
-    const response = await this.open(path, options);
-    const text = await response.text().catch((error: unknown) => {
-      const sentence = `${this.settings.url} did not send a complete response.`;
-      throw new RaftError("unreachable", sentence, { ambiguous: writes, cause: error });
-    });
-    return decoded(writes, () => jsonWith<Result>(text, field));
-  }
-
-  /** Like `call`, for a response of any size and kind. The time limits each step of the server, and a read's first byte. */
-  async open(path: string, options: ApiCall = {}): Promise<Response> {
-    if (options.signal !== undefined || options.method !== undefined) return await this.send(path, options);
-    const silence = new AbortController();
-    const timer = setTimeout(() => silence.abort(), this.timeoutMs + graceMs);
-    try {
-      return await this.send(path, { ...options, signal: silence.signal });
-    } finally {
-      clearTimeout(timer);
+  /** Throws if the response comes from a proxy or another kind of server. */
+  private async fetchFromRaft(input: string, init: RequestInit): Promise<Response> {
+    const response = await this.fetch(input, init);
+    if (response.ok ? !isPage(response) : isJson(response)) return response;
+    await response.body?.cancel();
+    const { url } = this.settings;
+    if (response.ok) {
+      throw new RaftError("unexpected_response", `${url} sends a web page, such as a sign-in, in place of the API.`);
     }
-  }
-
-  private async send(path: string, options: ApiCall): Promise<Response> {
-    const { method = "GET", body, headers = {}, query = {}, global = false, signal } = options;
-    const { url, token, group } = this.settings;
-    const scope = global || group === undefined ? "/v1" : `/v1/groups/${encodeURIComponent(group)}`;
-    // The server says more about its failure than a connection that ends.
-    const parameters = new URLSearchParams(global ? {} : { timeout: this.serverTimeout });
-    for (const [name, value] of Object.entries(query)) if (value !== undefined) parameters.set(name, value);
-    const search = parameters.size === 0 ? "" : `?${parameters.toString().replaceAll("+", "%20")}`;
-    const init = {
-      method,
-      headers: { ...headers, ...(token !== undefined && { authorization: `Bearer ${token}` }) },
-      // A stream is sent while the response may already come.
-      ...(body !== undefined && { body, duplex: "half" as const }),
-      ...(signal !== undefined && { signal }),
-    };
-    const response = await this.fetch(`${url}${scope}${path}${search}`, init).catch((error: unknown) => {
-      const isTimeout = signal?.aborted === true;
-      const sentence = `${url} ${isTimeout ? "did not respond in time" : "could not be reached"}.`;
-      throw this.explain(new RaftError("unreachable", sentence, { ambiguous: method !== "GET", cause: error }));
-    });
-    if (response.ok && isPage(response)) throw pageInstead(url);
-    if (response.ok) return response;
-    const text = await response.text().catch(() => "");
     if (this.isForeign) throw new RaftError("unsupported", `${url} is not durable-raft, which this command needs.`);
-    // A proxy can fail after it has passed the request on.
-    const ambiguous = method !== "GET" && response.status >= 500;
-    throw this.explain(
-      refusalIn(text) ?? new RaftError("unreachable", `The response has status ${response.status}.`, { ambiguous }),
-    );
+    // A proxy can fail after it has forwarded the request.
+    const ambiguous = init.method !== "GET" && response.status >= 500;
+    throw new RaftError("unreachable", `The response has status ${response.status}.`, { ambiguous });
   }
 
   private async fetch(input: string, init: RequestInit): Promise<Response> {
     try {
       const response = await fetch(input, init);
       this.hasAnswered = true;
-      const type = response.headers.get("content-type") ?? "";
       // After a response of durable-raft, such a page is a proxy's, and the action must not run again.
-      this.isForeign = !this.isOurs && response.status === 404 && !type.includes("json");
+      this.isForeign = !this.isOurs && response.status === 404 && !isJson(response);
       this.isOurs ||= response.ok && !isPage(response);
       return response;
     } catch (error) {
@@ -183,8 +140,9 @@ export class Connection {
   /** Replaces an error by what caused it, where the user can do something about that. */
   private explain(error: unknown): unknown {
     if (this.absent.signal.aborted) return this.absent.signal.reason;
-    // The user of a command writes no headers.
-    if (!(error instanceof RaftError && error.message.includes("header Authorization"))) return error;
+    if (!(error instanceof RaftError)) return error;
+    // The user of a command writes no headers and no parameters.
+    if (!error.message.includes("header Authorization")) return withOptions(error);
     const isGiven = this.settings.token !== undefined;
     return new RaftError(error.code, isGiven ? "The server does not accept the token." : "The server needs a token.");
   }
@@ -215,21 +173,14 @@ function isPage(response: Response): boolean {
   return response.headers.get("content-type")?.startsWith("text/html") === true;
 }
 
-function pageInstead(url: string): RaftError {
-  return new RaftError("unexpected_response", `${url} sends a web page, such as a sign-in, in place of the API.`);
+function isJson(response: Response): boolean {
+  return response.headers.get("content-type")?.includes("json") === true;
 }
 
-/** Names the options of raftctl in a sentence of the server, in place of its parameters. */
-export function withOptions(sentence: string): string {
-  return sentence.replace("accept_loss=true", "--accept-loss").replace("allow_empty=true", "--allow-empty");
-}
-
-function refusalIn(text: string): RaftError | undefined {
-  try {
-    const { error } = JSON.parse(text) as { readonly error: Readonly<Record<string, unknown>> };
-    const { code, message, ambiguous, ...facts } = error;
-    return new RaftError(String(code), withOptions(String(message)), { ambiguous: ambiguous === true, facts });
-  } catch {
-    return undefined;
-  }
+/** Replaces the API's parameters in a message with the options of raftctl. */
+function withOptions(error: RaftError): RaftError {
+  const sentence = sentenceOf(error)
+    .replace("accept_loss=true", "--accept-loss")
+    .replace("allow_empty=true", "--allow-empty");
+  return sentence === sentenceOf(error) ? error : new RaftError(error.code, sentence, error);
 }

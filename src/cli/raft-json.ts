@@ -1,55 +1,13 @@
-/** Translates the JSON of the HTTP API that the client does not know. */
+/** Converts the results of durable-raft to the types of `Store`. */
 
+import type { KeyRevision, Lease, NodeState } from "../client/index.ts";
 import { entryOf } from "../client/json.ts";
 import type { Copy, LeaseState, NodeStatus, PastChange } from "./store.ts";
 
-export interface LeaseJson {
-  readonly id: string;
-  readonly granted_ttl_ms: number;
-  readonly remaining_ms?: number;
-  readonly keys?: readonly { readonly key: string; readonly key_encoding?: string }[];
-}
-
-export interface HistoryPage {
-  /** The newest first. */
-  readonly items: readonly HistoryItem[];
-  readonly cursor: string | null;
-}
-
-interface HistoryItem {
-  readonly type: "put" | "delete";
-  readonly mod_revision: number;
-  readonly updated_at?: string;
-  readonly updated_by?: string;
-}
-
-interface NodeJson {
-  readonly id: string;
-  readonly member: string;
-  readonly reachable: boolean;
-  readonly role?: string;
-  readonly term?: number;
-  readonly log?: { readonly applied_index: number };
-  readonly lag?: number;
-  readonly last_contact_ms?: number | null;
-  readonly quiescent?: boolean;
-  readonly store?: { readonly bytes: number; readonly limit: number; readonly full: boolean };
-  readonly standing?: string;
-  readonly reason?: string;
-  readonly problem?: string;
-  readonly paused?: { readonly reason: string };
-}
-
-export interface ClusterJson {
-  readonly quiescent: boolean;
-  readonly leader: string | null;
-  readonly nodes: readonly NodeJson[];
-}
-
-export function changeOf(item: HistoryItem): PastChange {
-  const { type, mod_revision: revision, updated_at: time, updated_by: author } = item;
-  const origin = { ...(time !== undefined && { time }), ...(author !== undefined && { author }) };
-  return { type, entry: entryOf(item), previous: null, id: String(revision), ...origin };
+export function changeOf({ type, entry, updatedBy: author }: KeyRevision): PastChange {
+  const time = entry.updatedAt?.toISOString();
+  const origin = { ...(time !== undefined && { time }), ...(author !== null && { author }) };
+  return { type, entry, previous: null, id: String(entry.modRevision), ...origin };
 }
 
 export interface ExportLine {
@@ -63,18 +21,11 @@ export function copyOf(line: ExportLine): Copy {
   return { ...entryOf(line), ttlMs: line.ttl_ms ?? null };
 }
 
-export function leaseOf({ id, granted_ttl_ms: ttlMs, remaining_ms: remainingMs, keys }: LeaseJson): LeaseState {
-  return {
-    id,
-    ttlMs,
-    ...(remainingMs !== undefined && { remainingMs }),
-    ...(keys !== undefined && {
-      keys: keys.map(({ key, key_encoding }) => Buffer.from(key, key_encoding === "base64" ? "base64" : "utf8")),
-    }),
-  };
+export function leaseOf({ id, granted_ttl_ms: ttlMs, remaining_ms: remainingMs, keys }: Lease): LeaseState {
+  return { id, ttlMs, remainingMs, keys: keys.map((key) => entryOf(key).keyBytes) };
 }
 
-export function statusOf(node: NodeJson): NodeStatus {
+export function statusOf(node: NodeState): NodeStatus {
   const { reachable, role = "", quiescent = false, standing = "member", reason = "", problem = "", paused } = node;
   const state = node.member === "learner" && role === "follower" ? "learner" : role;
   const own = standing === "member" ? "" : standing;

@@ -12,6 +12,7 @@ import {
   type OperationResult,
   type PutOptions,
   type PutResult,
+  type RaftAdmin,
   type RaftClient,
   RaftError,
   type Span,
@@ -21,18 +22,8 @@ import {
 import { percent } from "../client/bytes.ts";
 import { errorOf, mayPass, sentenceOf } from "../client/errors.ts";
 import { textOf } from "./bytes.ts";
-import type { Connection } from "./connection.ts";
 import { linesOf } from "./lines.ts";
-import {
-  changeOf,
-  type ClusterJson,
-  copyOf,
-  type ExportLine,
-  type HistoryPage,
-  type LeaseJson,
-  leaseOf,
-  statusOf,
-} from "./raft-json.ts";
+import { changeOf, copyOf, type ExportLine, leaseOf, statusOf } from "./raft-json.ts";
 import type {
   Candidacy,
   ClusterStatus,
@@ -49,24 +40,35 @@ import type {
 import { behind } from "./store.ts";
 import { compacted, watchedHistory } from "./watched-history.ts";
 
+export interface RaftServer {
+  readonly client: RaftClient;
+  /** Opens WebSockets, which let a group become idle. */
+  readonly watcher: RaftClient;
+  readonly admin: RaftAdmin;
+  /** Aborts if the server does not exist, which ends the client's retries. */
+  readonly absent: AbortSignal;
+  /** Throws if the server does not exist. A watch would wait for it. */
+  readonly probe: () => Promise<void>;
+}
+
 export class RaftStore implements Store {
   readonly maxWrites = 1000;
   private readonly client: RaftClient;
-  /** Opens WebSockets, which let an idle group rest. */
   private readonly watcher: RaftClient;
-  private readonly connection: Connection;
-  /** Ends calls to a server that does not exist. */
+  private readonly admin: RaftAdmin;
   private readonly absent: AbortSignal;
+  private readonly probe: () => Promise<void>;
 
-  constructor(client: RaftClient, watcher: RaftClient, connection: Connection, absent: AbortSignal) {
+  constructor({ client, watcher, admin, absent, probe }: RaftServer) {
     this.client = client;
     this.watcher = watcher;
-    this.connection = connection;
+    this.admin = admin;
     this.absent = absent;
+    this.probe = probe;
   }
 
   async check(): Promise<void> {
-    await this.connection.call<{ readonly leader: unknown }>("/readyz", "leader");
+    await this.admin.ready();
   }
 
   async *entries(span: Span, options: EntriesOptions = {}): AsyncGenerator<Entry, void> {
@@ -114,9 +116,9 @@ export class RaftStore implements Store {
   }
 
   async *copies(prefix: string, revision?: number): AsyncGenerator<Copy, void> {
-    const query = { prefix: prefix === "" ? undefined : prefix, revision: revision?.toString() };
+    const options = { prefix: prefix === "" ? undefined : prefix, revision };
     try {
-      for await (const line of linesOf(await this.connection.open("/export", { query }))) {
+      for await (const line of linesOf(await this.admin.exportKeys(options))) {
         const json = JSON.parse(line) as ExportLine;
         if (json.end !== undefined) return;
         if (json.error !== undefined) throw errorOf(json.error);
@@ -130,7 +132,7 @@ export class RaftStore implements Store {
   }
 
   async *follow(span: Span, { from, previous, pastOnly, signal }: FollowOptions): AsyncGenerator<Change, void> {
-    await this.connection.probe();
+    await this.probe();
     const start = { ...(from !== undefined && { from }), ...(previous === true && { previous }) };
     const options = { ...start, ...(pastOnly === true && { progressMs: minProgressMs }), signal };
     try {
@@ -164,7 +166,7 @@ export class RaftStore implements Store {
   }
 
   async *observe(name: string, signal: AbortSignal): AsyncGenerator<Leader, void> {
-    await this.connection.probe();
+    await this.probe();
     try {
       for await (const { leader } of this.client.observe(name, { signal })) if (leader !== null) yield leader;
     } catch (error) {
@@ -186,11 +188,9 @@ export class RaftStore implements Store {
 
   private async storedHistory(key: Uint8Array): Promise<readonly PastChange[]> {
     const changes: PastChange[] = [];
-    const path = `/kv/${percent(key)}`;
-    for (let cursor: string | null | undefined; cursor !== null;) {
-      const query = { history: "true", values: "true", cursor };
-      const page: HistoryPage = await this.connection.call<HistoryPage>(path, "items", { query });
-      changes.push(...page.items.map(changeOf));
+    for (let cursor: string | null = ""; cursor !== null;) {
+      const page = await this.client.history(key, { values: true, cursor, signal: this.absent });
+      changes.push(...page.revisions.map(changeOf));
       ({ cursor } = page);
     }
     return changes.reverse();
@@ -209,10 +209,7 @@ export class RaftStore implements Store {
   }
 
   async compact(revision: number): Promise<void> {
-    await this.connection.call<{ readonly compact_revision: number }>("/compact", "compact_revision", {
-      method: "POST",
-      body: JSON.stringify({ revision }),
-    });
+    await this.admin.compact(revision);
   }
 
   async grantLease(ttlMs: number, id?: string): Promise<LeaseState> {
@@ -228,34 +225,29 @@ export class RaftStore implements Store {
   }
 
   async lease(id: string): Promise<LeaseState> {
-    const path = `/leases/${encodeURIComponent(id)}`;
-    return leaseOf(await this.connection.call<LeaseJson>(path, "granted_ttl_ms", { query: { keys: "true" } }));
+    return leaseOf(await this.admin.getLease(id));
   }
 
   async leases(): Promise<readonly string[]> {
-    const { leases } = await this.connection.call<{ readonly leases: readonly LeaseJson[] }>("/leases", "leases");
-    return leases.map(({ id }) => id);
+    return (await this.admin.listLeases()).leases.map(({ id }) => id);
   }
 
   async members(): Promise<readonly Member[]> {
-    const { members } = await this.connection.call<{
-      readonly members: readonly (Member & { readonly promoting: boolean; readonly location_hint?: string })[];
-    }>("/cluster/members", "members");
-    return members.map(({ id, role, promoting, location_hint: region = "" }) => ({
+    const { members } = await this.admin.listMembers();
+    return members.map(({ id, role, promoting, location_hint: region }) => ({
       id,
       role,
-      detail: promoting ? "votes soon" : region,
+      detail: promoting ? "votes soon" : (region ?? ""),
     }));
   }
 
   async status(): Promise<ClusterStatus> {
-    const response = await this.connection.call<ClusterJson>("/cluster", "nodes");
+    const response = await this.admin.status();
     return { leader: response.leader, isIdle: response.quiescent, nodes: response.nodes.map(statusOf), response };
   }
 
   async transfer(to?: string): Promise<void> {
-    const body = to === undefined ? undefined : JSON.stringify({ to });
-    await this.connection.call<{ readonly leader: string }>("/cluster/transfer", "leader", { method: "POST", body });
+    await this.admin.transferLeadership(to);
   }
 }
 

@@ -124,8 +124,3 @@ export function readQuery({ consistency, maxStalenessMs, node }: ReadOptions): R
     node: node === undefined ? undefined : encodeURIComponent(node),
   };
 }
-
-/** Leaves out what is undefined. */
-export function textIf(value: number | boolean | undefined): string | undefined {
-  return value === undefined ? undefined : String(value);
-}

@@ -64,7 +64,8 @@ type WriteOptions = types.WriteOptions & CallOptions;
 
 /** All methods throw a `RaftError`. */
 export class RaftClient {
-  private readonly api: Api;
+  /** @internal */
+  readonly api: Api;
 
   constructor(options: ConnectOptions = {}) {
     checked(options, connectOptions);

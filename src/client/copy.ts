@@ -1,6 +1,6 @@
 /** Copies and moves keys, a page at a time. */
 
-import { type Api, textIf } from "./api.ts";
+import type { Api } from "./api.ts";
 import { checkArguments, checked, writeOptions } from "./arguments.ts";
 import { bytesOf, toBase64 } from "./bytes.ts";
 import { RaftError, sentenceOf } from "./errors.ts";
@@ -54,7 +54,7 @@ export async function copy(
     const wanted = {
       method: "POST",
       path,
-      body: jsonText({ ...names, existing, revision: textIf(revision), cursor }),
+      body: jsonText({ ...names, existing, revision: revision === undefined ? undefined : String(revision), cursor }),
     } as const;
     const once = idempotencyKey === undefined ? {} : { idempotencyKey: `${idempotencyKey}/${count}` };
     const page: PageJson = await api

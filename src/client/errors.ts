@@ -64,10 +64,14 @@ export function endedError(signal: AbortSignal | undefined, ambiguous: boolean):
   return new RaftError(isTimeout ? "timeout" : "aborted", sentence + outcome, { ambiguous, cause });
 }
 
-/** The error of the JSON `{"code": …, "message": …, "ambiguous": …}` with further facts. */
-export function errorOf(json: Readonly<Record<string, unknown>>): RaftError {
+/**
+ * Reads the JSON `{"code": …, "message": …, "ambiguous": …}` with further facts.
+ *
+ * @param rename translates the field names in a message. `String` keeps those of the API
+ */
+export function errorOf(json: Readonly<Record<string, unknown>>, rename = inCallerNames): RaftError {
   const { code, message, ambiguous, ...facts } = json;
-  const sentence = code === "invalid_body" ? inCallerNames(String(message)) : String(message);
+  const sentence = code === "invalid_body" ? rename(String(message)) : String(message);
   return new RaftError(String(code), sentence, { ambiguous: ambiguous === true, facts });
 }
 

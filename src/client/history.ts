@@ -1,6 +1,6 @@
 /** The revisions of a key. */
 
-import { type Api, textIf } from "./api.ts";
+import type { Api } from "./api.ts";
 import { checkArguments, checked, readOptions, writeOptions } from "./arguments.ts";
 import { percent } from "./bytes.ts";
 import { RaftError } from "./errors.ts";
@@ -27,9 +27,9 @@ export async function readHistory(api: Api, key: Bytes, options: HistoryOptions 
   const { limit, cursor, values, ...read } = checked(options, ["limit", "cursor", "values", ...readOptions]);
   const query = {
     history: "true",
-    limit: textIf(limit),
+    limit,
     cursor: encodeURIComponent(cursor ?? ""),
-    values: textIf(values),
+    values,
   };
   return await api.read({ method: "GET", path: pathOf(key), query }, read, (text) => {
     const page = jsonWith<PageJson>(text, "cursor", "revision");

@@ -31,11 +31,14 @@ export interface Server {
   readonly cache?: CacheMode | undefined;
 }
 
+/** Text must be percent-encoded. Parameters that are undefined are not sent. */
+export type Query = Readonly<Record<string, string | number | boolean | undefined>>;
+
 export interface ApiRequest {
   readonly method: "GET" | "POST" | "DELETE";
   /** The path within the group, such as `/txn`. */
   readonly path: string;
-  readonly query?: Readonly<Record<string, string | undefined>> | undefined;
+  readonly query?: Query | undefined;
   readonly headers?: Readonly<Record<string, string>> | undefined;
   readonly body?: string | Uint8Array | undefined;
   /** Whether the request changes something. */
@@ -116,12 +119,8 @@ async function send(
   const attempt = new Limit(deadline.signal, attemptMs);
   try {
     if (deadline.isOver) return { error: endedError(deadline.signal, false), retryMs: 0 };
-    const headers = headersOf(server, wanted);
-    const init = { method, headers, signal: attempt.signal, ...(body !== undefined && { body: body as BodyInit }) };
-    const response = await server.fetch(address, {
-      ...init,
-      ...cacheOf(wanted.isCacheable ? server.cache : undefined),
-    });
+    const init = { method, signal: attempt.signal, body: body as BodyInit };
+    const response = await fetchOnce(server, address, init, wanted);
     const text = await response.text();
     if (response.ok) return { text, headers: response.headers };
     return {
@@ -138,13 +137,24 @@ async function send(
   }
 }
 
+/** Sends one request with the client's token. */
+export async function fetchOnce(
+  server: Server,
+  address: string,
+  init: RequestInit,
+  wanted: Pick<ApiRequest, "headers" | "isCacheable">,
+): Promise<Response> {
+  const cache = cacheOf(wanted.isCacheable ? server.cache : undefined);
+  return await server.fetch(address, { ...init, headers: headersOf(server, wanted), ...cache });
+}
+
 let takesCache: boolean | undefined;
 
 /**
  * Next.js 14 keeps responses for a year, whatever their headers say, unless the request forbids it. A Worker with a
  * compatibility date before 2024-11-11 throws for this option.
  */
-export function cacheOf(cache: CacheMode = "no-store"): object {
+function cacheOf(cache: CacheMode = "no-store"): object {
   try {
     takesCache ??= new Request("http://localhost", { cache: "no-store" }).url !== "";
   } catch {
@@ -177,10 +187,10 @@ export function jsonWith<Json = JsonObject>(text: string, ...fields: readonly (k
 }
 
 /** The server's limit of `timeout`. */
-const maxServerMs = 60_000;
+export const maxServerMs = 60_000;
 
 /** Throws a `RaftError` if the client was given no address, which no other attempt changes. */
-export function addressOf({ url, group }: Server, path: string, query: ApiRequest["query"] = {}): string {
+export function addressOf({ url, group }: Server, path: string, query: Query = {}): string {
   if (!URL.canParse(url) || /[?#]/.test(url)) throw invalid(`The url ${JSON.stringify(url)} is not an address.`);
   // These would be the path of another group.
   if (/^\.{0,2}$/.test(group ?? "-")) throw new RaftError("invalid_group", "A group must not be empty, . or ..");
@@ -204,10 +214,15 @@ export function unreachable({ url }: Server, cause: unknown, writes: boolean, is
   return new RaftError("unreachable", `${url} ${reason}.`, { ambiguous: writes && !wasRefused(cause), cause });
 }
 
-/** The error of the API, or that of a proxy before it. */
-export function refusalIn({ status }: Response, text: string, writes: boolean): RaftError {
+/** Reads the error of the API, or of a proxy in front of it. `rename` is passed to `errorOf`. */
+export function refusalIn(
+  { status }: Response,
+  text: string,
+  writes: boolean,
+  rename?: (message: string) => string,
+): RaftError {
   const refusal = errorIn(text);
-  if (refusal !== undefined) return errorOf(refusal);
+  if (refusal !== undefined) return errorOf(refusal, rename);
   const code = status === 429 || status >= 500 ? "unreachable" : "unexpected_response";
   const sentence = `The response has status ${status}, and is not from durable-raft.`;
   return new RaftError(code, sentence, { ambiguous: writes && status >= 500 });

@@ -2,12 +2,14 @@
  * `durable-raft/client`: the client for programs and browsers, over the public HTTP API alone.
  *
  * Stable: all that this module exports. Methods have the names, arguments and results of the binding `Raft`, and take
- * `signal` and `timeoutMs` besides. New options and methods may be added.
+ * `signal` and `timeoutMs` besides. `RaftAdmin` adds the administration. New options and methods may be added.
  */
 
 // Watches can be declared with `using`. A project's own `lib` may lack the types for that.
 /// <reference lib="esnext.disposable" preserve="true" />
 
+export { RaftAdmin } from "./admin.ts";
+export type * from "./admin-types.ts";
 export { connect, type ConnectOptions, type Opening, RaftClient } from "./client.ts";
 export type { CopyOptions, CopyResult, CopySource, MoveOptions } from "./copy.ts";
 export type { KeepOptions, KeptLease, KeptPlace, PlaceOptions } from "./kept-lease.ts";

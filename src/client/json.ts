@@ -85,6 +85,7 @@ interface ItemJson {
   readonly mod_revision: number;
   readonly version?: number;
   readonly lease?: string;
+  readonly updated_at?: string;
 }
 
 export function entryOf(json: unknown): types.Entry {
@@ -102,6 +103,7 @@ export function entryOf(json: unknown): types.Entry {
     modRevision: item.mod_revision,
     version: item.version ?? 0,
     lease: item.lease ?? null,
+    ...(item.updated_at !== undefined && { updatedAt: new Date(item.updated_at) }),
   };
 }
 

@@ -1,6 +1,6 @@
 /** Reads. */
 
-import { type Api, textIf } from "./api.ts";
+import type { Api } from "./api.ts";
 import { checkArguments, checked, readOptions } from "./arguments.ts";
 import { percent } from "./bytes.ts";
 import { type CallOptions, jsonWith } from "./http.ts";
@@ -56,11 +56,11 @@ async function readPage(api: Api, options: ListOptions & CallOptions): Promise<L
   );
   const query = {
     ...spanQuery({ prefix, start, end, delimiter }),
-    limit: textIf(limit),
+    limit,
     cursor: encodeURIComponent(cursor ?? ""),
-    revision: textIf(revision),
-    reverse: textIf(reverse),
-    keys_only: textIf(keysOnly),
+    revision,
+    reverse,
+    keys_only: keysOnly,
     metadata: "true",
   };
   return await api.read({ method: "GET", path: "/kv", query }, read, pageOf);
@@ -68,10 +68,13 @@ async function readPage(api: Api, options: ListOptions & CallOptions): Promise<L
 
 function pageOf(text: string): ListResult {
   const page = jsonWith<PageJson>(text, "cursor", "revision");
-  const prefixes = page.common_prefixes ?? [];
+  const prefixes = (page.common_prefixes ?? []).map((one) =>
+    entryOf({ key: one.prefix, key_encoding: one.prefix_encoding }),
+  );
   return {
     entries: page.items.map(entryOf),
-    commonPrefixes: prefixes.map((one) => entryOf({ key: one.prefix, key_encoding: one.prefix_encoding }).key),
+    commonPrefixes: prefixes.map(({ key }) => key),
+    commonPrefixBytes: prefixes.map(({ keyBytes }) => keyBytes),
     cursor: page.cursor,
     revision: page.revision,
   };

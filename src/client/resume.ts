@@ -1,6 +1,6 @@
 /** Reads a stream of messages that begins again after each failure of its connection. */
 
-import { addressOf, cacheOf, headersOf, refusalIn, type Server, unexpected, unreachable } from "./http.ts";
+import { addressOf, fetchOnce, type Query, refusalIn, type Server, unexpected, unreachable } from "./http.ts";
 import { endedError, mayPass, RaftError } from "./errors.ts";
 import { readEvents, type ServerEvent } from "./events.ts";
 import { Limit, pause } from "./limit.ts";
@@ -49,7 +49,7 @@ export async function* resume<Message>(
 export async function* openEvents(
   server: Server,
   path: string,
-  query: Readonly<Record<string, string | undefined>>,
+  query: Query,
   lastId: string | undefined,
   signal: AbortSignal,
 ): AsyncGenerator<ServerEvent[], void> {
@@ -58,9 +58,9 @@ export async function* openEvents(
     throw unreachable(server, error, false, opening.isOver);
   };
   try {
-    const headers = headersOf(server, { headers: lastId === undefined ? {} : { "last-event-id": lastId } });
-    const init = { headers, signal: opening.signal, ...cacheOf() };
-    const response = await server.fetch(addressOf(server, path, query), init).catch(fail);
+    const headers = lastId === undefined ? {} : { "last-event-id": lastId };
+    const address = addressOf(server, path, query);
+    const response = await fetchOnce(server, address, { signal: opening.signal }, { headers }).catch(fail);
     if (!response.ok) throw refusalIn(response, await response.text().catch(fail), false);
     opening.stopClock();
     const body: ReadableStream<Uint8Array> | null = response.body;

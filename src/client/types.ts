@@ -28,6 +28,8 @@ export interface Entry {
   readonly version: number;
   /** The lease that the key expires with: a 64-bit integer in decimal digits. Null if it has none. */
   readonly lease: string | null;
+  /** The time of the last change. Set by the client's `list` and `history`, and by its `get` and `getMany` without `stream`. */
+  readonly updatedAt?: Date;
 }
 
 export interface ReadOptions {
@@ -129,6 +131,8 @@ export interface ListOptions extends ReadOptions {
 export interface ListResult {
   readonly entries: readonly Entry[];
   readonly commonPrefixes: readonly string[];
+  /** The same prefixes as bytes, for those that are not valid UTF-8. */
+  readonly commonPrefixBytes: readonly Uint8Array[];
   /** Null on the last page. */
   readonly cursor: string | null;
   readonly revision: number;

@@ -1,11 +1,11 @@
 /** Watches that continue after each outage, without lost or repeated changes. */
 
-import { readQuery, textIf } from "./api.ts";
+import { readQuery } from "./api.ts";
 import { checked, readOptions } from "./arguments.ts";
 import { percent } from "./bytes.ts";
 import { errorOf, RaftError } from "./errors.ts";
 import type { ServerEvent } from "./events.ts";
-import { type CallOptions, type Server, unexpected } from "./http.ts";
+import { type CallOptions, type Query, type Server, unexpected } from "./http.ts";
 import { entryOf, type JsonObject } from "./json.ts";
 import { Limit } from "./limit.ts";
 import { openEvents, resume } from "./resume.ts";
@@ -26,7 +26,7 @@ export class RaftWatch implements AsyncIterable<WatchMessage> {
   /** The store's revision at the start of the watch. Later changes are reported. */
   revision = 0;
   private readonly server: Server;
-  private readonly query: Readonly<Record<string, string | undefined>>;
+  private readonly query: Query;
   private readonly timeoutMs: number;
   private readonly end: Limit;
   private readonly messages: Feed;
@@ -142,7 +142,7 @@ function pointOf(id: string): Point {
   return changes === undefined ? { revision: revision + 1, changes: 0 } : { revision, changes };
 }
 
-function idBefore(from: string | undefined): string | undefined {
+function idBefore(from: Query[string]): string | undefined {
   return from === undefined ? undefined : String(Number(from) - 1);
 }
 
@@ -209,7 +209,7 @@ function messageOf({ event, id = "", data }: ServerEvent): Created | WatchMessag
   }
 }
 
-function queryOf(options: WatchOptions): Record<string, string | undefined> {
+function queryOf(options: WatchOptions): Query {
   const { key, prefix, start, end, all, from, previous, events, progressMs, ...read } = options;
   const span = { key, prefix, start, end };
   const bounds = Object.entries(span).filter(([, value]) => value !== undefined && value !== "");
@@ -219,7 +219,7 @@ function queryOf(options: WatchOptions): Record<string, string | undefined> {
   }
   return {
     ...Object.fromEntries(bounds.map(([name, value]) => [name, percent(value as string)])),
-    from: textIf(from),
+    from,
     prev: previous === true ? "true" : undefined,
     events,
     progress: progressMs === undefined ? undefined : `${progressMs}ms`,

@@ -2,7 +2,7 @@
 
 import type { VNode } from "preact";
 import { useMemo, useState } from "preact/hooks";
-import { RaftError } from "../client/index.ts";
+import { type Backup, RaftError } from "../client/index.ts";
 import { formatBytes, formatCount, formatTime, plural } from "./format.ts";
 import { useLoaded } from "./loading.ts";
 import { Button, Dialog, Field, Problem, Waiting } from "./parts.tsx";
@@ -10,30 +10,17 @@ import { linkTo } from "./route.ts";
 import type { Session } from "./session.ts";
 import { Table } from "./table.tsx";
 
-interface Backup {
-  readonly id: string;
-  readonly time: string;
-  /** Every state up to here can be restored. */
-  readonly until: string;
-  readonly revision: number;
-  readonly until_revision: number;
-  /** Of the last state. Null if an earlier release has recorded it. */
-  readonly until_keys: number | null;
-  readonly keys: number;
-  readonly bytes: number;
-}
-
 export function BackupsView({ session }: { readonly session: Session }): VNode {
   const [restored, setRestored] = useState<Backup | null>(null);
   const [problem, setProblem] = useState<unknown>();
   const [isBusy, setBusy] = useState(false);
-  const list = useLoaded(() => session.json<{ readonly backups: readonly Backup[] }>("backups"), session.group);
+  const list = useLoaded(() => session.admin.listBackups(), session.group);
   const hasNoBucket = list.error instanceof RaftError && list.error.code === "misconfigured";
   const backUp = async (): Promise<void> => {
     setBusy(true);
     setProblem(undefined);
     try {
-      await session.post("backups");
+      await session.admin.createBackup();
       list.reload();
     } catch (error) {
       setProblem(error);
@@ -85,11 +72,6 @@ interface RestoreOptions {
   readonly close: () => void;
 }
 
-interface Restored {
-  readonly verified: boolean;
-  readonly differing: number;
-}
-
 function Restore({ session, backup, close }: RestoreOptions): VNode {
   const [into, setInto] = useState(`${session.group}-restored`);
   const [moment, setMoment] = useState(backup.until);
@@ -99,12 +81,8 @@ function Restore({ session, backup, close }: RestoreOptions): VNode {
   // A restore that was interrupted continues when it is sent again.
   const once = useMemo(() => crypto.randomUUID(), [into, moment, only, isExact, completed]);
   const perform = async (): Promise<void> => {
-    const query = new URLSearchParams({ into, ...momentQuery(moment), ...(only !== "" && { only }) });
-    if (isExact) query.set("exact", "true");
-    // The server takes a plus sign for ambiguous.
-    const path = `restore?${query.toString().replaceAll("+", "%20")}`;
-    const response = await session.call(path, { method: "POST", headers: { "idempotency-key": once } });
-    const { verified, differing } = (await response.json()) as Restored;
+    const options = { into, ...stateAt(moment), ...(only !== "" && { only }), exact: isExact, idempotencyKey: once };
+    const { verified = false, differing = 0 } = await session.admin.restore(options);
     setCompleted(completed + 1);
     if (differing > 0 || (isExact && !verified)) {
       const cause = "Another program has written meanwhile, or the backup lacks the lifetime of a key.";
@@ -137,8 +115,8 @@ function Restore({ session, backup, close }: RestoreOptions): VNode {
   );
 }
 
-function momentQuery(moment: string): Record<string, string> {
-  if (/^\d+$/.test(moment.trim())) return { revision: moment.trim() };
+function stateAt(moment: string): { readonly revision: number } | { readonly time: string } {
+  if (/^\d+$/.test(moment.trim())) return { revision: Number(moment) };
   const time = new Date(moment);
   if (Number.isNaN(time.getTime())) throw new Error("Enter a revision, or a time such as 2030-01-31 18:00.");
   return { time: time.toISOString() };

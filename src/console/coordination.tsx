@@ -1,7 +1,7 @@
 /** Locks, elections and leases: who holds them, who waits, and since when. */
 
 import type { VNode } from "preact";
-import { RaftError } from "../client/index.ts";
+import { type Lease, RaftError } from "../client/index.ts";
 import { shownName } from "./data/names.ts";
 import { listFolder, readOldest } from "./data/store.ts";
 import { textIn } from "./data/values.ts";
@@ -18,7 +18,7 @@ interface Place {
   /** What the client has said of itself. */
   readonly label: string;
   /** When it asked for its place. */
-  readonly since: string | null;
+  readonly since: Date | null;
 }
 
 interface Queue {
@@ -26,13 +26,6 @@ interface Queue {
   /** The first ones, in their order. The first of all holds the lock, or leads. */
   readonly places: readonly Place[];
   readonly count: number;
-}
-
-interface Lease {
-  readonly id: string;
-  readonly granted_ttl_ms: number;
-  readonly remaining_ms: number;
-  readonly keys?: readonly unknown[];
 }
 
 const shownAtOnce = 50;
@@ -150,7 +143,7 @@ function Leases({ session }: { readonly session: Session }): VNode | null {
           <Table
             columns={["Lease", "Ends in", "Granted for", "Keys"]}
             numbers={["Ends in", "Granted for", "Keys"]}
-            rows={leases.value.shown.map(({ id, granted_ttl_ms: ttlMs, remaining_ms: remainingMs, keys = [] }) => ({
+            rows={leases.value.shown.map(({ id, granted_ttl_ms: ttlMs, remaining_ms: remainingMs, keys }) => ({
               key: id,
               cells: [id, formatDuration(remainingMs), formatDuration(ttlMs), keys.length],
             }))}
@@ -170,12 +163,11 @@ function Leases({ session }: { readonly session: Session }): VNode | null {
 }
 
 async function readLeases(session: Session): Promise<{ readonly total: number; readonly shown: readonly Lease[] }> {
-  const { leases } = await session.json<{ readonly leases: readonly (string | { readonly id: string })[] }>("leases");
-  const ids = leases.map((one) => (typeof one === "string" ? one : one.id));
+  const ids = (await session.admin.listLeases()).leases.map(({ id }) => id);
   const found = await Promise.all(
     ids.slice(0, shownAtOnce).map(async (id) => {
       try {
-        return [await session.json<Lease>(`leases/${id}?keys=true`)];
+        return [await session.admin.getLease(id)];
       } catch (error) {
         // It has ended meanwhile.
         if (error instanceof RaftError && error.code === "lease_not_found") return [];

@@ -34,7 +34,7 @@ export function formatDuration(ms: number): string {
   return `${value >= 10 || Number.isInteger(value) ? Math.round(value) : value.toFixed(1)} ${unit}`;
 }
 
-/** A time in RFC 3339, or in milliseconds, as a local time. */
-export function formatTime(time: string | number): string {
+/** Formats a date, or a time in RFC 3339, as local time. */
+export function formatTime(time: Date | string): string {
   return new Date(time).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "medium" });
 }

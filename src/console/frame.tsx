@@ -112,7 +112,7 @@ export function SignIn({ error, signIn }: SignInOptions): VNode | null {
     event.preventDefault();
     setBusy(true);
     try {
-      await new Session(token.trim(), defaultGroup).call("/v1/token");
+      await new Session(token.trim(), defaultGroup).admin.whoAmI();
       keepToken(token.trim(), isKept);
       signIn(token.trim());
     } catch (error_) {

@@ -2,15 +2,10 @@
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
+import type { GroupChange, GroupSettings } from "../client/index.ts";
 import { useLoaded } from "./loading.ts";
 import { Dialog, Field, Problem, Waiting } from "./parts.tsx";
 import type { Session } from "./session.ts";
-
-interface Settings {
-  readonly max_bytes: number | null;
-  readonly keep_revisions: number | null;
-  readonly keep_seconds: number | null;
-}
 
 /** The field's label and hint, and how many of the API's units one of its own has. */
 const fields = [
@@ -26,15 +21,14 @@ interface Options {
 }
 
 export function GroupLimits({ session, group, close }: Options): VNode | null {
-  const path = `/v1/groups/${encodeURIComponent(group)}`;
-  const settings = useLoaded(() => session.json<Settings>(path), group);
-  const [typed, setTyped] = useState<Partial<Record<keyof Settings, string>>>({});
+  const settings = useLoaded(() => session.admin.getGroup(group), group);
+  const [typed, setTyped] = useState<Partial<Record<keyof GroupSettings, string>>>({});
   const perform = async (): Promise<void> => {
     const changes = fields.flatMap(([name, , , unit]) => {
       const text = typed[name]?.trim();
       return text === undefined ? [] : [[name, limitOf(text, unit)]];
     });
-    await session.post(path, Object.fromEntries(changes), "PUT");
+    await session.admin.putGroup(group, Object.fromEntries(changes) as GroupChange);
   };
   const { value } = settings;
   return (

@@ -11,26 +11,11 @@ import { defaultGroup } from "./rights.ts";
 import type { Session } from "./session.ts";
 import { Table } from "./table.tsx";
 
-interface Group {
-  readonly group: string;
-  readonly state?: string;
-  readonly leader?: string | null;
-  readonly bytes?: number | null;
-}
-
-interface Page {
-  readonly groups: readonly Group[];
-  readonly cursor: string | null;
-}
-
 export function GroupsView({ session }: { readonly session: Session }): VNode | null {
   const [cursors, setCursors] = useState<readonly string[]>([]);
   const [dialog, setDialog] = useState<{ readonly deletes: string } | { readonly limits: string } | "new" | null>(null);
   const cursor = cursors.at(-1) ?? "";
-  const page = useLoaded(
-    () => session.json<Page>(`/v1/groups?status=true&limit=50&cursor=${encodeURIComponent(cursor)}`),
-    cursor,
-  );
+  const page = useLoaded(() => session.admin.listGroups({ status: true, limit: 50, cursor }), cursor);
   return (
     <section>
       <div class="heading">
@@ -97,7 +82,7 @@ interface DialogOptions {
 function NewGroup({ session, done, close }: DialogOptions): VNode | null {
   const [name, setName] = useState("");
   const perform = async (): Promise<void> => {
-    await session.post(`/v1/groups/${encodeURIComponent(name)}`, {}, "PUT");
+    await session.admin.putGroup(name);
     done();
   };
   return (
@@ -111,9 +96,7 @@ function DeleteGroup({ session, group, done, close }: DialogOptions & { readonly
   const [typed, setTyped] = useState("");
   const perform = async (): Promise<void> => {
     if (typed !== group) throw new Error("That is not the name of this group.");
-    await session.call(`/v1/groups/${encodeURIComponent(group)}?confirm=${encodeURIComponent(group)}`, {
-      method: "DELETE",
-    });
+    await session.admin.deleteGroup(group);
     done();
   };
   return (

@@ -22,7 +22,7 @@ import { TokensView } from "./tokens.tsx";
 function Console(): VNode | null {
   const route = useRoute();
   const [token, setToken] = useState(readToken);
-  const entry = useLoaded(() => new Session(token, defaultGroup).json<Rights>("/v1/token"), token);
+  const entry = useLoaded(() => new Session(token, defaultGroup).admin.whoAmI(), token);
   const rights = entry.value ?? allRights;
   const group = route.parameters.get("group") ?? firstGroup(rights);
   const session = useMemo(() => new Session(token, group, rights), [token, group, rights]);

@@ -1,14 +1,8 @@
 /** What the signed-in user may do, so that the page offers nothing else. */
 
-/** As `GET /v1/token` tells it. */
-export interface Rights {
-  readonly name: string | null;
-  readonly role: "reader" | "writer" | "admin";
-  /** Names of groups, or their beginnings with a `*`. */
-  readonly groups: readonly string[];
-  /** The beginnings of its keys. Empty for all keys. */
-  readonly prefixes: readonly string[];
-}
+import type { Caller } from "../client/index.ts";
+
+export type Rights = Pick<Caller, "name" | "role" | "groups" | "prefixes">;
 
 export const allRights: Rights = { name: null, role: "admin", groups: ["*"], prefixes: [] };
 

@@ -1,6 +1,6 @@
-/** The signed-in user: a token, and calls of the public API with it. */
+/** The signed-in user: a token, and the clients that send it. */
 
-import { connect, type RaftClient, RaftError } from "../client/index.ts";
+import { connect, RaftAdmin, type RaftClient, RaftError } from "../client/index.ts";
 import { allRights, defaultGroup, type Rights } from "./rights.ts";
 
 const storedToken = "durable-raft-token";
@@ -10,6 +10,7 @@ export class Session {
   readonly group: string;
   readonly rights: Rights;
   readonly client: RaftClient;
+  readonly admin: RaftAdmin;
 
   constructor(token: string, group: string, rights: Rights = allRights) {
     this.token = token;
@@ -18,44 +19,7 @@ export class Session {
     const signed = token === "" ? {} : { token };
     const grouped = group === defaultGroup ? {} : { group };
     this.client = connect({ url: location.origin, ...signed, ...grouped });
-  }
-
-  /** The path of this group's API. */
-  get base(): string {
-    return this.group === defaultGroup ? "/v1" : `/v1/groups/${encodeURIComponent(this.group)}`;
-  }
-
-  /** Calls the API below the group's path, or any path that begins with `/`. Throws a `RaftError`. */
-  async call(path: string, init: RequestInit = {}): Promise<Response> {
-    const headers = new Headers(init.headers);
-    if (this.token !== "") headers.set("authorization", `Bearer ${this.token}`);
-    let response: Response;
-    try {
-      response = await fetch(path.startsWith("/") ? path : `${this.base}/${path}`, { ...init, headers });
-    } catch (error) {
-      throw new RaftError("unreachable", "The server does not respond.", { cause: error });
-    }
-    if (response.ok) return response;
-    throw await errorIn(response);
-  }
-
-  async json<Value>(path: string, init?: RequestInit): Promise<Value> {
-    return (await (await this.call(path, init)).json()) as Value;
-  }
-
-  post<Value>(path: string, body: unknown = {}, method = "POST"): Promise<Value> {
-    return this.json(path, { method, body: JSON.stringify(body) });
-  }
-}
-
-async function errorIn(response: Response): Promise<RaftError> {
-  const text = await response.text();
-  try {
-    const { error } = JSON.parse(text) as { readonly error: Record<string, unknown> };
-    const { code, message, ambiguous, ...facts } = error;
-    return new RaftError(String(code), String(message), { ambiguous: ambiguous === true, facts });
-  } catch {
-    return new RaftError("unreachable", `The response has status ${response.status}.`);
+    this.admin = new RaftAdmin(this.client);
   }
 }
 

@@ -2,38 +2,12 @@
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
+import type { Quotas, Token, TokenRole } from "../client/index.ts";
 import { formatBytes, formatCount, formatTime, plural } from "./format.ts";
 import { useLoaded } from "./loading.ts";
 import { Button, Dialog, Field, Problem, Waiting } from "./parts.tsx";
 import type { Session } from "./session.ts";
 import { Table } from "./table.tsx";
-
-interface Token {
-  readonly id: string;
-  readonly name: string;
-  readonly role: string;
-  readonly groups: readonly string[];
-  readonly prefixes: readonly string[];
-  readonly expires_at: string | null;
-  readonly quotas: Quotas;
-}
-
-/** Null: no limit. */
-interface Quotas {
-  readonly keys: number | null;
-  readonly bytes: number | null;
-  readonly requests_per_second: number | null;
-}
-
-interface Usage {
-  readonly keys: number;
-  readonly bytes: number;
-}
-
-interface Page {
-  readonly tokens: readonly Token[];
-  readonly cursor: string | null;
-}
 
 const roles = ["reader", "writer", "admin"];
 
@@ -47,9 +21,9 @@ type OpenDialog =
 export function TokensView({ session }: { readonly session: Session }): VNode | null {
   const [dialog, setDialog] = useState<OpenDialog | null>(null);
   const [secret, setSecret] = useState<{ readonly name: string; readonly token: string } | null>(null);
-  const page = useLoaded(() => session.json<Page>("/v1/tokens?limit=1000"), "tokens");
+  const page = useLoaded(() => session.admin.listTokens({ limit: 1000 }), "tokens");
   const rotate = async ({ id, name }: Token): Promise<void> => {
-    const { token } = await session.post<{ readonly token: string }>(`/v1/tokens/${id}/rotate`);
+    const { token } = await session.admin.rotateToken(id);
     setSecret({ name, token });
   };
   return (
@@ -140,7 +114,7 @@ export function TokensView({ session }: { readonly session: Session }): VNode | 
           kind="danger"
           close={() => setDialog(null)}
           perform={async () => {
-            await session.call(`/v1/tokens/${dialog.revokes.id}?disconnect=true`, { method: "DELETE" });
+            await session.admin.revokeToken(dialog.revokes.id, { disconnect: true });
             page.reload();
           }}
         >
@@ -167,7 +141,7 @@ interface UseOptions {
 
 /** What the keys of a token take up in the present group. */
 function TokenUse({ session, token, close }: UseOptions): VNode | null {
-  const usage = useLoaded(() => session.json<Usage>(`usage?token=${token.id}`), token.id);
+  const usage = useLoaded(() => session.admin.usage(token.id), token.id);
   const { keys, bytes } = token.quotas;
   return (
     <Dialog title={`What ${token.name} uses`} close={close}>
@@ -219,14 +193,14 @@ interface NewOptions {
 
 function NewToken({ session, done, close }: NewOptions): VNode | null {
   const [name, setName] = useState("");
-  const [role, setRole] = useState("writer");
+  const [role, setRole] = useState<TokenRole>("writer");
   const [groups, setGroups] = useState("");
   const [prefixes, setPrefixes] = useState("");
   const [ttl, setTtl] = useState("");
   const limits = useLimits();
   const perform = async (): Promise<void> => {
     const [ofGroups, ofPrefixes] = [wordsIn(groups), wordsIn(prefixes)];
-    const made = await session.post<{ readonly name: string; readonly token: string }>("/v1/tokens", {
+    const made = await session.admin.createToken({
       name,
       role,
       ...(ofGroups.length > 0 && { groups: ofGroups }),
@@ -247,7 +221,7 @@ function NewToken({ session, done, close }: NewOptions): VNode | null {
       />
       <label class="field">
         <span>Role</span>
-        <select value={role} onChange={(event) => setRole(event.currentTarget.value)}>
+        <select value={role} onChange={(event) => setRole(event.currentTarget.value as TokenRole)}>
           {roles.map((one) => (
             <option key={one}>{one}</option>
           ))}
@@ -276,7 +250,7 @@ function ChangeLimits({ session, token, done, close }: UseOptions & { readonly d
   const perform = async (): Promise<void> => {
     // A limit that is left out stays as it is, and 0 removes it.
     const quotas = { keys: 0, bytes: 0, requests_per_second: 0, ...limits.read() };
-    await session.post(`/v1/tokens/${token.id}`, { quotas }, "PATCH");
+    await session.admin.updateToken(token.id, { quotas });
     done();
   };
   return (

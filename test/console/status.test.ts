@@ -1,8 +1,9 @@
 /** Tests what the console says about the state of a group. */
 
 import { expect, test } from "vitest";
+import type { NodeState } from "../../src/client/index.ts";
 import { ratesBetween, readMetrics } from "../../src/console/cluster/metrics.ts";
-import { findingsIn, type NodeState, toleranceOf } from "../../src/console/cluster/status.ts";
+import { findingsIn, toleranceOf } from "../../src/console/cluster/status.ts";
 
 const node = (id: string, facts: Partial<NodeState> = {}): NodeState => ({
   id,
@@ -18,6 +19,7 @@ const state = (nodes: readonly NodeState[], leader: string | null = "n1") => ({
   term: 1,
   commit_index: 1,
   joint: false,
+  group_id: null,
   nodes,
 });
 

@@ -91,7 +91,9 @@ describe.each([
       const put = await given("put", "k/1", "one", { contentType: "text/plain", metadata: { note: ["ü"] } });
       expect(put).toMatchObject({ created: true, version: 1, lease: null, previous: null });
       const { modRevision } = put as { modRevision: number };
-      expect(await given("get", "k/1")).toEqual({
+      // Only the client returns the time.
+      const { updatedAt: _time, ...entry } = (await given("get", "k/1")) as { updatedAt?: unknown };
+      expect(entry).toEqual({
         key: "k/1",
         keyBytes: bytes("k/1"),
         value: bytes("one"),

@@ -261,7 +261,10 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     await page.route("**/v1/token", (route) =>
       route.request().headers()["authorization"] === `Bearer ${token}`
         ? route.continue()
-        : route.fulfill({ status: 401, json: { error: { code: "unauthorized", message: "Unknown." } } }),
+        : route.fulfill({
+            status: 401,
+            json: { error: { code: "unauthorized", message: "Unknown.", ambiguous: false } },
+          }),
     );
     await page.goto(`${cluster.url.href}#/data`);
     await page.getByLabel("Token").fill("wrong");

@@ -3,7 +3,7 @@
 import { createReadStream, readFileSync, statSync } from "node:fs";
 import { pipeline, Readable } from "node:stream";
 import { createGzip, gunzipSync } from "node:zlib";
-import { RaftError } from "../../client/index.ts";
+import { type ImportOptions, type ImportResult, RaftError } from "../../client/index.ts";
 import type { Context } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { isStandard, writePath } from "../files/paths.ts";
@@ -40,41 +40,18 @@ interface End {
   readonly content: string;
 }
 
-export interface ImportResponse {
-  readonly format?: string;
-  readonly created: number;
-  readonly replaced: number;
-  readonly skipped: number;
-  readonly expired: number;
-  readonly deleted?: number;
-  /** The state that a restore from the bucket has taken. */
-  readonly from?: string;
-  readonly revision?: number;
-  readonly time?: string;
-  /** What the comparison with the target has found. */
-  readonly verified?: boolean;
-  readonly differing?: number;
-  readonly extra?: number;
-  /** The tokens that were left out, because they are revoked. */
-  readonly revoked?: number;
-  readonly remembered?: boolean;
-  readonly revision_raised?: boolean;
-  /** Signs that the dump has lost something, if they were accepted. */
-  readonly losses?: readonly string[];
-}
-
 /** A file changes when the backup is complete. Only its owner can read a new one. */
 export async function save(
   path: string,
   flags: BackupFlags,
   { connection }: Context,
 ): Promise<End & { bytes: number }> {
-  const query = { prefix: flags.prefix, revision: flags.revision?.toString() };
+  const { prefix, revision } = flags;
   const progress = new Progress("saved", undefined, formatBytes);
   let end: End = { keys: 0, content: "" };
   let bytes = 0;
   async function* received(): AsyncGenerator<Uint8Array, void> {
-    const response = await connection.open("/export", { query });
+    const response = await connection.administer((admin) => admin.exportKeys({ prefix, revision }));
     let tail = Buffer.alloc(0);
     try {
       for await (const chunk of response.body ?? []) {
@@ -137,18 +114,17 @@ function endOf(tail: string): End {
   throw new RaftError("unreachable", "The connection ended before the backup was complete.");
 }
 
-export function importQuery({ prefix, keepExisting }: RestoreFlags): Readonly<Record<string, string | undefined>> {
-  return { prefix, if_absent: keepExisting === true ? "true" : undefined };
+/** Returns the options that a restore from a file shares with one from the bucket. */
+export function importOptionsOf({ prefix, keepExisting, leaseTtl }: RestoreFlags): ImportOptions {
+  return { prefix, if_absent: keepExisting, lease_ttl: leaseTtl === undefined ? undefined : `${leaseTtl}ms` };
 }
 
 export async function send(
   path: string,
-  flags: RestoreFlags,
   verb: string,
-  query: Readonly<Record<string, string>>,
+  options: ImportOptions,
   { connection }: Context,
-  id?: string,
-): Promise<ImportResponse> {
+): Promise<ImportResult> {
   const progress = new Progress(verb, statSync(path).size, formatBytes);
   let bytes = 0;
   const body = createReadStream(path).on("data", (chunk) => {
@@ -156,18 +132,8 @@ export async function send(
     progress.update(bytes);
   });
   try {
-    return await connection.json<ImportResponse>("/import", "created", {
-      method: "POST",
-      // The types of Node, the web and Workers each declare a ReadableStream of their own.
-      body: Readable.toWeb(body) as never,
-      headers: id === undefined ? {} : { "idempotency-key": id },
-      query: {
-        ...query,
-        ...importQuery(flags),
-        accept_loss: flags.acceptLoss === true ? "true" : undefined,
-        lease_ttl: flags.leaseTtl === undefined ? undefined : `${flags.leaseTtl}ms`,
-      },
-    });
+    // The types of Node, the web and Workers each declare a ReadableStream of their own.
+    return await connection.administer((admin) => admin.importKeys(Readable.toWeb(body) as never, options));
   } finally {
     body.destroy();
     progress.end();

@@ -4,7 +4,7 @@ import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Command, Option } from "commander";
 import { mayPass } from "../../client/errors.ts";
-import { RaftError } from "../../client/index.ts";
+import { type ImportResult, RaftError } from "../../client/index.ts";
 import {
   type Context,
   contextOf,
@@ -19,20 +19,7 @@ import { isStandard, withFile } from "../files/paths.ts";
 import { confirm } from "../input.ts";
 import { formatBytes, formatCount, plural } from "../terminal/format.ts";
 import { showElapsed } from "../terminal/progress.ts";
-import { type BackupFlags, type ImportResponse, importQuery, type RestoreFlags, save, send } from "./backup-file.ts";
-import { requestRestore } from "./restore-request.ts";
-
-interface StoredBackup {
-  readonly time: string;
-  readonly revision: number;
-  /** The last state that it has. */
-  readonly until: string;
-  readonly until_revision: number;
-  readonly until_keys?: number | null;
-  readonly keys: number;
-  readonly bytes: number;
-  readonly complete: boolean;
-}
+import { type BackupFlags, importOptionsOf, type RestoreFlags, save, send } from "./backup-file.ts";
 
 /** An interrupted restore is repeated so often, and goes on where it stopped. */
 const maxAttempts = 5;
@@ -95,10 +82,6 @@ export function addBackupCommands(program: Command): void {
     });
 }
 
-function flagOf(isSet: boolean | undefined): string | undefined {
-  return isSet === true ? "true" : undefined;
-}
-
 /** @param isNamed whether the command line names the source */
 async function confirmExact(flags: RestoreFlags, source: Context, target: Context, isNamed: boolean): Promise<void> {
   const { only, prefix = only ?? "", yes, dryRun } = flags;
@@ -112,7 +95,7 @@ async function confirmExact(flags: RestoreFlags, source: Context, target: Contex
   await confirm(`This deletes ${keys} of ${target.connection.name}, unless the backup of ${from} has them.`, yes);
 }
 
-async function reportRestore(result: ImportResponse, flags: RestoreFlags, target: Context): Promise<void> {
+async function reportRestore(result: ImportResult, flags: RestoreFlags, target: Context): Promise<void> {
   const { output } = target;
   const { created, replaced, skipped, expired, deleted = 0, differing = 0, extra = 0 } = result;
   const counts = [`${plural(created, "key")} created, ${replaced} replaced, ${skipped} skipped, ${expired} expired`];
@@ -146,10 +129,7 @@ async function reportRestore(result: ImportResponse, flags: RestoreFlags, target
 }
 
 async function listBackups({ former }: BackupFlags, { connection, output }: Context): Promise<void> {
-  const query = { former: flagOf(former) };
-  const { backups } = await connection.json<{ readonly backups: readonly StoredBackup[] }>("/backups", "backups", {
-    query,
-  });
+  const { backups } = await connection.administer((admin) => admin.listBackups({ former }));
   if (output.isJson) {
     for (const one of backups) await output.json(one);
     return;
@@ -162,7 +142,7 @@ async function listBackups({ former }: BackupFlags, { connection, output }: Cont
 }
 
 async function saveToBucket({ connection, output }: Context): Promise<void> {
-  const request = connection.json<StoredBackup>("/backups", "keys", { method: "POST" });
+  const request = connection.administer((admin) => admin.createBackup());
   const stored = await showElapsed("saving", request);
   const keys = plural(stored.until_keys ?? stored.keys, "key");
   if (output.isJson) await output.json(stored);
@@ -177,29 +157,29 @@ async function saveToFile(path: string, flags: BackupFlags, context: Context): P
   else await context.output.line(`${plural(keys, "key")} saved to ${path}, ${formatBytes(bytes)}`);
 }
 
-type Send = (id: string) => Promise<ImportResponse>;
+type Send = (id: string) => Promise<ImportResult>;
 
 function restoreFromBucket(flags: RestoreFlags, { connection, output }: Context): Send {
-  const { into, time, revision } = flags;
+  const { into, time, revision, only, exact, former } = flags;
   if (into === undefined) {
     throw new CliError("Name a file, or the group that gets the backup with --into.", exitCode.usage);
   }
-  const state = { into, time, revision: revision === undefined ? undefined : String(revision) };
-  const query = {
-    ...state,
-    ...importQuery(flags),
-    only: flags.only,
-    exact: flagOf(flags.exact),
-    allow_empty: flagOf(flags.allowEmpty),
-    former: flagOf(flags.former),
-    lease_ttl: flags.leaseTtl === undefined ? undefined : `${flags.leaseTtl}ms`,
-    dry_run: flagOf(flags.dryRun),
+  const options = {
+    ...importOptionsOf(flags),
+    into,
+    time,
+    revision,
+    only,
+    exact,
+    former,
+    allow_empty: flags.allowEmpty,
   };
   const signal = untilInterrupted();
   return async (id) => {
-    const headers = flags.dryRun === true ? {} : { "idempotency-key": id };
+    const mode = flags.dryRun === true ? { dry_run: true } : { idempotencyKey: id };
     try {
-      return await showElapsed("restoring", requestRestore(connection, { headers, query, signal }));
+      const request = connection.administer((admin) => admin.restore({ ...options, ...mode, signal }));
+      return await showElapsed("restoring", request);
     } catch (error) {
       if (signal.aborted && flags.dryRun !== true) output.note(incomplete(id), "red");
       signal.throwIfAborted();
@@ -210,8 +190,10 @@ function restoreFromBucket(flags: RestoreFlags, { connection, output }: Context)
 
 /** The server refuses a damaged file, and finds that out at its end: so it first reads it without writing. */
 async function restoreFromFile(path: string, flags: RestoreFlags, context: Context): Promise<Send> {
-  const plan = await send(path, flags, "checked", { dry_run: "true" }, context);
-  return flags.dryRun === true ? async () => plan : (id) => send(path, flags, "restored", {}, context, id);
+  const options = { ...importOptionsOf(flags), accept_loss: flags.acceptLoss };
+  const plan = await send(path, "checked", { ...options, dry_run: true }, context);
+  if (flags.dryRun === true) return async () => plan;
+  return (id) => send(path, "restored", { ...options, idempotencyKey: id }, context);
 }
 
 function incomplete(id: string): string {
@@ -219,11 +201,15 @@ function incomplete(id: string): string {
 }
 
 function mayContinue(error: RaftError): boolean {
-  return error.code === "no_leader" || (error.ambiguous && (mayPass(error) || error.code === "internal"));
+  // A server that restarts refuses connections for a moment.
+  const isDisconnected = error.code === "unreachable" && error.cause !== undefined;
+  return (
+    error.code === "no_leader" || isDisconnected || (error.ambiguous && (mayPass(error) || error.code === "internal"))
+  );
 }
 
 /** After an attempt that may have written keys, no failure says that the command had no effect. */
-async function untilComplete(sendOnce: Send, id: string, isDry: boolean): Promise<ImportResponse> {
+async function untilComplete(sendOnce: Send, id: string, isDry: boolean): Promise<ImportResult> {
   let mayHaveWritten = false;
   for (let attempt = 1; ; attempt += 1) {
     try {

@@ -1,6 +1,7 @@
 /** `members`, `transfer`, `endpoint` and `compaction`: look after a group. */
 
 import { type Command, Option } from "commander";
+import type { Members, RaftAdmin } from "../../client/index.ts";
 import { type Context, contextOf, parseCount, reportChange } from "../context.ts";
 import { confirm } from "../input.ts";
 import { showElapsed } from "../terminal/progress.ts";
@@ -10,17 +11,6 @@ interface AddFlags {
   readonly region?: string;
   readonly force?: boolean;
 }
-
-interface MembersResponse {
-  readonly members: readonly {
-    readonly id: string;
-    readonly role: string;
-    readonly promoting: boolean;
-    readonly location_hint?: string;
-  }[];
-}
-
-const recoveryConfirmation = "the majority is gone for good and committed writes may be lost";
 
 export function addClusterCommands(program: Command): void {
   const members = program.command("members").alias("member").description("list and change the nodes of a group");
@@ -42,9 +32,9 @@ export function addClusterCommands(program: Command): void {
     .option("--region <hint>", "region of its object, such as apac")
     .addOption(force())
     .action(async (id: string, { learner, region, force: isForced }: AddFlags) => {
-      const role = learner === true ? { role: "learner" } : {};
-      const body = { id, ...role, ...(region !== undefined && { location_hint: region }) };
-      await change(contextOf(add), "", "POST", body, isForced);
+      const role = learner === true ? ({ role: "learner" } as const) : {};
+      const member = { id, ...role, ...(region !== undefined && { location_hint: region }) };
+      await change(contextOf(add), (admin) => admin.addMember(member, { force: isForced }));
     });
   const remove = members
     .command("remove")
@@ -52,7 +42,7 @@ export function addClusterCommands(program: Command): void {
     .argument("<id>")
     .addOption(force())
     .action(async (id: string, { force: isForced }: AddFlags) => {
-      await change(contextOf(remove), `/${encodeURIComponent(id)}`, "DELETE", undefined, isForced);
+      await change(contextOf(remove), (admin) => admin.removeMember(id, { force: isForced }));
     });
   for (const [verb, description] of [
     ["promote", "make a learner a voter"],
@@ -64,7 +54,7 @@ export function addClusterCommands(program: Command): void {
       .argument("<id>")
       .addOption(force())
       .action(async (id: string, { force: isForced }: AddFlags) => {
-        await change(contextOf(command), `/${encodeURIComponent(id)}/${verb}`, "POST", undefined, isForced);
+        await change(contextOf(command), (admin) => admin[`${verb}Member`](id, { force: isForced }));
       });
   }
 
@@ -92,16 +82,10 @@ export function addClusterCommands(program: Command): void {
       const context = contextOf(recover);
       const { connection, output } = context;
       await confirm(`This drops all nodes but ${node} from ${connection.name}, and can lose committed writes.`, yes);
-      const body = JSON.stringify({ node, confirm: recoveryConfirmation });
-      const query = isForced === true ? { force: "true" } : {};
-      const request = connection.call<{ readonly warning?: string }>("/cluster/recover", "warning", {
-        method: "POST",
-        body,
-        query,
-      });
+      const request = connection.administer((admin) => admin.recover(node, { force: isForced }));
       const result = await showElapsed("recovering", request);
       await reportChange(context, result, `recovered from ${node}`);
-      if (!output.isJson) output.note(`${result.warning ?? ""}\n\`raftctl members add\` adds nodes.`.trim(), "yellow");
+      if (!output.isJson) output.note(`${result.warning}\n\`raftctl members add\` adds nodes.`.trim(), "yellow");
     });
 
   const compaction = program
@@ -116,20 +100,11 @@ export function addClusterCommands(program: Command): void {
     });
 }
 
-async function change(
-  context: Context,
-  path: string,
-  method: string,
-  body: object | undefined,
-  isForced = false,
-): Promise<void> {
+async function change(context: Context, action: (admin: RaftAdmin) => Promise<Members>): Promise<void> {
   const { connection, output } = context;
-  const query = isForced ? { force: "true" } : {};
-  const json = body === undefined ? {} : { body: JSON.stringify(body) };
-  const request = connection.call<MembersResponse>(`/cluster/members${path}`, "members", { method, query, ...json });
-  const result = await showElapsed("changing the members", request);
-  const rows = result.members.map(({ id, role, promoting, location_hint: region = "" }) => {
-    return [id, promoting ? `${role}, votes soon` : role, region];
+  const result = await showElapsed("changing the members", connection.administer(action));
+  const rows = result.members.map(({ id, role, promoting, location_hint: region }) => {
+    return [id, promoting ? `${role}, votes soon` : role, region ?? ""];
   });
   if (!output.isJson) await output.table([["NODE", "ROLE", "REGION"], ...rows]);
   await reportChange(context, result);

@@ -1,35 +1,14 @@
 /** `group`: lists, creates, changes and deletes groups. */
 
 import { type Command, InvalidArgumentError } from "commander";
+import type { Group, GroupListOptions, GroupSummary, NewMember } from "../../client/index.ts";
 import { type Context, contextOf, parseCount, parseDuration, parseSize } from "../context.ts";
 import { confirm } from "../input.ts";
 import { formatBytes, formatCount, formatDuration } from "../terminal/format.ts";
 import { showElapsed } from "../terminal/progress.ts";
 
-interface GroupJson {
-  readonly group: string;
-  /** Missing in a list without the status. */
-  readonly state?: string;
-  readonly leader?: string | null;
-  readonly bytes?: number | null;
-  readonly keep_revisions?: number | null;
-  readonly keep_seconds?: number | null;
-  readonly max_bytes?: number | null;
-  readonly nodes?: readonly { readonly id: string; readonly role: string; readonly location_hint: string | null }[];
-}
-
-interface GroupPage {
-  readonly groups: readonly GroupJson[];
-  readonly cursor: string | null;
-}
-
-interface Deletion {
-  readonly remaining: readonly string[];
-  readonly warning?: string;
-}
-
 interface PutFlags {
-  readonly nodes?: readonly object[];
+  readonly nodes?: readonly NewMember[];
   readonly keep?: number;
   readonly keepRevisions?: number;
   readonly maxBytes?: number;
@@ -49,7 +28,7 @@ export function addGroupCommand(program: Command): void {
     .argument("<name>")
     .action(async (name: string) => {
       const context = contextOf(show);
-      await print(await context.connection.call<GroupJson>(pathOf(name), "group", { global: true }), context);
+      await print(await context.connection.administer((admin) => admin.getGroup(name)), context);
     });
   const put = group
     .command("put")
@@ -65,9 +44,7 @@ export function addGroupCommand(program: Command): void {
       const context = contextOf(put);
       const keepSeconds = keep === undefined ? undefined : Math.ceil(keep / 1000);
       const settings = { nodes, keep_seconds: keepSeconds, keep_revisions: keepRevisions, max_bytes: maxBytes };
-      const query = recreate === true ? { recreate: "true" } : {};
-      const options = { method: "PUT", body: JSON.stringify(settings), query, global: true };
-      const request = context.connection.call<GroupJson>(pathOf(name), "group", options);
+      const request = context.connection.administer((admin) => admin.putGroup(name, settings, { recreate }));
       await print(await showElapsed("changing the group", request), context);
     });
   const remove = group
@@ -78,8 +55,7 @@ export function addGroupCommand(program: Command): void {
     .action(async (name: string, { yes }: { readonly yes?: boolean }) => {
       const { connection, output } = contextOf(remove);
       await confirm(`This deletes all data of the group ${name} for good.`, yes);
-      const options = { method: "DELETE", query: { confirm: name }, global: true };
-      const request = connection.call<Deletion>(pathOf(name), "remaining", options);
+      const request = connection.administer((admin) => admin.deleteGroup(name));
       const result = await showElapsed("deleting the group", request);
       if (output.isJson) await output.json(result);
       else if (result.remaining.length === 0) await output.line(`group ${name} deleted`);
@@ -89,7 +65,7 @@ export function addGroupCommand(program: Command): void {
 }
 
 /** Nodes with their regions, which can be left out. */
-function parseNodes(text: string): object[] {
+function parseNodes(text: string): NewMember[] {
   return text.split(",").map((node) => {
     const [, id, region] = /^([\w.-]+)(?::([\w-]+))?$/.exec(node.trim()) ?? [];
     if (id === undefined) throw new InvalidArgumentError("Write nodes with their regions, such as n1:weur,n2:enam.");
@@ -97,15 +73,11 @@ function parseNodes(text: string): object[] {
   });
 }
 
-function pathOf(name: string): string {
-  return `/groups/${encodeURIComponent(name)}`;
-}
-
 async function printList(withStatus: boolean, { connection, output }: Context): Promise<void> {
   const rows = [["GROUP", "STATE", "LEADER", "STORED"]];
   for (let cursor: string | null | undefined; cursor !== null;) {
-    const query = { cursor, ...(withStatus && { status: "true" }) };
-    const page: GroupPage = await connection.call<GroupPage>("/groups", "groups", { query, global: true });
+    const options: GroupListOptions = { cursor, status: withStatus };
+    const page = await connection.administer((admin) => admin.listGroups(options));
     for (const one of page.groups) {
       if (output.isJson) await output.json(one);
       else if (withStatus) rows.push([one.group, one.state ?? "", one.leader ?? "–", sizeOf(one)]);
@@ -116,23 +88,23 @@ async function printList(withStatus: boolean, { connection, output }: Context): 
   if (withStatus && !output.isJson) await output.table(rows);
 }
 
-function sizeOf({ bytes }: GroupJson): string {
+function sizeOf({ bytes }: GroupSummary): string {
   return typeof bytes === "number" ? formatBytes(bytes) : "–";
 }
 
-async function print(group: GroupJson, { output }: Context): Promise<void> {
+async function print(group: Group, { output }: Context): Promise<void> {
   if (output.isJson) {
     await output.json(group);
     return;
   }
-  const { keep_revisions: revisions, keep_seconds: seconds, max_bytes: limit, nodes = [] } = group;
+  const { keep_revisions: revisions, keep_seconds: seconds, max_bytes: limit, nodes } = group;
   const history =
     typeof revisions === "number"
       ? `${formatCount(revisions)} revisions`
       : typeof seconds === "number"
         ? formatDuration(seconds * 1000)
         : "as the deployment";
-  await output.line(`${group.group}: ${group.state ?? ""}, ${sizeOf(group)}`);
+  await output.line(`${group.group}: ${group.state}, ${sizeOf(group)}`);
   await output.line(
     `history: ${history}; limit: ${typeof limit === "number" ? formatBytes(limit) : "as the deployment"}`,
   );

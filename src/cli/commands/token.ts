@@ -1,13 +1,25 @@
 /** `token`: gives others access, with a role, key prefixes and quotas of their own. */
 
 import { type Command, Option } from "commander";
+import type {
+  Caller,
+  DisconnectOptions,
+  Disconnection,
+  Quotas,
+  RaftAdmin,
+  Token,
+  TokenChange,
+  TokenRole,
+  TokenWithSecret,
+  Usage,
+} from "../../client/index.ts";
 import { collect } from "../check-options.ts";
 import { type Context, contextOf, parseCount, parseDuration, parseSize } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { formatBytes, formatCount } from "../terminal/format.ts";
 
 interface Rights {
-  readonly role?: string;
+  readonly role?: TokenRole;
   readonly groups?: readonly string[];
   readonly prefix?: readonly string[];
   readonly allKeys?: boolean;
@@ -21,24 +33,6 @@ interface Disconnecting {
   readonly disconnect?: boolean;
 }
 
-interface Disconnected {
-  /** The nodes and groups that may still have connections of the token. */
-  readonly unreached?: readonly string[];
-}
-
-interface TokenJson extends Disconnected {
-  readonly id: string | null;
-  readonly name: string | null;
-  readonly role: string;
-  readonly groups: readonly string[];
-  readonly prefixes: readonly string[];
-  readonly expires_at: string | null;
-  readonly quotas: Readonly<Record<"keys" | "bytes" | "requests_per_second", number | null>>;
-  /** The secret, in the response that creates it. */
-  readonly token?: string;
-  readonly warning?: string;
-}
-
 const roles = ["reader", "writer", "admin"];
 
 export function addTokenCommand(program: Command): void {
@@ -49,8 +43,10 @@ export function addTokenCommand(program: Command): void {
     .argument("[token]", "its name or id; default: the token that you use")
     .action(async (named: string | undefined) => {
       const context = contextOf(show);
-      const path = named === undefined ? "/token" : pathOf(await idOf(named, context));
-      await print([await call<TokenJson>(context, path, "role")], context);
+      const shown = await context.connection.administer(async (admin) => {
+        return named === undefined ? await admin.whoAmI() : await admin.getToken(await idOf(named, admin));
+      });
+      await print([shown], context);
     });
   const usage = token
     .command("usage")
@@ -58,24 +54,27 @@ export function addTokenCommand(program: Command): void {
     .argument("[token]", "its name or id; default: the token that you use")
     .action(async (named: string | undefined) => {
       const context = contextOf(usage);
-      const query = named === undefined ? {} : { token: await idOf(named, context) };
-      await printUsage(await context.connection.call<Usage>("/usage", "quotas", { query }), context);
+      const used = await context.connection.administer(async (admin) => {
+        return await admin.usage(named === undefined ? undefined : await idOf(named, admin));
+      });
+      await printUsage(used, context);
     });
   const list = token
     .command("list")
     .description("print all tokens")
     .action(async () => {
       const context = contextOf(list);
-      await print(await listTokens(context), context);
+      await print(await context.connection.administer(listTokens), context);
     });
   const create = token
     .command("create")
     .description("create a token, and print its secret")
     .argument("<name>", "author of what it writes")
     .addOption(new Option("--role <role>", "what it may do").choices(roles).makeOptionMandatory())
-    .action(async (name: string, flags: Rights) => {
+    .action(async (name: string, flags: Rights & { readonly role: TokenRole }) => {
       const context = contextOf(create);
-      const created = await call<TokenJson>(context, "/tokens", "token", { body: { name, ...bodyOf(flags) } });
+      const wanted = { ...changeOf(flags), name, role: flags.role };
+      const created = await context.connection.administer((admin) => admin.createToken(wanted));
       warn(created, context);
       await printSecret(created, context);
     });
@@ -87,12 +86,12 @@ export function addTokenCommand(program: Command): void {
     .addOption(new Option("--role <role>", "what it may do").choices(roles))
     .action(async (named: string, flags: Rights & Disconnecting) => {
       const context = contextOf(update);
-      const id = await idOf(named, context);
-      const options = { method: "PATCH", body: bodyOf(flags), query: queryOf(flags, context) };
-      const updated = await call<TokenJson>(context, pathOf(id), "role", options);
+      const updated = await context.connection.administer(async (admin) => {
+        return await admin.updateToken(await idOf(named, admin), changeOf(flags), optionsOf(flags, context));
+      });
       warn(updated, context);
       await print([updated], context);
-      requireDisconnected(updated, `token update ${id}`);
+      requireDisconnected(updated, `token update ${updated.id}`);
     });
   addRightsOptions(update);
   update.option("--all-keys", "remove its prefixes");
@@ -102,16 +101,13 @@ export function addTokenCommand(program: Command): void {
     .argument("<token>", "its name or id")
     .option("--overlap <duration>", "how long the earlier secret still works", parseDuration)
     .action(async (named: string, flags: Disconnecting & { readonly overlap?: number }) => {
-      const { overlap } = flags;
+      const overlap = flags.overlap === undefined ? undefined : `${flags.overlap}ms`;
       const context = contextOf(rotate);
-      const id = await idOf(named, context);
-      const body = overlap === undefined ? {} : { overlap: `${overlap}ms` };
-      const rotated = await call<TokenJson>(context, `${pathOf(id)}/rotate`, "token", {
-        body,
-        query: queryOf(flags, context),
+      const rotated = await context.connection.administer(async (admin) => {
+        return await admin.rotateToken(await idOf(named, admin), { overlap, ...optionsOf(flags, context) });
       });
       await printSecret(rotated, context);
-      requireDisconnected(rotated, `token update ${id}`);
+      requireDisconnected(rotated, `token update ${rotated.id}`);
     });
   const revoke = token
     .command("revoke")
@@ -119,11 +115,10 @@ export function addTokenCommand(program: Command): void {
     .argument("<token>", "its name or id")
     .action(async (named: string, flags: Disconnecting) => {
       const context = contextOf(revoke);
-      const id = await idOf(named, context);
-      const result = await call<Disconnected & { readonly deleted: true }>(context, pathOf(id), "deleted", {
-        method: "DELETE",
-        query: queryOf(flags, context),
+      const result = await context.connection.administer(async (admin) => {
+        return await admin.revokeToken(await idOf(named, admin), optionsOf(flags, context));
       });
+      const { id } = result;
       await (context.output.isJson ? context.output.json(result) : context.output.line(`token ${id} revoked`));
       requireDisconnected(result, `token revoke ${id}`);
     });
@@ -131,32 +126,21 @@ export function addTokenCommand(program: Command): void {
 }
 
 /** The server's time limit decides how many groups a disconnection reaches. */
-function queryOf({ disconnect }: Disconnecting, { connection }: Context): Readonly<Record<string, string>> {
-  return disconnect === true ? { disconnect: "true", timeout: connection.serverTimeout } : {};
+function optionsOf({ disconnect }: Disconnecting, { connection }: Context): DisconnectOptions {
+  return disconnect === true ? { disconnect, timeoutMs: connection.timeoutMs } : {};
 }
 
 /** @param command disconnects again and changes nothing else */
-function requireDisconnected({ unreached = [] }: Disconnected, command: string): void {
+function requireDisconnected({ unreached = [] }: Disconnection, command: string): void {
   if (unreached.length === 0) return;
   const sentence = `The token may still have connections to ${unreached.join(", ")}.`;
   throw new CliError(sentence, exitCode.ambiguous, `To try again: raftctl ${command} --disconnect`);
 }
 
-interface TokenPage {
-  readonly tokens: readonly TokenJson[];
-  readonly cursor: string | null;
-}
-
-interface Usage {
-  readonly keys: number;
-  readonly bytes: number;
-  readonly quotas: TokenJson["quotas"];
-}
-
-async function listTokens(context: Context): Promise<readonly TokenJson[]> {
-  const tokens: TokenJson[] = [];
+async function listTokens(admin: RaftAdmin): Promise<readonly Token[]> {
+  const tokens: Token[] = [];
   for (let cursor: string | null | undefined; cursor !== null;) {
-    const page = await call<TokenPage>(context, "/tokens", "tokens", { query: { cursor } });
+    const page = await admin.listTokens({ cursor });
     tokens.push(...page.tokens);
     ({ cursor } = page);
   }
@@ -164,9 +148,9 @@ async function listTokens(context: Context): Promise<readonly TokenJson[]> {
 }
 
 /** Several tokens can have the same name, and then only an id will do. */
-async function idOf(named: string, context: Context): Promise<string> {
+async function idOf(named: string, admin: RaftAdmin): Promise<string> {
   if (/^[0-9a-f]{16}$/.test(named)) return named;
-  const ids = (await listTokens(context)).filter(({ name }) => name === named).map(({ id }) => id ?? "");
+  const ids = (await listTokens(admin)).filter(({ name }) => name === named).map(({ id }) => id);
   const [id] = ids;
   if (id !== undefined && ids.length === 1) return id;
   throw id === undefined
@@ -185,7 +169,7 @@ function addRightsOptions(command: Command): void {
 }
 
 /** `--groups` beside it takes patterns and lists, but a prefix is taken literally. */
-function warn({ prefixes, warning }: TokenJson, { output }: Context): void {
+function warn({ prefixes, warning }: Token, { output }: Context): void {
   if (warning !== undefined) output.note(warning, "yellow");
   for (const text of prefixes.filter((one) => /[*,]/.test(one) && warning?.includes(one) !== true)) {
     const advice = "A prefix needs no *, and each one needs a --prefix of its own.";
@@ -193,7 +177,7 @@ function warn({ prefixes, warning }: TokenJson, { output }: Context): void {
   }
 }
 
-function bodyOf({ role, groups, prefix, allKeys, ttl, maxKeys, maxBytes, maxRequests }: Rights): object {
+function changeOf({ role, groups, prefix, allKeys, ttl, maxKeys, maxBytes, maxRequests }: Rights): TokenChange {
   const quotas = { keys: maxKeys, bytes: maxBytes, requests_per_second: maxRequests };
   const hasQuota = Object.values(quotas).some((quota) => quota !== undefined);
   // JSON leaves out what is undefined.
@@ -206,29 +190,8 @@ function bodyOf({ role, groups, prefix, allKeys, ttl, maxKeys, maxBytes, maxRequ
   };
 }
 
-function pathOf(id: string): string {
-  return `/tokens/${encodeURIComponent(id)}`;
-}
-
-interface TokenCall {
-  readonly method?: string;
-  readonly body?: object;
-  readonly query?: Readonly<Record<string, string | undefined>>;
-}
-
-async function call<Result>(
-  { connection }: Context,
-  path: string,
-  field: keyof Result & string,
-  options: TokenCall = {},
-): Promise<Result> {
-  const { body, method = body === undefined ? "GET" : "POST", query = {} } = options;
-  const json = body === undefined ? {} : { body: JSON.stringify(body) };
-  return await connection.call<Result>(path, field, { method, query, global: true, ...json });
-}
-
 /** The secret alone is on standard output, so that a script can store it. */
-async function printSecret(created: TokenJson, { output }: Context): Promise<void> {
+async function printSecret(created: TokenWithSecret, { output }: Context): Promise<void> {
   if (output.isJson) {
     await output.json(created);
     return;
@@ -237,10 +200,10 @@ async function printSecret(created: TokenJson, { output }: Context): Promise<voi
   const keys = prefixes.length === 0 ? "all keys" : `keys that begin with ${prefixes.join(" or ")}`;
   const where = groups.includes("*") ? "all groups" : `the groups ${groups.join(", ")}`;
   output.note(`Token ${id} of ${name}: ${role} of ${keys} in ${where}. Its secret is shown only now:`);
-  await output.line(created.token ?? "");
+  await output.line(created.token);
 }
 
-async function print(tokens: readonly TokenJson[], { output }: Context): Promise<void> {
+async function print(tokens: readonly Caller[], { output }: Context): Promise<void> {
   if (output.isJson) {
     for (const token of tokens) await output.json(token);
     return;
@@ -257,7 +220,7 @@ async function print(tokens: readonly TokenJson[], { output }: Context): Promise
   await output.table([["ID", "NAME", "ROLE", "GROUPS", "KEYS", "ENDS", "QUOTAS"], ...rows]);
 }
 
-function describeQuotas({ keys, bytes, requests_per_second: requests }: TokenJson["quotas"]): string {
+function describeQuotas({ keys, bytes, requests_per_second: requests }: Quotas): string {
   const parts = [
     keys === null ? "" : `${formatCount(keys)} keys`,
     bytes === null ? "" : formatBytes(bytes),

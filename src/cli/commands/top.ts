@@ -54,8 +54,7 @@ export function addTopCommand(program: Command): void {
 }
 
 async function look({ connection }: Context): Promise<Look> {
-  const response = await connection.open("/metrics");
-  const text = await response.text();
+  const text = await connection.administer((admin) => admin.metrics());
   const nodes = new Map<string, Map<string, number>>();
   for (const [, name = "", labels = "", value = ""] of text.matchAll(/^durable_raft_(\w+)\{([^}]*)\} (\S+)$/gm)) {
     const node = /\bnode="([^"]*)"/.exec(labels)?.[1] ?? "";

@@ -1,7 +1,8 @@
 /** `txn`: changes several keys at once, if conditions hold. */
 
 import type { Command } from "commander";
-import type { OperationResult } from "../../client/index.ts";
+import { decoded, jsonWith } from "../../client/http.ts";
+import { type OperationResult, RaftError } from "../../client/index.ts";
 import { textOf } from "../bytes.ts";
 import { type Context, contextOf, reportChange, show } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
@@ -60,7 +61,12 @@ async function runJson(body: string, { connection, output, notation }: Context):
   if (etcd === true || user !== undefined || notation !== "text") {
     throw new CliError("txn with JSON does not use --etcd, --user, --hex or --base64.", exitCode.usage);
   }
-  const result = await connection.call<{ readonly succeeded: boolean }>("/txn", "succeeded", { method: "POST", body });
+  const response = await connection.administer((admin) => admin.request("txn", { method: "POST", body }));
+  const text = await response.text().catch((error: unknown) => {
+    const sentence = `${connection.settings.url} did not send a complete response.`;
+    throw new RaftError("unreachable", sentence, { ambiguous: true, cause: error });
+  });
+  const result = decoded(true, () => jsonWith<{ readonly succeeded: boolean }>(text, "succeeded"));
   await output.json({ ...result, group: connection.group });
   return result.succeeded;
 }

@@ -1,8 +1,8 @@
 /** The nodes on a map of the regions, drawn as dots. */
 
 import type { VNode } from "preact";
+import type { NodeState } from "../../client/index.ts";
 import { regions } from "./regions.ts";
-import type { NodeState } from "./status.ts";
 
 /** Rows of dots from 76° north to 56° south: each bit is a cell of 3.6° (Natural Earth, public domain). */
 const land = (

@@ -2,10 +2,11 @@
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
+import type { GroupState } from "../../client/index.ts";
 import { plural } from "../format.ts";
 import { Dialog, Field } from "../parts.tsx";
 import type { Session } from "../session.ts";
-import { type GroupState, toleranceOf } from "./status.ts";
+import { toleranceOf } from "./status.ts";
 
 export type MemberAction =
   | { readonly kind: "add" }
@@ -28,15 +29,11 @@ export function MemberDialog({ session, state, action, done, close }: Options): 
   const [id, setId] = useState(() => freeName(state));
   const [region, setRegion] = useState("");
   const perform = async (): Promise<void> => {
-    if (action.kind === "add") {
-      await session.post("cluster/members", { id, promote: true, ...(region !== "" && { location_hint: region }) });
-    } else if (action.kind === "transfer") {
-      await session.post("cluster/transfer", { to: action.id });
-    } else if (action.kind === "remove") {
-      await session.call(`cluster/members/${action.id}`, { method: "DELETE" });
-    } else {
-      await session.call(`cluster/members/${action.id}/${action.kind}`, { method: "POST" });
-    }
+    const { admin } = session;
+    const placement = region === "" ? {} : { location_hint: region };
+    if (action.kind === "add") await admin.addMember({ id, promote: true, ...placement });
+    else if (action.kind === "transfer") await admin.transferLeadership(action.id);
+    else await admin[`${action.kind}Member`](action.id);
     done();
   };
   const word = { add: "Add", transfer: "Transfer", remove: "Remove", promote: "Promote", demote: "Demote" }[

@@ -1,40 +1,7 @@
 /** The state of a group as `GET /v1/cluster` tells it, and what it means for its users. */
 
+import type { GroupState, NodeState } from "../../client/index.ts";
 import { formatBytes, formatDuration, plural } from "../format.ts";
-
-export interface NodeState {
-  readonly id: string;
-  readonly member: "voter" | "learner";
-  readonly location_hint: string | null;
-  readonly reachable: boolean;
-  readonly reason?: string;
-  readonly role?: string;
-  readonly term?: number;
-  /** The leader that this node follows. */
-  readonly leader?: string | null;
-  readonly log?: { readonly last_index: number; readonly commit_index: number };
-  readonly lag?: number;
-  readonly round_trip_ms?: number | null;
-  readonly last_contact_ms?: number | null;
-  readonly store?: {
-    readonly bytes: number;
-    readonly limit: number;
-    readonly full: boolean;
-    readonly full_in_ms: number | null;
-  };
-  readonly paused?: { readonly reason: string; readonly entry: number; readonly remaining_ms: number };
-  readonly divergence?: { readonly state: "rebuilding" | "rebuilt" | "disputed"; readonly nodes?: readonly string[] };
-}
-
-export interface GroupState {
-  readonly group: string;
-  readonly quiescent: boolean;
-  readonly leader: string | null;
-  readonly term: number;
-  readonly commit_index: number;
-  readonly joint: boolean;
-  readonly nodes: readonly NodeState[];
-}
 
 export interface Finding {
   readonly level: "good" | "notice" | "bad";

@@ -2,6 +2,7 @@
 
 import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
+import type { GroupState, NodeState } from "../../client/index.ts";
 import { formatBytes, formatCount, formatDuration, plural } from "../format.ts";
 import { useLoaded } from "../loading.ts";
 import { Button, Problem, Waiting } from "../parts.tsx";
@@ -12,7 +13,7 @@ import { Charts } from "./charts.tsx";
 import { RegionMap } from "./map.tsx";
 import { type MemberAction, MemberDialog } from "./members.tsx";
 import { type Rates, ratesBetween, type Reading, readMetrics } from "./metrics.ts";
-import { type Finding, findingsIn, type GroupState, type NodeState, scarceShare } from "./status.ts";
+import { type Finding, findingsIn, scarceShare } from "./status.ts";
 
 const intervalMs = 2000;
 const shownRates = 150;
@@ -30,11 +31,10 @@ export function ClusterView({ session }: { readonly session: Session }): VNode |
   const [last, setLast] = useState<Observed | null>(null);
   const observed = useLoaded<Observed>(
     async () => {
-      const state = await session.json<GroupState>("cluster");
+      const state = await session.admin.status();
       const before = last?.state.group === state.group ? last : null;
       // Metrics of a resting group do not change.
-      const reading =
-        state.quiescent || !hasMetrics ? null : readMetrics(await (await session.call("metrics")).text(), Date.now());
+      const reading = state.quiescent || !hasMetrics ? null : readMetrics(await session.admin.metrics(), Date.now());
       const rate = before?.reading && reading ? ratesBetween(before.reading, reading) : null;
       const rates = [...(before?.rates ?? []), ...(rate === null ? [] : [rate])].slice(-shownRates);
       const next = { state, reading, rates };
@@ -49,7 +49,7 @@ export function ClusterView({ session }: { readonly session: Session }): VNode |
   if (value === undefined) return error === undefined ? <Waiting rows={6} /> : <Problem error={error} retry={reload} />;
   const { state, rates } = value;
   const wake = async (): Promise<void> => {
-    await session.call("readyz");
+    await session.admin.ready();
     reload();
   };
   return (
@@ -86,7 +86,7 @@ function Summary({ state }: { readonly state: GroupState }): VNode | null {
     <section class="summary" aria-live="polite">
       <h1>{leader === null ? "No leader" : `${leader} leads`}</h1>
       <p class="muted">
-        term {formatCount(term)} · {plural(committed, "entry", "entries")} committed
+        term {formatCount(term ?? 0)} · {plural(committed ?? 0, "entry", "entries")} committed
       </p>
       <Findings findings={findingsIn(state)} />
     </section>

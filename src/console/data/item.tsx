@@ -42,7 +42,7 @@ export function Facts({ item }: { readonly item: Item }): VNode | null {
     ["Type", item.contentType],
     ["Size", formatBytes(item.valueBytes)],
     ["Revision", `${item.modRevision}, created at ${item.createRevision}, ${plural(item.version, "version")}`],
-    ["Metadata", metadata === undefined || metadata === null ? null : JSON.stringify(metadata)],
+    ["Metadata", metadata === null ? null : JSON.stringify(metadata)],
     ["Lease", lease],
   ];
   return (

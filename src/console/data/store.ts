@@ -1,21 +1,15 @@
 /** Reads and writes keys of the group through the public API. */
 
-import { type CopyResult, type Json, RaftError } from "../../client/index.ts";
+import { percent } from "../../client/bytes.ts";
+import { type CopyResult, type Entry, RaftError } from "../../client/index.ts";
+import { entryOf, type JsonObject } from "../../client/json.ts";
 import type { Session } from "../session.ts";
 import { bytesOfName, nameOf } from "./names.ts";
 
 /** A stored key as the page uses it. */
-export interface Item {
+export interface Item extends Omit<Entry, "updatedAt"> {
   readonly name: string;
-  readonly value: Uint8Array | null;
-  readonly valueBytes: number;
-  readonly contentType: string;
-  readonly metadata: unknown;
-  readonly lease: string | null;
-  readonly createRevision: number;
-  readonly modRevision: number;
-  readonly version: number;
-  readonly updatedAt: string | null;
+  readonly updatedAt: Date | null;
   readonly updatedBy: string | null;
 }
 
@@ -30,34 +24,6 @@ export interface Page {
   readonly revision: number;
 }
 
-interface ItemJson {
-  readonly type?: "put" | "delete";
-  readonly key: string;
-  readonly key_encoding?: string;
-  readonly value?: string;
-  readonly encoding?: string;
-  readonly value_bytes?: number;
-  readonly content_type?: string;
-  readonly metadata?: unknown;
-  readonly lease?: string;
-  readonly create_revision?: number;
-  readonly mod_revision: number;
-  readonly version?: number;
-  readonly updated_at?: string;
-  readonly updated_by?: string;
-}
-
-interface PageJson {
-  readonly items: readonly ItemJson[];
-  readonly common_prefixes?: readonly { readonly prefix: string; readonly prefix_encoding?: string }[];
-  readonly cursor: string | null;
-  readonly revision: number;
-}
-
-interface TxnJson {
-  readonly results: readonly { readonly get?: { readonly items: readonly ItemJson[]; readonly count: number } }[];
-}
-
 const encoder = new TextEncoder();
 const pageItems = 200;
 
@@ -68,24 +34,28 @@ export async function listFolder(
   cursor: string | null,
   revision: number,
 ): Promise<Page> {
-  const query = [
-    `prefix=${percent(bytesOfName(prefix))}`,
-    `delimiter=%2F&keys_only=true&limit=${pageItems}`,
-    ...(cursor === null ? [] : [`cursor=${encodeURIComponent(cursor)}`]),
-    ...(revision === 0 ? [] : [`revision=${revision}`]),
-  ];
-  const page = await session.json<PageJson>(`kv?${query.join("&")}`);
-  const folders = (page.common_prefixes ?? []).map((one) => nameOf(decode(one.prefix, one.prefix_encoding)));
-  return { folders, items: page.items.map(itemOf), cursor: page.cursor, revision: page.revision };
+  const page = await session.client.list({
+    prefix: bytesOfName(prefix),
+    delimiter: "/",
+    keysOnly: true,
+    limit: pageItems,
+    cursor,
+    ...(revision !== 0 && { revision }),
+  });
+  const items = page.entries.map((entry) => itemOf(entry));
+  return { folders: page.commonPrefixBytes.map(nameOf), items, cursor: page.cursor, revision: page.revision };
 }
 
+/** The client's `get` returns neither the author nor the exact digits of the metadata. */
 export async function readItem(session: Session, name: string, revision = 0): Promise<Item> {
   const at = revision === 0 ? "" : `&revision=${revision}`;
-  if (hasPath(name)) return itemOf(await readExactly<ItemJson>(session, `${pathOf(name)}?format=json${at}`));
   const key = percent(bytesOfName(name));
-  const { items } = await readExactly<PageJson>(session, `kv?start=${key}&end=${key}%00&metadata=true${at}`);
-  if (items[0] === undefined) throw new RaftError("key_not_found", "There is no such key.");
-  return itemOf(items[0]);
+  const json = hasPath(name)
+    ? await readExactly<JsonObject>(session, `${pathOf(name)}?format=json${at}`)
+    : (await readExactly<{ items: JsonObject[] }>(session, `kv?start=${key}&end=${key}%00&metadata=true${at}`))
+        .items[0];
+  if (json === undefined) throw new RaftError("key_not_found", "There is no such key.");
+  return itemOf(entryOf(json), json["updated_by"] as string | undefined);
 }
 
 /** Browsers pass the source text of a number to the reviver. TypeScript's library does not declare that yet. */
@@ -96,7 +66,7 @@ const { parse, rawJSON } = JSON as unknown as {
 
 /** `JSON.stringify` writes the integers of the metadata with the digits that they had. */
 async function readExactly<Value>(session: Session, path: string): Promise<Value> {
-  return parse(await (await session.call(path)).text(), (_, value, of) => {
+  return parse(await (await session.admin.request(path)).text(), (_, value, of) => {
     const isRounded = Number.isInteger(value) && !Number.isSafeInteger(value);
     return isRounded && of !== undefined ? (rawJSON?.(of.source) ?? value) : value;
   }) as Value;
@@ -108,11 +78,9 @@ export async function readOldest(
   prefix: string,
   limit: number,
 ): Promise<{ readonly items: readonly Item[]; readonly count: number }> {
-  const get = { prefix, sort: "create_revision", limit };
-  // oxlint-disable-next-line unicorn/no-thenable -- the field of a transaction
-  const { results } = await session.post<TxnJson>("txn", { then: [{ get }] });
-  const found = results[0]?.get;
-  return { items: (found?.items ?? []).map(itemOf), count: found?.count ?? 0 };
+  const { results } = await session.client.txn({ success: [{ get: { prefix, sort: "createRevision", limit } }] });
+  const { entries = [], count = 0 } = results[0] ?? {};
+  return { items: entries.map((entry) => itemOf(entry)), count };
 }
 
 export async function readHistory(
@@ -120,9 +88,9 @@ export async function readHistory(
   name: string,
   cursor: string | null,
 ): Promise<{ readonly changes: readonly Change[]; readonly cursor: string | null }> {
-  const next = cursor === null ? "" : `&cursor=${encodeURIComponent(cursor)}`;
-  const page = await session.json<PageJson>(`${pathOf(name)}?history=true&limit=50${next}`);
-  return { changes: page.items.map((item) => ({ ...itemOf(item), type: item.type ?? "put" })), cursor: page.cursor };
+  const page = await session.client.history(bytesOfName(name), { limit: 50, cursor });
+  const changes = page.revisions.map(({ type, entry, updatedBy }) => ({ ...itemOf(entry, updatedBy), type }));
+  return { changes, cursor: page.cursor };
 }
 
 /** Stores a value if the key is as the user has seen it. Keeps its lease and its metadata. */
@@ -141,7 +109,7 @@ export async function saveItem(
       ? { ifAbsent: true }
       : {
           ifRevision: seen.modRevision,
-          metadata: seen.metadata as Json,
+          metadata: seen.metadata,
           ...(seen.lease !== null && { keepLease: true }),
         };
   await session.client.put(bytesOfName(name), value, { contentType, ...before });
@@ -150,7 +118,7 @@ export async function saveItem(
 /** Only the header has the metadata as it was stored: a parser changes spaces, and the digits of numbers. */
 async function saveOver(session: Session, seen: Item, value: Uint8Array | string, contentType: string): Promise<void> {
   const path = pathOf(seen.name);
-  const stored = await session.call(path).catch((error: unknown) => {
+  const stored = await session.admin.request(path).catch((error: unknown) => {
     if (!(error instanceof RaftError && error.code === "key_not_found")) throw error;
     throw new RaftError("precondition_failed", "There is no such key.");
   });
@@ -161,7 +129,7 @@ async function saveOver(session: Session, seen: Item, value: Uint8Array | string
     "x-raft-metadata": stored.headers.get("x-raft-metadata") ?? JSON.stringify(seen.metadata),
   };
   const body = typeof value === "string" ? encoder.encode(value) : new Uint8Array(value);
-  await session.call(`${path}?keep_lease=true`, { method: "PUT", headers, body });
+  await session.admin.request(`${path}?keep_lease=true`, { method: "PUT", headers, body });
 }
 
 export async function deleteItem(session: Session, name: string, modRevision: number): Promise<void> {
@@ -229,30 +197,6 @@ function pathOf(name: string): string {
   return `kv/${percent(bytesOfName(name))}`;
 }
 
-function percent(bytes: Uint8Array): string {
-  return Array.from(bytes, (byte) => {
-    const character = String.fromCharCode(byte);
-    return /[A-Za-z0-9_~-]/.test(character) ? character : `%${byte.toString(16).padStart(2, "0")}`;
-  }).join("");
-}
-
-function itemOf(json: ItemJson): Item {
-  return {
-    name: nameOf(decode(json.key, json.key_encoding)),
-    value: json.value === undefined ? null : decode(json.value, json.encoding),
-    valueBytes: json.value_bytes ?? 0,
-    contentType: json.content_type ?? "",
-    metadata: json.metadata ?? null,
-    lease: json.lease ?? null,
-    createRevision: json.create_revision ?? 0,
-    modRevision: json.mod_revision,
-    version: json.version ?? 0,
-    updatedAt: json.updated_at ?? null,
-    updatedBy: json.updated_by ?? null,
-  };
-}
-
-function decode(text: string, encoding: string | undefined): Uint8Array {
-  if (encoding !== "base64") return encoder.encode(text);
-  return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
+function itemOf(entry: Entry, updatedBy: string | null = null): Item {
+  return { ...entry, name: nameOf(entry.keyBytes), updatedAt: entry.updatedAt ?? null, updatedBy };
 }

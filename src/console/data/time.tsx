@@ -62,10 +62,10 @@ function Slider({ session, prefix, revision, choose, close }: Options & { readon
 
 /** The revisions that can be read. The store names the first one when it is asked for an earlier one. */
 async function readRange(session: Session, prefix: string): Promise<{ readonly first: number; readonly last: number }> {
-  const one = `kv?limit=1&keys_only=true&prefix=${encodeURIComponent(prefix)}`;
-  const { revision: last } = await session.json<{ readonly revision: number }>(one);
+  const one = { prefix, limit: 1, keysOnly: true };
+  const { revision: last } = await session.client.list(one);
   try {
-    await session.call(`${one}&revision=1`);
+    await session.client.list({ ...one, revision: 1 });
     return { first: 1, last };
   } catch (error) {
     const { facts } = error as { readonly facts?: Readonly<Record<string, unknown>> };

@@ -2,7 +2,7 @@
 
 import type { VNode } from "preact";
 import { useEffect, useRef } from "preact/hooks";
-import type { GroupState, NodeState } from "../cluster/status.ts";
+import type { GroupState, NodeState } from "../../client/index.ts";
 import type { Fault, SeenMessage } from "./stage.ts";
 
 const width = 640;

@@ -30,14 +30,18 @@ export async function hasStage(session: Session): Promise<boolean> {
   );
 }
 
-export function readStage(session: Session, after: number): Promise<StageState> {
-  return session.json(`/live/messages/${session.group}?after=${after}`);
+export async function readStage(session: Session, after: number): Promise<StageState> {
+  const response = await session.admin.request(`/live/messages/${session.group}`, { query: { after } });
+  return (await response.json()) as StageState;
 }
 
 export async function setFault(session: Session, node: string, fault: Fault | null): Promise<void> {
-  await session.call(`/live/nodes/${session.group}/${node}`, { method: "POST", body: JSON.stringify({ fault }) });
+  await session.admin.request(`/live/nodes/${session.group}/${node}`, {
+    method: "POST",
+    body: JSON.stringify({ fault }),
+  });
 }
 
 export async function togglePlainObject(session: Session): Promise<void> {
-  await session.call("/live/plain", { method: "POST" });
+  await session.admin.request("/live/plain", { method: "POST" });
 }

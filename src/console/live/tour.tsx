@@ -2,7 +2,7 @@
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import type { GroupState } from "../cluster/status.ts";
+import type { GroupState } from "../../client/index.ts";
 import { formatDuration } from "../format.ts";
 import { Button } from "../parts.tsx";
 import type { Fault } from "./stage.ts";

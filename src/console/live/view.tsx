@@ -2,7 +2,8 @@
 
 import type { VNode } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import { findingsIn, type GroupState, type NodeState } from "../cluster/status.ts";
+import type { GroupState, NodeState } from "../../client/index.ts";
+import { findingsIn } from "../cluster/status.ts";
 import { formatDuration } from "../format.ts";
 import { Button, Problem, Waiting } from "../parts.tsx";
 import type { Session } from "../session.ts";
@@ -99,7 +100,7 @@ function useStage(session: Session): {
     let last = 0;
     const look = async (): Promise<void> => {
       try {
-        const [state, stage] = await Promise.all([session.json<GroupState>("cluster"), readStage(session, last)]);
+        const [state, stage] = await Promise.all([session.admin.status(), readStage(session, last)]);
         ({ last } = stage);
         if (!end.signal.aborted) setSeen({ state, stage });
         setProblem(undefined);
@@ -127,7 +128,7 @@ function useWriters(session: Session, isWriting: boolean): { readonly group: Wri
     const next = (): string => String((count += 1));
     return {
       group: new Writer((signal) => session.client.put(writtenKey, next(), { signal })),
-      plain: new Writer((signal) => session.call("/live/plain", { method: "PUT", body: next(), signal })),
+      plain: new Writer((signal) => session.admin.request("/live/plain", { method: "PUT", body: next(), signal })),
     };
   }, [session, isWriting]);
   useEffect(() => {

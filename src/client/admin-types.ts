@@ -1,0 +1,339 @@
+/** Arguments and results of `RaftAdmin`, which have the field names of the HTTP API. */
+
+import type { CallOptions } from "./http.ts";
+
+export type TokenRole = "reader" | "writer" | "admin";
+
+/** Null means no limit. */
+export interface Quotas {
+  readonly keys: number | null;
+  readonly bytes: number | null;
+  readonly requests_per_second: number | null;
+}
+
+/** The rights of the caller. `id` and `name` are null for the deployment's `API_TOKEN`. */
+export interface Caller {
+  readonly id: string | null;
+  readonly name: string | null;
+  readonly role: TokenRole;
+  /** Names of groups, or prefixes of names followed by `*`. */
+  readonly groups: readonly string[];
+  /** The key prefixes that the token may use. Empty for all keys. */
+  readonly prefixes: readonly string[];
+  /** RFC 3339. Null if the token never expires. */
+  readonly expires_at: string | null;
+  readonly quotas: Quotas;
+}
+
+export interface Disconnection {
+  /** With `disconnect`: the nodes and groups that may still have connections of the token. */
+  readonly unreached?: readonly string[];
+}
+
+export interface Token extends Caller, Disconnection {
+  readonly id: string;
+  readonly name: string;
+  readonly created_at: string;
+  /** The admin that created it, unless that was `API_TOKEN`. */
+  readonly created_by?: string;
+  /** Groups that it could use until they were deleted. */
+  readonly deleted_groups?: readonly string[];
+  /** Set after a change to rights that are probably unintended. */
+  readonly warning?: string;
+}
+
+export interface TokenWithSecret extends Token {
+  /** The secret that clients send. The server does not store it, and never shows it again. */
+  readonly token: string;
+  /** After a rotation: the time at which the earlier secrets expire. */
+  readonly earlier_until?: string;
+}
+
+/** A missing field stays unchanged. */
+export interface TokenChange {
+  readonly name?: string | undefined;
+  readonly role?: TokenRole | undefined;
+  readonly groups?: readonly string[] | undefined;
+  readonly prefixes?: readonly string[] | "all" | undefined;
+  /** A duration such as `30d`, or `never`. */
+  readonly ttl?: string | undefined;
+  /** RFC 3339, instead of `ttl`. */
+  readonly expires_at?: string | null | undefined;
+  /** 0 removes a limit. */
+  readonly quotas?: { readonly [Name in keyof Quotas]?: number | null | undefined } | undefined;
+}
+
+/** By default a token covers all groups and keys, has no quotas, and never expires. */
+export interface NewToken extends TokenChange {
+  readonly name: string;
+  readonly role: TokenRole;
+}
+
+export interface DisconnectOptions extends CallOptions {
+  /** Also closes the token's open connections. */
+  readonly disconnect?: boolean | undefined;
+}
+
+export interface RotateOptions extends DisconnectOptions {
+  /** How long the earlier secrets stay valid. Default `1h`. */
+  readonly overlap?: string | undefined;
+}
+
+export interface Revocation extends Disconnection {
+  readonly id: string;
+  readonly deleted: true;
+}
+
+export interface PageOptions extends CallOptions {
+  /** 1 to 1,000, default 100. */
+  readonly limit?: number | undefined;
+  /** The cursor of the previous page. */
+  readonly cursor?: string | null | undefined;
+}
+
+export interface TokenPage {
+  readonly tokens: readonly Token[];
+  /** Null on the last page. */
+  readonly cursor: string | null;
+}
+
+/** The number and size of the keys that a token may use, regardless of their author. */
+export interface Usage {
+  readonly group: string;
+  readonly keys: number;
+  readonly bytes: number;
+  readonly quotas: Quotas;
+  readonly revision: number;
+}
+
+export type MemberRole = "voter" | "learner";
+
+export interface GroupSummary {
+  readonly group: string;
+  /** A list has these three only with `status`. */
+  readonly state?: "active" | "idle" | "unreachable";
+  readonly leader?: string | null;
+  readonly bytes?: number | null;
+}
+
+export interface GroupPage {
+  readonly groups: readonly GroupSummary[];
+  /** Null on the last page. */
+  readonly cursor: string | null;
+}
+
+export interface GroupListOptions extends PageOptions {
+  /** Adds the state, the leader and the size of each group. `limit` is then at most 100. */
+  readonly status?: boolean | undefined;
+  /** Lists the deleted groups instead. */
+  readonly deleted?: boolean | undefined;
+}
+
+/** Null means that the deployment's setting applies. */
+export interface GroupSettings {
+  readonly keep_revisions: number | null;
+  readonly keep_seconds: number | null;
+  readonly max_bytes: number | null;
+}
+
+export interface Group extends Required<GroupSummary>, GroupSettings {
+  readonly nodes: readonly Pick<Member, "id" | "role" | "location_hint">[];
+}
+
+/** A missing field stays unchanged. */
+export type GroupChange = { readonly [Name in keyof GroupSettings]?: number | null | undefined } & {
+  readonly nodes?: readonly Omit<NewMember, "promote">[] | undefined;
+};
+
+export interface GroupDeletion {
+  readonly group: string;
+  readonly state: "deleted" | "deleting";
+  /** The nodes that did not respond. Repeat the call to delete their data. */
+  readonly remaining: readonly string[];
+  readonly warning?: string;
+}
+
+export interface Member {
+  readonly id: string;
+  readonly role: MemberRole;
+  /** Whether this learner becomes a voter as soon as it has caught up. */
+  readonly promoting: boolean;
+  readonly location_hint: string | null;
+  readonly lag?: number;
+  readonly last_contact_ms?: number | null;
+}
+
+export interface Members {
+  readonly group: string;
+  readonly leader: string | null;
+  readonly term: number;
+  readonly index: number;
+  /** Whether a change of several members is in progress. */
+  readonly joint: boolean;
+  readonly members: readonly Member[];
+}
+
+/** By default the node joins as a learner, and becomes a voter when it has caught up. */
+export interface NewMember {
+  readonly id: string;
+  readonly role?: MemberRole;
+  /** A region, such as `weur`. */
+  readonly location_hint?: string;
+  readonly promote?: boolean;
+}
+
+export interface ForceOptions extends CallOptions {
+  /** Skips the server's safety checks. */
+  readonly force?: boolean | undefined;
+}
+
+/** Only a reachable node has the fields from `role` on. */
+export interface NodeState {
+  readonly id: string;
+  readonly member: MemberRole;
+  readonly location_hint: string | null;
+  readonly reachable: boolean;
+  /** Why the node is unreachable. */
+  readonly reason?: string;
+  readonly role?: "follower" | "preCandidate" | "candidate" | "leader";
+  readonly term?: number;
+  /** The leader that this node follows. */
+  readonly leader?: string | null;
+  readonly log?: Readonly<Record<"first_index" | "last_index" | "commit_index" | "applied_index", number>>;
+  /** The number of committed entries that the node has not applied. */
+  readonly lag?: number;
+  readonly round_trip_ms?: number | null;
+  readonly last_contact_ms?: number | null;
+  readonly quiescent?: boolean;
+  readonly store?: {
+    readonly bytes: number;
+    readonly limit: number;
+    readonly full: boolean;
+    readonly full_in_ms: number | null;
+  };
+  readonly standing?: string;
+  readonly problem?: string;
+  readonly paused?: { readonly reason: string; readonly entry: number; readonly remaining_ms: number };
+  readonly divergence?: { readonly state: "rebuilding" | "rebuilt" | "disputed"; readonly nodes?: readonly string[] };
+}
+
+export interface GroupState {
+  readonly group: string;
+  /** Whether the group is idle. It may then have no leader until the next request. */
+  readonly quiescent: boolean;
+  readonly leader: string | null;
+  /** Null if no node responds. */
+  readonly term: number | null;
+  readonly commit_index: number | null;
+  readonly joint: boolean;
+  readonly group_id: string | null;
+  readonly nodes: readonly NodeState[];
+}
+
+export interface Recovery {
+  readonly group: string;
+  readonly node: string;
+  readonly group_id: string;
+  readonly last_index: number;
+  readonly newly_committed: number;
+  readonly warning: string;
+}
+
+export interface Lease {
+  readonly id: string;
+  readonly granted_ttl_ms: number;
+  readonly remaining_ms: number;
+  readonly keys: readonly { readonly key: string; readonly key_encoding?: "base64" }[];
+}
+
+/** A full copy at `time`, and all changes up to `until`. */
+export interface Backup {
+  readonly id: string;
+  readonly time: string;
+  readonly revision: number;
+  readonly keys: number;
+  readonly until: string;
+  readonly until_revision: number;
+  /** Null if an earlier release made the backup. */
+  readonly until_keys: number | null;
+  /** The digest of the keys. */
+  readonly content: string;
+  readonly bytes: number;
+  readonly complete: boolean;
+}
+
+export interface ExportOptions extends CallOptions {
+  /** Exports only the keys with this prefix. */
+  readonly prefix?: string | undefined;
+  /** Default: the latest. */
+  readonly revision?: number | undefined;
+}
+
+interface LoadOptions extends CallOptions {
+  /** A repeated call with the same key resumes where the earlier one stopped. */
+  readonly idempotencyKey?: string | undefined;
+  /** The prefix of the new keys. */
+  readonly prefix?: string | undefined;
+  /** Keeps existing keys. */
+  readonly if_absent?: boolean | undefined;
+  /** Checks everything and writes nothing. */
+  readonly dry_run?: boolean | undefined;
+  /** The time to live of leases for which the source has none, such as `1h`. */
+  readonly lease_ttl?: string | undefined;
+}
+
+export interface ImportOptions extends LoadOptions {
+  /** Imports a dump even if it shows signs of data loss. */
+  readonly accept_loss?: boolean | undefined;
+}
+
+export interface RestoreOptions extends LoadOptions {
+  /** The group to write to, preferably a new one. */
+  readonly into: string;
+  /** The state to restore: at a time in RFC 3339, or at a revision. Default: the latest. */
+  readonly time?: string | undefined;
+  readonly revision?: number | undefined;
+  /** Restores only the keys with this prefix. */
+  readonly only?: string | undefined;
+  /** Also deletes the keys that the backup does not have. */
+  readonly exact?: boolean | undefined;
+  /** Lets `exact` delete keys even if the backup has none. */
+  readonly allow_empty?: boolean | undefined;
+  /** Uses a backup of a deleted group that had this name. */
+  readonly former?: boolean | undefined;
+}
+
+/** The outcome of an import or a restore. */
+export interface ImportResult {
+  readonly created: number;
+  readonly replaced: number;
+  readonly skipped: number;
+  readonly expired: number;
+  readonly deleted?: number;
+  /** The format of an imported file. */
+  readonly format?: string | null;
+  /** The group, revision and time of the state that a restore used. */
+  readonly from?: string;
+  readonly revision?: number;
+  readonly time?: string;
+  /** The result of comparing the target with the source. */
+  readonly verified?: boolean;
+  readonly differing?: number;
+  readonly extra?: number;
+  /** The number of tokens that were skipped because they are revoked. */
+  readonly revoked?: number;
+  /** Whether an earlier attempt had already written keys. */
+  readonly remembered?: boolean;
+  readonly revision_raised?: boolean;
+  /** The signs of data loss that `accept_loss` has accepted. */
+  readonly losses?: readonly string[];
+}
+
+export interface RequestOptions extends CallOptions {
+  /** Default `GET`. */
+  readonly method?: string | undefined;
+  /** Parameters that are undefined, null or false are not sent. */
+  readonly query?: Readonly<Record<string, string | number | boolean | null | undefined>> | undefined;
+  readonly headers?: Readonly<Record<string, string>> | undefined;
+  readonly body?: string | Uint8Array | ReadableStream<Uint8Array> | undefined;
+}

@@ -1,0 +1,44 @@
+/** Tests how `RaftAdmin` fails. */
+
+import { expect, onTestFinished, test, vi } from "vitest";
+import { connect, type Fetch, RaftAdmin } from "../../src/client/index.ts";
+
+const adminWith = (fetch: Fetch): RaftAdmin => new RaftAdmin(connect({ fetch }));
+const silent: Fetch = (_, { signal }) =>
+  new Promise((_resolve, reject) => signal?.addEventListener("abort", () => reject(new Error("aborted"))));
+
+test.each([
+  ["a sign-in page", () => new Response("<h1>Sign in</h1>"), "unexpected_response"],
+  ["the JSON of another API", () => new Response("{}"), "unexpected_response"],
+  ["the error of a proxy", () => new Response("Bad gateway", { status: 502 }), "unreachable"],
+  ["a broken body", () => new Response(new ReadableStream({ pull: (body) => body.error() })), "unreachable"],
+])("after %s only a change is ambiguous, and nothing is retried", async (_, respond, code) => {
+  const fetch = vi.fn<Fetch>(async () => respond());
+  const admin = adminWith(fetch);
+  await expect(admin.listTokens()).rejects.toMatchObject({ code, ambiguous: false });
+  await expect(admin.rotateToken("1")).rejects.toMatchObject({ code, ambiguous: true });
+  await expect(admin.restore({ into: "a" })).rejects.toMatchObject({ code, ambiguous: true });
+  expect(fetch).toHaveBeenCalledTimes(3);
+});
+
+test.each(["", ".", ".."])("the name %j reaches no other route", async (name) => {
+  const fetch = vi.fn<Fetch>();
+  const admin = adminWith(fetch);
+  for (const method of ["deleteGroup", "revokeToken", "removeMember"] as const) {
+    await expect(admin[method](name)).rejects.toMatchObject({ code: "not_found" });
+  }
+  expect(fetch).not.toHaveBeenCalled();
+});
+
+test("a call ends after its time limit, and a backup only by its signal", async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const admin = adminWith(silent);
+  const end = new AbortController();
+  const status = admin.status().catch((error: unknown) => error);
+  const backup = admin.createBackup({ signal: end.signal }).catch((error: unknown) => error);
+  await vi.advanceTimersByTimeAsync(3_600_000);
+  end.abort();
+  expect(await status).toMatchObject({ code: "unreachable", ambiguous: false });
+  expect(await backup).toMatchObject({ code: "aborted", ambiguous: true });
+});
