@@ -1,7 +1,5 @@
 /** Reads and validates binary records written by `ByteWriter`. */
 
-import { keepExample } from "./hidden-classes.ts";
-
 /** The bytes are not a record of the expected format. */
 export class MalformedError extends Error {
   override readonly name = "MalformedError";
@@ -113,5 +111,3 @@ export class ByteReader {
     return at;
   }
 }
-
-keepExample(new ByteReader(new Uint8Array(0)));

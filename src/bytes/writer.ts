@@ -1,7 +1,5 @@
 /** Writes binary records with big-endian numbers into a growing buffer. */
 
-import { keepExample } from "./hidden-classes.ts";
-
 interface Buffer {
   readonly bytes: Uint8Array<ArrayBuffer>;
   readonly view: DataView;
@@ -169,5 +167,3 @@ function allocate(capacityBytes: number): Buffer {
   const bytes = new Uint8Array(capacityBytes);
   return { bytes, view: new DataView(bytes.buffer), free: 0 };
 }
-
-keepExample(new ByteWriter(1));

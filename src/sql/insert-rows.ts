@@ -1,6 +1,6 @@
 /** Inserts many rows with few statements. */
 
-import type { Sql, SqlValue } from "../state-machine.ts";
+import type { Sql, SqlCursor, SqlRow, SqlValue } from "../state-machine.ts";
 
 export type Value = SqlValue | Uint8Array;
 
@@ -70,4 +70,35 @@ function courseOf(rows: readonly (readonly Value[])[], column: number): Course {
   const first = rows[0]?.[column];
   if (rows.every((row) => row[column] === first)) return "same";
   return typeof first === "number" && rows.every((row, above) => row[column] === first + above) ? "rising" : "free";
+}
+
+/** Inserts the rows of several writes together, before any other statement can read their table. */
+export class AppendedRows implements Sql {
+  /** For statements that use other tables only, before which the rows need not be inserted. */
+  readonly others: Sql;
+  private readonly target: RowTarget;
+  private rows: (readonly Value[])[] = [];
+
+  constructor(sql: Sql, table: string, columns: readonly string[], insertion: RowTarget["insertion"] = "INSERT") {
+    this.others = sql;
+    this.target = { table, columns, insertion };
+  }
+
+  /** @param row one value for each column */
+  append(row: readonly Value[]): void {
+    this.rows.push(row);
+  }
+
+  exec<Row extends SqlRow>(statement: string, ...bindings: Value[]): SqlCursor<Row> {
+    this.write();
+    return this.others.exec<Row>(statement, ...bindings);
+  }
+
+  /** Inserts the rows that are not in the table yet. */
+  write(): void {
+    if (this.rows.length === 0) return;
+    const { rows } = this;
+    this.rows = [];
+    insertRows(this.others, this.target, rows);
+  }
 }

@@ -9,7 +9,6 @@ import { memberRecord } from "../../protocol/membership.ts";
 import { Backoff, Deadline, pause } from "../../support/time.ts";
 import { ApiError, type ErrorCode, rateExceeded, sentenceOf } from "../errors.ts";
 import type { Target } from "../target.ts";
-import type { GroupView } from "./group-view.ts";
 import {
   type CallResult,
   isRetried,
@@ -18,7 +17,7 @@ import {
   type Position,
   type Unserved,
 } from "./node-call.ts";
-import { firstDiscoveryMs, nodeCall, type NodeClient, statusCall } from "./node-client.ts";
+import { firstDiscoveryMs, type GroupView, nodeCall, type NodeClient, statusCall } from "./node-client.ts";
 import { type Failure, failureMessages, type FinalError, handlingOf, overloadedSentence } from "./refusals.ts";
 
 /** A call to the leader. */

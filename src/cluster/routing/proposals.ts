@@ -10,9 +10,9 @@ import { type CallOutcome, internalPath } from "../../protocol/calls.ts";
 import { Backoff, Deadline } from "../../support/time.ts";
 import { ApiError, notUnderstood } from "../errors.ts";
 import { withoutLine } from "../store/lines.ts";
-import type { GroupView } from "./group-view.ts";
 import { type LeaderCall, leaderError } from "./leader-search.ts";
 import type { NodeAnswer, Position } from "./node-call.ts";
+import type { GroupView } from "./node-client.ts";
 import { type Failure, failureMessages, type FinalError, finalError, handlingOf } from "./refusals.ts";
 
 /** The result or the error of one command. */

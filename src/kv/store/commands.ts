@@ -19,13 +19,13 @@ import { noAuthor } from "./authors.ts";
 import type { HistoryCompaction } from "./compaction.ts";
 import type { CommandContext, Deduplicator } from "./deduplicator.ts";
 import { wholeKeyRange } from "./key-text.ts";
-import { deletionLimits, maxDeletedKeyBytes, maxPendingDeletions, type WriteContext } from "./large-deletions.ts";
 import { type Lease, minTtlMs } from "./leases.ts";
 import { refuseAnother, refuseQuota } from "./quota.ts";
 import type { Sessions } from "./sessions.ts";
 import type { StoreParts } from "./store-parts.ts";
 import { performTxn, planTxn, type TxnPlan } from "./txn.ts";
 import type { UnreadItems } from "./unread-items.ts";
+import { deletionLimits, maxDeletedKeyBytes, maxPendingDeletions, type WriteContext } from "./writer.ts";
 
 /** `hasEffect` is true if the command changed anything. */
 interface CommandEffect {

@@ -8,7 +8,7 @@ import type { Selector } from "./selection.ts";
 import type { StoreParts } from "./store-parts.ts";
 import type { Usages } from "./usage.ts";
 
-/** `txn-rules.ts` refuses transactions that put a key twice, or put it after its deletion. */
+/** `refuseTxn` refuses transactions that put a key twice, or put it after its deletion. */
 export class DraftView implements KeyView {
   private readonly below: KeyView;
   private readonly usages: Usages;

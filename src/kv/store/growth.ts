@@ -11,18 +11,17 @@ import {
 } from "../model.ts";
 import { exactRules, follows } from "../rules.ts";
 import type { Commands } from "./commands.ts";
-import { detailBytesOf } from "./details.ts";
-import { indexRowBytes, tableRowBytes } from "./disk-size.ts";
+import { detailBytesOf, indexRowBytes, tableRowBytes } from "./sizes.ts";
 import { rowFrameBytes } from "./history.ts";
 import { itemFrameBytes } from "./items.ts";
 import { type Content, exists, valueBytesOf } from "./key-state.ts";
-import { maxDeletedKeyBytes } from "./large-deletions.ts";
 import type { Lease } from "./leases.ts";
 import { statesOf } from "./range.ts";
 import type { StoreParts } from "./store-parts.ts";
 import type { TxnPlan } from "./txn.ts";
 import { maxNumberBytes, type Step } from "./txn-path.ts";
 import { partsOf } from "./txn-work.ts";
+import { maxDeletedKeyBytes } from "./writer.ts";
 
 /** What a command does if it is the next one. */
 interface Forecast {

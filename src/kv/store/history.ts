@@ -1,8 +1,8 @@
 /** Statements on the append-only table of revisions, which has a row for each put and each delete of a key. */
 
+import type { AppendedRows } from "../../sql/insert-rows.ts";
 import type { SqlRow } from "../../state-machine.ts";
 import type { LeaseId } from "../model.ts";
-import type { AppendedRows } from "./appended-rows.ts";
 import { ContentCache, type ContentRow } from "./content-cache.ts";
 import { type Content, type KeyState, keyStateOf, type KeyStateRow } from "./key-state.ts";
 import { bytesFromLatin1, isWithin, type KeyRange, wholeKeyRange } from "./key-text.ts";

@@ -1,10 +1,10 @@
 /** Stores the idempotency keys of commands outside sessions, with their results. */
 
+import { AppendedRows } from "../../sql/insert-rows.ts";
 import type { Sql, SqlRow } from "../../state-machine.ts";
 import { idempotencyWindowMs, repetitionWindowMs } from "../limits.ts";
 import type { Idempotency } from "../model.ts";
 import { equalBytes } from "../../bytes/compare.ts";
-import { AppendedRows } from "./appended-rows.ts";
 import type { Meta } from "./schema.ts";
 
 interface RememberedRow extends SqlRow {

@@ -1,12 +1,12 @@
 /** Reads items, whose states are in the index and whose contents are in the history. */
 
 import type { Item } from "../model.ts";
-import type { AnswerBudget } from "./answer-budget.ts";
 import type { Authors } from "./authors.ts";
 import type { ContentRow } from "./content-cache.ts";
 import type { History } from "./history.ts";
 import { bytesFromLatin1 } from "./key-text.ts";
 import { type Content, type KeyState, noContent } from "./key-state.ts";
+import type { AnswerBudget } from "./sizes.ts";
 import { finish, lookUpWork, type Pace, type Steps, unpaced } from "./steps.ts";
 
 /** The approximate size of an item without its key, value and texts. */

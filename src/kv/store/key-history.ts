@@ -3,12 +3,12 @@
 import type { Sql } from "../../state-machine.ts";
 import { maxPageItems, maxPageValueBytes } from "../limits.ts";
 import type { HistoryQuery, Item } from "../model.ts";
-import type { AnswerBudget } from "./answer-budget.ts";
 import { stateColumns } from "./history.ts";
 import { itemOf, itemSteps } from "./items.ts";
 import { type KeyState, keyStateOf, type KeyStateRow, noContent } from "./key-state.ts";
 import { latin1FromBytes } from "./key-text.ts";
 import type { Reading } from "./reading.ts";
+import type { AnswerBudget } from "./sizes.ts";
 import type { Steps } from "./steps.ts";
 import type { StoreParts } from "./store-parts.ts";
 

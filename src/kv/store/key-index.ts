@@ -1,7 +1,7 @@
 /** Indexes the newest state of every key: a table that lags behind, and the later changes in memory. */
 
+import type { AppendedRows } from "../../sql/insert-rows.ts";
 import type { LeaseId } from "../model.ts";
-import type { AppendedRows } from "./appended-rows.ts";
 import { stateColumns } from "./history.ts";
 import {
   bytesFromLatin1,
@@ -14,9 +14,8 @@ import {
   wholeKeyRange,
 } from "./key-text.ts";
 import { exists, type KeyState, keyStateOf, type KeyStateRow, type KeyView, type ScanOptions } from "./key-state.ts";
-import type { RecentKey } from "./memtable.ts";
 import type { ExistingPart, PendingDeletions } from "./pending-deletions.ts";
-import { type LeavingKey, RecentKeys } from "./recent-keys.ts";
+import { type LeavingKey, type RecentKey, RecentKeys } from "./recent-keys.ts";
 import type { Meta } from "./schema.ts";
 import { hexList, KeyTable } from "./selection.ts";
 

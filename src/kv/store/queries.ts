@@ -12,7 +12,6 @@ import type {
   StoreRefusal,
   WithoutRevision,
 } from "../model.ts";
-import { AnswerBudget } from "./answer-budget.ts";
 import { hashSteps } from "./hash.ts";
 import { itemFrameBytes, itemSteps } from "./items.ts";
 import { KeyHistory } from "./key-history.ts";
@@ -23,6 +22,7 @@ import { rangeSteps } from "./range.ts";
 import { readTxns } from "./read-txn.ts";
 import { usageOf } from "./quota.ts";
 import { Reading } from "./reading.ts";
+import { AnswerBudget } from "./sizes.ts";
 import { defaultStepWork, Pace, type Steps } from "./steps.ts";
 import type { Sessions } from "./sessions.ts";
 import type { StoreParts } from "./store-parts.ts";

@@ -2,13 +2,13 @@
 
 import type { Item, KeySpan, RangeOperation, RangeResult } from "../model.ts";
 import type { History } from "./history.ts";
-import { AnswerBudget } from "./answer-budget.ts";
 import { compareBytes } from "../../bytes/compare.ts";
 import { chunks, itemFrameBytes, itemSteps, knownBytes } from "./items.ts";
 import { keyRange, type KeyRange, latin1FromBytes } from "./key-text.ts";
 import type { KeyState, KeyView } from "./key-state.ts";
 import { PastView, type SelectedPart } from "./past-view.ts";
 import { compareStates, passes, type Selector } from "./selection.ts";
+import { AnswerBudget } from "./sizes.ts";
 import { slicesOf } from "./slices.ts";
 import { finish, type Pace, type Steps, unpaced } from "./steps.ts";
 

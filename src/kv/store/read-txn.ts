@@ -1,12 +1,11 @@
 /** Evaluates transactions that only read. */
 
 import type { CommandResult, OperationResult, ReadsQuery, StoreRefusal, TxnOperation, TxnResult } from "../model.ts";
-import { AnswerBudget } from "./answer-budget.ts";
 import { rangeSteps } from "./range.ts";
 import type { Reading } from "./reading.ts";
+import { AnswerBudget } from "./sizes.ts";
 import type { Steps } from "./steps.ts";
-import { type Path, pathSteps } from "./txn-path.ts";
-import { refuseTxn } from "./txn-rules.ts";
+import { type Path, pathSteps, refuseTxn } from "./txn-path.ts";
 
 /** Returns for each transaction what the command with it would return. */
 export function* readTxns(

@@ -1,7 +1,7 @@
 /** Defines the tables of the key-value store, and reads and writes its counters. */
 
 import type { Sql, SqlRow } from "../../state-machine.ts";
-import { detailsIndex } from "./details.ts";
+import { detailsIndex } from "./sizes.ts";
 import { leaseDeletionsIndex, pendingVersion } from "./pending-deletions.ts";
 
 /** The counters of the store. Changes are written at the end of each batch. */

@@ -1,12 +1,12 @@
 /** Stores client sessions and the results of their commands. */
 
+import { AppendedRows } from "../../sql/insert-rows.ts";
 import type { Sql, SqlRow } from "../../state-machine.ts";
 import { repetitionWindowMs } from "../limits.ts";
 import type { Idempotency, SessionStatus } from "../model.ts";
 import { exactRules, follows } from "../rules.ts";
 import { equalBytes } from "../../bytes/compare.ts";
 import { ownedBy } from "../session-id.ts";
-import { AppendedRows } from "./appended-rows.ts";
 import { noAuthor } from "./authors.ts";
 import { deletedResult, type EarlierResult } from "./idempotency-table.ts";
 

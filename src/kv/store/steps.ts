@@ -1,7 +1,5 @@
 /** Divides the work of a read into steps, between which the node can do something else. */
 
-import { keepExample } from "../../bytes/hidden-classes.ts";
-
 /** A generator that yields wherever its caller may pause it. */
 export type Steps<Result> = Generator<undefined, Result, void>;
 
@@ -62,5 +60,3 @@ export class Pace {
 export function unpaced(): Pace {
   return new Pace(Number.POSITIVE_INFINITY);
 }
-
-keepExample(new Pace(1));

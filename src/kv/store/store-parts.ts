@@ -1,12 +1,11 @@
 /** Opens the components of a store, which commands and queries share. */
 
+import { AppendedRows } from "../../sql/insert-rows.ts";
 import type { Sql } from "../../state-machine.ts";
 import { maxReadKeys as defaultReadKeys } from "../limits.ts";
-import { AppendedRows } from "./appended-rows.ts";
 import { Authors } from "./authors.ts";
 import { History, historyColumns } from "./history.ts";
 import { type IndexLimits, KeyIndex } from "./key-index.ts";
-import { LargeDeletions } from "./large-deletions.ts";
 import { LeaseOwners } from "./lease-owners.ts";
 import { Leases } from "./leases.ts";
 import { PastLeases } from "./past-leases.ts";
@@ -14,7 +13,7 @@ import { PendingDeletions } from "./pending-deletions.ts";
 import { PresentKeys } from "./present-keys.ts";
 import { type Meta, openStore } from "./schema.ts";
 import { Usages } from "./usage.ts";
-import { StoreWriter } from "./writer.ts";
+import { LargeDeletions, StoreWriter } from "./writer.ts";
 
 export interface StoreParts {
   /** The connection of all parts that read the history. */

@@ -17,23 +17,21 @@ import {
   type TxnResult,
 } from "../model.ts";
 import { exactRules, follows, limitedReadRules } from "../rules.ts";
-import { AnswerBudget } from "./answer-budget.ts";
 import { DraftView } from "./draft-view.ts";
 import { itemFrameBytes, itemOf, readItems } from "./items.ts";
 import { type Content, exists, type KeyState, noContent, valueBytesOf } from "./key-state.ts";
 import { keyRange, latin1FromBytes } from "./key-text.ts";
-import type { DeletionLimits, WriteContext } from "./large-deletions.ts";
 import { minTtlMs } from "./leases.ts";
 import { PastView } from "./past-view.ts";
 import type { PresentKeys } from "./present-keys.ts";
 import { arrange, countSpan, evaluateRange, isArrangedLater, isFiltered, type Source, statesOf } from "./range.ts";
 import { passes, type StoredRow } from "./selection.ts";
+import { AnswerBudget } from "./sizes.ts";
 import type { StoreParts } from "./store-parts.ts";
-import { choosePath, type Path, refusePath, type Step, sumOf } from "./txn-path.ts";
-import { refuseTxn } from "./txn-rules.ts";
+import { choosePath, type Path, refusePath, refuseTxn, type Step, sumOf } from "./txn-path.ts";
 import { refuseShape, TxnWork } from "./txn-work.ts";
 import { UnreadItems } from "./unread-items.ts";
-import { type Put, type PutLease, revisionsAfterPut } from "./writer.ts";
+import { type DeletionLimits, type Put, type PutLease, revisionsAfterPut, type WriteContext } from "./writer.ts";
 
 const encoder = new TextEncoder();
 

@@ -1,7 +1,7 @@
 /** Counts the keys under prefixes and their bytes, for quotas. */
 
 import type { Sql } from "../../state-machine.ts";
-import { detailBytesAt, detailBytesIn, detailBytesOf } from "./details.ts";
+import { detailBytesAt, detailBytesIn, detailBytesOf } from "./sizes.ts";
 import { type Content, exists, type KeyState, valueBytesOf } from "./key-state.ts";
 import type { KeyIndex } from "./key-index.ts";
 import { bytesFromLatin1, firstKey, type KeyRange, type KeyText, prefixEnd } from "./key-text.ts";

@@ -1,11 +1,11 @@
 /** Converts changes of keys to the events of a watch, in messages of limited size. */
 
 import { type Item, noLease, type WatchEvent, type WatchMessage, type WatchRequest } from "../model.ts";
-import { AnswerBudget } from "../store/answer-budget.ts";
 import type { Change, History } from "../store/history.ts";
 import { knownBytes, readItems } from "../store/items.ts";
 import { exists, type KeyState } from "../store/key-state.ts";
 import { bytesFromLatin1 } from "../store/key-text.ts";
+import { AnswerBudget } from "../store/sizes.ts";
 import type { WatchLimits } from "./watch-limits.ts";
 
 export type EventOptions = Pick<WatchRequest, "withPrevious" | "noPut" | "noDelete" | "fragment">;

@@ -2,10 +2,8 @@
 
 import type { Sink, Subscription } from "../../state-machine.ts";
 import type { StoreParts } from "../store/store-parts.ts";
-import { SendBudget, sendBacklog } from "./backlog.ts";
 import { ReadyWatches } from "./ready-watches.ts";
-import { WatcherGroups } from "./watcher-groups.ts";
-import { sendLive } from "./live-feed.ts";
+import { sendBacklog, SendBudget, sendLive, WatcherGroups } from "./delivery.ts";
 import { encodeMessage } from "./messages.ts";
 import { type Extent, type HistoryPosition, positionOf } from "./history-position.ts";
 import { decodeWatchStart, encodeResumption } from "../watch-codec.ts";

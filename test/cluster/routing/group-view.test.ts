@@ -1,7 +1,8 @@
 /** Tests the isolate's cache of groups. */
 
+import { GroupView } from "../../../src/cluster/routing/node-client.ts";
+
 import { describe, expect, test } from "vitest";
-import { GroupView } from "../../../src/cluster/routing/group-view.ts";
 
 const at = (term: number, leader: string | null, generation = 0) => ({
   node: "n1",

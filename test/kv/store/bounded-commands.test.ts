@@ -5,7 +5,7 @@ import { decodeCommand, encodeCommand } from "../../../src/kv/command-codec.ts";
 import { type CommandBody, type Compare, fingerprintBytes, type Operation } from "../../../src/kv/model.ts";
 import { trimRules } from "../../../src/kv/rules.ts";
 import { defaultIndexLimits } from "../../../src/kv/store/key-index.ts";
-import { maxPendingDeletions } from "../../../src/kv/store/large-deletions.ts";
+import { maxPendingDeletions } from "../../../src/kv/store/writer.ts";
 import { TestStore } from "./harness.ts";
 import { bytes, put, range, remove, txn } from "./requests.ts";
 

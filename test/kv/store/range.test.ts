@@ -2,8 +2,8 @@
 
 import { describe, expect, test } from "vitest";
 import type { Query, QueryAnswer, RangeOperation } from "../../../src/kv/model.ts";
+import { AppendedRows } from "../../../src/sql/insert-rows.ts";
 import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../../src/state-machine.ts";
-import { AppendedRows } from "../../../src/kv/store/appended-rows.ts";
 import { History, historyColumns } from "../../../src/kv/store/history.ts";
 import { PendingDeletions } from "../../../src/kv/store/pending-deletions.ts";
 import { TestStore, tinyIndex } from "./harness.ts";

@@ -3,7 +3,7 @@
 import { describe, expect, test, vi } from "vitest";
 import { encodeCommand } from "../../../src/kv/command-codec.ts";
 import type { Compare, Operation } from "../../../src/kv/model.ts";
-import { Memtable } from "../../../src/kv/store/memtable.ts";
+import { Memtable } from "../../../src/kv/store/recent-keys.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 import { StoreOver } from "./store-over.ts";
 import { bytes, put, range, remove, txn } from "./requests.ts";

@@ -1,0 +1,262 @@
+/** Delivers events to watches: new ones to all live watches together, and missed ones to each watch by itself. */
+
+import type { WatchRequest } from "../model.ts";
+import type { Change, History } from "../store/history.ts";
+import type { KeyRange, KeyText } from "../store/key-text.ts";
+import { eventMessages, isWanted } from "./events.ts";
+import { encodeMessage } from "./messages.ts";
+import { type Extent, type HistoryPosition, positionAt } from "./history-position.ts";
+import { RangeTree } from "./range-tree.ts";
+import type { WatchLimits } from "./watch-limits.ts";
+import type { Watcher } from "./watcher.ts";
+
+/** Watches that receive exactly the same messages. */
+export interface WatcherGroup {
+  readonly range: KeyRange;
+  readonly request: WatchRequest;
+  readonly watchers: Set<Watcher>;
+}
+
+/** Groups watches that receive the same messages, and finds the groups that want a key. */
+export class WatcherGroups {
+  private readonly all = new Map<string, WatcherGroup>();
+  private readonly ofKeys = new Map<KeyText, Set<WatcherGroup>>();
+  private readonly ofRanges = new RangeTree<WatcherGroup>();
+
+  get isEmpty(): boolean {
+    return this.all.size === 0;
+  }
+
+  join(watcher: Watcher): void {
+    const name = nameOf(watcher);
+    const group = this.all.get(name) ?? this.add(name, watcher);
+    group.watchers.add(watcher);
+  }
+
+  leave(watcher: Watcher): void {
+    const name = nameOf(watcher);
+    const group = this.all.get(name);
+    if (group?.watchers.delete(watcher) !== true || group.watchers.size > 0) return;
+    this.all.delete(name);
+    if (group.request.rangeEnd !== null) this.ofRanges.delete(group);
+    else {
+      const ofKey = this.ofKeys.get(group.range.from);
+      ofKey?.delete(group);
+      if (ofKey?.size === 0) this.ofKeys.delete(group.range.from);
+    }
+  }
+
+  /** Calls `found` for each group that wants changes of this key. */
+  match(key: KeyText, found: (group: WatcherGroup) => void): void {
+    for (const group of this.ofKeys.get(key) ?? []) found(group);
+    this.ofRanges.match(key, found);
+  }
+
+  watchers(): Watcher[] {
+    return [...this.all.values()].flatMap(({ watchers }) => [...watchers]);
+  }
+
+  private add(name: string, { request, range }: Watcher): WatcherGroup {
+    const group: WatcherGroup = { request, range, watchers: new Set() };
+    this.all.set(name, group);
+    if (request.rangeEnd !== null) this.ofRanges.add(group);
+    else {
+      const ofKey = this.ofKeys.get(range.from);
+      if (ofKey === undefined) this.ofKeys.set(range.from, new Set([group]));
+      else ofKey.add(group);
+    }
+    return group;
+  }
+}
+
+function nameOf({ range, request }: Watcher): string {
+  const { format, withPrevious, noPut, noDelete, fragment, rangeEnd } = request;
+  return JSON.stringify([range.from, rangeEnd && range.to, format, withPrevious, noPut, noDelete, fragment]);
+}
+
+/** Writes messages, and handles watches whose readers are too slow. */
+export interface LiveFeedHost {
+  readonly limits: WatchLimits;
+  write(watcher: Watcher, message: Uint8Array | string): void;
+  isFull(watcher: Watcher): boolean;
+  /** The watch is not live any more, and continues from this position. */
+  fallBehind(watcher: Watcher, position: HistoryPosition): void;
+}
+
+/**
+ * Sends all live watches the changes between two extents. It encodes each message once for all watches that want it.
+ * Watches fall behind at a revision with more changes than one read returns.
+ */
+export function sendLive(
+  history: History,
+  groups: WatcherGroups,
+  before: Extent,
+  extent: Extent,
+  host: LiveFeedHost,
+): void {
+  let { lastPosition, revision } = before;
+  while (lastPosition < extent.lastPosition && !groups.isEmpty) {
+    const read = history.changes(lastPosition, extent.lastPosition, host.limits.windowRows);
+    // A revision without changes takes one position, and has no row.
+    if (read.length === 0 && extent.lastPosition - lastPosition === extent.revision - revision) return;
+    const start = startOf(read);
+    const changes = read.length < host.limits.windowRows ? read : wholeRevisions(read, extent);
+    const last = changes.at(-1);
+    if (last === undefined) {
+      for (const watcher of groups.watchers()) host.fallBehind(watcher, start);
+      return;
+    }
+    for (const [group, matching] of changesByGroup(groups, changes)) {
+      sendToGroup(history, group, matching, { start, extent }, host);
+    }
+    ({ position: lastPosition, modRevision: revision } = last.state);
+  }
+}
+
+/** Every read begins with a new revision. */
+function startOf(changes: readonly Change[]): HistoryPosition {
+  const first = changes[0]?.state;
+  if (first === undefined) throw new Error("published changes are missing in the history");
+  return { position: first.position, revision: first.modRevision, rows: 0 };
+}
+
+/** Leaves out the last revision if some of its changes may be missing. */
+function wholeRevisions(changes: readonly Change[], extent: Extent): readonly Change[] {
+  const last = changes.at(-1)?.state;
+  if (last === undefined || last.position === extent.lastPosition) return changes;
+  return changes.filter(({ state }) => state.modRevision !== last.modRevision);
+}
+
+function changesByGroup(groups: WatcherGroups, changes: readonly Change[]): Map<WatcherGroup, Change[]> {
+  const matching = new Map<WatcherGroup, Change[]>();
+  for (const change of changes) {
+    groups.match(change.state.key, (group) => {
+      if (!isWanted(change, group.request)) return;
+      const known = matching.get(group);
+      if (known === undefined) matching.set(group, [change]);
+      else known.push(change);
+    });
+  }
+  return matching;
+}
+
+function sendToGroup(
+  history: History,
+  { request, watchers }: WatcherGroup,
+  changes: readonly Change[],
+  { start, extent }: { readonly start: HistoryPosition; readonly extent: Extent },
+  host: LiveFeedHost,
+): void {
+  let sentPosition: number | null = null;
+  const position = (): HistoryPosition =>
+    sentPosition === null ? start : positionAt(history, sentPosition + 1, extent);
+  for (const { message, lastPosition } of eventMessages(history, changes, request, host.limits)) {
+    const encoded = encodeMessage(message, request.format);
+    for (const watcher of watchers) {
+      if (host.isFull(watcher)) host.fallBehind(watcher, position());
+      else host.write(watcher, encoded);
+    }
+    if (watchers.size === 0) return;
+    sentPosition = lastPosition;
+  }
+}
+
+const firstWindowRows = 64;
+
+export class SendBudget {
+  private rows: number;
+  private bytes: number;
+  private outer: SendBudget | null = null;
+
+  constructor(rows: number, bytes: number) {
+    this.rows = rows;
+    this.bytes = bytes;
+  }
+
+  /** Whatever this budget spends, the outer one spends too. */
+  within(outer: SendBudget): this {
+    this.outer = outer;
+    return this;
+  }
+
+  get isSpent(): boolean {
+    return this.rows <= 0 || this.bytes <= 0 || this.outer?.isSpent === true;
+  }
+
+  spend(rows: number, bytes: number): void {
+    this.rows -= rows;
+    this.bytes -= bytes;
+    this.outer?.spend(rows, bytes);
+  }
+}
+
+/**
+ * Sends the events from a position on, until none are left, the reader is full, or the budget is spent. Returns the
+ * position at which to continue.
+ */
+export function sendBacklog(
+  history: History,
+  watcher: Watcher,
+  from: HistoryPosition,
+  extent: Extent,
+  budget: SendBudget,
+  { limits, isFull }: { readonly limits: WatchLimits; readonly isFull: () => boolean },
+): HistoryPosition {
+  const reader = new BacklogReader(history, watcher, from, extent, budget);
+  const changes = reader.changes(limits);
+  for (const { message, lastPosition } of eventMessages(history, changes, watcher.request, limits)) {
+    const encoded = encodeMessage(message, watcher.request.format);
+    watcher.write(encoded);
+    budget.spend(message.events.length * limits.rowsPerEvent, encoded.length);
+    if (budget.isSpent || isFull()) return positionAt(history, lastPosition + 1, extent);
+  }
+  return positionAt(history, reader.position + 1, extent);
+}
+
+class BacklogReader {
+  /** The last row that was read. */
+  position: number;
+  /** The revision of the last wanted change. 0 before the first. */
+  private revision = 0;
+  private readonly history: History;
+  private readonly watcher: Watcher;
+  private readonly extent: Extent;
+  private readonly budget: SendBudget;
+
+  constructor(history: History, watcher: Watcher, from: HistoryPosition, extent: Extent, budget: SendBudget) {
+    this.history = history;
+    this.watcher = watcher;
+    this.position = from.position - 1;
+    this.extent = extent;
+    this.budget = budget;
+  }
+
+  /**
+   * The changes that the watch wants. They end with the last wanted one of a revision, even if the budget is spent
+   * before.
+   */
+  *changes({ windowRows, messageEvents, messageBytes }: WatchLimits): Generator<Change, void> {
+    const { history, watcher, extent, budget } = this;
+    const maxRows = Math.min(windowRows, messageEvents);
+    let rows = Math.min(firstWindowRows, maxRows);
+    while (this.position < extent.lastPosition && !(budget.isSpent && this.mayPause)) {
+      const last = Math.min(this.position + rows, extent.lastPosition);
+      const changes = history.changesWithin(watcher.range, this.position, last, rows);
+      // Rows that are read beyond the budget are read again. So the next window has about a message of such values.
+      const bytes = changes.reduce((sum, { state }) => sum + state.valueBytes, 1);
+      rows = Math.min(Math.ceil((rows * messageBytes) / bytes), maxRows);
+      budget.spend(last - this.position, 0);
+      this.position = last;
+      for (const change of changes) {
+        if (!isWanted(change, watcher.request)) continue;
+        this.revision = change.state.modRevision;
+        yield change;
+      }
+    }
+  }
+
+  /** False while the revision of the last wanted change may have more of them. */
+  private get mayPause(): boolean {
+    return this.history.after(this.position)?.revision !== this.revision;
+  }
+}
