@@ -6,6 +6,7 @@ import { listDoubts } from "./bench/doubts.ts";
 import { measureFeeds } from "./bench/feeds.ts";
 import { measureGroups } from "./bench/groups.ts";
 import { describeMachine, readVersions } from "./bench/machine.ts";
+import { measureMechanisms } from "./bench/mechanisms.ts";
 import { type Mode, type Options, parseOptions, usage } from "./bench/options.ts";
 import { measureReplicated } from "./bench/replicated.ts";
 import { ratioOf, type Run } from "./bench/result.ts";
@@ -25,12 +26,13 @@ else if (options.mode === "turns") await measureTurns(options.turns.keys, option
 else if (options.mode === "groups") await measureGroups(options.settings.scale);
 else if (options.mode === "replicated") await measureReplicated(options);
 else if (options.mode === "feeds") process.exitCode = (await measureFeeds(options)) ? 0 : 1;
+else if (options.mode === "mechanisms") await measureMechanisms(options);
 else process.exitCode = (await run(options, options.mode)) ? 0 : 1;
 
 /** Returns false if a section failed. */
 async function run(
   { settings, only, workload }: Options,
-  mode: Exclude<Mode, "turns" | "groups" | "replicated" | "feeds">,
+  mode: Exclude<Mode, "turns" | "groups" | "replicated" | "feeds" | "mechanisms">,
 ): Promise<boolean> {
   const all = sectionsOf(mode, workload);
   const names = all.map(({ name }) => name);

@@ -54,9 +54,24 @@ How fast the client's watches and streams, and \`live\`, deliver to a reader, al
 
   --feeds          measures each, and fails below 5 MB/s with large values
   --only TEXT      only those with this text in their names
-  --scale N        a part of the 30 MB, such as 0.1 for a trial (1)`;
+  --scale N        a part of the 30 MB, such as 0.1 for a trial (1)
 
-export type Mode = "requests" | "quick" | "all" | "overload" | "workload" | "turns" | "groups" | "replicated" | "feeds";
+What each mechanism for speed buys:
+
+  --mechanisms     compares the Worker with copies that each lack one of them
+  --only TEXT      only those with this text in their names`;
+
+export type Mode =
+  | "requests"
+  | "quick"
+  | "all"
+  | "overload"
+  | "workload"
+  | "turns"
+  | "groups"
+  | "replicated"
+  | "feeds"
+  | "mechanisms";
 
 export interface Options {
   readonly mode: Mode;
@@ -79,6 +94,7 @@ export function parseOptions(words: readonly string[], token: string): Options |
       groups: { type: "boolean", default: false },
       replicated: { type: "boolean", default: false },
       feeds: { type: "boolean", default: false },
+      mechanisms: { type: "boolean", default: false },
       only: { type: "string", default: "" },
       seconds: { type: "string" },
       rounds: { type: "string", default: "5" },
@@ -101,6 +117,7 @@ export function parseOptions(words: readonly string[], token: string): Options |
     groups,
     replicated,
     feeds,
+    mechanisms,
     rivals,
     url,
     mix = "put=20,get=80",
@@ -109,7 +126,7 @@ export function parseOptions(words: readonly string[], token: string): Options |
     keys,
   } = values;
   const isWorkload = [url, values.mix, size, connections, keys].some((value) => value !== undefined) && !turns;
-  const chosen = { quick, all, overload, turns, groups, replicated, feeds, workload: isWorkload };
+  const chosen = { quick, all, overload, turns, groups, replicated, feeds, mechanisms, workload: isWorkload };
   const modes = (Object.keys(chosen) as (keyof typeof chosen)[]).filter((mode) => chosen[mode]);
   if (modes.length > 1) throw new Error(`choose one of ${modes.join(" and ")}`);
   const [mode = "requests"] = modes;

@@ -1,0 +1,11 @@
+/** Tests that the benchmark of mechanisms still finds each of them in the Worker. */
+
+import { expect, test } from "vitest";
+import { mechanisms, withoutMechanism } from "../../scripts/bench/mechanisms.ts";
+import { bundleWorker } from "../../scripts/lib/bundle.ts";
+
+const script = await bundleWorker("src/worker.ts");
+
+test.each(mechanisms.filter(({ name }) => name !== "none"))("one edit removes $name", (mechanism) => {
+  expect(withoutMechanism(script, mechanism) === script).toBe(false);
+});
