@@ -1,19 +1,34 @@
 /** Starts, stops and deletes the node that a Durable Object stores. */
 
-import type { Env } from "../env.ts";
-import type { GroupSettings } from "../protocol/membership.ts";
+import { type Env, readLogLimits, readMembers, readStoreLimit, readTiming } from "../env.ts";
+import { epochOf, type GroupSettings } from "../protocol/membership.ts";
+import { members } from "../raft/configuration.ts";
+import { defaultOptions, type RaftOptions } from "../raft/options.ts";
 import type { Sql, StateMachine } from "../state-machine.ts";
+import { AlarmTimer, MonotonicClock } from "./alarm-timer.ts";
+import { callFounder } from "./membership/founding.ts";
+import { GroupMembership } from "./membership/group-membership.ts";
+import { generationOf } from "./membership/identity.ts";
+import { recordMembers } from "./membership/member-record.ts";
+import { RecoveryNotices } from "./membership/peer-probes.ts";
+import { defaultSnapshotLimits, fitLimits } from "./snapshot/snapshots.ts";
+import { PeerCalls } from "./transport/peer-calls.ts";
 import type { EntryId } from "./turn/applier.ts";
 import { settingsOf } from "./membership/attributes.ts";
 import type { Survivor } from "./membership/recovery.ts";
 import { log } from "./metrics/log-lines.ts";
-import type { Node } from "./node.ts";
+import { Node } from "./node.ts";
 import { NodeTables } from "./node-tables.ts";
-import { isStorageFull, setbacks } from "./room/setbacks.ts";
+import { isStorageFull, pauseMsAfter, type Setback, setbacks, storeSizeOf, withRoom } from "./room/setbacks.ts";
 import type { SnapshotStore } from "./snapshot/snapshot-store.ts";
-import { type RunningNode, startNode } from "./start-node.ts";
 import type { Identity, StoredNode } from "./storage/storage.ts";
 import { closeCodes } from "./streams/socket-outlet.ts";
+
+export interface RunningNode {
+  readonly node: Node;
+  readonly calls: PeerCalls;
+  readonly notices: RecoveryNotices;
+}
 
 /** A Durable Object, as its node's lifecycle sees it. */
 export interface LifecycleHost {
@@ -157,27 +172,102 @@ export class NodeLifecycle {
     }
   }
 
+  /** A node that has failed repeatedly starts with a pause. */
   private start(stored: StoredNode): void {
-    const { host, name } = this;
-    const { nodes: sqlStorage, memberships: membershipStorage, recoveries: recoveryStorage } = this.tables.open();
     this.firstSettings = settingsOf(stored.configuration);
-    this.current = startNode(stored, {
-      name,
-      env: host.env,
-      storage: host.ctx.storage,
-      sqlStorage,
-      membershipStorage,
-      recoveryStorage,
-      createStateMachine: (sql) => host.createStateMachine(sql),
-      createSnapshots: (sql) => host.createSnapshots(sql),
-      isRunning: (calls) => this.current?.calls === calls,
-      deleted: (epoch) => void this.erase(stored.identity, epoch),
-      abort: (reason) => {
-        this.ended = true;
-        host.ctx.abort(reason);
+    const setback = setbacks.of(this.name, Date.now());
+    const running = this.build(stored, setback);
+    const { node } = running;
+    const pauseMs = setback === null ? 0 : setback.atMs + pauseMsAfter(setback) - Date.now();
+    if (setback === null || pauseMs <= 0) {
+      participate(running, this.host.env);
+    } else {
+      const entry = setback.entry?.index ?? node.stored.log.appliedIndex + 1;
+      node.startPause({ reason: setback.reason, count: setback.count, entry, endsAtMs: node.nowMs() + pauseMs });
+    }
+    this.current = running;
+    this.host.started(node);
+  }
+
+  private build(opened: StoredNode, setback: Setback | null): RunningNode {
+    const { host, name } = this;
+    const { env, ctx } = host;
+    const { storage } = ctx;
+    const { nodes: sqlStorage, memberships, recoveries: recoveryStorage } = this.tables.open();
+    const sql = sqlStorage.counted(storage.sql);
+    const snapshots = host.createSnapshots(sql);
+    const deploymentBytes = readStoreLimit(env);
+    const size = storeSizeOf(name, storage.sql, () =>
+      Math.min(deploymentBytes, membership.settings.maxBytes ?? Infinity),
+    );
+    const stored = setback?.isFull === true ? withRoom(opened, sqlStorage, snapshots, setback) : opened;
+    const timing = readTiming(env);
+    const clock = new MonotonicClock();
+    const callTimeoutMs = Math.min(Math.max(2 * timing.electionMaxMs, leastCallTimeoutMs), mostCallTimeoutMs);
+    const listed = new Map(readMembers(env).map(({ id, locationHint }) => [id, locationHint]));
+    const membership = new GroupMembership(memberships, stored, {
+      view: () => node.view(),
+      onRetired: (retirement) => node.retired(retirement),
+      onDeleted: (epoch) => void this.erase(stored.identity, epoch),
+      invite: (id, founding) => {
+        const { group, groupId } = stored.identity;
+        return callFounder(env, group, id, { epoch: epochOf(groupId), founding });
       },
+      listedHint: (id) => listed.get(id),
     });
-    host.started(this.current.node);
+    const hintOf = (id: string): string | undefined => membership.hintOf(id);
+    const storeHeader = (): string => node.storeHeader;
+    const calls = new PeerCalls(env.RAFT_NODE, stored, hintOf, membership.frameValidator, callTimeoutMs, storeHeader);
+    const createMachine = (): StateMachine => host.createStateMachine(sql);
+    const node = new Node(stored, optionsOf(name, timing), {
+      storage: sqlStorage,
+      replicaStorage: sqlStorage,
+      snapshots,
+      limits: fitLimits({ ...defaultSnapshotLimits, ...readLogLimits(env) }, size().limit),
+      machine: createMachine(),
+      renewMachine: createMachine,
+      clock,
+      timer: new AlarmTimer(storage, clock),
+      random: Math.random,
+      membership,
+      join: async ({ id, locationHint }, request) => {
+        // Record the node before the log reaches it, so that a first voter without its storage finds it. Other groups need
+        // the record only for their deletion.
+        const recorded = recordMembers(env, stored.identity, [id]);
+        if (hasOneFounder(membership)) await recorded;
+        else recorded.catch(() => undefined);
+        const { untold } = recoveryStorage.read();
+        const answered = await calls.join(id, locationHint, { ...request, untold });
+        // Ignore late answers to a stopped node: another node may be using its storage.
+        if (this.current?.calls === calls) membership.frameValidator.considerJoin(answered, id);
+        return answered;
+      },
+      call: (to, messages) => calls.call(to, messages),
+      sendPart: (to, part) => calls.sendPart(to, part),
+      rulesOf: (peer) => calls.rulesOf(peer),
+      storeSize: size,
+      sizeOf: (peer) => calls.sizes.of(peer, Date.now()),
+      endCalls: () => calls.end(),
+      abort: (reason, entry) => {
+        setbacks.record(name, reason, Date.now(), entry);
+        this.ended = true;
+        ctx.abort(reason);
+      },
+      failure: () => {
+        const { entry, reason = "" } = setbacks.of(name, Date.now()) ?? {};
+        return entry === undefined ? null : { ...entry, reason };
+      },
+      rowsWritten: () => sqlStorage.rowsWritten,
+    });
+    calls.notes = {
+      noteFor: (peer) => node.driver.replica.noteFor(peer),
+      heard: (peer, note) => node.driver.receiveNote(peer, note, node.nowMs()),
+    };
+    if (generationOf(stored.identity.groupId) > 0) {
+      recoveryStorage.saveMissing(members(membership.state.first).filter((id) => id !== stored.identity.node));
+    }
+    const notices = new RecoveryNotices(recoveryStorage, (peer) => calls.call(peer, []));
+    return { node, calls, notices };
   }
 
   /** Logs each reason once. Callers only see that the object cannot be reached. */
@@ -188,3 +278,34 @@ export class NodeLifecycle {
     log({ event: "start_failed", group, node, reason });
   }
 }
+
+function optionsOf(name: string, timing: ReturnType<typeof readTiming>): RaftOptions {
+  return {
+    ...defaultOptions,
+    ...timing,
+    // One entry at a time shows which one fails, and keeps what was applied before it.
+    get maxApplyBytes(): number {
+      return setbacks.of(name, Date.now()) === null ? defaultOptions.maxApplyBytes : 0;
+    },
+  };
+}
+
+function participate({ node, notices }: RunningNode, env: Env): void {
+  const { membership } = node;
+  const { identity } = node.stored;
+  void node.probes.learnStoragesBeforeElections();
+  notices.send(node.nowMs());
+  // Groups that were extended by an older version have no record yet.
+  const isMember = membership.state.status === "member";
+  if (isMember && hasOneFounder(membership) && !membership.state.first.voters.includes(identity.node)) {
+    recordMembers(env, identity, [identity.node]).catch(() => undefined);
+  }
+}
+
+/** Whether the group began with a single voter, which could create it again if it lost its storage. */
+function hasOneFounder({ state }: GroupMembership): boolean {
+  return state.first.voters.length === 1;
+}
+
+const leastCallTimeoutMs = 1000;
+const mostCallTimeoutMs = 10_000;

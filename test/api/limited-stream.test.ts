@@ -5,7 +5,7 @@ import { StreamReader } from "../../src/api/streamed-commands.ts";
 import { accessTo, type Grant } from "../../src/cluster/access/access.ts";
 import { decodeLimitedStream, encodeLimitedStream } from "../../src/cluster/access/access-codec.ts";
 import { ClusterClient, type NodeAnswer } from "../../src/cluster/cluster-client.ts";
-import { RequestRates } from "../../src/node/calls/request-rates.ts";
+import { RequestRates } from "../../src/node/calls/client-requests.ts";
 import type { CallOutcome } from "../../src/protocol/calls.ts";
 import { newestRules } from "../../src/kv/rules.ts";
 import type { StreamNode } from "../../src/protocol/stream.ts";

@@ -7,8 +7,8 @@
 
 import { decodeParts } from "../../src/bytes/parts.ts";
 import { KeyValueMachine } from "../../src/kv/machine.ts";
+import { RequestRates } from "../../src/node/calls/client-requests.ts";
 import { LateAttempts } from "../../src/node/calls/late-attempts.ts";
-import { RequestRates } from "../../src/node/calls/request-rates.ts";
 import { Pacer } from "../../src/node/streams/pacer.ts";
 import { StreamOutlet } from "../../src/node/streams/stream-outlet.ts";
 import { Subscriptions } from "../../src/node/streams/subscriptions.ts";

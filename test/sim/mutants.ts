@@ -3,7 +3,7 @@
 import { AlarmTimer } from "../../src/node/alarm-timer.ts";
 import { Applier } from "../../src/node/turn/applier.ts";
 import type { NodeStorage } from "../../src/node/storage/storage.ts";
-import { ReadRequests } from "../../src/node/turn/read-requests.ts";
+import { ReadRequests } from "../../src/node/turn/reads.ts";
 import { type Settle, Waiters } from "../../src/node/turn/waiters.ts";
 import { Candidate } from "../../src/raft/candidate.ts";
 import type { Configuration } from "../../src/raft/configuration.ts";

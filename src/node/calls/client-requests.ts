@@ -2,6 +2,7 @@
 
 import type { Attempt } from "../../protocol/attempt.ts";
 import type { CallOutcome, Consistency, ReadBounds, Refusal } from "../../protocol/calls.ts";
+import { BoundedMap } from "../../support/bounded-map.ts";
 import type { GroupMembership } from "../membership/group-membership.ts";
 import type { NodeMetrics } from "../metrics/node-metrics.ts";
 import { notLeader, refusal, type Refused } from "../refusals.ts";
@@ -9,7 +10,6 @@ import type { RoomKeeper } from "../room/room-keeper.ts";
 import type { Driver } from "../turn/driver.ts";
 import { type CommandSequence, refuseRest } from "../turn/proposals.ts";
 import { LateAttempts } from "./late-attempts.ts";
-import { RequestRates } from "./request-rates.ts";
 
 /** How recent the state of a read must be, and how long the read may wait for that. */
 export interface Freshness {
@@ -126,5 +126,40 @@ export class ClientRequests {
   private count(outcome: CallOutcome): void {
     if (outcome.done || (outcome.code !== "overloaded" && outcome.code !== "store_full")) return;
     this.host.metrics.requestsRefused.add({ reason: outcome.code });
+  }
+}
+
+interface Bucket {
+  /** How many requests may come at once. */
+  readonly room: number;
+  readonly atMs: number;
+}
+
+/** The most callers whose requests are counted. */
+const maxBuckets = 10_000;
+
+/** Limits how many requests a second each caller may send to this node. */
+export class RequestRates {
+  private readonly buckets = new BoundedMap<string, Bucket>(maxBuckets);
+
+  /**
+   * Counts a request. Returns false if its caller has sent too many within a second.
+   *
+   * @param rate the value of `internalHeader.rate`
+   */
+  take(rate: string, nowMs: number): boolean {
+    if (rate === "") return true;
+    const perSecond = Number.parseInt(rate, 10);
+    const before = this.buckets.get(rate) ?? { room: perSecond, atMs: nowMs };
+    const room = Math.min(perSecond, before.room + ((nowMs - before.atMs) / 1000) * perSecond);
+    if (room < 1) return false;
+    this.buckets.set(rate, { room: room - 1, atMs: nowMs });
+    return true;
+  }
+
+  /** Counts one request less, because this node did not serve it. */
+  giveBack(rate: string): void {
+    const bucket = this.buckets.get(rate);
+    if (bucket !== undefined) this.buckets.set(rate, { ...bucket, room: bucket.room + 1 });
   }
 }

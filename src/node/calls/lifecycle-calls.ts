@@ -23,9 +23,8 @@ import { findExistingGroup } from "../membership/existing-group.ts";
 import { found, foundAfterAsking } from "../membership/founding.ts";
 import { isConfirmed, recover, repeatedAnswer, requestedGroup, type SurvivorPosition } from "../membership/recovery.ts";
 import type { Node } from "../node.ts";
-import type { NodeLifecycle, NodeName } from "../node-lifecycle.ts";
+import type { NodeLifecycle, NodeName, RunningNode } from "../node-lifecycle.ts";
 import { setbacks } from "../room/setbacks.ts";
-import type { RunningNode } from "../start-node.ts";
 
 export class LifecycleCalls {
   private readonly lifecycle: NodeLifecycle;

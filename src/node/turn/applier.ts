@@ -9,9 +9,8 @@ import { assert } from "../../raft/assert.ts";
 import { type Entry, firstGuardedRules } from "../../raft/entry.ts";
 import type { Ready } from "../../raft/ready.ts";
 import type { NodeStorage } from "../storage/storage.ts";
-import type { ReadSteps } from "./reads.ts";
 import type { Turns } from "./turns.ts";
-import type { LateResult } from "./waiters.ts";
+import type { LateResult, Read } from "./waiters.ts";
 
 /** The results of commands by index. */
 export type Results = ReadonlyMap<number, Uint8Array | LateResult["steps"]>;
@@ -37,7 +36,7 @@ export interface ApplierHost {
 
 export interface ApplierDriver extends Turns {
   readonly timer: { changed(): void };
-  readonly readSteps: Pick<ReadSteps, "serve" | "finish">;
+  readonly readSteps: { serve(read: Read, nowMs: number): void; finish(late: LateResult): void };
 }
 
 /** A committed command that waits to be applied with others, because each transaction takes time on the disk. */

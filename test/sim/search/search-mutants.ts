@@ -1,7 +1,6 @@
 /** Mutants that only a search finds, because they need many steps in a certain order. */
 
-import { Outbox } from "../../../src/node/transport/outbox.ts";
-import { Transport, type TransportHost } from "../../../src/node/transport/transport.ts";
+import { Outbox, Transport, type TransportHost } from "../../../src/node/transport/transport.ts";
 import type { NodeId } from "../../../src/raft/entry.ts";
 import { isReply, type Message } from "../../../src/raft/message.ts";
 import { QuiescenceCheck } from "../../../src/raft/quiescence-check.ts";
