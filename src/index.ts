@@ -7,6 +7,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 
 export { maxCommandBytes } from "./node/calls/client-requests.ts";
+export type { ReplicaOptions } from "./replicated/stub.ts";
 export type {
   CommittedCommand,
   DigestPart,
@@ -48,7 +49,7 @@ export type {
 } from "./replicated/effects/effect.ts";
 export type { ObjectAdmin, ObjectNode, ObjectStatus } from "./replicated/admin.ts";
 export { hasMoved, moveTables } from "./replicated/transfer/move.ts";
-export { type Replica, type ReplicaOptions, type Replicas, replicas } from "./replicated/replicas.ts";
+export { type Replica, type Replicas, replicas } from "./replicated/replicas.ts";
 export type { ConnectOptions } from "./replicated/sockets/connect.ts";
 export type { Connection } from "./replicated/sockets/presence.ts";
 

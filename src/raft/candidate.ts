@@ -1,10 +1,10 @@
 /** The candidate: requests votes, in a pre-vote or an election. */
 
 import { isVoter, members } from "./configuration.ts";
+import type { Core } from "./core.ts";
 import type { NodeId } from "./entry.ts";
 import type { Message, VoteReply } from "./message.ts";
 import { type VoteResult, voteResult } from "./quorum.ts";
-import type { Raft } from "./raft.ts";
 import type { Role } from "./role.ts";
 
 export class Candidate implements Role {
@@ -12,12 +12,12 @@ export class Candidate implements Role {
   readonly leader = null;
   readonly quiescent = false;
   readonly deadlineMs: number;
-  private readonly raft: Raft;
+  private readonly raft: Core;
   private readonly transfer: boolean;
   private readonly votes = new Map<NodeId, boolean>();
 
   /** @param transfer the leader has requested this election */
-  constructor(raft: Raft, preVote: boolean, transfer: boolean, nowMs: number) {
+  constructor(raft: Core, preVote: boolean, transfer: boolean, nowMs: number) {
     this.raft = raft;
     this.transfer = transfer;
     this.name = preVote ? "preCandidate" : "candidate";

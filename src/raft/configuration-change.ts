@@ -1,32 +1,7 @@
 /** Computes the configuration that follows a membership change. */
 
-import type { NodeId } from "./entry.ts";
+import type { ConfigurationChange, MemberChange, NodeId } from "./entry.ts";
 import { type Configuration, isJoint, members, simpleConfiguration, wholeGroup } from "./configuration.ts";
-
-/** The change of one member. Adding a voter as a learner demotes it; adding a learner as a voter promotes it. */
-export interface MemberChange {
-  /** `addPromotable` adds a learner that becomes a voter as soon as it has caught up. */
-  readonly type: "addVoter" | "addLearner" | "addPromotable" | "remove";
-  readonly id: NodeId;
-  /** Replaces the member's attributes. If missing, they stay unchanged. */
-  readonly attributes?: string;
-}
-
-/** A configuration change, as a log entry carries it. */
-export interface ConfigurationChange {
-  /** The member changes; empty to leave a joint configuration. */
-  readonly changes: readonly MemberChange[];
-  /**
-   * How the group enters and leaves a joint configuration:
-   *
-   * - `auto` uses one only for more than one member change. The leader leaves it as soon as it is applied.
-   * - `implicit` always uses one. The leader leaves it as soon as it is applied.
-   * - `explicit` always uses one, and stays in it until an empty change is proposed.
-   * - `forced` uses none: the added members replace all others. No leader proposes it. It is written into the log of a
-   *   node whose group has lost its majority for good, before that node leads a new group.
-   */
-  readonly transition: "auto" | "implicit" | "explicit" | "forced";
-}
 
 /** The change that leaves a joint configuration. */
 export const leaveJoint: ConfigurationChange = { changes: [], transition: "auto" };

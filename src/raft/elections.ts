@@ -1,14 +1,14 @@
 /** Starts and ends this node's elections, and lets another node go first. */
 
 import { Candidate } from "./candidate.ts";
+import type { Core, VoteCount } from "./core.ts";
 import { Follower } from "./follower.ts";
 import type { HardStateTracker } from "./hard-state.ts";
 import { Leader } from "./leader.ts";
 import type { NodeId } from "./entry.ts";
-import type { Raft } from "./raft.ts";
 
 export class Elections {
-  private readonly raft: Raft;
+  private readonly raft: Core;
   private readonly hardState: HardStateTracker;
   /** The follower as which this node started. It has heard from no leader, and has not campaigned yet. */
   private newcomer: Follower | null = null;
@@ -18,7 +18,7 @@ export class Elections {
   /** Whether elections are postponed. `due`: an election timeout has passed in the meantime. */
   private postponed: "no" | "yes" | "due" = "no";
 
-  constructor(raft: Raft, hardState: HardStateTracker) {
+  constructor(raft: Core, hardState: HardStateTracker) {
     this.raft = raft;
     this.hardState = hardState;
   }
@@ -55,7 +55,7 @@ export class Elections {
   }
 
   /** Acts on the votes counted so far (Raft paper, figure 2, rules for candidates). */
-  onVotesCounted(candidate: Candidate, nowMs: number): void {
+  onVotesCounted(candidate: VoteCount, nowMs: number): void {
     switch (candidate.result) {
       case "won":
         if (candidate.name === "preCandidate") this.startElection(false, nowMs);

@@ -1,7 +1,5 @@
 /** The values that a node keeps in stable storage: log entries and the hard state. */
 
-import type { ConfigurationChange } from "./configuration-change.ts";
-
 /** The id of a node within its group. */
 export type NodeId = string;
 
@@ -61,3 +59,28 @@ export function entryBytes(entry: Entry): number {
 
 /** From this version on, no node applies an entry whose rules it does not know. */
 export const firstGuardedRules = 6;
+
+/** A configuration change, as a log entry carries it. */
+export interface ConfigurationChange {
+  /** The member changes; empty to leave a joint configuration. */
+  readonly changes: readonly MemberChange[];
+  /**
+   * How the group enters and leaves a joint configuration:
+   *
+   * - `auto` uses one only for more than one member change. The leader leaves it as soon as it is applied.
+   * - `implicit` always uses one. The leader leaves it as soon as it is applied.
+   * - `explicit` always uses one, and stays in it until an empty change is proposed.
+   * - `forced` uses none: the added members replace all others. No leader proposes it. It is written into the log of a
+   *   node whose group has lost its majority for good, before that node leads a new group.
+   */
+  readonly transition: "auto" | "implicit" | "explicit" | "forced";
+}
+
+/** The change of one member. Adding a voter as a learner demotes it; adding a learner as a voter promotes it. */
+export interface MemberChange {
+  /** `addPromotable` adds a learner that becomes a voter as soon as it has caught up. */
+  readonly type: "addVoter" | "addLearner" | "addPromotable" | "remove";
+  readonly id: NodeId;
+  /** Replaces the member's attributes. If missing, they stay unchanged. */
+  readonly attributes?: string;
+}

@@ -1,8 +1,8 @@
 /** The follower: replicates the leader's log, and starts an election when it does not hear from a leader. */
 
+import type { Core } from "./core.ts";
 import type { NodeId } from "./entry.ts";
 import type { AppendEntries, Heartbeat, InstallSnapshot, Message } from "./message.ts";
-import type { Raft } from "./raft.ts";
 import type { Role } from "./role.ts";
 
 export class Follower implements Role {
@@ -13,7 +13,7 @@ export class Follower implements Role {
   lastContactMs: number | null = null;
   /** When it was first heard. */
   private firstContactMs = Number.POSITIVE_INFINITY;
-  private readonly raft: Raft;
+  private readonly raft: Core;
   /**
    * The position of this node's timeout in its range. It is drawn once per election, not per contact (Raft paper,
    * section 5.2). So contact only moves the deadline later, and the host need not set its alarm again.
@@ -29,7 +29,7 @@ export class Follower implements Role {
   /** The round in which the leader made this node quiescent; null while it is active. */
   private quiescedInRound: number | null = null;
 
-  constructor(raft: Raft, leader: NodeId | null, nowMs: number, firstTimeoutMs?: number) {
+  constructor(raft: Core, leader: NodeId | null, nowMs: number, firstTimeoutMs?: number) {
     this.raft = raft;
     this.leader = leader;
     this.timeoutFraction = raft.drawFraction();

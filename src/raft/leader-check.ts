@@ -1,8 +1,8 @@
 /** Checks whether a follower is up to date, while it has subscribers. */
 
+import type { Core } from "./core.ts";
 import type { NodeId } from "./entry.ts";
 import type { VoteReply } from "./message.ts";
-import type { Raft } from "./raft.ts";
 
 /**
  * A leader that does not hear a follower sends it heartbeats, but no new entries. So heartbeats do not prove that a
@@ -14,7 +14,7 @@ import type { Raft } from "./raft.ts";
 export class LeaderCheck {
   /** How often the subscribers need the proof, in milliseconds; infinite without subscribers. */
   intervalMs = Number.POSITIVE_INFINITY;
-  private readonly raft: Raft;
+  private readonly raft: Core;
   /** The times of the requests without a reply. From a distant leader it can take longer than an election timeout. */
   private readonly requests = new Map<number, number>();
   /** When the latest request was sent, or the one that has a reply. */
@@ -23,7 +23,7 @@ export class LeaderCheck {
   private repliedIndex: number | null = null;
   private provenAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(raft: Raft) {
+  constructor(raft: Core) {
     this.raft = raft;
   }
 

@@ -1,14 +1,10 @@
 /** The leader: replicates its log, commits entries and confirms reads (Raft paper, figure 2, rules for leaders). */
 
 import { assert } from "./assert.ts";
-import {
-  type ChangeRefusal,
-  changeConfiguration,
-  type ConfigurationChange,
-  leaveJoint,
-} from "./configuration-change.ts";
+import { changeConfiguration, leaveJoint } from "./configuration-change.ts";
 import { isVoter } from "./configuration.ts";
-import type { Entry, NodeId } from "./entry.ts";
+import type { Core, Proposal } from "./core.ts";
+import type { ConfigurationChange, Entry, NodeId } from "./entry.ts";
 import { Quiescence } from "./quiescence.ts";
 import { Lease } from "./lease.ts";
 import { StateMachineTimer } from "./state-machine-timer.ts";
@@ -17,7 +13,6 @@ import { PendingChanges } from "./pending-changes.ts";
 import type { Progress } from "./progress.ts";
 import { Promotions } from "./promotions.ts";
 import { majorityReached } from "./quorum.ts";
-import type { Raft } from "./raft.ts";
 import { type PendingRead, ReadIndexQueue } from "./read-index-queue.ts";
 import { Replication } from "./replication.ts";
 import { RequestTimes } from "./request-times.ts";
@@ -25,18 +20,10 @@ import type { Role } from "./role.ts";
 import { type TransferOutcome, Transfer } from "./transfer.ts";
 import { Uncommitted } from "./uncommitted.ts";
 
-/** Why a proposal was refused. A refused proposal has no effect. */
-export type ProposalRefusal = "not_leader" | "overloaded" | "transferring" | "change_pending" | ChangeRefusal;
-
-/** The position of a proposal in the leader's log, or why it was refused. */
-export type Proposal =
-  | { readonly accepted: true; readonly index: number; readonly term: number }
-  | { readonly accepted: false; readonly reason: ProposalRefusal };
-
 export class Leader implements Role {
   readonly name = "leader";
   readonly leader: NodeId;
-  private readonly raft: Raft;
+  private readonly raft: Core;
   private readonly replication: Replication;
   private readonly reads = new ReadIndexQueue();
   private readonly lease: Lease;
@@ -55,7 +42,7 @@ export class Leader implements Role {
   /** Whether a peer has received a snapshot, after which its log may hold no entry that names the rules. */
   private rulesMissing = false;
 
-  constructor(raft: Raft, nowMs: number) {
+  constructor(raft: Core, nowMs: number) {
     this.raft = raft;
     this.rules = raft.log.lastRules;
     this.replication = new Replication(raft);

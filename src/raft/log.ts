@@ -1,8 +1,7 @@
 /** The replicated log: stored and unsaved entries, with the commit and the applied index. */
 
 import { assert } from "./assert.ts";
-import type { ConfigurationChange } from "./configuration-change.ts";
-import { entryBytes, type Entry } from "./entry.ts";
+import { type ConfigurationChange, type Entry, entryBytes } from "./entry.ts";
 
 /** Reads saved entries from storage. The log asks only for indexes that are saved and have not been replaced. */
 export interface LogReader {

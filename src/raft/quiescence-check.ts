@@ -1,11 +1,11 @@
 /** Checks whether a quiescent node is up to date, while it has subscribers. */
 
 import { isVoter, members } from "./configuration.ts";
+import type { Core } from "./core.ts";
 import type { NodeId } from "./entry.ts";
 import type { VoteReply } from "./message.ts";
 import { mayPromote } from "./promotions.ts";
 import { voteResult } from "./quorum.ts";
-import type { Raft } from "./raft.ts";
 
 /**
  * A quiescent group sends no messages, so a node cannot tell whether the others have continued without it. While the
@@ -28,7 +28,7 @@ import type { Raft } from "./raft.ts";
 export class QuiescenceCheck {
   /** How often the subscribers need the proof, in milliseconds; infinite without subscribers. */
   intervalMs = Number.POSITIVE_INFINITY;
-  private readonly raft: Raft;
+  private readonly raft: Core;
   /** When the node started. It has no proof yet, so the first check is due at once. */
   private readonly nodeStartedAtMs: number;
   private startedAtMs = Number.NEGATIVE_INFINITY;
@@ -37,7 +37,7 @@ export class QuiescenceCheck {
   private isOpen = false;
   private readonly votes = new Map<NodeId, boolean>();
 
-  constructor(raft: Raft, nowMs: number) {
+  constructor(raft: Core, nowMs: number) {
     this.raft = raft;
     this.nodeStartedAtMs = nowMs;
   }

@@ -1,15 +1,15 @@
 /** One node of a Raft group, as a pure function of messages and time. */
 
 import { assert } from "./assert.ts";
+import type { Core, Proposal, RaftCounters } from "./core.ts";
 import { HardStateTracker } from "./hard-state.ts";
 import { ClusterTime } from "./cluster-time.ts";
-import type { ConfigurationChange } from "./configuration-change.ts";
 import { type Configuration, isMember, isVoter } from "./configuration.ts";
-import type { Entry, NodeId } from "./entry.ts";
+import type { ConfigurationChange, Entry, NodeId } from "./entry.ts";
 import { Elections } from "./elections.ts";
 import { Follower } from "./follower.ts";
 import { LeaderCheck } from "./leader-check.ts";
-import { Leader, type Proposal } from "./leader.ts";
+import { Leader } from "./leader.ts";
 import { type ApplyLimit, type LogReader, RaftLog } from "./log.ts";
 import { mayLeaveEarly, type Message, type Snapshot } from "./message.ts";
 import { assertOptions, type RaftOptions } from "./options.ts";
@@ -22,14 +22,6 @@ import { ElectionTiming } from "./timing.ts";
 import type { TransferOutcome } from "./transfer.ts";
 import { VoteHandler } from "./vote-handler.ts";
 import { VoteRequests } from "./vote-requests.ts";
-
-/** Counts since the node started. */
-export interface RaftCounters {
-  preVotesStarted: number;
-  electionsStarted: number;
-  electionsWon: number;
-  heartbeatsSent: number;
-}
 
 /** How many election timeouts a quiescent follower waits for the leader to handle a due timer. */
 const timerGraceTimeouts = 4;
@@ -46,7 +38,7 @@ const notLeader: Proposal = { accepted: false, reason: "not_leader" };
  * - Rules for all servers: `ready` returns committed entries to apply, `VoteHandler.preprocess` compares terms.
  * - Rules for followers, candidates and leaders: `Follower`, `Elections` with `Candidate`, `Leader`.
  */
-export class Raft {
+export class Raft implements Core {
   readonly id: NodeId;
   readonly options: RaftOptions;
   readonly log: RaftLog;

@@ -1,16 +1,16 @@
 /** Sends entries, commit indexes and snapshots from the leader to its peers. */
 
 import { isVoter, members } from "./configuration.ts";
+import type { Core } from "./core.ts";
 import type { NodeId } from "./entry.ts";
 import { Progress } from "./progress.ts";
 import { majorityReached } from "./quorum.ts";
-import type { Raft } from "./raft.ts";
 
 export class Replication {
   readonly peers = new Map<NodeId, Progress>();
-  private readonly raft: Raft;
+  private readonly raft: Core;
 
-  constructor(raft: Raft) {
+  constructor(raft: Core) {
     this.raft = raft;
   }
 

@@ -1,16 +1,15 @@
 /** Decides when the leader proposes the command of the state machine's timer. */
 
-import type { Proposal } from "./leader.ts";
-import type { Raft } from "./raft.ts";
+import type { Core, Proposal } from "./core.ts";
 
 export class StateMachineTimer {
-  private readonly raft: Raft;
+  private readonly raft: Core;
   /** The next timer is unknown until this entry is applied. */
   private pendingIndex: number;
   private retryAtMs = Number.NEGATIVE_INFINITY;
 
   /** @param firstIndex the first entry of the leader's term. Before it is applied, the state may be out of date. */
-  constructor(raft: Raft, firstIndex: number) {
+  constructor(raft: Core, firstIndex: number) {
     this.raft = raft;
     this.pendingIndex = firstIndex;
   }

@@ -1,20 +1,20 @@
 /** Votes, promises not to vote, and the comparison of terms: the same in every role. */
 
+import type { Core } from "./core.ts";
 import { Follower } from "./follower.ts";
 import type { HardStateTracker } from "./hard-state.ts";
 import { type Heartbeat, isFromLeader, type Message, type RequestVote, type VoteReply } from "./message.ts";
-import type { Raft } from "./raft.ts";
 import type { Role } from "./role.ts";
 
 export class VoteHandler {
-  private readonly raft: Raft;
+  private readonly raft: Core;
   private readonly hardState: HardStateTracker;
   /** This node's promise to the leader not to vote until then. The leader's lease may depend on it. */
   private promise = { term: 0, round: 0, untilMs: Number.NEGATIVE_INFINITY };
   /** The promise that this node made before it restarted. */
   private readonly promiseBeforeStart: { readonly term: number; readonly promiseMs: number; readonly untilMs: number };
 
-  constructor(raft: Raft, hardState: HardStateTracker, nowMs: number) {
+  constructor(raft: Core, hardState: HardStateTracker, nowMs: number) {
     this.raft = raft;
     this.hardState = hardState;
     const { term, promiseMs } = hardState;

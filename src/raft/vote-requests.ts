@@ -1,16 +1,13 @@
 /** Sends vote requests, for elections, pre-votes and quiescence checks. */
 
+import type { Core, VoteRequest } from "./core.ts";
 import type { NodeId } from "./entry.ts";
-import type { RequestVote } from "./message.ts";
-import type { Raft } from "./raft.ts";
-
-type VoteRequest = Pick<RequestVote, "term" | "preVote" | "transfer">;
 
 export class VoteRequests {
-  private readonly raft: Raft;
+  private readonly raft: Core;
   private lastId = 0;
 
-  constructor(raft: Raft) {
+  constructor(raft: Core) {
     this.raft = raft;
   }
 

@@ -19,6 +19,7 @@ import { CommandRunner } from "./command-runner.ts";
 import type { DeferredCall } from "./deferred-calls.ts";
 import { Effects } from "./effects/effects.ts";
 import { KeptResults } from "./kept-results.ts";
+import { isHalfRestored } from "./marks.ts";
 import { Live } from "./sockets/live.ts";
 import {
   type CommandRecord,
@@ -40,7 +41,7 @@ import { Schedules } from "./schedules.ts";
 import { MustAwait, quiet, Runner, type Steps, undone } from "./steps.ts";
 import { StoredValues } from "./tables/stored-values.ts";
 import { exportMethod, exportRanges, type ExportRequest } from "./transfer/table-export.ts";
-import { createImports, halfRestored, isHalfRestored } from "./transfer/table-import.ts";
+import { createImports, halfRestored } from "./transfer/table-import.ts";
 
 /** The numbers of the parts in commands, which never change. */
 export const partNumbers = { schedules: 0, effects: 1, presence: 2 } as const;

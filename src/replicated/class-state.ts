@@ -2,13 +2,13 @@
 
 import type { NextEntry, Sql } from "../state-machine.ts";
 import type { MigrationRecord } from "./log-record.ts";
+import { isHalfRestored } from "./marks.ts";
 import type { Methods, MethodsHost } from "./methods.ts";
 import { type Change, maxChangeBytes } from "./tables/recorder.ts";
 import { isStorageFailure } from "./replicated-class.ts";
 import type { Moment } from "./same-world.ts";
 import type { Statement } from "./tables/statement.ts";
 import { MustAwait, type Steps, undone } from "./steps.ts";
-import { isHalfRestored } from "./transfer/table-import.ts";
 import { requireContent, requireCopies, requirePortable, withoutRowids } from "./tables/table-rules.ts";
 
 /** Each entry of the log names the version in one byte. */

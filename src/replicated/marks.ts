@@ -17,6 +17,15 @@ export function writeMark(sql: Sql, name: string, value: number): void {
   sql.exec("INSERT OR REPLACE INTO replicated_marks VALUES (?, ?)", name, value);
 }
 
+/** Whether a restore has replaced only a part of the rows. No code of the class may see them. */
+export function isHalfRestored(sql: Sql): boolean {
+  return latestCopy(sql) < 0;
+}
+
+export function latestCopy(sql: Sql): number {
+  return sql.exec<{ copy: number }>("SELECT copy FROM replicated_imports").toArray()[0]?.copy ?? 0;
+}
+
 function exists(sql: Sql): boolean {
   return sql.exec("SELECT 1 FROM pragma_table_info('replicated_marks') LIMIT 1").toArray().length > 0;
 }

@@ -2,6 +2,7 @@
 
 import type { Sql } from "../state-machine.ts";
 import { type CallResult, decodeResult, encodeResult } from "./call-codec.ts";
+import { isHalfRestored } from "./marks.ts";
 import { ClassSql } from "./tables/class-sql.ts";
 import type { DeferredCall } from "./deferred-calls.ts";
 import { countOrphans, refuseNewOrphans } from "./tables/orphans.ts";
@@ -13,7 +14,7 @@ import type { RowCapture } from "./tables/row-capture.ts";
 import { enterSameWorld, type Moment } from "./same-world.ts";
 import type { Statement } from "./tables/statement.ts";
 import { attempt, MustAwait, type Runner, type Steps, undone } from "./steps.ts";
-import { halfRestored, importMethod, importPages, isHalfRestored, type TablePage } from "./transfer/table-import.ts";
+import { halfRestored, importMethod, importPages, type TablePage } from "./transfer/table-import.ts";
 import { decodeValue, encodeValue } from "./values.ts";
 
 /** SQLite's rows have at most 2 MB. */

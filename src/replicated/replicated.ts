@@ -19,9 +19,9 @@ import { guardContext } from "./guarded-context.ts";
 import { liveClients } from "./sockets/live-host.ts";
 import type { CommandContext } from "./parts.ts";
 import type { Connection } from "./sockets/presence.ts";
-import { replicaOf } from "./replicas.ts";
 import { type Clients, type Code, type ReplicatedClass, type Scope, tableVersionIn } from "./replicated-class.ts";
 import { alarmMethod } from "./schedules.ts";
+import { stubOf } from "./stub.ts";
 import { readStatements } from "./tables/statement.ts";
 import { quiet } from "./steps.ts";
 
@@ -149,8 +149,8 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     if (!request.headers.has(forwardedHeader)) return await this.#node.fetch(request);
     if (this.onRequest === undefined) return new Response("This class has no method onRequest().", { status: 501 });
     const [group = ""] = (this.ctx.id.name ?? "").split("/");
-    const namespace = this.#nodeEnv.RAFT_NODE as unknown as DurableObjectNamespace<Replicated>;
-    return await this.onRequest(request, replicaOf(namespace, this.#nodeEnv, group) as never);
+    const namespace = this.#nodeEnv.RAFT_NODE as unknown as DurableObjectNamespace;
+    return await this.onRequest(request, stubOf(namespace, this.#nodeEnv, group) as never);
   }
 
   /** Define it to use `ctx.storage.setAlarm`. It then runs as a call, on one node. */

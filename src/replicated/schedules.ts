@@ -1,8 +1,8 @@
 /** Runs methods of a replicated object at a later time, once each. */
 
 import type { Sql } from "../state-machine.ts";
+import { isHalfRestored } from "./marks.ts";
 import type { Clock, CommandContext, Part } from "./parts.ts";
-import { isHalfRestored } from "./transfer/table-import.ts";
 import { decodeValue, encodeValue } from "./values.ts";
 
 /** So many methods run in one command of the timer, so that other calls come in between. */

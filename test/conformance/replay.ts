@@ -1,6 +1,6 @@
 /** Replays the recorded scenarios of etcd/raft on this core, and compares the states. */
 
-import type { ConfigurationChange } from "../../src/raft/configuration-change.ts";
+import type { ConfigurationChange } from "../../src/raft/entry.ts";
 import { perform, wordsOf } from "../scenarios/stage/commands.ts";
 import { ScenarioGroup } from "../scenarios/stage/scenario-group.ts";
 

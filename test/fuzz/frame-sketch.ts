@@ -2,9 +2,8 @@
 
 import * as fc from "fast-check";
 import type { Frame } from "../../src/node/transport/frame.ts";
-import type { ConfigurationChange } from "../../src/raft/configuration-change.ts";
 import { simpleConfiguration } from "../../src/raft/configuration.ts";
-import type { Entry } from "../../src/raft/entry.ts";
+import type { ConfigurationChange, Entry } from "../../src/raft/entry.ts";
 import type { Message } from "../../src/raft/message.ts";
 import { encodeCommand } from "../../src/kv/command-codec.ts";
 import { putOperation } from "../../src/kv/operations.ts";

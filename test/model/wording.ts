@@ -1,7 +1,6 @@
 /** Formats entries and messages of the core and the model, so that both can be compared. */
 
-import type { ConfigurationChange } from "../../src/raft/configuration-change.ts";
-import type { Entry } from "../../src/raft/entry.ts";
+import type { ConfigurationChange, Entry } from "../../src/raft/entry.ts";
 import type { Message } from "../../src/raft/message.ts";
 import { textOf } from "../raft/build.ts";
 import type { Change, ModelEntry } from "./trace.ts";

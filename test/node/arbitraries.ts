@@ -1,9 +1,8 @@
 /** Generators of entries, messages and frames, limits included. */
 
 import * as fc from "fast-check";
-import type { ConfigurationChange } from "../../src/raft/configuration-change.ts";
 import type { Configuration } from "../../src/raft/configuration.ts";
-import type { Entry } from "../../src/raft/entry.ts";
+import type { ConfigurationChange, Entry } from "../../src/raft/entry.ts";
 import type { Message } from "../../src/raft/message.ts";
 import type { Frame } from "../../src/node/transport/frame.ts";
 

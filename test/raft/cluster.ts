@@ -4,8 +4,8 @@
 
 import assert from "node:assert/strict";
 import { members, type Configuration } from "../../src/raft/configuration.ts";
+import type { Proposal } from "../../src/raft/core.ts";
 import type { Entry, HardState, NodeId } from "../../src/raft/entry.ts";
-import type { Proposal } from "../../src/raft/leader.ts";
 import type { Message } from "../../src/raft/message.ts";
 import type { RaftOptions } from "../../src/raft/options.ts";
 import { textOf } from "./build.ts";

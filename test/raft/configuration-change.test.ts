@@ -2,13 +2,9 @@
 
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import {
-  changeConfiguration,
-  type ConfigurationChange,
-  leaveJoint,
-  type MemberChange,
-} from "../../src/raft/configuration-change.ts";
+import { changeConfiguration, leaveJoint } from "../../src/raft/configuration-change.ts";
 import { type Configuration, isJoint, members, simpleConfiguration } from "../../src/raft/configuration.ts";
+import type { ConfigurationChange, MemberChange } from "../../src/raft/entry.ts";
 
 function after(before: Configuration, ...changes: readonly MemberChange[]): Configuration {
   return changed(before, { changes, transition: "auto" });

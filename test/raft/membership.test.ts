@@ -4,9 +4,9 @@
  */
 
 import { describe, expect, test } from "vitest";
-import type { MemberChange } from "../../src/raft/configuration-change.ts";
 import { simpleConfiguration } from "../../src/raft/configuration.ts";
-import type { Proposal } from "../../src/raft/leader.ts";
+import type { Proposal } from "../../src/raft/core.ts";
+import type { MemberChange } from "../../src/raft/entry.ts";
 import { append, appendReply, heartbeat, logOf, requestVote, voteReply } from "./build.ts";
 import { Cluster } from "./cluster.ts";
 import { group } from "./disk.ts";

@@ -1,9 +1,8 @@
 /** Learners that the group promotes automatically, and voters that do not know yet that they are. */
 
 import { describe, expect, test } from "vitest";
-import type { MemberChange } from "../../src/raft/configuration-change.ts";
 import { simpleConfiguration } from "../../src/raft/configuration.ts";
-import type { Entry } from "../../src/raft/entry.ts";
+import type { Entry, MemberChange } from "../../src/raft/entry.ts";
 import { logOf, requestVote } from "./build.ts";
 import { Cluster } from "./cluster.ts";
 import { TestNode } from "./test-node.ts";

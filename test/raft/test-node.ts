@@ -1,8 +1,9 @@
 /** One node with its disk, which runs turns like the driver: send early, save, apply, send, answer reads. */
 
 import type { Configuration } from "../../src/raft/configuration.ts";
+import type { Proposal } from "../../src/raft/core.ts";
 import type { Entry, HardState, NodeId } from "../../src/raft/entry.ts";
-import type { Leader, Proposal } from "../../src/raft/leader.ts";
+import type { Leader } from "../../src/raft/leader.ts";
 import type { Message } from "../../src/raft/message.ts";
 import type { RaftOptions } from "../../src/raft/options.ts";
 import { Raft } from "../../src/raft/raft.ts";

@@ -2,8 +2,9 @@
 
 import type { CallOutcome } from "../../src/protocol/calls.ts";
 import type { Driver } from "../../src/node/turn/driver.ts";
-import { type ConfigurationChange, leaveJoint, type MemberChange } from "../../src/raft/configuration-change.ts";
+import { leaveJoint } from "../../src/raft/configuration-change.ts";
 import { isJoint, isMember } from "../../src/raft/configuration.ts";
+import type { ConfigurationChange, MemberChange } from "../../src/raft/entry.ts";
 import type { Operator } from "./operator.ts";
 import { canDecide, isLost, possibleConfigurations } from "./possible-configurations.ts";
 import type { Line } from "./network.ts";

@@ -1,9 +1,8 @@
 /** An operator that keeps all nodes in the group: it removes nodes that lost their storage, and adds missing ones. */
 
 import type { ChangeRequest, RequestedChange } from "../../src/protocol/membership.ts";
-import type { MemberChange } from "../../src/raft/configuration-change.ts";
 import { members } from "../../src/raft/configuration.ts";
-import type { NodeId } from "../../src/raft/entry.ts";
+import type { MemberChange, NodeId } from "../../src/raft/entry.ts";
 import type { Instance } from "./instance.ts";
 import { isLost } from "./possible-configurations.ts";
 import type { Setup } from "./setup.ts";

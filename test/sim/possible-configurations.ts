@@ -1,13 +1,8 @@
 /** Lists the configurations that may come into force soon, and checks which nodes they need. */
 
-import {
-  changeConfiguration,
-  type ConfigurationChange,
-  leaveJoint,
-  type MemberChange,
-} from "../../src/raft/configuration-change.ts";
+import { changeConfiguration, leaveJoint } from "../../src/raft/configuration-change.ts";
 import { type Configuration, isJoint, isMember } from "../../src/raft/configuration.ts";
-import type { Entry, NodeId } from "../../src/raft/entry.ts";
+import type { ConfigurationChange, Entry, MemberChange, NodeId } from "../../src/raft/entry.ts";
 import { majority } from "../../src/raft/quorum.ts";
 import type { Setup } from "./setup.ts";
 import type { SimulatedNode } from "./simulated-node.ts";

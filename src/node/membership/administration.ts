@@ -8,8 +8,7 @@ import type {
   TransferAnswer,
 } from "../../protocol/membership.ts";
 import { type Configuration, isJoint, isVoter } from "../../raft/configuration.ts";
-import type { MemberChange } from "../../raft/configuration-change.ts";
-import type { NodeId } from "../../raft/entry.ts";
+import type { MemberChange, NodeId } from "../../raft/entry.ts";
 import type { Leader } from "../../raft/leader.ts";
 import { notLeader, refusal, type Refused } from "../refusals.ts";
 import { type MemberAttributes, encodeAttributes, settingsChange } from "./attributes.ts";

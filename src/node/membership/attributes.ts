@@ -2,9 +2,8 @@
 
 import type { MemberStatus } from "../../protocol/calls.ts";
 import type { GroupSettings } from "../../protocol/membership.ts";
-import type { ConfigurationChange } from "../../raft/configuration-change.ts";
 import { type Configuration, members, wholeGroup } from "../../raft/configuration.ts";
-import type { NodeId } from "../../raft/entry.ts";
+import type { ConfigurationChange, NodeId } from "../../raft/entry.ts";
 
 /** Members of the first configuration have no attributes, because their storages were created after it. */
 export interface MemberAttributes {

@@ -8,9 +8,9 @@ import {
   type MembershipRefusalCode,
   type RequestedChange,
 } from "../../protocol/membership.ts";
-import { changeConfiguration, leaveJoint, type MemberChange } from "../../raft/configuration-change.ts";
+import { changeConfiguration, leaveJoint } from "../../raft/configuration-change.ts";
 import { type Configuration, isJoint, isMember } from "../../raft/configuration.ts";
-import type { NodeId } from "../../raft/entry.ts";
+import type { MemberChange, NodeId } from "../../raft/entry.ts";
 import { majority } from "../../raft/quorum.ts";
 
 /** The group as the leader sees it. */

@@ -2,9 +2,8 @@
 
 import type { ByteReader } from "../../bytes/reader.ts";
 import type { ByteWriter } from "../../bytes/writer.ts";
-import type { ConfigurationChange, MemberChange } from "../../raft/configuration-change.ts";
 import type { Configuration } from "../../raft/configuration.ts";
-import type { NodeId } from "../../raft/entry.ts";
+import type { ConfigurationChange, MemberChange, NodeId } from "../../raft/entry.ts";
 
 // Positions in these lists never change: they are stored in logs.
 const changeTypes: readonly MemberChange["type"][] = ["addVoter", "addLearner", "remove", "addPromotable"];

@@ -1,6 +1,6 @@
 /** Lets the state machine compute the effects of commands before the leader proposes them (`StateMachine.prepare`). */
 
-import type { Proposal } from "../../raft/leader.ts";
+import type { Proposal } from "../../raft/core.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Applier } from "./applier.ts";
 

@@ -1,8 +1,8 @@
 /** Proposes the commands and membership changes of callers, commands in batches. */
 
 import type { CallOutcome } from "../../protocol/calls.ts";
-import type { ConfigurationChange } from "../../raft/configuration-change.ts";
-import type { Proposal } from "../../raft/leader.ts";
+import type { Proposal } from "../../raft/core.ts";
+import type { ConfigurationChange } from "../../raft/entry.ts";
 import { changeRefused, notLeader, notProposed, overloaded, type Refused } from "../refusals.ts";
 import type { ProposalGate } from "../room/room-keeper.ts";
 import { tooManyRequests } from "./admission.ts";

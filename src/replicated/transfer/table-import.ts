@@ -7,7 +7,7 @@ import { quoted, readShape, toRead } from "../../node/snapshot/table-shape.ts";
 import { type Exact, insertExact } from "../../sql/exact.ts";
 import type { Sql } from "../../state-machine.ts";
 import { orderedBy, rangeOf, readFirstRows, typesOf } from "./key-ranges.ts";
-import { readMark, writeMark } from "../marks.ts";
+import { latestCopy, readMark, writeMark } from "../marks.ts";
 import type { Clock } from "../parts.ts";
 import { type Change, changeOf, type Recorder } from "../tables/recorder.ts";
 import { failureOf, tableVersionIn } from "../replicated-class.ts";
@@ -99,11 +99,6 @@ export function createImports(sql: Sql): void {
   sql.exec(
     "CREATE TABLE IF NOT EXISTS replicated_imports (id INTEGER PRIMARY KEY CHECK (id = 1), copy INTEGER NOT NULL)",
   );
-}
-
-/** Whether a restore has replaced only a part of the rows. No code of the class may see them. */
-export function isHalfRestored(sql: Sql): boolean {
-  return latestCopy(sql) < 0;
 }
 
 export function halfRestored(): Error {
@@ -307,8 +302,4 @@ function requireLatest(sql: Sql, copy: number, isRestore: boolean): void {
   if (Math.abs(latest) > copy) throw new Error("A later copy of these tables has begun.");
   const stored = isRestore || latest < 0 ? -copy : copy;
   if (stored !== latest) sql.exec("INSERT OR REPLACE INTO replicated_imports VALUES (1, ?)", stored);
-}
-
-function latestCopy(sql: Sql): number {
-  return sql.exec<{ copy: number }>("SELECT copy FROM replicated_imports").toArray()[0]?.copy ?? 0;
 }

@@ -1,8 +1,8 @@
 /** The commands of scenarios: those of etcd/raft's interaction tests, and a few additions. */
 
-import { type ConfigurationChange, leaveJoint, type MemberChange } from "../../../src/raft/configuration-change.ts";
+import { leaveJoint } from "../../../src/raft/configuration-change.ts";
 import { simpleConfiguration } from "../../../src/raft/configuration.ts";
-import type { Entry, NodeId } from "../../../src/raft/entry.ts";
+import type { ConfigurationChange, Entry, MemberChange, NodeId } from "../../../src/raft/entry.ts";
 import type { Message } from "../../../src/raft/message.ts";
 import type { NodeOptions } from "./player.ts";
 import type { ScenarioGroup } from "./scenario-group.ts";

@@ -1,8 +1,7 @@
 /** A group of cores with a queue of messages, moved step by step by a scenario. */
 
-import type { ConfigurationChange } from "../../../src/raft/configuration-change.ts";
 import { type Configuration, simpleConfiguration } from "../../../src/raft/configuration.ts";
-import type { Entry, NodeId } from "../../../src/raft/entry.ts";
+import type { ConfigurationChange, Entry, NodeId } from "../../../src/raft/entry.ts";
 import type { Message, Snapshot } from "../../../src/raft/message.ts";
 import { Follower } from "../../../src/raft/follower.ts";
 import type { Raft } from "../../../src/raft/raft.ts";

@@ -1,0 +1,78 @@
+/** A node, as its roles and the other parts of the core see it. */
+
+import type { ClusterTime } from "./cluster-time.ts";
+import type { ChangeRefusal } from "./configuration-change.ts";
+import type { Configuration } from "./configuration.ts";
+import type { NodeId } from "./entry.ts";
+import type { RaftLog } from "./log.ts";
+import type { Heartbeat, Message, RequestVote, Snapshot } from "./message.ts";
+import type { RaftOptions } from "./options.ts";
+import type { VoteResult } from "./quorum.ts";
+import type { ConfirmedRead } from "./ready.ts";
+import type { RequestTimes } from "./request-times.ts";
+import type { Role, RoleName } from "./role.ts";
+import type { ElectionTiming } from "./timing.ts";
+
+/** Counts since the node started. */
+export interface RaftCounters {
+  preVotesStarted: number;
+  electionsStarted: number;
+  electionsWon: number;
+  heartbeatsSent: number;
+}
+
+export type VoteRequest = Pick<RequestVote, "term" | "preVote" | "transfer">;
+
+/** The votes that a candidate or pre-candidate has counted. */
+export interface VoteCount {
+  readonly name: RoleName;
+  readonly result: VoteResult;
+}
+
+/** `Raft` implements it, and describes each member. */
+export interface Core {
+  readonly id: NodeId;
+  readonly options: RaftOptions;
+  readonly log: RaftLog;
+  readonly counters: RaftCounters;
+  readonly timing: ElectionTiming;
+  readonly clusterTime: ClusterTime;
+  readonly electionTimes: RequestTimes;
+  readonly term: number;
+  readonly configuration: Configuration;
+  readonly role: RoleName;
+  readonly leader: NodeId | null;
+  readonly isVoter: boolean;
+  readonly quiescent: boolean;
+  readonly lastContactMs: number | null;
+  readonly commonRules: number;
+  readonly votesWhileSuspended: boolean;
+  current: Role;
+  readonly voteRequests: { send(peers: Iterable<NodeId>, request: VoteRequest): number };
+  readonly voteHandler: { mayVote(nowMs: number): boolean; promiseTo(heartbeat: Heartbeat, nowMs: number): void };
+  readonly leaderCheck: { onLeaderContact(leader: NodeId, nowMs: number): void };
+  readonly elections: {
+    onVotesCounted(candidate: VoteCount, nowMs: number): void;
+    onPreVoteGranted(candidate: NodeId, nowMs: number): void;
+    yieldAgain(): void;
+  };
+  send(message: Message): void;
+  confirmRead(read: ConfirmedRead): void;
+  drawFraction(): number;
+  drawElectionTimeoutMs(): number;
+  drawGraceMs(): number;
+  campaign(nowMs: number, transfer?: boolean): void;
+  becomeFollower(term: number, leader: NodeId | null, nowMs: number): Role;
+  becomeLeader(nowMs: number): void;
+  endQuiescence(nowMs: number): void;
+  snapshot(): Snapshot;
+  restore(snapshot: Snapshot): void;
+}
+
+/** Why a proposal was refused. A refused proposal has no effect. */
+export type ProposalRefusal = "not_leader" | "overloaded" | "transferring" | "change_pending" | ChangeRefusal;
+
+/** The position of a proposal in the leader's log, or why it was refused. */
+export type Proposal =
+  | { readonly accepted: true; readonly index: number; readonly term: number }
+  | { readonly accepted: false; readonly reason: ProposalRefusal };

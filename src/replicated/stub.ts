@@ -1,0 +1,89 @@
+/** Builds the stub through which callers reach the group of one replicated object. */
+
+import { waitUntil } from "cloudflare:workers";
+import { groupTarget, type Target } from "../cluster/target.ts";
+import { adminOf, type ObjectAdmin } from "./admin.ts";
+import { type CallResult, callIdBytes } from "./call-codec.ts";
+import { type ConnectOptions, connectTo } from "./sockets/connect.ts";
+import { afterCall } from "./deferred-calls.ts";
+import { groupEnvironment } from "./deployment.ts";
+import { forward } from "./forward.ts";
+import { read, write } from "./object-calls.ts";
+import { unlessBroken } from "./start-failure.ts";
+
+export interface ReplicaConnections {
+  /** Operates the object as a whole. The name is one that the methods of a class are unlikely to have. */
+  readonly $admin: ObjectAdmin;
+  /**
+   * Connects a client to the nearest copy of the object. The client opens the connection with `durable-raft/live`. Return the
+   * response as it is: to other requests than those for a WebSocket, it is that module for pages without a bundler.
+   */
+  connect(request: Request, options: ConnectOptions): Promise<Response>;
+  /** Lets a node of the object answer the request with `onRequest` of its class. */
+  fetch(request: Request): Promise<Response>;
+}
+
+export interface ReplicaOptions {
+  /** How long a call may take. Default 10,000. */
+  readonly timeoutMs?: number;
+  /** `stale`: reads come from any node, and may be behind. Default `linearizable`. */
+  readonly consistency?: "linearizable" | "stale";
+}
+
+const defaultTimeoutMs = 10_000;
+const longestKeptMs = 7 * 86_400_000;
+/** For how long the object keeps the result of a call after the caller has stopped to repeat it. Clocks differ. */
+const keptLongerMs = 5 * 60_000;
+/** Names of methods that are no reads, by the namespace of their class. */
+const writes = new WeakMap<object, Set<string>>();
+
+/** Calls of several requests travel together, so none may end before its answer. */
+const keepAlive = (work: Promise<unknown>): void => waitUntil(work);
+
+/** Any other property of the stub calls the method of that name. */
+export function stubOf(
+  namespace: DurableObjectNamespace,
+  env: object,
+  group: string | Promise<string>,
+  { timeoutMs = defaultTimeoutMs, consistency = "linearizable" }: ReplicaOptions = {},
+): ReplicaConnections {
+  const known = writes.get(namespace) ?? new Set();
+  writes.set(namespace, known);
+  const targetOf = (name: string): Target => groupTarget(groupEnvironment(namespace, env), name, timeoutMs, keepAlive);
+  const found = typeof group === "string" ? targetOf(group) : group.then(targetOf);
+  const using = <Result>(work: (target: Target) => Promise<Result>): Promise<Result> =>
+    afterCall(() => (found instanceof Promise ? found.then(work) : work(found)));
+  const call = async (target: Target, method: string, args: readonly unknown[]): Promise<CallResult> => {
+    if (!known.has(method)) {
+      const result = await read(target, { method, args }, consistency);
+      if (result.kind !== "notARead") return result;
+      if (result.needsLog !== true) known.add(method);
+    }
+    const id = crypto.getRandomValues(new Uint8Array(callIdBytes));
+    const keptMs = Math.ceil(Math.min(timeoutMs, longestKeptMs)) + keptLongerMs;
+    return await write(target, { method, args, id, keptMs });
+  };
+  const connections: ReplicaConnections = {
+    get $admin() {
+      return adminOf(using);
+    },
+    connect: (request, options) => using((target) => connectTo(target, request, options)),
+    fetch: (request) => using((target) => forward(target, request)),
+  };
+  return new Proxy(connections, {
+    get: (own, method) => {
+      // An object with a method `then` would count as a promise.
+      if (typeof method !== "string" || method === "then") return undefined;
+      if (Object.hasOwn(own, method)) return own[method as keyof ReplicaConnections];
+      return (...args: unknown[]) =>
+        using(async (target) => valueOf(await unlessBroken(target, call(target, method, args))));
+    },
+  });
+}
+
+function valueOf(result: CallResult): unknown {
+  if (result.kind === "returned") return result.value;
+  // The error is the one that the method has thrown, whatever that is.
+  if (result.kind === "threw") throw result.error;
+  throw new Error("The object runs another version of its class.");
+}
