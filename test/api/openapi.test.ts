@@ -3,7 +3,12 @@
 import { describe, expect, test } from "vitest";
 import { createApp } from "../../src/app.ts";
 import { resources } from "../../src/api/openapi/document.ts";
-import type { Method, OperationDescription, ResourceDescription } from "../../src/api/openapi/schema.ts";
+import {
+  type Method,
+  type OperationDescription,
+  queryOf,
+  type ResourceDescription,
+} from "../../src/api/openapi/schema.ts";
 import { type ErrorBody, TestClient } from "./client.ts";
 
 interface Described {
@@ -20,7 +25,7 @@ const bases = { root: [""], group: groups, both: ["", ...groups] } as const;
 const described: readonly Described[] = resources.flatMap((resource) =>
   Object.entries(resource.paths).flatMap(([path, methods]) =>
     (Object.entries(methods) as [Method, OperationDescription][]).flatMap(([method, operation]) =>
-      bases[resource.place].map((base) => {
+      bases[resource.scope ?? "group"].map((base) => {
         return { method: method.toUpperCase(), path: base + path.replaceAll(/\{\w+\}/g, "x1"), operation, resource };
       }),
     ),
@@ -61,7 +66,7 @@ describe("the addresses", () => {
 
   test("take the parameters that are described, and no others", async () => {
     const accepted: Record<string, readonly string[]> = {};
-    for (const one of described.filter(({ operation }) => operation.query !== undefined)) {
+    for (const one of described.filter(({ operation }) => operation.query !== null)) {
       const response = await new TestClient().send(one.method, `${one.path}?no-such=1`);
       const { error } = await response.json<ErrorBody>();
       accepted[nameOf(one)] = / This path takes (.*)\.$/.exec(error.message)?.[1]?.split(", ").toSorted() ?? [
@@ -69,8 +74,8 @@ describe("the addresses", () => {
       ];
     }
     const expected = described.flatMap((one) => {
-      const { query } = one.operation;
-      return query === undefined ? [] : [[nameOf(one), Object.keys(query).toSorted()] as const];
+      const names = Object.keys(queryOf(one.operation));
+      return names.length === 0 ? [] : [[nameOf(one), names.toSorted()] as const];
     });
     expect(accepted).toEqual(Object.fromEntries(expected));
   });

@@ -173,15 +173,15 @@ const places: Readonly<Record<string, string>> = {
   group: "default",
 };
 
-const routes: readonly Route[] = resources.flatMap(({ place, paths }) =>
+const routes: readonly Route[] = resources.flatMap(({ scope, paths }) =>
   Object.entries(paths).flatMap(([template, described]) =>
     Object.entries(described).flatMap(([method, { id }]): Route[] => {
       const sample = samples[id];
       if (sample === undefined) throw new Error(`${id} needs a sample: who may use it?`);
       const path = template.replaceAll(/\{(\w+)\}/g, (_, name: string) => places[name] ?? "x");
       const full = path + (sample.query === undefined ? "" : `?${sample.query}`);
-      const bases = place === "root" ? [""] : ["/v1", "/v1/groups/default"];
-      const isOfGroup = place !== "root";
+      const bases = scope === "root" ? [""] : ["/v1", "/v1/groups/default"];
+      const isOfGroup = scope !== "root";
       return bases.map((base) => ({ ...sample, method: method.toUpperCase(), path: base + full, isOfGroup }));
     }),
   ),

@@ -1,18 +1,18 @@
 /** Describes exports and imports for the OpenAPI document. */
 
 import {
+  answer,
   idempotencyErrors,
   idempotencyHeaders,
-  json,
   listOf,
   nullable,
   objectOf,
   oneOf,
+  optional,
   type ResourceDescription,
   type Schema,
   schemaOf,
   text,
-  timeParameters,
   truth,
   whole,
 } from "./schema.ts";
@@ -33,52 +33,40 @@ const backup = {
 };
 const counts = { created: whole, replaced: whole, skipped: whole, expired: whole };
 
+const errors = ["invalid_body", "invalid_header", "store_full", "too_many_leases", ...idempotencyErrors] as const;
+
+const ifAbsent = { description: "`true`: leaves existing keys as they are.", schema: truth };
 const former = { description: "`true`: the backups of deleted groups that had this name.", schema: truth };
 
 const schemas: Readonly<Record<string, Schema>> = {
   Backup: objectOf(backup),
-  Restored: objectOf(
-    {
-      backup: text,
-      revision: whole,
-      time: text,
-      content: text,
-      from: text,
-      into: text,
-      ...counts,
-      deleted: whole,
-      verified: truth,
-      differing: whole,
-      extra: whole,
-      revoked: whole,
-      remembered: truth,
-      revision_raised: truth,
-      dry_run: truth,
-    },
-    ["content", "verified", "differing", "extra", "revoked", "remembered", "revision_raised", "dry_run"],
-  ),
-  Import: objectOf(
-    {
-      format: nullable(oneOf("export", "lines", "workers-kv", "consul", "etcd")),
-      keys: whole,
-      ...counts,
-      deleted: whole,
-      verified: truth,
-      differing: whole,
-      revoked: whole,
-      remembered: truth,
-      losses: listOf(text),
-      content: text,
-      dry_run: truth,
-    },
-    ["deleted", "differing", "revoked", "remembered", "losses", "dry_run"],
-  ),
+  Restored: objectOf({
+    backup: text,
+    revision: whole,
+    time: text,
+    "content?": text,
+    from: text,
+    into: text,
+    ...counts,
+    deleted: whole,
+    ...optional({ verified: truth, differing: whole, extra: whole, revoked: whole, remembered: truth }),
+    ...optional({ revision_raised: truth, dry_run: truth }),
+  }),
+  Import: objectOf({
+    format: nullable(oneOf("export", "lines", "workers-kv", "consul", "etcd")),
+    keys: whole,
+    ...counts,
+    "deleted?": whole,
+    verified: truth,
+    ...optional({ differing: whole, revoked: whole, remembered: truth, losses: listOf(text) }),
+    content: text,
+    "dry_run?": truth,
+  }),
 };
 
 export const backupDescription: ResourceDescription = {
   name: "backups",
   description: "Exports, imports, and backups in the bucket of the deployment.",
-  place: "group",
   schemas,
   paths: {
     "/export": {
@@ -87,7 +75,6 @@ export const backupDescription: ResourceDescription = {
         summary: "Returns all keys at one revision, as one JSON object per line.",
         description: "The last line has `end` if the export is complete, and otherwise `error`.",
         query: {
-          ...timeParameters,
           prefix: { description: "Only keys with this prefix." },
           revision: { description: "The keys at this revision. Default: the latest.", schema: whole },
           summary: { description: "`true`: only the first and the last line.", schema: truth },
@@ -102,39 +89,29 @@ export const backupDescription: ResourceDescription = {
         summary: "Writes the keys of an export, or of a dump of Workers KV, Consul or etcd.",
         description: "With an `Idempotency-Key`, a repeated request continues where the earlier one stopped.",
         query: {
-          ...timeParameters,
           prefix: { description: "The prefix of the new keys, in place of the one that the export selected." },
-          if_absent: { description: "`true`: leaves existing keys as they are.", schema: truth },
+          if_absent: ifAbsent,
           dry_run: { description: "`true`: checks everything and writes nothing.", schema: truth },
           lease_ttl: { description: "Time to live of leases whose dump does not say it, as in etcd's." },
           accept_loss: { description: "`true`: imports a dump that shows signs of loss.", schema: truth },
         },
         headers: idempotencyHeaders,
         body: { required: true, content: lines("An export or a dump.") },
-        answers: { 200: { description: "What became of the keys.", content: json(schemaOf("Import")) } },
-        errors: [
-          ...(["invalid_body", "invalid_header", "too_large", "unsupported_encoding"] as const),
-          ...(["store_full", "too_many_leases", "session_expired"] as const),
-          ...idempotencyErrors,
-        ],
+        answers: { 200: answer("What became of the keys.", "Import") },
+        errors: ["session_expired", ...errors, "too_large", "unsupported_encoding"],
       },
     },
     "/backups": {
       get: {
         id: "listBackups",
         summary: "Lists the backups of the group, the newest first.",
-        query: { ...timeParameters, former },
-        answers: {
-          200: { description: "The backups.", content: json(objectOf({ backups: listOf(schemaOf("Backup")) })) },
-        },
-        errors: [],
+        query: { former },
+        answers: { 200: answer("The backups.", objectOf({ backups: listOf(schemaOf("Backup")) })) },
       },
       post: {
         id: "makeBackup",
         summary: "Backs up what has changed in the group, and all keys if that is due.",
-        query: timeParameters,
-        answers: { 201: { description: "The backup is complete.", content: json(schemaOf("Backup")) } },
-        errors: [],
+        answers: { 201: answer("The backup is complete.", "Backup") },
       },
     },
     "/restore": {
@@ -143,7 +120,6 @@ export const backupDescription: ResourceDescription = {
         summary: "Writes a backup of the group to a group, and compares the two.",
         description: "With an `Idempotency-Key`, a repeated request continues where the earlier one stopped.",
         query: {
-          ...timeParameters,
           into: { description: "The group to write to, best a new one.", required: true },
           time: { description: "Restores the state at this time, in RFC 3339." },
           revision: { description: "Restores the state at this revision.", schema: whole },
@@ -153,25 +129,15 @@ export const backupDescription: ResourceDescription = {
           allow_empty: { description: "`true`: lets `exact` delete keys if the state has none.", schema: truth },
           lease_ttl: { description: "Time to live of leases whose backup does not say it." },
           former,
-          if_absent: { description: "`true`: leaves existing keys as they are.", schema: truth },
+          if_absent: ifAbsent,
           dry_run: { description: "`true`: checks the backup and writes nothing.", schema: truth },
         },
         headers: {
           ...idempotencyHeaders,
           Accept: { description: "`text/event-stream` returns a stream that ends with `restored` or `failure`." },
         },
-        answers: { 200: { description: "What became of the keys.", content: json(schemaOf("Restored")) } },
-        errors: [
-          ...([
-            "not_found",
-            "not_confirmed",
-            "invalid_body",
-            "invalid_header",
-            "store_full",
-            "too_many_leases",
-          ] as const),
-          ...idempotencyErrors,
-        ],
+        answers: { 200: answer("What became of the keys.", "Restored") },
+        errors: ["not_found", "not_confirmed", ...errors],
       },
     },
   },

@@ -1,26 +1,23 @@
 /** Builds the OpenAPI document from the descriptions of the resources. */
 
 import { backupDescription } from "./backup.ts";
-import { clusterDescription, membersDescription } from "./cluster.ts";
+import { clusterDescription, groupsDescription, membersDescription } from "./cluster.ts";
 import { electionsDescription, leasesDescription, locksDescription } from "./coordination.ts";
-import { copyDescription } from "./copy.ts";
-import { groupsDescription } from "./groups.ts";
-import { kvDescription } from "./kv.ts";
+import { copyDescription, kvDescription, watchDescription } from "./kv.ts";
 import { probesDescription, workerDescription } from "./probes.ts";
 import {
+  answer,
   objectOf,
   type OperationDescription,
   type ParameterDescriptions,
+  queryOf,
   type ResourceDescription,
   type Schema,
-  schemaOf,
   text,
   truth,
 } from "./schema.ts";
-import { streamDescription } from "./stream.ts";
 import { tokensDescription, usageDescription } from "./tokens.ts";
-import { txnDescription } from "./txn.ts";
-import { watchDescription } from "./watch.ts";
+import { streamDescription, txnDescription } from "./txn.ts";
 import { type ErrorCode, statusOfCode } from "../../cluster/errors.ts";
 
 export const resources: readonly ResourceDescription[] = [
@@ -43,13 +40,7 @@ export const resources: readonly ResourceDescription[] = [
 ];
 
 /** Errors of all paths. */
-const rootErrors: readonly ErrorCode[] = [
-  "unauthorized",
-  "no_token_configured",
-  "forbidden",
-  "quota_exceeded",
-  "internal",
-];
+const rootErrors = ["unauthorized", "no_token_configured", "forbidden", "quota_exceeded", "internal"] as const;
 const groupErrors: readonly ErrorCode[] = [
   ...rootErrors,
   ...(["invalid_group", "invalid_parameter", "group_deleted", "group_not_found", "overloaded"] as const),
@@ -98,7 +89,7 @@ const groupServers = [
 ];
 
 /** The servers of paths that are not only below a group. */
-const serversOf = { group: undefined, root: [rootServer], both: [rootServer, ...groupServers] } as const;
+const serversOf = { root: [rootServer], both: [rootServer, ...groupServers] } as const;
 
 export function describeApi(): object {
   return {
@@ -121,15 +112,9 @@ function pathsOf(resource: ResourceDescription): (readonly [string, object])[] {
     const operations = Object.entries(methods).map(([method, operation]) => {
       return [method, operationOf(method, operation, resource)];
     });
-    const servers = serversOf[resource.place];
-    return [
-      path,
-      {
-        ...(servers !== undefined && { servers }),
-        parameters: parametersIn(path),
-        ...(Object.fromEntries(operations) as object),
-      },
-    ];
+    const servers = resource.scope && serversOf[resource.scope];
+    const common = { ...(servers !== undefined && { servers }), parameters: parametersIn(path) };
+    return [path, { ...common, ...(Object.fromEntries(operations) as object) }];
   });
 }
 
@@ -140,27 +125,27 @@ function parametersIn(path: string): readonly object[] {
   });
 }
 
-function operationOf(method: string, operation: OperationDescription, { name, place }: ResourceDescription): object {
-  const { id, summary, description, query, headers, body, answers } = operation;
+function operationOf(method: string, operation: OperationDescription, { name, scope }: ResourceDescription): object {
+  const { id, summary, description, headers, body, answers } = operation;
   const errors = [
-    ...(place === "root" ? rootErrors : groupErrors),
+    ...(scope === "root" ? rootErrors : groupErrors),
     ...(method === "get" ? [] : conditionErrors),
-    ...operation.errors,
+    ...(operation.errors ?? []),
   ];
   return {
     operationId: id,
     summary,
     ...(description !== undefined && { description }),
     tags: [name],
-    parameters: [...parametersOf("query", query), ...parametersOf("header", headers)],
+    parameters: [...parametersOf("query", queryOf(operation)), ...parametersOf("header", headers)],
     ...(body !== undefined && { requestBody: body }),
     responses: { ...answersOf(answers), ...errorsOf(errors) },
   };
 }
 
-function parametersOf(place: "query" | "header", descriptions: ParameterDescriptions = {}): readonly object[] {
+function parametersOf(location: "query" | "header", descriptions: ParameterDescriptions = {}): readonly object[] {
   return Object.entries(descriptions).map(([name, { description, schema = text, required = false }]) => {
-    return { name, in: place, description, required, schema };
+    return { name, in: location, description, required, schema };
   });
 }
 
@@ -168,15 +153,14 @@ function answersOf(answers: OperationDescription["answers"]): object {
   const headers = Object.fromEntries(
     Object.keys(positionHeaders).map((name) => [name, { $ref: `#/components/headers/${name}` }]),
   );
-  return Object.fromEntries(Object.entries(answers).map(([status, answer]) => [status, { ...answer, headers }]));
+  return Object.fromEntries(Object.entries(answers).map(([status, one]) => [status, { ...one, headers }]));
 }
 
 /** One response per status, with all its codes. */
 function errorsOf(codes: readonly ErrorCode[]): object {
   const byStatus = Map.groupBy(new Set(codes), statusOfCode);
-  const content = { "application/json": { schema: schemaOf("Error") } };
   return Object.fromEntries(
-    Array.from(byStatus, ([status, found]) => [status, { description: `\`${found.join("`, `")}\``, content }]),
+    Array.from(byStatus, ([status, found]) => [status, answer(`\`${found.join("`, `")}\``, "Error")]),
   );
 }
 

@@ -1,33 +1,26 @@
 /** Describes the paths for probes, metrics and the API itself for the OpenAPI document. */
 
-import { json, objectOf, type ResourceDescription, text, timeParameters } from "./schema.ts";
+import { answer, objectOf, type ResourceDescription, text } from "./schema.ts";
 
 export const probesDescription: ResourceDescription = {
   name: "probes",
   description: "For load balancers and Prometheus.",
-  place: "both",
+  scope: "both",
   paths: {
     "/readyz": {
       get: {
         id: "isReady",
         summary: "Checks that a leader serves linearizable reads.",
-        query: timeParameters,
         answers: {
-          200: {
-            description: "The group is ready.",
-            content: json(objectOf({ status: { const: "ready" }, group: text, leader: text })),
-          },
+          200: answer("The group is ready.", objectOf({ status: { const: "ready" }, group: text, leader: text })),
         },
-        errors: [],
       },
     },
     "/metrics": {
       get: {
         id: "metrics",
         summary: "Metrics of all nodes for Prometheus.",
-        query: timeParameters,
         answers: { 200: { description: "Prometheus' text format.", content: { "text/plain": { schema: text } } } },
-        errors: [],
       },
     },
   },
@@ -36,30 +29,30 @@ export const probesDescription: ResourceDescription = {
 export const workerDescription: ResourceDescription = {
   name: "worker",
   description: "Paths that the Worker serves without a group.",
-  place: "root",
+  scope: "root",
   paths: {
     "/healthz": {
       get: {
         id: "isAlive",
         summary: "Checks that the Worker runs. Needs no token.",
-        answers: { 200: { description: "The Worker runs.", content: json(objectOf({ status: { const: "ok" } })) } },
-        errors: [],
+        query: null,
+        answers: { 200: answer("The Worker runs.", objectOf({ status: { const: "ok" } })) },
       },
     },
     "/": {
       get: {
         id: "signposts",
         summary: "An index of the API.",
-        answers: { 200: { description: "Paths by purpose.", content: json({ type: "object" }) } },
-        errors: [],
+        query: null,
+        answers: { 200: answer("Paths by purpose.", { type: "object" }) },
       },
     },
     "/openapi.json": {
       get: {
         id: "describeApi",
         summary: "This document.",
-        answers: { 200: { description: "OpenAPI 3.1.", content: json({ type: "object" }) } },
-        errors: [],
+        query: null,
+        answers: { 200: answer("OpenAPI 3.1.", { type: "object" }) },
       },
     },
   },

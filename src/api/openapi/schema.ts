@@ -15,30 +15,33 @@ export type ParameterDescriptions = Readonly<
 /** By media type. */
 type ContentDescription = Readonly<Record<string, { readonly schema: Schema; readonly example?: unknown }>>;
 
+export interface Answer {
+  readonly description: string;
+  readonly content?: ContentDescription;
+}
+
 export interface OperationDescription {
   /** Unique. Generated clients use it as the name of the function. */
   readonly id: string;
   readonly summary: string;
   readonly description?: string;
-  /** All query parameters. */
-  readonly query?: ParameterDescriptions;
+  /** The query parameters besides `timeout`. Null if there is no `timeout` either. The route refuses all others. */
+  readonly query?: ParameterDescriptions | null;
   readonly headers?: ParameterDescriptions;
   readonly body?: { readonly required: boolean; readonly content: ContentDescription };
   /** Successful responses by status. */
-  readonly answers: Readonly<Record<number, { readonly description: string; readonly content?: ContentDescription }>>;
-  /** Errors beside those of all paths in the same place. */
-  readonly errors: readonly ErrorCode[];
+  readonly answers: Readonly<Record<number, Answer>>;
+  /** Errors besides those of all paths in the same scope. */
+  readonly errors?: readonly ErrorCode[];
 }
-
-export type PathDescriptions = Readonly<Record<string, Readonly<Partial<Record<Method, OperationDescription>>>>>;
 
 /** The paths of one resource. */
 export interface ResourceDescription {
   readonly name: string;
   readonly description: string;
-  /** `group`: below `/v1` and `/v1/groups/{group}`. `root`: below `/`. `both`: in all three places. */
-  readonly place: "group" | "root" | "both";
-  readonly paths: PathDescriptions;
+  /** Missing: below `/v1` and `/v1/groups/{group}`. `root`: below `/`. `both`: below all three. */
+  readonly scope?: "root" | "both";
+  readonly paths: Readonly<Record<string, Readonly<Partial<Record<Method, OperationDescription>>>>>;
   /** Schemas by name, for `schemaOf`. */
   readonly schemas?: Readonly<Record<string, Schema>>;
 }
@@ -52,16 +55,23 @@ export function listOf(items: Schema): Schema {
   return { type: "array", items };
 }
 
-/** An object whose fields are required unless they are `optional`. */
-export function objectOf(properties: Readonly<Record<string, Schema>>, optional: readonly string[] = []): Schema {
-  const required = Object.keys(properties).filter((name) => !optional.includes(name));
+/** A field is optional if its name ends with `?`. */
+export function objectOf(fields: Readonly<Record<string, Schema>>): Schema {
+  const properties = Object.fromEntries(Object.entries(fields).map(([name, field]) => [name.replace("?", ""), field]));
+  const required = Object.keys(fields).filter((name) => !name.endsWith("?"));
   return { type: "object", properties, ...(required.length > 0 && { required }) };
+}
+
+/** Makes all of these fields optional. */
+export function optional(fields: Readonly<Record<string, Schema>>): Readonly<Record<string, Schema>> {
+  return Object.fromEntries(Object.entries(fields).map(([name, field]) => [name.replace(/\??$/, "?"), field]));
 }
 
 export const text: Schema = { type: "string" };
 export const truth: Schema = { type: "boolean" };
 export const whole: Schema = { type: "integer", minimum: 0 };
-export const nothing: Schema = { type: "null" };
+export const encoding = oneOf("utf8", "base64");
+export const revisions = { create_revision: whole, mod_revision: whole, version: whole };
 
 export function textThat(description: string, more: Schema = {}): Schema {
   return { type: "string", description, ...more };
@@ -76,18 +86,30 @@ export function either(...schemas: readonly Schema[]): Schema {
 }
 
 export function nullable(schema: Schema): Schema {
-  return either(schema, nothing);
+  return either(schema, { type: "null" });
 }
 
 export function json(schema: Schema, example?: unknown): ContentDescription {
   return { "application/json": example === undefined ? { schema } : { schema, example } };
 }
 
+/** A response in JSON. A string is the name of a schema. */
+export function answer(description: string, schema: Schema | string): Answer {
+  return { description, content: json(typeof schema === "string" ? schemaOf(schema) : schema) };
+}
+
+export const binaryBody = { required: false, content: { "*/*": { schema: { type: "string", format: "binary" } } } };
+export const events = { description: "Server-sent events.", content: { "text/event-stream": { schema: text } } };
+export const lastEventId = { description: "The same as the header `Last-Event-ID`, for pages that cannot set it." };
+
 const duration = { type: "string", pattern: "^\\d+(ms|s|m)$" } as const;
 
-export const timeParameters: ParameterDescriptions = {
-  timeout: { description: "Time limit of the request, from `1ms` to `60s`. Default: `10s`.", schema: duration },
-};
+const timeout = { description: "Time limit of the request, from `1ms` to `60s`. Default: `10s`.", schema: duration };
+
+/** All query parameters of an operation. */
+export function queryOf({ query }: OperationDescription): ParameterDescriptions {
+  return query === null ? {} : { timeout, ...query };
+}
 
 export const consistencyParameter: ParameterDescriptions = {
   consistency: {
@@ -97,22 +119,13 @@ export const consistencyParameter: ParameterDescriptions = {
 };
 
 export const readDescriptions: ParameterDescriptions = {
-  ...timeParameters,
   ...consistencyParameter,
   max_staleness: { description: "The maximum age of the state. Requires `stale`.", schema: duration },
   node: { description: "The node that serves the request.", schema: text },
   min_index: {
     description: "The `X-Raft-Index` of an earlier response. The result is at least as new.",
-    schema: { type: "integer", minimum: 0 },
+    schema: whole,
   },
-};
-
-export const forceParameter: ParameterDescriptions = {
-  force: { description: "`true` overrides refusals that are only warnings.", schema: truth },
-};
-
-export const bookmarkHeaders: ParameterDescriptions = {
-  "X-Raft-Bookmark": { description: "The bookmark of an earlier response. The result is at least as new." },
 };
 
 export const idempotencyHeaders: ParameterDescriptions = {
@@ -120,18 +133,12 @@ export const idempotencyHeaders: ParameterDescriptions = {
   "Idempotency-Session": { description: "The session of the idempotency key." },
 };
 
+/** Errors of writes that need space. */
+export const capacityErrors = ["store_full", "quota_exceeded"] as const;
+
+export const numberErrors = ["not_a_number", "number_overflow", "number_below_min", "number_above_max"] as const;
+
 /** Errors of requests with an `Idempotency-Key`. */
 export const idempotencyErrors = ["idempotency_key_reused", "result_forgotten", "too_many_keys"] as const;
-
-/** They exclude each other. */
-export const lifetimeDescriptions: ParameterDescriptions = {
-  ttl: { description: "Time to live of the key: `30s`, `5m`, `1h`, or a number of seconds." },
-  expires_at: { description: "Time of expiry: RFC 3339, or milliseconds since 1970." },
-  lease: { description: "The lease of the key. The key is deleted when it ends." },
-  keep_lease: { description: "`true` keeps the key's present lease or time to live.", schema: truth },
-};
-
-export const conditionHeaders: ParameterDescriptions = {
-  "If-Match": { description: "The `ETag` that the key must have, or `*` for any existing key." },
-  "If-None-Match": { description: "In a write `*`: the key must not exist. In a read: the `ETag`s of cached copies." },
-};
+/** The same where the key may belong to a session. */
+export const repeatErrors = [...idempotencyErrors, "session_expired"] as const;

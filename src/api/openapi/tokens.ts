@@ -1,29 +1,28 @@
 /** Describes `/v1/tokens` and `/v1/token` for the OpenAPI document. */
 
 import {
+  answer,
   either,
   json,
   listOf,
-  nothing,
+  nullable,
   objectOf,
   oneOf,
+  optional,
   type ResourceDescription,
   type Schema,
   schemaOf,
   text,
   textThat,
-  timeParameters,
   truth,
   whole,
 } from "./schema.ts";
 
-const limit: Schema = either(whole, nothing);
-const moment: Schema = either({ type: "string", format: "date-time" }, nothing);
+const limit: Schema = nullable(whole);
+const moment: Schema = nullable({ type: "string", format: "date-time" });
 const quotas = { keys: limit, bytes: limit, requests_per_second: limit };
-const role = oneOf("reader", "writer", "admin");
+const identity = { name: textThat("The author of what the token writes."), role: oneOf("reader", "writer", "admin") };
 const rights = {
-  name: textThat("The author of what the token writes."),
-  role,
   groups: { ...listOf(text), description: 'Names of groups, or their beginnings and a "*". Default: all.' },
   prefixes: { ...listOf(text), description: "The beginnings of the keys that it may use. Default: all keys." },
   expires_at: moment,
@@ -35,51 +34,39 @@ const occasional = {
   warning: textThat("After a change: rights that are seldom what was meant."),
   unreached: { ...listOf(text), description: "After `disconnect`: nodes and groups that may still have connections." },
 };
-const shown = { id: text, ...rights, created_at: text, ...occasional };
-const changeParameters = {
-  ...timeParameters,
-  disconnect: { description: "Also ends the token's open connections.", schema: truth },
-};
+const shown = { id: text, ...identity, ...rights, created_at: text, ...optional(occasional) };
+const changeParameters = { disconnect: { description: "Also ends the token's open connections.", schema: truth } };
 const wanted = {
   ...rights,
   prefixes: either(rights.prefixes, oneOf("all")),
   ttl: textThat("In place of `expires_at`: `30d`."),
-  quotas: objectOf(quotas, Object.keys(quotas)),
+  quotas: objectOf(optional(quotas)),
 };
 
-const user = objectOf({
-  group: text,
-  name: text,
-  roles: listOf(text),
-  enabled: truth,
-  created_by: either(text, nothing),
-});
+const user = objectOf({ group: text, name: text, roles: listOf(text), enabled: truth, created_by: nullable(text) });
 
 const schemas: Readonly<Record<string, Schema>> = {
-  Token: objectOf(shown, Object.keys(occasional)),
+  Token: objectOf(shown),
   NewToken: {
-    ...objectOf({ token: text, ...shown }, Object.keys(occasional)),
+    ...objectOf({ token: text, ...shown }),
     description: "`token` is what clients send. It is not stored, and never shown again.",
   },
 };
 
-const body = (optional: readonly string[]): { required: boolean; content: ReturnType<typeof json> } => {
-  const example = { name: "team-a", role: "writer", prefixes: ["team-a/"], quotas: { keys: 10_000 } };
-  return { required: true, content: json(objectOf(wanted, optional), example) };
-};
+const example = { name: "team-a", role: "writer", prefixes: ["team-a/"], quotas: { keys: 10_000 } };
 
 export const tokensDescription: ResourceDescription = {
   name: "tokens",
   description: "Who may use the API, for which groups and keys. All but `/v1/token` need an admin of all groups.",
-  place: "root",
+  scope: "root",
   schemas,
   paths: {
     "/v1/token": {
       get: {
         id: "whoAmI",
         summary: "Shows what the sender of the request may do.",
-        answers: { 200: { description: "`id` is null for `API_TOKEN`.", content: json({ type: "object" }) } },
-        errors: [],
+        query: null,
+        answers: { 200: answer("`id` is null for `API_TOKEN`.", { type: "object" }) },
       },
     },
     "/v1/tokens": {
@@ -87,24 +74,17 @@ export const tokensDescription: ResourceDescription = {
         id: "listTokens",
         summary: "Lists tokens, without their secrets.",
         query: {
-          ...timeParameters,
           limit: { description: "The most tokens of a page. Default: 100.", schema: whole },
           cursor: { description: "The `cursor` of the page before." },
         },
-        answers: {
-          200: {
-            description: "A page.",
-            content: json(objectOf({ tokens: listOf(schemaOf("Token")), cursor: either(text, nothing) })),
-          },
-        },
+        answers: { 200: answer("A page.", objectOf({ tokens: listOf(schemaOf("Token")), cursor: nullable(text) })) },
         errors: ["invalid_parameter"],
       },
       post: {
         id: "createToken",
         summary: "Creates a token.",
-        query: timeParameters,
-        body: body(["groups", "prefixes", "ttl", "expires_at", "quotas"]),
-        answers: { 201: { description: "The token.", content: json(schemaOf("NewToken")) } },
+        body: { required: true, content: json(objectOf({ ...identity, ...optional(wanted) }), example) },
+        answers: { 201: answer("The token.", "NewToken") },
         errors: ["invalid_parameter", "invalid_body"],
       },
     },
@@ -112,23 +92,22 @@ export const tokensDescription: ResourceDescription = {
       get: {
         id: "showToken",
         summary: "Shows a token, without its secret.",
-        query: timeParameters,
-        answers: { 200: { description: "The token.", content: json(schemaOf("Token")) } },
+        answers: { 200: answer("The token.", "Token") },
         errors: ["invalid_parameter", "not_found"],
       },
       patch: {
         id: "changeToken",
         summary: "Changes what a token may do. What the body leaves out stays as it is.",
         query: changeParameters,
-        body: body(Object.keys(wanted)),
-        answers: { 200: { description: "The token.", content: json(schemaOf("Token")) } },
+        body: { required: true, content: json(objectOf(optional({ ...identity, ...wanted })), example) },
+        answers: { 200: answer("The token.", "Token") },
         errors: ["invalid_parameter", "invalid_body", "not_found"],
       },
       delete: {
         id: "deleteToken",
         summary: "Revokes a token.",
         query: changeParameters,
-        answers: { 200: { description: "It is deleted.", content: json({ type: "object" }) } },
+        answers: { 200: answer("It is deleted.", { type: "object" }) },
         errors: ["invalid_parameter", "not_found"],
       },
     },
@@ -136,13 +115,8 @@ export const tokensDescription: ResourceDescription = {
       get: {
         id: "listUsers",
         summary: "Lists the users of etcd's API in all groups.",
-        query: { ...timeParameters, cursor: { description: "The `cursor` of the page before." } },
-        answers: {
-          200: {
-            description: "A page.",
-            content: json(objectOf({ users: listOf(user), cursor: either(text, nothing) })),
-          },
-        },
+        query: { cursor: { description: "The `cursor` of the page before." } },
+        answers: { 200: answer("A page.", objectOf({ users: listOf(user), cursor: nullable(text) })) },
         errors: ["invalid_parameter"],
       },
     },
@@ -151,8 +125,8 @@ export const tokensDescription: ResourceDescription = {
         id: "rotateToken",
         summary: "Gives a token another secret. The earlier ones work until the overlap is over.",
         query: changeParameters,
-        body: { required: false, content: json(objectOf({ overlap: text }, ["overlap"]), { overlap: "1h" }) },
-        answers: { 200: { description: "The token.", content: json(schemaOf("NewToken")) } },
+        body: { required: false, content: json(objectOf({ "overlap?": text }), { overlap: "1h" }) },
+        answers: { 200: answer("The token.", "NewToken") },
         errors: ["invalid_parameter", "invalid_body", "not_found"],
       },
     },
@@ -162,22 +136,18 @@ export const tokensDescription: ResourceDescription = {
 export const usageDescription: ResourceDescription = {
   name: "usage",
   description: "How much of a group a caller uses.",
-  place: "group",
   paths: {
     "/usage": {
       get: {
         id: "showUsage",
         summary: "Counts the keys that the caller may use, whoever wrote them.",
-        query: { ...timeParameters, token: { description: "The id of another token, for an admin of all groups." } },
+        query: { token: { description: "The id of another token, for an admin of all groups." } },
         answers: {
-          200: {
-            description: "`bytes` are those of keys and values.",
-            content: json(
-              objectOf({ group: text, keys: whole, bytes: whole, quotas: objectOf(quotas), revision: whole }),
-            ),
-          },
+          200: answer(
+            "`bytes` are those of keys and values.",
+            objectOf({ group: text, keys: whole, bytes: whole, quotas: objectOf(quotas), revision: whole }),
+          ),
         },
-        errors: [],
       },
     },
   },
