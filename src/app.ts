@@ -3,14 +3,16 @@
 import { Hono } from "hono";
 import { TrieRouter } from "hono/router/trie-router";
 import { type ApiContext, type ApiEnvironment, keepAliveOf, rawPath, splitPath } from "./api/group-request.ts";
-import { isAdministration, logAdministration } from "./api/auth/audit.ts";
-import { bearerOf } from "./api/auth/auth.ts";
-import { Authorizer } from "./api/auth/authorizer.ts";
-import { callerOf, mayUseGroup, setCaller, writesOf } from "./api/auth/caller.ts";
+import { Authorizer, bearerOf } from "./api/auth/auth.ts";
+import { isAdministration, logAdministration, mayUseGroup, setCaller, writesOf } from "./api/auth/caller.ts";
 import { discardBody } from "./api/body/body.ts";
-import { keepBookmark } from "./api/bookmark.ts";
+import { keepBookmark, refuseConditions } from "./api/headers.ts";
+import { copyRoutes } from "./api/routes/copy.ts";
+import { livenessRoutes, readinessRoutes } from "./api/routes/health.ts";
+import { electionRoutes, lockRoutes } from "./api/routes/queues.ts";
+import { routesOf } from "./api/routes/resource.ts";
+import { rootRoutes } from "./api/routes/root.ts";
 import { ClusterClient } from "./cluster/cluster-client.ts";
-import { refuseConditions } from "./api/conditions.ts";
 import { ApiError, internalError } from "./cluster/errors.ts";
 import { GroupRegistrar } from "./cluster/groups/registrar.ts";
 import { errorResponse } from "./api/respond.ts";
@@ -20,18 +22,11 @@ import { etcdRoutes } from "./etcd/routes.ts";
 import { batchRoutes } from "./api/routes/batch.ts";
 import { consoleRoutes } from "./api/routes/console.ts";
 import { clusterRoutes } from "./api/routes/cluster.ts";
-import { compactRoutes } from "./api/routes/compact.ts";
-import { electionRoutes } from "./api/routes/elections.ts";
 import { groupRoutes } from "./api/routes/groups.ts";
-import { livenessRoutes, readinessRoutes } from "./api/routes/health.ts";
 import { kvRoutes } from "./api/routes/kv.ts";
 import { leaseRoutes } from "./api/routes/leases.ts";
-import { lockRoutes } from "./api/routes/locks.ts";
 import { memberRoutes } from "./api/routes/members.ts";
 import { metricsRoutes } from "./api/routes/metrics.ts";
-import { openApiRoutes } from "./api/routes/openapi.ts";
-import { recoverRoutes } from "./api/routes/recover.ts";
-import { rootRoutes } from "./api/routes/root.ts";
 import { sessionRoutes } from "./api/routes/sessions.ts";
 import { streamRoutes } from "./api/routes/stream.ts";
 import { tokenRoutes } from "./api/routes/tokens.ts";
@@ -61,7 +56,7 @@ export function createApp(): Hono<ApiEnvironment> {
     const isUsed = mayUseGroup(c.req.raw, group) && cluster.lastPosition(group) !== undefined;
     if (isUsed) registrar.used(group, c.env, keepAliveOf(c));
   });
-  app.route("/", livenessRoutes(cluster)).route("/", consoleRoutes());
+  app.route("/", routesOf(cluster, livenessRoutes)).route("/", consoleRoutes());
   // etcd's routes authorize requests themselves and have etcd's own errors.
   const etcd = etcdRoutes(cluster, authorizer);
   app.route("/", etcd).route("/v1/groups/:group", etcd);
@@ -73,7 +68,7 @@ export function createApp(): Hono<ApiEnvironment> {
     await next();
     const { group, rest } = splitPath(c.req.path);
     const isMissing = c.res.status === 405 || (c.res.status === 404 && c.error === undefined);
-    if (!isMissing && isAdministration(raw.method, rest)) logAdministration(raw, callerOf(raw), group, c.res.status);
+    if (!isMissing && isAdministration(raw.method, rest)) logAdministration(raw, group, c.res.status);
   });
   app.use(async (c, next) => {
     await next();
@@ -89,27 +84,15 @@ export function createApp(): Hono<ApiEnvironment> {
     if (!isRead && !isOfKeys(c.req.path)) refuseConditions(c.req.raw.headers);
     await next();
   });
-  app.route("/", groupRoutes(cluster, authorizer.tokens));
-  const [readiness, metrics] = [readinessRoutes(cluster), metricsRoutes(cluster)];
-  app.route("/", readiness).route("/", metrics).route("/", openApiRoutes()).route("/", rootRoutes());
-  const ofData = [
-    kvRoutes,
-    txnRoutes,
-    batchRoutes,
-    compactRoutes,
-    sessionRoutes,
-    streamRoutes,
-    watchRoutes,
-    usageRoutes,
-    backupRoutes,
-    (all: ClusterClient) => archiveRoutes(all, registrar),
-  ];
-  const ofNodes = [clusterRoutes, memberRoutes, recoverRoutes];
-  const resources = [...ofData, leaseRoutes, lockRoutes, electionRoutes, ...ofNodes].map((routes) => routes(cluster));
-  app.route("/v1", tokenRoutes(cluster, authorizer.tokens)).route("/v1", userRoutes(cluster));
-  for (const group of ["/v1", "/v1/groups/:group"]) {
-    for (const routes of [...resources, readiness, metrics]) app.route(group, routes);
-  }
+  const { tokens } = authorizer;
+  const probes = [readinessRoutes, metricsRoutes];
+  const ofDeployment = [groupRoutes(tokens), tokenRoutes(tokens), userRoutes, rootRoutes, ...probes];
+  app.route("/", routesOf(cluster, ofDeployment.flat()));
+  const ofKeys = [kvRoutes, copyRoutes, txnRoutes, batchRoutes, sessionRoutes, streamRoutes, watchRoutes, usageRoutes];
+  const ofCoordination = [leaseRoutes, lockRoutes, electionRoutes];
+  const ofAdministration = [backupRoutes, archiveRoutes(registrar), clusterRoutes, memberRoutes, ...probes];
+  const ofGroup = routesOf(cluster, [...ofKeys, ...ofCoordination, ...ofAdministration].flat());
+  app.route("/v1", ofGroup).route("/v1/groups/:group", ofGroup);
   app.notFound((c) => {
     return respondTo(
       new ApiError("not_found", "No such path. GET / lists the available ones. Encode a slash inside a name as %2F."),

@@ -1,12 +1,13 @@
 /** The pages of a list, and the cursors between them, which are opaque to clients so that their content may change. */
 
 import { decodeBase64Url, encodeBase64Url } from "../bytes/base64.ts";
-import { ApiError } from "../cluster/errors.ts";
 import { maxKeyBytes, maxPageItems } from "../kv/limits.ts";
 import type { Parameters } from "./parameters.ts";
+import { parseCount } from "./parse.ts";
 
 const version = 1;
 const defaultLimit = 100;
+export const cursorRule = "must come from an earlier page";
 
 /** The next page starts after `key`, even if other parameters change. */
 export function encodeCursor(key: Uint8Array): string {
@@ -22,15 +23,12 @@ export function decodeCursor(text: string): Uint8Array | undefined {
 
 /** The last key of the previous page, from the parameter `cursor`. Null for the first page, as for an empty cursor. */
 export function keyBeforePage(parameters: Parameters): Uint8Array | null {
-  const text = parameters.text("cursor") ?? "";
-  const key = text === "" ? null : decodeCursor(text);
-  if (key !== undefined) return key;
-  throw new ApiError("invalid_parameter", "cursor must come from an earlier page.");
+  return (parameters.text("cursor") ?? "") === ""
+    ? null
+    : (parameters.parsed("cursor", decodeCursor, cursorRule) ?? null);
 }
 
 /** The number of items on a page, from the parameter `limit`. */
-export function pageLimit(parameters: Parameters, most = maxPageItems): number {
-  const limit = parameters.count("limit") ?? defaultLimit;
-  if (limit >= 1 && limit <= most) return limit;
-  throw new ApiError("invalid_parameter", `limit must be an integer from 1 to ${most}.`);
+export function pageLimit(parameters: Parameters, max = maxPageItems): number {
+  return parameters.number("limit", parseCount, 1, max, `must be an integer from 1 to ${max}`) ?? defaultLimit;
 }

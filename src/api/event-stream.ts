@@ -3,6 +3,7 @@
 import { ApiError, internalError, statusOfCode } from "../cluster/errors.ts";
 import type { Position } from "../cluster/routing/position.ts";
 import type { SentWrites } from "../cluster/routing/sent-writes.ts";
+import { type GroupRequest, groupRequest, type RouteCall } from "./group-request.ts";
 import type { Parameters } from "./parameters.ts";
 import { headersWith } from "./respond.ts";
 
@@ -70,23 +71,24 @@ export async function* outcomeEvents(event: string, work: () => Promise<unknown>
   }
 }
 
-export const lastEventIdParameter = "lastEventId";
-
 /** The last event that the client received. Where `EventSource` is emulated, a page cannot always set headers. */
 export function lastEventIdOf(headers: Headers, parameters: Parameters): string | undefined {
-  return headers.get("last-event-id") ?? parameters.text(lastEventIdParameter);
+  return headers.get("last-event-id") ?? parameters.text("lastEventId");
 }
 
 /**
  * Sends an `EventSource` an error that may pass as an event, after which it reconnects. Other clients get the status,
  * and so does an `EventSource` whose request is wrong.
  */
-export async function streamFailures(headers: Headers, respond: () => Promise<Response>): Promise<Response> {
+export async function streamFailures(
+  call: RouteCall,
+  respond: (request: GroupRequest) => Promise<Response>,
+): Promise<Response> {
   try {
-    return await respond();
+    return await respond(groupRequest(call));
   } catch (error) {
     const mayPass = error instanceof ApiError && passingStatuses.has(statusOfCode(error.code));
-    if (!mayPass || !isEventSource(headers)) throw error;
+    if (!mayPass || !isEventSource(call.c.req.raw.headers)) throw error;
     const end = new AbortController();
     return eventStreamResponse(failing(error), end, error.position);
   }

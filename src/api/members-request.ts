@@ -44,9 +44,7 @@ export function readId(fields: Fields, name: string): string | undefined {
 
 /** Null is refused: a variable that was never set must not decide which node changes, or where a new one is created. */
 function fieldsWithoutNull(value: unknown, place: string, known: readonly string[]): Fields {
-  const fields = new Fields(value, place, known);
-  const unset = known.find((name) => fields.isNull(name));
-  return unset === undefined ? fields : fields.refuse(unset, "must not be null");
+  return new Fields(value, place, known).withoutNull("must not be null");
 }
 
 function readChange(value: unknown, place: string, isOnly: boolean): RequestedChange {

@@ -1,8 +1,8 @@
 /** Shows the results of operations as JSON. */
 
 import { itemJson, keyJson, leaseJson, revisionsJson } from "../kv/item-json.ts";
-import { jsonList } from "./long-json.ts";
 import type { Operation, OperationResult, TxnOperation, TxnResult } from "../kv/model.ts";
+import { jsonList } from "./respond.ts";
 
 interface TxnJson {
   /** True if all compares held, so the operations of `then` ran. */

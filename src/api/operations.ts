@@ -1,9 +1,7 @@
 /** Reads the operations of a transaction from JSON. */
 
-import { incrementNames, incrementOf } from "./increment.ts";
+import { metadataOfJson } from "./headers.ts";
 import { Fields } from "./body/json-fields.ts";
-import { lifetimeNames, lifetimeOf } from "./lifetime.ts";
-import { metadataOfJson } from "./metadata.ts";
 import { storeRefusal } from "../cluster/errors.ts";
 import {
   isHeaderText,
@@ -34,12 +32,13 @@ import {
   putOperation,
   rangeOperation,
 } from "../kv/operations.ts";
+import { lifetimeNames, lifetimeOf, parseInt64, type Refuse, ttlMsOf } from "./parse.ts";
 
 export const keyFields = ["key", "key_encoding"] as const;
 export const spanFields = [...keyFields, "prefix", "start", "end", "all"] as const;
 
-export function readKey(fields: Fields): Uint8Array {
-  return readBytes(fields, "key") ?? fields.refuse("key", "is required");
+export function readKey(fields: Fields, name = "key"): Uint8Array {
+  return readBytes(fields, name) ?? fields.refuse(name, "is required");
 }
 
 /** Refuses an empty prefix, which may come from a variable that was never set. */
@@ -138,9 +137,7 @@ function contentTypeOf(fields: Fields): string {
   return fields.refuse("content_type", `must be at most ${maxContentTypeLength} ASCII characters`);
 }
 
-const boundFields = [
-  ...(["min_mod_revision", "max_mod_revision", "min_create_revision", "max_create_revision"] as const),
-];
+const boundFields = ["min_mod_revision", "max_mod_revision", "min_create_revision", "max_create_revision"];
 const rangeFields = [...spanFields, "limit", "revision", "sort", "order", "keys_only", "count_only", ...boundFields];
 const sortNames = ["key", "version", "create_revision", "mod_revision", "value"] as const;
 const sortTargets: Readonly<Record<(typeof sortNames)[number], SortTarget>> = {
@@ -242,4 +239,26 @@ function readIncrement(value: unknown, place: string): IncrementOperation {
   const fields = new Fields(value, place, [...keyFields, ...incrementNames]);
   const [by, min, max] = [fields.int64("by"), fields.int64("min"), fields.int64("max")];
   return incrementOf(readKey(fields), { by, ttl: fields.words("ttl"), min, max }, fields.refuse);
+}
+
+const incrementNames = ["by", "ttl", "min", "max"] as const;
+type IncrementOption = (typeof incrementNames)[number];
+
+const minInt64 = String(-(2n ** 63n));
+const maxInt64 = String(2n ** 63n - 1n);
+
+/** @param words the parameters or fields as the client sent them. `by` defaults to 1 */
+export function incrementOf(
+  key: Uint8Array,
+  words: Readonly<Record<IncrementOption, string | undefined>>,
+  refuse: Refuse,
+): IncrementOperation {
+  const number = (name: Exclude<IncrementOption, "ttl">, otherwise: string): string =>
+    parseInt64(words[name] ?? otherwise) ?? refuse(name, "must be a 64-bit integer in decimal digits");
+  const operation = { kind: "increment", key, delta: number("by", "1") } as const;
+  const { ttl } = words;
+  if (ttl === undefined && words.min === undefined && words.max === undefined) return operation;
+  const [min, max] = [number("min", minInt64), number("max", maxInt64)];
+  if (BigInt(min) > BigInt(max)) refuse("min", "must not be greater than max");
+  return { ...operation, limits: { ttlMs: ttl === undefined ? 0 : ttlMsOf(ttl, refuse), min, max } };
 }

@@ -1,7 +1,12 @@
 /** Query parameters of requests. */
 
 import { ApiError } from "../cluster/errors.ts";
-import { decodePercent, parseCount } from "./parse.ts";
+import { maxKeyBytes } from "../kv/limits.ts";
+import { decodePercent, parseCount, type Refuse } from "./parse.ts";
+
+export const refuseParameter: Refuse = (name, rule) => {
+  throw new ApiError("invalid_parameter", `${name} ${rule}.`);
+};
 
 const decoder = new TextDecoder();
 const plus = /\+/g;
@@ -26,7 +31,7 @@ export class Parameters {
       const equals = part.indexOf("=");
       const name = equals === -1 ? part : part.slice(0, equals);
       if (!known.includes(name)) throw unknownParameter(name, known);
-      if (this.values.has(name)) throw new ApiError("invalid_parameter", `${name} is given twice.`);
+      if (this.values.has(name)) refuseParameter(name, "is given twice");
       this.values.set(name, equals === -1 ? "" : part.slice(equals + 1));
       if (part === `${name}=`) this.blank.add(name);
     }
@@ -39,17 +44,22 @@ export class Parameters {
   bytes(name: string): Uint8Array | undefined {
     const value = this.values.get(name);
     if (value === undefined) return undefined;
-    const bytes = decodePercent(value.replace(plus, " "));
-    if (bytes === undefined) throw new ApiError("invalid_parameter", `${name} is not percent-encoded correctly.`);
-    return bytes;
+    return decodePercent(value.replace(plus, " ")) ?? refuseParameter(name, "is not percent-encoded correctly");
   }
 
-  /** For deletions: refuses a `+`, because the client may mean a plus or a space. */
-  unambiguousBytes(name: string): Uint8Array | undefined {
-    if (this.values.get(name)?.includes("+") !== true) return this.bytes(name);
-    throw new ApiError(
-      "invalid_parameter",
-      `${name} has a "+", which can mean a plus or a space. Write %2B for a plus, or %20 for a space.`,
+  /** A prefix or a bound of keys. Null if it is missing or empty. */
+  bound(name: string): Uint8Array | null {
+    const bytes = this.bytes(name);
+    if (bytes === undefined || bytes.length === 0) return null;
+    return bytes.length <= maxKeyBytes ? bytes : refuseParameter(name, `must be at most ${maxKeyBytes} bytes long`);
+  }
+
+  /** For writes: refuses a `+`, because the client may mean a plus or a space. */
+  firmBound(name: string): Uint8Array | null {
+    if (this.values.get(name)?.includes("+") !== true) return this.bound(name);
+    return refuseParameter(
+      name,
+      'has a "+", which can mean a plus or a space. Write %2B for a plus, or %20 for a space',
     );
   }
 
@@ -59,19 +69,32 @@ export class Parameters {
     return bytes && decoder.decode(bytes);
   }
 
-  /** Null unless given. */
-  choice<Choice extends string>(name: string, choices: readonly Choice[]): Choice | null {
+  /** Undefined unless given. Refuses a text for which `parse` returns undefined. */
+  parsed<Value>(name: string, parse: (text: string) => Value | undefined, rule: string): Value | undefined {
     const text = this.text(name);
-    if (text === undefined) return null;
-    const choice = choices.find((candidate) => candidate === text);
-    if (choice !== undefined) return choice;
-    throw new ApiError("invalid_parameter", `${name} must be ${choices.join(" or ")}.`);
+    return text === undefined ? undefined : (parse(text) ?? refuseParameter(name, rule));
   }
 
-  /** A whole number from 0 on. Undefined unless given, and -1 if it is invalid. */
-  count(name: string): number | undefined {
-    const text = this.text(name);
-    return text === undefined ? undefined : (parseCount(text) ?? -1);
+  /** The same for a number from `min` to `max`. */
+  number(
+    name: string,
+    parse: (text: string) => number | undefined,
+    min: number,
+    max: number,
+    rule: string,
+  ): number | undefined {
+    const value = this.parsed(name, parse, rule);
+    return value === undefined || (value >= min && value <= max) ? value : refuseParameter(name, rule);
+  }
+
+  /** A positive integer, or 0 unless given. */
+  revision(name = "revision", rule = "must be a positive integer"): number {
+    return this.number(name, parseCount, 1, Number.MAX_SAFE_INTEGER, rule) ?? 0;
+  }
+
+  /** Undefined unless given. */
+  choice<Choice extends string>(name: string, choices: readonly Choice[]): Choice | undefined {
+    return this.parsed(name, (text) => choices.find((choice) => choice === text), `must be ${choices.join(" or ")}`);
   }
 
   /** False unless given. The name without a value means true. */
@@ -79,14 +102,12 @@ export class Parameters {
     const text = this.text(name) ?? "false";
     // Python and spreadsheets write True and TRUE.
     const flag = text === "" ? "true" : text.toLowerCase();
-    if (flag === "true" || flag === "false") return flag === "true";
-    throw new ApiError("invalid_parameter", `${name} must be true or false.`);
+    return flag === "true" || flag === "false" ? flag === "true" : refuseParameter(name, "must be true or false");
   }
 
   /** For writes: refuses `name=`, which may come from a variable that was never set. */
   firmFlag(name: string): boolean {
-    if (!this.blank.has(name)) return this.flag(name);
-    throw new ApiError("invalid_parameter", `${name} has no value: it must be true or false.`);
+    return this.blank.has(name) ? refuseParameter(name, "has no value: it must be true or false") : this.flag(name);
   }
 }
 

@@ -1,15 +1,11 @@
-/** Parses numbers, times and percent-encoded bytes. */
+/** Parses numbers, times, lifetimes of keys and percent-encoded bytes. */
 
-import { ApiError, type ErrorCode } from "../cluster/errors.ts";
+import { parseLeaseId } from "../cluster/store/lease-id.ts";
+import { maxTtlMs } from "../kv/limits.ts";
+import { type LeaseId, noLease, type PutOperation } from "../kv/model.ts";
 
 /** Throws an error about the named value. `rule` completes the sentence. */
 export type Refuse = (name: string, rule: string) => never;
-
-export function refuseWith(code: ErrorCode): Refuse {
-  return (name, rule) => {
-    throw new ApiError(code, `${name} ${rule}.`);
-  };
-}
 
 /** Also with a point before zeros, or an exponent. In a query, a plus arrives as a space. */
 const numeral = /^([+-]?)(\d{1,40})(?:\.(\d{1,40}))?(?:e[+ ]?(\d{1,2}))?$/i;
@@ -29,6 +25,11 @@ export function parseWhole(text: string): bigint | undefined {
 export function parseInt64(text: string): string | undefined {
   const value = parseWhole(text);
   return value !== undefined && BigInt.asIntN(64, value) === value ? value.toString() : undefined;
+}
+
+/** Undefined if it is invalid. */
+export function parseLease(text: string): LeaseId | undefined {
+  return parseLeaseId(parseInt64(text) ?? "");
 }
 
 /** A whole number from 0 to 2^53 - 1. Undefined if it is invalid. */
@@ -82,7 +83,7 @@ const isoDuration = /^P(?:([\d.]+D))?(?:T(?=\d)([\d.]+H)?([\d.]+M)?([\d.]+S)?)?$
  * Numbers with units, such as `30s`, `1.5h`, `1m30s` or `PT30S`, rounded to milliseconds. Undefined if the text is invalid
  * or has another unit.
  */
-export function parseDurationMs(text: string, units: readonly Unit[]): number | undefined {
+export function parseDurationMs(text: string, units: readonly Unit[] = ["ms", "s", "m"]): number | undefined {
   const [, ...parts] = isoDuration.exec(text.trim()) ?? [];
   const trimmed = parts.join("") || text.trim().replace(/^\+/, "");
   let length = 0;
@@ -128,4 +129,53 @@ export function parseMomentMs(text: string): number | undefined {
 function isDay(day: string): boolean {
   const milliseconds = Date.parse(`${day}T00:00:00Z`);
   return !Number.isNaN(milliseconds) && new Date(milliseconds).toISOString().startsWith(day);
+}
+
+export const lifetimeNames = ["ttl", "expires_at", "lease", "keep_lease"] as const;
+
+/** The parameters or fields as the client sent them. */
+interface LifetimeWords {
+  readonly ttl: string | undefined;
+  readonly expires_at: string | undefined;
+  readonly lease: string | undefined;
+  readonly keep_lease: boolean;
+}
+
+type Lifetime = Pick<PutOperation, "ttlMs" | "lease" | "ignoreLease">;
+
+/** Converts a moment to a duration from `nowMs` on. Refuses a moment that has passed. */
+export function lifetimeOf(words: LifetimeWords, nowMs: number, refuse: Refuse): Lifetime {
+  const [name, other] = lifetimeNames.filter((given) => words[given] !== undefined && words[given] !== false);
+  if (name !== undefined && other !== undefined) refuse(name, `can't be combined with ${other}`);
+  const { ttl = "", expires_at: expiresAt = "", lease = "" } = words;
+  switch (name) {
+    case "ttl":
+      return { ttlMs: ttlMsOf(ttl, refuse), lease: noLease, ignoreLease: false };
+    case "expires_at":
+      return { ttlMs: remainingMs(expiresAt, nowMs, refuse), lease: noLease, ignoreLease: false };
+    case "lease":
+      return {
+        ttlMs: 0,
+        lease: parseLease(lease) ?? refuse("lease", "must be a lease id"),
+        ignoreLease: false,
+      };
+    default:
+      return { ttlMs: 0, lease: noLease, ignoreLease: words.keep_lease };
+  }
+}
+
+/** Accepts 1 ms to etcd's maximum. */
+export function ttlMsOf(text: string, refuse: Refuse, maxMs = maxTtlMs): number {
+  const ttlMs = parseTtlMs(text);
+  if (ttlMs !== undefined && ttlMs >= 1 && ttlMs <= maxMs) return ttlMs;
+  return refuse("ttl", `must be a duration in ms, s, m, h or d, from 1ms to ${maxMs / 1000}s`);
+}
+
+function remainingMs(text: string, nowMs: number, refuse: Refuse): number {
+  const rule = "must be RFC 3339 with a time zone, such as 2030-01-31T12:00:00Z, or milliseconds since 1970";
+  const atMs = parseMomentMs(text) ?? refuse("expires_at", rule);
+  const ttlMs = atMs - nowMs;
+  const isInSeconds = parseCount(text) !== undefined && atMs * 1000 > nowMs;
+  if (ttlMs <= 0) refuse("expires_at", isInSeconds ? "is in seconds, but must be in milliseconds" : "is in the past");
+  return ttlMs <= maxTtlMs ? ttlMs : refuse("expires_at", "is too far in the future");
 }

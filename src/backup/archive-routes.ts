@@ -1,11 +1,9 @@
 /** `/backups` and `POST /restore`: the backups of a group in the bucket of the deployment. */
 
-import { Hono } from "hono";
 import { refuseFields } from "../api/body/body.ts";
-import { type ApiContext, type ApiEnvironment, groupRequest } from "../api/group-request.ts";
-import { onlyMethods } from "../api/method.ts";
+import type { GroupRequest } from "../api/group-request.ts";
 import { jsonResponse } from "../api/respond.ts";
-import type { ClusterClient } from "../cluster/cluster-client.ts";
+import { type Resource, resource } from "../api/routes/resource.ts";
 import type { GroupRegistrar } from "../cluster/groups/registrar.ts";
 import { type Backup, lastOf } from "./archive.ts";
 import { permittedArchive } from "./open-archive.ts";
@@ -14,24 +12,19 @@ import { restoreGroup } from "./restore-route.ts";
 import { backUp, backupTimeoutMs } from "./schedule.ts";
 
 /** @param registrar lists the groups that a restore creates */
-export function archiveRoutes(cluster: ClusterClient, registrar: GroupRegistrar): Hono<ApiEnvironment> {
-  const routes = new Hono<ApiEnvironment>();
-  routes.get("/backups", (c) => listBackups(cluster, c));
-  routes.post("/backups", (c) => makeBackup(cluster, c));
-  routes.all("/backups", onlyMethods("GET, HEAD, POST"));
-  routes.post("/restore", (c) => restoreGroup(cluster, registrar, c));
-  routes.all("/restore", onlyMethods("POST"));
-  return routes;
+export function archiveRoutes(registrar: GroupRegistrar): readonly Resource[] {
+  return [
+    resource("/backups", { GET: listBackups, POST: makeBackup }),
+    resource("/restore", { POST: (request) => restoreGroup(request, registrar) }),
+  ];
 }
 
-async function listBackups(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  const { target, parameters } = groupRequest(c, ["former"]);
+async function listBackups({ cluster, target, parameters }: GroupRequest): Promise<Response> {
   const archive = await permittedArchive(cluster, target, parameters.firmFlag("former"));
   return jsonResponse(200, { backups: (await archive.list()).map(backupJson) }, undefined);
 }
 
-async function makeBackup(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  const { request, target } = groupRequest(c);
+async function makeBackup({ cluster, request, target }: GroupRequest): Promise<Response> {
   await refuseFields(request, "A backup takes no body: it has all keys of the group.");
   const archive = await permittedArchive(cluster, target);
   const patient = { ...target, timeoutMs: Math.max(target.timeoutMs, backupTimeoutMs) };

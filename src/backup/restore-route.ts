@@ -3,14 +3,11 @@
 import { refuseFields } from "../api/body/body.ts";
 import { writesOf } from "../api/auth/caller.ts";
 import { acceptsEvents, eventStreamResponse, outcomeEvents } from "../api/event-stream.ts";
-import { type ApiContext, groupRequest, keepAliveOf } from "../api/group-request.ts";
-import { idempotencyOf } from "../api/idempotency.ts";
+import { type GroupRequest, keepAliveOf } from "../api/group-request.ts";
+import { idempotencyOf } from "../api/headers.ts";
 import type { Parameters } from "../api/parameters.ts";
 import { parseMomentMs } from "../api/parse.ts";
-import { revisionOf } from "../api/read.ts";
 import { jsonResponse } from "../api/respond.ts";
-import { checkedBound } from "../api/routes/kv-list.ts";
-import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { directoryPrefix } from "../cluster/groups/directory.ts";
 import type { GroupRegistrar } from "../cluster/groups/registrar.ts";
@@ -34,7 +31,6 @@ import { SystemRestore } from "./system-restore.ts";
 
 /** The parameters that tell one restore from another. */
 const known = ["into", "time", "revision", "only", "prefix", "if_absent", "exact", "lease_ttl", "former", "dry_run"];
-const accepted = [...known, "allow_empty"];
 /** A restore must not wait long for a source that may be lost. */
 const sourceTimeoutMs = 3000;
 
@@ -42,12 +38,8 @@ const sourceTimeoutMs = 3000;
 const disconnectCheckMs = 250;
 
 /** @param registrar lists the groups that a restore creates */
-export async function restoreGroup(
-  cluster: ClusterClient,
-  registrar: GroupRegistrar,
-  c: ApiContext,
-): Promise<Response> {
-  const { request, headers, target, parameters } = groupRequest(c, accepted);
+export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar): Promise<Response> {
+  const { c, cluster, request, headers, target, parameters } = call;
   await refuseFields(request, "A restore takes no body: give its parameters in the query.");
   const given = idempotencyOf(headers, maxImportKeyLength);
   const into = parameters.text("into");
@@ -132,8 +124,8 @@ function optionsOf(parameters: Parameters): Omit<RestoreOptions, "once" | "name"
       throw new ApiError("invalid_parameter", `${name} is empty. Give a prefix, or leave it out.`);
     }
   }
-  const only = checkedBound("prefix", parameters.unambiguousBytes("only")) ?? new Uint8Array(0);
-  const prefix = checkedBound("prefix", parameters.unambiguousBytes("prefix")) ?? only;
+  const only = parameters.firmBound("only") ?? new Uint8Array(0);
+  const prefix = parameters.firmBound("prefix") ?? only;
   if (ifAbsent && exact) throw new ApiError("invalid_parameter", "exact can't be combined with if_absent.");
   const [dryRun, allowsEmpty] = [parameters.firmFlag("dry_run"), parameters.firmFlag("allow_empty")];
   if (allowsEmpty && !exact) throw new ApiError("invalid_parameter", "allow_empty needs exact=true.");
@@ -141,7 +133,7 @@ function optionsOf(parameters: Parameters): Omit<RestoreOptions, "once" | "name"
 }
 
 function wantedMomentOf(parameters: Parameters): WantedMoment {
-  const [revision, text] = [revisionOf(parameters), parameters.text("time")];
+  const [revision, text] = [parameters.revision(), parameters.text("time")];
   if (text === undefined) return revision === 0 ? {} : { revision };
   if (revision > 0) throw new ApiError("invalid_parameter", "time can't be combined with revision.");
   const timeMs = parseMomentMs(text);

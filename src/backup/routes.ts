@@ -1,16 +1,12 @@
 /** `GET /export` and `POST /import`: all keys of a group as lines of JSON. */
 
-import { Hono } from "hono";
 import { textChunks } from "../api/body/body-stream.ts";
-import { type ApiContext, type ApiEnvironment, groupRequest } from "../api/group-request.ts";
-import { idempotencyOf } from "../api/idempotency.ts";
-import { onlyMethods, refuseHead } from "../api/method.ts";
+import { type GroupRequest, groupRequest } from "../api/group-request.ts";
+import { idempotencyOf } from "../api/headers.ts";
 import type { Parameters } from "../api/parameters.ts";
 import { parseTtlMs } from "../api/parse.ts";
-import { revisionOf } from "../api/read.ts";
 import { headersWith, jsonResponse, uncached } from "../api/respond.ts";
-import { checkedBound } from "../api/routes/kv-list.ts";
-import type { ClusterClient } from "../cluster/cluster-client.ts";
+import { resource, streamResource } from "../api/routes/resource.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { StoreClient } from "../cluster/store/store.ts";
 import type { Target } from "../cluster/target.ts";
@@ -29,22 +25,16 @@ const notText =
 /** How long the nodes of a page may be unreachable before an export ends. */
 const pageTimeoutMs = 30_000;
 
-export function backupRoutes(cluster: ClusterClient): Hono<ApiEnvironment> {
-  const routes = new Hono<ApiEnvironment>();
-  routes.get("/export", (c) => exportKeys(cluster, c));
-  routes.all("/export", onlyMethods("GET"));
-  routes.post("/import", (c) => importKeys(cluster, c));
-  routes.all("/import", onlyMethods("POST"));
-  return routes;
-}
+export const backupRoutes = [
+  streamResource("/export", (call) => exportKeys(groupRequest(call))),
+  resource("/import", { POST: importKeys }),
+];
 
-async function exportKeys(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  const { request, target, parameters } = groupRequest(c, ["prefix", "revision", "summary"]);
-  refuseHead(request);
-  const prefix = checkedBound("prefix", parameters.bytes("prefix")) ?? new Uint8Array(0);
+async function exportKeys({ cluster, request, target, parameters }: GroupRequest): Promise<Response> {
+  const prefix = parameters.bound("prefix") ?? new Uint8Array(0);
   const withKeys = !parameters.flag("summary");
   const patient: Target = { ...target, timeoutMs: Math.max(target.timeoutMs, pageTimeoutMs) };
-  const reader = await RevisionReader.open(cluster, patient, { prefix, revision: revisionOf(parameters) });
+  const reader = await RevisionReader.open(cluster, patient, { prefix, revision: parameters.revision() });
   const { revision, position } = reader;
   const header = { format: exportFormat, group: target.group, prefix, revision, timeMs: Date.now() };
   const lines = streamOf(exportBytes(reader, header, withKeys));
@@ -77,12 +67,10 @@ function streamOf(chunks: AsyncGenerator<Uint8Array, void>): ReadableStream<Uint
   });
 }
 
-async function importKeys(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  const known = ["prefix", "if_absent", "dry_run", "lease_ttl", "accept_loss"];
-  const { request, headers, target, parameters } = groupRequest(c, known);
+async function importKeys({ cluster, request, headers, target, parameters }: GroupRequest): Promise<Response> {
   const once = idempotencyOf(headers, maxImportKeyLength);
   const [dryRun, ifAbsent] = [parameters.firmFlag("dry_run"), parameters.firmFlag("if_absent")];
-  const prefix = checkedBound("prefix", parameters.unambiguousBytes("prefix"));
+  const prefix = parameters.firmBound("prefix");
   const dump = new DumpReader(textChunks(request, notText), Date.now(), parameters.firmFlag("accept_loss"));
   const store = new StoreClient(cluster, target).withTimeout(Math.max(target.timeoutMs, pageTimeoutMs));
   const comparison = new Comparison(Date.now());
@@ -136,11 +124,7 @@ async function importKeys(cluster: ClusterClient, c: ApiContext): Promise<Respon
 }
 
 export function leaseTtlMsOf(parameters: Parameters): number | null {
-  const text = parameters.text("lease_ttl");
-  if (text === undefined) return null;
-  const ttlMs = parseTtlMs(text);
-  if (ttlMs !== undefined && ttlMs >= 1 && ttlMs <= maxTtlMs) return ttlMs;
-  throw new ApiError("invalid_parameter", "lease_ttl must be a duration in ms, s, m, h or d.");
+  return parameters.number("lease_ttl", parseTtlMs, 1, maxTtlMs, "must be a duration in ms, s, m, h or d") ?? null;
 }
 
 /** The error of an import that has written a part of the keys. */

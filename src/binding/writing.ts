@@ -1,32 +1,30 @@
 /** Writes for other Workers. */
 
+import { lifetimeNames } from "../api/parse.ts";
 import { readCopy } from "../api/routes/copy.ts";
 import { copyPage } from "../cluster/copy/copy-page.ts";
 import { tallyOf } from "../cluster/copy/transaction.ts";
 import { ApiError } from "../cluster/errors.ts";
-import { revertKeyTo, revertResult } from "../cluster/store/revert.ts";
+import type { Position } from "../cluster/routing/position.ts";
+import { revertKeyTo } from "../cluster/store/revert.ts";
 import { Fields } from "../api/body/json-fields.ts";
-import { lifetimeNames } from "../api/lifetime.ts";
 import { OperationReader } from "../api/operations.ts";
 import type { IdempotencyKey } from "../cluster/store/idempotency.ts";
-import type { StoreClient, StoreOutcome } from "../cluster/store/store.ts";
+import type { KeyConditions, KeyOperation, KeyWrite, StoreClient } from "../cluster/store/store.ts";
 import { isHeaderText, maxIdempotencyKeyLength } from "../kv/limits.ts";
-import type { CommandBody, Compare, OperationResult } from "../kv/model.ts";
-import { conditional, oneKey, single } from "../kv/operations.ts";
+import type { CommandBody } from "../kv/model.ts";
+import { single } from "../kv/operations.ts";
 import { bytesFrom, gatheredBytes, valueFrom } from "./bytes.ts";
 import { entryOf, resultOf, txnOf } from "./entries.ts";
 import { keyOf } from "./reading.ts";
 import type * as types from "./types.ts";
 import { toRestNames } from "./rest-names.ts";
 
-type Kind = "put" | "delete" | "increment";
-type ResultOf<Wanted extends Kind> = Extract<OperationResult, { readonly kind: Wanted }>;
-
 /** A slash and the number of a page. */
 const maxPageSuffixLength = 8;
 const conditionFields = ["if_revision", "if_absent", "if_present"] as const;
 const writeFields = ["idempotency_key", ...conditionFields] as const;
-const optionFields: Readonly<Record<Kind, readonly string[]>> = {
+const optionFields: Readonly<Record<KeyOperation["kind"], readonly string[]>> = {
   put: ["content_type", "metadata", ...lifetimeNames, "previous"],
   delete: ["previous"],
   increment: ["ttl", "min", "max"],
@@ -39,8 +37,7 @@ export async function put(
   options: types.PutOptions,
 ): Promise<types.PutResult> {
   const bytes = value instanceof ReadableStream ? await gatheredBytes(value) : valueFrom(value);
-  const { result, revision } = await change(store, "put", key, { value: bytes }, options);
-  return putResultOf(result, revision);
+  return putResultOf(await change(store, "put", key, { value: bytes }, options));
 }
 
 export async function revert(
@@ -53,13 +50,10 @@ export async function revert(
   const keyBytes = keyOf(key);
   const asked = new Fields({ revision }, "", ["revision"]);
   const at = asked.number("revision") || asked.refuse("revision", "must be a positive integer");
-  const [compares, idempotencyKey] = [comparesIn(own, keyBytes), idempotencyIn(own)];
-  const written = await revertKeyTo(store, { key: keyBytes, revision: at, compares, idempotencyKey });
-  if (!written.txn.succeeded) throw preconditionFailed(written.txn.results[0], written);
-  return putResultOf(revertResult(written.txn), written.revision);
+  return putResultOf(await revertKeyTo(store, keyBytes, at, conditionsIn(own)));
 }
 
-function putResultOf(result: ResultOf<"put">, revision: number): types.PutResult {
+function putResultOf({ result, revision }: KeyWrite<"put">): types.PutResult {
   const { createRevision, modRevision, version, created } = result;
   const { lease, previous } = resultOf(result) as Extract<types.OperationResult, { readonly kind: "put" }>;
   return { revision, created, createRevision, modRevision, version, lease, previous };
@@ -138,25 +132,19 @@ export async function transact(
 }
 
 /** Writes one key, if the conditions hold. */
-async function change<Wanted extends Kind>(
+function change<Kind extends KeyOperation["kind"]>(
   store: StoreClient,
-  kind: Wanted,
+  kind: Kind,
   key: types.Bytes,
   content: object,
   options: object,
-): Promise<StoreOutcome<"txn"> & { readonly result: ResultOf<Wanted> }> {
+): Promise<KeyWrite<Kind>> {
   const { own, rest } = split(toRestNames(options), optionFields[kind]);
   const keyBytes = keyOf(key);
-  const compares = comparesIn(own, keyBytes);
+  const conditions = conditionsIn(own);
   const operation = { [kind]: { ...rest, ...(toRestNames(content) as object), key: keyBytes } };
-  const build = (nowMs: number) => {
-    return conditional(new OperationReader(nowMs).operation(operation, ""), compares, keyBytes);
-  };
-  const written = await store.command("txn", build, { idempotencyKey: idempotencyIn(own) });
-  const [result] = written.txn.results;
-  if (!written.txn.succeeded) throw preconditionFailed(result, written);
-  if (result?.kind !== kind) throw new Error(`a ${kind} was answered as a ${result?.kind}`);
-  return { ...written, result: result as ResultOf<Wanted> };
+  const build = (nowMs: number) => new OperationReader(nowMs).operation(operation, "") as KeyOperation;
+  return store.writeKey(build, conditions) as Promise<KeyWrite<Kind>>;
 }
 
 /** Separates the options of the write from those of its operation. */
@@ -168,21 +156,13 @@ function split(options: unknown, known: readonly string[]): { readonly own: Fiel
   return { own, rest: Object.fromEntries(all.filter((entry) => !isOwn(entry))) };
 }
 
-function comparesIn(fields: Fields, key: Uint8Array): readonly Compare[] {
-  const compare = (target: "create" | "mod", result: Compare["result"], operand: number): Compare => {
-    return { ...oneKey(key), target, result, operand };
-  };
-  const [isPresent, isAbsent] = [compare("create", "greater", 0), compare("create", "equal", 0)];
-  const revision = fields.number("if_revision");
-  // A missing key has revision 0, but no key was ever put at that revision.
-  const hasRevision = compare("mod", "equal", revision);
-  const conditions = [
-    ...(fields.has("if_revision") ? [revision === 0 ? [hasRevision, isPresent] : [hasRevision]] : []),
-    ...(fields.flag("if_present") ? [[isPresent]] : []),
-    ...(fields.flag("if_absent") ? [[isAbsent]] : []),
+function conditionsIn(fields: Fields): KeyConditions {
+  const [expected = null, ...more] = [
+    ...(fields.has("if_revision") ? [fields.number("if_revision")] : []),
+    ...(["present", "absent"] as const).filter((state) => fields.flag(`if_${state}`)),
   ];
-  if (conditions.length <= 1) return conditions[0] ?? [];
-  throw new ApiError("invalid_header", "Use only one of ifRevision, ifAbsent and ifPresent.");
+  if (more.length > 0) throw new ApiError("invalid_header", "Use only one of ifRevision, ifAbsent and ifPresent.");
+  return { expected, idempotencyKey: idempotencyIn(fields), mismatch };
 }
 
 function idempotencyIn(fields: Fields, maxLength = maxIdempotencyKeyLength): IdempotencyKey | null {
@@ -192,9 +172,7 @@ function idempotencyIn(fields: Fields, maxLength = maxIdempotencyKeyLength): Ide
   return fields.refuse("idempotency_key", `must have 1 to ${maxLength} ASCII characters`);
 }
 
-function preconditionFailed(result: OperationResult | undefined, { position }: StoreOutcome<"txn">): ApiError {
-  const [item] = result?.kind === "range" ? result.items : [];
-  const message = item === undefined ? "There is no such key." : `The key's revision is ${item.modRevision}.`;
-  const facts = { mod_revision: item?.modRevision ?? null };
-  return new ApiError("precondition_failed", message, { position, facts });
+function mismatch(modRevision: number | null, position: Position): ApiError {
+  const message = modRevision === null ? "There is no such key." : `The key's revision is ${modRevision}.`;
+  return new ApiError("precondition_failed", message, { position, facts: { mod_revision: modRevision } });
 }

@@ -1,8 +1,6 @@
 /** Finds out who calls etcd's API: a token of the deployment or of a user, in each form that etcd's clients send. */
 
-import { apiToken, closedReason, isOpen } from "../api/auth/auth.ts";
-import { type Authorizer, jwtSettingsIn } from "../api/auth/authorizer.ts";
-import { jwtOf } from "../api/auth/jwt.ts";
+import { apiToken, type Authorizer, closedReason, isOpen, jwtOf, jwtSettingsIn } from "../api/auth/auth.ts";
 import type { Access } from "../cluster/access/access.ts";
 import type { Target } from "../cluster/target.ts";
 import { readUserToken } from "../cluster/users/password.ts";

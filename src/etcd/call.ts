@@ -1,6 +1,6 @@
 /** The context of one call of etcd's API, and the response header with its numeric ids. */
 
-import type { Authorizer } from "../api/auth/authorizer.ts";
+import type { Authorizer } from "../api/auth/auth.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import type { Position } from "../cluster/routing/node-call.ts";
 import type { StoreClient } from "../cluster/store/store.ts";

@@ -1,8 +1,8 @@
 /** Converts messages of etcd's API from and to JSON, as etcd's gateway does. */
 
+import { jsonList } from "../api/respond.ts";
 import type { AnyMessageType, EnumType, FieldType, FieldTypes, Received, Scalar, Sent } from "./schema.ts";
 import { invalidArgument } from "./status.ts";
-import { jsonList } from "../api/long-json.ts";
 import { parseWhole } from "../api/parse.ts";
 import { decodeBase64, encodeBase64 } from "../bytes/base64.ts";
 

@@ -1,15 +1,13 @@
 /** etcd's JSON gateway as a hono app: paths, methods, headers and error responses. */
 
 import { Hono } from "hono";
+import type { Authorizer } from "../api/auth/auth.ts";
 import { type ApiContext, type ApiEnvironment, keepAliveOf } from "../api/group-request.ts";
-import type { Authorizer } from "../api/auth/authorizer.ts";
-import { logAdministration } from "../api/auth/audit.ts";
-import { callerOf, isAuthorized, setCaller, writesOf } from "../api/auth/caller.ts";
-import { jsonBody } from "../api/long-json.ts";
+import { isAuthorized, logAdministration, setCaller, writesOf } from "../api/auth/caller.ts";
 import { noAccess, requireRole } from "../cluster/access/access.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
-import { respond, uncached } from "../api/respond.ts";
+import { jsonBody, respond, uncached } from "../api/respond.ts";
 import { StoreClient } from "../cluster/store/store.ts";
 import { defaultGroup, storeTarget, type Target } from "../cluster/target.ts";
 import { authenticate, type Caller, requireUsable, subprotocolOf, userNameEmpty } from "./access.ts";
@@ -44,7 +42,7 @@ export function etcdRoutes(cluster: ClusterClient, authorizer: Authorizer): Hono
       const path = method.exec(c.req.path)?.[1] ?? "";
       const response = await answer(cluster, authorizer, c, path);
       const isLogged = administeringMethods.has(path) && isAuthorized(raw);
-      if (isLogged) logAdministration(raw, callerOf(raw), placeOf(c).group, response.status);
+      if (isLogged) logAdministration(raw, placeOf(c).group, response.status);
       return response;
     });
   }

@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { type Bookmark, decodeBookmark, encodeBookmark } from "../../src/api/bookmark.ts";
+import { type Bookmark, decodeBookmark, encodeBookmark } from "../../src/api/headers.ts";
 import { type ErrorBody, failure, TestClient } from "./client.ts";
 
 const header = "x-raft-bookmark";

@@ -1,7 +1,8 @@
 /** Tests keys in paths that a client has not resolved, as `fetch` does it. */
 
+import { keyOf } from "../../src/api/group-request.ts";
+
 import { expect, test } from "vitest";
-import { keyOf } from "../../src/api/key-path.ts";
 
 test.each(["kv/a/../b", "kv/a/./b", "kv/a/%2E%2e/b", "kv/a/..", "kv/..", "kv/."])(
   "%s is refused, because it is another key when deployed",

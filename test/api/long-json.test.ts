@@ -1,7 +1,8 @@
 /** JSON with long lists: the same text, in parts. */
 
+import { jsonBody, jsonList } from "../../src/api/respond.ts";
+
 import { expect, test } from "vitest";
-import { jsonBody, jsonList } from "../../src/api/long-json.ts";
 
 function numbers(count: number): number[] {
   return Array.from({ length: count }, (_, at) => at);

@@ -1,7 +1,7 @@
 /** Tests etcd's Cluster service: listing and changing a group's members. */
 
 import { describe, expect, test } from "vitest";
-import type { Authorizer } from "../../src/api/auth/authorizer.ts";
+import type { Authorizer } from "../../src/api/auth/auth.ts";
 import { type Position, readStatus } from "../../src/cluster/routing/node-call.ts";
 import { type Call, memberIdOf } from "../../src/etcd/call.ts";
 import { methods } from "../../src/etcd/methods.ts";

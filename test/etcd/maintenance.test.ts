@@ -1,10 +1,10 @@
 /** Tests what etcd's Maintenance service tells of full storages. */
 
 import { expect, test } from "vitest";
+import type { Authorizer } from "../../src/api/auth/auth.ts";
 import type { ClusterClient } from "../../src/cluster/cluster-client.ts";
 import { ApiError } from "../../src/cluster/errors.ts";
 import type { StoreClient } from "../../src/cluster/store/store.ts";
-import type { Authorizer } from "../../src/api/auth/authorizer.ts";
 import { type Call, memberIdOf } from "../../src/etcd/call.ts";
 import type { UnaryMethod } from "../../src/etcd/method.ts";
 import { methods } from "../../src/etcd/methods.ts";

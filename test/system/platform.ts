@@ -1,7 +1,7 @@
 /** Replaces the globals that depend on time and randomness for the duration of a run. */
 
-import { jsonBody } from "../../src/api/long-json.ts";
 import { createHash, pbkdf2Sync } from "node:crypto";
+import { jsonBody } from "../../src/api/respond.ts";
 import type { Random } from "../sim/random.ts";
 import { Breach } from "./breach.ts";
 import type { Runtime } from "./exchange.ts";

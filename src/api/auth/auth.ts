@@ -1,11 +1,81 @@
-/** Authorization of requests to the public API. */
+/** Determines what the sender of a request may do. */
 
 import { timingSafeEqual } from "hono/utils/buffer";
+import type { Access } from "../../cluster/access/access.ts";
+import { logAccess } from "../../cluster/access/log.ts";
+import type { ClusterClient } from "../../cluster/cluster-client.ts";
+import type { KeepAlive } from "../../cluster/routing/node-call.ts";
+import { accessSettingsOf } from "../../cluster/target.ts";
+import { readToken, resemblesToken } from "../../cluster/tokens/secret.ts";
+import { TokenDirectory } from "../../cluster/tokens/token-directory.ts";
+import { UserDirectory } from "../../cluster/users/user-directory.ts";
 import type { Env } from "../../env.ts";
 import { ApiError } from "../../cluster/errors.ts";
-import { isFromOtherOrigin, isListedOrigin } from "./same-origin.ts";
+import { unauthorized } from "./caller.ts";
+import { JwtAuthorizer } from "./jwt.ts";
+
+/** Undefined if the deployment accepts no JSON Web Tokens. */
+export function jwtSettingsIn(env: Env): unknown {
+  return env.RAFT_JWT ?? undefined;
+}
+
+/** Create one per isolate, because it remembers tokens. */
+export class Authorizer {
+  readonly tokens: TokenDirectory;
+  /** Only etcd's API knows users. */
+  readonly users: UserDirectory;
+  private readonly jwts = new JwtAuthorizer();
+
+  constructor(cluster: ClusterClient) {
+    this.tokens = new TokenDirectory(cluster);
+    this.users = new UserDirectory(cluster);
+  }
+
+  /**
+   * Returns undefined for a caller who may do everything. Throws an `ApiError` for one who may do nothing, or whose rights
+   * can't be read.
+   *
+   * @param given the credential in the request, if it has one
+   */
+  async authorize(
+    request: Request,
+    given: string | undefined,
+    env: Env,
+    keepAlive?: KeepAlive,
+  ): Promise<Access | undefined> {
+    const first = apiToken(env);
+    if (first !== undefined && given !== undefined && (await timingSafeEqual(given, first))) return undefined;
+    if (first === undefined && !isOpen(request, env)) {
+      throw new ApiError("no_token_configured", closedReason(request, env));
+    }
+    const token = given === undefined ? undefined : readToken(given);
+    if (token !== undefined) {
+      return await this.tokens.authorize(token, { env, keepAlive });
+    }
+    const settings = jwtSettingsIn(env);
+    const jwt = jwtOf(request, given);
+    if (settings !== undefined && jwt !== undefined) {
+      // Cloudflare Access makes its header from a cookie, which a browser also sends for the pages of other origins.
+      if (given === undefined && isFromOtherOrigin(request, env)) throw otherOrigin(request);
+      return await this.jwts.authorize(jwt, settings);
+    }
+    // An open server ignores the tokens of other deployments. But it must not allow everything for a mistyped one.
+    if (given !== undefined && (first !== undefined || resemblesToken(given))) {
+      throw unauthorized("This token is wrong, or for another API.");
+    }
+    if (first !== undefined) throw unauthorized();
+    return undefined;
+  }
+}
+
+function otherOrigin({ headers }: Request): ApiError {
+  logAccess({ event: "forbidden", reason: "other_origin", origin: headers.get("origin") });
+  const advice = "Send a token in the header Authorization, or list the origin in RAFT_ACCESS.origins.";
+  return new ApiError("forbidden", `A page of another origin may not use your sign-in. ${advice}`);
+}
 
 const bearer = /^Bearer +(.+)$/i;
+const jwtForm = /^[\w-]+\.[\w-]+\.[\w-]+$/;
 const controlCharacter = /\p{Cc}/u;
 const loopback = /^https?:\/\/(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d+)?(?:[/?#]|$)/i;
 
@@ -27,6 +97,12 @@ export function bearerOf(request: Request): string | undefined {
   return bearer.exec(request.headers.get("authorization") ?? "")?.[1];
 }
 
+/** The JSON Web Token of a request, if it has one. Cloudflare Access adds it to each request that it lets through. */
+export function jwtOf(request: Request, given: string | undefined): string | undefined {
+  if (given === undefined) return request.headers.get("cf-access-jwt-assertion") ?? undefined;
+  return jwtForm.test(given) ? given : undefined;
+}
+
 /** Whether the request comes from the holder of `API_TOKEN`, or from this machine if that is open. Reads no records. */
 export async function isFromFirstAdmin(request: Request, env: Env): Promise<boolean> {
   try {
@@ -37,10 +113,6 @@ export async function isFromFirstAdmin(request: Request, env: Env): Promise<bool
     if (error instanceof ApiError) return false;
     throw error;
   }
-}
-
-export function unauthorized(message = "This API requires the header Authorization: Bearer <API_TOKEN>."): ApiError {
-  return new ApiError("unauthorized", message, { headers: { "www-authenticate": 'Bearer realm="durable-raft"' } });
 }
 
 /**
@@ -73,3 +145,21 @@ const unusable =
 const localOnly =
   "This server runs without a token, so it accepts only requests to localhost or 127.0.0.1, and only from its own " +
   "pages. RAFT_ACCESS.origins in wrangler.toml admits other origins.";
+
+/**
+ * Whether a page of another origin has caused the request, and `RAFT_ACCESS.origins` does not list that origin. A page can
+ * change neither header. Images, scripts and links have `Sec-Fetch-Site` but no `Origin`, and Chromium's WebSockets have
+ * `Origin` alone. `Sec-Fetch-Site` comes first, because it stays true behind a proxy that changes the host.
+ */
+function isFromOtherOrigin({ headers, url }: Request, env: Env): boolean {
+  const [site, origin] = [headers.get("sec-fetch-site"), headers.get("origin")];
+  if (site === null ? origin === null || origin === new URL(url).origin : ownSites.has(site)) return false;
+  return !isListedOrigin(origin, env);
+}
+
+function isListedOrigin(origin: string | null, env: Env): boolean {
+  return origin !== null && accessSettingsOf(env).origins.includes(origin);
+}
+
+/** `none` is an address that the user has entered. */
+const ownSites: ReadonlySet<string> = new Set(["same-origin", "none"]);

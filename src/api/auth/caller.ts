@@ -1,6 +1,7 @@
-/** Facts that each request carries from the middleware to its route and to its error: its access and its writes. */
+/** Records who sent a request and what it did, for its route, its error and the audit log. */
 
 import { type Access, hasGroup } from "../../cluster/access/access.ts";
+import { authorOf, logAccess } from "../../cluster/access/log.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { SentWrites } from "../../cluster/routing/sent-writes.ts";
 
@@ -35,4 +36,27 @@ export function writesOf(request: Request): SentWrites {
   const sent = writes.get(request) ?? new SentWrites();
   writes.set(request, sent);
   return sent;
+}
+
+export function unauthorized(message = "This API requires the header Authorization: Bearer <API_TOKEN>."): ApiError {
+  return new ApiError("unauthorized", message, { headers: { "www-authenticate": 'Bearer realm="durable-raft"' } });
+}
+
+/** The resources whose changes are everyday work, or have log lines of their own. A change of any other is logged. */
+const unlogged = /^(?:kv|get|txn|batch|leases|locks|elections|tokens)(?:\/|$)|^sessions$/;
+/** Parameters that never hold a key. */
+const loggedParameters = ["into", "revision", "time", "force", "recreate", "dry_run"];
+
+/** @param rest the path after the group's */
+export function isAdministration(method: string, rest: string): boolean {
+  return method === "GET" || method === "HEAD" ? rest === "export" : !unlogged.test(rest);
+}
+
+/** Failed acts are logged too, because an error may be ambiguous. */
+export function logAdministration(request: Request, group: string, status: number): void {
+  const { pathname, searchParams } = new URL(request.url);
+  const parameters = [...searchParams].filter(([name]) => loggedParameters.includes(name));
+  const author = authorOf(callerOf(request));
+  const action = `${request.method} ${pathname}`;
+  logAccess({ event: "administered", action, group, ...Object.fromEntries(parameters), status, ...author });
 }

@@ -4,7 +4,7 @@ import { createRemoteJWKSet, errors, type JWTPayload, jwtVerify, type JWTVerifyG
 import { ApiError } from "../../cluster/errors.ts";
 import { logAccess } from "../../cluster/access/log.ts";
 import { isObject } from "../../protocol/json.ts";
-import { unauthorized } from "./auth.ts";
+import { unauthorized } from "./caller.ts";
 
 export interface JwtProvider {
   /** The address of its public keys. */

@@ -33,14 +33,7 @@ const nameClaims = ["email", "common_name", "sub"] as const;
 /** Some providers give a token that never expires the greatest number that they have. */
 const lastDateMs = Date.UTC(9999, 11, 31);
 
-const form = /^[\w-]+\.[\w-]+\.[\w-]+$/;
 const encoder = new TextEncoder();
-
-/** The JSON Web Token of a request, if it has one. Cloudflare Access adds it to each request that it lets through. */
-export function jwtOf(request: Request, given: string | undefined): string | undefined {
-  if (given === undefined) return request.headers.get("cf-access-jwt-assertion") ?? undefined;
-  return form.test(given) ? given : undefined;
-}
 
 /** Create one per isolate, because it remembers the provider's keys. */
 export class JwtAuthorizer {

@@ -7,7 +7,7 @@ import type { TokenRecord } from "../../cluster/tokens/record.ts";
 import { isIdentifier } from "../../env.ts";
 import { maxAuthorLength, maxKeyBytes, maxTtlMs } from "../../kv/limits.ts";
 import { Fields } from "../body/json-fields.ts";
-import { lifetimeOf } from "../lifetime.ts";
+import { lifetimeOf } from "../parse.ts";
 
 export type Rights = Pick<TokenRecord, "name" | "role" | "groups" | "prefixes" | "expiresAtMs" | "quotas">;
 
@@ -17,6 +17,7 @@ const quotaFields = ["keys", "bytes", "requests_per_second"] as const;
 export const maxPrefixes = 16;
 const maxGroups = 100;
 export const noQuotas: Quotas = { keys: 0, bytes: 0, requestsPerSecond: 0 };
+export const unlimited = { groups: ["*"], prefixes: [], expiresAtMs: null, quotas: noQuotas } as const;
 const encoder = new TextEncoder();
 
 /** The rights of a new token. */
@@ -25,7 +26,7 @@ export function readRights(body: unknown): Rights {
   const [name, role] = [fields.text("name"), fields.choice("role", roles)];
   if (name === undefined) return fields.refuse("name", "is required: it is the author of what the token writes");
   if (role === undefined) return fields.refuse("role", `is required: ${roles.join(", ")}`);
-  return changed({ name, role, groups: ["*"], prefixes: [], expiresAtMs: null, quotas: noQuotas }, fields);
+  return changed({ name, role, ...unlimited }, fields);
 }
 
 /** The same rights, except for what the body names. */
@@ -35,9 +36,7 @@ export function changeRights<Before extends Rights>(before: Before, body: unknow
 
 /** Null is refused: a variable that was never set must not widen what a token may do. */
 function fieldsOf(value: unknown, place: string, known: readonly string[]): Fields {
-  const fields = new Fields(value, place, known);
-  const unset = known.find((name) => fields.isNull(name));
-  return unset === undefined ? fields : fields.refuse(unset, "must not be null: leave it out");
+  return new Fields(value, place, known).withoutNull("must not be null: leave it out");
 }
 
 function changed(before: Rights, fields: Fields): Rights {

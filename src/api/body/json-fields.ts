@@ -1,12 +1,14 @@
 /** Reads fields of JSON objects from clients, with errors that name the invalid field. */
 
 import { decodeBase64 } from "../../bytes/base64.ts";
+import { parseExactJson } from "../../bytes/exact-json.ts";
+import { repeatedName } from "../../bytes/repeated-name.ts";
 import { encodeText } from "../../bytes/writer.ts";
 import { readText } from "./body-text.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { isObject } from "../../protocol/json.ts";
-import { parseStrictJson } from "./strict-json.ts";
 import { parseCount, parseInt64 } from "../parse.ts";
+import { jsonMistake } from "./json-mistake.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 
@@ -22,10 +24,12 @@ export const noSurrogates = "must be valid Unicode, without lone surrogates such
 export class Fields {
   /** The path of this object in the body, for error messages. Empty for the body itself. */
   private readonly place: string;
+  private readonly known: readonly string[];
   readonly given: Json;
 
   constructor(value: unknown, place: string, known: readonly string[]) {
     this.place = place;
+    this.known = known;
     if (!isObject(value)) this.refuseAll("must be a JSON object");
     this.given = value;
     const unknown = Object.keys(value).find((name) => !known.includes(name));
@@ -45,6 +49,12 @@ export class Fields {
   /** Refuses the object as a whole. */
   refuseAll(rule: string): never {
     throw new ApiError("invalid_body", `${sentenceStart(this.place)} ${rule}.`);
+  }
+
+  /** Refuses a field that is null. */
+  withoutNull(rule: string): this {
+    const unset = this.known.find((name) => this.isNull(name));
+    return unset === undefined ? this : this.refuse(unset, rule);
   }
 
   has(name: string): boolean {
@@ -155,4 +165,19 @@ function isNumeric(value: unknown): value is number | bigint {
 
 function sentenceStart(place: string): string {
   return place === "" ? "The body" : place;
+}
+
+/**
+ * Returns integers beyond 2^53 as bigints. Refuses what is not JSON, and an object that has a name twice, because
+ * `JSON.parse` silently drops the first of the two.
+ */
+export function parseStrictJson(text: string, refuse: (mistake: string) => never): unknown {
+  let value: unknown;
+  try {
+    value = parseExactJson(text);
+  } catch {
+    return refuse(jsonMistake(text));
+  }
+  const name = repeatedName(text);
+  return name === undefined ? value : refuse(`An object has ${JSON.stringify(name.slice(0, maxShownLength))} twice.`);
 }

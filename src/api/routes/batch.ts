@@ -1,24 +1,22 @@
 /** `POST /batch`: many independent writes in one request, as one JSON object per line. */
 
-import { Hono } from "hono";
 import { maxBatchBytes, maxBatchCommands } from "../../protocol/batch.ts";
 import { maxIdempotencyKeyLength } from "../../kv/limits.ts";
 import type { Operation } from "../../kv/model.ts";
 import { single } from "../../kv/operations.ts";
 import { Breaks, pause } from "../../support/time.ts";
-import { type ApiContext, type ApiEnvironment, groupRequest } from "../group-request.ts";
+import type { GroupRequest } from "../group-request.ts";
 import { readText } from "../body/body-text.ts";
 import { runBatch } from "../../cluster/store/batch.ts";
-import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import { type IdempotencyKey, nameOfWrite } from "../../cluster/store/idempotency.ts";
 import type { StoreOutcome } from "../../cluster/store/store.ts";
 import { ApiError, errorJson } from "../../cluster/errors.ts";
 import { parseJsonText } from "../body/json-fields.ts";
-import { onlyMethods } from "../method.ts";
+import { idempotencyOf } from "../headers.ts";
 import { mayHaveExpiry, OperationReader } from "../operations.ts";
 import { resultJson } from "../operation-results.ts";
 import { headersWith, uncached } from "../respond.ts";
-import { idempotencyOf } from "../idempotency.ts";
+import { resource } from "./resource.ts";
 
 /** JSON takes more bytes than the encoded commands. */
 const maxBodyBytes = 2 * maxBatchBytes;
@@ -26,19 +24,13 @@ const limits = `A batch must have at most ${maxBatchCommands} lines and ${maxBod
 /** Leaves room for the number of the line, which is appended to the batch's key. */
 const maxKeyLength = maxIdempotencyKeyLength - 5;
 
-export function batchRoutes(cluster: ClusterClient): Hono<ApiEnvironment> {
-  const routes = new Hono<ApiEnvironment>();
-  routes.post("/batch", (c) => writeAll(cluster, c));
-  routes.all("/batch", onlyMethods("POST"));
-  return routes;
-}
+export const batchRoutes = [resource("/batch", { POST: writeAll })];
 
 /**
  * Each line has an operation in the format of transactions, and the response has its result or error on the same line.
  * An invalid line fails the whole request before any write.
  */
-async function writeAll(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  const { request, headers, target } = groupRequest(c);
+async function writeAll({ cluster, request, headers, target }: GroupRequest): Promise<Response> {
   const idempotency = idempotencyOf(headers, maxKeyLength);
   const lines = await readLines(request);
   const batch = lines.map(({ length, build }, at) => ({

@@ -1,11 +1,10 @@
 /** `/groups`: lists, creates, changes and deletes groups. */
 
-import { Hono } from "hono";
 import { failureMessages } from "../../cluster/routing/refusals.ts";
 import { internalPath, type NodeStatus } from "../../protocol/calls.ts";
 import type { ChangeRequest } from "../../protocol/membership.ts";
 import { Deadline } from "../../support/time.ts";
-import { type ApiContext, type ApiEnvironment, groupRequest } from "../group-request.ts";
+import type { GroupRequest } from "../group-request.ts";
 import { authorized, requireRole, requireWholeDeployment } from "../../cluster/access/access.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import { ApiError } from "../../cluster/errors.ts";
@@ -24,28 +23,27 @@ import { type Removal, TokenStore } from "../../cluster/tokens/token-store.ts";
 import { systemGroup } from "../../env.ts";
 import { encodeCursor, keyBeforePage, pageLimit } from "../cursor.ts";
 import { readGroup } from "../group-fields.ts";
-import { onlyMethods } from "../method.ts";
 import { jsonResponse } from "../respond.ts";
+import { type Resource, resource } from "./resource.ts";
 
 const maxLimit = 1000;
 /** With the status of each group, which takes a call to a node. */
 const maxStatusLimit = 100;
 
 /** @param tokens gets the changes that this isolate makes at once */
-export function groupRoutes(cluster: ClusterClient, tokens: TokenDirectory): Hono<ApiEnvironment> {
-  const routes = new Hono<ApiEnvironment>();
-  routes.get("/v1/groups", (c) => listGroups(cluster, c));
-  routes.all("/v1/groups", onlyMethods("GET, HEAD"));
-  routes.get("/v1/groups/:group", (c) => describeGroup(cluster, c));
-  routes.put("/v1/groups/:group", (c) => putGroup(cluster, tokens, c));
-  routes.delete("/v1/groups/:group", (c) => removeGroup(cluster, tokens, c));
-  routes.all("/v1/groups/:group", onlyMethods("GET, HEAD, PUT, DELETE"));
-  return routes;
+export function groupRoutes(tokens: TokenDirectory): readonly Resource[] {
+  return [
+    resource("/v1/groups", { GET: listGroups }),
+    resource("/v1/groups/:group", {
+      GET: describeGroup,
+      PUT: (request) => putGroup(request, tokens),
+      DELETE: (request) => removeGroup(request, tokens),
+    }),
+  ];
 }
 
 /** Returns `{groups, cursor}`, in the order of the names. `cursor` leads to the next page and is null on the last one. */
-async function listGroups(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  const { target, parameters } = groupRequest(c, ["limit", "cursor", "status", "deleted"]);
+async function listGroups({ cluster, target, parameters }: GroupRequest): Promise<Response> {
   requireWholeDeployment(target.access);
   const [withStatus, deleted] = [parameters.flag("status"), parameters.flag("deleted")];
   const limit = pageLimit(parameters, withStatus ? maxStatusLimit : maxLimit);
@@ -61,8 +59,7 @@ async function listGroups(cluster: ClusterClient, c: ApiContext): Promise<Respon
   return jsonResponse(200, { groups, cursor }, undefined);
 }
 
-async function describeGroup(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  const { target } = groupRequest(c);
+async function describeGroup({ cluster, target }: GroupRequest): Promise<Response> {
   administered(target);
   const { group } = target;
   if (group !== defaultGroup && group !== systemGroup) {
@@ -78,8 +75,10 @@ async function describeGroup(cluster: ClusterClient, c: ApiContext): Promise<Res
 }
 
 /** Creates the group if it does not exist, and then changes what the body names. A repeated request completes it. */
-async function putGroup(cluster: ClusterClient, tokens: TokenDirectory, c: ApiContext): Promise<Response> {
-  const { request, target: named, parameters } = groupRequest(c, ["recreate"]);
+async function putGroup(
+  { cluster, request, parameters, target: named }: GroupRequest,
+  tokens: TokenDirectory,
+): Promise<Response> {
   const target = { ...named, mustExist: false };
   administered(target);
   const again = parameters.firmFlag("recreate");
@@ -107,8 +106,7 @@ async function putGroup(cluster: ClusterClient, tokens: TokenDirectory, c: ApiCo
 }
 
 /** `?confirm=` repeats the name, because the data of the group can't be restored. */
-async function removeGroup(cluster: ClusterClient, tokens: TokenDirectory, c: ApiContext): Promise<Response> {
-  const { target, parameters } = groupRequest(c, ["confirm"]);
+async function removeGroup({ cluster, target, parameters }: GroupRequest, tokens: TokenDirectory): Promise<Response> {
   administered(target);
   const { group } = target;
   if (group === defaultGroup) throw new ApiError("invalid_group", "The default group can't be deleted.");

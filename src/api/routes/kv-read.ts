@@ -1,24 +1,27 @@
-/** `GET` and `HEAD` of `/kv/{key}`, and `POST /get` for several keys at one revision. */
+/** The reads of keys: one key, its history, several keys at one revision, and lists. */
 
-import { entityTag, readCondition, weakEntityTag } from "../conditions.ts";
-import { type ApiContext, groupRequest } from "../group-request.ts";
+import { cursorRule, encodeCursor, keyBeforePage, pageLimit } from "../cursor.ts";
+import type { GroupRequest } from "../group-request.ts";
 import { Fields, noSurrogates, readJsonBody } from "../body/json-fields.ts";
-import { pathKeyOf } from "../key-path.ts";
-import { metadataHeaders } from "../metadata.ts";
+import { entityTag, metadataHeaders, readCondition, weakEntityTag } from "../headers.ts";
 import { keyFields, readKey } from "../operations.ts";
-import type { Parameters } from "../parameters.ts";
-import { historyParameters, keyHistory } from "./kv-history.ts";
-import { read, readParameters, revisionOf } from "../read.ts";
+import { type Parameters, refuseParameter } from "../parameters.ts";
+import { read } from "../read.ts";
 import { headersWith, jsonResponse, respond } from "../respond.ts";
-import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import type { Position } from "../../cluster/routing/position.ts";
-import { defaultContentType, itemJson, leaseJson, valueJson } from "../../kv/item-json.ts";
+import {
+  defaultContentType,
+  itemJson,
+  keyJson,
+  leaseJson,
+  prefixJson,
+  updateJson,
+  valueJson,
+} from "../../kv/item-json.ts";
 import { isHeaderText, maxContentTypeLength, maxGetKeys, maxKeyBytes } from "../../kv/limits.ts";
-import type { Item } from "../../kv/model.ts";
+import type { Item, ListQuery } from "../../kv/model.ts";
 import { oneKey, rangeOperation } from "../../kv/operations.ts";
-
-const known = [...readParameters, "format", "revision", ...historyParameters];
 
 /**
  * Any client may have stored the content, so browsers must not guess its type or run it in this origin. Caches must
@@ -30,16 +33,14 @@ const contentHeaders = new Headers({
   "cache-control": "private, no-cache, no-transform",
 });
 
-export async function getKey(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  const key = pathKeyOf(c);
-  const wanted = groupRequest(c, known);
-  if (wanted.parameters.flag("history")) return await keyHistory(cluster, wanted, key);
+export async function getKey(key: Uint8Array, wanted: GroupRequest): Promise<Response> {
+  if (wanted.parameters.flag("history")) return await keyHistory(wanted, key);
   refuseAlone(wanted.parameters);
   const asJson = wanted.parameters.choice("format", ["json"]) === "json";
   const keysOnly = !asJson && wanted.request.method === "HEAD";
-  const revision = revisionOf(wanted.parameters);
+  const revision = wanted.parameters.revision();
   const query = { ...rangeOperation({ ...oneKey(key), keysOnly, revision }), withUpdates: asJson };
-  const { range, position, revision: storeRevision } = await read(cluster, wanted, "range", query);
+  const { range, position, revision: storeRevision } = await read(wanted, "range", query);
   const [item] = range.items;
   if (item === undefined) throw new ApiError("key_not_found", "There is no such key.", { position });
   const etag = asJson ? weakEntityTag(item.modRevision) : entityTag(item.modRevision);
@@ -56,8 +57,8 @@ export async function getKey(cluster: ClusterClient, c: ApiContext): Promise<Res
 }
 
 function refuseAlone(parameters: Parameters): void {
-  const name = historyParameters.find((one) => one !== "history" && parameters.has(one));
-  if (name !== undefined) throw new ApiError("invalid_parameter", `${name} requires history=true.`);
+  const name = ["limit", "cursor", "values"].find((one) => parameters.has(one));
+  if (name !== undefined) refuseParameter(name, "requires history=true");
 }
 
 function valueResponse(item: Item, etag: string, position: Position, wanted: Headers): Response {
@@ -92,17 +93,11 @@ const encoder = new TextEncoder();
  * The body is `{"keys": ["a", {"key": "/wA=", "key_encoding": "base64"}], "keys_only": false}`. Returns one item per
  * key in the same order, or null for a missing key.
  */
-export async function getKeys(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  const wanted = groupRequest(c, readParameters);
+export async function getKeys(wanted: GroupRequest): Promise<Response> {
   const fields = new Fields(await readJsonBody(wanted.request), "", ["keys", "keys_only"]);
   const keys = keysOf(fields);
-  const withValues = !fields.flag("keys_only");
-  const { items, revision, position } = await read(cluster, wanted, "many", {
-    kind: "getMany",
-    keys,
-    withValues,
-    withUpdates: true,
-  });
+  const query = { kind: "getMany", keys, withValues: !fields.flag("keys_only"), withUpdates: true } as const;
+  const { items, revision, position } = await read(wanted, "many", query);
   return jsonResponse(200, { items: items.map((item) => (item === null ? null : itemJson(item))), revision }, position);
 }
 
@@ -116,4 +111,66 @@ function keysOf(fields: Fields): readonly Uint8Array[] {
     const isKey = key.length >= 1 && key.length <= maxKeyBytes;
     return isKey ? key : fields.refuse(`keys[${at}]`, `must be 1 to ${maxKeyBytes} bytes long`);
   });
+}
+
+/**
+ * Returns `{items, cursor, revision}`. The history begins at the compacted revision. `cursor` leads to earlier revisions
+ * and is null on the last page.
+ */
+async function keyHistory(wanted: GroupRequest, key: Uint8Array): Promise<Response> {
+  const { parameters } = wanted;
+  for (const name of ["format", "revision"]) {
+    if (parameters.has(name)) refuseParameter(name, "cannot be combined with history");
+  }
+  const withValues = parameters.flag("values");
+  const query = { kind: "history", key, before: before(parameters), limit: pageLimit(parameters), withValues } as const;
+  const { items, more, revision, position } = await read(wanted, "history", query);
+  const cursor = more ? String(items.at(-1)?.modRevision ?? 1) : null;
+  return jsonResponse(200, { items: items.map(changeJson), cursor, revision }, position);
+}
+
+/** An empty cursor means the first page. */
+function before(parameters: Parameters): number {
+  return parameters.text("cursor") === "" ? 0 : parameters.revision("cursor", cursorRule);
+}
+
+/** The same fields as the event of a watch. */
+function changeJson(item: Item): object {
+  if (item.version > 0) return { type: "put", ...itemJson(item) };
+  return { type: "delete", ...keyJson(item.key), mod_revision: item.modRevision, ...updateJson(item.update) };
+}
+
+/**
+ * Returns `{items, cursor, revision}`. `cursor` leads to the next page and is null on the last one. Each page shows the
+ * latest revision unless `revision` selects one: for a consistent list, request all pages at the revision of the first.
+ * Large values make a page shorter than `limit`. With a delimiter, a page also has `common_prefixes`, which count
+ * towards `limit`.
+ */
+export async function listKeys(wanted: GroupRequest): Promise<Response> {
+  const { parameters } = wanted;
+  const withMetadata = parameters.flag("metadata");
+  const query = { ...listQuery(parameters), withUpdates: true };
+  const { items, commonPrefixes, next, revision, position } = await read(wanted, "list", query);
+  const body = {
+    items: items.map((item) => itemJson(item, withMetadata)),
+    ...(query.delimiter.length > 0 && { common_prefixes: commonPrefixes.map(prefixJson) }),
+    cursor: next === null ? null : encodeCursor(next),
+    revision,
+  };
+  return jsonResponse(200, body, position);
+}
+
+function listQuery(parameters: Parameters): ListQuery {
+  return {
+    kind: "list",
+    prefix: parameters.bound("prefix") ?? new Uint8Array(0),
+    start: parameters.bound("start"),
+    end: parameters.bound("end"),
+    after: keyBeforePage(parameters),
+    reverse: parameters.flag("reverse"),
+    delimiter: parameters.bound("delimiter") ?? new Uint8Array(0),
+    limit: pageLimit(parameters),
+    keysOnly: parameters.flag("keys_only"),
+    revision: parameters.revision(),
+  };
 }

@@ -1,62 +1,41 @@
 /** `PUT`, `DELETE` and `POST` of `/kv/{key}`, and `DELETE /kv` for all keys with a prefix. */
 
+import type { Position } from "../../cluster/routing/position.ts";
+import { revertKeyTo } from "../../cluster/store/revert.ts";
 import { readBody, refuseBody, refuseCompression } from "../body/body.ts";
-import { entityTag, refuseConditions, writeCompares } from "../conditions.ts";
-import { type ApiContext, type GroupRequest, groupRequest } from "../group-request.ts";
-import { incrementNames, incrementOf } from "../increment.ts";
-import { incrementedPath, keyOf, pathKeyOf, slashWarning } from "../key-path.ts";
-import { lifetimeNames, lifetimeOf } from "../lifetime.ts";
-import { metadataOfHeaders } from "../metadata.ts";
-import type { Parameters } from "../parameters.ts";
-import { refuseWith } from "../parse.ts";
+import { type GroupRequest, keyOf, slashWarning } from "../group-request.ts";
+import { entityTag, expectedKeyOf, idempotencyOf, metadataOfHeaders, refuseConditions } from "../headers.ts";
+import { incrementOf } from "../operations.ts";
+import { type Parameters, refuseParameter } from "../parameters.ts";
+import { lifetimeOf } from "../parse.ts";
 import { jsonResponse } from "../respond.ts";
-import { checkedBound } from "./kv-list.ts";
-import { idempotencyOf } from "../idempotency.ts";
-import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import { ApiError } from "../../cluster/errors.ts";
-import { type BuildCommand, StoreClient, type StoreOutcome } from "../../cluster/store/store.ts";
+import type { KeyConditions, KeyWrite } from "../../cluster/store/store.ts";
 import { itemJson, keyJson, leaseJson, revisionsJson } from "../../kv/item-json.ts";
 import { isHeaderText, maxContentTypeLength } from "../../kv/limits.ts";
-import type { CommandBody, KeySpan, OperationResult } from "../../kv/model.ts";
-import { allKeys, conditional, deleteOperation, keysWithPrefix, oneKey, putOperation } from "../../kv/operations.ts";
-
-type Kind = Exclude<OperationResult["kind"], "txn" | "range">;
-type ResultOf<Wanted extends Kind> = Extract<OperationResult, { readonly kind: Wanted }>;
-type Written<Wanted extends Kind> = StoreOutcome<"txn"> & { readonly result: ResultOf<Wanted> };
-
-export async function putKey(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  const request = groupRequest(c, lifetimeNames);
-  const key = keyOf(request.rest);
-  return putResponse(request, key, await send(cluster, request, "put", await readPut(request, key)));
-}
-
-export function putResponse(request: GroupRequest, key: Uint8Array, written: Written<"put">): Response {
-  const { result, revision, position } = written;
-  const revisions = { revision, ...revisionsJson(result) };
-  const body = { ...keyJson(key), ...revisions, ...leaseJson(result.lease), ...slashWarning(request.rest) };
-  const headers = { etag: entityTag(result.modRevision) };
-  return jsonResponse(result.created ? 201 : 200, body, position, headers);
-}
+import type { KeySpan, PutOperation } from "../../kv/model.ts";
+import { allKeys, deleteOperation, keysWithPrefix, oneKey, putOperation, single } from "../../kv/operations.ts";
 
 /** Validates everything else before it reads the body. */
-async function readPut({ request, headers, parameters }: GroupRequest, key: Uint8Array): Promise<BuildCommand> {
-  const compares = writeCompares(headers, key);
+export async function putKey({ request, headers, parameters, rest, store }: GroupRequest): Promise<Response> {
+  const key = keyOf(rest);
+  const expected = expectedKeyOf(headers);
   const contentType = contentTypeOf(headers);
   const metadata = metadataOfHeaders(headers);
-  const words = {
-    ttl: parameters.text("ttl"),
-    expires_at: parameters.text("expires_at"),
-    lease: parameters.text("lease"),
-    keep_lease: parameters.firmFlag("keep_lease"),
-  };
-  const refuse = refuseWith("invalid_parameter");
+  const [ttl, expiresAt, lease] = ["ttl", "expires_at", "lease"].map((name) => parameters.text(name));
+  const words = { ttl, expires_at: expiresAt, lease, keep_lease: parameters.firmFlag("keep_lease") };
   // A repeated request gets its first result, even if its moment of expiry has passed.
-  lifetimeOf(words, headers.has("idempotency-key") ? 0 : Date.now(), refuse);
+  lifetimeOf(words, headers.has("idempotency-key") ? 0 : Date.now(), refuseParameter);
   const value = await readBody(request);
-  return (nowMs) => {
-    const put = putOperation({ key, value, contentType, metadata, ...lifetimeOf(words, nowMs, refuse) });
-    return conditional(put, compares, key);
-  };
+  const build = (nowMs: number): PutOperation =>
+    putOperation({ key, value, contentType, metadata, ...lifetimeOf(words, nowMs, refuseParameter) });
+  return putResponse(rest, key, await store.writeKey(build, conditionsOf(headers, expected)));
+}
+
+function putResponse(path: string, key: Uint8Array, { result, revision, position }: KeyWrite<"put">): Response {
+  const revisions = { revision, ...revisionsJson(result) };
+  const body = { ...keyJson(key), ...revisions, ...leaseJson(result.lease), ...slashWarning(path) };
+  return jsonResponse(result.created ? 201 : 200, body, position, { etag: entityTag(result.modRevision) });
 }
 
 function contentTypeOf(headers: Headers): string {
@@ -73,72 +52,57 @@ function contentTypeOf(headers: Headers): string {
  * In the response, `revision` is the store's after the deletion. The other revisions are the key's last ones.
  * `previous=true` adds the deleted item.
  */
-export async function deleteKey(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  const key = pathKeyOf(c);
-  const request = groupRequest(c, ["previous"]);
-  const withValue = request.parameters.firmFlag("previous");
+export async function deleteKey(
+  key: Uint8Array,
+  { headers, parameters, rest, store }: GroupRequest,
+): Promise<Response> {
+  const withValue = parameters.firmFlag("previous");
   const deletion = deleteOperation(oneKey(key), withValue ? "values" : "keys");
-  const operation = conditional(deletion, writeCompares(request.headers, key), key);
-  const { result, revision, position } = await send(cluster, request, "delete", operation);
+  const { result, revision, position } = await store.writeKey(deletion, conditionsOf(headers));
   const [item] = result.previous;
   if (item === undefined) throw new ApiError("key_not_found", "There is no such key.", { position });
   const previous = withValue ? { previous: itemJson(item) } : {};
-  const body = { ...keyJson(key), revision, ...revisionsJson(item), ...previous, ...slashWarning(request.rest) };
+  const body = { ...keyJson(key), revision, ...revisionsJson(item), ...previous, ...slashWarning(rest) };
   return jsonResponse(200, body, position);
 }
 
 /** `POST /kv/{key}/increment` adds `by`, within the limits of the request. A missing key counts as 0. */
-export async function incrementKey(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  const request = groupRequest(c, incrementNames);
-  const path = incrementedPath(request.rest);
+export async function incrementKey({ request, headers, parameters, rest, store }: GroupRequest): Promise<Response> {
+  const path = rest.slice(0, -"/increment".length);
   const key = keyOf(path);
-  const { parameters } = request;
-  const words = {
-    by: parameters.text("by"),
-    ttl: parameters.text("ttl"),
-    min: parameters.text("min"),
-    max: parameters.text("max"),
-  };
-  const increment = incrementOf(key, words, refuseWith("invalid_parameter"));
-  const compares = writeCompares(request.headers, key);
-  await refuseBody(request.request, "An increment takes no body: use ?by=.");
-  const operation = conditional(increment, compares, key);
-  const { result, revision, position } = await send(cluster, request, "increment", operation);
-  const revisions = { revision, ...revisionsJson(result) };
-  const body = { ...keyJson(key), value: result.value, ...revisions, ...slashWarning(path) };
+  const [by, ttl, min, max] = ["by", "ttl", "min", "max"].map((name) => parameters.text(name));
+  const increment = incrementOf(key, { by, ttl, min, max }, refuseParameter);
+  const expected = expectedKeyOf(headers);
+  await refuseBody(request, "An increment takes no body: use ?by=.");
+  const { result, revision, position } = await store.writeKey(increment, conditionsOf(headers, expected));
+  const body = { ...keyJson(key), value: result.value, revision, ...revisionsJson(result), ...slashWarning(path) };
   return jsonResponse(result.created ? 201 : 200, body, position, { etag: entityTag(result.modRevision) });
 }
 
-/**
- * Replicates a write to one key. Throws the store's refusal, or `precondition_failed` if the conditions do not hold.
- */
-async function send<Wanted extends Kind>(
-  cluster: ClusterClient,
-  { target, headers }: GroupRequest,
-  kind: Wanted,
-  command: CommandBody | BuildCommand,
-): Promise<Written<Wanted>> {
-  const store = new StoreClient(cluster, target);
-  const written = await store.command("txn", command, { idempotencyKey: idempotencyOf(headers) });
-  const [result] = written.txn.results;
-  if (!written.txn.succeeded) throw preconditionFailed(result, written);
-  if (result?.kind !== kind) throw new Error(`a ${kind} was answered as a ${result?.kind}`);
-  return { ...written, result: result as ResultOf<Wanted> };
+/** `POST /kv/{key}?revert=REVISION` restores the value that a key had. */
+export async function revertKey({ request, headers, parameters, rest, store }: GroupRequest): Promise<Response> {
+  if (!parameters.has("revert")) {
+    const message = "POST works with /v1/kv/{key}/increment and /v1/kv/{key}?revert= only. Use PUT to store a value.";
+    throw new ApiError("method_not_allowed", message, { headers: { allow: "GET, HEAD, PUT, DELETE" } });
+  }
+  const [key, revision, conditions] = [keyOf(rest), parameters.revision("revert"), conditionsOf(headers)];
+  await refuseBody(request, "A revert takes no body: the value comes from the history.");
+  return putResponse(rest, key, await revertKeyTo(store, key, revision, conditions));
 }
 
-export function preconditionFailed(result: OperationResult | undefined, { position }: StoreOutcome<"txn">): ApiError {
-  const [item] = result?.kind === "range" ? result.items : [];
-  if (item === undefined) return new ApiError("precondition_failed", "There is no such key.", { position });
-  const etag = entityTag(item.modRevision);
+function conditionsOf(headers: Headers, expected = expectedKeyOf(headers)): KeyConditions {
+  return { expected, idempotencyKey: idempotencyOf(headers), mismatch };
+}
+
+function mismatch(modRevision: number | null, position: Position): ApiError {
+  if (modRevision === null) return new ApiError("precondition_failed", "There is no such key.", { position });
+  const etag = entityTag(modRevision);
   return new ApiError("precondition_failed", `The key's ETag is ${etag}.`, { position, headers: { etag } });
 }
 
-export async function deleteKeys(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  const { parameters, headers, target } = groupRequest(c, ["prefix", "all"]);
+export async function deleteKeys({ headers, parameters, store }: GroupRequest): Promise<Response> {
   refuseConditions(headers);
-  const span = spanOf(parameters);
-  const operation = conditional(deleteOperation(span), [], span.key);
-  const store = new StoreClient(cluster, target);
+  const operation = single(deleteOperation(spanOf(parameters)));
   const { txn, revision, position } = await store.txn(operation, { idempotencyKey: idempotencyOf(headers) });
   const [result] = txn.results;
   const deleted = result?.kind === "delete" ? result.deleted : 0;
@@ -147,7 +111,7 @@ export async function deleteKeys(cluster: ClusterClient, c: ApiContext): Promise
 
 /** Refuses an empty prefix, which may come from a variable that was never set. Deleting all keys takes `all=true`. */
 function spanOf(parameters: Parameters): KeySpan {
-  const prefix = checkedBound("prefix", parameters.unambiguousBytes("prefix"));
+  const prefix = parameters.firmBound("prefix");
   const all = parameters.firmFlag("all");
   if (prefix !== null && !all) return keysWithPrefix(prefix);
   if (prefix === null && all) return allKeys;

@@ -1,40 +1,31 @@
 /** `/leases`: times to live that several keys share. */
 
-import { Hono } from "hono";
 import { keyJson } from "../../kv/item-json.ts";
+import { maxTtlMs } from "../../kv/limits.ts";
 import { type LeaseId, noLease } from "../../kv/model.ts";
-import { type ApiContext, type ApiEnvironment, groupRequest } from "../group-request.ts";
-import type { ClusterClient } from "../../cluster/cluster-client.ts";
-import { leaseIdOf, ttlMsOf } from "../coordination.ts";
+import type { ApiContext, GroupRequest } from "../group-request.ts";
 import { ApiError, storeRefusal } from "../../cluster/errors.ts";
-import { parseLeaseId } from "../../cluster/store/lease-id.ts";
-import { jsonList } from "../long-json.ts";
-import { onlyMethods } from "../method.ts";
-import type { Parameters } from "../parameters.ts";
-import { parseInt64 } from "../parse.ts";
-import { jsonResponse } from "../respond.ts";
-import { StoreClient } from "../../cluster/store/store.ts";
-import { idempotencyKeyOf, idempotencyOf } from "../idempotency.ts";
+import { idempotencyKeyOf, idempotencyOf } from "../headers.ts";
+import { type Parameters, refuseParameter } from "../parameters.ts";
+import { parseLease, parseTtlMs } from "../parse.ts";
+import { jsonList, jsonResponse } from "../respond.ts";
+import { resource } from "./resource.ts";
 
-export function leaseRoutes(cluster: ClusterClient): Hono<ApiEnvironment> {
-  const routes = new Hono<ApiEnvironment>();
-  routes.get("/leases", (c) => listLeases(cluster, c));
-  routes.post("/leases", (c) => grantLease(cluster, c));
-  routes.all("/leases", onlyMethods("GET, HEAD, POST"));
-  routes.get("/leases/:id", (c) => showLease(cluster, c));
-  routes.delete("/leases/:id", (c) => revokeLease(cluster, c));
-  routes.all("/leases/:id", onlyMethods("GET, HEAD, DELETE"));
-  routes.post("/leases/:id/keepalive", (c) => keepAlive(cluster, c));
-  routes.all("/leases/:id/keepalive", onlyMethods("POST"));
-  return routes;
-}
+const leaseRule = "must be a 64-bit integer in decimal digits, and not 0";
+/** A shorter lease could expire before a renewal arrives from another continent. */
+const minTtlMs = 1000;
+
+export const leaseRoutes = [
+  resource("/leases", { GET: listLeases, POST: grantLease }),
+  resource("/leases/:id", { GET: showLease, DELETE: revokeLease }),
+  resource("/leases/:id/keepalive", { POST: keepAlive }),
+];
 
 /** `ttl` is required. `id` selects an unused id. */
-async function grantLease(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  const { store, parameters } = requestOf(cluster, c, ["ttl", "id"]);
-  const [ttlMs, id] = [ttlMsOf(parameters), leaseIdOf(parameters, "id")];
+async function grantLease({ headers, store, parameters }: GroupRequest): Promise<Response> {
+  const [ttlMs, id] = [leaseTtlMsOf(parameters), leaseIdOf(parameters, "id")];
   if (ttlMs === undefined) throw new ApiError("invalid_parameter", "ttl is required in the address, such as ?ttl=30s.");
-  const idempotencyKey = idempotencyKeyOf(c.req.raw.headers);
+  const idempotencyKey = idempotencyKeyOf(headers);
   const isPlain = id === undefined && idempotencyKey === null;
   // A retry with the same Idempotency-Key must be the same request, so the store has to choose the id.
   const granting = isPlain ? store.grantNewLease(ttlMs) : store.grantLease(id ?? noLease, ttlMs, { idempotencyKey });
@@ -42,15 +33,14 @@ async function grantLease(cluster: ClusterClient, c: ApiContext): Promise<Respon
   return jsonResponse(201, { id: granted.id, ttl_ms: granted.ttlMs, revision: granted.revision }, granted.position);
 }
 
-async function listLeases(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  const { store } = requestOf(cluster, c, []);
+async function listLeases({ store }: GroupRequest): Promise<Response> {
   const { ids, revision, position } = await store.query("leases", { kind: "leases" });
   return jsonResponse(200, { leases: jsonList(ids, (id) => ({ id })), revision }, position);
 }
 
 /** `keys=true` adds the lease's keys. */
-async function showLease(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  const { store, parameters, id } = leaseOf(cluster, c, ["keys"]);
+async function showLease({ c, store, parameters }: GroupRequest): Promise<Response> {
+  const id = idOf(c);
   const withKeys = parameters.flag("keys");
   const { lease, keys, revision, position } = await store.query("lease", { kind: "lease", id, withKeys });
   if (lease === null) throw storeRefusal({ reason: "lease_not_found" }, { position });
@@ -65,8 +55,8 @@ async function showLease(cluster: ClusterClient, c: ApiContext): Promise<Respons
 }
 
 /** Renews a lease. */
-async function keepAlive(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  const { store, id } = leaseOf(cluster, c, []);
+async function keepAlive({ c, store }: GroupRequest): Promise<Response> {
+  const id = idOf(c);
   const { ttlsMs, position } = await store.keepAlive([id]);
   const [ttlMs] = ttlsMs;
   if (ttlMs === undefined || ttlMs === null) throw storeRefusal({ reason: "lease_not_found" }, { position });
@@ -74,29 +64,23 @@ async function keepAlive(cluster: ClusterClient, c: ApiContext): Promise<Respons
 }
 
 /** Deletes the lease's keys, too. */
-async function revokeLease(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  const { store, id } = leaseOf(cluster, c, []);
-  const { revision, position } = await store.revokeLease(id, idempotencyOf(c.req.raw.headers));
+async function revokeLease({ c, headers, store }: GroupRequest): Promise<Response> {
+  const id = idOf(c);
+  const { revision, position } = await store.revokeLease(id, idempotencyOf(headers));
   return jsonResponse(200, { id, revision }, position);
 }
 
-interface LeaseRequest {
-  readonly store: StoreClient;
-  readonly parameters: Parameters;
+/** Undefined unless given. */
+export function leaseIdOf(parameters: Parameters, name = "lease"): LeaseId | undefined {
+  return parameters.parsed(name, parseLease, leaseRule);
 }
 
-function requestOf(cluster: ClusterClient, c: ApiContext, known: readonly string[]): LeaseRequest {
-  const { target, parameters } = groupRequest(c, known);
-  return { parameters, store: new StoreClient(cluster, target) };
+/** Undefined unless given. */
+export function leaseTtlMsOf(parameters: Parameters): number | undefined {
+  const rule = `must be a duration in ms, s, m, h or d, from 1s to ${maxTtlMs / 1000}s`;
+  return parameters.number("ttl", parseTtlMs, minTtlMs, maxTtlMs, rule);
 }
 
-function leaseOf(
-  cluster: ClusterClient,
-  c: ApiContext,
-  known: readonly string[],
-): LeaseRequest & { readonly id: LeaseId } {
-  const request = requestOf(cluster, c, known);
-  const id = parseLeaseId(parseInt64(c.req.param("id") ?? "") ?? "");
-  if (id !== undefined) return { ...request, id };
-  throw new ApiError("invalid_parameter", "A lease id must be a 64-bit integer in decimal digits, and not 0.");
+function idOf(c: ApiContext): LeaseId {
+  return parseLease(c.req.param("id") ?? "") ?? refuseParameter("A lease id", leaseRule);
 }

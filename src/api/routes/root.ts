@@ -1,10 +1,9 @@
-/** `GET /`: an index of the API. */
+/** `GET /` and `GET /openapi.json`: the descriptions of the API. */
 
-import { Hono } from "hono";
-import type { ApiEnvironment } from "../group-request.ts";
-import { onlyMethods } from "../method.ts";
+import { describeApi } from "../openapi/document.ts";
 import { refuseParameters } from "../parameters.ts";
 import { jsonResponse } from "../respond.ts";
+import { plainResource } from "./resource.ts";
 
 /** Paths, and templates of paths. */
 const signposts = {
@@ -19,12 +18,17 @@ const signposts = {
   ready: "/readyz",
 } as const;
 
-export function rootRoutes(): Hono<ApiEnvironment> {
-  const routes = new Hono<ApiEnvironment>();
-  routes.get("/", (c) => {
-    refuseParameters(c.req.raw.url);
-    return jsonResponse(200, signposts, undefined);
-  });
-  routes.all("/", onlyMethods("GET, HEAD"));
-  return routes;
+/** Built on the first request, to keep the start of an isolate short. */
+let document: object | undefined;
+
+export const rootRoutes = [
+  plainResource("/", { GET: ({ c }) => constant(c.req.raw, signposts) }),
+  plainResource("/openapi.json", {
+    GET: ({ c }) => constant(c.req.raw, (document ??= describeApi()), { "cache-control": "no-cache" }),
+  }),
+];
+
+function constant({ url }: Request, body: object, headers?: Readonly<Record<string, string>>): Response {
+  refuseParameters(url);
+  return jsonResponse(200, body, undefined, headers);
 }

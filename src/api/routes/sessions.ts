@@ -1,51 +1,40 @@
 /** `/sessions`: sessions, which determine how long their idempotency keys are kept. */
 
-import { Hono } from "hono";
 import { maxSessionTtlMs } from "../../kv/limits.ts";
-import { type ApiContext, type ApiEnvironment, groupRequest } from "../group-request.ts";
-import type { ClusterClient } from "../../cluster/cluster-client.ts";
+import type { GroupRequest } from "../group-request.ts";
 import { Fields, readOptionalJsonBody } from "../body/json-fields.ts";
-import { ttlMsOf } from "../lifetime.ts";
-import { onlyMethods } from "../method.ts";
+import { idempotencyOf, refuseIdempotency } from "../headers.ts";
+import { ttlMsOf } from "../parse.ts";
 import { jsonResponse } from "../respond.ts";
-import { idempotencyOf, refuseIdempotency } from "../idempotency.ts";
 import { ApiError } from "../../cluster/errors.ts";
-import { type Found, StoreClient } from "../../cluster/store/store.ts";
+import type { Found, StoreClient } from "../../cluster/store/store.ts";
+import { resource } from "./resource.ts";
 
 const defaultTtl = "1h";
 
-export function sessionRoutes(cluster: ClusterClient): Hono<ApiEnvironment> {
-  const routes = new Hono<ApiEnvironment>();
-  routes.post("/sessions", (c) => open(cluster, c));
-  routes.get("/sessions", (c) => list(cluster, c));
-  routes.all("/sessions", onlyMethods("GET, HEAD, POST"));
-  routes.delete("/sessions/:id", (c) => close(cluster, c));
-  routes.all("/sessions/:id", onlyMethods("DELETE"));
-  return routes;
-}
+export const sessionRoutes = [
+  resource("/sessions", { GET: list, POST: open }),
+  resource("/sessions/:id", { DELETE: close }),
+];
 
 /** The body is `{"ttl": "1h"}` or empty. A session expires when it has had no command for `ttl`. */
-async function open(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  const { request, headers, target } = groupRequest(c);
+async function open({ request, headers, store }: GroupRequest): Promise<Response> {
   const idempotencyKey = idempotencyOf(headers);
   const fields = new Fields(await readOptionalJsonBody(request), "", ["ttl"]);
   const ttlMs = ttlMsOf(fields.words("ttl") ?? defaultTtl, fields.refuse, maxSessionTtlMs);
-  const store = new StoreClient(cluster, target);
   const { id, position } = await store.command("session", { kind: "sessionOpen", ttlMs }, { idempotencyKey });
   return jsonResponse(201, { id, ttl_ms: ttlMs }, position);
 }
 
-async function list(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  const { sessions, position } = await visibleSessions(new StoreClient(cluster, groupRequest(c).target));
+async function list({ store }: GroupRequest): Promise<Response> {
+  const { sessions, position } = await visibleSessions(store);
   const shown = sessions.map(({ id, ttlMs, remainingMs }) => ({ id, ttl_ms: ttlMs, remaining_ms: remainingMs }));
   return jsonResponse(200, { sessions: shown }, position);
 }
 
 /** An id is never used again, so a repeated attempt does no harm. */
-async function close(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  const { headers, target, rest } = groupRequest(c);
+async function close({ c, headers, store, rest }: GroupRequest): Promise<Response> {
   refuseIdempotency(headers, "a session can be closed only once");
-  const store = new StoreClient(cluster, target);
   // An id has its owner's name percent-encoded, and a client may or may not encode it again.
   const spellings = [rest.slice("sessions/".length), c.req.param("id")];
   const found = await visibleSessions(store);

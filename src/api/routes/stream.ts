@@ -1,22 +1,13 @@
 /** `GET /stream`: a WebSocket on which the leader takes many commands. */
 
-import { Hono } from "hono";
-import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { isHeaderText, maxIdempotencyKeyLength } from "../../kv/limits.ts";
-import { type ApiContext, type ApiEnvironment, groupRequest } from "../group-request.ts";
-import { onlyMethods, refuseHead } from "../method.ts";
+import { type GroupRequest, groupRequest } from "../group-request.ts";
+import { streamResource } from "./resource.ts";
 
-export function streamRoutes(cluster: ClusterClient): Hono<ApiEnvironment> {
-  const routes = new Hono<ApiEnvironment>();
-  routes.get("/stream", (c) => open(cluster, c));
-  routes.all("/stream", onlyMethods("GET"));
-  return routes;
-}
+export const streamRoutes = [streamResource("/stream", (call) => openStream(groupRequest(call)))];
 
-async function open(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  refuseHead(c.req.raw);
-  const { headers, target, parameters } = groupRequest(c, ["session"]);
+async function openStream({ cluster, headers, target, parameters }: GroupRequest): Promise<Response> {
   const session = parameters.text("session");
   if (session === "" || !isHeaderText(session ?? "", maxIdempotencyKeyLength)) {
     throw new ApiError("invalid_parameter", "session must be the id of a session from POST /v1/sessions.");

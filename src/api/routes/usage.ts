@@ -1,38 +1,31 @@
 /** `GET /usage`: how much the keys of the caller take up, and how much they may. */
 
-import { Hono } from "hono";
 import { type Access, requireWholeDeployment, spaceOf } from "../../cluster/access/access.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import { systemTargetFor, type Target } from "../../cluster/target.ts";
 import { accessOf } from "../../cluster/tokens/record.ts";
 import { isTokenId } from "../../cluster/tokens/secret.ts";
 import { TokenStore, unknownToken } from "../../cluster/tokens/token-store.ts";
-import { type ApiContext, type ApiEnvironment, groupRequest } from "../group-request.ts";
-import { onlyMethods } from "../method.ts";
+import type { GroupRequest } from "../group-request.ts";
 import { read } from "../read.ts";
 import { jsonResponse } from "../respond.ts";
 import { noQuotas, quotasJson } from "../auth/token-request.ts";
+import { resource } from "./resource.ts";
 
-export function usageRoutes(cluster: ClusterClient): Hono<ApiEnvironment> {
-  const routes = new Hono<ApiEnvironment>();
-  routes.get("/usage", (c) => showUsage(cluster, c));
-  routes.all("/usage", onlyMethods("GET, HEAD"));
-  return routes;
-}
+export const usageRoutes = [resource("/usage", { GET: showUsage })];
 
 /**
  * Counts the keys with the caller's prefixes, whoever wrote them. Without a prefix, all keys of the group. Whoever
  * administers the tokens may ask for those of another one.
  */
-async function showUsage(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  const request = groupRequest(c, ["token"]);
-  const { group } = request.target;
-  const id = request.parameters.text("token");
-  const access = id === undefined ? request.target.access : await accessOfToken(cluster, request.target, id);
+async function showUsage(request: GroupRequest): Promise<Response> {
+  const { cluster, target, parameters } = request;
+  const id = parameters.text("token");
+  const access = id === undefined ? target.access : await accessOfToken(cluster, target, id);
   const prefixes = access === undefined ? [] : spaceOf(access);
-  const { keys, bytes, revision, position } = await read(cluster, request, "usage", { kind: "usage", prefixes });
+  const { keys, bytes, revision, position } = await read(request, "usage", { kind: "usage", prefixes });
   const quotas = quotasJson(access?.quotas ?? noQuotas);
-  return jsonResponse(200, { group, keys, bytes, quotas, revision }, position);
+  return jsonResponse(200, { group: target.group, keys, bytes, quotas, revision }, position);
 }
 
 async function accessOfToken(cluster: ClusterClient, target: Target, id: string): Promise<Access> {

@@ -1,24 +1,16 @@
 /** `GET /users`: the users of etcd's API in all groups, which sign in without a token. */
 
-import { Hono } from "hono";
 import { requireWholeDeployment } from "../../cluster/access/access.ts";
-import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import { systemTargetFor } from "../../cluster/target.ts";
 import { UserStore } from "../../cluster/users/user-store.ts";
 import { encodeCursor, keyBeforePage } from "../cursor.ts";
-import { type ApiContext, type ApiEnvironment, groupRequest } from "../group-request.ts";
-import { onlyMethods } from "../method.ts";
+import type { GroupRequest } from "../group-request.ts";
 import { jsonResponse } from "../respond.ts";
+import { resource } from "./resource.ts";
 
-export function userRoutes(cluster: ClusterClient): Hono<ApiEnvironment> {
-  const routes = new Hono<ApiEnvironment>();
-  routes.get("/users", (c) => listUsers(cluster, c));
-  routes.all("/users", onlyMethods("GET, HEAD"));
-  return routes;
-}
+export const userRoutes = [resource("/v1/users", { GET: listUsers })];
 
-async function listUsers(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  const { target, parameters } = groupRequest(c, ["cursor"]);
+async function listUsers({ cluster, target, parameters }: GroupRequest): Promise<Response> {
   requireWholeDeployment(target.access);
   const store = new UserStore(cluster, systemTargetFor(target, requireWholeDeployment));
   const { groups, next } = await store.list(keyBeforePage(parameters));

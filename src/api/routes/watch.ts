@@ -1,22 +1,18 @@
 /** `GET /watch`: changes as they happen, as server-sent events or over a WebSocket. */
 
-import { Hono } from "hono";
-import { bookmarkOf, checkGeneration } from "../bookmark.ts";
 import {
   type EventBatches,
   eventStreamResponse,
   isEventSource,
   lastEventIdOf,
-  lastEventIdParameter,
   type ServerSentEvent,
   streamFailures,
 } from "../event-stream.ts";
-import { type ApiContext, type ApiEnvironment, groupRequest } from "../group-request.ts";
-import { onlyMethods, refuseHead } from "../method.ts";
-import type { Parameters } from "../parameters.ts";
+import type { GroupRequest } from "../group-request.ts";
+import { bookmarkOf, checkGeneration } from "../headers.ts";
+import { type Parameters, refuseParameter } from "../parameters.ts";
 import { parseDurationMs } from "../parse.ts";
-import { readOptionsOf, readParameters } from "../read.ts";
-import type { ClusterClient } from "../../cluster/cluster-client.ts";
+import { readOptionsOf } from "../read.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { openSocketWatch, openWatch, type StoreWatch, type WatchOptions } from "../../cluster/watch/store-watch.ts";
 import { parsePoint, seenBefore, type SeenMessage, type WatchPoint } from "../../cluster/watch/watch-cursor.ts";
@@ -24,6 +20,7 @@ import { maxKeyBytes } from "../../kv/limits.ts";
 import type { Item, KeySpan, WatchEvent } from "../../kv/model.ts";
 import { keysBetween, keysWithPrefix, oneKey } from "../../kv/operations.ts";
 import { eventJson, messageJson } from "../../kv/watch/messages.ts";
+import { streamResource } from "./resource.ts";
 
 /** Each change is an event of its own, as in the messages of a WebSocket. `id` is the position after this message. */
 function serverSentEvents(message: SeenMessage, id: string): readonly ServerSentEvent[] {
@@ -49,27 +46,15 @@ function encodeEvent(event: WatchEvent): string {
   return json;
 }
 
-const watchParameters = [
-  ...readParameters,
-  "key",
-  "prefix",
-  "start",
-  "end",
-  "from",
-  "prev",
-  "events",
-  "progress",
-  lastEventIdParameter,
-] as const;
-
 const minProgressMs = 1000;
 const maxProgressMs = 60 * 60 * 1000;
 
 function watchOptionsOf(parameters: Parameters, headers: Headers): WatchOptions {
-  const from = startOf(parameters, lastEventIdOf(headers, parameters));
+  const first = parameters.revision("from", "must be a revision, a positive integer");
+  const from = startOf(first, lastEventIdOf(headers, parameters));
   const read = readOptionsOf(parameters, bookmarkOf(headers));
   // With a `from` in the future, the first id is there, too. The node of a stale read may lag.
-  const isSeen = from !== undefined && from.revision > (parameters.count("from") ?? 0) && read.consistency !== "stale";
+  const isSeen = from !== undefined && from.revision > first && read.consistency !== "stale";
   const only = parameters.choice("events", ["put", "delete"]);
   return {
     ...spanOf(parameters),
@@ -79,7 +64,7 @@ function watchOptionsOf(parameters: Parameters, headers: Headers): WatchOptions 
     withPrevious: parameters.flag("prev"),
     noPut: only === "delete",
     noDelete: only === "put",
-    progressMs: progressMsOf(parameters.text("progress")),
+    progressMs: progressMsOf(parameters),
   };
 }
 
@@ -98,45 +83,28 @@ function keyIn(parameters: Parameters, name: string): Uint8Array | undefined {
   // An empty prefix or bound selects all keys. An empty key is invalid.
   if (bytes === undefined || (bytes.length === 0 && name !== "key")) return undefined;
   if (bytes.length >= 1 && bytes.length <= maxKeyBytes) return bytes;
-  throw new ApiError(
-    "invalid_parameter",
-    `${name} must be at most ${maxKeyBytes} bytes long, and a key must not be empty.`,
-  );
+  return refuseParameter(name, `must be at most ${maxKeyBytes} bytes long, and a key must not be empty`);
 }
 
 /** 0 turns progress events off. */
-function progressMsOf(text: string | undefined): number {
-  if (text === undefined) return 0;
-  const progressMs = parseDurationMs(text, ["ms", "s", "m", "h"]);
-  if (progressMs !== undefined && progressMs >= minProgressMs && progressMs <= maxProgressMs) return progressMs;
-  throw new ApiError("invalid_parameter", "progress must be a duration in ms, s, m or h, from 1s to 1h.");
+function progressMsOf(parameters: Parameters): number {
+  const parse = (text: string): number | undefined => parseDurationMs(text, ["ms", "s", "m", "h"]);
+  const rule = "must be a duration in ms, s, m or h, from 1s to 1h";
+  return parameters.number("progress", parse, minProgressMs, maxProgressMs, rule) ?? 0;
 }
 
 /** `Last-Event-ID` takes precedence over `from`: after a reconnect, it is the newer position. */
-function startOf(parameters: Parameters, lastEventId: string | undefined): WatchPoint | undefined {
-  const from = parameters.count("from");
-  if (from !== undefined && from < 1) {
-    throw new ApiError("invalid_parameter", "from must be a revision, a positive integer.");
-  }
-  if (lastEventId === undefined || lastEventId === "") {
-    return from === undefined ? undefined : { revision: from, events: 0 };
-  }
+function startOf(from: number, lastEventId = ""): WatchPoint | undefined {
+  if (lastEventId === "") return from === 0 ? undefined : { revision: from, events: 0 };
   const point = parsePoint(lastEventId);
   if (point !== undefined) return point;
   throw new ApiError("invalid_header", "Last-Event-ID must be the id of an event that this API sent.");
 }
 
-export function watchRoutes(cluster: ClusterClient): Hono<ApiEnvironment> {
-  const routes = new Hono<ApiEnvironment>();
-  routes.get("/watch", (c) => streamFailures(c.req.raw.headers, () => watch(cluster, c)));
-  routes.all("/watch", onlyMethods("GET"));
-  return routes;
-}
+export const watchRoutes = [streamResource("/watch", (call) => streamFailures(call, watch))];
 
 /** Responds when the watch has started: it reports every later change. */
-async function watch(cluster: ClusterClient, c: ApiContext): Promise<Response> {
-  refuseHead(c.req.raw);
-  const { headers, target, parameters } = groupRequest(c, watchParameters);
+async function watch({ cluster, headers, target, parameters }: GroupRequest): Promise<Response> {
   const options = watchOptionsOf(parameters, headers);
   if (headers.get("upgrade")?.toLowerCase() === "websocket") return await openSocketWatch(cluster, target, options);
   const end = new AbortController();

@@ -4,35 +4,41 @@ import {
   type Compare,
   type Item,
   noLease,
-  type OperationResult,
   type PutOperation,
   type RangeOperation,
   type TxnOperation,
-  type TxnResult,
 } from "../../kv/model.ts";
 import { conditional, oneKey, putOperation, rangeOperation, single } from "../../kv/operations.ts";
 import { encodeQuery } from "../../kv/query-codec.ts";
 import { decodeResult } from "../../kv/result-codec.ts";
+import { Deadline } from "../../support/time.ts";
 import { ApiError, inDoubt } from "../errors.ts";
 import { type IdempotencyKey, keyOfRead, nameOfWrite } from "./idempotency.ts";
 import { type Ask, leftMsAt, mayJoin, readLeases, readTimeMs } from "./past-lifetimes.ts";
-import { encodeWrite, type StoreClient, type StoreOutcome } from "./store.ts";
-
-export interface Revert {
-  readonly key: Uint8Array;
-  readonly revision: number;
-  readonly compares: readonly Compare[];
-  readonly idempotencyKey: IdempotencyKey | null;
-}
+import {
+  comparesOf,
+  encodeWrite,
+  type KeyConditions,
+  type KeyWrite,
+  resultIfMatched,
+  type StoreClient,
+  type StoreOutcome,
+} from "./store.ts";
 
 /**
- * Reads the value at `revision`, with its content type, metadata and lifetime, and stores it again if `compares` hold. The
+ * Reads the value at `revision`, with its content type, metadata and lifetime, and stores it again if `conditions` hold. The
  * value of a revision never changes, so nothing can come between.
  */
-export async function revertKeyTo(store: StoreClient, revert: Revert): Promise<StoreOutcome<"txn">> {
-  const { key, revision, compares, idempotencyKey } = revert;
-  const deadlineMs = Date.now() + store.target.timeoutMs;
-  const timed = (): StoreClient => store.withTimeout(Math.max(1, deadlineMs - Date.now()));
+export async function revertKeyTo(
+  store: StoreClient,
+  key: Uint8Array,
+  revision: number,
+  conditions: KeyConditions,
+): Promise<KeyWrite<"put">> {
+  const { expected, idempotencyKey } = conditions;
+  const compares = comparesOf(key, expected);
+  const deadline = new Deadline(store.target.timeoutMs);
+  const timed = (): StoreClient => store.withTimeout(deadline.timeoutMs);
   const read = rangeOperation({ ...oneKey(key), revision });
   const found = await store.range(read).catch((error: unknown) => {
     if (error instanceof ApiError && error.code === "compacted") return error;
@@ -43,12 +49,8 @@ export async function revertKeyTo(store: StoreClient, revert: Revert): Promise<S
     if (remembered === undefined) throw found;
     // The earlier request has come as far as its write.
     if (remembered === "forgotten") throw inDoubt(found);
-    return await timed().recall(
-      "txn",
-      conditional(restore(remembered, null), compares, key),
-      { idempotencyKey },
-      found,
-    );
+    const earlier = conditional(restore(remembered, null), compares, key);
+    return reverted(await timed().recall("txn", earlier, conditions, found), conditions);
   }
   const { range, position } = found;
   const [item] = range.items;
@@ -60,7 +62,7 @@ export async function revertKeyTo(store: StoreClient, revert: Revert): Promise<S
   // The fingerprint is that of the command for the time 0. It leaves out the lifetime, which may differ between attempts.
   const build = (nowMs: number): TxnOperation =>
     conditional(restore(item, nowMs === 0 ? null : lifetime), compares, key);
-  return await timed().command("txn", build, { idempotencyKey });
+  return reverted(await timed().command("txn", build, conditions), conditions);
 }
 
 type PastLifetime = Partial<Pick<PutOperation, "lease" | "ttlMs">>;
@@ -100,11 +102,11 @@ async function readOnce(
   return range?.kind === "range" ? range.items[0] : undefined;
 }
 
-/** The result of the put in a transaction of `revertKeyTo` whose compares hold. */
-export function revertResult({ results: [restored] }: TxnResult): OperationResult & { readonly kind: "put" } {
-  const [result] = restored?.kind === "txn" ? restored.results : [];
-  if (result?.kind === "put") return result;
-  throw new Error(`a revert was answered as a ${result?.kind}`);
+function reverted(written: StoreOutcome<"txn">, conditions: KeyConditions): KeyWrite<"put"> {
+  const restored = resultIfMatched(written, conditions);
+  const [result] = restored.kind === "txn" ? restored.results : [];
+  if (result?.kind === "put") return { ...written, result };
+  throw new Error(`a revert returned the result of a ${result?.kind}`);
 }
 
 /** A key keeps its lease if it is still the one of then, or if the lifetime of then is unknown. */

@@ -1,19 +1,24 @@
 /** Typed client of one group's key-value store: results are values, and refusals are errors. */
 
 import { encodeCommand } from "../../kv/command-codec.ts";
-import { decodeAnswer, encodeQuery } from "../../kv/query-codec.ts";
+import { decodeAnswer, encodeQuery, isUnknownQuery } from "../../kv/query-codec.ts";
 import { maxResponseBytes } from "../../kv/limits.ts";
 import type {
   Command,
   CommandBody,
   CommandResult,
+  Compare,
+  DeleteOperation,
+  IncrementOperation,
   LeaseId,
+  OperationResult,
+  PutOperation,
   Query,
   QueryAnswer,
   RangeOperation,
   TxnOperation,
 } from "../../kv/model.ts";
-import { onlyReads, returnsMany } from "../../kv/operations.ts";
+import { conditional, oneKey, onlyReads, returnsMany } from "../../kv/operations.ts";
 import { decodeResult } from "../../kv/result-codec.ts";
 import type { Consistency, ReadBounds } from "../../protocol/calls.ts";
 import { Deadline } from "../../support/time.ts";
@@ -65,6 +70,23 @@ export function exactlyOnce(): Repetition {
 /** Builds a command in which points in time are durations from `nowMs` on. Throws an `ApiError` for invalid input. */
 export type BuildCommand = (nowMs: number) => CommandBody;
 
+/** The state in which a write expects its key: at a revision, existing or missing. Null for any state. */
+export type ExpectedKey = number | "present" | "absent" | null;
+
+export interface KeyConditions {
+  readonly expected: ExpectedKey;
+  readonly idempotencyKey: IdempotencyKey | null;
+  /** Creates the error for a key in another state. `modRevision` is null for a missing key. */
+  readonly mismatch: (modRevision: number | null, position: Position) => ApiError;
+}
+
+export type KeyOperation = PutOperation | DeleteOperation | IncrementOperation;
+
+/** The outcome of a write to one key. */
+export type KeyWrite<Kind extends KeyOperation["kind"]> = StoreOutcome<"txn"> & {
+  readonly result: Extract<OperationResult, { readonly kind: Kind }>;
+};
+
 /** All methods throw an `ApiError` if the store refuses the request, or no leader responds in time. */
 export class StoreClient {
   readonly cluster: ClusterClient;
@@ -82,6 +104,19 @@ export class StoreClient {
 
   txn(operation: TxnOperation, repetition: Repetition = {}): Promise<StoreOutcome<"txn">> {
     return this.command("txn", operation, repetition);
+  }
+
+  /** Writes one key if it is in the expected state. For a function as `operation`, see `BuildCommand`. */
+  async writeKey<Operation extends KeyOperation>(
+    operation: Operation | ((nowMs: number) => Operation),
+    conditions: KeyConditions,
+  ): Promise<KeyWrite<Operation["kind"]>> {
+    const build = (nowMs: number): TxnOperation => {
+      const built = typeof operation === "function" ? operation(nowMs) : operation;
+      return conditional(built, comparesOf(built.key, conditions.expected), built.key);
+    };
+    const written = await this.command("txn", build, conditions);
+    return { ...written, result: resultIfMatched(written, conditions) } as KeyWrite<Operation["kind"]>;
   }
 
   grantLease(id: LeaseId, ttlMs: number, repetition: Repetition = {}): Promise<StoreOutcome<"lease">> {
@@ -160,7 +195,11 @@ export class StoreClient {
     query: Query,
     options: ReadOptions = {},
   ): Promise<Found<Status>> {
-    return foundIn(status, await askNodes(this.cluster, this.target, options, encodeQuery(query)));
+    const answer = await askNodes(this.cluster, this.target, options, encodeQuery(query));
+    options.checkPosition?.(answer.position);
+    // Nodes of an earlier version do not know when keys were changed.
+    const isUnknown = query.withUpdates === true && isUnknownQuery(answer.body);
+    return isUnknown ? await this.query(status, { ...query, withUpdates: false }, options) : foundIn(status, answer);
   }
 
   /** A transaction that only reads needs no entry in the log. */
@@ -204,10 +243,12 @@ export interface ReadOptions {
   /** The node to read from. Missing: any. */
   readonly node?: string | undefined;
   readonly bounds?: ReadBounds | undefined;
+  /** Throws if the result of a node at this position must not be used. */
+  readonly checkPosition?: (position: Position) => void;
 }
 
 /** Reads with the given consistency. Throws an `ApiError` if no node can. */
-export async function askNodes(
+async function askNodes(
   cluster: ClusterClient,
   target: Target,
   { consistency = "linearizable", node, bounds = {} }: ReadOptions,
@@ -229,6 +270,24 @@ export async function askNodes(
     if (timeoutMs <= 0 || (error instanceof ApiError && error.code === "future_index")) throw error;
     return await cluster.query({ ...target, timeoutMs }, query, bounds);
   }
+}
+
+export function comparesOf(key: Uint8Array, expected: ExpectedKey): readonly Compare[] {
+  if (expected === null) return [];
+  const exists: Compare = { ...oneKey(key), target: "create", result: "greater", operand: 0 };
+  if (typeof expected === "string") return [expected === "present" ? exists : { ...exists, result: "equal" }];
+  const matches: Compare = { ...oneKey(key), target: "mod", result: "equal", operand: expected };
+  // A missing key compares as revision 0, but no key was ever put at that revision.
+  return expected === 0 ? [matches, exists] : [matches];
+}
+
+/** The result of the operation in a `conditional`. Throws if the key was not in the expected state. */
+export function resultIfMatched({ txn, position }: StoreOutcome<"txn">, { mismatch }: KeyConditions): OperationResult {
+  const [result] = txn.results;
+  const [item] = result?.kind === "range" ? result.items : [];
+  if (!txn.succeeded) throw mismatch(item?.modRevision ?? null, position);
+  if (result === undefined) throw notUnderstood({ position, ambiguous: true });
+  return result;
 }
 
 function keyOf({ idempotencyKey = null }: Repetition): IdempotencyKey | null {

@@ -1,7 +1,7 @@
 /** Locks over the REST API: one holder, a fair order and increasing tokens. */
 
 import { expect, test, vi } from "vitest";
-import { nameOf } from "../../../src/api/coordination.ts";
+import { nameOf } from "../../../src/api/routes/queues.ts";
 import { drawLeaseId } from "../../../src/cluster/store/lease-id.ts";
 import { internalPath } from "../../../src/protocol/calls.ts";
 import { faults, on } from "../../cluster/faults.ts";

@@ -1,0 +1,196 @@
+/** Reads and writes the headers of the API: conditions, idempotency keys, metadata and bookmarks. */
+
+import { decodeBase64Url, encodeBase64Url } from "../bytes/base64.ts";
+import { writeExactJson } from "../bytes/exact-json.ts";
+import { ByteReader, MalformedError } from "../bytes/reader.ts";
+import { ByteWriter } from "../bytes/writer.ts";
+import type { Position } from "../cluster/routing/position.ts";
+import type { IdempotencyKey } from "../cluster/store/idempotency.ts";
+import type { ExpectedKey } from "../cluster/store/store.ts";
+import { parseMetadata } from "../kv/item-json.ts";
+import { isHeaderText, maxIdempotencyKeyLength, maxMetadataBytes } from "../kv/limits.ts";
+import { ApiError } from "../cluster/errors.ts";
+import type { Refuse } from "./parse.ts";
+
+/**
+ * An entity tag of this API: the key's `mod_revision`. It identifies the value, so a weak tag does so, too: RFC 9110 rules
+ * out weak tags in `If-Match` for servers that can't tell.
+ */
+const revisionTag = /^(?:W\/)?"(0|[1-9]\d{0,15})"$/;
+/** `If-None-Match` may have several tags, and weak ones: proxies weaken a tag when they compress the response. */
+const listedTags = /(?:^|,)\s*(?:W\/)?("[^"]*")(?=\s*(?:,|$))/g;
+
+export function entityTag(modRevision: number): string {
+  return `"${modRevision}"`;
+}
+
+/** For a body that also has the revision of the store, so it changes while the key does not. */
+export function weakEntityTag(modRevision: number): string {
+  return `W/${entityTag(modRevision)}`;
+}
+
+/**
+ * The condition of a write to one key (RFC 9110, section 13). Unsupported forms are refused, because ignoring a condition
+ * could lose data: lists, both headers at once, and dates.
+ */
+export function expectedKeyOf(headers: Headers): ExpectedKey {
+  const ifMatch = headers.get("if-match");
+  const ifNoneMatch = headers.get("if-none-match");
+  if (headers.has("if-unmodified-since") || headers.has("if-modified-since")) {
+    throw new ApiError("invalid_header", "Values have no modification dates. Use If-Match with the ETag.");
+  }
+  if (ifMatch === null) {
+    if (ifNoneMatch === null) return null;
+    if (ifNoneMatch.trim() === "*") return "absent";
+    throw new ApiError("invalid_header", "If-None-Match must be * in a write.");
+  }
+  if (ifNoneMatch !== null) throw new ApiError("invalid_header", "Use either If-Match or If-None-Match.");
+  return ifMatch.trim() === "*" ? "present" : matchedRevision(ifMatch);
+}
+
+/** Refuses conditional headers on requests that are not about a single key. */
+export function refuseConditions(headers: Headers): void {
+  const names = ["if-match", "if-none-match", "if-modified-since", "if-unmodified-since"];
+  if (!names.some((name) => headers.has(name))) return;
+  throw new ApiError("invalid_header", "Conditional headers work with single keys only. Use POST /v1/txn.");
+}
+
+/** Evaluates the conditional headers of a read against the key's revision. */
+export function readCondition(headers: Headers, modRevision: number): "proceed" | "not_modified" | "failed" {
+  const ifMatch = headers.get("if-match");
+  if (ifMatch !== null && ifMatch.trim() !== "*" && matchedRevision(ifMatch) !== modRevision) return "failed";
+  const ifNoneMatch = headers.get("if-none-match");
+  if (ifNoneMatch === null) return "proceed";
+  const tags = Array.from(ifNoneMatch.matchAll(listedTags), ([, tag]) => tag);
+  const known = ifNoneMatch.trim() === "*" || tags.includes(entityTag(modRevision));
+  return known ? "not_modified" : "proceed";
+}
+
+function matchedRevision(ifMatch: string): number {
+  const [, digits] = revisionTag.exec(ifMatch.trim()) ?? [];
+  const revision = Number(digits);
+  if (Number.isSafeInteger(revision)) return revision;
+  throw new ApiError("invalid_header", 'If-Match must be * or one ETag as this API sent it, such as "7".');
+}
+
+/** Null if the request has no key. */
+export function idempotencyOf(headers: Headers, maxKeyLength = maxIdempotencyKeyLength): IdempotencyKey | null {
+  const key = headers.get("idempotency-key");
+  const session = headers.get("idempotency-session");
+  if (key === null) {
+    if (session === null) return null;
+    throw new ApiError("invalid_header", "Idempotency-Session requires an Idempotency-Key.");
+  }
+  if (key.length < 1 || !isHeaderText(key, maxKeyLength)) {
+    throw new ApiError("invalid_header", `Idempotency-Key must be 1 to ${maxKeyLength} ASCII characters.`);
+  }
+  if (session === null) return { key, session: "" };
+  if (session.length >= 1 && isHeaderText(session, maxIdempotencyKeyLength)) return { key, session };
+  throw new ApiError("invalid_header", "Idempotency-Session must be a session id from POST /v1/sessions.");
+}
+
+/** For requests that are retried safely in another way, which `advice` names. */
+export function refuseIdempotency(headers: Headers, advice: string): void {
+  if (!headers.has("idempotency-key") && !headers.has("idempotency-session")) return;
+  throw new ApiError("invalid_header", `Idempotency-Key is not supported here: ${advice}.`);
+}
+
+/** For requests that can't belong to a session. */
+export function idempotencyKeyOf(headers: Headers): string | null {
+  const idempotency = idempotencyOf(headers);
+  if (idempotency === null || idempotency.session === "") return idempotency?.key ?? null;
+  throw new ApiError("invalid_header", "Idempotency-Session works with keys, transactions and batches only.");
+}
+
+const metadataHeader = "x-raft-metadata";
+const tooLong = `must be at most ${maxMetadataBytes} bytes long, with non-ASCII characters as \\u escapes`;
+const beyondAscii = /[\u007f-\uffff]/g;
+
+/** The client's own text, as it is stored. Empty for missing metadata and for `null`. */
+export function metadataOfHeaders(headers: Headers): string {
+  const text = headers.get(metadataHeader)?.trim() ?? "";
+  if (text === "" || text === "null") return "";
+  if (!isHeaderText(text, maxMetadataBytes)) throw new ApiError("invalid_header", `X-Raft-Metadata ${tooLong}.`);
+  if (parseMetadata(text) === undefined) throw new ApiError("invalid_header", "X-Raft-Metadata must be JSON.");
+  return text;
+}
+
+/** The text to store for a value in a JSON body. Empty for undefined and null. */
+export function metadataOfJson(value: unknown, refuse: Refuse): string {
+  if (value === undefined || value === null) return "";
+  const text = (writeExactJson(value) ?? refuse("metadata", "must be JSON")).replaceAll(beyondAscii, escaped);
+  return text.length <= maxMetadataBytes ? text : refuse("metadata", tooLong);
+}
+
+/** Escapes non-ASCII characters, because headers are ASCII. */
+export function metadataHeaders(text: string): Record<string, string> {
+  const header = text.replaceAll(beyondAscii, escaped);
+  return header !== "" && isHeaderText(header, header.length) ? { [metadataHeader]: header } : {};
+}
+
+function escaped(character: string): string {
+  return `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
+}
+
+export const bookmarkHeader = "x-raft-bookmark";
+const bookmarkVersion = 1;
+
+/** How much a client has seen of a group. It is opaque to clients, so that its content may change. */
+export interface Bookmark {
+  /** The number of recoveries by force so far. Indexes of different generations can't be compared. */
+  readonly generation: number;
+  readonly index: number;
+}
+
+export function encodeBookmark({ generation, index }: Bookmark): string {
+  return encodeBase64Url(new ByteWriter(17).u8(bookmarkVersion).u32(generation).u53(index).finish());
+}
+
+/** Undefined if the text is not a bookmark. */
+export function decodeBookmark(text: string): Bookmark | undefined {
+  const bytes = decodeBase64Url(text);
+  if (bytes === undefined) return undefined;
+  try {
+    const reader = new ByteReader(bytes);
+    if (reader.u8() !== bookmarkVersion) return undefined;
+    const bookmark = { generation: reader.u32(), index: reader.u53() };
+    reader.end();
+    return bookmark;
+  } catch (error) {
+    if (error instanceof MalformedError) return undefined;
+    throw error;
+  }
+}
+
+/** A response's bookmark is never older than the request's, so clients can keep only the latest one. */
+export function keepBookmark(request: Request, response: Response): void {
+  const text = request.headers.get(bookmarkHeader);
+  const sent = text === null ? undefined : decodeBookmark(text);
+  if (sent === undefined) return;
+  const { headers } = response;
+  const given = decodeBookmark(headers.get(bookmarkHeader) ?? "");
+  if (given === undefined || isBehind(given, sent)) headers.set(bookmarkHeader, encodeBookmark(sent));
+}
+
+function isBehind(one: Bookmark, other: Bookmark): boolean {
+  return one.generation < other.generation || (one.generation === other.generation && one.index < other.index);
+}
+
+/** Undefined if the request has none. */
+export function bookmarkOf(headers: Headers): Bookmark | undefined {
+  const text = headers.get(bookmarkHeader);
+  if (text === null || text === "") return undefined;
+  const bookmark = decodeBookmark(text);
+  if (bookmark !== undefined) return bookmark;
+  throw new ApiError("invalid_header", "X-Raft-Bookmark must come from an earlier response of this group.");
+}
+
+/** Refuses a bookmark from before a recovery by force, which may have lost the data that the client saw. */
+export function checkGeneration(bookmark: Bookmark, position: Position | undefined): void {
+  if (position === undefined || position.generation <= bookmark.generation) return;
+  throw new ApiError(
+    "bookmark_lost",
+    "This group was recovered by force after the bookmark was issued, so data seen then may be lost. Retry without it.",
+    { position },
+  );
+}

@@ -1,0 +1,279 @@
+/** `/locks/{name}` and `/elections/{name}`: fair queues whose first waiter holds the lock or leads. */
+
+import {
+  acquire,
+  type Acquired,
+  type AcquireRequest,
+  type PlaceLease,
+  renew,
+} from "../../cluster/coordination/acquire.ts";
+import { observe, type Observed } from "../../cluster/coordination/observe.ts";
+import { checkedName, type QueuePlace, storedName, WaitQueue } from "../../cluster/coordination/wait-queue.ts";
+import { ApiError, inDoubt } from "../../cluster/errors.ts";
+import type { StoreOutcome } from "../../cluster/store/store.ts";
+import { keyJson, valueJson } from "../../kv/item-json.ts";
+import type { LeaseId } from "../../kv/model.ts";
+import { writesOf } from "../auth/caller.ts";
+import { readBody, refuseCompression } from "../body/body.ts";
+import {
+  acceptsEvents,
+  begun,
+  type EventBatches,
+  eventStreamResponse,
+  lastEventIdOf,
+  outcomeEvents,
+  streamFailures,
+} from "../event-stream.ts";
+import { type GroupRequest, keepAliveOf } from "../group-request.ts";
+import { idempotencyKeyOf, refuseIdempotency } from "../headers.ts";
+import type { Parameters } from "../parameters.ts";
+import { decodePercent, parseCount, parseDurationMs } from "../parse.ts";
+import { jsonResponse } from "../respond.ts";
+import { leaseIdOf, leaseTtlMsOf } from "./leases.ts";
+import { resource, streamResource } from "./resource.ts";
+
+/** Without the value. */
+function placeJson({ token, lease, key }: QueuePlace): Record<string, unknown> {
+  return { token, lease, ...keyJson(key) };
+}
+
+/** With the value, and the revision at which it was put. */
+function valuedPlaceJson(place: QueuePlace): Record<string, unknown> {
+  return { ...placeJson(place), ...valueJson(place.value), revision: place.modRevision };
+}
+
+/** The default of etcd's locks. */
+const defaultTtlMs = 60_000;
+
+/** The lease of a new place: an existing one, or a new one with a time to live. */
+function placeLeaseOf(parameters: Parameters): PlaceLease {
+  const [lease, ttlMs] = [leaseIdOf(parameters), leaseTtlMsOf(parameters)];
+  if (lease === undefined) return { ttlMs: ttlMs ?? defaultTtlMs };
+  if (ttlMs === undefined) return lease;
+  throw new ApiError("invalid_parameter", "Use either lease or ttl: a lease has its own time to live.");
+}
+
+function waitMsOf(parameters: Parameters, maxWaitMs: number): number {
+  const rule = `must be a duration in ms, s or m, at most ${maxWaitMs / 1000}s`;
+  return parameters.number("wait", parseDurationMs, 0, maxWaitMs, rule) ?? 0;
+}
+
+/** Selects a place by its token or by its lease. */
+function placeNamed(parameters: Parameters): { readonly token: number } | { readonly lease: LeaseId } {
+  const [lease, token] = [leaseIdOf(parameters), parseCount(parameters.text("token") ?? "") ?? 0];
+  if (lease !== undefined && !parameters.has("token")) return { lease };
+  if (lease === undefined && token > 0) return { token };
+  throw new ApiError("invalid_parameter", "Specify the place with either token= or lease=.");
+}
+
+/** What differs between locks and elections, which both are queues of places. */
+interface QueueKind {
+  readonly path: "locks" | "elections";
+  /** The field that says whether the place is first in the queue. */
+  readonly heldField: "held" | "leads";
+  /** The field that says that the place was given up. */
+  readonly leftField: "released" | "resigned";
+  /** The error when one other place is ahead in the queue. */
+  readonly behind: readonly ["lock_held" | "not_elected", string];
+  /** The error when the place does not exist. */
+  readonly missing: readonly ["lock_not_held" | "not_elected", string];
+}
+
+interface QueueRequest extends GroupRequest {
+  readonly kind: QueueKind;
+  readonly name: string;
+  readonly places: WaitQueue;
+}
+
+/** Adapts a handler to a path that begins with `{kind.path}/{name}`. */
+function inQueue(
+  kind: QueueKind,
+  handle: (request: QueueRequest) => Promise<Response>,
+): (request: GroupRequest) => Promise<Response> {
+  return (request) => {
+    const name = nameOf(request.rest.split("/")[1] ?? "");
+    return handle({ ...request, kind, name, places: new WaitQueue(request.store, storedName(kind.path, name)) });
+  };
+}
+
+const decoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
+const isDots = /^(?:\.|%2e){1,2}$/i;
+
+/** Decodes the name in a segment of the path. Most clients resolve dots, and so does Cloudflare (URL Standard). */
+export function nameOf(segment: string): string {
+  const bytes = decodePercent(segment);
+  if (isDots.test(segment)) throw new ApiError("invalid_name", 'URLs lose the names "." and "..": choose another.');
+  // Invalid UTF-8 becomes U+FFFD, which `checkedName` refuses.
+  return checkedName(bytes === undefined ? "" : decoder.decode(bytes));
+}
+
+/** Proxies may drop a connection that is silent for longer. */
+const maxSilentWaitMs = 60_000;
+const maxStreamWaitMs = 60 * 60 * 1000;
+/** How soon a disconnected reader of a stream is detected. */
+const keepAliveMs = 2000;
+
+/** Renews the lease of a place. */
+async function renewPlace({ kind, name, store, places, parameters }: QueueRequest): Promise<Response> {
+  const renewed = await renew(store, places, placeNamed(parameters));
+  if (renewed === undefined) throw missingPlace(kind);
+  const { place, ttlMs, ahead, position } = renewed;
+  const body = { name, ...placeJson(place), ttl_ms: ttlMs, [kind.heldField]: ahead === 0, ahead };
+  return jsonResponse(200, body, position);
+}
+
+/** Gives up a place, whether it is first in the queue or waits. */
+async function leavePlace({ kind, name, places, parameters }: QueueRequest): Promise<Response> {
+  const place = await places.find(placeNamed(parameters));
+  const left = place && (await places.leave(place));
+  if (place === undefined || left?.existed !== true) throw missingPlace(kind);
+  const body = { name, ...placeJson(place), [kind.leftField]: true, revision: left.revision };
+  return jsonResponse(200, body, left.position);
+}
+
+function missingPlace({ missing: [code, message] }: QueueKind): ApiError {
+  return new ApiError(code, message);
+}
+
+/** The error for a place that is not first in the queue. */
+function placeBehind(kind: QueueKind, { place, ahead, position }: Omit<NotAcquired, "held">): ApiError {
+  const [code, sentence] = kind.behind;
+  const message = ahead === 1 ? sentence : `${ahead} clients are ahead in the queue.`;
+  const kept = place === undefined ? {} : { place: placeJson(place) };
+  return new ApiError(code, message, { position, facts: { ahead, ...kept }, isConclusive: true });
+}
+
+type NotAcquired = Acquired & { readonly held: false };
+
+/**
+ * Takes a place in the queue, with the body as its value. Returns 201 when the place is first, or an error when the time to
+ * wait is over. With `Accept: text/event-stream` it returns a stream of one event, `held` or `failure`: comments before it
+ * keep the connection open and reveal that the client has disconnected.
+ */
+async function takePlace({ c, headers, kind, name, store, places, parameters }: QueueRequest): Promise<Response> {
+  refuseCompression(headers);
+  const value = await readBody(c.req.raw);
+  refuseIdempotency(headers, "grant a lease and send lease=, so that a retry finds the same place");
+  const isStream = acceptsEvents(headers);
+  const end = new AbortController();
+  const request: AcquireRequest = {
+    value,
+    lease: placeLeaseOf(parameters),
+    waitMs: waitMsOf(parameters, isStream ? maxStreamWaitMs : maxSilentWaitMs),
+    signal: AbortSignal.any([c.req.raw.signal, end.signal]),
+    background: (work) => keepAliveOf(c)?.(work),
+  };
+  const acquiring = async (): Promise<{ readonly body: unknown; readonly position: Acquired["position"] }> => {
+    const acquired = await acquire(store, places, request);
+    if (!acquired.held) throw placeBehind(kind, acquired);
+    const { place, revision, position } = acquired;
+    const ttl = typeof request.lease === "object" ? { ttl_ms: request.lease.ttlMs } : {};
+    return { body: { name, ...placeJson(place), ...ttl, revision }, position };
+  };
+  if (!isStream) {
+    const { body, position } = await acquiring();
+    return jsonResponse(201, body, position);
+  }
+  const events = outcomeEvents("held", async () => (await acquiring()).body, writesOf(c.req.raw));
+  return eventStreamResponse(events, end, undefined, keepAliveMs);
+}
+
+/** How many waiting places are shown. */
+const maxShown = 100;
+
+const locks: QueueKind = {
+  path: "locks",
+  heldField: "held",
+  leftField: "released",
+  behind: ["lock_held", "Another client has the lock."],
+  missing: ["lock_not_held", "No such place. It was given up, its lease has expired, or it never existed."],
+};
+
+export const lockRoutes = [
+  resource("/locks/:name", {
+    GET: inQueue(locks, showLock),
+    POST: inQueue(locks, takePlace),
+    DELETE: inQueue(locks, leavePlace),
+  }),
+  resource("/locks/:name/renew", { POST: inQueue(locks, renewPlace) }),
+];
+
+async function showLock({ name, places }: QueueRequest): Promise<Response> {
+  const { places: listed, count, revision, position } = await places.list(maxShown + 1);
+  const [first, ...waiting] = listed;
+  const holder = first && (await places.at(first.key, revision)).places[0];
+  const body = {
+    name,
+    held: holder !== undefined,
+    holder: holder === undefined ? null : valuedPlaceJson(holder),
+    waiting: Math.max(0, count - 1),
+    queue: waiting.map(placeJson),
+    revision,
+  };
+  return jsonResponse(200, body, position);
+}
+
+const elections: QueueKind = {
+  path: "elections",
+  heldField: "leads",
+  leftField: "resigned",
+  behind: ["not_elected", "Another candidate leads."],
+  missing: ["not_elected", "No such candidate. It resigned, its lease has expired, or it never existed."],
+};
+
+export const electionRoutes = [
+  resource("/elections/:name", { GET: inQueue(elections, showElection) }),
+  streamResource("/elections/:name/observe", (call) => streamFailures(call, inQueue(elections, observeElection))),
+  resource("/elections/:name/campaign", { POST: inQueue(elections, takePlace) }),
+  resource("/elections/:name/proclaim", { POST: inQueue(elections, proclaim) }),
+  resource("/elections/:name/resign", { POST: inQueue(elections, leavePlace) }),
+  resource("/elections/:name/renew", { POST: inQueue(elections, renewPlace) }),
+];
+
+/** Changes the leader's value. */
+async function proclaim({ request, headers, name, places, parameters }: QueueRequest): Promise<Response> {
+  const idempotencyKey = idempotencyKeyOf(headers);
+  refuseCompression(headers);
+  const value = await readBody(request);
+  const named = placeNamed(parameters);
+  const respond = (place: QueuePlace, { txn, revision, position }: StoreOutcome<"txn">): Response => {
+    if (!txn.succeeded) throw missingPlace(elections);
+    return jsonResponse(200, { name, ...valuedPlaceJson({ ...place, value, modRevision: revision }) }, position);
+  };
+  const place = await places.find(named);
+  if (place === undefined) {
+    if (idempotencyKey === null) throw missingPlace(elections);
+    // An earlier request with the same key may have succeeded before the place was deleted. Only its token finds it again.
+    if (!("token" in named)) throw inDoubt(missingPlace(elections));
+    const earlier = await places.recallChange(named.token, value, { idempotencyKey }, missingPlace(elections));
+    return respond(earlier.place, earlier.answer);
+  }
+  // A leader keeps its place until it is deleted: no candidate can get ahead of it.
+  const { ahead, position } = await places.rank(place.token);
+  if (ahead > 0) throw placeBehind(elections, { place, ahead, position });
+  return respond(place, await places.change(place, value, { idempotencyKey }));
+}
+
+async function showElection({ name, places }: QueueRequest): Promise<Response> {
+  const { places: found, count, revision, position } = await places.first();
+  const [first] = found;
+  const leader = first === undefined ? null : valuedPlaceJson(first);
+  return jsonResponse(200, { name, leader, candidates: count, revision }, position);
+}
+
+/** Sends `leader` at once and after each change, or `vacant` if there is no leader. */
+async function observeElection({ cluster, headers, store, places, parameters }: QueueRequest): Promise<Response> {
+  const ended = new AbortController();
+  const lastId = lastEventIdOf(headers, parameters);
+  const events = await begun(eventsOf(observe(store, places, ended.signal), lastId));
+  return eventStreamResponse(events, ended, cluster.lastPosition(store.target.group));
+}
+
+/** A client that reconnects does not get its last event again. */
+async function* eventsOf(observed: AsyncGenerator<Observed, void>, lastId: string | undefined): EventBatches {
+  for await (const { first, revision } of observed) {
+    if (first === undefined) yield [{ event: "vacant", id: String(revision), data: { revision } }];
+    else if (String(first.modRevision) === lastId) yield [];
+    else yield [{ event: "leader", id: String(first.modRevision), data: valuedPlaceJson(first) }];
+  }
+}

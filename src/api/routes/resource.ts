@@ -1,0 +1,74 @@
+/** Binds the handlers of a path to its methods. */
+
+import { Hono } from "hono";
+import type { ClusterClient } from "../../cluster/cluster-client.ts";
+import { ApiError } from "../../cluster/errors.ts";
+import { type ApiEnvironment, type GroupRequest, groupRequest, type RouteCall } from "../group-request.ts";
+import { resources } from "../openapi/document.ts";
+import { queryOf } from "../openapi/schema.ts";
+
+type Handler<Call> = (call: Call) => Response | Promise<Response>;
+/** In the order of the header `Allow`. */
+type Handlers<Call> = Readonly<Partial<Record<"GET" | "PUT" | "POST" | "PATCH" | "DELETE", Handler<Call>>>>;
+
+/** Adds the routes of one path. */
+export type Resource = (routes: Hono<ApiEnvironment>, cluster: ClusterClient) => void;
+
+export function routesOf(cluster: ClusterClient, all: readonly Resource[]): Hono<ApiEnvironment> {
+  const routes = new Hono<ApiEnvironment>();
+  for (const add of all) add(routes, cluster);
+  return routes;
+}
+
+/** A path of a group. The group, the caller's role and the names of the parameters are checked before a handler runs. */
+export function resource(path: string, handlers: Handlers<GroupRequest>): Resource {
+  const checked = Object.entries(handlers).map(([method, handle]) => {
+    return [method, (call: RouteCall) => handle(groupRequest(call))] as const;
+  });
+  return plainResource(path, Object.fromEntries(checked));
+}
+
+/** A path whose handlers read the request themselves. hono runs the handler of `GET` for `HEAD`, too. */
+export function plainResource(
+  path: string,
+  handlers: Handlers<RouteCall>,
+  allowed = Object.keys(handlers).join(", ").replace("GET", "GET, HEAD"),
+): Resource {
+  return (routes, cluster) => {
+    for (const [method, handle] of Object.entries(handlers)) {
+      const known = describedParameters(method, path);
+      routes.on(method, path, (c) => handle({ c, cluster, known }));
+    }
+    routes.all(path, () => refuseMethod(allowed));
+  };
+}
+
+/** A path whose response may be endless, so it refuses `HEAD`. */
+export function streamResource(path: string, handle: Handler<RouteCall>): Resource {
+  return plainResource(
+    path,
+    { GET: (call) => (call.c.req.method === "HEAD" ? refuseMethod("GET") : handle(call)) },
+    "GET",
+  );
+}
+
+function refuseMethod(allow: string): never {
+  throw new ApiError("method_not_allowed", `This path supports ${allow} only.`, { headers: { allow } });
+}
+
+/** hono writes a variable part of a path as `:name` or `*`, and OpenAPI as `{name}`. */
+const nameOf = (method: string, path: string): string =>
+  `${method.toUpperCase()} ${path.replaceAll(/:\w+|\{\w+\}/g, "*")}`;
+
+const operations = new Map(
+  resources
+    .flatMap(({ paths }) => Object.entries(paths))
+    .flatMap(([path, methods]) => Object.entries(methods).map(([method, one]) => [nameOf(method, path), one] as const)),
+);
+
+/** A route accepts exactly the query parameters that the OpenAPI document describes. */
+export function describedParameters(method: string, path: string): readonly string[] {
+  const operation = operations.get(nameOf(method, path));
+  if (operation === undefined) throw new Error(`${method} ${path} has no description in src/api/openapi`);
+  return Object.keys(queryOf(operation));
+}
