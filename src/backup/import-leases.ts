@@ -1,5 +1,6 @@
 /** Grants new leases in place of those that several keys of a dump share. */
 
+import { sha256 } from "../bytes/digest.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import type { IdempotencyKey } from "../cluster/store/idempotency.ts";
 import { outcomeIn, StoreClient } from "../cluster/store/store.ts";
@@ -10,8 +11,6 @@ import { decodeResult } from "../kv/result-codec.ts";
 import { hasEnded } from "./entry.ts";
 import type { Chunk, ImportedEntry } from "./import-chunks.ts";
 import type { Retries } from "./retries.ts";
-
-const encoder = new TextEncoder();
 
 /**
  * The new ids follow from the idempotency key, so that a repeated import finds them. They differ from the old ones: a
@@ -83,8 +82,7 @@ export class ImportLeases {
     // Another caller may have imported the same dump with the same key.
     const scope = this.target.access?.scope ?? "";
     const name = [session, key, lease, ...(scope === "" ? [] : [scope])].join("\n");
-    const digest = await crypto.subtle.digest("SHA-256", encoder.encode(name));
-    const view = new DataView(digest);
+    const view = new DataView((await sha256(name)).buffer);
     // Positive and below 2^53, as new leases are.
     return String((view.getUint32(0) & 0x1f_ffff) * 0x1_0000_0000 + view.getUint32(4) || 1);
   }

@@ -2,6 +2,7 @@
 
 import { concatenate } from "../api/body/body.ts";
 import { equalBytes } from "../bytes/compare.ts";
+import { sha256 } from "../bytes/digest.ts";
 import { ByteWriter } from "../bytes/writer.ts";
 import type { ClusterClient, NodeAnswer } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
@@ -357,5 +358,5 @@ async function fingerprintOf({ entries, bytes }: Chunk, ifAbsent: boolean): Prom
     if (value !== null) writer.bytes(value);
     writer.text(lifetime?.lease ?? "");
   }
-  return new Uint8Array(await crypto.subtle.digest("SHA-256", writer.finish()));
+  return await sha256(writer.finish());
 }

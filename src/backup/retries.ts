@@ -2,7 +2,7 @@
 
 import type { NodeAnswer } from "../cluster/cluster-client.ts";
 import { ApiError, notUnderstood } from "../cluster/errors.ts";
-import { pause } from "../support/time.ts";
+import { Backoff, Deadline } from "../support/time.ts";
 
 /** How long no command may succeed before the attempts end. An election around the world takes half a minute. */
 const patienceMs = 60_000;
@@ -14,12 +14,8 @@ const temporary: ReadonlySet<string> = new Set(["overloaded", "no_leader", "time
 export class Retries {
   /** Why the last attempt did not succeed. */
   private failure: ApiError = notUnderstood();
-  private endMs = 0;
-  private pauseMs = firstPauseMs;
-
-  constructor() {
-    this.succeeded();
-  }
+  private deadline = new Deadline(patienceMs);
+  private readonly backoff = new Backoff(firstPauseMs, maxPauseMs);
 
   /** Calls `send` until it returns no items to send again. Throws the last failure when nothing has succeeded for a while. */
   async run<Item>(items: readonly Item[], send: (open: readonly Item[]) => Promise<readonly Item[]>): Promise<void> {
@@ -52,13 +48,12 @@ export class Retries {
   }
 
   private succeeded(): void {
-    this.endMs = Date.now() + patienceMs;
-    this.pauseMs = firstPauseMs;
+    this.deadline = new Deadline(patienceMs);
+    this.backoff.reset();
   }
 
   private async pause(): Promise<void> {
-    if (Date.now() >= this.endMs) throw this.failure;
-    await pause(this.pauseMs * (0.5 + Math.random() / 2));
-    this.pauseMs = Math.min(maxPauseMs, this.pauseMs * 2);
+    if (this.deadline.remainingMs <= 0) throw this.failure;
+    await this.backoff.wait();
   }
 }

@@ -1,5 +1,6 @@
 /** Divides the text of a dump into its lines or its JSON values, while it arrives. */
 
+import { JsonSplitter, type Nesting } from "../bytes/json-splitter.ts";
 import { ApiError } from "../cluster/errors.ts";
 
 /** A line or a value, with its number from 1 on. */
@@ -55,51 +56,28 @@ export class Lines implements TextDivider {
 
 /** The name of a list, with the blanks behind it. */
 const maxNameLength = 1024;
-const [quote, backslash, comma, colon] = [34, 92, 44, 58];
-const openers: ReadonlySet<number> = new Set([91, 123]);
-const closers: ReadonlySet<number> = new Set([93, 125]);
+const [comma, colon] = [0x2c, 0x3a];
 
 /**
  * The values of a list, and the members of an object such as `"a": 1`. If a member has a list that `lists` names, the values
  * of that list take its place.
  */
-export class Values implements TextDivider {
+export class Values extends JsonSplitter implements TextDivider {
   private readonly lists: RegExp;
-  /** The piece that is being read. Earlier ones are not searched again, because a value may arrive in very many. */
-  private text = "";
-  private at = 0;
-  /** What earlier pieces had of the open value. */
-  private begun = "";
-  /** Where the open value begins in the piece. -1 between values. */
-  private start = -1;
-  private depth = 0;
+  private readonly found: TextPart[] = [];
   /** The depth of the values. */
   private level = 1;
-  private isInString = false;
   private number = 0;
 
   constructor(lists: RegExp) {
+    super();
     this.lists = lists;
   }
 
   take(text: string): TextPart[] {
-    this.text = text;
-    const found: TextPart[] = [];
-    for (; this.at < this.text.length; this.at += 1) {
-      const code = this.text.charCodeAt(this.at);
-      if (this.isInString) {
-        if (code === backslash) this.at += 1;
-        else if (code === quote) this.isInString = false;
-      } else this.step(code, found);
-    }
-    // An escape may reach into the next piece.
-    this.at -= text.length;
-    if (this.start !== -1) {
-      this.begun += text.slice(this.start);
-      this.start = 0;
-    }
-    checkLength(this.begun.length, `Value ${this.number + 1}`);
-    return found;
+    this.scan(text);
+    checkLength(this.openText.length, `Value ${this.number + 1}`);
+    return this.found.splice(0);
   }
 
   end(): TextPart[] {
@@ -107,44 +85,33 @@ export class Values implements TextDivider {
     throw new ApiError("invalid_body", `The dump ends early, after ${this.number} values.`);
   }
 
-  private step(code: number, found: TextPart[]): void {
-    if (closers.has(code)) {
-      if (this.depth === 0) throw new ApiError("invalid_body", `A bracket after value ${this.number} closes nothing.`);
-      if (this.depth === this.level) this.close(found);
-      this.depth -= 1;
-      if (this.depth < this.level) this.level = 1;
-      return;
-    }
-    if (code === comma && this.depth === this.level) {
-      this.close(found);
-      return;
-    }
-    if (code === quote) this.isInString = true;
-    if (openers.has(code)) {
-      this.depth += 1;
-      if (this.depth === 1) return;
-      if (this.depth === 2 && this.start !== -1 && this.isAtList()) {
-        this.level = 2;
-        this.start = -1;
-        this.begun = "";
-        this.number = 0;
-        return;
-      }
-    }
-    // Spaces and line ends have lower codes than what a value begins with.
-    if (this.start === -1 && this.depth >= this.level && code > 32 && code !== colon) this.start = this.at;
+  protected override visit(code: number, nesting: Nesting): void {
+    const { depth, level } = this;
+    if (depth < 0) throw new ApiError("invalid_body", `There is an unmatched bracket after value ${this.number}.`);
+    if (nesting < 0) {
+      if (depth === level - 1) this.close();
+      if (depth < level) this.level = 1;
+    } else if (code === comma && depth === level) this.close();
+    else if (nesting > 0 && depth === 2 && this.isAtList()) {
+      this.cut();
+      this.level = 2;
+      this.number = 0;
+    } else if (!this.isOpen && depth - nesting >= level && isStartOfValue(code)) this.begin();
   }
 
   private isAtList(): boolean {
-    const length = this.begun.length + this.at - this.start;
-    return length <= maxNameLength && this.lists.test(this.begun + this.text.slice(this.start, this.at));
+    const name = this.openText;
+    return this.isOpen && name.length <= maxNameLength && this.lists.test(name);
   }
 
-  private close(found: TextPart[]): void {
-    if (this.start === -1) return;
+  private close(): void {
+    if (!this.isOpen) return;
     this.number += 1;
-    found.push({ number: this.number, text: this.begun + this.text.slice(this.start, this.at) });
-    this.begun = "";
-    this.start = -1;
+    this.found.push({ number: this.number, text: this.cut() });
   }
+}
+
+/** Spaces and line ends have lower codes than the first character of any value. */
+function isStartOfValue(code: number): boolean {
+  return code > 0x20 && code !== colon;
 }

@@ -5,6 +5,7 @@ import type { ClusterClient } from "../cluster/cluster-client.ts";
 import type { Position } from "../cluster/routing/node-call.ts";
 import type { StoreClient } from "../cluster/store/store.ts";
 import type { Target } from "../cluster/target.ts";
+import { BoundedMap } from "../support/bounded-map.ts";
 import type { ResponseHeader } from "./messages.ts";
 
 export interface Call {
@@ -65,19 +66,14 @@ function headerOf(group: string, position: Position, revision?: number): Respons
   };
 }
 
-/** Each response needs the digests of the same few names. */
-const digests = new Map<string, string>();
-/** Limits the memory of an isolate that serves many groups. */
-const maxDigests = 10_000;
+/** Each response needs the digests of the same few names. The bound is for an isolate that serves many groups. */
+const digests = new BoundedMap<string, string>(10_000);
 
 /** The upper 53 bits of FNV-1a with 64 bits (draft-eastlake-fnv). */
 function digest(text: string): string {
-  const known = digests.get(text);
-  if (known !== undefined) return known;
-  let hash = offsetBasis;
-  for (const byte of encoder.encode(text)) hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * prime);
-  const found = String(hash >> droppedBits || 1n);
-  if (digests.size >= maxDigests) digests.clear();
-  digests.set(text, found);
-  return found;
+  return digests.ensure(text, () => {
+    let hash = offsetBasis;
+    for (const byte of encoder.encode(text)) hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * prime);
+    return String(hash >> droppedBits || 1n);
+  });
 }

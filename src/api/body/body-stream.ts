@@ -3,15 +3,8 @@
 import { concatenate, endedEarly, unreadable } from "./body.ts";
 import { brokenCompression, type Compression, compressionOf, declaresDeflate, unicodeOf } from "./body-text.ts";
 
-const encoder = new TextEncoder();
-
-/** Yields the body in UTF-8. Its first bytes show compression and UTF-16, as those of whole bodies do. */
-export async function* utf8Chunks(request: Request): AsyncGenerator<Uint8Array, void> {
-  for await (const text of textChunks(request)) yield encoder.encode(text);
-}
-
 /**
- * Yields the body as text, without a byte order mark at its start.
+ * Yields the body as text, without a byte order mark at its start. Its first bytes show compression and UTF-16.
  *
  * @param refusal what to answer to bytes that are no text. Missing: they are replaced
  */

@@ -1,0 +1,76 @@
+/** Finds the values in JSON text that arrives in pieces, without parsing them. */
+
+const [quote, backslash] = [0x22, 0x5c];
+
+/** How a character changes the depth: 1 for an opening bracket or brace, and -1 for a closing one. */
+export type Nesting = -1 | 0 | 1;
+
+function nestingOf(code: number): Nesting {
+  if (code === 0x5b || code === 0x7b) return 1;
+  return code === 0x5d || code === 0x7d ? -1 : 0;
+}
+
+/** Tracks strings and brackets. A subclass decides where values begin and end. */
+export abstract class JsonSplitter {
+  protected depth = 0;
+  /** The piece that is being read. Earlier ones are not searched again, because a value may arrive in very many. */
+  private piece = "";
+  private at = 0;
+  /** The part of the open value that was in earlier pieces. */
+  private begun = "";
+  /** Where the open value begins in the piece. -1 between values. */
+  private start = -1;
+  private isInString = false;
+
+  /** Called for each character outside of strings, and for opening quotes. `depth` is the one after the character. */
+  protected abstract visit(code: number, nesting: Nesting): void;
+
+  protected scan(piece: string): void {
+    this.piece = piece;
+    for (; this.at < piece.length; this.at += 1) {
+      const code = piece.charCodeAt(this.at);
+      if (this.isInString) {
+        if (code === backslash) this.at += 1;
+        else if (code === quote) this.isInString = false;
+        continue;
+      }
+      const nesting = nestingOf(code);
+      this.isInString = code === quote;
+      this.depth += nesting;
+      this.visit(code, nesting);
+    }
+    // An escape may reach into the next piece.
+    this.at -= piece.length;
+    this.piece = "";
+    if (!this.isOpen) return;
+    this.begun += piece.slice(this.start);
+    this.start = 0;
+  }
+
+  protected get isOpen(): boolean {
+    return this.start !== -1;
+  }
+
+  /** The open value before the current character. */
+  protected get openText(): string {
+    return this.isOpen ? this.begun + this.piece.slice(this.start, this.at) : "";
+  }
+
+  /** The piece from the current character on. */
+  protected get unread(): string {
+    return this.piece.slice(this.at);
+  }
+
+  /** Opens a value at the current character. */
+  protected begin(): void {
+    this.start = this.at;
+  }
+
+  /** Closes the open value before the current character, and returns it. */
+  protected cut(): string {
+    const text = this.openText;
+    this.begun = "";
+    this.start = -1;
+    return text;
+  }
+}
