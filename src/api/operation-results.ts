@@ -1,7 +1,7 @@
 /** Shows the results of operations as JSON. */
 
 import { itemJson, keyJson, leaseJson, revisionsJson } from "../kv/item-json.ts";
-import type { Operation, OperationResult, TxnOperation, TxnResult } from "../kv/model.ts";
+import type { CommandResult, Operation, OperationResult, TxnOperation, TxnResult } from "../kv/model.ts";
 import { jsonList } from "./respond.ts";
 
 interface TxnJson {
@@ -16,8 +16,14 @@ export function txnJson({ succeeded, results }: TxnResult, { success, failure }:
   return { succeeded, results: results.map((result, at) => resultJson(result, operations[at])) };
 }
 
+/** The result of a line of a batch or of a stream. */
+export function lineJson({ txn, revision }: CommandResult & { readonly status: "txn" }, line?: TxnOperation): object {
+  const [result] = txn.results;
+  return { ...(result && resultJson(result, line?.success[0])), revision };
+}
+
 /** Takes the key from `operation`, because results of the store do not repeat it. */
-export function resultJson(result: OperationResult, operation: Operation | undefined): object {
+function resultJson(result: OperationResult, operation: Operation | undefined): object {
   switch (result.kind) {
     case "put": {
       const previous = result.previous === null ? {} : { previous: itemJson(result.previous) };

@@ -1,7 +1,7 @@
 /** Reads the operations of a transaction from JSON. */
 
 import { metadataOfJson } from "./headers.ts";
-import { Fields } from "./body/json-fields.ts";
+import { Fields, type Wording } from "./body/json-fields.ts";
 import { storeRefusal } from "../cluster/errors.ts";
 import {
   isHeaderText,
@@ -31,6 +31,7 @@ import {
   oneKey,
   putOperation,
   rangeOperation,
+  single,
 } from "../kv/operations.ts";
 import { lifetimeNames, lifetimeOf, parseInt64, type Refuse, ttlMsOf } from "./parse.ts";
 
@@ -71,8 +72,7 @@ const compareFields = [...spanFields, "exists", "target", "op", "to", "encoding"
  * `{"key": "a", "exists": true}`, or `{"key": "a", "target": "mod_revision", "op": "=", "to": 7}`. `op` defaults to
  * `=`. If there are several keys, the compare must hold for all.
  */
-function readCompare(value: unknown, place: string): Compare {
-  const fields = new Fields(value, place, compareFields);
+function readCompare(fields: Fields): Compare {
   const span = readSpan(fields);
   const exists = fields.has("exists");
   if (exists === fields.has("target")) fields.refuseAll("must have either exists or target");
@@ -103,11 +103,10 @@ const putFields = [...keyFields, ...contentFields, ...lifetimeNames, "keep_value
  * `{"key": "a", "value": "1"}` and options. `previous` returns the item before the put; `keep_value` and `keep_lease`
  * keep the key's present value and lease.
  */
-function readPutFields(value: unknown, place: string, nowMs: number): PutOperation {
-  const fields = new Fields(value, place, putFields);
+function readPut(fields: Fields, nowMs: number): PutOperation {
   const ignoreValue = fields.flag("keep_value");
   const hasContent = contentFields.some((name) => fields.has(name));
-  if (ignoreValue && hasContent) fields.refuse("keep_value", `can't be combined with ${contentFields.join(", ")}`);
+  if (ignoreValue && hasContent) fields.refuse("keep_value", "can't be combined with", contentFields);
   if (!ignoreValue && !fields.has("value")) fields.refuse("value", "is required");
   const words = {
     ttl: fields.words("ttl"),
@@ -149,8 +148,7 @@ const sortTargets: Readonly<Record<(typeof sortNames)[number], SortTarget>> = {
 };
 
 /** `{"key": "a"}` or `{"prefix": "a/", "limit": 10, "sort": "mod_revision", "order": "descending"}`. */
-function readRangeFields(value: unknown, place: string): RangeOperation {
-  const fields = new Fields(value, place, rangeFields);
+function readRange(fields: Fields): RangeOperation {
   const sort = fields.choice("sort", sortNames);
   const order = fields.choice("order", ["ascending", "descending"]);
   return rangeOperation({
@@ -171,34 +169,51 @@ function readRangeFields(value: unknown, place: string): RangeOperation {
 const kinds = ["put", "get", "delete", "increment", "txn"] as const;
 
 /** Matches all JSON whose operations depend on the time. A name can have escapes. */
-export const mayHaveExpiry = /expires_at|\\u/;
+const mayHaveExpiry = /expires_at|\\u/;
+
+/**
+ * Reads a line of a batch or of a stream. The result builds its transaction, and reads the line again only if it depends on
+ * the time.
+ *
+ * @param text the line that `value` was parsed from
+ */
+export function readLine(value: unknown, text: string, place: string): (nowMs: number) => TxnOperation {
+  const build = (nowMs: number): TxnOperation => single(new OperationReader(nowMs).operation(value, place));
+  if (mayHaveExpiry.test(text)) return build;
+  const txn = build(0);
+  return () => txn;
+}
 
 /** Reads the operations of one command. Moments of expiry become durations from `nowMs` on. */
 export class OperationReader {
   private readonly nowMs: number;
+  private readonly wording: Wording | undefined;
   /** The number of operations and compares that the command may still have. */
-  private room = maxReadOperations;
+  private remaining = maxReadOperations;
 
-  constructor(nowMs: number) {
+  constructor(nowMs: number, wording?: Wording) {
     this.nowMs = nowMs;
+    this.wording = wording;
   }
 
   /** `{"if": [compares], "then": [operations], "else": [operations]}`. Missing lists are empty. */
   txn(value: unknown, place: string, depth = 1): TxnOperation {
-    const fields = new Fields(value, place, ["if", "then", "else"]);
+    const fields = new Fields(value, place, ["if", "then", "else"], this.wording);
     const lists = (["if", "then", "else"] as const).map((name) => fields.list(name) ?? []);
     // Checks only the limits of the encoding. The store checks those that include nested transactions.
-    const longest = Math.max(...lists.map((list) => list.length));
-    this.room -= lists.reduce((sum, list) => sum + list.length, 0);
-    if (longest > maxOperations || this.room < 0 || depth > maxTxnDepth) {
+    const maxLength = Math.max(...lists.map((list) => list.length));
+    this.remaining -= lists.reduce((sum, list) => sum + list.length, 0);
+    if (maxLength > maxOperations || this.remaining < 0 || depth > maxTxnDepth) {
       throw storeRefusal({ reason: "too_many_operations" });
     }
     const [compares = [], success = [], failure = []] = lists;
     const operation = (name: string) => (one: unknown, at: number) =>
       this.operation(one, `${fields.placeOf(name)}[${at}]`, depth);
+    const compare = (one: unknown, at: number): Compare =>
+      readCompare(new Fields(one, `${fields.placeOf("if")}[${at}]`, compareFields, this.wording));
     return {
       kind: "txn",
-      compares: compares.map((compare, at) => readCompare(compare, `${fields.placeOf("if")}[${at}]`)),
+      compares: compares.map(compare),
       success: success.map(operation("then")),
       failure: failure.map(operation("else")),
     };
@@ -206,37 +221,39 @@ export class OperationReader {
 
   /** One of `{"put": …}`, `{"get": …}`, `{"delete": …}`, `{"increment": …}` and `{"txn": …}`. */
   operation(value: unknown, place: string, depth = 1): Operation {
-    const fields = new Fields(value, place, kinds);
+    const fields = new Fields(value, place, kinds, this.wording);
     const [kind, ...more] = kinds.filter((name) => fields.has(name));
     if (kind === undefined || more.length > 0) {
       return fields.refuseAll(`must have exactly one of ${kinds.join(", ")}`);
     }
-    const inner = fields.value(kind);
-    const innerPlace = fields.placeOf(kind);
+    return this.ofKind(kind, fields.value(kind), fields.placeOf(kind), depth);
+  }
+
+  /** Reads the object inside an operation. */
+  ofKind(kind: (typeof kinds)[number], value: unknown, place: string, depth = 1): Operation {
+    const fields = (known: readonly string[]): Fields => new Fields(value, place, known, this.wording);
     switch (kind) {
       case "put":
-        return readPutFields(inner, innerPlace, this.nowMs);
+        return readPut(fields(putFields), this.nowMs);
       case "get":
-        return readRangeFields(inner, innerPlace);
+        return readRange(fields(rangeFields));
       case "delete":
-        return readDelete(inner, innerPlace);
+        return readDelete(fields([...spanFields, "previous"]));
       case "increment":
-        return readIncrement(inner, innerPlace);
+        return readIncrement(fields([...keyFields, ...incrementNames]));
       case "txn":
-        return this.txn(inner, innerPlace, depth + 1);
+        return this.txn(value, place, depth + 1);
     }
   }
 }
 
 /** `{"key": "a"}` or `{"prefix": "a/"}`. `previous` returns the deleted items. */
-function readDelete(value: unknown, place: string): DeleteOperation {
-  const fields = new Fields(value, place, [...spanFields, "previous"]);
+function readDelete(fields: Fields): DeleteOperation {
   return deleteOperation(readSpan(fields), fields.flag("previous") ? "values" : "none");
 }
 
 /** `{"key": "a", "by": 5}`, with `ttl`, `min` and `max` as options. */
-function readIncrement(value: unknown, place: string): IncrementOperation {
-  const fields = new Fields(value, place, [...keyFields, ...incrementNames]);
+function readIncrement(fields: Fields): IncrementOperation {
   const [by, min, max] = [fields.int64("by"), fields.int64("min"), fields.int64("max")];
   return incrementOf(readKey(fields), { by, ttl: fields.words("ttl"), min, max }, fields.refuse);
 }

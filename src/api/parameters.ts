@@ -4,8 +4,8 @@ import { ApiError } from "../cluster/errors.ts";
 import { maxKeyBytes } from "../kv/limits.ts";
 import { decodePercent, parseCount, type Refuse } from "./parse.ts";
 
-export const refuseParameter: Refuse = (name, rule) => {
-  throw new ApiError("invalid_parameter", `${name} ${rule}.`);
+export const refuseParameter: Refuse = (name, rule, named = []) => {
+  throw new ApiError("invalid_parameter", `${[name, rule, named.join(", ")].join(" ").trim()}.`);
 };
 
 const decoder = new TextDecoder();

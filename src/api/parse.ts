@@ -4,8 +4,8 @@ import { parseLeaseId } from "../cluster/store/lease-id.ts";
 import { maxTtlMs } from "../kv/limits.ts";
 import { type LeaseId, noLease, type PutOperation } from "../kv/model.ts";
 
-/** Throws an error about the named value. `rule` completes the sentence. */
-export type Refuse = (name: string, rule: string) => never;
+/** Throws an error about the named value. `rule` completes the sentence, followed by the names in `named`. */
+export type Refuse = (name: string, rule: string, named?: readonly string[]) => never;
 
 /** Also with a point before zeros, or an exponent. In a query, a plus arrives as a space. */
 const numeral = /^([+-]?)(\d{1,40})(?:\.(\d{1,40}))?(?:e[+ ]?(\d{1,2}))?$/i;
@@ -146,7 +146,7 @@ type Lifetime = Pick<PutOperation, "ttlMs" | "lease" | "ignoreLease">;
 /** Converts a moment to a duration from `nowMs` on. Refuses a moment that has passed. */
 export function lifetimeOf(words: LifetimeWords, nowMs: number, refuse: Refuse): Lifetime {
   const [name, other] = lifetimeNames.filter((given) => words[given] !== undefined && words[given] !== false);
-  if (name !== undefined && other !== undefined) refuse(name, `can't be combined with ${other}`);
+  if (name !== undefined && other !== undefined) refuse(name, "can't be combined with", [other]);
   const { ttl = "", expires_at: expiresAt = "", lease = "" } = words;
   switch (name) {
     case "ttl":

@@ -1,6 +1,6 @@
 /** Keeps the commands of one connection in their order, also if the client repeats them over the next one. */
 
-import { unplacedRead } from "../cluster/store/batch.ts";
+import { unorderedRead } from "../cluster/store/batch.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { cancellationOf } from "../cluster/store/idempotency.ts";
 import type { CommandResult } from "../kv/model.ts";
@@ -104,9 +104,9 @@ export class StreamOrder {
 /** The last revision that a read before this write may see, or an error if it is unknown. Undefined if the write had no effect. */
 export function limitOf({ isWrite, result: written }: Outcome): number | ApiError | undefined {
   if (isWrite !== true || written === undefined) return undefined;
-  if (written instanceof ApiError) return written.ambiguous ? unplacedRead(written.code) : undefined;
+  if (written instanceof ApiError) return written.ambiguous ? unorderedRead(written.code) : undefined;
   if (written.status === "txn") return hasWritten(written.txn) ? written.revision - 1 : undefined;
-  return isForgotten(written) ? unplacedRead("result_forgotten") : undefined;
+  return isForgotten(written) ? unorderedRead("result_forgotten") : undefined;
 }
 
 export function isForgotten(written: Written | undefined): boolean {

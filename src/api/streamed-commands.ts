@@ -2,33 +2,25 @@
 
 import type { Access } from "../cluster/access/access.ts";
 import { decodeLimitedStream } from "../cluster/access/access-codec.ts";
-import { isCompacted } from "../cluster/store/batch.ts";
+import { encodeLine, runReads, type TxnLine, txnLineOf } from "../cluster/store/batch.ts";
 import { ApiError, errorJson, notUnderstood, rateExceeded, storeRefusal } from "../cluster/errors.ts";
 import { permitCommand, permitReads } from "../cluster/access/guard.ts";
-import {
-  encodeKeyCheck,
-  encodeProbe,
-  type IdempotencyKey,
-  isProbeResult,
-  keyOfRead,
-} from "../cluster/store/idempotency.ts";
+import { type IdempotencyKey, isProbeResult, keyOfRead } from "../cluster/store/idempotency.ts";
 import { LeaseLookup } from "../cluster/access/lease-lookup.ts";
 import { failureMessages, finalError, handlingOf } from "../cluster/routing/refusals.ts";
 import { rateOf } from "../cluster/access/request-rate.ts";
-import { buildAt, encodeWrite } from "../cluster/store/store.ts";
 import { isHeaderText, maxIdempotencyKeyLength, maxResponseBytes } from "../kv/limits.ts";
 import { withOrigin } from "../kv/command-codec.ts";
-import type { CommandResult, Operation, ReadsQuery, TxnOperation } from "../kv/model.ts";
-import { onlyReads } from "../kv/operations.ts";
+import type { CommandResult, ReadsQuery, TxnOperation } from "../kv/model.ts";
 import { decodeAnswer, encodeQuery } from "../kv/query-codec.ts";
 import { decodeResult } from "../kv/result-codec.ts";
 import { exactRules } from "../kv/rules.ts";
-import { maxBatchAnswerBytes } from "../protocol/batch.ts";
 import type { CallOutcome } from "../protocol/calls.ts";
+import { isObject } from "../protocol/json.ts";
 import type { MessageReader, StreamedAnswers, StreamedCommands, StreamNode } from "../protocol/stream.ts";
 import { parseJsonText } from "./body/json-fields.ts";
-import { resultJson } from "./operation-results.ts";
-import { mayHaveExpiry, OperationReader } from "./operations.ts";
+import { lineJson } from "./operation-results.ts";
+import { readLine } from "./operations.ts";
 import { isForgotten, limitOf, type Outcome, StreamOrder, type Written } from "./stream-order.ts";
 
 /** JSON can be six times as long as the text in it, and an isolate holds a message of a WebSocket several times. */
@@ -39,14 +31,9 @@ type Refused = Extract<CallOutcome, { readonly done: false }>;
 /** Returned with the answer as the client sent it. */
 type Id = string | number | undefined;
 
-interface Command {
+interface Command extends TxnLine {
   readonly kind: "write" | "read";
   readonly id: Id;
-  /** In which points in time are durations from `nowMs` on. */
-  readonly build: (nowMs: number) => TxnOperation;
-  readonly txn: TxnOperation;
-  /** Why a write of a session can no longer be executed. An earlier attempt may have come in time. */
-  readonly expired?: ApiError;
 }
 
 interface Mistake {
@@ -105,9 +92,9 @@ export class StreamReader implements MessageReader {
     const lines: Line[] = [];
     const nowMs = Date.now();
     for (const [at, line] of text.split("\n").entries()) {
-      if (line.trim() !== "") lines.push(readLine(line, `Line ${at + 1}`, this.isRepeatable, nowMs));
+      if (line.trim() !== "") lines.push(readCommand(line, `Line ${at + 1}`, this.isRepeatable, nowMs));
     }
-    return new Commands(lines, nowMs, this);
+    return new MessageCommands(lines, this);
   }
 
   /**
@@ -129,18 +116,16 @@ interface Read {
   readonly isDecided: boolean;
 }
 
-class Commands implements StreamedCommands {
+class MessageCommands implements StreamedCommands {
   private readonly lines: readonly Line[];
-  private readonly nowMs: number;
   private readonly stream: StreamReader;
   private node: StreamNode | null = null;
   private settled: Promise<readonly Settled[]> = Promise.resolve([]);
   /** See `confirmedRevision`. Null until a read needs it. */
   private confirmed: Promise<number | ApiError> | null = null;
 
-  constructor(lines: readonly Line[], nowMs: number, stream: StreamReader) {
+  constructor(lines: readonly Line[], stream: StreamReader) {
     this.lines = lines;
-    this.nowMs = nowMs;
     this.stream = stream;
   }
 
@@ -215,9 +200,9 @@ class Commands implements StreamedCommands {
         throw rateExceeded(access.quotas.requestsPerSecond);
       }
       if (access !== null && (line.kind === "read" || line.expired !== undefined)) permitReads(access, line.txn);
-      if (line.kind === "write") return { line, command: await this.permit(await this.encode(line, areLines), node) };
+      if (line.kind === "write") return { line, command: await this.commandOf(line, node, areLines) };
       if (pinId === undefined) return { line };
-      const check = await encodeKeyCheck(line.txn, await keyOfRead(this.keyOf(line)), { isLine: true });
+      const check = await encodeLine(line, await keyOfRead(this.keyOf(line)), this.count, { isLine: true });
       // A client that may not store keys may still read.
       return await this.permit(check, node).then(
         (command) => ({ line, command, isPinned }),
@@ -239,11 +224,9 @@ class Commands implements StreamedCommands {
     return { line: { kind: "mistake", id: line.id, error: stream.refusal } };
   }
 
-  private encode(line: Command, isLine: boolean): Promise<Uint8Array> {
+  private async commandOf(line: Command, node: StreamNode, isLine: boolean): Promise<Uint8Array> {
     const once = this.stream.isRepeatable ? this.keyOf(line) : null;
-    if (once !== null && line.expired !== undefined) return encodeProbe(line.build(0), once, isLine ? { isLine } : {});
-    const maxAnswerBytes = Math.floor(maxBatchAnswerBytes / this.lines.length);
-    return encodeWrite(line.build, once, { maxAnswerBytes, ...(isLine && { isLine }) }, this.nowMs);
+    return await this.permit(await encodeLine(line, once, this.count, isLine ? { isLine } : {}), node);
   }
 
   /** Returns the command as a limited client may propose it. */
@@ -293,30 +276,22 @@ class Commands implements StreamedCommands {
    * Each read sees the writes before it, and none of the stream's after it. Both the confirmed revision and the one before a
    * later write include all that was committed when the read arrived, so the earlier of them does.
    */
-  private async read(reads: readonly Read[], steps: readonly Settled[]): Promise<ReadonlyMap<number, Written>> {
+  private async read(
+    reads: readonly Read[],
+    steps: readonly Settled[],
+  ): Promise<readonly (readonly [number, Written])[]> {
     const { node } = this;
-    const answers = new Map<number, Written>();
-    if (node === null || reads.length === 0) return answers;
+    if (node === null) return [];
     const latest = reads.every(({ isDecided }) => isDecided) ? [] : await this.latestRevisions(node, steps);
-    const placed = reads.flatMap((read) => {
-      const revision = read.isDecided ? read.earliest : (latest[read.at] ?? notUnderstood());
-      if (!(revision instanceof ApiError)) return { ...read, revision: Math.max(read.earliest, revision) };
-      answers.set(read.at, revision);
-      return [];
-    });
-    for (const [at, result] of await readAt(node, placed)) answers.set(at, result);
-    // If a compaction has passed its revision, the present serves a read that no write of the stream follows.
     const lastWrite = steps.findLastIndex(({ line }) => line.kind === "write");
-    const late = placed.filter(({ at, isDecided }) => {
-      const answer = answers.get(at);
-      return !isDecided && at > lastWrite && !(answer instanceof ApiError) && isCompacted(answer);
+    const ordered = reads.map(({ at, txn, earliest, isDecided }) => {
+      const limit = isDecided ? earliest : (latest[at] ?? notUnderstood());
+      const revision = limit instanceof ApiError ? limit : Math.max(earliest, limit);
+      return { at, txn, revision, mayMove: !isDecided && at > lastWrite };
     });
-    const present = await readAt(
-      node,
-      late.map((read) => ({ ...read, revision: 0 })),
-    );
-    if (!this.stream.order.hasLaterWrites) for (const [at, result] of present) answers.set(at, result);
-    return answers;
+    const hasLaterWrites = (): boolean => this.stream.order.hasLaterWrites;
+    const answers = await runReads(ordered, (asked) => readAt(node, asked), hasLaterWrites);
+    return Array.from(answers, ([at, answer]) => [at, answer instanceof ApiError ? answer : answer.result]);
   }
 
   /** For each step, the revision that a read in its place is to see. */
@@ -364,29 +339,25 @@ function leaseLookupAt(node: StreamNode): LeaseLookup {
   });
 }
 
-/** Reads each transaction at its revision. Returns the results by `at`. */
-async function readAt(
-  node: StreamNode,
-  reads: readonly (ReadsQuery["reads"][number] & Pick<Read, "at">)[],
-): Promise<ReadonlyMap<number, Written>> {
-  if (reads.length === 0) return new Map();
+/** Reads each transaction at its revision. */
+async function readAt(node: StreamNode, reads: ReadsQuery["reads"]): Promise<({ result: CommandResult } | ApiError)[]> {
   const outcome = await node.query(encodeQuery({ kind: "reads", reads, maxAnswerBytes: maxResponseBytes }));
-  const answer = outcome.done ? decodeAnswer(outcome.result) : undefined;
-  const results = answer?.status === "reads" ? answer.results : [];
-  return new Map(reads.map(({ at }, place) => [at, results[place] ?? errorIn(outcome) ?? notUnderstood()]));
+  if (!outcome.done) return reads.map(() => errorOf(outcome));
+  const answer = decodeAnswer(outcome.result);
+  return answer?.status === "reads" ? answer.results.map((result) => ({ result })) : [];
 }
 
-function readLine(text: string, place: string, isOfSession: boolean, nowMs: number): Line {
+function readCommand(text: string, place: string, isOfSession: boolean, nowMs: number): Line {
   let id: Id;
   try {
     const { id: given, ...operation } = parseObject(text, place);
     id = readId(given, place);
-    const read = (fromMs: number): TxnOperation => single(new OperationReader(fromMs).operation(operation, place));
-    const txn = isOfSession ? buildAt(read, nowMs) : read(nowMs);
-    if (!(txn instanceof ApiError) && onlyReads(txn)) return { kind: "read", id, build: () => txn, txn };
+    const line = txnLineOf(readLine(operation, text, place), nowMs);
+    if (line.isRead) return { ...line, kind: "read", id };
     if (isOfSession && id === undefined) throw new ApiError("invalid_body", `${place}.id is required in a session.`);
-    if (txn instanceof ApiError) return { kind: "write", id, build: read, txn: read(0), expired: txn };
-    return { kind: "write", id, build: mayHaveExpiry.test(text) ? read : () => txn, txn };
+    // Without a session there is no earlier attempt.
+    if (!isOfSession && line.expired !== undefined) throw line.expired;
+    return { ...line, kind: "write", id };
   } catch (error) {
     if (error instanceof ApiError) return { kind: "mistake", id, error };
     throw error;
@@ -395,7 +366,7 @@ function readLine(text: string, place: string, isOfSession: boolean, nowMs: numb
 
 function parseObject(text: string, place: string): Readonly<Record<string, unknown>> {
   const value = parseJsonText(text, place);
-  if (typeof value === "object" && value !== null && !Array.isArray(value)) return { ...value };
+  if (isObject(value)) return value;
   throw new ApiError("invalid_body", `${place} must be a JSON object.`);
 }
 
@@ -405,10 +376,6 @@ function readId(given: unknown, place: string): Id {
   if (typeof given === "string" && given !== "" && isHeaderText(given, maxIdempotencyKeyLength)) return given;
   const rule = `must be an integer or 1 to ${maxIdempotencyKeyLength} ASCII characters`;
   throw new ApiError("invalid_body", `${place}.id ${rule}.`);
-}
-
-function single(operation: Operation): TxnOperation {
-  return { kind: "txn", compares: [], success: [operation], failure: [] };
 }
 
 function revisionIn(outcome: CallOutcome): number | ApiError {
@@ -446,6 +413,5 @@ function answerJson(answer: CommandResult | ApiError, line: Line): object {
     return { ...id, error: errorJson(storeRefusal(answer.refusal, {}, answer.revision)) };
   }
   if (answer.status !== "txn" || line.kind === "mistake") return { ...id, error: errorJson(notUnderstood()) };
-  const [result] = answer.txn.results;
-  return { ...id, ...(result && resultJson(result, line.txn.success[0])), revision: answer.revision };
+  return { ...id, ...lineJson(answer, line.txn) };
 }

@@ -12,7 +12,7 @@ import { maxTtlMs } from "../kv/limits.ts";
 import { textFromUtf8 } from "./entries.ts";
 import type { Bytes, Held, Holder, HoldOptions, PlaceName } from "./types.ts";
 import { valueFrom } from "./bytes.ts";
-import { toRestNames } from "./rest-names.ts";
+import { argumentFields, callerWording } from "./rest-names.ts";
 
 export type PlaceKind = "locks" | "elections";
 
@@ -27,7 +27,7 @@ export async function grantLease(
   ttlMs: number,
   options: { readonly id?: string },
 ): Promise<{ id: string; ttlMs: number }> {
-  const fields = new Fields(toRestNames({ ...options, ttlMs }), "", ["id", "ttl"]);
+  const fields = argumentFields({ ...options, ttlMs }, ["id", "ttl"]);
   const chosen = leaseIn(fields, "id");
   const lifeMs = ttlIn(fields) ?? fields.refuse("ttl", "is required");
   const granted = await (chosen === undefined ? store.grantNewLease(lifeMs) : store.grantLease(chosen, lifeMs));
@@ -56,7 +56,7 @@ export async function hold(
   options: HoldOptions,
   background: (work: Promise<unknown>) => void,
 ): Promise<Held> {
-  const fields = new Fields(toRestNames(options), "", ["ttl", "lease", "wait_ms", "value"]);
+  const fields = argumentFields(options, ["ttl", "lease", "wait_ms", "value"]);
   const waitMs = fields.number("wait_ms");
   if (waitMs > maxWaitMs) fields.refuse("wait_ms", `can be up to ${maxWaitMs}`);
   const value = fields.has("value") ? valueFrom(fields.value("value")) : nothing;
@@ -109,7 +109,7 @@ function placeNotFound(kind: PlaceKind): ApiError {
 }
 
 function placeIn(named: PlaceName): { readonly token: number } | { readonly lease: LeaseId } {
-  const fields = new Fields(toRestNames(named), "", ["token", "lease"]);
+  const fields = argumentFields(named, ["token", "lease"]);
   const lease = leaseIn(fields, "lease");
   if (lease !== undefined && !fields.has("token")) return { lease };
   const token = fields.number("token");
@@ -120,11 +120,11 @@ function placeIn(named: PlaceName): { readonly token: number } | { readonly leas
 function placeLeaseIn(fields: Fields): PlaceLease {
   const [lease, ttlMs] = [leaseIn(fields, "lease"), ttlIn(fields)];
   if (lease === undefined) return { ttlMs: ttlMs ?? defaultTtlMs };
-  return ttlMs === undefined ? lease : fields.refuse("lease", "cannot be combined with ttl");
+  return ttlMs === undefined ? lease : fields.refuse("lease", "cannot be combined with ttlMs");
 }
 
 function leaseOf(lease: unknown): LeaseId {
-  const fields = new Fields({ lease }, "", ["lease"]);
+  const fields = new Fields({ lease }, "", ["lease"], callerWording);
   return leaseIn(fields, "lease") ?? fields.refuse("lease", "is required");
 }
 

@@ -2,7 +2,6 @@
 
 import { ApiError, type ErrorCode, internalError } from "../cluster/errors.ts";
 import { SentWrites } from "../cluster/routing/sent-writes.ts";
-import { toCallerNames } from "./rest-names.ts";
 
 /**
  * The error that a binding throws. If the caller's compatibility date is 2026-04-21 or later, it receives an `Error` with
@@ -35,8 +34,8 @@ export class KvError extends Error {
   }
 }
 
-/** Callers of a binding write no URLs. */
-const urlAdvice = / (?:In a URL, .*|GET .* shows what you may do\.)$/;
+/** The store's refusals are written for HTTP, but callers of a binding write no URLs and no headers. */
+const httpAdvice = / (?:In a URL, .*|GET .* shows what you may do\.)$/;
 
 /** Runs `work` and replaces its errors with public ones. No other detail of an error may leave this Worker. */
 export async function withPublicErrors<Value>(
@@ -53,8 +52,6 @@ export async function withPublicErrors<Value>(
 }
 
 function raftErrorOf(error: ApiError): RaftError {
-  const { code, message } = error;
-  // Only errors with this code name fields: the binding shares their reader with the REST API.
-  const own = code === "invalid_body" ? toCallerNames(message) : message;
-  return new RaftError(error, `${code}: ${own.replace("Idempotency-Key", "idempotencyKey").replace(urlAdvice, "")}`);
+  const message = error.message.replace("Idempotency-Key", "idempotencyKey").replace(httpAdvice, "");
+  return new RaftError(error, `${error.code}: ${message}`);
 }

@@ -1,5 +1,6 @@
 /** Translates between the names of the binding and those of the REST API, so that one reader checks the input of both. */
 
+import { Fields, type Wording } from "../api/body/json-fields.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { maxTtlMs } from "../kv/limits.ts";
 import { bytesFrom } from "./bytes.ts";
@@ -7,10 +8,11 @@ import { bytesFrom } from "./bytes.ts";
 /** Fields whose values are names of fields. */
 const fieldsWithNames: readonly string[] = ["target", "sort"];
 
-/** The binding has other names for these, because an object with a member `then` counts as a promise. */
+/** The names that differ in more than their case. An object with a member `then` would count as a promise. */
 const restNames: ReadonlyMap<string, string> = new Map([
   ["success", "then"],
   ["failure", "else"],
+  ["ttlMs", "ttl"],
 ]);
 const callerNames: ReadonlyMap<string, string> = new Map(Array.from(restNames, ([name, rest]) => [rest, name]));
 
@@ -24,18 +26,16 @@ export function toRestNames(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([name, field]) => toRestField(name, field)));
 }
 
-/**
- * Puts the caller's names into an error of the REST API's reader: `then[0].put.key_encoding` is
- * `success[0].put.keyEncoding`. Methods for one key have their options in `put`, `delete` and `increment`.
- */
-export function toCallerNames(message: string): string {
-  return message
-    .replace(/^(?:The body|put|delete|increment) /, "The argument ")
-    .replace(/^(?:put|delete|increment)\./, "")
-    .replace("must be a JSON object", "must be an object")
-    .replaceAll(/\b(?:then|else)(?=[[,]|\.$| must )/g, (name) => callerNames.get(name) ?? name)
-    .replaceAll(/\bttl\b/g, "ttlMs")
-    .replaceAll(/(?<=[a-z])_([a-z])/g, (_, letter: string) => letter.toUpperCase());
+/** Errors use the caller's names: `then[0].put.key_encoding` is `success[0].put.keyEncoding`. */
+export const callerWording: Wording = {
+  whole: "The argument",
+  object: "an object",
+  nameOf: (name) => callerNames.get(name) ?? camelCase(name),
+};
+
+/** The fields of an argument, by their names in the REST API. */
+export function argumentFields(argument: unknown, known: readonly string[]): Fields {
+  return new Fields(toRestNames(argument), "", known, callerWording);
 }
 
 function toRestField(name: string, field: unknown): readonly [string, unknown] {
@@ -48,6 +48,10 @@ function toRestField(name: string, field: unknown): readonly [string, unknown] {
 
 function snakeCase(name: string): string {
   return name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
+}
+
+function camelCase(name: string): string {
+  return name.replaceAll(/(?<=[a-z])_([a-z])/g, (_, letter: string) => letter.toUpperCase());
 }
 
 /** Numbers may come as text, too. */

@@ -11,7 +11,7 @@ import { entryOf, optionalEntry } from "./entries.ts";
 import { withPublicErrors } from "./failure.ts";
 import { readOptionsIn, readFields } from "./reading.ts";
 import type { WatchMessage, WatchOptions } from "./types.ts";
-import { toRestNames } from "./rest-names.ts";
+import { argumentFields } from "./rest-names.ts";
 
 const watchFields = [...spanFields, ...readFields, "from", "after", "previous", "events", "progress_ms"];
 
@@ -58,7 +58,7 @@ export class RaftWatch extends RpcTarget {
 }
 
 export async function openRaftWatch(store: StoreClient, options: WatchOptions): Promise<RaftWatch> {
-  const fields = new Fields(toRestNames(options), "", watchFields);
+  const fields = argumentFields(options, watchFields);
   const end = new AbortController();
   const only = fields.choice("events", ["put", "delete"]);
   const from = startIn(fields);

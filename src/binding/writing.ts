@@ -18,7 +18,7 @@ import { bytesFrom, gatheredBytes, valueFrom } from "./bytes.ts";
 import { entryOf, resultOf, txnOf } from "./entries.ts";
 import { keyOf } from "./reading.ts";
 import type * as types from "./types.ts";
-import { toRestNames } from "./rest-names.ts";
+import { argumentFields, callerWording, toRestNames } from "./rest-names.ts";
 
 /** A slash and the number of a page. */
 const maxPageSuffixLength = 8;
@@ -48,7 +48,7 @@ export async function revert(
 ): Promise<types.PutResult> {
   const { own } = split(toRestNames(options), []);
   const keyBytes = keyOf(key);
-  const asked = new Fields({ revision }, "", ["revision"]);
+  const asked = new Fields({ revision }, "", ["revision"], callerWording);
   const at = asked.number("revision") || asked.refuse("revision", "must be a positive integer");
   return putResultOf(await revertKeyTo(store, keyBytes, at, conditionsIn(own)));
 }
@@ -67,12 +67,14 @@ export async function copy(
   to: types.Bytes,
   options: types.CopyOptions,
 ): Promise<types.CopyResult> {
-  const fields = new Fields(toRestNames(options), "", ["existing", "idempotency_key", ...(moves ? [] : ["revision"])]);
+  const fields = argumentFields(options, ["existing", "idempotency_key", ...(moves ? [] : ["revision"])]);
   const once = idempotencyIn(fields, maxIdempotencyKeyLength - maxPageSuffixLength);
   const isPrefix = typeof from === "object" && bytesFrom(from) === undefined;
-  const source = isPrefix ? { prefix: keyOf(new Fields(from, "", ["prefix"]).value("prefix")) } : { key: keyOf(from) };
+  const source = isPrefix
+    ? { prefix: keyOf(new Fields(from, "", ["prefix"], callerWording).value("prefix")) }
+    : { key: keyOf(from) };
   const { idempotency_key: _, ...chosen } = fields.given;
-  const request = readCopy({ ...source, to: keyOf(to), ...chosen }, moves);
+  const request = readCopy({ ...source, to: keyOf(to), ...chosen }, moves, callerWording);
   const done = { keys: 0, skipped: 0, expired: 0 };
   for (let [after, count] = [request.after, 1]; ; count += 1) {
     const ofPage = once && { ...once, key: `${once.key}/${count}` };
@@ -100,9 +102,10 @@ export async function removeMany(
   span: types.Span | undefined,
   options: types.WriteOptions,
 ): Promise<types.DeleteResult> {
-  const idempotencyKey = idempotencyIn(new Fields(toRestNames(options), "", ["idempotency_key"]));
-  const operation = { delete: toRestNames(span ?? {}) };
-  const build = (nowMs: number): CommandBody => single(new OperationReader(nowMs).operation(operation, ""));
+  const idempotencyKey = idempotencyIn(argumentFields(options, ["idempotency_key"]));
+  const operation = toRestNames(span ?? {});
+  const build = (nowMs: number): CommandBody =>
+    single(new OperationReader(nowMs, callerWording).ofKind("delete", operation, ""));
   const { txn, revision } = await store.command("txn", build, { idempotencyKey });
   const [result] = txn.results;
   return { revision, deleted: result?.kind === "delete" ? result.deleted : 0, previous: [] };
@@ -124,9 +127,9 @@ export async function transact(
   txn: types.Txn,
   options: types.WriteOptions,
 ): Promise<types.TxnResult> {
-  const idempotencyKey = idempotencyIn(new Fields(toRestNames(options), "", ["idempotency_key"]));
+  const idempotencyKey = idempotencyIn(argumentFields(options, ["idempotency_key"]));
   const restNames = toRestNames(txn);
-  const build = (nowMs: number) => new OperationReader(nowMs).txn(restNames, "");
+  const build = (nowMs: number) => new OperationReader(nowMs, callerWording).txn(restNames, "");
   const written = await store.command("txn", build, { idempotencyKey });
   return txnOf(written.txn, written.revision);
 }
@@ -142,17 +145,18 @@ function change<Kind extends KeyOperation["kind"]>(
   const { own, rest } = split(toRestNames(options), optionFields[kind]);
   const keyBytes = keyOf(key);
   const conditions = conditionsIn(own);
-  const operation = { [kind]: { ...rest, ...(toRestNames(content) as object), key: keyBytes } };
-  const build = (nowMs: number) => new OperationReader(nowMs).operation(operation, "") as KeyOperation;
+  const operation = { ...rest, ...(toRestNames(content) as object), key: keyBytes };
+  const build = (nowMs: number) =>
+    new OperationReader(nowMs, callerWording).ofKind(kind, operation, "") as KeyOperation;
   return store.writeKey(build, conditions) as Promise<KeyWrite<Kind>>;
 }
 
 /** Separates the options of the write from those of its operation. */
 function split(options: unknown, known: readonly string[]): { readonly own: Fields; readonly rest: object } {
-  const { given } = new Fields(options ?? {}, "", [...known, ...writeFields]);
+  const { given } = new Fields(options ?? {}, "", [...known, ...writeFields], callerWording);
   const all = Object.entries(given);
   const isOwn = ([name]: readonly [string, unknown]): boolean => writeFields.some((word) => word === name);
-  const own = new Fields(Object.fromEntries(all.filter(isOwn)), "", writeFields);
+  const own = new Fields(Object.fromEntries(all.filter(isOwn)), "", writeFields, callerWording);
   return { own, rest: Object.fromEntries(all.filter((entry) => !isOwn(entry))) };
 }
 

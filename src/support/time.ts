@@ -67,3 +67,19 @@ export class Breaks {
     return true;
   }
 }
+
+/** Maps many items, and lets other requests of this isolate run in between. `sizeOf` counts characters or bytes. */
+export async function mapYielding<Item, Result>(
+  items: Iterable<Item>,
+  convert: (item: Item) => Result,
+  sizeOf: (result: Result, item: Item) => number,
+): Promise<Result[]> {
+  const breaks = new Breaks();
+  const results: Result[] = [];
+  for (const item of items) {
+    const result = convert(item);
+    results.push(result);
+    if (breaks.areDueAfter(sizeOf(result, item))) await pause(0);
+  }
+  return results;
+}

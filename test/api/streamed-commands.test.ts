@@ -1,7 +1,8 @@
 /** Answers to the messages of a stream of commands. */
 
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { StreamReader } from "../../src/api/streamed-commands.ts";
+import { decodeCommand } from "../../src/kv/command-codec.ts";
 import type { CommandResult, Item } from "../../src/kv/model.ts";
 import { encodeAnswer } from "../../src/kv/query-codec.ts";
 import { encodeResult } from "../../src/kv/result-codec.ts";
@@ -9,6 +10,16 @@ import type { CallOutcome } from "../../src/protocol/calls.ts";
 import type { StreamNode } from "../../src/protocol/stream.ts";
 
 const revision = 7;
+const done = (result: Uint8Array): CallOutcome => ({ done: true, index: 1, result });
+const idleNode: StreamNode = {
+  rules: 0,
+  isStopped: false,
+  proceed: () => undefined,
+  propose: async () => [],
+  confirm: async () => done(new Uint8Array(0)),
+  takeRequest: () => true,
+  query: async () => done(new Uint8Array(0)),
+};
 
 function found(value: Uint8Array): CommandResult {
   const key = new TextEncoder().encode("a");
@@ -19,16 +30,11 @@ function found(value: Uint8Array): CommandResult {
 }
 
 test("a message of a WebSocket stays short, however long the JSON of its results would be", async () => {
-  const done = (result: Uint8Array): CallOutcome => ({ done: true, index: 1, result });
   const result = found(new Uint8Array(3 * 1024 * 1024).fill(1));
   const results = [result, found(new Uint8Array([49])), result];
   const node: StreamNode = {
-    rules: 0,
-    isStopped: false,
-    proceed: () => undefined,
+    ...idleNode,
     propose: async (commands) => commands.map(() => done(encodeResult(result))),
-    confirm: async () => done(new Uint8Array(0)),
-    takeRequest: () => true,
     query: async () => done(encodeAnswer({ status: "reads", revision, results })),
   };
   const get = '{"get":{"key":"a"}}';
@@ -46,4 +52,21 @@ test("a message of a WebSocket stays short, however long the JSON of its results
   ]);
   expect(count).toBe(4);
   expect(text.length).toBeLessThan(24 * 1024 * 1024);
+});
+
+test.for(["expires_at", "expires\\u005fat"])("a repeated write with %s has the same fingerprint", async (name) => {
+  const fingerprintAt = async (now: string): Promise<Uint8Array | undefined> => {
+    vi.setSystemTime(now);
+    const propose = vi.fn<StreamNode["propose"]>(async (all) =>
+      all.map(() => done(encodeResult(found(Uint8Array.of(49))))),
+    );
+    const line = `{"id":1,"put":{"key":"k","value":"1","${name}":"2030-01-01T00:00:00Z"}}`;
+    await new StreamReader("1-1").read(line).start({ ...idleNode, propose });
+    return decodeCommand(propose.mock.calls[0]?.[0][0] ?? new Uint8Array(0))?.idempotency?.fingerprint;
+  };
+  onTestFinished(() => void vi.useRealTimers());
+  const first = await fingerprintAt("2029-01-01T00:00:00Z");
+  expect(first).toHaveLength(32);
+  expect(await fingerprintAt("2029-06-01T00:00:00Z")).toEqual(first);
+  expect(await fingerprintAt("2031-01-01T00:00:00Z")).toEqual(first);
 });

@@ -20,35 +20,50 @@ const maxShownLength = 64;
 /** They have no UTF-8 encoding: the store would hold another text. Python has them in the names of some files. */
 export const noSurrogates = "must be valid Unicode, without lone surrogates such as \\udcff";
 
+/** The words of an error about fields. The binding shares the readers of the REST API, but its callers use other names. */
+export interface Wording {
+  /** The outermost object, at the start of a sentence. */
+  readonly whole: string;
+  readonly object: string;
+  /** The caller's name for a field or a choice of the REST API. */
+  readonly nameOf: (name: string) => string;
+}
+
+const restWording: Wording = { whole: "The body", object: "a JSON object", nameOf: (name) => name };
+
 /** Refuses unknown fields, because a mistyped option would silently have no effect. Null counts as missing. */
 export class Fields {
   /** The path of this object in the body, for error messages. Empty for the body itself. */
   private readonly place: string;
   private readonly known: readonly string[];
+  private readonly wording: Wording;
   readonly given: Json;
 
-  constructor(value: unknown, place: string, known: readonly string[]) {
+  constructor(value: unknown, place: string, known: readonly string[], wording = restWording) {
+    this.wording = wording;
     this.place = place;
     this.known = known;
-    if (!isObject(value)) this.refuseAll("must be a JSON object");
+    if (!isObject(value)) this.refuseAll(`must be ${wording.object}`);
     this.given = value;
     const unknown = Object.keys(value).find((name) => !known.includes(name));
     if (unknown === undefined) return;
-    this.refuseAll(`has an unknown field ${unknown.slice(0, maxShownLength)}: use ${known.join(", ")}`);
+    this.refuseAll(
+      `has an unknown field ${wording.nameOf(unknown.slice(0, maxShownLength))}: use ${this.spelled(known)}`,
+    );
   }
 
   /** The path of a field in the body. */
   placeOf(name: string): string {
-    return this.place === "" ? name : `${this.place}.${name}`;
+    return (this.place === "" ? "" : `${this.place}.`) + this.wording.nameOf(name);
   }
 
-  refuse = (name: string, rule: string): never => {
-    throw new ApiError("invalid_body", `${this.placeOf(name)} ${rule}.`);
+  refuse = (name: string, rule: string, named: readonly string[] = []): never => {
+    throw new ApiError("invalid_body", `${this.placeOf(name)} ${[rule, this.spelled(named)].join(" ").trim()}.`);
   };
 
   /** Refuses the object as a whole. */
   refuseAll(rule: string): never {
-    throw new ApiError("invalid_body", `${sentenceStart(this.place)} ${rule}.`);
+    throw new ApiError("invalid_body", `${this.place || this.wording.whole} ${rule}.`);
   }
 
   /** Refuses a field that is null. */
@@ -86,7 +101,7 @@ export class Fields {
   choice<Choice extends string>(name: string, choices: readonly Choice[]): Choice | undefined {
     const value = this.value(name);
     if (value === undefined) return undefined;
-    return choices.find((choice) => choice === value) ?? this.refuse(name, `must be one of ${choices.join(", ")}`);
+    return choices.find((choice) => choice === value) ?? this.refuse(name, "must be one of", choices);
   }
 
   /** A number, or a string of digits. 0 unless given. */
@@ -131,6 +146,10 @@ export class Fields {
     if (encoding === "utf8") return encodeText(text);
     return decodeBase64(text) ?? this.refuse(name, "must be base64");
   }
+
+  private spelled(names: readonly string[]): string {
+    return names.map(this.wording.nameOf).join(", ");
+  }
 }
 
 /** Parses the body. Refuses an empty one, which a failed command before `curl --data-binary @-` leaves. */
@@ -161,10 +180,6 @@ export function parseJsonText(text: string, what: string): unknown {
 /** Bodies have large integers as bigints. */
 function isNumeric(value: unknown): value is number | bigint {
   return typeof value === "number" || typeof value === "bigint";
-}
-
-function sentenceStart(place: string): string {
-  return place === "" ? "The body" : place;
 }
 
 /**

@@ -2,19 +2,17 @@
 
 import { maxBatchBytes, maxBatchCommands } from "../../protocol/batch.ts";
 import { maxIdempotencyKeyLength } from "../../kv/limits.ts";
-import type { Operation } from "../../kv/model.ts";
-import { single } from "../../kv/operations.ts";
-import { Breaks, pause } from "../../support/time.ts";
+import { mapYielding } from "../../support/time.ts";
 import type { GroupRequest } from "../group-request.ts";
 import { readText } from "../body/body-text.ts";
-import { runBatch } from "../../cluster/store/batch.ts";
-import { type IdempotencyKey, nameOfWrite } from "../../cluster/store/idempotency.ts";
+import { type BatchLine, runBatch } from "../../cluster/store/batch.ts";
+import { nameOfWrite } from "../../cluster/store/idempotency.ts";
 import type { StoreOutcome } from "../../cluster/store/store.ts";
 import { ApiError, errorJson } from "../../cluster/errors.ts";
 import { parseJsonText } from "../body/json-fields.ts";
 import { idempotencyOf } from "../headers.ts";
-import { mayHaveExpiry, OperationReader } from "../operations.ts";
-import { resultJson } from "../operation-results.ts";
+import { readLine } from "../operations.ts";
+import { lineJson } from "../operation-results.ts";
 import { headersWith, uncached } from "../respond.ts";
 import { resource } from "./resource.ts";
 
@@ -33,35 +31,22 @@ export const batchRoutes = [resource("/batch", { POST: writeAll })];
 async function writeAll({ cluster, request, headers, target }: GroupRequest): Promise<Response> {
   const idempotency = idempotencyOf(headers, maxKeyLength);
   const lines = await readLines(request);
-  const batch = lines.map(({ length, build }, at) => ({
-    length,
-    build: (nowMs: number) => single(build(nowMs)),
-    idempotencyKey: idempotency && lineIdempotency(idempotency, at),
-  }));
+  // Each line has a key of its own, so that a client can retry the whole batch.
+  const keyOf = (at: number) => idempotency && { ...idempotency, key: `${idempotency.key}/${at + 1}` };
+  const batch = lines.map((line, at) => ({ ...line, idempotencyKey: keyOf(at) }));
   const answers = await runBatch(cluster, target, batch, await nameOfWrite(idempotency));
   const positions = answers.flatMap(({ position }) => position ?? []);
   const last = positions.toSorted((one, other) => Number(one.index) - Number(other.index)).at(-1);
   const all = headersWith(last, { "content-type": "application/x-ndjson", "cache-control": uncached });
-  return new Response(await textOf(answers, lines), { headers: all });
+  const textOf = ([at, answer]: [number, StoreOutcome<"txn"> | ApiError]): string => {
+    const json = answer instanceof ApiError ? { error: errorJson(answer) } : lineJson(answer, lines[at]?.build(0));
+    return `${JSON.stringify(json)}\n`;
+  };
+  const texts = await mapYielding(answers.entries(), textOf, (text) => text.length);
+  return new Response(texts.join(""), { headers: all });
 }
 
-interface Line {
-  /** The number of characters. */
-  readonly length: number;
-  /** In which points in time are durations from `nowMs` on. */
-  readonly build: (nowMs: number) => Operation;
-}
-
-async function textOf(answers: readonly (StoreOutcome<"txn"> | ApiError)[], lines: readonly Line[]): Promise<string> {
-  const breaks = new Breaks();
-  const texts: string[] = [];
-  for (const [at, answer] of answers.entries()) {
-    const text = `${JSON.stringify(lineJson(answer, lines[at]?.build(0)))}\n`;
-    texts.push(text);
-    if (breaks.areDueAfter(text.length)) await pause(0);
-  }
-  return texts.join("");
-}
+type Line = Omit<BatchLine, "idempotencyKey">;
 
 /** Skips empty lines. Lines may end as on any system. */
 async function readLines(request: Request): Promise<readonly Line[]> {
@@ -76,20 +61,14 @@ async function readLines(request: Request): Promise<readonly Line[]> {
   if (given[0]?.line.trimStart().startsWith("[") === true) {
     throw new ApiError("invalid_body", "The body must have one operation on each line, and not a list.");
   }
-  const breaks = new Breaks();
-  const read: Line[] = [];
-  for (const { number, line } of given) {
-    read.push(readLine(line, number));
-    if (breaks.areDueAfter(line.length)) await pause(0);
-  }
-  return read;
+  return await mapYielding(given, checkedLine, ({ length }) => length);
 }
 
-function readLine(line: string, number: number): Line {
-  const value = parseLine(line, number);
-  const build = (nowMs: number): Operation => new OperationReader(nowMs).operation(value, `Line ${number}`);
-  const operation = build(0);
-  return { length: line.length, build: mayHaveExpiry.test(line) ? build : () => operation };
+function checkedLine({ line, number }: { readonly line: string; readonly number: number }): Line {
+  const build = readLine(parseLine(line, number), line, `Line ${number}`);
+  // Throws for a line that is invalid at any time.
+  build(0);
+  return { length: line.length, build };
 }
 
 function parseLine(line: string, number: number): unknown {
@@ -103,15 +82,4 @@ function parseLine(line: string, number: number): unknown {
     if (!(error instanceof ApiError) || line.trimEnd().endsWith("}")) throw error;
     throw new ApiError("invalid_body", `${error.message} Each line must be one whole operation, without a comma.`);
   }
-}
-
-/** Each line has a key of its own, so that a client can retry the whole batch. */
-function lineIdempotency({ key, session }: IdempotencyKey, at: number): IdempotencyKey {
-  return { key: `${key}/${at + 1}`, session };
-}
-
-function lineJson(answer: StoreOutcome<"txn"> | ApiError, operation: Operation | undefined): unknown {
-  if (answer instanceof ApiError) return { error: errorJson(answer) };
-  const [result] = answer.txn.results;
-  return { ...(result && resultJson(result, operation)), revision: answer.revision };
 }

@@ -6,7 +6,7 @@ import { type Copy, existingChoices } from "../../cluster/copy/request.ts";
 import { tallyOf } from "../../cluster/copy/transaction.ts";
 import { decodeCursor, encodeCursor } from "../cursor.ts";
 import type { GroupRequest } from "../group-request.ts";
-import { Fields, readJsonBody } from "../body/json-fields.ts";
+import { Fields, readJsonBody, type Wording } from "../body/json-fields.ts";
 import { idempotencyOf } from "../headers.ts";
 import { readKey } from "../operations.ts";
 import { jsonResponse } from "../respond.ts";
@@ -29,8 +29,8 @@ async function copyKeys({ request, headers, store }: GroupRequest, moves: boolea
 }
 
 /** The binding reads its arguments with it, too. */
-export function readCopy(body: unknown, moves: boolean): Copy {
-  const fields: Fields = new Fields(body, "", moves ? moveFields : [...moveFields, "revision"]);
+export function readCopy(body: unknown, moves: boolean, wording?: Wording): Copy {
+  const fields: Fields = new Fields(body, "", moves ? moveFields : [...moveFields, "revision"], wording);
   const isPrefix = fields.has("prefix");
   if (isPrefix === fields.has("key")) fields.refuseAll("must have either key or prefix");
   const [from, to] = [readKey(fields, isPrefix ? "prefix" : "key"), readKey(fields, "to")];

@@ -1,11 +1,11 @@
-/** Runs the lines of a batch: writes through the log, and reads at the revisions between them. */
+/** Runs the lines of a batch, with the steps that streams share: writes through the log, and reads between them. */
 
-import type { CommandResult, ReadsQuery, TxnOperation } from "../../kv/model.ts";
+import type { Command, CommandResult, ReadsQuery, TxnOperation } from "../../kv/model.ts";
 import { hasWritten, onlyReads } from "../../kv/operations.ts";
 import { decodeAnswer, encodeQuery } from "../../kv/query-codec.ts";
 import { decodeResult } from "../../kv/result-codec.ts";
 import { maxBatchAnswerBytes } from "../../protocol/batch.ts";
-import { Breaks, pause } from "../../support/time.ts";
+import { Deadline, mapYielding } from "../../support/time.ts";
 import type { ClusterClient, NodeAnswer } from "../cluster-client.ts";
 import { ApiError, type ErrorCode, inDoubt, notUnderstood } from "../errors.ts";
 import { permitReads } from "../access/guard.ts";
@@ -17,11 +17,78 @@ import type { Target } from "../target.ts";
 /** A full store answers a repeated command of this size. It may refuse a longer one although it has decided it. */
 const shortCommandBytes = 4096;
 
+/** One operation of a batch or of a stream, as a transaction. */
+export interface TxnLine {
+  /** Points in time are durations from `nowMs` on. */
+  readonly build: (nowMs: number) => TxnOperation;
+  readonly nowMs: number;
+  readonly txn: TxnOperation;
+  readonly isRead: boolean;
+  /** Why the write can no longer be executed. An earlier attempt may have arrived in time. */
+  readonly expired?: ApiError;
+}
+
+export function txnLineOf(build: TxnLine["build"], nowMs: number): TxnLine {
+  const txn = buildAt(build, nowMs);
+  if (txn instanceof ApiError) return { build, nowMs, txn: build(0), isRead: false, expired: txn };
+  return { build, nowMs, txn, isRead: onlyReads(txn) };
+}
+
+/**
+ * Under an idempotency key, a read has a command that does nothing: its remembered result has the revision to read. An expired
+ * write only fetches the result of an earlier attempt.
+ *
+ * @param count the number of lines that share the response
+ */
+export function encodeLine(
+  { build, nowMs, txn, isRead, expired }: TxnLine,
+  once: IdempotencyKey | null,
+  count: number,
+  marks: Pick<Command, "isLine" | "laterKeys">,
+): Promise<Uint8Array> {
+  if (once !== null && isRead) return encodeKeyCheck(txn, once, marks);
+  if (once !== null && expired !== undefined) return encodeProbe(txn, once, marks);
+  return encodeWrite(build, once, { maxAnswerBytes: Math.floor(maxBatchAnswerBytes / count), ...marks }, nowMs);
+}
+
+/** A read between the writes of a batch or of a stream. */
+export interface LineRead {
+  readonly at: number;
+  readonly txn: TxnOperation;
+  /** The revision to read, 0 for the present one, or why it is unknown. */
+  readonly revision: number | ApiError;
+  /** True if no write follows the read, and no earlier attempt has decided its revision. */
+  readonly mayMove: boolean;
+}
+
+/**
+ * Runs each read at its revision, and returns the results by `at`. If a compaction has passed that revision, a read that may
+ * move gets the present one.
+ *
+ * @param query returns one result for each read
+ * @param hasLaterWrites whether writes have followed these lines meanwhile
+ */
+export async function runReads<Answer extends Pick<LineResult, "result">>(
+  reads: readonly LineRead[],
+  query: (reads: ReadsQuery["reads"]) => Promise<readonly (Answer | ApiError)[]>,
+  hasLaterWrites = (): boolean => false,
+): Promise<ReadonlyMap<number, Answer | ApiError>> {
+  const run = async (some: readonly LineRead[]): Promise<Map<number, Answer | ApiError>> => {
+    const asked = some.flatMap(({ txn, revision }) => (revision instanceof ApiError ? [] : { txn, revision }));
+    const answers = (asked.length === 0 ? [] : await query(asked)).values();
+    const next = (): Answer | ApiError => answers.next().value ?? notUnderstood();
+    return new Map(some.map(({ at, revision }) => [at, revision instanceof ApiError ? revision : next()]));
+  };
+  const first = await run(reads);
+  const late = reads.filter(({ at, revision, mayMove }) => mayMove && revision !== 0 && isCompacted(first.get(at)));
+  const present = await run(late.map((read) => ({ ...read, revision: 0 })));
+  return hasLaterWrites() ? first : new Map([...first, ...present]);
+}
+
 export interface BatchLine {
   /** The number of characters, which shows how long the line takes to encode. */
   readonly length: number;
-  /** Points in time are durations from `nowMs` on. */
-  readonly build: (nowMs: number) => TxnOperation;
+  readonly build: TxnLine["build"];
   readonly idempotencyKey: IdempotencyKey | null;
 }
 
@@ -42,34 +109,32 @@ export async function runBatch(
   return lines.map((_, at) => batch.outcome(at));
 }
 
+type Line = BatchLine & TxnLine;
+
 class Batch {
   private readonly cluster: ClusterClient;
   private readonly target: Target;
-  private readonly lines: readonly BatchLine[];
+  private readonly lines: readonly Line[];
   /** Undefined for a batch without an idempotency key, which is never repeated. */
   private readonly name: string | undefined;
-  private readonly startMs = Date.now();
-  /** An error for a line whose moment of expiry has passed. */
-  private readonly txns: readonly (TxnOperation | ApiError)[];
-  private readonly isRead: readonly boolean[];
+  private readonly deadline: Deadline;
   private readonly results = new Map<number, LineResult | ApiError>();
 
   constructor(cluster: ClusterClient, target: Target, lines: readonly BatchLine[], name: string | undefined) {
+    const nowMs = Date.now();
     this.cluster = cluster;
     this.target = target;
-    this.lines = lines;
+    this.lines = lines.map((line) => ({ ...line, ...txnLineOf(line.build, nowMs) }));
     this.name = name;
-    this.txns = lines.map(({ build }) => buildAt(build, this.startMs));
-    this.isRead = this.txns.map((txn) => !(txn instanceof ApiError) && onlyReads(txn));
+    this.deadline = new Deadline(target.timeoutMs);
   }
 
   async run(): Promise<void> {
-    const expired = this.txns.find((txn) => txn instanceof ApiError);
-    if (expired !== undefined && !(await this.hasBegun())) throw expired;
-    const places = [...this.lines.keys()];
-    // A read with an idempotency key has a command that does nothing. Its remembered result has the revision to read.
-    const proposed = places.filter((at) => this.isRead[at] === false || this.name !== undefined);
-    const reads = places.filter((at) => this.isRead[at] === true);
+    const all = [...this.lines.keys()];
+    const expired = this.lines.find((line) => line.expired !== undefined)?.expired;
+    if (expired !== undefined && !(await this.hasBegun(all))) throw expired;
+    const proposed = all.filter((at) => !this.lineAt(at).isRead || this.name !== undefined);
+    const reads = all.filter((at) => this.lineAt(at).isRead);
     const [first = Number.POSITIVE_INFINITY] = proposed;
     await this.read(reads.filter((at) => at < first));
     await this.propose(proposed);
@@ -80,11 +145,8 @@ class Batch {
     const found = this.results.get(at) ?? notUnderstood({ ambiguous: true });
     if (found instanceof ApiError) return found;
     if (isProbeResult(found.result)) {
-      const txn = this.txns[at];
       // The clock of another Worker may be ahead.
-      return txn instanceof ApiError
-        ? txn
-        : new ApiError("invalid_body", "expires_at had passed at an earlier attempt.");
+      return this.lineAt(at).expired ?? new ApiError("invalid_body", "expires_at had passed at an earlier attempt.");
     }
     try {
       return outcomeIn("txn", found.result, found);
@@ -95,11 +157,11 @@ class Batch {
   }
 
   /** Whether an earlier request with the same idempotency key has come as far as the log with one of these lines. */
-  private async hasBegun(places: readonly number[] = [...this.lines.keys()]): Promise<boolean> {
+  private async hasBegun(indexes: readonly number[]): Promise<boolean> {
     const { name } = this;
     if (name === undefined) return false;
-    const probes = places.flatMap((at) => {
-      const { build, idempotencyKey: once } = this.lines[at] as BatchLine;
+    const probes = indexes.flatMap((at) => {
+      const { build, idempotencyKey: once } = this.lineAt(at);
       return once === null ? [] : encodeProbe(build(0), once);
     });
     const { answers } = await this.cluster.proposeLines(this.remainingTarget, await Promise.all(probes), name);
@@ -110,24 +172,20 @@ class Batch {
     });
   }
 
-  private async propose(places: readonly number[]): Promise<void> {
-    if (places.length === 0) return;
-    const breaks = new Breaks();
-    const commands: Promise<Uint8Array>[] = [];
-    for (const at of places) {
-      commands.push(at === places[0] ? this.encodeFirst(at, places.slice(1)) : this.encode(at, []));
-      if (breaks.areDueAfter((this.lines[at] as BatchLine).length)) await pause(0);
-    }
-    const encoded = await Promise.all(commands);
-    await this.send(places, encoded, this.name);
-    const answers = places.map((at) => this.results.get(at));
+  private async propose(indexes: readonly number[]): Promise<void> {
+    if (indexes.length === 0) return;
+    const encode = (at: number): Promise<Uint8Array> =>
+      at === indexes[0] ? this.encodeFirst(at, indexes.slice(1)) : this.encode(at, []);
+    const encoded = await Promise.all(await mapYielding(indexes, encode, (_, at) => this.lineAt(at).length));
+    const answers = await this.send(encoded, this.name);
+    for (const [at, answer] of answers.entries()) this.results.set(indexes[at] as number, answer);
     const refused = answers.findIndex((answer) => answer instanceof ApiError && answer.code === "store_full");
     if ((encoded[refused]?.length ?? 0) <= shortCommandBytes) return;
-    const mayBeDecided = await this.hasBegun(places.slice(refused, refused + 1)).catch(
+    const mayBeDecided = await this.hasBegun(indexes.slice(refused, refused + 1)).catch(
       (error: unknown) => !(error instanceof ApiError && error.code === "store_full"),
     );
     if (!mayBeDecided) return;
-    for (const at of places.slice(refused)) {
+    for (const at of indexes.slice(refused)) {
       const answer = this.results.get(at);
       if (answer instanceof ApiError) this.results.set(at, inDoubt(answer));
     }
@@ -135,75 +193,53 @@ class Batch {
 
   /** @param later the lines that follow it */
   private async encodeFirst(at: number, later: readonly number[]): Promise<Uint8Array> {
-    const laterKeys = later.flatMap((place) => this.lines[place]?.idempotencyKey?.key ?? []);
+    const laterKeys = later.flatMap((next) => this.lineAt(next).idempotencyKey?.key ?? []);
     const command = await this.encode(at, laterKeys);
     return command.length > maxFirstLineBytes ? await this.encode(at, []) : command;
   }
 
   private encode(at: number, laterKeys: readonly string[]): Promise<Uint8Array> {
-    const { build, idempotencyKey: once } = this.lines[at] as BatchLine;
-    const maxAnswerBytes = Math.floor(maxBatchAnswerBytes / this.lines.length);
-    if (once === null) return encodeWrite(build, null, { maxAnswerBytes }, this.startMs);
-    const line = { isLine: true, laterKeys } as const;
-    if (this.isRead[at] === true) return encodeKeyCheck(build(0), once, line);
-    const isExpired = this.txns[at] instanceof ApiError;
-    if (!isExpired) return encodeWrite(build, once, { maxAnswerBytes, ...line }, this.startMs);
-    // The probe does not show which keys the result has.
-    if (this.target.access !== undefined) permitReads(this.target.access, build(0));
-    return encodeProbe(build(0), once, line);
+    const line = this.lineAt(at);
+    const { access } = this.target;
+    // A probe does not show which keys the result has.
+    if (access !== undefined && line.expired !== undefined) permitReads(access, line.txn);
+    const once = line.idempotencyKey;
+    return encodeLine(line, once, this.lines.length, once === null ? {} : { isLine: true, laterKeys });
   }
 
-  private async send(places: readonly number[], commands: readonly Uint8Array[], name?: string): Promise<void> {
+  private async send(commands: readonly Uint8Array[], name?: string): Promise<readonly (LineResult | ApiError)[]> {
     const { cluster, remainingTarget: target } = this;
     const { answers } = await (name === undefined
       ? cluster.proposeAll(target, commands, false)
       : cluster.proposeLines(target, commands, name));
-    const breaks = new Breaks();
-    for (const [position, at] of places.entries()) {
-      const answer = answers[position];
-      if (answer === undefined) continue;
-      const isError = answer instanceof ApiError;
-      this.results.set(at, isError ? answer : { ...answer, result: decodeResult(answer.body) });
-      if (!isError && breaks.areDueAfter(answer.body.length)) await pause(0);
-    }
+    const decode = (answer: NodeAnswer | ApiError): LineResult | ApiError =>
+      answer instanceof ApiError ? answer : { ...answer, result: decodeResult(answer.body) };
+    return await mapYielding(answers, decode, (_, answer) => (answer instanceof ApiError ? 0 : answer.body.length));
   }
 
   /** Each read sees the writes before it, and none of those after it. */
-  private async read(places: readonly number[]): Promise<void> {
-    if (places.length === 0) return;
-    const revisions = new Map<number, number>();
-    for (const at of places) {
-      const revision = this.revisionBefore(at);
-      if (revision instanceof ApiError) this.results.set(at, revision);
-      else revisions.set(at, revision);
-    }
-    await this.readAt(revisions);
-    // A compaction may have passed the last write. The present serves as well, unless an earlier request has decided the read.
-    if (this.name !== undefined) return;
-    const lastWrite = this.isRead.lastIndexOf(false);
-    const late = places.filter((at) => at > lastWrite && revisions.get(at) !== 0 && isCompacted(this.resultAt(at)));
-    await this.readAt(new Map(late.map((at) => [at, 0])));
+  private async read(indexes: readonly number[]): Promise<void> {
+    // With an idempotency key, an earlier request may have decided any read.
+    const lastFixed = this.lines.findLastIndex(({ isRead }) => !isRead || this.name !== undefined);
+    const reads = indexes.map((at) => {
+      return { at, txn: this.lineAt(at).txn, revision: this.revisionBefore(at), mayMove: at > lastFixed };
+    });
+    for (const [at, result] of await runReads(reads, (asked) => this.query(asked))) this.results.set(at, result);
   }
 
-  /** @param revisions by the places of the reads */
-  private async readAt(revisions: ReadonlyMap<number, number>): Promise<void> {
-    if (revisions.size === 0) return;
-    const places = [...revisions.keys()];
-    const reads = Array.from(revisions, ([at, revision]) => ({ txn: this.txns[at] as TxnOperation, revision }));
+  private async query(reads: ReadsQuery["reads"]): Promise<readonly (LineResult | ApiError)[]> {
     try {
       const query = encodeQuery({ kind: "reads", reads, maxAnswerBytes: maxBatchAnswerBytes });
       const { body, position } = await this.cluster.query(this.remainingTarget, query);
       const answer = decodeAnswer(body);
       // Nodes of an earlier version do not know this query.
-      if (answer?.status === "refused") return await this.send(places, await Promise.all(reads.map(encodeRead)));
+      if (answer?.status === "refused") return await this.send(await Promise.all(reads.map(encodeRead)));
       const results = answer?.status === "reads" ? answer.results : [];
-      for (const [place, at] of places.entries()) {
-        this.results.set(at, { result: results[place], position, ambiguous: false });
-      }
+      return reads.map((_, at) => ({ result: results[at], position, ambiguous: false }));
     } catch (error) {
       // A request beyond the caller's rate is refused as a whole.
       if (!(error instanceof ApiError) || error.code === "quota_exceeded") throw error;
-      for (const at of places) this.results.set(at, error);
+      return reads.map(() => error);
     }
   }
 
@@ -216,11 +252,15 @@ class Batch {
     // All commands before the read were refused, but it must not see those after it.
     for (let after = at + 1; after < this.lines.length; after += 1) {
       const found = this.results.get(after);
-      if (found instanceof ApiError && found.ambiguous) return unplacedRead(found.code);
+      if (found instanceof ApiError && found.ambiguous) return unorderedRead(found.code);
       const result = this.resultAt(after);
       if (result?.status === "txn") return hasWritten(result.txn) ? result.revision - 1 : result.revision;
     }
     return 0;
+  }
+
+  private lineAt(at: number): Line {
+    return this.lines[at] as Line;
   }
 
   private resultAt(at: number): CommandResult | undefined {
@@ -237,7 +277,7 @@ class Batch {
   }
 
   private get remainingTarget(): Target {
-    return { ...this.target, timeoutMs: Math.max(1, this.startMs + this.target.timeoutMs - Date.now()) };
+    return { ...this.target, timeoutMs: this.deadline.timeoutMs };
   }
 }
 
@@ -245,11 +285,12 @@ class Batch {
 const refusalsOfKeys: ReadonlySet<string> = new Set(["idempotency_key_reused", "too_many_keys", "malformed"]);
 
 /** The error for a read that could see a later write of its own sequence. */
-export function unplacedRead(code: ErrorCode): ApiError {
+export function unorderedRead(code: ErrorCode): ApiError {
   return new ApiError(code, "This read must not see a later write, and the revision of that write is unknown.");
 }
 
-export function isCompacted(result: CommandResult | undefined): boolean {
+function isCompacted(answer: Pick<LineResult, "result"> | ApiError | undefined): boolean {
+  const result = answer instanceof ApiError ? undefined : answer?.result;
   return result?.status === "refused" && result.refusal.reason === "compacted";
 }
 
