@@ -8,7 +8,7 @@ import { isAdministration, logAdministration, mayUseGroup, setCaller, writesOf }
 import { discardBody } from "./api/body/body.ts";
 import { keepBookmark, refuseConditions } from "./api/headers.ts";
 import { copyRoutes } from "./api/routes/copy.ts";
-import { livenessRoutes, readinessRoutes } from "./api/routes/health.ts";
+import { livenessRoutes, probeRoutes } from "./api/routes/probes.ts";
 import { electionRoutes, lockRoutes } from "./api/routes/queues.ts";
 import { routesOf } from "./api/routes/resource.ts";
 import { rootRoutes } from "./api/routes/root.ts";
@@ -26,13 +26,10 @@ import { groupRoutes } from "./api/routes/groups.ts";
 import { kvRoutes } from "./api/routes/kv.ts";
 import { leaseRoutes } from "./api/routes/leases.ts";
 import { memberRoutes } from "./api/routes/members.ts";
-import { metricsRoutes } from "./api/routes/metrics.ts";
 import { sessionRoutes } from "./api/routes/sessions.ts";
 import { streamRoutes } from "./api/routes/stream.ts";
-import { tokenRoutes } from "./api/routes/tokens.ts";
+import { tokenRoutes, usageRoutes } from "./api/routes/tokens.ts";
 import { txnRoutes } from "./api/routes/txn.ts";
-import { usageRoutes } from "./api/routes/usage.ts";
-import { userRoutes } from "./api/routes/users.ts";
 import { watchRoutes } from "./api/routes/watch.ts";
 
 export { finishDeletions } from "./cluster/groups/deletion.ts";
@@ -85,12 +82,11 @@ export function createApp(): Hono<ApiEnvironment> {
     await next();
   });
   const { tokens } = authorizer;
-  const probes = [readinessRoutes, metricsRoutes];
-  const ofDeployment = [groupRoutes(tokens), tokenRoutes(tokens), userRoutes, rootRoutes, ...probes];
+  const ofDeployment = [groupRoutes(tokens), tokenRoutes(tokens), rootRoutes, probeRoutes];
   app.route("/", routesOf(cluster, ofDeployment.flat()));
   const ofKeys = [kvRoutes, copyRoutes, txnRoutes, batchRoutes, sessionRoutes, streamRoutes, watchRoutes, usageRoutes];
   const ofCoordination = [leaseRoutes, lockRoutes, electionRoutes];
-  const ofAdministration = [backupRoutes, archiveRoutes(registrar), clusterRoutes, memberRoutes, ...probes];
+  const ofAdministration = [backupRoutes, archiveRoutes(registrar), clusterRoutes, memberRoutes, probeRoutes];
   const ofGroup = routesOf(cluster, [...ofKeys, ...ofCoordination, ...ofAdministration].flat());
   app.route("/v1", ofGroup).route("/v1/groups/:group", ofGroup);
   app.notFound((c) => {

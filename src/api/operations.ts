@@ -19,7 +19,6 @@ import type {
   Operation,
   PutOperation,
   RangeOperation,
-  SortTarget,
   TxnOperation,
 } from "../kv/model.ts";
 import { maxReadOperations } from "../kv/operation-codec.ts";
@@ -139,13 +138,7 @@ function contentTypeOf(fields: Fields): string {
 const boundFields = ["min_mod_revision", "max_mod_revision", "min_create_revision", "max_create_revision"];
 const rangeFields = [...spanFields, "limit", "revision", "sort", "order", "keys_only", "count_only", ...boundFields];
 const sortNames = ["key", "version", "create_revision", "mod_revision", "value"] as const;
-const sortTargets: Readonly<Record<(typeof sortNames)[number], SortTarget>> = {
-  key: "key",
-  version: "version",
-  create_revision: "create",
-  mod_revision: "mod",
-  value: "value",
-};
+const sortTargets = { ...targets, key: "key", value: "value" } as const;
 
 /** `{"key": "a"}` or `{"prefix": "a/", "limit": 10, "sort": "mod_revision", "order": "descending"}`. */
 function readRange(fields: Fields): RangeOperation {

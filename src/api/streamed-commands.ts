@@ -318,7 +318,14 @@ const lasting: ReadonlySet<string> = new Set(["forbidden", "session_expired"]);
  * lack some, which a follower has already shown to other clients.
  */
 async function confirmedRevision(node: StreamNode): Promise<number | ApiError> {
-  return errorIn(await node.confirm()) ?? revisionIn(await node.query(encodeQuery({ kind: "status" })));
+  const outcome = await confirmedQuery(node, encodeQuery({ kind: "status" }));
+  return outcome.done ? (decodeAnswer(outcome.result)?.revision ?? notUnderstood()) : errorOf(outcome);
+}
+
+/** Without the confirmation, the applied state may lack a committed write. */
+async function confirmedQuery(node: StreamNode, query: Uint8Array): Promise<CallOutcome> {
+  const confirmed = await node.confirm();
+  return confirmed.done ? await node.query(query) : confirmed;
 }
 
 function resultIn(outcome: CallOutcome, { expired }: Command): Written {
@@ -331,9 +338,7 @@ function resultIn(outcome: CallOutcome, { expired }: Command): Written {
 
 function leaseLookupAt(node: StreamNode): LeaseLookup {
   return new LeaseLookup(async (query) => {
-    // The applied state may lack a key that is committed.
-    const confirmed = await node.confirm();
-    const outcome = confirmed.done ? await node.query(query) : confirmed;
+    const outcome = await confirmedQuery(node, query);
     if (outcome.done) return outcome.result;
     throw errorOf(outcome);
   });
@@ -378,19 +383,10 @@ function readId(given: unknown, place: string): Id {
   throw new ApiError("invalid_body", `${place}.id ${rule}.`);
 }
 
-function revisionIn(outcome: CallOutcome): number | ApiError {
-  if (!outcome.done) return errorOf(outcome);
-  return decodeAnswer(outcome.result)?.revision ?? notUnderstood();
-}
-
 /** A write without a result ends the stream, unless the node has refused this one alone. */
 function lossIn(outcome: CallOutcome): StreamedAnswers["lost"] {
   if (outcome.done || finalError(outcome) !== undefined) return null;
   return { code: outcome.code === "timeout" ? "timeout" : "moved", ambiguous: outcome.ambiguous };
-}
-
-function errorIn(outcome: CallOutcome): ApiError | undefined {
-  return outcome.done ? undefined : errorOf(outcome);
 }
 
 function errorOf(refused: Refused): ApiError {

@@ -1,6 +1,6 @@
 /** Reads for other Workers. */
 
-import { Fields, noSurrogates } from "../api/body/json-fields.ts";
+import { type Fields, noSurrogates } from "../api/body/json-fields.ts";
 import { decodeCursor, encodeCursor } from "../api/cursor.ts";
 import { ApiError } from "../cluster/errors.ts";
 import type { ReadOptions as StoreReadOptions, StoreClient } from "../cluster/store/store.ts";
@@ -18,7 +18,7 @@ import type {
   ListResult,
   ReadOptions,
 } from "./types.ts";
-import { toRestNames } from "./rest-names.ts";
+import { argumentFields } from "./rest-names.ts";
 
 export const readFields = ["consistency", "max_staleness_ms", "node"] as const;
 const defaultLimit = 100;
@@ -41,7 +41,7 @@ export async function getMany(
   if (!Array.isArray(keys) || keys.length > maxGetKeys) {
     throw new ApiError("invalid_body", `keys must be an array with up to ${maxGetKeys} keys.`);
   }
-  const read = readOptionsIn(new Fields(toRestNames(options), "", readFields));
+  const read = readOptionsIn(argumentFields(options, readFields));
   const query = { kind: "getMany", keys: keys.map(keyOf), withValues: true } as const;
   const { items } = await store.query("many", query, read);
   return items.map(optionalEntry);
@@ -68,7 +68,7 @@ const listFields = [
 ];
 
 export async function list(store: StoreClient, options: ListOptions): Promise<ListResult> {
-  const fields = new Fields(toRestNames(options), "", listFields);
+  const fields = argumentFields(options, listFields);
   const part = (name: string): Uint8Array | null => {
     const bytes = fields.bytes(name, "encoding") ?? nothing;
     if (bytes.length > maxKeyBytes) fields.refuse(name, `can have up to ${maxKeyBytes} bytes`);
@@ -100,7 +100,7 @@ export async function list(store: StoreClient, options: ListOptions): Promise<Li
 }
 
 export async function history(store: StoreClient, key: Bytes, options: HistoryOptions): Promise<HistoryResult> {
-  const fields = new Fields(toRestNames(options), "", [...readFields, "limit", "cursor", "values"]);
+  const fields = argumentFields(options, [...readFields, "limit", "cursor", "values"]);
   const cursor = fields.text("cursor") ?? "";
   const before = cursor === "" ? 0 : (parseCount(cursor) ?? fields.refuse("cursor", "must come from an earlier page"));
   const asked = { key: keyOf(key), before, limit: limitIn(fields), withValues: fields.flag("values") };

@@ -1,6 +1,6 @@
 /** Reads the bytes of request bodies while they arrive, however they are compressed and encoded. */
 
-import { concatenate, endedEarly, unreadable } from "./body.ts";
+import { chunksOf, concatenate, endedEarly, unreadable } from "./body.ts";
 import { brokenCompression, type Compression, compressionOf, declaresDeflate, unicodeOf } from "./body-text.ts";
 
 /**
@@ -38,20 +38,6 @@ function decoded(decoder: TextDecoder, refusal = "", chunk?: Uint8Array): string
     return chunk === undefined ? decoder.decode() : decoder.decode(chunk, { stream: true });
   } catch {
     return unreadable(refusal);
-  }
-}
-
-async function* chunksOf(stream: ReadableStream<Uint8Array>, cause: string): AsyncGenerator<Uint8Array, void> {
-  const reader = stream.getReader();
-  try {
-    for (;;) {
-      const { done, value } = await reader.read().catch(() => unreadable(cause));
-      if (done) return;
-      yield value;
-    }
-  } finally {
-    // The sender may only notice when it has sent everything. That is harmless.
-    void reader.cancel().catch(() => undefined);
   }
 }
 

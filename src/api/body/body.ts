@@ -77,19 +77,28 @@ export async function readStream(
   cause = endedEarly,
 ): Promise<Uint8Array> {
   if (stream === null) return new Uint8Array(0);
-  const reader = stream.getReader();
   const chunks: Uint8Array[] = [];
   let length = 0;
-  for (;;) {
-    const { done, value } = await reader.read().catch(() => unreadable(cause));
-    if (done) return concatenate(chunks);
-    length += value.length;
-    if (length > limit.maxBytes) {
-      // The sender may get this error late or never. Nothing depends on it.
-      void reader.cancel().catch(() => undefined);
-      throw tooLarge(limit);
+  for await (const chunk of chunksOf(stream, cause)) {
+    length += chunk.length;
+    if (length > limit.maxBytes) throw tooLarge(limit);
+    chunks.push(chunk);
+  }
+  return concatenate(chunks);
+}
+
+/** Cancels the stream if the caller stops early. `cause` is the message for a stream that breaks. */
+export async function* chunksOf(stream: ReadableStream<Uint8Array>, cause: string): AsyncGenerator<Uint8Array, void> {
+  const reader = stream.getReader();
+  try {
+    for (;;) {
+      const { done, value } = await reader.read().catch(() => unreadable(cause));
+      if (done) return;
+      yield value;
     }
-    chunks.push(value);
+  } finally {
+    // The sender may only notice when it has sent everything. That is harmless.
+    void reader.cancel().catch(() => undefined);
   }
 }
 

@@ -2,7 +2,7 @@
 
 import { cursorRule, encodeCursor, keyBeforePage, pageLimit } from "../cursor.ts";
 import type { GroupRequest } from "../group-request.ts";
-import { Fields, noSurrogates, readJsonBody } from "../body/json-fields.ts";
+import { Fields, readJsonBody } from "../body/json-fields.ts";
 import { entityTag, metadataHeaders, readCondition, weakEntityTag } from "../headers.ts";
 import { keyFields, readKey } from "../operations.ts";
 import { type Parameters, refuseParameter } from "../parameters.ts";
@@ -19,7 +19,7 @@ import {
   updateJson,
   valueJson,
 } from "../../kv/item-json.ts";
-import { isHeaderText, maxContentTypeLength, maxGetKeys, maxKeyBytes } from "../../kv/limits.ts";
+import { isHeaderText, maxContentTypeLength, maxGetKeys } from "../../kv/limits.ts";
 import type { Item, ListQuery } from "../../kv/model.ts";
 import { oneKey, rangeOperation } from "../../kv/operations.ts";
 
@@ -87,8 +87,6 @@ function typeHeaders({ contentType, value }: Item, wanted: Headers): Record<stri
   return { "content-type": isText ? "text/plain; charset=utf-8" : type, vary: "accept" };
 }
 
-const encoder = new TextEncoder();
-
 /**
  * The body is `{"keys": ["a", {"key": "/wA=", "key_encoding": "base64"}], "keys_only": false}`. Returns one item per
  * key in the same order, or null for a missing key.
@@ -105,11 +103,9 @@ function keysOf(fields: Fields): readonly Uint8Array[] {
   const list = fields.list("keys") ?? fields.refuse("keys", "is required");
   if (list.length < 1 || list.length > maxGetKeys) fields.refuse("keys", `must have 1 to ${maxGetKeys} entries`);
   return list.map((entry, at) => {
-    if (typeof entry !== "string") return readKey(new Fields(entry, `keys[${at}]`, keyFields));
-    if (!entry.isWellFormed()) return fields.refuse(`keys[${at}]`, noSurrogates);
-    const key = encoder.encode(entry);
-    const isKey = key.length >= 1 && key.length <= maxKeyBytes;
-    return isKey ? key : fields.refuse(`keys[${at}]`, `must be 1 to ${maxKeyBytes} bytes long`);
+    const name = `keys[${at}]`;
+    if (typeof entry === "string") return readKey(new Fields({ [name]: entry }, "", [name]), name);
+    return readKey(new Fields(entry, name, keyFields));
   });
 }
 

@@ -1,23 +1,35 @@
-/** `/tokens` and `/token`: what callers may do, and for how long. */
+/** `/tokens`, `/token`, `/users` and `/usage`: the callers of a deployment, their rights and their quotas. */
 
-import { type Access, requireWholeDeployment } from "../../cluster/access/access.ts";
+import { type Access, requireWholeDeployment, spaceOf } from "../../cluster/access/access.ts";
 import { authorOf, logAccess } from "../../cluster/access/log.ts";
-import { defaultGroup, groupTarget, systemTargetFor } from "../../cluster/target.ts";
+import type { ClusterClient } from "../../cluster/cluster-client.ts";
+import { defaultGroup, groupTarget, systemTargetFor, type Target } from "../../cluster/target.ts";
 import { disconnectToken } from "../../cluster/tokens/disconnection.ts";
-import type { StoredSecret, TokenRecord } from "../../cluster/tokens/record.ts";
+import { accessOf, type StoredSecret, type TokenRecord } from "../../cluster/tokens/record.ts";
 import { digestOf, drawId, drawSecret, isTokenId, writeToken } from "../../cluster/tokens/secret.ts";
 import type { TokenDirectory } from "../../cluster/tokens/token-directory.ts";
 import { type StoredToken, TokenStore, unknownToken } from "../../cluster/tokens/token-store.ts";
+import { UserStore } from "../../cluster/users/user-store.ts";
 import { callerOf, writesOf } from "../auth/caller.ts";
 import { encodeCursor, keyBeforePage, pageLimit } from "../cursor.ts";
-import { type ApiContext, keepAliveOf, type RouteCall, timeoutMsOf } from "../group-request.ts";
+import { type ApiContext, type GroupRequest, keepAliveOf, type RouteCall, timeoutMsOf } from "../group-request.ts";
 import { Fields, readJsonBody, readOptionalJsonBody } from "../body/json-fields.ts";
 import { refuseIdempotency } from "../headers.ts";
 import { Parameters, refuseParameters } from "../parameters.ts";
 import { ttlMsOf } from "../parse.ts";
+import { read } from "../read.ts";
 import { jsonResponse } from "../respond.ts";
-import { changeRights, readRights, rightsJson, tokenJson, unlimited, warningOf } from "../auth/token-request.ts";
-import { plainResource, type Resource } from "./resource.ts";
+import {
+  changeRights,
+  noQuotas,
+  quotasJson,
+  readRights,
+  rightsJson,
+  tokenJson,
+  unlimited,
+  warningOf,
+} from "../auth/token-request.ts";
+import { plainResource, type Resource, resource } from "./resource.ts";
 
 const defaultOverlap = "1h";
 const maxOverlapMs = 90 * 24 * 60 * 60 * 1000;
@@ -36,6 +48,7 @@ export function tokenRoutes(directory: TokenDirectory): readonly Resource[] {
     plainResource("/v1/tokens", { GET: administer(list), POST: administer(create) }),
     plainResource("/v1/tokens/:id", { GET: administer(show), PATCH: administer(change), DELETE: administer(remove) }),
     plainResource("/v1/tokens/:id/rotate", { POST: administer(rotate) }),
+    resource("/v1/users", { GET: listUsers }),
   ];
 }
 
@@ -55,40 +68,40 @@ function accessJson(access: Access | undefined): unknown {
 }
 
 /** The response has the token's text, which is not stored and never shown again. */
-async function create({ c, store, by }: Administration): Promise<Response> {
+async function create({ c, tokens, by }: Administration): Promise<Response> {
   refuseIdempotency(c.req.raw.headers, "after a lost response, list the tokens and delete what you can't use");
   const rights = readRights(await readJsonBody(c.req.raw));
   const [id, secret] = [drawId(), drawSecret()];
   const creator = by.by_token === null ? {} : { createdBy: by.by };
   const record: TokenRecord = { ...rights, ...creator, createdAtMs: Date.now(), secrets: [await stored(secret)] };
-  const position = await store.create(id, record);
+  const position = await tokens.create(id, record);
   logAccess({ event: "token_created", name: record.name, token: id, ...by });
   return jsonResponse(201, { ...secretJson({ id, record }, secret), ...warningOf(record) }, position);
 }
 
-async function list({ store, parameters }: Administration): Promise<Response> {
+async function list({ tokens, parameters }: Administration): Promise<Response> {
   const limit = pageLimit(parameters);
-  const { tokens, next, position } = await store.list(keyBeforePage(parameters), limit);
-  const body = { tokens: tokens.map(tokenJson), cursor: next === null ? null : encodeCursor(next) };
+  const { tokens: page, next, position } = await tokens.list(keyBeforePage(parameters), limit);
+  const body = { tokens: page.map(tokenJson), cursor: next === null ? null : encodeCursor(next) };
   return jsonResponse(200, body, position);
 }
 
-async function show({ c, store }: Administration): Promise<Response> {
-  const found = await store.find(idOf(c));
+async function show({ c, tokens }: Administration): Promise<Response> {
+  const found = await tokens.find(idOf(c));
   if (found === undefined) throw unknownToken();
   return jsonResponse(200, tokenJson(found), undefined);
 }
 
-async function change({ c, store, by, disconnect }: Administration): Promise<Response> {
+async function change({ c, tokens, by, disconnect }: Administration): Promise<Response> {
   const changes = await readJsonBody(c.req.raw);
-  const { position, ...token } = await store.change(idOf(c), (record) => changeRights(record, changes));
+  const { position, ...token } = await tokens.change(idOf(c), (record) => changeRights(record, changes));
   logAccess({ event: "token_changed", name: token.record.name, token: token.id, ...by });
   const body = { ...tokenJson(token), ...warningOf(token.record), ...(await disconnect(token.reach)) };
   return jsonResponse(200, body, position);
 }
 
 /** The earlier secrets go on working for the time `overlap`. */
-async function rotate({ c, store, by, disconnect }: Administration): Promise<Response> {
+async function rotate({ c, tokens, by, disconnect }: Administration): Promise<Response> {
   refuseIdempotency(c.req.raw.headers, "after a lost response, rotate again");
   const fields = new Fields(await readOptionalJsonBody(c.req.raw), "", ["overlap"]);
   const overlap = fields.words("overlap") ?? defaultOverlap;
@@ -99,7 +112,7 @@ async function rotate({ c, store, by, disconnect }: Administration): Promise<Res
   const added = await stored(secret);
   const nowMs = Date.now();
   const untilMs = nowMs + overlapMs;
-  const { position, ...token } = await store.change(idOf(c), (record) => {
+  const { position, ...token } = await tokens.change(idOf(c), (record) => {
     const earlier = record.secrets
       .map((one) => ({ ...one, untilMs: Math.min(one.untilMs ?? untilMs, untilMs) }))
       .filter((one) => one.untilMs > nowMs);
@@ -114,46 +127,52 @@ function secretJson(token: StoredToken, secret: string): object {
   return { token: writeToken({ id: token.id, secret }), ...tokenJson(token) };
 }
 
-async function remove({ c, store, by, disconnect }: Administration): Promise<Response> {
+async function remove({ c, tokens, by, disconnect }: Administration): Promise<Response> {
   const id = idOf(c);
-  const found = await store.find(id);
+  const found = await tokens.find(id);
   if (found === undefined) {
     // An earlier request may have deleted the token and left its connections.
     await disconnect(["*"]);
     throw unknownToken();
   }
-  const position = await store.delete(id);
+  const position = await tokens.delete(id);
   logAccess({ event: "token_deleted", name: found.record.name, token: id, ...by });
   return jsonResponse(200, { id, deleted: true, ...(await disconnect(found.reach)) }, position);
 }
 
-interface Administration {
-  readonly c: ApiContext;
-  readonly store: TokenStore;
-  readonly parameters: Parameters;
+interface Administration extends Pick<GroupRequest, "c" | "parameters"> {
+  readonly tokens: TokenStore;
   readonly by: ReturnType<typeof authorOf>;
   /** Ends the token's connections to these groups if the request asks for that. Returns the fields for the response. */
   readonly disconnect: (groups: readonly string[]) => Promise<object>;
 }
 
+/** Adapts a handler that only an admin of the whole deployment may call. */
 function administer(handle: (request: Administration) => Promise<Response>): (call: RouteCall) => Promise<Response> {
-  return (call) => handle(administration(call));
+  return ({ c, cluster, known }) => {
+    const access = callerOf(c.req.raw);
+    requireWholeDeployment(access);
+    const parameters = new Parameters(c.req.raw.url, known);
+    const caller = groupTarget(
+      c.env,
+      defaultGroup,
+      timeoutMsOf(parameters),
+      keepAliveOf(c),
+      access,
+      writesOf(c.req.raw),
+    );
+    const system = administeredSystem(caller);
+    const disconnects = parameters.firmFlag("disconnect");
+    const disconnect = async (groups: readonly string[]): Promise<object> =>
+      disconnects ? { unreached: await disconnectToken(cluster, system, idOf(c), groups) } : {};
+    return handle({ c, parameters, tokens: new TokenStore(cluster, system), by: authorOf(access), disconnect });
+  };
 }
 
-/** Throws `forbidden` unless the caller administers the whole deployment. */
-function administration({ c, cluster, known }: RouteCall): Administration {
-  const access = callerOf(c.req.raw);
-  requireWholeDeployment(access);
-  const parameters = new Parameters(c.req.raw.url, known);
-  const timeoutMs = timeoutMsOf(parameters);
-  const caller = groupTarget(c.env, defaultGroup, timeoutMs, keepAliveOf(c), access, writesOf(c.req.raw));
-  const target = systemTargetFor(caller, requireWholeDeployment);
-  const disconnects = parameters.firmFlag("disconnect");
-  const disconnect = async (groups: readonly string[]): Promise<object> => {
-    if (!disconnects) return {};
-    return { unreached: await disconnectToken(cluster, target, idOf(c), groups) };
-  };
-  return { c, store: new TokenStore(cluster, target), parameters, by: authorOf(access), disconnect };
+/** The system group. Throws `forbidden` unless the caller administers the whole deployment. */
+function administeredSystem(target: Target): Target {
+  requireWholeDeployment(target.access);
+  return systemTargetFor(target, requireWholeDeployment);
 }
 
 function idOf(c: ApiContext): string {
@@ -164,4 +183,37 @@ function idOf(c: ApiContext): string {
 
 async function stored(secret: string): Promise<StoredSecret> {
   return { sha256: await digestOf(secret), untilMs: null };
+}
+
+/** The users of etcd's API in all groups, which sign in without a token. */
+async function listUsers({ cluster, target, parameters }: GroupRequest): Promise<Response> {
+  const store = new UserStore(cluster, administeredSystem(target));
+  const { groups, next } = await store.list(keyBeforePage(parameters));
+  const users = groups.flatMap(({ group, enabled, users: all }) =>
+    all.map(({ name, roles, createdBy = null }) => ({ group, name, roles, enabled, created_by: createdBy })),
+  );
+  return jsonResponse(200, { users, cursor: next && encodeCursor(next) }, undefined);
+}
+
+export const usageRoutes = [resource("/usage", { GET: showUsage })];
+
+/**
+ * Counts the keys with the caller's prefixes, whoever wrote them. Without a prefix, all keys of the group. Whoever
+ * administers the tokens may ask for those of another one.
+ */
+async function showUsage(request: GroupRequest): Promise<Response> {
+  const { cluster, target, parameters } = request;
+  const id = parameters.text("token");
+  const access = id === undefined ? target.access : await accessOfToken(cluster, target, id);
+  const prefixes = access === undefined ? [] : spaceOf(access);
+  const { keys, bytes, revision, position } = await read(request, "usage", { kind: "usage", prefixes });
+  const quotas = quotasJson(access?.quotas ?? noQuotas);
+  return jsonResponse(200, { group: target.group, keys, bytes, quotas, revision }, position);
+}
+
+async function accessOfToken(cluster: ClusterClient, target: Target, id: string): Promise<Access> {
+  const store = new TokenStore(cluster, administeredSystem(target));
+  const found = isTokenId(id) ? await store.find(id) : undefined;
+  if (found === undefined) throw unknownToken();
+  return accessOf(id, found.record);
 }
