@@ -68,7 +68,7 @@ test.each([
   ['[{"key":"a","value":"1"} {"key":"b","value":"2"}]', "Value 1 must be JSON. Column 25"],
   ['{"success":true,"result":{}}', 'Value 1 ("success").value must be a string.'],
   ['{\n "key": "a",\n "value": "1"\n}', "on one line, as `jq -c` does"],
-  ['[{"key":"a","value":"1"}]]\n[{"key":"b","value":"2"}][', "closes nothing"],
+  ['[{"key":"a","value":"1"}]]\n[{"key":"b","value":"2"}][', "unmatched bracket"],
   ['["a"]', "Value 1 must be an object with a key and its value."],
   ['{"put":{"key":"a","value":"1"}}', "Value 1 must be a key with its value."],
   ['[{"key":"a","flags":0,"value":"?"}]', "Value 1.value must be base64."],
