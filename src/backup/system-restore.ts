@@ -4,11 +4,12 @@ import { ApiError } from "../cluster/errors.ts";
 import { addToEntries, directoryPrefix, type GroupEntry } from "../cluster/groups/directory.ts";
 import { reconcile, stageOf } from "../cluster/groups/reconciliation.ts";
 import type { StoreClient } from "../cluster/store/store.ts";
-import { decodeRecord, encodeRecord } from "../cluster/tokens/record.ts";
+import { decodeRecord } from "../cluster/tokens/record.ts";
 import { tokenPrefix, withoutGroup } from "../cluster/tokens/token-store.ts";
 import { usersKey } from "../cluster/users/record.ts";
 import { systemGroup } from "../env.ts";
 import { latin1FromBytes } from "../kv/store/key-text.ts";
+import { encodeJson } from "../protocol/json.ts";
 import type { DumpedEntry } from "./dump.ts";
 import type { Entry } from "./entry.ts";
 import { pagesOf } from "./export.ts";
@@ -116,7 +117,7 @@ export class SystemRestore {
         const record = value !== null && latin1FromBytes(key).startsWith(tokenPrefix) ? decodeRecord(value) : undefined;
         const lost = record?.groups.filter((group) => this.wasDeletedSince(group)) ?? [];
         if (record === undefined || lost.length === 0) return entry;
-        return { ...entry, value: encodeRecord(lost.reduce(withoutGroup, record)) };
+        return { ...entry, value: encodeJson(lost.reduce(withoutGroup, record)) };
       });
   }
 

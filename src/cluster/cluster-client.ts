@@ -8,6 +8,7 @@ import {
   type MemberSpecification,
   type ReadBounds,
 } from "../protocol/calls.ts";
+import { encodeJson } from "../protocol/json.ts";
 import { endsAtHeader, limitedMark } from "../protocol/stream.ts";
 import { Deadline } from "../support/time.ts";
 import { encodeLimitedStream } from "./access/access-codec.ts";
@@ -135,7 +136,7 @@ export class ClusterClient {
 
   /** Sends a change of the group to its leader. */
   administer(target: Target, path: AdministrationPath, request: unknown): Promise<NodeAnswer> {
-    const body = encoder.encode(JSON.stringify(request));
+    const body = encodeJson(request);
     return this.authorized(target, (access) => {
       requireRole(access, "admin", "administer groups");
       return this.askLeader(target, { path, body, repeatable: false });
@@ -144,7 +145,7 @@ export class ClusterClient {
 
   /** Calls one node, even if it does not lead or is not a known member. */
   askNode(target: Target, node: string, path: NodeCall["path"], request: unknown): Promise<CallResult> {
-    const body = encoder.encode(JSON.stringify(request));
+    const body = encodeJson(request);
     const member = this.members(target).find(({ id }) => id === node) ?? { id: node, role: "voter" };
     return this.authorized(target, (access) => {
       requireRole(access, "admin", "administer groups");
@@ -208,8 +209,9 @@ export class ClusterClient {
         const headers = callerHeaders(target.access);
         return this.openAtNode({ ...target, timeoutMs }, { ...options, request }, openNodeStream, headers, avoid);
       });
-    const stream = new ResumingStream(await open(options.request, target.timeoutMs), options, open);
-    return target.access === undefined ? stream : new AuthorizedStream(stream, target, options.request);
+    const first = await open(options.request, target.timeoutMs);
+    if (target.access === undefined) return new ResumingStream(first, options, open);
+    return new AuthorizedStream(first, options, open, target);
   }
 
   /**

@@ -143,6 +143,21 @@ export class ApiError extends Error {
   }
 }
 
+export function hasCode(error: unknown, ...codes: readonly ErrorCode[]): boolean {
+  return error instanceof ApiError && codes.includes(error.code);
+}
+
+/** For `catch`: returns undefined for an error with one of these codes, and throws any other. */
+export function ignoring(...codes: readonly ErrorCode[]): (error: unknown) => undefined {
+  return (error) => {
+    if (!hasCode(error, ...codes)) throw error;
+  };
+}
+
+export function groupDeleted(): ApiError {
+  return new ApiError("group_deleted", "This group was deleted.");
+}
+
 /** Marks an error as ambiguous. `SentWrites` does this for all writes of the same request. */
 export function inDoubt(error: ApiError): ApiError {
   if (error.ambiguous) return error;

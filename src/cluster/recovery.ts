@@ -4,10 +4,10 @@ import { internalPath, type NodeStatus } from "../protocol/calls.ts";
 import { parseJson } from "../protocol/json.ts";
 import { type RecoverAnswer, recoveryConfirmation, type RecoverRequest } from "../protocol/membership.ts";
 import type { ClusterClient, NodeAnswer } from "./cluster-client.ts";
-import { ApiError, isMembershipRefusal, notUnderstood, sentenceOf } from "./errors.ts";
+import { ApiError, ignoring, isMembershipRefusal, notUnderstood, sentenceOf } from "./errors.ts";
 import { readRecord } from "./groups/deletion.ts";
 import { reportGroup } from "./routing/node-status.ts";
-import type { Target } from "./target.ts";
+import { type Target, within } from "./target.ts";
 
 /** How long a majority has to respond. An election around the world is shorter. */
 const maxProofMs = 12_000;
@@ -29,9 +29,8 @@ export async function recoverGroup(
   target: Target,
   { node, force, probe }: Recovery,
 ): Promise<Partial<RecoverAnswer> & Pick<NodeAnswer, "position">> {
-  const isAlive = await hasMajority(cluster, target, probe);
-  const { nodes } = await reportGroup(cluster, target);
-  const statuses = nodes.flatMap(({ report }) => ("status" in report ? [report.status] : []));
+  const isAlive = await servesRead(cluster, target, probe);
+  const { statuses } = await reportGroup(cluster, target);
   const survivor = statuses.find(({ id }) => id === node);
   // The response to an earlier request may have been lost: in that case the node repeats it.
   if (isAlive && !isRecoveredAlone(survivor)) {
@@ -42,7 +41,7 @@ export async function recoverGroup(
   }
   if (survivor === undefined) throw new ApiError("node_unreachable", `${node} does not respond, or is not a member.`);
   if (!force) checkNewest(survivor, statuses);
-  const recorded = await readRecord(cluster, { ...target, timeoutMs: Math.min(target.timeoutMs, maxRecordMs) });
+  const recorded = await readRecord(cluster, within(target, maxRecordMs));
   const untold = [...statuses.flatMap(({ members }) => members.map(({ id }) => id)), ...(recorded ?? [])];
   const request: RecoverRequest = { node, confirm: recoveryConfirmation, groupId: survivor.groupId, untold };
   const attempt = await cluster.askNode(target, node, internalPath.recover, request);
@@ -56,20 +55,11 @@ export async function recoverGroup(
   return { ...answer, position: attempt.position };
 }
 
-/** Whether the group serves a linearizable read. */
-async function hasMajority(cluster: ClusterClient, target: Target, query: Uint8Array): Promise<boolean> {
-  const timeoutMs = Math.min(target.timeoutMs / 2, maxProofMs);
-  try {
-    await cluster.query({ ...target, timeoutMs }, query);
-    return true;
-  } catch (error) {
-    // Other errors, such as `overloaded`, come from a group that is alive.
-    if (error instanceof ApiError && signsOfLoss.has(error.code)) return false;
-    throw error;
-  }
+async function servesRead(cluster: ClusterClient, target: Target, query: Uint8Array): Promise<boolean> {
+  const read = cluster.query({ ...target, timeoutMs: Math.min(target.timeoutMs / 2, maxProofMs) }, query);
+  // Other errors, such as `overloaded`, come from a group that is alive.
+  return (await read.catch(ignoring("no_leader", "timeout", "unavailable"))) !== undefined;
 }
-
-const signsOfLoss: ReadonlySet<string> = new Set(["no_leader", "timeout", "unavailable"]);
 
 function isRecoveredAlone(survivor: NodeStatus | undefined): boolean {
   return survivor?.standing === "member" && survivor.generation > 0 && survivor.members.length === 1;

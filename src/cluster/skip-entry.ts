@@ -11,8 +11,8 @@ import { parseJson } from "../protocol/json.ts";
 import { authorized, requireRole } from "./access/access.ts";
 import type { ClusterClient } from "./cluster-client.ts";
 import { ApiError } from "./errors.ts";
-import { reportGroup } from "./routing/node-status.ts";
-import type { Target } from "./target.ts";
+import { idsOf, isMajority, reportGroup } from "./routing/node-status.ts";
+import { type Target, within } from "./target.ts";
 
 /** An entry at which a node has failed. */
 export interface FailingEntry {
@@ -64,15 +64,13 @@ export async function skipEntry(
   const named = { entry, ...(entries.lastIndex !== undefined && { through: entries.lastIndex }) };
   const step = (name: SkipRequest["step"]): Promise<Answers> =>
     askAll(cluster, target, statuses, { ...entries, step: name });
-  const isMajority = ({ willing }: Answers): boolean =>
-    2 * voters.filter((id) => willing.includes(id)).length > voters.length;
   if (skipped === undefined) {
     const asked = await step("ask");
     if (asked.applied.length > 0) throw wasApplied(entry, asked);
-    if (!force && !isMajority(asked)) throw new ApiError("node_unreachable", noMajority);
+    if (!force && !isMajority(asked.willing, voters)) throw new ApiError("node_unreachable", noMajority);
   }
   const marked = await step("mark");
-  if (isMajority(marked)) {
+  if (isMajority(marked.willing, voters)) {
     // A node that has applied the entry all the same may only give up its state once a majority has another.
     if ((await step("decide")).willing.length > 0) return { ...named, nodes: marked.willing };
   } else if (marked.applied.length > 0) {
@@ -97,13 +95,12 @@ async function membersOf(
   cluster: ClusterClient,
   target: Target,
 ): Promise<{ readonly statuses: readonly NodeStatus[]; readonly voters: readonly string[] }> {
-  const { nodes, newest } = await reportGroup(cluster, target);
+  const { statuses, newest } = await reportGroup(cluster, target);
   if (newest === undefined) throw new ApiError("node_unreachable", "No node of the group responds.");
   const { groupId, members } = newest.status;
-  const statuses = nodes.flatMap(({ report }) => ("status" in report ? [report.status] : []));
   return {
     statuses: statuses.filter((status) => status.groupId === groupId && status.standing === "member"),
-    voters: members.filter(({ role }) => role === "voter").map(({ id }) => id),
+    voters: idsOf(members, "voter"),
   };
 }
 
@@ -138,9 +135,8 @@ async function askAll(
   statuses: readonly NodeStatus[],
   request: SkipRequest,
 ): Promise<Answers> {
-  const timeoutMs = Math.min(target.timeoutMs, maxStepMs);
   // A question is no write, so an error after it is not ambiguous.
-  const limited = { ...target, timeoutMs, ...(request.step === "ask" && { writes: undefined }) };
+  const limited = { ...within(target, maxStepMs), ...(request.step === "ask" && { writes: undefined }) };
   const answers = await Promise.all(
     statuses.map(async ({ id }) => {
       const attempt = await cluster.askNode(limited, id, internalPath.skip, request);

@@ -1,20 +1,18 @@
 /** Finds out whether the system group can serve, without keeping it awake. */
 
-import { internalPath, type NodeStatus } from "../protocol/calls.ts";
+import { internalOrigin, internalPath, type NodeStatus, refusalStatus } from "../protocol/calls.ts";
 import type { ClusterClient } from "./cluster-client.ts";
 import { ApiError } from "./errors.ts";
-import { refusesGroupName } from "./routing/first-release.ts";
-import { readStatus } from "./routing/node-call.ts";
+import { callHeaders, type NodeCall, statusIn, stubOf } from "./routing/node-call.ts";
+import { askUntil, idsOf, isMajority, maxStatusMs } from "./routing/node-status.ts";
 import { StoreClient } from "./store/store.ts";
-import type { Target } from "./target.ts";
-
-const maxStatusMs = 1000;
+import { type Target, within } from "./target.ts";
 
 /** Throws an `ApiError` that names the system group, unless it has a working majority. */
 export async function requireSystemGroup(cluster: ClusterClient, target: Target): Promise<void> {
   if (await reportsMajority(cluster, target)) return;
   // A deployment of the first release has no tokens yet, and a load balancer must not take it out during its deploy.
-  if (await refusesGroupName({ ...target, timeoutMs: Math.min(target.timeoutMs, maxStatusMs) })) return;
+  if (await refusesGroupName(within(target, maxStatusMs))) return;
   try {
     // The members may have changed, or an election may be under way.
     await new StoreClient(cluster, target).query("status", { kind: "status" });
@@ -27,16 +25,13 @@ export async function requireSystemGroup(cluster: ClusterClient, target: Target)
 
 /** Resolves as soon as the statuses show a working majority, so that a silent node delays no probe. */
 function reportsMajority(cluster: ClusterClient, target: Target): Promise<boolean> {
-  const timed = { ...target, timeoutMs: Math.min(target.timeoutMs, maxStatusMs) };
   const statuses: NodeStatus[] = [];
-  return new Promise((resolve, reject) => {
-    const calls = cluster.members(target).map(async ({ id }) => {
-      const attempt = await cluster.askNode(timed, id, internalPath.status, null);
-      const status = attempt.kind === "answer" ? readStatus(attempt.body) : undefined;
-      if (status !== undefined) statuses.push(status);
-      if (hasMajority(statuses)) resolve(true);
-    });
-    Promise.all(calls).then(() => resolve(false), reject);
+  const nodes = cluster.members(target).map(({ id }) => id);
+  const call = { path: internalPath.status, request: null };
+  return askUntil(cluster, within(target, maxStatusMs), nodes, call, (_, result) => {
+    const status = statusIn(result);
+    if (status !== undefined) statuses.push(status);
+    return hasMajority(statuses);
   });
 }
 
@@ -44,9 +39,8 @@ function reportsMajority(cluster: ClusterClient, target: Target): Promise<boolea
 export function hasMajority(statuses: readonly NodeStatus[]): boolean {
   const serving = statuses.filter((status) => status.quiescent || status.leader !== null);
   return serving.some((one) => {
-    const voters = one.members.filter(({ role }) => role === "voter");
-    const working = voters.filter(({ id }) => serving.some((other) => other.id === id && isWorking(other, one)));
-    return working.length * 2 > voters.length;
+    const working = serving.filter((other) => isWorking(other, one)).map(({ id }) => id);
+    return isMajority(working, idsOf(one.members, "voter"));
   });
 }
 
@@ -54,4 +48,19 @@ export function hasMajority(statuses: readonly NodeStatus[]): boolean {
 export function isWorking(node: NodeStatus, other: NodeStatus): boolean {
   const isSound = node.paused === undefined && node.divergence === undefined && node.isEmptied !== true;
   return node.standing === "member" && node.groupId === other.groupId && isSound;
+}
+
+/**
+ * Whether an object still runs the first release, which refuses the name of the system group. That refusal names no node, so
+ * `callNode` cannot tell it from an object that the platform does not reach.
+ */
+async function refusesGroupName({ env, group, members, timeoutMs }: Target): Promise<boolean> {
+  const call: NodeCall = { env, group, path: internalPath.status, body: null, consistency: "stale", timeoutMs };
+  const asked = members.map(async (member) => {
+    const init = { method: "POST", headers: callHeaders(member, call), signal: AbortSignal.timeout(timeoutMs) };
+    const response = await stubOf(member, call).fetch(internalOrigin + call.path, init);
+    const text = await response.text();
+    return response.status === refusalStatus && text.includes("A group's name is needed.");
+  });
+  return (await Promise.allSettled(asked)).some((one) => one.status === "fulfilled" && one.value);
 }

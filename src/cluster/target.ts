@@ -80,16 +80,10 @@ const knownSettings = new WeakMap<Env, AccessSettings>();
 
 /** Throws `misconfigured` if they are invalid, or if the name of their table may be misspelled. */
 export function accessSettingsOf(env: Env): AccessSettings {
-  const known = knownSettings.get(env);
-  if (known !== undefined) return known;
-  try {
+  return readOnce(knownSettings, env, () => {
     refuseUnknownTables(env);
-    const settings = readAccessSettings(env);
-    knownSettings.set(env, settings);
-    return settings;
-  } catch (error) {
-    throw new ApiError("misconfigured", error instanceof Error ? error.message : "RAFT_ACCESS is invalid.");
-  }
+    return readAccessSettings(env);
+  });
 }
 
 /** The group with the deployment's own data, for the deployment's own work. A caller's work needs `systemTargetFor`. */
@@ -118,15 +112,21 @@ export function systemTargetFor(caller: Omit<Target, "members">, permit: (access
 const knownMembers = new WeakMap<object, readonly MemberSpecification[]>();
 
 function membersOf(env: Env): readonly MemberSpecification[] {
-  const list = env.RAFT_MEMBERS;
-  const known = typeof list === "object" && list !== null ? knownMembers.get(list) : undefined;
-  if (known !== undefined) return known;
+  return readOnce(knownMembers, env.RAFT_MEMBERS as object, () => readMembers(env));
+}
+
+/** @param read throws unless `source` is a valid object */
+function readOnce<Value>(known: WeakMap<object, Value>, source: object, read: () => Value): Value {
   try {
-    const members = readMembers(env);
-    knownMembers.set(list as object, members);
-    return members;
+    if (!known.has(source)) known.set(source, read());
+    return known.get(source) as Value;
   } catch (error) {
     // The details are safe to return: the API requires a token, so the reader is the operator.
-    throw new ApiError("misconfigured", error instanceof Error ? error.message : "RAFT_MEMBERS is invalid.");
+    throw new ApiError("misconfigured", error instanceof Error ? error.message : "The configuration is invalid.");
   }
+}
+
+/** The same target, with a timeout of at most `limitMs`. */
+export function within(target: Target, limitMs: number): Target {
+  return { ...target, timeoutMs: Math.min(target.timeoutMs, limitMs) };
 }

@@ -4,6 +4,7 @@ import {
   type Compare,
   type DeleteOperation,
   type KeySpan,
+  type ListQuery,
   noLease,
   type Operation,
   type OperationResult,
@@ -73,6 +74,17 @@ export function putOperation(given: Given<PutOperation, "key" | "value">): PutOp
 
 export function deleteOperation(span: KeySpan, previous: DeleteOperation["previous"] = "none"): DeleteOperation {
   return { kind: "delete", key: span.key, rangeEnd: span.rangeEnd, previous };
+}
+
+/** By default, the first page of the present items under a prefix, with their values. */
+export function listQuery(given: Pick<ListQuery, "prefix" | "limit"> & Partial<ListQuery>): ListQuery {
+  const all = { start: null, end: null, after: null, delimiter: new Uint8Array(0) };
+  return { kind: "list", ...all, reverse: false, keysOnly: false, revision: 0, ...given };
+}
+
+/** Holds if the key has this create revision, mod revision or version. All are 0 for a missing key. */
+export function keyHas(key: Uint8Array, target: "create" | "mod" | "version", operand: number): Compare {
+  return { ...oneKey(key), target, result: "equal", operand };
 }
 
 /** A transaction of one operation, which is what the store executes. */

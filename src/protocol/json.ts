@@ -1,6 +1,11 @@
-/** Parses JSON that other versions of this program may have written. */
+/** Encodes JSON, and parses what other versions of this program may have written. */
 
+const encoder = new TextEncoder();
 const decoder = new TextDecoder();
+
+export function encodeJson(value: unknown): Uint8Array {
+  return encoder.encode(JSON.stringify(value));
+}
 
 /** Undefined for invalid JSON. */
 export function parseJson(bytes: Uint8Array): unknown {

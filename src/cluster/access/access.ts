@@ -12,7 +12,7 @@ import {
   latin1FromBytes,
 } from "../../kv/store/key-text.ts";
 import { callerHeader } from "../../protocol/stream.ts";
-import { ApiError } from "../errors.ts";
+import { ApiError, groupDeleted } from "../errors.ts";
 import { logAccess } from "./log.ts";
 import { isTokenId } from "../tokens/secret.ts";
 
@@ -76,7 +76,8 @@ export function callerHeaders(access: Access | undefined): Readonly<Record<strin
 /** What the caller may do at present in a group. Throws an `ApiError` if that is nothing. */
 async function presentAccess(access: Access, group: string): Promise<Access> {
   const present = (await access.renew?.()) ?? access;
-  if (present.expiresAtMs !== null && present.expiresAtMs <= Date.now()) throw expired();
+  const hasExpired = present.expiresAtMs !== null && present.expiresAtMs <= Date.now();
+  if (hasExpired) throw new ApiError("unauthorized", "This token has expired.");
   requireGroup(present, group);
   return present;
 }
@@ -89,10 +90,6 @@ export function authorized<Value>(
   return access === undefined ? work(access) : presentAccess(access, group).then(work);
 }
 
-function expired(): ApiError {
-  return new ApiError("unauthorized", "This token has expired.");
-}
-
 /** No pattern includes the system group: a caller that could write there could give itself any right. */
 export function hasGroup({ groups }: Pick<Grant, "groups">, group: string): boolean {
   if (group === systemGroup) return false;
@@ -101,7 +98,7 @@ export function hasGroup({ groups }: Pick<Grant, "groups">, group: string): bool
 
 export function requireGroup(access: Access, group: string): void {
   if (hasGroup(access, group)) return;
-  if (access.deletedGroups?.includes(group) === true) throw new ApiError("group_deleted", "This group was deleted.");
+  if (access.deletedGroups?.includes(group) === true) throw groupDeleted();
   throw forbidden(access, "use this group");
 }
 

@@ -19,12 +19,12 @@ interface Known<Value> {
   isRefreshed: boolean;
 }
 
-export type Place = Pick<Target, "env" | "keepAlive">;
+export type LookupContext = Pick<Target, "env" | "keepAlive">;
 
 /** Reads a record from the deployment's own group. Undefined for an unknown id. */
 export type ReadRecord<Value> = (cluster: ClusterClient, target: Target, id: string) => Promise<Value | undefined>;
 
-export class RecordCache<Value> {
+export abstract class RecordCache<Value> {
   private readonly cluster: ClusterClient;
   private readonly readRecord: ReadRecord<Value>;
   private readonly known: BoundedMap<string, Known<Value>>;
@@ -40,14 +40,14 @@ export class RecordCache<Value> {
   }
 
   /** Undefined for an unknown id. Throws an `ApiError` if the record can't be read. */
-  async get(id: string, place: Place, maxAgeMs = maxRecordAgeMs): Promise<Value | undefined> {
+  protected async get(id: string, context: LookupContext, maxAgeMs = maxRecordAgeMs): Promise<Value | undefined> {
     const known = this.known.get(id) ?? this.unknown.get(id);
     const ageMs = known === undefined ? Number.POSITIVE_INFINITY : Date.now() - known.readAtMs;
-    if (known === undefined || ageMs >= maxAgeMs) return (await this.read(id, place)).value;
-    if (ageMs >= refreshAgeMs && !known.isRefreshed && known.value !== undefined && place.keepAlive !== undefined) {
+    if (known === undefined || ageMs >= maxAgeMs) return (await this.load(id, context)).value;
+    if (ageMs >= refreshAgeMs && !known.isRefreshed && known.value !== undefined && context.keepAlive !== undefined) {
       known.isRefreshed = true;
       // If this fails, the next request after `maxRecordAgeMs` reads the record itself.
-      place.keepAlive(this.read(id, place).catch(() => undefined));
+      context.keepAlive(this.load(id, context).catch(() => undefined));
     }
     return known.value;
   }
@@ -58,7 +58,7 @@ export class RecordCache<Value> {
     this.unknown.delete(id);
   }
 
-  private async read(id: string, { env, keepAlive }: Place): Promise<Known<Value>> {
+  private async load(id: string, { env, keepAlive }: LookupContext): Promise<Known<Value>> {
     const readAtMs = Date.now();
     const value = await this.readRecord(this.cluster, systemTarget(env, lookupTimeoutMs, keepAlive), id);
     const known: Known<Value> = { readAtMs, value, isRefreshed: false };

@@ -1,7 +1,8 @@
 /** Takes and renews places in the queue of a lock or an election. */
 
+import { equalBytes } from "../../bytes/compare.ts";
 import type { LeaseId } from "../../kv/model.ts";
-import { ApiError, storeRefusal } from "../errors.ts";
+import { type ApiError, hasCode, storeRefusal } from "../errors.ts";
 import type { Position } from "../routing/node-call.ts";
 import type { Repetition, StoreClient } from "../store/store.ts";
 import type { Contender, EnterResult, QueuePlace, WaitQueue } from "./wait-queue.ts";
@@ -117,7 +118,7 @@ function repetitionOf({ lease }: AcquireRequest): Repetition {
 
 /** Gives an existing place the value of this request. Returns false if the place is gone. */
 async function hasValue(places: WaitQueue, place: QueuePlace, value: Uint8Array): Promise<boolean> {
-  if (value.length === place.value.length && value.every((byte, at) => byte === place.value[at])) return true;
+  if (equalBytes(value, place.value)) return true;
   const { txn } = await places.change(place, value, { idempotencyKey: `value ${crypto.randomUUID()}` });
   return txn.succeeded;
 }
@@ -144,7 +145,7 @@ async function awaitTurn(
   let isKept = !isOwn;
   // The client gives up its place in any case, and a busy group should not hear from it again.
   const asEntered = (error: unknown): Acquired => {
-    if (isOwn && error instanceof ApiError && error.code === "overloaded") return entered;
+    if (isOwn && hasCode(error, "overloaded")) return entered;
     throw error;
   };
   try {

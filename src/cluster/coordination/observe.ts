@@ -2,18 +2,14 @@
 
 import type { KeySpan, WatchEvent } from "../../kv/model.ts";
 import { pause } from "../../support/time.ts";
-import { ApiError } from "../errors.ts";
-import type { Position } from "../routing/node-call.ts";
+import { hasCode } from "../errors.ts";
 import type { StoreClient } from "../store/store.ts";
 import { openWatch } from "../watch/store-watch.ts";
-import { placeOf, type QueuePlace, type WaitQueue } from "./wait-queue.ts";
+import { placeOf, type QueueMoment, type QueuePlace, type WaitQueue } from "./wait-queue.ts";
 
-export interface Observed {
+export interface Observed extends QueueMoment {
   /** Undefined if the queue is empty. */
   readonly first: QueuePlace | undefined;
-  /** The store's revision at that time. */
-  readonly revision: number;
-  readonly position: Position;
 }
 
 /** The pause after a watch has ended. */
@@ -53,7 +49,7 @@ async function* eventsFrom(
   const from = { revision, events: 0 };
   const watch = await openWatch(store.cluster, store.target, { ...span, from, signal }).catch((error: unknown) => {
     // The events were compacted, but the current state can still be read.
-    if (signal.aborted || (error instanceof ApiError && error.code === "compacted")) return undefined;
+    if (signal.aborted || hasCode(error, "compacted")) return undefined;
     throw error;
   });
   if (watch === undefined) return;

@@ -1,7 +1,7 @@
 /** Waits until a place is the first one in its queue. */
 
 import { pause } from "../../support/time.ts";
-import { ApiError } from "../errors.ts";
+import { ignoring } from "../errors.ts";
 import type { StoreClient } from "../store/store.ts";
 import { openWatch } from "../watch/store-watch.ts";
 import type { QueuePlace, Rank, WaitQueue } from "./wait-queue.ts";
@@ -42,11 +42,8 @@ export async function untilFirst(
 async function untilDeleted(store: StoreClient, key: Uint8Array, revision: number, signal: AbortSignal): Promise<void> {
   const from = { revision, events: 0 };
   const opened = openWatch(store.cluster, store.target, { key, rangeEnd: null, from, noPut: true, signal });
-  const watch = await unlessAborted(opened, signal).catch((error: unknown) => {
-    // The events were compacted, but the current state can still be read.
-    if (error instanceof ApiError && error.code === "compacted") return undefined;
-    throw error;
-  });
+  // If the events were compacted, the current state can still be read.
+  const watch = await unlessAborted(opened, signal).catch(ignoring("compacted"));
   if (watch === undefined) return;
   try {
     const message = await unlessAborted(watch.next(), signal);

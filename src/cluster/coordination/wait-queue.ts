@@ -12,7 +12,7 @@ import type {
   RangeResult,
   TxnOperation,
 } from "../../kv/model.ts";
-import { deleteOperation, oneKey, putOperation, rangeOperation } from "../../kv/operations.ts";
+import { deleteOperation, keyHas, oneKey, putOperation, rangeOperation, single } from "../../kv/operations.ts";
 import type { Position } from "../routing/node-call.ts";
 import { type Found, foundIn, type StoreOutcome, type Repetition, type StoreClient } from "../store/store.ts";
 
@@ -39,44 +39,42 @@ export interface Contender {
   readonly lease: LeaseId | { readonly ttlMs: number };
 }
 
+/** The store's revision when the queue was read or changed, and the node that responded. */
+export interface QueueMoment {
+  readonly revision: number;
+  readonly position: Position;
+}
+
 /** The state of the queue after a request for a place. */
-export interface EnterResult {
+export interface EnterResult extends QueueMoment {
   /** Undefined if none was taken. */
   readonly place: QueuePlace | undefined;
   /** How many places there are, including this one. */
   readonly count: number;
   /** Whether the place was taken now, and so is the last one. */
   readonly isNew: boolean;
-  readonly revision: number;
-  readonly position: Position;
 }
 
 /** The rank of a place in the queue. */
-export interface Rank {
+export interface Rank extends QueueMoment {
   /** Without its value. Undefined if the place is gone. */
   readonly place: QueuePlace | undefined;
   /** The last earlier place, without its value. */
   readonly before: QueuePlace | undefined;
   /** The number of earlier places. */
   readonly ahead: number;
-  readonly revision: number;
-  readonly position: Position;
 }
 
 /** The places that one read has found. */
-export interface QueueRank {
+export interface QueueRank extends QueueMoment {
   readonly places: readonly QueuePlace[];
   /** The number of matching places, including those beyond the limit. */
   readonly count: number;
-  readonly revision: number;
-  readonly position: Position;
 }
 
 /** The outcome of leaving the queue. */
-export interface LeaveResult {
+export interface LeaveResult extends QueueMoment {
   readonly existed: boolean;
-  readonly revision: number;
-  readonly position: Position;
 }
 
 const oldestFirst = { sortTarget: "create", sortOrder: "ascend" } as const;
@@ -226,8 +224,7 @@ function changeOf(
 }
 
 function ifExists({ key, token }: Pick<QueuePlace, "key" | "token">, operation: Operation): TxnOperation {
-  const exists: Compare = { ...oneKey(key), target: "create", result: "equal", operand: token };
-  return { kind: "txn", compares: [exists], success: [operation], failure: [] };
+  return { ...single(operation), compares: [keyHas(key, "create", token)] };
 }
 
 function firstOf(range: RangeResult | undefined): QueuePlace | undefined {

@@ -3,7 +3,8 @@
 import { encodeCommand } from "../../kv/command-codec.ts";
 import type { TxnOperation } from "../../kv/model.ts";
 import { deleteOperation, putOperation, rangeOperation } from "../../kv/operations.ts";
-import { ApiError } from "../errors.ts";
+import { Deadline } from "../../support/time.ts";
+import { ApiError, hasCode, ignoring } from "../errors.ts";
 import { permitReads } from "../access/guard.ts";
 import { emptyTxn, fingerprintOf, type IdempotencyKey, nameOfWrite } from "../store/idempotency.ts";
 import { outcomeOf, type StoreClient, type StoreOutcome } from "../store/store.ts";
@@ -16,9 +17,9 @@ import { transactionOf } from "./transaction.ts";
 export const maxCopiedKeys = 250;
 const maxAttempts = 8;
 /** The refusals of a transaction whose plan is out of date. */
-const outdated: ReadonlySet<string> = new Set(["future_revision", "lease_not_found", "compacted"]);
+const outdated = ["future_revision", "lease_not_found", "compacted"] as const;
 /** The refusals of a plan that an earlier attempt may have caused, or escaped. */
-const ofState: ReadonlySet<string> = new Set(["key_not_found", "precondition_failed", "compacted", "invalid_key"]);
+const ofState = ["key_not_found", "precondition_failed", "compacted", "invalid_key"] as const;
 
 /** The Worker reads the keys and proposes ordinary puts and deletes, so rights, quotas and watches apply as to those. */
 export async function copyPage(
@@ -26,20 +27,23 @@ export async function copyPage(
   copy: Copy,
   idempotencyKey: IdempotencyKey | null,
 ): Promise<StoreOutcome<"txn">> {
-  const deadlineMs = Date.now() + store.target.timeoutMs;
-  const timed: TimedStore = () => store.withTimeout(Math.max(1, deadlineMs - Date.now()));
+  const deadline = new Deadline(store.target.timeoutMs);
+  const timed: TimedStore = () => store.withTimeout(deadline.timeoutMs);
   const request = describe(copy);
   if (store.target.access !== undefined) permitReads(store.target.access, request);
   const once = idempotencyKey ?? { key: crypto.randomUUID(), session: "" };
   for (let attempt = 0; attempt < maxAttempts; attempt += 1) {
     // Fewer keys are less likely to change meanwhile.
     const limit = Math.max(1, maxCopiedKeys >> attempt);
-    const plan = await planPage(timed, copy, limit).catch(refusalIn(ofState));
+    const plan = await planPage(timed, copy, limit).catch((error: unknown) => {
+      if (error instanceof ApiError && hasCode(error, ...ofState)) return error;
+      throw error;
+    });
     if (plan instanceof ApiError) {
       return await timed().recall("txn", request, { idempotencyKey: attempt === 0 ? idempotencyKey : once }, plan);
     }
-    const outcome = await propose(timed(), transactionOf(copy, plan), request, once).catch(refusalIn(outdated));
-    if (outcome instanceof ApiError) continue;
+    const outcome = await propose(timed(), transactionOf(copy, plan), request, once).catch(ignoring(...outdated));
+    if (outcome === undefined) continue;
     if (copy.moves) await applyRenewals(store, plan, outcome.revision);
     return outcome;
   }
@@ -69,11 +73,4 @@ async function propose(
 ): Promise<StoreOutcome<"txn">> {
   const command = encodeCommand({ body, idempotency: { ...once, fingerprint: await fingerprintOf(request) } });
   return outcomeOf("txn", await cluster.propose(target, command, true, await nameOfWrite(once)));
-}
-
-function refusalIn(codes: ReadonlySet<string>): (error: unknown) => ApiError {
-  return (error) => {
-    if (error instanceof ApiError && codes.has(error.code)) return error;
-    throw error;
-  };
 }

@@ -4,7 +4,7 @@ import { equalBytes } from "../../bytes/compare.ts";
 import { keyJson } from "../../kv/item-json.ts";
 import { maxGetKeys, maxKeyBytes, maxPageItems } from "../../kv/limits.ts";
 import { type Item, type LeaseId, noLease, type PutOperation } from "../../kv/model.ts";
-import { oneKey, putOperation, rangeOperation } from "../../kv/operations.ts";
+import { listQuery, oneKey, putOperation, rangeOperation } from "../../kv/operations.ts";
 import { encodeQuery } from "../../kv/query-codec.ts";
 import { ApiError } from "../errors.ts";
 import { type Ask, leftMsAt, mayJoin, readLeases, readTimeMs } from "../store/past-lifetimes.ts";
@@ -34,7 +34,6 @@ const maxPageBytes = 1_400_000;
 /** A transaction names a key and its new name up to three times each. */
 const namesPerKey = 3;
 const none = new Uint8Array(0);
-const listing = { kind: "list", start: null, end: null, reverse: false, delimiter: none } as const;
 
 /** @param limit the most keys */
 export async function planPage(store: TimedStore, copy: Copy, limit: number): Promise<Plan> {
@@ -75,7 +74,7 @@ async function readSources(
     const sentence = revision === 0 ? "There is no such key." : `The key did not exist at revision ${revision}.`;
     throw new ApiError("key_not_found", sentence, { position });
   }
-  const page = await store.query("list", { ...listing, prefix: from, after, limit, keysOnly: false, revision });
+  const page = await store.query("list", listQuery({ prefix: from, after, limit, revision }));
   let bytes = 0;
   const items = page.items.filter(({ key, valueBytes, contentType, metadata }, at) => {
     bytes += namesPerKey * (2 * key.length + to.length) + valueBytes + contentType.length + metadata.length;
@@ -164,8 +163,7 @@ async function refuseTaken(
 
 /** Looks ahead as far as one page of the new prefix, so that a move rarely stops with half of its keys renamed. */
 async function refuseTakenLater(store: TimedStore, { from, to }: Copy): Promise<void> {
-  const query = { ...listing, prefix: to, after: null, limit: maxPageItems, keysOnly: true, revision: 0 };
-  const { items } = await store().query("list", query);
+  const { items } = await store().query("list", listQuery({ prefix: to, limit: maxPageItems, keysOnly: true }));
   const names = items.map(({ key }) => withPrefix(key, to, from)).filter(({ length }) => length <= maxKeyBytes);
   const source = (await readHolders(store(), names)).find((item) => item !== null);
   if (source !== undefined) throw takenError(withPrefix(source.key, from, to));

@@ -2,9 +2,9 @@
 
 import { maxGetKeys } from "../../kv/limits.ts";
 import type { TxnOperation } from "../../kv/model.ts";
-import { oneKey, putOperation, single } from "../../kv/operations.ts";
+import { keyHas, putOperation, single } from "../../kv/operations.ts";
 import { encodeQuery } from "../../kv/query-codec.ts";
-import { ApiError } from "../errors.ts";
+import { ignoring } from "../errors.ts";
 import { emptyTxn } from "../store/idempotency.ts";
 import { type Ask, leftMsAt, readLeases, readTimeMs } from "../store/past-lifetimes.ts";
 import type { StoreClient } from "../store/store.ts";
@@ -20,24 +20,19 @@ export async function applyRenewals(store: StoreClient, plan: Plan, revision: nu
   if (steps.length === 0) return;
   const ask: Ask = (query) => store.cluster.query(store.target, encodeQuery(query));
   const sources = steps.map(({ source }) => source);
-  const leases = await readLeases(ask, sources, plan.revision).catch(ignoreCompaction);
+  // A full store gives up its history at once. The move has taken effect all the same.
+  const leases = await readLeases(ask, sources, plan.revision).catch(ignoring("compacted"));
   const renewed = steps.flatMap(({ put, expiresAtMs = 0 }, at) => {
-    const terms = leases[at] ?? null;
+    const terms = leases?.[at] ?? null;
     return terms !== null && terms.expiresAtMs > expiresAtMs ? [{ key: put.key, terms }] : [];
   });
   if (renewed.length === 0) return;
   const nowMs = await readTimeMs(ask, 0);
   const puts = renewed.map(({ key, terms }): TxnOperation => {
     const put = putOperation({ key, value: new Uint8Array(0), ignoreValue: true, ttlMs: leftMsAt(terms, nowMs) });
-    return { ...single(put), compares: [{ ...oneKey(key), target: "mod", result: "equal", operand: revision }] };
+    return { ...single(put), compares: [keyHas(key, "mod", revision)] };
   });
   for (let from = 0; from < puts.length; from += maxGetKeys) {
     await store.txn({ ...emptyTxn, success: puts.slice(from, from + maxGetKeys) }, { harmless: true });
   }
-}
-
-/** A full store gives up its history at once. The move has taken effect all the same. */
-function ignoreCompaction(error: unknown): readonly [] {
-  if (error instanceof ApiError && error.code === "compacted") return [];
-  throw error;
 }

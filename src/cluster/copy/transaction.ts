@@ -1,7 +1,7 @@
 /** Turns the plan of a copy into one transaction, whose result alone says what was done. */
 
 import type { Compare, Operation, TxnOperation, TxnResult } from "../../kv/model.ts";
-import { deleteOperation, oneKey, rangeOperation, single } from "../../kv/operations.ts";
+import { deleteOperation, keyHas, oneKey, rangeOperation, single } from "../../kv/operations.ts";
 import { emptyTxn } from "../store/idempotency.ts";
 import type { Plan, Step } from "./plan.ts";
 import type { Copy } from "./request.ts";
@@ -36,10 +36,10 @@ function operationOf({ moves, existing, revision }: Copy, step: Step): TxnOperat
   const source = oneKey(step.source.key);
   const compares: Compare[] = [];
   // Present keys are copied as they are when the command takes effect.
-  if (revision === 0) compares.push({ ...source, target: "mod", result: "equal", operand: step.source.modRevision });
+  if (revision === 0) compares.push(keyHas(source.key, "mod", step.source.modRevision));
   const failure = [rangeOperation({ ...source, countOnly: true, revision: Number.MAX_SAFE_INTEGER })];
   if (step.kind !== "put") return { ...single(emptyTxn), compares, failure };
-  if (existing !== "replace") compares.push({ ...oneKey(step.put.key), target: "create", result: "equal", operand: 0 });
+  if (existing !== "replace") compares.push(keyHas(step.put.key, "create", 0));
   return { kind: "txn", compares, success: moves ? [step.put, deleteOperation(source)] : [step.put], failure };
 }
 

@@ -11,10 +11,11 @@ import {
 } from "../../protocol/membership.ts";
 import { Deadline, pause } from "../../support/time.ts";
 import type { ClusterClient } from "../cluster-client.ts";
-import { ApiError, sentenceOf } from "../errors.ts";
-import { readStatus } from "../routing/node-call.ts";
+import { ApiError, groupDeleted, ignoring, sentenceOf } from "../errors.ts";
+import { statusIn } from "../routing/node-call.ts";
+import { askUntil, idsOf, isMajority } from "../routing/node-status.ts";
 import { failureMessages } from "../routing/refusals.ts";
-import type { Target } from "../target.ts";
+import { type Target, within } from "../target.ts";
 import { finishDeletion } from "./deletion.ts";
 import { type DeletedGroup, GroupDirectory, type GroupEntry } from "./directory.ts";
 import { readLife } from "./reconciliation.ts";
@@ -28,7 +29,7 @@ export async function createGroup(cluster: ClusterClient, target: Target, again:
   const { group } = target;
   const deadline = new Deadline(target.timeoutMs);
   const timed = (): Target => ({ ...target, timeoutMs: deadline.timeoutMs });
-  const briefly = (): Target => ({ ...target, timeoutMs: Math.min(timed().timeoutMs, formerMs) });
+  const briefly = (): Target => within(timed(), formerMs);
   const directory = new GroupDirectory(cluster, target);
   let hasDecided = false;
   for (;;) {
@@ -37,7 +38,7 @@ export async function createGroup(cluster: ClusterClient, target: Target, again:
     const { epoch = 0, founding, creating = false } = present ?? {};
     if (deleted !== null) {
       // A deletion that follows this call's own decision is the later request.
-      if (!again || hasDecided) throw new ApiError("group_deleted", failureMessages.group_deleted);
+      if (!again || hasDecided) throw groupDeleted();
       // A directory that has lost entries may not know of a later group, which a new one would erase.
       const living = Math.max(epoch, (await readLife(cluster, timed())).epoch);
       if (living > deleted.epoch) {
@@ -95,13 +96,11 @@ function successorOf(
   const nowMs = Date.now();
   const epoch = Math.max(lastEpoch + 1, Math.floor(nowMs / 1000));
   const reachedMs = Math.floor(lastIndex / numbersPerMs);
-  const ids = (role: MemberSpecification["role"]): string[] =>
-    members.filter((member) => member.role === role).map(({ id }) => id);
   const founding = {
     generation: Math.max(generation + 1, epoch),
     startMs: nowMs > reachedMs ? nowMs : reachedMs + skippedMs,
-    voters: ids("voter"),
-    learners: ids("learner"),
+    voters: idsOf(members, "voter"),
+    learners: idsOf(members, "learner"),
   };
   return { epoch, founding };
 }
@@ -121,25 +120,19 @@ export async function foundGroup(
   awaitsAll: boolean,
 ): Promise<void> {
   const { voters, learners } = request.founding;
-  const target = { ...timed(), timeoutMs: Math.min(timed().timeoutMs, founderMs) };
-  const isEnough = (founded: readonly string[]): boolean =>
-    !awaitsAll && voters.filter((id) => founded.includes(id)).length * 2 > voters.length;
+  const target = within(timed(), founderMs);
+  const isEnough = (founded: readonly string[]): boolean => !awaitsAll && isMajority(founded, voters);
   const { reason } = await callFounders(cluster, target, [...voters, ...learners], request, isEnough);
-  try {
-    const { status } = await cluster.leaderStatus(timed());
-    // Nodes that have missed the deletion too still have a leader of the former group.
-    if (epochOf(status.groupId) < request.epoch) throw new ApiError("unavailable", reason);
-  } catch (error) {
-    // A node that the call has not reached still reports the deletion of the former group.
-    throw error instanceof ApiError && error.code === "group_deleted" ? new ApiError("unavailable", reason) : error;
-  }
+  // A node that the call has not reached still reports the deletion of the former group.
+  const leader = await cluster.leaderStatus(timed()).catch(ignoring("group_deleted"));
+  // Nodes that have missed the deletion too still have a leader of the former group.
+  if (leader === undefined || epochOf(leader.status.groupId) < request.epoch) throw new ApiError("unavailable", reason);
 }
 
 /** An earlier release may have begun the group on one node alone. The nodes find out, and that group then gets the others. */
 async function continueEarlierCreation(cluster: ClusterClient, timed: () => Target, epoch: number): Promise<void> {
   const { members } = timed();
-  const voters = members.filter(({ role }) => role === "voter").map(({ id }) => id);
-  const { founded, reason } = await callFounders(cluster, timed(), voters, { epoch }, () => true);
+  const { founded, reason } = await callFounders(cluster, timed(), idsOf(members, "voter"), { epoch }, () => true);
   if (founded.length === 0) throw new ApiError("unavailable", reason);
   await placeGroup(cluster, timed(), members, "add");
 }
@@ -158,15 +151,11 @@ async function callFounders(
 ): Promise<{ readonly founded: readonly string[]; readonly reason: string }> {
   const founded: string[] = [];
   let reason: string = failureMessages.unavailable;
-  await new Promise((resolve, reject) => {
-    const calls = ids.map(async (id) => {
-      const attempt = await cluster.askNode(target, id, internalPath.found, request);
-      if (attempt.kind === "refusal") reason = reasonOf(attempt.refusal);
-      if (attempt.kind !== "answer" || readStatus(attempt.body) === undefined) return;
-      founded.push(id);
-      if (isEnough(founded)) resolve(null);
-    });
-    Promise.all(calls).then(resolve, reject);
+  await askUntil(cluster, target, ids, { path: internalPath.found, request }, (id, result) => {
+    if (result.kind === "refusal") reason = reasonOf(result.refusal);
+    if (statusIn(result) === undefined) return false;
+    founded.push(id);
+    return isEnough(founded);
   });
   return { founded, reason };
 }
@@ -177,7 +166,9 @@ function reasonOf({ code, message }: Refusal): string {
 }
 
 /** How often the leader is asked whether new voters have caught up. */
-const lookMs = 50;
+const pollMs = 50;
+/** A former change is still in progress, or its response was lost. The next status shows it. */
+const inProgress = ignoring("change_pending", "joint_change", "transferring", "member_exists");
 
 /**
  * Changes the members until the group has the wanted ones. New nodes get their votes when they have caught up, and only then
@@ -197,8 +188,12 @@ export async function placeGroup(
     const { status } = await cluster.leaderStatus(timed);
     const changes = nextChanges(status, wanted, mode);
     if (changes === null) return status;
-    if (changes.length === 0) await pause(lookMs);
-    else await change(cluster, timed, { changes, force: mode === "add" });
+    const request: ChangeRequest = { changes, force: mode === "add" };
+    const changed =
+      changes.length === 0
+        ? undefined
+        : await cluster.administer(timed, internalPath.members, request).catch(inProgress);
+    if (changed === undefined) await pause(pollMs);
   }
 }
 
@@ -221,15 +216,3 @@ function nextChanges(
   const others = mode === "add" ? [] : members.filter(({ id }) => !wanted.some((one) => one.id === id));
   return others.length === 0 ? null : others.map(({ id }) => ({ action: "remove", id }));
 }
-
-async function change(cluster: ClusterClient, target: Target, request: ChangeRequest): Promise<void> {
-  try {
-    await cluster.administer(target, internalPath.members, request);
-  } catch (error) {
-    // A former change is still in progress, or its response was lost. The next status shows it.
-    if (!(error instanceof ApiError) || !passing.has(error.code)) throw error;
-    await pause(lookMs);
-  }
-}
-
-const passing: ReadonlySet<string> = new Set(["change_pending", "joint_change", "transferring", "member_exists"]);

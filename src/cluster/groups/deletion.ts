@@ -5,10 +5,9 @@ import { internalPath, type NodeStatus } from "../../protocol/calls.ts";
 import { parseJson } from "../../protocol/json.ts";
 import { epochOf, type EpochRequest, memberRecord, numbersPerMs } from "../../protocol/membership.ts";
 import { ClusterClient } from "../cluster-client.ts";
-import { ApiError } from "../errors.ts";
-import { readStatus } from "../routing/node-call.ts";
-import { reportGroup } from "../routing/node-status.ts";
-import { defaultGroup, systemTarget, type Target } from "../target.ts";
+import { ApiError, ignoring } from "../errors.ts";
+import { askStatus, idsOf, reportGroup, tellNodes } from "../routing/node-status.ts";
+import { defaultGroup, systemTarget, type Target, within } from "../target.ts";
 import { type DeletedGroup, GroupDirectory, type GroupEntry } from "./directory.ts";
 
 /**
@@ -40,7 +39,7 @@ export async function deleteGroup(cluster: ClusterClient, target: Target): Promi
 
 /** The voters of a group whose creation has not been completed. Null for any other group. */
 function foundersOf({ present }: GroupEntry, { members }: Target): readonly string[] | null {
-  if (present?.creating === true) return members.filter(({ role }) => role === "voter").map(({ id }) => id);
+  if (present?.creating === true) return idsOf(members, "voter");
   return present?.founding?.voters ?? null;
 }
 
@@ -49,7 +48,7 @@ export async function finishDeletions(env: Env): Promise<void> {
   const cluster = new ClusterClient();
   const target = systemTarget(env, finishTimeoutMs);
   const directory = new GroupDirectory(cluster, target);
-  const { groups } = await directory.page("unfinished", null, mostFinished);
+  const { groups } = await directory.page("unfinished", null, maxFinished);
   for (const group of groups) {
     await finishDeletion(cluster, { ...target, group }, directory, await directory.find(group));
   }
@@ -58,7 +57,7 @@ export async function finishDeletions(env: Env): Promise<void> {
 /** For the nodes of one group. */
 const finishTimeoutMs = 5000;
 /** Nodes that are lost for good must not hold up a cron trigger for its 15 minutes. */
-const mostFinished = 100;
+const maxFinished = 100;
 
 /** Deletes the data of the nodes that a deletion has not reached yet. Returns those that do not respond. */
 export async function finishDeletion(
@@ -70,13 +69,8 @@ export async function finishDeletion(
   const { unfinished } = entry;
   if (unfinished === null) return [];
   const request: EpochRequest = { epoch: unfinished.epoch };
-  const missed = async (nodes: readonly string[]): Promise<readonly string[]> => {
-    const asked = nodes.map(async (node) => {
-      const { kind } = await cluster.askNode(target, node, internalPath.delete, request);
-      return kind === "answer" ? [] : [node];
-    });
-    return (await Promise.all(asked)).flat();
-  };
+  const missed = (nodes: readonly string[]): Promise<string[]> =>
+    tellNodes(cluster, target, nodes, internalPath.delete, request);
   const known = unfinished.nodes.filter((id) => id !== memberRecord.node);
   // The record names nodes that the first call has not seen, so it is read each time and deleted last. The nodes of a new group
   // of the same name keep their data, and that group uses the record.
@@ -102,11 +96,11 @@ export async function findNodes(
   cluster: ClusterClient,
   target: Target,
 ): Promise<Required<DeletedGroup> & { readonly nodes: readonly string[]; readonly voters: readonly string[] | null }> {
-  const [recorded, reports] = await Promise.all([
+  const [recorded, report] = await Promise.all([
     readRecord(cluster, target),
-    reportGroup(cluster, target).then(({ nodes }) => nodes, ignoreDeletion),
+    reportGroup(cluster, target).catch(ignoring("group_deleted")),
   ]);
-  const statuses = reports.flatMap(({ report }) => ("status" in report ? [report.status] : []));
+  const statuses = report?.statuses ?? [];
   const members = [...target.members, ...cluster.members(target), ...statuses.flatMap((status) => status.members)];
   return {
     epoch: Math.max(0, ...statuses.map(({ groupId }) => epochOf(groupId))),
@@ -119,8 +113,7 @@ export async function findNodes(
 
 /** The voters of the best informed node, if a majority of them agrees. Otherwise silent nodes may have changed them. */
 function confirmedVoters(statuses: readonly NodeStatus[]): readonly string[] | null {
-  const votersOf = ({ members }: NodeStatus): string[] =>
-    members.filter(({ role }) => role === "voter").map(({ id }) => id);
+  const votersOf = ({ members }: NodeStatus): string[] => idsOf(members, "voter");
   const [newest] = statuses.toSorted(
     (one, other) => other.generation - one.generation || other.log.appliedIndex - one.log.appliedIndex,
   );
@@ -139,7 +132,7 @@ const maxLookupMs = 2000;
 /** Throws `group_deleted` for a node that has missed the deletion of its group, which would still erase it. */
 export async function refuseDeletedNode(cluster: ClusterClient, target: Target, node: string): Promise<void> {
   if (target.group === defaultGroup || target.group === systemGroup) return;
-  const brief = { ...target, timeoutMs: Math.min(target.timeoutMs, maxLookupMs) };
+  const brief = within(target, maxLookupMs);
   const directory = new GroupDirectory(cluster, brief);
   const entry = await directory
     .find(target.group)
@@ -147,13 +140,7 @@ export async function refuseDeletedNode(cluster: ClusterClient, target: Target, 
     .catch(() => null);
   const deletedEpoch = entry?.deleted?.epoch ?? entry?.unfinished?.epoch;
   if (deletedEpoch === undefined) return;
-  const attempt = await cluster.askNode(brief, node, internalPath.status, null);
-  const status = attempt.kind === "answer" ? readStatus(attempt.body) : undefined;
+  const status = await askStatus(cluster, brief, node);
   if (status === undefined || epochOf(status.groupId) > deletedEpoch) return;
   throw new ApiError("group_deleted", `${node} has only the data of a deleted group of this name.`);
-}
-
-function ignoreDeletion(error: unknown): readonly [] {
-  if (error instanceof ApiError && error.code === "group_deleted") return [];
-  throw error;
 }

@@ -1,9 +1,9 @@
 /** The directory of groups, in the system group: which names are in use, and which groups were deleted. */
 
 import { isIdentifier } from "../../env.ts";
-import type { Compare, Operation, Query } from "../../kv/model.ts";
-import { deleteOperation, oneKey, putOperation } from "../../kv/operations.ts";
-import { isObject, parseJson } from "../../protocol/json.ts";
+import type { Compare, Operation } from "../../kv/model.ts";
+import { deleteOperation, keyHas, listQuery, oneKey, putOperation } from "../../kv/operations.ts";
+import { encodeJson, isObject, parseJson } from "../../protocol/json.ts";
 import type { Founding } from "../../protocol/membership.ts";
 import { requireRole } from "../access/access.ts";
 import type { ClusterClient } from "../cluster-client.ts";
@@ -86,13 +86,13 @@ export class GroupDirectory {
   /** Changes the entry of a group, unless it has changed since it was read. Returns whether it did. */
   async replace(group: string, before: GroupEntry, after: GroupEntry): Promise<boolean> {
     const compares = folders.map((folder): Compare => {
-      const [span, value] = [oneKey(directoryKey(folder, group)), before[folder]];
-      if (value === null) return { ...span, target: "version", result: "equal", operand: 0 };
-      return { ...span, target: "value", result: "equal", operand: jsonBytes(value) };
+      const [key, value] = [directoryKey(folder, group), before[folder]];
+      if (value === null) return keyHas(key, "version", 0);
+      return { ...oneKey(key), target: "value", result: "equal", operand: encodeJson(value) };
     });
     const success = folders.map((folder): Operation => {
       const [key, value] = [directoryKey(folder, group), after[folder]];
-      return value === null ? deleteOperation(oneKey(key)) : putOperation({ key, value: jsonBytes(value) });
+      return value === null ? deleteOperation(oneKey(key)) : putOperation({ key, value: encodeJson(value) });
     });
     // A new group of the same name must not have the users of the deleted one.
     if (after.present === null) success.push(deleteOperation(oneKey(usersKey(group))));
@@ -106,14 +106,9 @@ export class GroupDirectory {
     const missing = await this.missing(groups.filter(isIdentifier));
     if (missing.length === 0) return;
     const add = (group: string): Operation => {
-      const [present, deleted] = [directoryKey("present", group), directoryKey("deleted", group)];
-      const compares = [present, deleted].map((key): Compare => ({
-        ...oneKey(key),
-        target: "version",
-        result: "equal",
-        operand: 0,
-      }));
-      return { kind: "txn", compares, success: [putOperation({ key: present, value: jsonBytes({}) })], failure: [] };
+      const present = directoryKey("present", group);
+      const compares = [present, deletedKey(group)].map((key) => keyHas(key, "version", 0));
+      return { kind: "txn", compares, success: [putOperation({ key: present, value: encodeJson({}) })], failure: [] };
     };
     await this.store.txn({ kind: "txn", compares: [], success: missing.map(add), failure: [] }, { harmless: true });
   }
@@ -127,22 +122,17 @@ export class GroupDirectory {
   }
 
   private async stored(folder: Folder, after: string | null, limit: number): Promise<GroupPage> {
-    const query: Query = {
-      kind: "list",
-      prefix: directoryKey(folder, ""),
-      start: null,
-      end: null,
+    const prefix = directoryKey(folder, "");
+    const query = listQuery({
+      prefix,
       after: after === null ? null : directoryKey(folder, after),
-      reverse: false,
-      delimiter: new Uint8Array(0),
       limit,
       keysOnly: true,
-      revision: 0,
-    };
+    });
     // Only a cron trigger reads this folder. It need not wake the system group each time.
     const consistency = folder === "unfinished" ? "stale" : "linearizable";
     const { items, next } = await this.store.query("list", query, { consistency });
-    const nameIn = (key: Uint8Array): string => decoder.decode(key.subarray(directoryKey(folder, "").length));
+    const nameIn = (key: Uint8Array): string => decoder.decode(key.subarray(prefix.length));
     // An earlier release has registered invalid names, too.
     return { groups: items.map(({ key }) => nameIn(key)).filter(isIdentifier), next: next && nameIn(next) };
   }
@@ -164,8 +154,4 @@ export function addToEntries(entries: Map<string, GroupEntry>, key: Uint8Array, 
 /** Exists for a group that was deleted. */
 export function deletedKey(group: string): Uint8Array {
   return directoryKey("deleted", group);
-}
-
-function jsonBytes(value: object): Uint8Array {
-  return encoder.encode(JSON.stringify(value));
 }

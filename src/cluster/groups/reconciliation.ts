@@ -2,10 +2,10 @@
 
 import { epochOf } from "../../protocol/membership.ts";
 import type { ClusterClient } from "../cluster-client.ts";
-import { ApiError } from "../errors.ts";
+import { ApiError, ignoring } from "../errors.ts";
 import { reportGroup } from "../routing/node-status.ts";
 import { StoreClient } from "../store/store.ts";
-import type { Target } from "../target.ts";
+import { type Target, within } from "../target.ts";
 import { GroupDirectory, type GroupEntry } from "./directory.ts";
 
 /** Grows with each creation and each deletion of a group with this name. -1 for an unknown name. */
@@ -45,24 +45,19 @@ export async function readLife(
   cluster: ClusterClient,
   target: Target,
 ): Promise<{ readonly epoch: number; readonly hasDeleted: boolean }> {
-  try {
-    const reports = (await reportGroup(cluster, target)).nodes.map(({ report }) => report);
-    return {
-      epoch: Math.max(-1, ...reports.map((report) => ("status" in report ? epochOf(report.status.groupId) : -1))),
-      hasDeleted: reports.some((report) => "reason" in report && report.reason === "deleted"),
-    };
-  } catch (error) {
-    if (error instanceof ApiError && error.code === "group_deleted") return { epoch: -1, hasDeleted: true };
-    throw error;
-  }
+  const group = await reportGroup(cluster, target).catch(ignoring("group_deleted"));
+  return {
+    epoch: Math.max(-1, ...(group?.statuses ?? []).map(({ groupId }) => epochOf(groupId))),
+    hasDeleted: group?.nodes.some(({ report }) => "reason" in report && report.reason === "deleted") ?? true,
+  };
 }
 
 /** Long enough for the first election of a group. */
-const maxLookMs = 3000;
+const maxCheckMs = 3000;
 
 /** The directory learns of a group only a moment after its first use. True if the group does not respond. */
 export async function hasWrites(cluster: ClusterClient, target: Target): Promise<boolean> {
-  const store = new StoreClient(cluster, { ...target, timeoutMs: Math.min(target.timeoutMs, maxLookMs) });
+  const store = new StoreClient(cluster, within(target, maxCheckMs));
   try {
     return (await store.query("status", { kind: "status" })).revision > 1;
   } catch (error) {

@@ -4,7 +4,7 @@ import { identifiersIn } from "../../env.ts";
 import { isUrgentCommand, isUrgentQuery } from "../../kv/urgent.ts";
 import type { Attempt } from "../../protocol/attempt.ts";
 import { type Consistency, internalPath, type MemberSpecification, type ReadBounds } from "../../protocol/calls.ts";
-import { parseJson } from "../../protocol/json.ts";
+import { encodeJson, parseJson } from "../../protocol/json.ts";
 import { memberRecord } from "../../protocol/membership.ts";
 import { Backoff, Deadline, pause } from "../../support/time.ts";
 import { ApiError, type ErrorCode, rateExceeded, sentenceOf } from "../errors.ts";
@@ -198,7 +198,7 @@ export class LeaderSearch {
     const { nodes, target, discoveryMs } = this;
     if (!this.view.mayReadRecord()) return;
     const voter = (id: string): MemberSpecification => ({ id, role: "voter" });
-    const read = nodeCall(target, memberRecord.path, new TextEncoder().encode("[]"), discoveryMs);
+    const read = nodeCall(target, memberRecord.path, encodeJson([]), discoveryMs);
     const record = await nodes.call(voter(memberRecord.node), read);
     const recorded = record.kind === "answer" ? identifiersIn(parseJson(record.body)) : [];
     const others = recorded.filter((id) => !nodes.members(target).some((member) => member.id === id));

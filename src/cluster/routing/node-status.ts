@@ -1,30 +1,26 @@
-/** Collects the statuses of the nodes of a group, and finds the best informed one. */
+/** Calls the nodes of a group directly, for their statuses or for a step of its administration. */
 
 import { internalPath, type MemberSpecification, type NodeStatus } from "../../protocol/calls.ts";
 import type { ClusterClient } from "../cluster-client.ts";
-import { ApiError } from "../errors.ts";
-import { type CallResult, type Position, readStatus } from "./node-call.ts";
-import { failureMessages } from "./refusals.ts";
+import { groupDeleted } from "../errors.ts";
+import { type CallResult, type GroupStatus, type NodeCall, readStatus, statusIn } from "./node-call.ts";
 import type { Target } from "../target.ts";
 
 /** Limits how long one silent node delays the report on the others. */
-const maxStatusMs = 1000;
-
-interface Report {
-  readonly status: NodeStatus;
-  readonly position: Position;
-}
+export const maxStatusMs = 1000;
 
 export interface MemberReport {
   readonly member: MemberSpecification;
   /** The node's status, or the reason why there is none. */
-  readonly report: Report | { readonly reason: string };
+  readonly report: GroupStatus | { readonly reason: string };
 }
 
 export interface GroupReport {
   readonly nodes: readonly MemberReport[];
+  /** Of the nodes that responded. */
+  readonly statuses: readonly NodeStatus[];
   /** The status of the best informed node. Undefined if none responded. */
-  readonly newest: Report | undefined;
+  readonly newest: GroupStatus | undefined;
   /** The highest commit index of all nodes. */
   readonly commitIndex: number;
 }
@@ -34,9 +30,10 @@ export async function reportGroup(cluster: ClusterClient, target: Target): Promi
   const nodes = attempts.map(({ member, attempt }) => ({ member, report: reportOf(attempt) }));
   const reports = nodes.flatMap(({ report }) => ("status" in report ? [report] : []));
   const isDeleted = nodes.some(({ report }) => "reason" in report && report.reason === "deleted");
-  if (isDeleted && reports.length === 0) throw new ApiError("group_deleted", failureMessages.group_deleted);
-  const commitIndex = Math.max(0, ...reports.map(({ status }) => status.log.commitIndex));
-  return { nodes, newest: reports.toSorted(byAuthority)[0], commitIndex };
+  if (isDeleted && reports.length === 0) throw groupDeleted();
+  const statuses = reports.map(({ status }) => status);
+  const commitIndex = Math.max(0, ...statuses.map(({ log }) => log.commitIndex));
+  return { nodes, statuses, newest: reports.toSorted(byAuthority)[0], commitIndex };
 }
 
 function reportOf(attempt: CallResult): MemberReport["report"] {
@@ -58,7 +55,7 @@ function reportOf(attempt: CallResult): MemberReport["report"] {
  * Sorts the best informed node first. Nodes that a recovery has excluded, and nodes that are not members, come last. Among the
  * others the highest term counts, then being the leader.
  */
-function byAuthority({ status: one }: Report, { status: other }: Report): number {
+function byAuthority({ status: one }: GroupStatus, { status: other }: GroupStatus): number {
   const belongs = ({ standing }: NodeStatus): number => Number(standing === "member");
   return (
     other.generation - one.generation ||
@@ -66,4 +63,46 @@ function byAuthority({ status: one }: Report, { status: other }: Report): number
     other.term - one.term ||
     Number(other.role === "leader") - Number(one.role === "leader")
   );
+}
+
+/** Undefined if the node returns no status. */
+export async function askStatus(cluster: ClusterClient, target: Target, node: string): Promise<NodeStatus | undefined> {
+  return statusIn(await cluster.askNode(target, node, internalPath.status, null));
+}
+
+/** Calls the nodes at the same time. Resolves as soon as `isEnough` accepts a result, or with false after the last one. */
+export function askUntil(
+  cluster: ClusterClient,
+  target: Target,
+  nodes: readonly string[],
+  { path, request }: { readonly path: NodeCall["path"]; readonly request: unknown },
+  isEnough: (node: string, result: CallResult) => boolean,
+): Promise<boolean> {
+  return new Promise((resolve, reject) => {
+    const calls = nodes.map(async (node) => {
+      if (isEnough(node, await cluster.askNode(target, node, path, request))) resolve(true);
+    });
+    Promise.all(calls).then(() => resolve(false), reject);
+  });
+}
+
+/** Calls the nodes at the same time, and returns those that do not confirm. */
+export async function tellNodes(
+  cluster: ClusterClient,
+  target: Target,
+  nodes: readonly string[],
+  path: NodeCall["path"],
+  request: unknown,
+): Promise<string[]> {
+  const results = await Promise.all(nodes.map((node) => cluster.askNode(target, node, path, request)));
+  return nodes.filter((_, at) => results[at]?.kind !== "answer");
+}
+
+export function idsOf(members: readonly MemberSpecification[], role: MemberSpecification["role"]): string[] {
+  return members.filter((member) => member.role === role).map(({ id }) => id);
+}
+
+/** Whether the nodes include a majority of the voters. */
+export function isMajority(nodes: readonly string[], voters: readonly string[]): boolean {
+  return voters.filter((id) => nodes.includes(id)).length * 2 > voters.length;
 }

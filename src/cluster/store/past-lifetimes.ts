@@ -3,7 +3,7 @@
 import { type Item, type LeaseId, type LeaseTerms, noLease, type Query } from "../../kv/model.ts";
 import { encodeQuery, isUnknownQuery } from "../../kv/query-codec.ts";
 import type { NodeAnswer } from "../cluster-client.ts";
-import { ApiError } from "../errors.ts";
+import { hasCode } from "../errors.ts";
 import { foundIn, type StoreClient } from "./store.ts";
 
 /** Sends a query to a node that has the revisions in question. */
@@ -68,7 +68,7 @@ export async function mayJoin(store: StoreClient, { lease: id, modRevision }: It
     if (isUnknownQuery(answer.body)) return false;
     return (foundIn("leaseGrant", answer).grantRevision ?? modRevision) < modRevision;
   } catch (error) {
-    if (error instanceof ApiError && ["forbidden", "answer_too_large"].includes(error.code)) return false;
+    if (hasCode(error, "forbidden", "answer_too_large")) return false;
     throw error;
   }
 }
@@ -89,7 +89,7 @@ async function readPresentLease(ask: Ask, id: LeaseId, nowMs: number, withKeys =
     return lease && { ttlMs: lease.grantedTtlMs, expiresAtMs: nowMs + lease.remainingMs, isOwn, isGuessed: isOwn };
   } catch (error) {
     // The lease has too many keys for an answer, or some that the reader may not see.
-    if (!(error instanceof ApiError) || !["answer_too_large", "forbidden"].includes(error.code)) throw error;
+    if (!hasCode(error, "forbidden", "answer_too_large")) throw error;
     return withKeys ? await readPresentLease(ask, id, nowMs, false) : null;
   }
 }

@@ -2,57 +2,34 @@
 
 import { authorized } from "../access/access.ts";
 import { permitWatch } from "../access/guard.ts";
-import type { Position } from "../routing/node-call.ts";
-import type { MessageStream } from "./subscription.ts";
+import type { NodeStream, Opened } from "./node-stream.ts";
+import { type OpenStream, ResumingStream, type SubscribeOptions } from "./subscription.ts";
 import type { Target } from "../target.ts";
 
 /** How long a stream without messages goes on before its reader is authorized again. */
-const longestSilenceMs = 60 * 60 * 1000;
+const maxSilenceMs = 60 * 60 * 1000;
 
-/** Authorizes the reader again for each message, before the message is returned. */
-export class AuthorizedStream implements MessageStream {
-  private readonly stream: MessageStream;
-  private readonly target: Target;
-  private readonly request: Uint8Array;
+/** Authorizes the reader again before it returns a message. `takeArrived` relies on the check of the message before. */
+export class AuthorizedStream extends ResumingStream {
+  private readonly authorize: () => Promise<void>;
 
-  constructor(stream: MessageStream, target: Target, request: Uint8Array) {
-    this.stream = stream;
-    this.target = target;
-    this.request = request;
+  constructor(first: Opened<NodeStream>, options: SubscribeOptions, reopen: OpenStream, target: Target) {
+    super(first, options, reopen);
+    const { request } = options;
+    this.authorize = () => authorized(target, async (access) => permitWatch(access, request));
   }
 
-  get position(): Position {
-    return this.stream.position;
-  }
-
-  async next(): Promise<IteratorResult<Uint8Array, undefined>> {
-    const step = this.stream.next();
+  override async next(): Promise<IteratorResult<Uint8Array, undefined>> {
+    const step = super.next();
     try {
-      while (!(await settlesWithin(step, longestSilenceMs))) await this.authorize();
+      while (!(await settlesWithin(step, maxSilenceMs))) await this.authorize();
       const message = await step;
       if (message.done !== true) await this.authorize();
       return message;
     } catch (error) {
-      await this.stream.return();
+      await this.return();
       throw error;
     }
-  }
-
-  /** These messages came with one that was authorized a moment ago. */
-  takeArrived(): Uint8Array | undefined {
-    return this.stream.takeArrived();
-  }
-
-  return(): Promise<IteratorResult<Uint8Array, undefined>> {
-    return this.stream.return();
-  }
-
-  [Symbol.asyncIterator](): this {
-    return this;
-  }
-
-  private authorize(): Promise<void> {
-    return authorized(this.target, async (access) => permitWatch(access, this.request));
   }
 }
 

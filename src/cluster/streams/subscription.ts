@@ -11,10 +11,10 @@ export interface SubscribeRequest {
   /** The argument for `subscribe` of the state machine. */
   readonly request: Uint8Array;
   /** The node that serves the stream. Missing: any node, preferably a follower. */
-  readonly node?: string;
+  readonly node?: string | undefined;
   /** The consistency of the state at the start of the stream. Default `linearizable`, as for a query. */
-  readonly consistency?: Consistency;
-  readonly bounds?: ReadBounds;
+  readonly consistency?: Consistency | undefined;
+  readonly bounds?: ReadBounds | undefined;
 }
 
 export interface SubscribeOptions extends SubscribeRequest {
@@ -24,7 +24,7 @@ export interface SubscribeOptions extends SubscribeRequest {
    */
   resume(): Uint8Array;
   /** Ends the stream as `return` does. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /**

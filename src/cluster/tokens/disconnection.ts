@@ -1,10 +1,11 @@
 /** Ends the open connections of a token at the nodes that serve them. */
 
 import { internalPath } from "../../protocol/calls.ts";
-import { pause } from "../../support/time.ts";
+import { Deadline, pause } from "../../support/time.ts";
 import { hasGroup, openingAgeMs } from "../access/access.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { type GroupPage, GroupDirectory } from "../groups/directory.ts";
+import { tellNodes } from "../routing/node-status.ts";
 import type { Target } from "../target.ts";
 
 /** For a connection that was authorized just before the change, and is still on its way to a node. */
@@ -28,7 +29,7 @@ export async function disconnectToken(
 ): Promise<readonly string[]> {
   // Until then an isolate may open a connection by the former record.
   await pause(openingAgeMs + travelMs);
-  const deadlineMs = Date.now() + timeoutMs;
+  const deadline = new Deadline(timeoutMs);
   const directory = new GroupDirectory(cluster, { env, timeoutMs, keepAlive });
   const waiting: string[] = [];
   let after: string | null = null;
@@ -39,7 +40,7 @@ export async function disconnectToken(
     after = page.next;
   } while (after !== null);
   const unreached: string[] = [];
-  while (waiting.length > 0 && Date.now() < deadlineMs) {
+  while (waiting.length > 0 && deadline.remainingMs > 0) {
     const targets = waiting.splice(0, parallelGroups).map((group) => ({ env, members, group, timeoutMs: maxNodeMs }));
     unreached.push(...(await Promise.all(targets.map((target) => disconnectInGroup(cluster, target, id)))).flat());
   }
@@ -47,11 +48,9 @@ export async function disconnectToken(
 }
 
 async function disconnectInGroup(cluster: ClusterClient, target: Target, id: string): Promise<readonly string[]> {
-  const ask = async (node: string): Promise<readonly string[]> => {
-    const { kind } = await cluster.askNode(target, node, internalPath.disconnect, id);
-    return kind === "answer" ? [] : [`${target.group}/${node}`];
-  };
   // The statuses name the present members.
-  const nodes = await cluster.callAll(target, internalPath.status, maxNodeMs);
-  return (await Promise.all(nodes.map(({ member }) => ask(member.id)))).flat();
+  const nodes = (await cluster.callAll(target, internalPath.status, maxNodeMs)).map(({ member }) => member.id);
+  return (await tellNodes(cluster, target, nodes, internalPath.disconnect, id)).map(
+    (node) => `${target.group}/${node}`,
+  );
 }

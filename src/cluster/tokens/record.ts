@@ -30,10 +30,6 @@ export interface TokenRecord {
 
 const encoder = new TextEncoder();
 
-export function encodeRecord(record: TokenRecord): Uint8Array {
-  return encoder.encode(JSON.stringify(record));
-}
-
 /** Undefined for what this version can't read. */
 export function decodeRecord(bytes: Uint8Array): TokenRecord | undefined {
   const record = parseJson(bytes);

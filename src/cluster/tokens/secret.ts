@@ -1,5 +1,7 @@
 /** Draws and reads tokens: `dr_`, an id that finds the record, and a secret of which only a digest is stored. */
 
+import { encodeHex, sha256 } from "../../bytes/digest.ts";
+
 export interface ReadToken {
   readonly id: string;
   readonly secret: string;
@@ -30,20 +32,16 @@ export function writeToken({ id, secret }: ReadToken): string {
 }
 
 export function drawId(): string {
-  return hexOf(crypto.getRandomValues(new Uint8Array(idBytes)));
+  return encodeHex(crypto.getRandomValues(new Uint8Array(idBytes)));
 }
 
 export function drawSecret(): string {
-  return hexOf(crypto.getRandomValues(new Uint8Array(secretBytes)));
+  return encodeHex(crypto.getRandomValues(new Uint8Array(secretBytes)));
 }
 
 /** SHA-256 in hexadecimal digits. */
 export async function digestOf(text: string): Promise<string> {
-  return hexOf(new Uint8Array(await crypto.subtle.digest("SHA-256", new TextEncoder().encode(text))));
-}
-
-export function hexOf(bytes: Uint8Array): string {
-  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
+  return encodeHex(await sha256(text));
 }
 
 /** Takes the same time wherever two digests differ. */

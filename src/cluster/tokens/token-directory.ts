@@ -4,7 +4,7 @@ import type { Access } from "../access/access.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { ApiError } from "../errors.ts";
 import { logAccess } from "../access/log.ts";
-import { type Place, type ReadRecord, RecordCache } from "../access/record-cache.ts";
+import { type LookupContext, type ReadRecord, RecordCache } from "../access/record-cache.ts";
 import { accessOf, type TokenRecord } from "./record.ts";
 import { digestOf, equalDigests, type ReadToken } from "./secret.ts";
 import { TokenStore } from "./token-store.ts";
@@ -17,21 +17,19 @@ interface Known {
 /** The most records that an isolate remembers, and the most unknown ids. */
 const maxRemembered = 10_000;
 
-export class TokenDirectory {
-  private readonly records: RecordCache<Known>;
-
+export class TokenDirectory extends RecordCache<Known> {
   constructor(cluster: ClusterClient) {
-    this.records = new RecordCache(cluster, readRecord, maxRemembered);
+    super(cluster, readRecord, maxRemembered);
   }
 
   /**
    * What the holder of a token may do at present. Throws `unauthorized` for a wrong or expired token, and another `ApiError` if
    * its record can't be read.
    */
-  async authorize({ id, secret }: ReadToken, place: Place): Promise<Access> {
+  async authorize({ id, secret }: ReadToken, context: LookupContext): Promise<Access> {
     const digest = await digestOf(secret);
     const renew = async (maxAgeMs?: number): Promise<Access> => {
-      const token = await this.records.get(id, place, maxAgeMs);
+      const token = await this.get(id, context, maxAgeMs);
       if (token === undefined) throw wrongToken();
       const { record, access } = token;
       const nowMs = Date.now();
@@ -43,11 +41,6 @@ export class TokenDirectory {
       return { ...access, renew };
     };
     return await renew();
-  }
-
-  /** Call it after a change of this isolate's own. */
-  forget(id: string): void {
-    this.records.forget(id);
   }
 }
 

@@ -1,15 +1,16 @@
 /** Stores the records of tokens in the deployment's own group. */
 
+import { encodeJson } from "../../protocol/json.ts";
 import type { ClusterClient } from "../cluster-client.ts";
-import { ApiError, notUnderstood } from "../errors.ts";
+import { ApiError, ignoring, notUnderstood } from "../errors.ts";
 import { deletedKey } from "../groups/directory.ts";
 import type { Position } from "../routing/node-call.ts";
 import { exactlyOnce, StoreClient } from "../store/store.ts";
 import type { Target } from "../target.ts";
 import { maxPageItems } from "../../kv/limits.ts";
-import type { Compare, Revisions } from "../../kv/model.ts";
-import { conditional, deleteOperation, oneKey, putOperation } from "../../kv/operations.ts";
-import { decodeRecord, encodeRecord, type TokenRecord } from "./record.ts";
+import type { Revisions } from "../../kv/model.ts";
+import { conditional, deleteOperation, keyHas, listQuery, oneKey, putOperation, single } from "../../kv/operations.ts";
+import { decodeRecord, type TokenRecord } from "./record.ts";
 
 export const tokenPrefix = "tokens/";
 const encoder = new TextEncoder();
@@ -50,11 +51,8 @@ export class TokenStore {
 
   /** Undefined for an unknown id. */
   async find(id: string): Promise<Found | undefined> {
-    const { items, position } = await this.store.query("many", {
-      kind: "getMany",
-      keys: [keyOf(id)],
-      withValues: true,
-    });
+    const query = { kind: "getMany", keys: [keyOf(id)], withValues: true } as const;
+    const { items, position } = await this.store.query("many", query);
     const item = items[0] ?? null;
     if (item === null) return undefined;
     const record = decodeRecord(item.value ?? nothing);
@@ -63,16 +61,7 @@ export class TokenStore {
   }
 
   async list(after: Uint8Array | null, limit: number): Promise<TokenPage> {
-    const page = {
-      kind: "list",
-      prefix: encoder.encode(tokenPrefix),
-      after,
-      limit,
-      revision: 0,
-      delimiter: nothing,
-    } as const;
-    const all = { start: null, end: null, reverse: false, keysOnly: false } as const;
-    const { items, next, position } = await this.store.query("list", { ...page, ...all });
+    const { items, next, position } = await this.store.query("list", listQuery({ prefix: keyOf(""), after, limit }));
     const tokens = items.flatMap(({ key, value, createRevision, modRevision }) => {
       const record = decodeRecord(value ?? nothing);
       return record === undefined
@@ -84,8 +73,8 @@ export class TokenStore {
 
   /** A repetition must not bring back a token that was deleted in between. */
   async create(id: string, record: TokenRecord): Promise<Position> {
-    const put = putOperation({ key: keyOf(id), value: encodeRecord(record) });
-    const txn = conditional(put, [{ ...oneKey(keyOf(id)), target: "create", result: "equal", operand: 0 }], keyOf(id));
+    const put = putOperation({ key: keyOf(id), value: encodeJson(record) });
+    const txn = conditional(put, [keyHas(keyOf(id), "create", 0)], keyOf(id));
     return (await this.store.txn(txn, exactlyOnce())).position;
   }
 
@@ -98,8 +87,8 @@ export class TokenStore {
       const found = await this.find(id);
       if (found === undefined) throw unknownToken();
       const record = edit(found.record);
-      const unchanged: Compare = { ...oneKey(keyOf(id)), target: "mod", result: "equal", operand: found.revision };
-      const put = putOperation({ key: keyOf(id), value: encodeRecord(record) });
+      const unchanged = keyHas(keyOf(id), "mod", found.revision);
+      const put = putOperation({ key: keyOf(id), value: encodeJson(record) });
       const { txn, position } = await this.store.txn(conditional(put, [unchanged], keyOf(id)));
       if (txn.succeeded) return { id, record, reach: found.reach, position };
     }
@@ -124,7 +113,7 @@ export class TokenStore {
         const hasLost = record.deletedGroups?.includes(group) === true;
         if (hasLost && modRevision > last.revision) last = { id, revision: modRevision };
         if (createRevision > deletion.createRevision || !record.groups.includes(group)) continue;
-        await this.change(id, (present) => withoutGroup(present, group)).catch(ignoreUnknown);
+        await this.change(id, (present) => withoutGroup(present, group)).catch(ignoring("not_found"));
         changed(id, record);
         last = { id, revision: Number.POSITIVE_INFINITY };
       }
@@ -135,10 +124,7 @@ export class TokenStore {
 
   /** Throws `not_found` for an unknown id. */
   async delete(id: string): Promise<Position> {
-    const { txn, position } = await this.store.txn(
-      { kind: "txn", compares: [], success: [deleteOperation(oneKey(keyOf(id)))], failure: [] },
-      exactlyOnce(),
-    );
+    const { txn, position } = await this.store.txn(single(deleteOperation(oneKey(keyOf(id)))), exactlyOnce());
     const [result] = txn.results;
     if (result?.kind === "delete" && result.deleted === 0) throw unknownToken();
     return position;
@@ -148,10 +134,6 @@ export class TokenStore {
 export function withoutGroup(record: TokenRecord, group: string): TokenRecord {
   const deletedGroups = [...new Set([...(record.deletedGroups ?? []), group])];
   return { ...record, groups: record.groups.filter((name) => name !== group), deletedGroups };
-}
-
-function ignoreUnknown(error: unknown): void {
-  if (!(error instanceof ApiError && error.code === "not_found")) throw error;
 }
 
 function keyOf(id: string): Uint8Array {

@@ -1,7 +1,8 @@
 /** Hashes passwords slowly, and issues the tokens of the users that know them. */
 
 import { decodeBase64Url, encodeBase64Url } from "../../bytes/base64.ts";
-import { digestOf, equalDigests, hexOf } from "../tokens/secret.ts";
+import { encodeHex } from "../../bytes/digest.ts";
+import { digestOf, equalDigests } from "../tokens/secret.ts";
 
 /** Of the secret that follows from a password, only a digest is stored. */
 export interface StoredPassword {
@@ -27,7 +28,7 @@ const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
 export async function hashPassword(password: string): Promise<StoredPassword> {
-  const salt = hexOf(crypto.getRandomValues(new Uint8Array(saltBytes)));
+  const salt = encodeHex(crypto.getRandomValues(new Uint8Array(saltBytes)));
   const cost = { salt, iterations: presentIterations };
   return { ...cost, sha256: await digestOf(await secretOf(password, cost)) };
 }
@@ -52,5 +53,5 @@ export function readUserToken(text: string): UserToken | undefined {
 async function secretOf(password: string, { salt, iterations }: Omit<StoredPassword, "sha256">): Promise<string> {
   const key = await crypto.subtle.importKey("raw", encoder.encode(password), "PBKDF2", false, ["deriveBits"]);
   const algorithm = { name: "PBKDF2", hash: "SHA-512", salt: encoder.encode(salt), iterations };
-  return hexOf(new Uint8Array(await crypto.subtle.deriveBits(algorithm, key, secretBits)));
+  return encodeHex(new Uint8Array(await crypto.subtle.deriveBits(algorithm, key, secretBits)));
 }

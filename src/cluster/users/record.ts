@@ -50,10 +50,6 @@ export function usersKey(group: string): Uint8Array {
   return encoder.encode(`users/${group}`);
 }
 
-export function encodeUsers(users: GroupUsers): Uint8Array {
-  return encoder.encode(JSON.stringify(users));
-}
-
 /** Undefined for what this version can't read. */
 export function decodeUsers(bytes: Uint8Array): GroupUsers | undefined {
   const users = parseJson(bytes);

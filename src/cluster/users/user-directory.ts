@@ -4,7 +4,7 @@ import type { Access } from "../access/access.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { ApiError } from "../errors.ts";
 import { logAccess } from "../access/log.ts";
-import { type Place, RecordCache, type ReadRecord } from "../access/record-cache.ts";
+import { type LookupContext, RecordCache, type ReadRecord } from "../access/record-cache.ts";
 import { digestOf, equalDigests } from "../tokens/secret.ts";
 import { checkPassword, type UserToken, writeUserToken } from "./password.ts";
 import { accessOfUser, type GroupUsers, scopeOfUser } from "./record.ts";
@@ -19,16 +19,14 @@ const readRecord: ReadRecord<GroupUsers> = async (cluster, target, group) => {
   return (await new UserStore(cluster, target).find(group)).users;
 };
 
-export class UserDirectory {
-  private readonly records: RecordCache<GroupUsers>;
-
+export class UserDirectory extends RecordCache<GroupUsers> {
   constructor(cluster: ClusterClient) {
-    this.records = new RecordCache(cluster, readRecord, maxRemembered);
+    super(cluster, readRecord, maxRemembered);
   }
 
   /** The present users and roles of a group. Undefined if it never had any. */
-  read(group: string, place: Place): Promise<GroupUsers | undefined> {
-    return this.records.get(group, place, 0);
+  read(group: string, context: LookupContext): Promise<GroupUsers | undefined> {
+    return this.get(group, context, 0);
   }
 
   /** Returns a token for the other calls, or undefined for a wrong name or password. */
@@ -47,7 +45,7 @@ export class UserDirectory {
    * What a user may do at present. Throws `unauthorized` if the user was deleted, its password was changed or the group's users
    * were disabled, and another `ApiError` if the record can't be read.
    */
-  async authorize({ name, secret }: UserToken, group: string, place: Place): Promise<Access> {
+  async authorize({ name, secret }: UserToken, group: string, context: LookupContext): Promise<Access> {
     const digest = await digestOf(secret);
     const accessIn = (record: GroupUsers | undefined): Access | undefined => {
       if (record?.enabled !== true) return undefined;
@@ -56,17 +54,11 @@ export class UserDirectory {
       return user !== undefined && isRight ? accessOfUser(group, user, record) : undefined;
     };
     const renew = async (): Promise<Access> => {
-      const access =
-        accessIn(await this.records.get(group, place)) ?? accessIn(await this.records.get(group, place, refusalAgeMs));
+      const access = accessIn(await this.get(group, context)) ?? accessIn(await this.get(group, context, refusalAgeMs));
       if (access !== undefined) return { ...access, renew };
       logAccess({ event: "unauthorized", token: scopeOfUser(group, name), name, reason: "wrong_token" });
       throw new ApiError("unauthorized", "This token is wrong, or it has ended.");
     };
     return await renew();
-  }
-
-  /** Call it after a change of this isolate's own. */
-  forget(group: string): void {
-    this.records.forget(group);
   }
 }

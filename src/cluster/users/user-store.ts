@@ -1,14 +1,13 @@
 /** Stores the users and roles of each group in the deployment's own group. */
 
+import { encodeJson } from "../../protocol/json.ts";
 import type { ClusterClient } from "../cluster-client.ts";
-import { ApiError, notUnderstood } from "../errors.ts";
+import { groupDeleted, notUnderstood } from "../errors.ts";
 import { deletedKey } from "../groups/directory.ts";
-import { failureMessages } from "../routing/refusals.ts";
 import { StoreClient } from "../store/store.ts";
 import type { Target } from "../target.ts";
-import type { Compare } from "../../kv/model.ts";
-import { conditional, oneKey, putOperation } from "../../kv/operations.ts";
-import { decodeUsers, encodeUsers, type GroupUsers, noUsers, usersKey } from "./record.ts";
+import { conditional, keyHas, listQuery, putOperation } from "../../kv/operations.ts";
+import { decodeUsers, type GroupUsers, noUsers, usersKey } from "./record.ts";
 
 interface Found {
   /** Undefined for a group that never had any. */
@@ -37,7 +36,7 @@ export class UserStore {
     const keys = [usersKey(group), deletedKey(group)];
     const { items, position } = await this.store.query("many", { kind: "getMany", keys, withValues: true });
     const [item = null, deleted = null] = items;
-    if (deleted !== null) throw new ApiError("group_deleted", failureMessages.group_deleted);
+    if (deleted !== null) throw groupDeleted();
     if (item === null) return { users: undefined, revision: 0 };
     const users = decodeUsers(item.value ?? new Uint8Array(0));
     if (users === undefined) throw notUnderstood({ position });
@@ -47,9 +46,7 @@ export class UserStore {
   /** The users of some groups, in the order of the groups. `next` is the `after` of the next page, or null. */
   async list(after: Uint8Array | null): Promise<UsersPage> {
     const prefix = usersKey("");
-    const all = { start: null, end: null, reverse: false, keysOnly: false, delimiter: new Uint8Array(0) } as const;
-    const query = { kind: "list", prefix, after, limit: pageGroups, revision: 0, ...all } as const;
-    const { items, next } = await this.store.query("list", query);
+    const { items, next } = await this.store.query("list", listQuery({ prefix, after, limit: pageGroups }));
     const groups = items.flatMap(({ key, value }) => {
       const users = value === null ? undefined : decodeUsers(value);
       return users === undefined ? [] : [{ ...users, group: new TextDecoder().decode(key.subarray(prefix.length)) }];
@@ -63,11 +60,10 @@ export class UserStore {
       const { users: before = noUsers, revision } = await this.find(group);
       const after = edit(before);
       if (after === before) return;
-      const [key, deleted] = [usersKey(group), deletedKey(group)];
-      const put = putOperation({ key, value: encodeUsers({ ...after, revision: before.revision + 1 }) });
-      const unchanged: Compare = { ...oneKey(key), target: "mod", result: "equal", operand: revision };
-      const exists: Compare = { ...oneKey(deleted), target: "version", result: "equal", operand: 0 };
-      const { txn } = await this.store.txn(conditional(put, [unchanged, exists], key));
+      const key = usersKey(group);
+      const put = putOperation({ key, value: encodeJson({ ...after, revision: before.revision + 1 }) });
+      const compares = [keyHas(key, "mod", revision), keyHas(deletedKey(group), "version", 0)];
+      const { txn } = await this.store.txn(conditional(put, compares, key));
       if (txn.succeeded) return;
     }
   }

@@ -40,10 +40,10 @@ export async function openWatch(cluster: ClusterClient, target: Target, options:
   const stream = await cluster.subscribe(target, {
     request: request(),
     resume: request,
-    ...(node !== undefined && { node }),
-    ...(consistency !== undefined && { consistency }),
-    ...(bounds !== undefined && { bounds }),
-    ...(signal !== undefined && { signal }),
+    node,
+    consistency,
+    bounds,
+    signal,
   });
   const watch = new StoreWatch(stream, cursor);
   const first = await watch.next();
@@ -87,12 +87,8 @@ export async function openSocketWatch(
 ): Promise<Response> {
   const { node, consistency, bounds, from = present } = options;
   if (from.events > 0) throw new ApiError("invalid_header", "A WebSocket must start with a whole revision: use from.");
-  return await cluster.subscribeSocket(target, {
-    request: encodeWatchRequest({ ...requestOf(options, from.revision, "json"), fragment: false }),
-    ...(node !== undefined && { node }),
-    ...(consistency !== undefined && { consistency }),
-    ...(bounds !== undefined && { bounds }),
-  });
+  const request = encodeWatchRequest({ ...requestOf(options, from.revision, "json"), fragment: false });
+  return await cluster.subscribeSocket(target, { request, node, consistency, bounds });
 }
 
 export class StoreWatch {
@@ -172,15 +168,5 @@ export class StoreWatch {
 
 function requestOf(options: WatchOptions, startRevision: number, format: WatchRequest["format"]): WatchRequest {
   const { key, rangeEnd, withPrevious = false, noPut = false, noDelete = false, progressMs = 0 } = options;
-  return {
-    format,
-    key,
-    rangeEnd,
-    startRevision,
-    withPrevious,
-    noPut,
-    noDelete,
-    progressMs,
-    fragment: true,
-  };
+  return { format, key, rangeEnd, startRevision, withPrevious, noPut, noDelete, progressMs, fragment: true };
 }

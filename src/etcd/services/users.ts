@@ -5,7 +5,6 @@ import { authorOf, logAccess } from "../../cluster/access/log.ts";
 import { systemTargetFor } from "../../cluster/target.ts";
 import { hashPassword } from "../../cluster/users/password.ts";
 import {
-  encodeUsers,
   type GroupUsers,
   noUsers,
   type Permission,
@@ -17,6 +16,7 @@ import {
 import { UserStore } from "../../cluster/users/user-store.ts";
 import { maxAuthorLength, maxKeyBytes } from "../../kv/limits.ts";
 import { bytesFromLatin1, latin1FromBytes } from "../../kv/store/key-text.ts";
+import { encodeJson } from "../../protocol/json.ts";
 import { type Call, type HeaderResponse, onlyHeader } from "../call.ts";
 import type * as messages from "../messages.ts";
 import type { Received, Sent } from "../schema.ts";
@@ -43,7 +43,7 @@ export async function changeUsers(
   try {
     await new UserStore(call.cluster, system).change(group, (before) => {
       const after = edit(before);
-      if (encodeUsers(after).length <= maxUsersBytes || after === before) return after;
+      if (encodeJson(after).length <= maxUsersBytes || after === before) return after;
       throw new StatusError("resourceExhausted", "etcdserver: the group has too many users and roles");
     });
   } finally {

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { accessTo } from "../../../src/cluster/access/access.ts";
 import { ApiError } from "../../../src/cluster/errors.ts";
 import { AuthorizedStream } from "../../../src/cluster/streams/authorized-stream.ts";
-import type { MessageStream } from "../../../src/cluster/streams/subscription.ts";
+import type { NodeStream } from "../../../src/cluster/streams/node-stream.ts";
 import { encodeWatchRequest } from "../../../src/kv/watch-codec.ts";
 import { allKeys } from "../../../src/kv/operations.ts";
 import { FakeNamespace } from "../fake-namespace.ts";
@@ -13,8 +13,9 @@ beforeEach(() => void vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", 
 afterEach(() => void vi.useRealTimers());
 
 test("an hour, and a valid reader goes on", async () => {
-  const ended = vi.fn<MessageStream["return"]>(() => Promise.resolve({ done: true, value: undefined }));
-  const silent = { next: () => new Promise(() => undefined), return: ended } as unknown as MessageStream;
+  const ended = vi.fn<NodeStream["cancel"]>();
+  const silent = { next: () => new Promise(() => undefined), cancel: ended } as unknown as NodeStream;
+  const position = { node: "n1", term: "1", index: "7", leader: "n1", generation: 0 };
   const quotas = { keys: 0, bytes: 0, requestsPerSecond: 0 };
   const grant = {
     name: "ann",
@@ -30,7 +31,9 @@ test("an hour, and a valid reader goes on", async () => {
   const target = { ...new FakeNamespace().target(), access: { ...access, renew } };
   const flags = { format: "binary", startRevision: 0, withPrevious: false, noPut: false, noDelete: false } as const;
   const request = encodeWatchRequest({ ...allKeys, ...flags, progressMs: 0, fragment: true });
-  const next = new AuthorizedStream(silent, target, request).next().catch((error: unknown) => error);
+  const first = { kind: "open", opened: silent, position } as const;
+  const stream = new AuthorizedStream(first, { request, resume: () => request }, () => Promise.resolve(first), target);
+  const next = stream.next().catch((error: unknown) => error);
   await vi.advanceTimersByTimeAsync(3_599_999);
   expect(renew).not.toHaveBeenCalled();
   await vi.advanceTimersByTimeAsync(1);
