@@ -4,12 +4,12 @@
 const chunkBytes = 0x8000;
 const base64Url = /^[A-Za-z0-9_-]*$/;
 const lineEnds = /[\r\n]+/g;
-/** What most encoders write. */
+/** The form that most encoders write. */
 const usual = /^[A-Za-z0-9+/]*={0,2}$/;
 /** The last characters that leave no bits behind the last byte, by the number of characters after groups of four. */
 const lastCharacters = ["", "", "AQgw", "AEIMQUYcgkosw048"] as const;
 
-/** Workers have these methods since V8 14, and Node.js 24 lacks them. They are about fifty times as fast as `btoa`. */
+/** Workers have these methods since V8 14, and Node.js 24 does not. They are about fifty times as fast as `btoa`. */
 interface NativeBytes {
   toBase64?(): string;
 }

@@ -73,7 +73,7 @@ export class ByteReader {
   /** A byte that is 0 or 1. */
   flag(): boolean {
     const value = this.u8();
-    if (value > 1) throw new MalformedError("a flag is 0 or 1");
+    if (value > 1) throw new MalformedError("a flag must be 0 or 1");
     return value === 1;
   }
 

@@ -3,7 +3,7 @@
 interface Buffer {
   readonly bytes: Uint8Array<ArrayBuffer>;
   readonly view: DataView;
-  /** Where the next record may begin. */
+  /** The offset at which the next record may begin. */
   free: number;
 }
 
@@ -21,7 +21,7 @@ let shared = allocate(sharedBytes);
 export class ByteWriter {
   private buffer: Buffer;
   private start: number;
-  /** Where this record must end in the buffer. */
+  /** The offset in the buffer at which this record must end. */
   private end: number;
   private at: number;
 

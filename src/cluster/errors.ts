@@ -225,7 +225,7 @@ const sentences = {
   malformed: "The nodes run another version, which does not support this request.",
   duplicate_key: "A transaction can put a key only once, and cannot delete it as well.",
   too_many_operations: `Transaction too large. Limits: ${maxOperations} compares or operations per list (nested ones count), ${maxTxnDepth} levels, ${maxReadOperations} in total; ${maxReadKeys} keys to compare, filter or sort if it also writes.`,
-  answer_too_large: `The response would exceed ${answerMegabytes} MiB. Request fewer keys, or omit their values. Beside writes, a range that is sorted by value counts in full.`,
+  answer_too_large: `The response would exceed ${answerMegabytes} MiB. Request fewer keys, or omit their values. In a transaction that also writes, a range sorted by value counts in full.`,
   future_revision: "This revision is in the future.",
   lease_not_found: "No such lease. It has expired, was revoked or never existed.",
   lease_exists: "A lease with this id already exists. Choose another id, or omit it.",
@@ -253,7 +253,7 @@ export function notUnderstood(details: Pick<ErrorDetails, "position" | "ambiguou
   const advice = details.ambiguous === true ? " The request may have taken effect." : "";
   return new ApiError(
     "unavailable",
-    `The nodes run another version, and their response is unknown here.${advice}`,
+    `The nodes run another version, and this Worker cannot read their response.${advice}`,
     details,
   );
 }

@@ -36,10 +36,10 @@ export async function recoverGroup(
   if (isAlive && !isRecoveredAlone(survivor)) {
     throw new ApiError(
       "group_alive",
-      "A majority of this group responds, so there is nothing to recover. Change its members instead.",
+      "A majority of this group is responding, so there is nothing to recover. Change its members instead.",
     );
   }
-  if (survivor === undefined) throw new ApiError("node_unreachable", `${node} does not respond, or is not a member.`);
+  if (survivor === undefined) throw new ApiError("node_unreachable", `${node} is not responding, or is not a member.`);
   if (!force) checkNewest(survivor, statuses);
   const recorded = await readRecord(cluster, within(target, maxRecordMs));
   const untold = [...statuses.flatMap(({ members }) => members.map(({ id }) => id)), ...(recorded ?? [])];

@@ -18,7 +18,7 @@ import { type Target, within } from "./target.ts";
 export interface FailingEntry {
   readonly node: string;
   readonly entry: number;
-  /** What the state machine has thrown. */
+  /** The error that the state machine has thrown. */
   readonly reason: string;
 }
 
@@ -82,7 +82,7 @@ export async function skipEntry(
 }
 
 const noMajority =
-  "Fewer than a majority of the voters respond. Repeat the request. If they are gone for good, use force=true, and then " +
+  "A majority of the voters is not responding. Repeat the request. If they are gone for good, use force=true, and then " +
   "recover the group.";
 
 /** The nodes that have responded to a step. */
@@ -96,7 +96,7 @@ async function membersOf(
   target: Target,
 ): Promise<{ readonly statuses: readonly NodeStatus[]; readonly voters: readonly string[] }> {
   const { statuses, newest } = await reportGroup(cluster, target);
-  if (newest === undefined) throw new ApiError("node_unreachable", "No node of the group responds.");
+  if (newest === undefined) throw new ApiError("node_unreachable", "No node of the group is responding.");
   const { groupId, members } = newest.status;
   return {
     statuses: statuses.filter((status) => status.groupId === groupId && status.standing === "member"),
@@ -135,7 +135,7 @@ async function askAll(
   statuses: readonly NodeStatus[],
   request: SkipRequest,
 ): Promise<Answers> {
-  // A question is no write, so an error after it is not ambiguous.
+  // The step `ask` is not a write, so an error after it is not ambiguous.
   const limited = { ...within(target, maxStepMs), ...(request.step === "ask" && { writes: undefined }) };
   const answers = await Promise.all(
     statuses.map(async ({ id }) => {

@@ -24,7 +24,7 @@ export interface Target {
   readonly timeoutMs: number;
   /** Without it, each call to the leader travels alone. */
   readonly keepAlive?: KeepAlive | undefined;
-  /** What the caller may do. Missing: everything. */
+  /** The caller's rights. Missing: all. */
   readonly access?: Access | undefined;
   /** Throws if the caller on whose behalf the system group is used has lost the right to that. */
   readonly authorize?: (() => Promise<void>) | undefined;
@@ -51,7 +51,7 @@ export function groupTarget(
   if (!isIdentifier(group)) {
     throw new ApiError(
       "invalid_group",
-      'A group name has 1 to 64 letters, digits, "_", "." or "-", and starts with a letter or digit.',
+      'A group name must have 1 to 64 letters, digits, "_", "." or "-", and start with a letter or digit.',
     );
   }
   if (access !== undefined) requireGroup(access, group);

@@ -47,7 +47,7 @@ export function readInteger(reader: ByteReader): number {
   return value + 0;
 }
 
-/** Which fields of an item follow. Most items lack most of them. */
+/** The flags for the fields that follow. Most items have few of them. */
 const itemHas = { value: 1, contentType: 2, metadata: 4, lease: 8, update: 16 } as const;
 /** The size of an item without its key, value and texts, at most. */
 const itemFrameBytes = 72;

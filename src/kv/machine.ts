@@ -55,7 +55,7 @@ export interface StoreOptions {
   readonly sessions?: number;
   readonly sessionCommands?: number;
   readonly sessionBytes?: number;
-  /** When the leader compacts the history by itself. Default: never. */
+  /** The policy by which the leader compacts the history. Default: it never does. */
   readonly retention?: Retention;
   /** Returns the present retention, in place of one that never changes. */
   readonly retentionNow?: () => Retention;
@@ -67,7 +67,7 @@ export interface StoreOptions {
 
 const noResult = new Uint8Array(0);
 /** To decode a shorter command again takes less time than to remember it. */
-const leastRememberedBytes = 1024;
+const minRememberedBytes = 1024;
 const timerBody: CommandBody = { kind: "timer" };
 
 /**
@@ -92,7 +92,7 @@ export class KeyValueMachine implements StateMachine {
   private readonly watches: WatchHub;
   /** Long commands that were decoded before they are applied. */
   private readonly decoded = new WeakMap<Uint8Array, Command>();
-  /** What `surelyPutKey` has found. */
+  /** The result of `surelyPutKey`. */
   private readonly putKeys = new WeakMap<Uint8Array, string | null>();
   /** During a forced recovery, the end of the history that is known to be committed. */
   private committed: Pick<Meta, "revision" | "lastPosition"> | null = null;
@@ -231,7 +231,7 @@ export class KeyValueMachine implements StateMachine {
     const command = allowedBy(rules, this.decode(bytes));
     if (command === undefined) return 0;
     const maxResultBytes = this.maxResultBytes(command);
-    if (!isNext) return this.growth.mostBytes(command, maxResultBytes, rules);
+    if (!isNext) return this.growth.maxBytes(command, maxResultBytes, rules);
     const forgotten = this.deduplicator.forgottenLines(command, timeMs);
     if (forgotten.length > 0) return forgotten.reduce((sum, line) => sum + rememberedBytes(line, 0), 0);
     return this.isKnown(command.idempotency, timeMs) ? 0 : this.growth.nextBytes(command, maxResultBytes, rules);
@@ -320,7 +320,7 @@ export class KeyValueMachine implements StateMachine {
   }
 
   private decode(bytes: Uint8Array): Command | undefined {
-    if (bytes.length < leastRememberedBytes) return decodeCommand(bytes);
+    if (bytes.length < minRememberedBytes) return decodeCommand(bytes);
     const command = this.decoded.get(bytes) ?? decodeCommand(bytes);
     if (command !== undefined) this.decoded.set(bytes, command);
     return command;

@@ -32,7 +32,7 @@ export interface Item extends Revisions {
   readonly update?: Update;
 }
 
-/** When a key was changed, and by whom. */
+/** The time and the author of a change. */
 export interface Update {
   /** The cluster time. */
   readonly timeMs: number;
@@ -49,7 +49,7 @@ export interface KeySpan {
   readonly rangeEnd: Uint8Array | null;
 }
 
-/** What a write returns of the previous items: nothing, everything but their values, or everything. */
+/** The parts of the previous items that a write returns: nothing, everything but their values, or everything. */
 export type Previous = "none" | "keys" | "values";
 
 export type SortTarget = "key" | "version" | "create" | "mod" | "value";
@@ -174,7 +174,7 @@ export interface Quota {
   readonly maxBytes: number;
 }
 
-/** Who sends a command, and how much it may write. */
+/** The author of a command, and its quota. */
 export interface Origin {
   readonly author: string;
   readonly quota: Quota | null;
@@ -194,7 +194,7 @@ export interface Command {
    */
   readonly isLine?: true;
   /**
-   * For the first line of a sequence, the idempotency keys of the others. The store forgets the oldest keys first. If it
+   * For the first line of a sequence, the idempotency keys of the others. The store deletes the oldest keys first. If it
    * still knows a later line, the earlier ones were decided, and get `result_forgotten`.
    */
   readonly laterKeys?: readonly string[];
@@ -248,7 +248,7 @@ export interface KeyAtRevision {
   readonly revision: number;
 }
 
-/** When a revision was committed, in cluster time. */
+/** The cluster time at which a revision was committed. */
 export interface RevisionTime {
   readonly revision: number;
   readonly timeMs: number;
@@ -261,10 +261,10 @@ export interface SessionStatus {
   readonly remainingMs: number;
 }
 
-/** What a quota limits. */
+/** The units that a quota limits. */
 export type QuotaUnit = "keys" | "bytes" | "leases" | "sessions";
 
-/** Why a command or query was refused. A refused command has no effect. */
+/** The reason why a command or query was refused. A refused command has no effect. */
 export type StoreRefusal =
   /** The bytes are invalid or exceed a limit. */
   | { readonly reason: "malformed" }

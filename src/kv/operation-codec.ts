@@ -220,7 +220,7 @@ function readPut(reader: ByteReader): PutOperation {
     ignoreValue: (present & putHas.ignoreValue) !== 0,
     ignoreLease: (present & putHas.ignoreLease) !== 0,
   };
-  validate(isConsistent(put), "put of what is to be kept");
+  validate(isConsistent(put), "a put both sets and keeps a field");
   return put;
 }
 

@@ -262,9 +262,9 @@ const frameBytes = 64;
 
 export function encodeAnswer(answer: QueryAnswer): Uint8Array<ArrayBuffer> {
   const results = answer.status === "reads" ? answer.results.map(encodeResult) : [];
-  const itemsRoom = itemsOf(answer).reduce((sum, item) => sum + (item === null ? 1 : itemBytes(item)), frameBytes);
-  const room = results.reduce((sum, result) => sum + result.length + 4, itemsRoom);
-  const writer = new ByteWriter(room).u8(formatVersion).u8(statuses.indexOf(answer.status)).u53(answer.revision);
+  const itemsCapacity = itemsOf(answer).reduce((sum, item) => sum + (item === null ? 1 : itemBytes(item)), frameBytes);
+  const capacity = results.reduce((sum, result) => sum + result.length + 4, itemsCapacity);
+  const writer = new ByteWriter(capacity).u8(formatVersion).u8(statuses.indexOf(answer.status)).u53(answer.revision);
   switch (answer.status) {
     case "range":
       writeRangeResult(writer, answer.range);

@@ -41,8 +41,8 @@ const putHas = { created: 1, lease: 2, previous: 4 } as const;
 const resultFrameBytes = 48;
 
 export function encodeResult(result: CommandResult): Uint8Array<ArrayBuffer> {
-  const room = result.status === "txn" ? result.txn.results.reduce((sum, one) => sum + resultBytes(one), 16) : 64;
-  const writer = new ByteWriter(room).u8(formatVersion).u8(statuses.indexOf(result.status)).u53(result.revision);
+  const capacity = result.status === "txn" ? result.txn.results.reduce((sum, one) => sum + resultBytes(one), 16) : 64;
+  const writer = new ByteWriter(capacity).u8(formatVersion).u8(statuses.indexOf(result.status)).u53(result.revision);
   switch (result.status) {
     case "txn":
       writeTxnResult(writer, result.txn);

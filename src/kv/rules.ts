@@ -12,14 +12,14 @@ export const originRules = 4;
 export const trimRules = 5;
 /**
  * Limits are measured exactly and in bytes, so no outcome depends on merges of the index. The store remembers each line
- * of a sequence (`Command.isLine`), and a full one can reclaim the room of deleted keys and of sessions. The history keeps
+ * of a sequence (`Command.isLine`), and a full one can reclaim the space of deleted keys and of sessions. The history keeps
  * the leases of replaced rows, and a restore can raise the revision. Leases have owners, and a quota limits leases
  * and sessions.
  */
 export const exactRules = 6;
 export const newestRules = exactRules;
 
-/** Whether a command's rules include a version. Undefined stands for the newest ones. */
+/** Whether a command's rules include a version. Undefined means the newest ones. */
 export function follows(rules: number | undefined, version: number): boolean {
   return rules === undefined || rules >= version;
 }

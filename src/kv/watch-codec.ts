@@ -42,8 +42,8 @@ export function decodeWatchRequest(bytes: Uint8Array): WatchRequest | undefined 
 
 export function encodeWatchMessage(message: WatchMessage): Uint8Array<ArrayBuffer> {
   const events = message.type === "events" ? message.events : [];
-  const room = events.reduce((sum, event) => sum + eventBytes(event), frameBytes);
-  const writer = new ByteWriter(room).u8(formatVersion).u8(types.indexOf(message.type)).u53(message.revision);
+  const capacity = events.reduce((sum, event) => sum + eventBytes(event), frameBytes);
+  const writer = new ByteWriter(capacity).u8(formatVersion).u8(types.indexOf(message.type)).u53(message.revision);
   switch (message.type) {
     case "events":
       writer.flag(message.fragment).list(events, writeEvent);

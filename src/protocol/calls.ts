@@ -133,7 +133,7 @@ export function objectName(group: string, node: string): string {
 /** The HTTP status of all refusals. The body is a `Refusal`. */
 export const refusalStatus = 421;
 
-/** Why a node refused a request. */
+/** The reason why a node refused a request. */
 export type RefusalCode =
   /** The node does not lead. It did not accept the command, so the caller can safely send it to the named leader. */
   | "not_leader"
@@ -202,7 +202,7 @@ export interface MemberStatus extends MemberSpecification {
   readonly promoting: boolean;
 }
 
-/** What a leader knows about a peer. */
+/** The leader's view of a peer. */
 export interface PeerStatus {
   readonly id: string;
   /** The highest index that the peer is known to have stored. */
@@ -222,7 +222,7 @@ export interface PeerStatus {
 export interface StoreStatus {
   /** The size of all used pages. */
   readonly bytes: number;
-  /** What the node may store. */
+  /** The storage limit of the node. */
   readonly limit: number;
   /** Whether the leader refuses commands that enlarge the state, because of this node. */
   readonly isFull: boolean;
@@ -300,7 +300,7 @@ export interface NodeStatus {
   readonly joint: boolean;
   /** Whether this node is a member. */
   readonly standing: MembershipStatus;
-  /** Why this node is not a member. Null for a member. */
+  /** The reason why this node is not a member. Null for a member. */
   readonly standingReason: string | null;
   /** Distinguishes groups of the same name. Each recovery changes it. */
   readonly groupId: string;

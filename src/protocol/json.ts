@@ -1,4 +1,4 @@
-/** Encodes JSON, and parses what other versions of this program may have written. */
+/** Encodes and parses JSON that different versions of this program exchange. */
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();

@@ -146,7 +146,7 @@ export const maxLearners = 16;
 /** The text that a caller must repeat to recover a group from one survivor. */
 export const recoveryConfirmation = "the majority is gone for good and committed writes may be lost";
 
-/** Why a change of the members was refused. It has no effect. */
+/** The reason why a membership change was refused. It has no effect. */
 export type MembershipRefusalCode =
   /** The request contradicts itself. */
   | "invalid_change"

@@ -50,7 +50,7 @@ export interface StreamEnd {
 
 /**
  * Begins the name of a stream whose client is limited, before its base64url. Nodes that do not know limits refuse it, because it
- * has a character that base64url lacks.
+ * has a character that is not in base64url.
  */
 export const limitedMark = "limited.";
 
@@ -63,7 +63,7 @@ export const endsAtHeader = "x-raft-ends-at-ms";
 /** Request for a stream or a WebSocket: the id of the client's token, for `internalPath.disconnect`. */
 export const callerHeader = "x-raft-caller";
 
-/** What a node does for a stream. */
+/** The operations of a node that a stream uses. */
 export interface StreamNode {
   /** The rules by which the state machine will apply the next commands (`StateMachine.rules`). */
   readonly rules: number;
@@ -85,7 +85,7 @@ export interface StreamNode {
 export interface MessageReader {
   /** A new stream replaces an earlier one with this name. Empty for none. Missing: the name that the stream was opened with. */
   readonly name?: string;
-  /** When the stream takes no more messages, in milliseconds since 1970. Missing: never. */
+  /** The time after which the stream accepts no messages, in milliseconds since 1970. Missing: never. */
   readonly endsAtMs?: number;
   /** Whether the client may send commands again over its next stream. Missing: it does not. */
   readonly isRepeatable?: boolean;

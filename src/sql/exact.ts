@@ -29,7 +29,7 @@ export interface ReadColumn {
 
 /** The most columns of a result, and the most parameters of a statement (Durable Objects docs, "Limits"). */
 export const maxValues = 100;
-/** What JavaScript makes of invalid UTF-8. */
+/** JavaScript decodes invalid UTF-8 as this character. */
 const replacement = "\uFFFD";
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const textMark = "t".charCodeAt(0);

@@ -51,7 +51,7 @@ function statementOf({ table, columns, insertion }: RowTarget, courses: readonly
   const known = statements.get(name);
   if (known !== undefined) return known;
   let free = courses.filter((course) => course !== "free").length;
-  const places = Array.from({ length: rows }, (_, above) => {
+  const tuples = Array.from({ length: rows }, (_, above) => {
     let shared = 0;
     const ofRow = courses.map((course) => {
       if (course === "free") return `?${(free += 1)}`;
@@ -60,7 +60,7 @@ function statementOf({ table, columns, insertion }: RowTarget, courses: readonly
     });
     return `(${ofRow.join(", ")})`;
   });
-  const statement = `${into} VALUES ${places.join(", ")}`;
+  const statement = `${into} VALUES ${tuples.join(", ")}`;
   if (statements.size === maxStatements) statements.clear();
   statements.set(name, statement);
   return statement;

@@ -76,7 +76,7 @@ test.each<[string, (store: StoreClient) => Promise<unknown>]>([
   ],
   ["waitMs can be up to 600000.", (store) => lock(store, { waitMs: 600_001 })],
   ["lease cannot be combined with ttlMs.", (store) => lock(store, { ttlMs: 5000, lease: "5" })],
-  ["A name has 1 to 256 bytes of UTF-8.", (store) => hold(store, "locks", "", {}, () => undefined)],
+  ["A name must have 1 to 256 bytes of UTF-8.", (store) => hold(store, "locks", "", {}, () => undefined)],
   ["token or lease is required, and only one of them.", (store) => renewPlace(store, "locks", "a", any({}))],
 ])("%s", async (sentence, call) => {
   const nodes = new FakeNamespace();

@@ -1,9 +1,9 @@
-/** Writes what a caller may do as text, for a connection that leads from the caller to a node. */
+/** Encodes the rights of a caller as text, for a connection from the caller to a node. */
 
 import { type Access, accessTo, type Grant } from "./access.ts";
 import { bytesFromLatin1, latin1FromBytes } from "../../kv/store/key-text.ts";
 
-/** What a stream of commands is opened with, if its client is limited. */
+/** The parameters of a stream of commands whose client has limited rights. */
 export interface LimitedStream {
   /** As a client without limits sends it alone. */
   readonly session: string;
@@ -12,7 +12,7 @@ export interface LimitedStream {
   readonly endsAtMs: number;
 }
 
-/** The ranges are missing if they follow from the prefixes: a node keeps this text, and has little room for it. */
+/** The ranges are missing if they follow from the prefixes: a node keeps this text, and has little space for it. */
 interface Encoded extends Pick<LimitedStream, "session" | "endsAtMs">, Partial<Pick<Access, "reads" | "writes">> {
   readonly grant: Omit<Grant, "prefixes">;
   /** As Latin-1. */

@@ -1,4 +1,4 @@
-/** What a caller may do: its role, its groups, and the keys that it may read and write. */
+/** The rights of a caller: its role, its groups, and the keys that it may read and write. */
 
 import { systemGroup } from "../../env.ts";
 import type { KeySpan, Origin } from "../../kv/model.ts";
@@ -27,12 +27,12 @@ export interface Quotas {
   readonly requestsPerSecond: number;
 }
 
-/** What a token, a claim, or the props of a binding grant. */
+/** The rights that a token, a claim, or the props of a binding grant. */
 export interface Grant {
   /** The author of its writes. */
   readonly name: string;
   readonly role: Role;
-  /** Names of groups. A `*` at the end stands for any ending. */
+  /** Names of groups. A `*` at the end matches any suffix. */
   readonly groups: readonly string[];
   /** The keys begin with one of these. Empty for all keys. */
   readonly prefixes: readonly Uint8Array[];
@@ -73,7 +73,7 @@ export function callerHeaders(access: Access | undefined): Readonly<Record<strin
   return access !== undefined && isTokenId(access.scope) ? { [callerHeader]: access.scope } : {};
 }
 
-/** What the caller may do at present in a group. Throws an `ApiError` if that is nothing. */
+/** The caller's current rights in a group. Throws an `ApiError` if it has none. */
 async function presentAccess(access: Access, group: string): Promise<Access> {
   const present = (await access.renew?.()) ?? access;
   const hasExpired = present.expiresAtMs !== null && present.expiresAtMs <= Date.now();
@@ -103,8 +103,8 @@ export function requireGroup(access: Access, group: string): void {
 }
 
 /** @param what completes "You may not …" */
-export function requireRole(access: Access | undefined, least: Role, what: string): void {
-  if (access !== undefined && roles.indexOf(access.role) < roles.indexOf(least)) throw forbidden(access, what);
+export function requireRole(access: Access | undefined, minRole: Role, what: string): void {
+  if (access !== undefined && roles.indexOf(access.role) < roles.indexOf(minRole)) throw forbidden(access, what);
 }
 
 /** Throws `forbidden` for a caller that does not administer all groups. */

@@ -1,4 +1,4 @@
-/** Checks encoded commands, queries and watches against what their caller may do. */
+/** Checks encoded commands, queries and watches against the rights of their caller. */
 
 import { encodeHex, sha256 } from "../../bytes/digest.ts";
 import { decodeCommand, encodeCommand } from "../../kv/command-codec.ts";
@@ -23,7 +23,7 @@ const beyond = {
   lease: "use this lease, because other keys depend on it",
   owner: "use this lease, because it belongs to another token",
   whole: "do this, because it concerns all keys of the group",
-  known: "send what this version can't check",
+  known: "send a request that this version cannot check",
 } as const;
 
 /** Returns the command as the caller may propose it, still without its origin. Throws `forbidden` if it may not. */
@@ -32,7 +32,7 @@ export async function permitCommand(access: Access, bytes: Uint8Array, lookup: L
   if (command === undefined) throw forbidden(access, beyond.known);
   const leases: UsedLeases = new Map();
   permitBody(access, command, leases);
-  // A key that joins a lease later depends on all who may use the lease: its writer has agreed to that.
+  // A key that joins a lease later depends on every caller that may use the lease: its writer has agreed to that.
   if (access.writes !== null) {
     const { writes } = access;
     const permit = command.body.kind === "leaseKeepAlive" ? permitRenewal : permitLease;

@@ -1,4 +1,4 @@
-/** Reads what the guard must know of a lease. */
+/** Reads the keys and the owner of a lease for the guard. */
 
 import type { LeaseId } from "../../kv/model.ts";
 import { decodeAnswer, encodeQuery, isUnknownQuery } from "../../kv/query-codec.ts";

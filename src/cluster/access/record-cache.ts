@@ -1,17 +1,17 @@
-/** Remembers records of the deployment's own group for a few seconds, so that a request need not read them. */
+/** Remembers records of the system group for a few seconds, so that a request need not read them. */
 
 import { BoundedMap } from "../../support/bounded-map.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { systemTarget, type Target } from "../target.ts";
 
-/** How long a record is used after it was read. So long a revoked right may go on working. */
+/** How long a record is used after it was read. A revoked right may keep working for this long. */
 export const maxRecordAgeMs = 10_000;
 /** A record that is in use is read again in the background after this time. */
 const refreshAgeMs = 5000;
 /** How long a request waits for a record. */
 const lookupTimeoutMs = 5000;
 
-/** What was read at a time. */
+/** A record, and the time at which it was read. */
 interface Known<Value> {
   readonly readAtMs: number;
   /** Undefined for an unknown id. */
@@ -21,7 +21,7 @@ interface Known<Value> {
 
 export type LookupContext = Pick<Target, "env" | "keepAlive">;
 
-/** Reads a record from the deployment's own group. Undefined for an unknown id. */
+/** Reads a record from the system group. Undefined for an unknown id. */
 export type ReadRecord<Value> = (cluster: ClusterClient, target: Target, id: string) => Promise<Value | undefined>;
 
 export abstract class RecordCache<Value> {
@@ -52,7 +52,7 @@ export abstract class RecordCache<Value> {
     return known.value;
   }
 
-  /** Call it after a change of this isolate's own. */
+  /** Call it after this isolate has changed the record. */
   forget(id: string): void {
     this.known.delete(id);
     this.unknown.delete(id);

@@ -29,7 +29,7 @@ export class RequestRate {
     this.rate = rate;
   }
 
-  /** What a call of this path carries. */
+  /** Returns the rate if a call of this path carries it. */
   take(path: string): string | undefined {
     if (this.isCounted || !countedPaths.has(path)) return undefined;
     this.isCounted = true;

@@ -39,7 +39,7 @@ export type Acquired =
 
 /** How often a lease is renewed within its TTL. */
 const renewals = 3;
-const timeIsOver = new Error("the time to wait is over");
+const timeIsOver = new Error("the wait has timed out");
 
 /**
  * Throws `lease_not_found` if the lease is unknown or expires while waiting, and an `ApiError` if the store does not respond.

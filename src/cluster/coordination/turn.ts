@@ -9,7 +9,7 @@ import type { QueuePlace, Rank, WaitQueue } from "./wait-queue.ts";
 /** The pause after a watch has ended without an event. */
 const pauseMs = 100;
 /** Each earlier place takes at least this long to be left, and the next client to notice. */
-const leastTurnMs = 3;
+const minTurnMs = 3;
 /** For the case that all earlier places are left at once. */
 const maxFirstPauseMs = 3000;
 
@@ -28,7 +28,7 @@ export async function untilFirst(
   ahead: number,
   signal: AbortSignal,
 ): Promise<Rank | undefined> {
-  await unlessAborted(pause(Math.min((ahead - 1) * leastTurnMs, maxFirstPauseMs)), signal);
+  await unlessAborted(pause(Math.min((ahead - 1) * minTurnMs, maxFirstPauseMs)), signal);
   for (;;) {
     signal.throwIfAborted();
     const rank = await unlessAborted(places.rank(token), signal);

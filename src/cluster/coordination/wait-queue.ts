@@ -260,7 +260,7 @@ export function checkedName(name: unknown): string {
   if (isText && length >= 1 && length <= maxNameBytes) return name;
   throw new ApiError(
     "invalid_name",
-    `A name has 1 to ${maxNameBytes} bytes of UTF-8. In a URL, percent-encode it, with a slash as %2F.`,
+    `A name must have 1 to ${maxNameBytes} bytes of UTF-8. In a URL, percent-encode it, with a slash as %2F.`,
   );
 }
 

@@ -58,7 +58,7 @@ export async function planPage(store: TimedStore, copy: Copy, limit: number): Pr
     return { kind: "put", source, put, ...(expiresAtMs !== undefined && { expiresAtMs }) };
   });
   if (!copy.isPrefix && steps[0]?.kind === "expired") {
-    throw new ApiError("key_not_found", "The lease of the key has ended, and the store has not kept its lifetime.");
+    throw new ApiError("key_not_found", "The key's lease has ended, and the store no longer knows its time to live.");
   }
   return { steps, revision, more };
 }
@@ -92,7 +92,7 @@ function newName({ from, to, isPrefix, revision }: Copy, key: Uint8Array): Uint8
   }
   // A later page or a repetition would take the copy for a source.
   if (isPrefix && revision === 0 && equalBytes(name.subarray(0, from.length), from)) {
-    const sentence = `The new name of ${JSON.stringify(facts.key)} would have the old prefix. Use a third prefix in between.`;
+    const sentence = `The new name of ${JSON.stringify(facts.key)} would have the old prefix. Go through a temporary prefix.`;
     throw new ApiError("invalid_key", sentence, { facts: { ...facts } });
   }
   return name;

@@ -3,7 +3,7 @@
 import type { KeySpan } from "../../kv/model.ts";
 import { keysWithPrefix, oneKey } from "../../kv/operations.ts";
 
-/** What happens if a new name is taken. */
+/** The ways to handle a new name that is taken. */
 export const existingChoices = ["refuse", "skip", "replace"] as const;
 
 export interface Copy {

@@ -12,7 +12,7 @@ import { defaultGroup, systemTargetFor, type Target } from "../target.ts";
 import { usersKey } from "../users/record.ts";
 import { directoryKey } from "./known-groups.ts";
 
-/** What the directory has of a group. Null for what it has not. */
+/** The records of a group in the directory. A missing one is null. */
 export interface GroupEntry {
   /** A group in use. */
   readonly present: {

@@ -1,9 +1,9 @@
-/** Decides what the Worker does after a node has refused a call, and which error the client gets. */
+/** Maps the refusal of a node to the next step of the Worker and the error for the client. */
 
 import type { Refusal, RefusalCode } from "../../protocol/calls.ts";
 import { type ErrorCode, isMembershipRefusal, sentenceOf } from "../errors.ts";
 
-/** Why an attempt failed that may be followed by another one. */
+/** The reason for a failed attempt that may be retried. */
 export type Failure = "no_leader" | "timeout" | "unavailable" | "group_deleted";
 
 export const failureMessages: Readonly<Record<Failure, string>> = {
@@ -18,7 +18,7 @@ export const overloadedSentence = "This group has more requests than it can answ
 export interface Handling {
   /** The error if no later attempt succeeds. */
   readonly failure: Failure;
-  /** What the refusal shows about a node that was called as the leader. */
+  /** Whether a node that was called as the leader is known not to lead, or may not. */
   readonly leader?: "other" | "uncertain";
   /** Whether the node repeats the refusal until an operator intervenes. */
   readonly isLasting?: true;

@@ -74,10 +74,10 @@ function mayHaveEffect(path: Path, result: CallResult): boolean {
 }
 
 function anyShowsEffect(outcomes: Uint8Array): boolean {
-  const isDoubtful = (outcome: CallOutcome): boolean =>
+  const mayTakeEffect = (outcome: CallOutcome): boolean =>
     outcome.done ? showsEffect(outcome.result) : outcome.ambiguous;
   try {
-    return decodeOutcomes(outcomes).some(isDoubtful);
+    return decodeOutcomes(outcomes).some(mayTakeEffect);
   } catch (error) {
     if (error instanceof MalformedError) return true;
     throw error;

@@ -20,7 +20,7 @@ const together = 64;
 const lateExpiryMs = 5000;
 
 /**
- * What was left of a lease at a time at which one of its keys existed. The terms may be those of another renewal: after a
+ * The remaining time of a lease at a time at which one of its keys existed. The terms may be those of another renewal: after a
  * later one the lease had no more than its time to live, and a lease that has outlived its terms was renewed.
  */
 export function leftMsAt({ ttlMs, expiresAtMs }: Omit<LeaseTerms, "isOwn">, timeMs: number): number {

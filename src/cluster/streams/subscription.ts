@@ -120,7 +120,8 @@ export class ResumingStream implements MessageStream {
       await this.backoff.wait();
     }
     const timeoutMs = this.brokenSinceMs + maxBreakMs - Date.now();
-    if (timeoutMs <= 0) throw new ApiError("unavailable", "No node serves this stream.", { position: this.position });
+    if (timeoutMs <= 0)
+      throw new ApiError("unavailable", "No node is available to serve this stream.", { position: this.position });
     this.replace(await this.reopen(this.options.resume(), timeoutMs, this.position.node));
   }
 

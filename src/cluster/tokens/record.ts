@@ -1,4 +1,4 @@
-/** The record of a token, as the deployment's own group stores it. */
+/** The record of a token, as the system group stores it. */
 
 import { type Access, accessTo, type Quotas, type Role, roles } from "../access/access.ts";
 import { isObject, parseJson } from "../../protocol/json.ts";
@@ -30,14 +30,14 @@ export interface TokenRecord {
 
 const encoder = new TextEncoder();
 
-/** Undefined for what this version can't read. */
+/** Undefined for a record that this version cannot read. */
 export function decodeRecord(bytes: Uint8Array): TokenRecord | undefined {
   const record = parseJson(bytes);
   const isKnown = isObject(record) && roles.includes(record["role"] as Role) && Array.isArray(record["secrets"]);
   return isKnown ? (record as unknown as TokenRecord) : undefined;
 }
 
-/** What the holder of a token may do. */
+/** The rights of the holder of a token. */
 export function accessOf(id: string, record: TokenRecord): Access {
   const { name, role, groups, prefixes, expiresAtMs, quotas } = record;
   const access = accessTo({

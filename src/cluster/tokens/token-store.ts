@@ -1,4 +1,4 @@
-/** Stores the records of tokens in the deployment's own group. */
+/** Stores the records of tokens in the system group. */
 
 import { encodeJson } from "../../protocol/json.ts";
 import type { ClusterClient } from "../cluster-client.ts";
@@ -44,7 +44,7 @@ export interface Removal {
 export class TokenStore {
   private readonly store: StoreClient;
 
-  /** @param target the deployment's own group */
+  /** @param target the system group */
   constructor(cluster: ClusterClient, target: Target) {
     this.store = new StoreClient(cluster, target);
   }

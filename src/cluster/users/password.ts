@@ -12,7 +12,7 @@ export interface StoredPassword {
   readonly sha256: string;
 }
 
-/** What a user sends after it has authenticated. */
+/** The credential of a user that has authenticated. */
 export interface UserToken {
   readonly name: string;
   /** Follows from the password. */

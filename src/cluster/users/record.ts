@@ -1,4 +1,4 @@
-/** The users and roles that a group has for etcd's API, as the deployment's own group stores them. */
+/** The users and roles that a group has for etcd's API, as the system group stores them. */
 
 import type { Access } from "../access/access.ts";
 import { coversRange } from "../access/access.ts";
@@ -50,14 +50,14 @@ export function usersKey(group: string): Uint8Array {
   return encoder.encode(`users/${group}`);
 }
 
-/** Undefined for what this version can't read. */
+/** Undefined for a record that this version cannot read. */
 export function decodeUsers(bytes: Uint8Array): GroupUsers | undefined {
   const users = parseJson(bytes);
   const isKnown = isObject(users) && Array.isArray(users["users"]) && Array.isArray(users["roles"]);
   return isKnown ? (users as unknown as GroupUsers) : undefined;
 }
 
-/** What a user may do in its group, by all of its roles together. */
+/** The rights of a user in its group: the union of its roles. */
 export function accessOfUser(group: string, { name, roles }: User, { roles: known }: GroupUsers): Access {
   const isRoot = roles.includes(rootRole);
   const permissions = known.filter((role) => roles.includes(role.name)).flatMap((role) => role.permissions);

@@ -57,7 +57,7 @@ export class UserDirectory extends RecordCache<GroupUsers> {
       const access = accessIn(await this.get(group, context)) ?? accessIn(await this.get(group, context, refusalAgeMs));
       if (access !== undefined) return { ...access, renew };
       logAccess({ event: "unauthorized", token: scopeOfUser(group, name), name, reason: "wrong_token" });
-      throw new ApiError("unauthorized", "This token is wrong, or it has ended.");
+      throw new ApiError("unauthorized", "This token is invalid or has been revoked.");
     };
     return await renew();
   }

@@ -1,4 +1,4 @@
-/** Stores the users and roles of each group in the deployment's own group. */
+/** Stores the users and roles of each group in the system group. */
 
 import { encodeJson } from "../../protocol/json.ts";
 import type { ClusterClient } from "../cluster-client.ts";
@@ -22,11 +22,11 @@ interface UsersPage {
 
 const pageGroups = 100;
 
-/** All methods throw an `ApiError` if the deployment's own group does not respond. */
+/** All methods throw an `ApiError` if the system group does not respond. */
 export class UserStore {
   private readonly store: StoreClient;
 
-  /** @param target the deployment's own group */
+  /** @param target the system group */
   constructor(cluster: ClusterClient, target: Target) {
     this.store = new StoreClient(cluster, target);
   }

@@ -1,4 +1,4 @@
-/** Stores who wrote which rows of the history. */
+/** Stores the author of each row of the history. */
 
 import type { Sql } from "../../state-machine.ts";
 import type { Update } from "../model.ts";
@@ -63,7 +63,7 @@ export class Authors {
     return this.sql.exec<{ author: string }>(statement, position).toArray()[0]?.author ?? noAuthor;
   }
 
-  /** When and by whom rows of the history were written, by position. Deleted rows are left out. */
+  /** The times and authors of rows of the history, by position. Deleted rows are left out. */
   updatesAt(positions: readonly number[]): ReadonlyMap<number, Update> {
     const statement = `SELECT r.position AS position, r.time_ms AS time_ms, ${authorAt("r.position")} AS author
       FROM json_each(?) AS e CROSS JOIN kv_revisions AS r ON r.position = e.value`;

@@ -31,7 +31,7 @@ import { deletionLimits, maxDeletedKeyBytes, maxPendingDeletions, type WriteCont
 interface CommandEffect {
   readonly result: WithoutRevision<CommandResult>;
   readonly hasEffect: boolean;
-  /** Items that the result lacks until they are read (`TxnPlan`). */
+  /** Items that are missing from the result until they are read (`TxnPlan`). */
   readonly unread?: readonly UnreadItems[];
 }
 
@@ -46,7 +46,7 @@ const maxPredictedOperations = 16;
 /** The most leases that end in one timer command. */
 const maxExpiredLeases = 256;
 
-/** What ends in one timer command. */
+/** The limits of one timer command. */
 interface ExpiryLimits {
   /** No further lease ends after this many keys. */
   readonly maxKeys: number;
@@ -77,7 +77,7 @@ export class Commands {
     this.deduplicator = deduplicator;
   }
 
-  /** Executes a command completely, or refuses it. The caller reads the items that the result lacks. */
+  /** Executes a command completely, or refuses it. The caller reads the items that are missing from the result. */
   execute(
     body: CommandBody,
     at: CommandContext,

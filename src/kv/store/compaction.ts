@@ -166,7 +166,7 @@ export class AutoCompaction {
     return this.retentionNow();
   }
 
-  /** When a compaction is due. Null if there is nothing to compact. */
+  /** The time at which a compaction is due. Null if there is nothing to compact. */
   get dueMs(): number | null {
     const { retention } = this;
     const { revision, compactRevision, timeMs } = this.parts.meta;

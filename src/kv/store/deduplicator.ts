@@ -30,7 +30,7 @@ export interface CommandContext {
 const maxRowBytes = 1_990_000;
 /** The most keys to look up at a time. They are one text, which has 2 MB at most. */
 const maxKeys = 512;
-/** Returns the places of those commands in a list whose keys no table has. */
+/** Returns the indexes of those commands in a list whose keys no table has. */
 const unknownStatement = `SELECT json_group_array(e.key) AS found FROM json_each(?) AS e
   WHERE NOT EXISTS (SELECT 1 FROM kv_remembered AS r WHERE r.key = e.value ->> 2)
     AND NOT EXISTS (SELECT 1 FROM kv_session_commands AS c WHERE c.session = e.value ->> 0 AND c.key = e.value ->> 1)`;
@@ -78,7 +78,7 @@ export class Deduplicator {
     return earlier.length === 0 ? { reason: "result_forgotten" } : earlier;
   }
 
-  /** The lines of a sequence that the store has forgotten although it knows a later one (`Command.laterKeys`). */
+  /** The lines of a sequence that the store has deleted although it knows a later one (`Command.laterKeys`). */
   forgottenLines({ idempotency: first, laterKeys }: Command, timeMs: number): Idempotency[] {
     if (first === null || laterKeys === undefined) return [];
     const lines = [first.key, ...laterKeys].map((key) => ({ ...first, key, fingerprint: anyFingerprint }));

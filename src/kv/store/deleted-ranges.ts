@@ -15,7 +15,7 @@ export class DeletedRanges {
   /** The position must be greater than all earlier ones. */
   add({ from, to }: KeyRange, position: number): void {
     const { ranges } = this;
-    const first = this.placeOf(from);
+    const first = this.indexOf(from);
     let end = first;
     while ((ranges[end]?.from ?? to) < to) end += 1;
     const [head, tail] = end > first ? [ranges[first], ranges[end - 1]] : [];
@@ -38,14 +38,14 @@ export class DeletedRanges {
   }
 
   positionAt(key: KeyText): number {
-    const range = this.ranges[this.placeOf(key)];
+    const range = this.ranges[this.indexOf(key)];
     return range !== undefined && range.from <= key ? range.position : 0;
   }
 
   /** Divides a range where deletions begin and end. */
   *partsOf({ from, to }: KeyRange): Generator<DeletedRange, void> {
     for (let start = from; start < to;) {
-      const next = this.ranges[this.placeOf(start)];
+      const next = this.ranges[this.indexOf(start)];
       const isCovered = next !== undefined && next.from <= start;
       const bound = (isCovered ? next.to : next?.from) ?? to;
       const end = bound < to ? bound : to;
@@ -56,16 +56,16 @@ export class DeletedRanges {
 
   /** The last of the parts of a range that is not empty. */
   lastPartOf({ from, to }: KeyRange): DeletedRange {
-    const place = this.placeOf(to);
-    const across = this.ranges[place];
-    const last = across !== undefined && across.from < to ? across : this.ranges[place - 1];
+    const index = this.indexOf(to);
+    const across = this.ranges[index];
+    const last = across !== undefined && across.from < to ? across : this.ranges[index - 1];
     const isCovered = last !== undefined && last.to >= to;
     const bound = (isCovered ? last.from : last?.to) ?? from;
     return { from: bound > from ? bound : from, to, position: isCovered ? last.position : 0 };
   }
 
-  /** The place of the first range that ends after a key. */
-  private placeOf(key: KeyText): number {
+  /** The index of the first range that ends after a key. */
+  private indexOf(key: KeyText): number {
     let [low, high] = [0, this.ranges.length];
     while (low < high) {
       const middle = (low + high) >>> 1;

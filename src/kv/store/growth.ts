@@ -23,7 +23,7 @@ import { maxNumberBytes, type Step } from "./txn-path.ts";
 import { partsOf } from "./txn-work.ts";
 import { maxDeletedKeyBytes } from "./writer.ts";
 
-/** What a command does if it is the next one. */
+/** The effect of a command if it is the next one. */
 interface Forecast {
   /** The rows of its puts, leases and sessions. */
   readonly putBytes: number;
@@ -69,14 +69,14 @@ export class Growth {
   }
 
   /** The most that a command adds, whichever commands come before it. */
-  mostBytes({ body, idempotency, origin, laterKeys }: Command, maxResultBytes: number, rules: number): number {
+  maxBytes({ body, idempotency, origin, laterKeys }: Command, maxResultBytes: number, rules: number): number {
     // By earlier rules a deletion writes all its rows before it frees one. They take no more than the rows that it deletes.
     const deletionBytes = follows(rules, exactRules) ? this.stepBytes : this.stepBytes + 2 * this.parts.meta.sizeBytes;
     let [bytes, itemBytes, results, deletesMany] = [0, 0, 1, body.kind === "leaseRevoke"];
     for (const part of body.kind === "txn" ? partsOf(body) : []) {
       if (!("kind" in part)) continue;
-      bytes += mostWrittenBytes(part);
-      itemBytes += mostItemBytes(part);
+      bytes += maxWrittenBytes(part);
+      itemBytes += maxItemBytes(part);
       results += 1;
       deletesMany ||= part.kind === "delete" && part.rangeEnd !== null;
     }
@@ -105,16 +105,16 @@ export class Growth {
     return ofKeys(ended) + (isCompacting ? ofStep : 0) + (endsSessions ? copiedResultBytes : 0);
   }
 
-  /** What a command adds if it is the next one. */
+  /** The growth that a command causes if it is the next one. */
   nextBytes(command: Command, maxResultBytes: number, rules: number): number {
     const forecast = this.forecast(command, maxResultBytes, rules);
-    const mostDeletionBytes = follows(rules, exactRules) ? this.stepBytes : Number.POSITIVE_INFINITY;
-    return forecast.putBytes + Math.min(forecast.deletionBytes, mostDeletionBytes) + forecast.rememberedBytes;
+    const maxDeletionBytes = follows(rules, exactRules) ? this.stepBytes : Number.POSITIVE_INFINITY;
+    return forecast.putBytes + Math.min(forecast.deletionBytes, maxDeletionBytes) + forecast.rememberedBytes;
   }
 
   /**
    * Whether a full store refuses a command: it puts a key, grants a lease, or has a large result to remember. A deletion
-   * adds a row as well, but compaction then frees more than that. A nearly full store takes only what makes room.
+   * adds a row as well, but compaction then frees more than that. A nearly full store accepts only commands that free space.
    */
   grows(
     command: Command,
@@ -215,7 +215,7 @@ function bytesOfPut(keyBytes: number, content: Content, indexes: number): number
   return row + (indexes + Number(detailBytes > 0)) * indexRowBytes(keyBytes);
 }
 
-function mostWrittenBytes(step: Step): number {
+function maxWrittenBytes(step: Step): number {
   const keyBytes = step.key.length;
   const ofKept = (valueBytes: number): number =>
     tableRowBytes(keyBytes + valueBytes + maxTextBytes) + 3 * indexRowBytes(keyBytes);
@@ -226,7 +226,7 @@ function mostWrittenBytes(step: Step): number {
   return bytesOfPut(keyBytes, step, step.lease === noLease && step.ttlMs === 0 ? 1 : 2);
 }
 
-function mostItemBytes(step: Step): number {
+function maxItemBytes(step: Step): number {
   const ofItem = (withValue: boolean): number =>
     itemFrameBytes + maxKeyBytes + maxTextBytes + (withValue ? maxValueBytes : 0);
   const many = Number.POSITIVE_INFINITY;

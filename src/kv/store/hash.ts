@@ -42,7 +42,7 @@ function addRows(checksum: Checksum, history: History, rows: readonly StoredRow[
     checksum.add(bytes.subarray(at, end));
     at = end;
   }
-  if (facts.length !== rows.length || at !== bytes.length) throw new Error("the history has other rows than expected");
+  if (facts.length !== rows.length || at !== bytes.length) throw new Error("the history has unexpected rows");
 }
 
 function* chunks(rows: readonly StoredRow[], most: number): Generator<StoredRow[]> {

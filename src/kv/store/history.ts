@@ -94,7 +94,7 @@ const sizeColumns = "octet_length(key) + octet_length(content_type) + octet_leng
 /** The approximate size of a row without its texts, key and value. */
 export const rowFrameBytes = 48;
 /** Keys are not empty. */
-export const leastRowBytes = rowFrameBytes + 1;
+export const minRowBytes = rowFrameBytes + 1;
 
 /** Readers see the rows of a pending deletion as if they were written. */
 export class History {
@@ -156,7 +156,7 @@ export class History {
   /** The content of a key without its value in memory, because one command can copy more values than fit there. */
   unreadContent({ position, valueBytes }: KeyState): Content {
     const [row] = this.contents([position], false);
-    if (row === undefined) throw new Error("the row of a key is missing in the history");
+    if (row === undefined) throw new Error("the row of a key is missing from the history");
     const read = (): Uint8Array => this.content(position).value;
     return {
       contentType: row.content_type,
@@ -171,7 +171,7 @@ export class History {
   /** The content of one row. */
   content(position: number): Content {
     const [row] = this.contents([position], true);
-    if (row?.value === undefined) throw new Error("the row of a key is missing in the history");
+    if (row?.value === undefined) throw new Error("the row of a key is missing from the history");
     return { value: new Uint8Array(row.value), contentType: row.content_type, metadata: row.metadata };
   }
 

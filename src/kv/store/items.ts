@@ -33,7 +33,7 @@ export function readItems(
   return finish(itemSteps({ history, pace: unpaced() }, states, withValues, budget));
 }
 
-/** Where to read items. With `authors`, they have their `update`. */
+/** The sources of items. With `authors`, they have their `update`. */
 export interface ItemSource {
   readonly history: History;
   readonly pace: Pace;
@@ -56,7 +56,7 @@ export function* itemSteps(
     let textBytes = 0;
     for (const state of chunk) {
       const content = contents.get(state.position) ?? state.content;
-      if (content === undefined) throw new Error("the row of a key is missing in the history");
+      if (content === undefined) throw new Error("the row of a key is missing from the history");
       textBytes += budget.sizeOf(content);
       const update = updates?.get(state.position);
       const item = itemOf(state, content, withValues);

@@ -41,7 +41,7 @@ export class KeyHistory {
   /** The page is limited so that all values fit into an answer. */
   *page({ key, before, limit, withValues }: HistoryQuery, reading: Reading, budget: AnswerBudget): Steps<HistoryPage> {
     const newest = this.parts.index.newest(latin1FromBytes(key));
-    // What was deleted before the compacted revision is gone, and so is all before it.
+    // A deletion before the compacted revision is gone, and so are all earlier changes of its key.
     if (newest === undefined || (newest.version === 0 && newest.modRevision < reading.compactRevision)) {
       return { items: [], more: false };
     }

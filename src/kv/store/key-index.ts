@@ -62,7 +62,7 @@ const maxNameLength = 8192;
 
 const columns = "key, position, jump, create_revision, mod_revision, version, lease, value_bytes";
 const findStatement = `SELECT ${columns} FROM kv_keys WHERE key = ?`;
-/** Returns the place of each found key in the list, and its state. */
+/** Returns the index of each found key in the list, and its state. */
 const findManyStatement = `SELECT json_group_array(json_array(e.key, k.position, k.jump, k.create_revision,
     k.mod_revision, k.version, k.lease, k.value_bytes)) AS found
   FROM json_each(?) AS e CROSS JOIN kv_keys AS k ON k.key = unhex(e.value)`;
@@ -92,7 +92,7 @@ export interface IndexPart {
   readonly replaced: readonly number[];
 }
 
-/** The row of a key in the table: its place in a list, and the columns after the key. */
+/** The row of a key in the table: its index in a list, and the columns after the key. */
 type FoundRow = [number, number, number, number, number, number, LeaseId, number];
 
 /**
@@ -106,11 +106,11 @@ export class KeyIndex implements KeyView {
   private readonly limits: IndexLimits;
   private readonly pending: PendingDeletions;
   private readonly recent: RecentKeys;
-  /** Lacks the changes in memory. */
+  /** Excludes the changes in memory. */
   readonly table: KeyTable;
   /** The greatest key in the table. Writes of ever greater keys need not read the table. */
   private greatest: KeyText;
-  /** Rows of the table that were read together. Undefined for a key that the table lacks. */
+  /** Rows of the table that were read together. Undefined for a key that is not in the table. */
   private readonly found = new Map<KeyText, KeyState | undefined>();
   /** See `countRows`. */
   private readonly counts = new Map<string, number>();
@@ -324,7 +324,7 @@ export class KeyIndex implements KeyView {
       .reduce((sum, { state, isIndexed }) => sum + Number(exists(state)) - Number(isIndexed), inTable);
   }
 
-  /** An estimate of `countKnown` that lacks the keys in memory, so it differs between nodes. */
+  /** An estimate of `countKnown` that excludes the keys in memory, so it differs between nodes. */
   countUpTo(range: KeyRange, most: number): number {
     return this.countRows("(SELECT 1 FROM kv_keys WHERE key >= ? AND key < ? LIMIT ?)", ...bounds(range), most);
   }

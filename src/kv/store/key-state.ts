@@ -14,7 +14,7 @@ export interface KeyState extends Revisions {
   readonly version: number;
   readonly lease: LeaseId;
   readonly valueBytes: number;
-  /** What its type and metadata add to its usage. Missing if it must be read from the row. */
+  /** The bytes that its type and metadata add to its usage. Missing if it must be read from the row. */
   readonly detailBytes?: number;
   /** Only present for a put that is not written yet. */
   readonly content?: Content;

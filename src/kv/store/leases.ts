@@ -185,7 +185,7 @@ export class Leases {
     return ids;
   }
 
-  /** When the first lease expires. Null if there are none. */
+  /** The time at which the first lease expires. Null if there are none. */
   get nextExpiryMs(): number | null {
     if (this.earliest === undefined) {
       const statement = "SELECT expires_at_ms FROM kv_leases ORDER BY expires_at_ms LIMIT 1";

@@ -16,7 +16,7 @@ export interface DeletionTarget {
 /**
  * A deletion of all existing keys of a target whose newest row is before `firstPosition`. Each of them has a reserved
  * position, in the order of the keys. A key that is put again has its newest row after the reserved positions. The
- * positions and the range lack what steps have written.
+ * positions and the range exclude the rows that steps have written.
  */
 export interface PendingDeletion extends DeletionTarget {
   readonly revision: number;
@@ -81,7 +81,7 @@ const ofLease = `FROM kv_lease_keys AS l CROSS JOIN kv_keys AS k ON k.key = l.ke
 export const leaseDeletionsIndex =
   "CREATE INDEX IF NOT EXISTS kv_deletions_by_lease ON kv_deletions (lease) WHERE lease IS NOT NULL";
 
-const wrongNumber = "a pending deletion has another number of keys than of reserved positions";
+const wrongNumber = "a pending deletion has different numbers of keys and reserved positions";
 
 /** Added to the version of the tables while deletions are pending (`schemaVersion`). */
 export const pendingVersion = 1;

@@ -13,7 +13,7 @@ const ofStore = { leases: maxLeases, sessions: maxSessions } as const;
 
 /**
  * Refuses writes that enlarge what a quota limits beyond the limit. Other writes are allowed even beyond it, so that a
- * client can always make room.
+ * client can always free space.
  */
 export function refuseQuota(usages: Usages, effects: TxnPlan["effects"], quota: Quota): StoreRefusal | null {
   const { puts, deletions } = changesOf(effects);

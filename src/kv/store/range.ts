@@ -27,7 +27,7 @@ interface Selection {
   readonly matching: number;
 }
 
-/** Where a read finds keys and values, and the pace at which it may do so. */
+/** The sources of keys and values for a read, and its pace. */
 export interface Source {
   readonly history: History;
   readonly view: KeyView;
@@ -54,7 +54,7 @@ export function* rangeSteps(source: Source, operation: RangeOperation, budget: A
   if (countOnly) return { kind: "range", items: [], count: yield* countSteps(source, operation), more: false };
   if (sortTarget === "value") {
     const returnsLess = source.sortBytes !== undefined && (limit > 0 || keysOnly);
-    return yield* (returnsLess ? leastValueSteps : valueSortSteps)(source, operation, budget);
+    return yield* (returnsLess ? minValueSteps : valueSortSteps)(source, operation, budget);
   }
   const order = orderOf(operation);
   const isFirst = order === null && !isFiltered(operation);
@@ -241,7 +241,7 @@ function* valueSortSteps(source: Source, operation: RangeOperation, budget: Answ
 }
 
 /** The same for a query that returns less than it reads. Only its result counts towards the budget. */
-function* leastValueSteps(source: Source, operation: RangeOperation, budget: AnswerBudget): Steps<RangeResult> {
+function* minValueSteps(source: Source, operation: RangeOperation, budget: AnswerBudget): Steps<RangeResult> {
   const { limit } = operation;
   const { view, pace, sortBytes = 0 } = source;
   const sizeOf = (item: Item): number =>

@@ -11,10 +11,10 @@ import { type Path, pathSteps, refuseTxn } from "./txn-path.ts";
 export function* readTxns(
   reading: Reading,
   { reads, maxAnswerBytes }: ReadsQuery,
-  mostBytes: number,
+  maxBytes: number,
 ): Steps<CommandResult[]> {
   const results: CommandResult[] = [];
-  let remaining = Math.min(maxAnswerBytes, mostBytes);
+  let remaining = Math.min(maxAnswerBytes, maxBytes);
   for (const { txn, revision: asked } of reads) {
     const revision = asked <= 0 ? reading.revision : asked;
     const budget = new AnswerBudget(remaining);

@@ -43,7 +43,7 @@ export class RecentKeys {
   private readonly unplaced = new Set<KeyText>();
   /** The sum of the lengths of the keys. */
   private length = 0;
-  /** The size on the disk of the rows that the table lacks, or may lack. */
+  /** The size on the disk of the rows that are, or may be, missing from the table. */
   private newRowBytes = 0;
 
   constructor(sql: AppendedRows, meta: Meta) {
@@ -160,7 +160,7 @@ export class RecentKeys {
       this.keys.place(key, row.version > 0, row.position);
       this.newRowBytes -= indexRowBytes(key.length);
     }
-    // The table lacks the others.
+    // The others are not in the table.
     this.unplaced.clear();
   }
 }
@@ -178,7 +178,7 @@ export class Memtable {
   /** In the order of their newest positions: a key that changes again moves to the end. */
   private readonly keys = new Map<KeyText, RecentKey>();
   private sorted: KeyText[] = [];
-  /** Where `takeNeighbours` continues. */
+  /** The key at which `takeNeighbours` continues. */
   private next = firstKey;
   /** Null if it must be looked up. */
   private oldest: number | undefined | null = undefined;
@@ -211,7 +211,7 @@ export class Memtable {
   set(recent: RecentKey): void {
     const { key, position } = recent.state;
     const before = this.keys.get(key);
-    if (before === undefined) this.sorted.splice(this.placeOf(key), 0, key);
+    if (before === undefined) this.sorted.splice(this.indexOf(key), 0, key);
     else this.keys.delete(key);
     this.keys.set(key, recent);
     if (before !== undefined && before.state.position === this.oldest) this.oldest = null;
@@ -243,7 +243,7 @@ export class Memtable {
    */
   takeNeighbours(count: number, position: number): RecentKey[] {
     const taken: RecentKey[] = [];
-    let at = this.placeOf(this.next);
+    let at = this.indexOf(this.next);
     for (; at < this.sorted.length && taken.length < count; at += 1) {
       const recent = this.keys.get(this.sorted[at] ?? firstKey);
       if (recent !== undefined && recent.state.position <= position) taken.push(recent);
@@ -255,7 +255,7 @@ export class Memtable {
   /** In the order of the keys. */
   range({ from, to }: KeyRange): RecentKey[] {
     const found: RecentKey[] = [];
-    for (let at = this.placeOf(from); at < this.sorted.length; at += 1) {
+    for (let at = this.indexOf(from); at < this.sorted.length; at += 1) {
       const key = this.sorted[at];
       if (key === undefined || key >= to) break;
       const recent = this.keys.get(key);
@@ -273,7 +273,7 @@ export class Memtable {
   }
 
   /** The position of the first key that is not before this one. */
-  private placeOf(key: KeyText): number {
+  private indexOf(key: KeyText): number {
     let [low, high] = [0, this.sorted.length];
     while (low < high) {
       const middle = (low + high) >>> 1;

@@ -112,7 +112,7 @@ export class KeyTable {
   tally(part: TablePart): Tally {
     const bindings = bindingsOf(part);
     const [row] = this.sql.exec<TallyRow>(tallyStatement, ...bindings).toArray();
-    if (row === undefined) throw new Error("a statement that counts has returned no row");
+    if (row === undefined) throw new Error("a count returned no row");
     const [found] = row.unknown === 0 ? [] : this.sql.exec<{ count: number }>(unknownStatement, ...bindings).toArray();
     return {
       count: row.existed + (found?.count ?? 0),

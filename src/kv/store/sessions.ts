@@ -184,7 +184,7 @@ export class Sessions {
     }
   }
 
-  /** When the first session expires. Null if there are none. */
+  /** The time at which the first session expires. Null if there are none. */
   get nextExpiryMs(): number | null {
     if (this.earliest === undefined) {
       this.earliest = null;

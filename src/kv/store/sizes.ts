@@ -5,19 +5,19 @@ import type { Sql } from "../../state-machine.ts";
 import type { Content } from "./key-state.ts";
 
 /** Usual types take less. So an index of the others has few rows, and most writes add none to it. */
-export const mostFreeBytes = 64;
+export const maxFreeBytes = 64;
 
 const detailBytes = "octet_length(content_type) + octet_length(metadata)";
 /** Rows of `kv_revisions` whose type and metadata count. */
-const areLarge = `${detailBytes} > ${mostFreeBytes}`;
+const areLarge = `${detailBytes} > ${maxFreeBytes}`;
 /** SQLite uses this index for the statements below, which have the same expressions. */
 export const detailsIndex = `CREATE INDEX IF NOT EXISTS kv_large_details ON kv_revisions (key, ${detailBytes})
   WHERE ${areLarge}`;
 
-/** What a type and metadata add to the usage of a key. 0 unless they take more than `mostFreeBytes`. */
+/** The bytes that a type and metadata add to the usage of a key. 0 unless they take more than `maxFreeBytes`. */
 export function detailBytesOf({ contentType, metadata }: Pick<Content, "contentType" | "metadata">): number {
   const bytes = contentType.length + utf8Bytes(metadata);
-  return bytes > mostFreeBytes ? bytes : 0;
+  return bytes > maxFreeBytes ? bytes : 0;
 }
 
 /** The same for a row of the history. */

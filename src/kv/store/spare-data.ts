@@ -1,4 +1,4 @@
-/** Chooses what a store that is short of room gives up next. */
+/** Chooses the data that a nearly full store deletes next. */
 
 import type { LeaderView } from "../../state-machine.ts";
 import type { CommandBody } from "../model.ts";
@@ -12,7 +12,7 @@ import type { StoreParts } from "./store-parts.ts";
 const share = 1 / 4;
 /** Below this number of old revisions, a full store also gives up what it remembers of commands. */
 const fewRevisions = 100;
-/** If that takes less than this part of the keys and values, it stays. Only a deletion makes room then. */
+/** If that takes less than this part of the keys and values, it stays. Only a deletion frees space then. */
 const smallPart = 1 / 8;
 
 /** The approximate size of a session, and of one of its commands without the result. */
@@ -20,8 +20,8 @@ const sessionRowBytes = 150;
 /** How much of sessions one command trims, so that no turn takes long. */
 const trimLimits = { sessions: 256, commands: 2048, bytes: 4 * 1024 * 1024 } as const;
 /** Sessions that take less do not end, because that would not help even the smallest store. */
-const leastEndedBytes = 256 * 1024;
-/** To look at the sessions reads all their commands, so a full store does not do it for each refusal. */
+const minEndedBytes = 256 * 1024;
+/** Checking the sessions reads all their commands, so a full store does not do it for each refusal. */
 const sessionsPauseMs = 1000;
 /** The ends of leases with fewer keys always fit. */
 const fewKeys = 32;
@@ -64,7 +64,7 @@ export class SpareData {
     return !pending.isEmpty || keysOfEnded() >= fewKeys;
   }
 
-  /** Results go first. Unused sessions end only if their keys alone take much room. */
+  /** Results go first. Unused sessions end only if their keys alone take much space. */
   private ofSessions(nowMs: number): CommandBody | null {
     if (nowMs < this.nextSessionsMs) return null;
     const body = this.findInSessions(nowMs);
@@ -74,13 +74,13 @@ export class SpareData {
 
   private findInSessions(nowMs: number): CommandBody | null {
     const { upTo, sessions } = this.sessions.settled(nowMs);
-    const isMuch = (some: readonly SettledSession[], leastBytes = 0): boolean =>
+    const isMuch = (some: readonly SettledSession[], minBytes = 0): boolean =>
       some.reduce((sum, one) => sum + rowBytesOf(one) + one.bytes, 0) >
-      Math.max(leastBytes, smallPart * this.parts.meta.sizeBytes);
+      Math.max(minBytes, smallPart * this.parts.meta.sizeBytes);
     const withResults = sessions.filter((session) => session.bytes > rowBytesOf(session));
     if (withResults.length > 0 && isMuch(sessions)) return { kind: "trimSessions", ids: firstOf(withResults), upTo };
     const idle = sessions.filter(({ isIdle }) => isIdle === 1);
-    return isMuch(idle, leastEndedBytes) ? { kind: "trimSessions", ids: firstOf(idle), upTo: 0 } : null;
+    return isMuch(idle, minEndedBytes) ? { kind: "trimSessions", ids: firstOf(idle), upTo: 0 } : null;
   }
 }
 

@@ -7,7 +7,7 @@ import type { DraftView } from "./draft-view.ts";
 import type { KeyIndex } from "./key-index.ts";
 import { keyRange, latin1FromBytes } from "./key-text.ts";
 import { countSpan, isArrangedLater, isSelective } from "./range.ts";
-import { leastRowBytes } from "./history.ts";
+import { minRowBytes } from "./history.ts";
 import type { StoreParts } from "./store-parts.ts";
 import { flatten, type Path, type Step } from "./txn-path.ts";
 
@@ -91,7 +91,7 @@ export class TxnWork {
     const { index, meta, maxReadKeys } = this.parts;
     const ranges = [...partsOf(this.txn)].filter(isRange);
     const most = maxReadKeys * countedPerKey;
-    if ((ranges.length * meta.sizeBytes) / leastRowBytes <= most) return;
+    if ((ranges.length * meta.sizeBytes) / minRowBytes <= most) return;
     for (const range of ranges) yield index.countKnown(keyRange(range), most + 1) / countedPerKey;
   }
 
@@ -99,8 +99,8 @@ export class TxnWork {
   private *ofValues(): Generator<number, void> {
     const { index, meta, usages, maxReadKeys } = this.parts;
     const readers = [...partsOf(this.txn)].filter(readsValues);
-    const mostBytes = readers.reduce((sum, part) => sum + (isRange(part) ? meta.sizeBytes : maxValueBytes), 0);
-    if (mostBytes / valueBytesPerKey <= maxReadKeys) return;
+    const maxBytes = readers.reduce((sum, part) => sum + (isRange(part) ? meta.sizeBytes : maxValueBytes), 0);
+    if (maxBytes / valueBytesPerKey <= maxReadKeys) return;
     for (const part of readers) {
       const bytes = isRange(part) ? usages.ofRange(keyRange(part)).bytes : valueBytesOf(index, part.key);
       yield bytes / valueBytesPerKey;
@@ -160,7 +160,7 @@ export const scannedPerWrite = 4;
 /** Each further range can begin a pending deletion, and has to pass over the others. */
 const workOfFurtherRange = 16;
 /** The value that a put keeps may be written just before it. */
-const leastWorkOfValue = 64;
+const minWorkOfValue = 64;
 
 /**
  * About how many keys a transaction could scan while it is applied. 0 without ranges and with few keys. Only the pace of
@@ -174,7 +174,7 @@ export function rangeWork(index: KeyIndex, txn: TxnOperation): number {
       work += index.countUpTo(keyRange(part), maxCounted) / (isCount(part) ? countedPerKey : 1);
       ranges += 1;
     } else keys += 1;
-    if (keepsValue(part)) work += Math.max(leastWorkOfValue, valueBytesOf(index, part.key) / valueBytesPerKey);
+    if (keepsValue(part)) work += Math.max(minWorkOfValue, valueBytesOf(index, part.key) / valueBytesPerKey);
     if (work >= maxCounted) break;
   }
   return keys > fewKeys ? work + keys * scannedPerWrite : work;

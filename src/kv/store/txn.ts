@@ -41,7 +41,7 @@ type Effect =
 
 export interface TxnPlan {
   readonly result: TxnResult;
-  /** The items of ranges, which the result lacks until they are read. Their rows outlive the transaction. */
+  /** The items of ranges, which are missing from the result until they are read. Their rows outlive the transaction. */
   readonly unread: readonly UnreadItems[];
   /** The size of the items in the result. */
   readonly itemBytes: number;

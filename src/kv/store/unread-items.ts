@@ -77,7 +77,7 @@ export class UnreadItems {
   private readRows(rows: readonly StoredRow[]): void {
     const positions = rows.map(([position]) => position);
     const { facts, bytes } = this.history.packed(positions, this.withValues);
-    if (facts.length !== rows.length) throw new Error("a row of a result is missing in the history");
+    if (facts.length !== rows.length) throw new Error("a row of a result is missing from the history");
     let at = 0;
     for (const fact of facts) {
       const [, , , , keyBytes, valueBytes] = fact;

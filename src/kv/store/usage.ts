@@ -9,7 +9,7 @@ import { isDisjoint } from "./pending-deletions.ts";
 
 export interface Usage {
   readonly keys: number;
-  /** Of keys and values, and of types and metadata that take more than `mostFreeBytes`. */
+  /** Of keys and values, and of types and metadata that take more than `maxFreeBytes`. */
   readonly bytes: number;
 }
 
@@ -56,7 +56,7 @@ export class Usages {
     return isSmall ? this.ofPrefix(range.from).keys : this.index.count(range);
   }
 
-  /** Counts the keys of a range, without a look at the memory. */
+  /** Counts the keys of a range, without using the cache. */
   ofRange(range: KeyRange): Usage {
     let usage = noUsage;
     for (const { range: part, recent, replaced, existing } of this.index.presentParts(range)) {

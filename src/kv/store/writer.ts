@@ -141,7 +141,7 @@ export interface DeletionLimits {
   readonly keyBytes: number;
 }
 
-/** The most bytes of keys whose rows one command writes. A small store needs room for them. It exceeds the longest key. */
+/** The most bytes of keys whose rows one command writes. A small store needs space for them. It exceeds the longest key. */
 export const maxDeletedKeyBytes = 32 * 1024;
 /** Before `exactRules`, only steps had a limit. */
 const formerStepBytes = 128 * 1024;

@@ -116,7 +116,7 @@ export function sendLive(
 /** Every read begins with a new revision. */
 function startOf(changes: readonly Change[]): HistoryPosition {
   const first = changes[0]?.state;
-  if (first === undefined) throw new Error("published changes are missing in the history");
+  if (first === undefined) throw new Error("published changes are missing from the history");
   return { position: first.position, revision: first.modRevision, rows: 0 };
 }
 

@@ -43,7 +43,7 @@ const nothing: Load = { events: 0, bytes: 0 };
 
 /**
  * Takes only wanted changes, which must end with the last wanted one of a revision. Values are read for one message at a
- * time, because the reader may have no room for the next one.
+ * time, because the reader may have no capacity for the next one.
  */
 export function* eventMessages(
   history: History,
@@ -101,7 +101,7 @@ function readEvents(history: History, changes: readonly SizedChange[]): WatchEve
 
 function nextOf(items: Iterator<Item>): Item {
   const next = items.next();
-  if (next.done === true) throw new Error("an item is missing in the history");
+  if (next.done === true) throw new Error("an item is missing from the history");
   return next.value;
 }
 

@@ -5,7 +5,7 @@ import type { Watcher } from "./watcher.ts";
 export class ReadyWatches {
   private readonly watchers = new Set<Watcher>();
   /** The watch whose connection provides the next event. */
-  private carrier: Watcher | null = null;
+  private sender: Watcher | null = null;
   private readonly proceed: (watchers: Iterable<Watcher>) => void;
 
   /** @param proceed takes some of the watches, in an event of its own */
@@ -21,20 +21,20 @@ export class ReadyWatches {
 
   delete(watcher: Watcher): void {
     this.watchers.delete(watcher);
-    if (this.carrier !== watcher) return;
+    if (this.sender !== watcher) return;
     // Its connection is closed, and provides no event.
-    this.carrier = null;
+    this.sender = null;
     this.requestEvent();
   }
 
   private requestEvent(): void {
-    if (this.carrier !== null) return;
+    if (this.sender !== null) return;
     const [watcher] = this.watchers;
     if (watcher === undefined) return;
-    this.carrier = watcher;
+    this.sender = watcher;
     watcher.sink.onRoom?.(() => {
-      if (this.carrier !== watcher) return;
-      this.carrier = null;
+      if (this.sender !== watcher) return;
+      this.sender = null;
       this.proceed(this.taken());
       this.requestEvent();
     });

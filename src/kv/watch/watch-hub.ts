@@ -12,7 +12,7 @@ import { Watcher } from "./watcher.ts";
 
 /** A watch of more keys reads the history to find out what it has missed. */
 const maxIndexedKeys = 32;
-/** To look up these keys takes as long as reading this many rows of the history. */
+/** Looking up these keys takes as long as reading this many rows of the history. */
 const lookUpRows = 64;
 
 /**
@@ -31,7 +31,7 @@ export class WatchHub {
   private readonly ready = new ReadyWatches((watchers) => this.catchUpReady(watchers));
   /** Watches that start at a future revision. */
   private readonly waiting = new Set<Watcher>();
-  /** What live watches have received. */
+  /** The part of the history that live watches have received. */
   private published: Extent;
   /** Messages about changes that are not stored yet. */
   private held: { readonly watcher: Watcher; readonly message: Uint8Array | string }[] = [];
@@ -162,7 +162,7 @@ export class WatchHub {
     watcher.silentSinceMs = nowMs;
   }
 
-  /** Continues the watches that are behind and whose connections do not say when they have room. */
+  /** Continues the watches that are behind and whose connections do not report when they have drained. */
   private catchUpAll(): void {
     const { turnRows, turnBytes } = this.limits;
     const turn = new SendBudget(turnRows, turnBytes);

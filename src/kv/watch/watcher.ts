@@ -21,7 +21,7 @@ export class Watcher {
   progress: Progress = { kind: "ended" };
   /** The time since which every check has found its reader full. Null if the last one did not. */
   fullSinceMs: number | null = null;
-  /** The time since which every check has found that the node has not continued it, though its reader has room. */
+  /** The time since which every check has found that the node has not continued it, though its reader has capacity. */
   idleSinceMs: number | null = null;
   /** The time of the first check after the last message. */
   silentSinceMs: number | null = null;
