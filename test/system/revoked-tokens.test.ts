@@ -144,7 +144,7 @@ test.each(kinds)(
   "it is found that an isolate authorizes a %s by the last record while it can't read another",
   { timeout },
   async (kind) => {
-    const undo = patchMethod(RecordCache.prototype, "read", async (self, inputs, original) => {
+    const undo = patchMethod(RecordCache.prototype, "load", async (self, inputs, original) => {
       const last = (self["known"] as Map<unknown, unknown>).get(inputs[0]);
       return await (original(...inputs) as Promise<unknown>).catch((error: unknown) => {
         if (last === undefined) throw error;
