@@ -2,9 +2,8 @@
 
 import { decodeBase64Url, encodeBase64Url } from "../bytes/base64.ts";
 import { writeExactJson } from "../bytes/exact-json.ts";
-import { ByteReader, MalformedError } from "../bytes/reader.ts";
-import { ByteWriter } from "../bytes/writer.ts";
-import type { Position } from "../cluster/routing/position.ts";
+import { ByteReader, ByteWriter, MalformedError } from "../bytes/records.ts";
+import type { Position } from "../cluster/routing/node-call.ts";
 import type { IdempotencyKey } from "../cluster/store/idempotency.ts";
 import type { ExpectedKey } from "../cluster/store/store.ts";
 import { parseMetadata } from "../kv/item-json.ts";

@@ -1,5 +1,6 @@
 /** Reads the operations of a transaction from JSON. */
 
+import { maxReadOperations } from "../kv/codec.ts";
 import { metadataOfJson } from "./headers.ts";
 import { Fields, type Wording } from "./body/json-fields.ts";
 import { storeRefusal } from "../cluster/errors.ts";
@@ -21,7 +22,6 @@ import type {
   RangeOperation,
   TxnOperation,
 } from "../kv/model.ts";
-import { maxReadOperations } from "../kv/operation-codec.ts";
 import {
   allKeys,
   deleteOperation,

@@ -2,9 +2,8 @@
 
 import { Fields } from "../api/body/json-fields.ts";
 import type { Refuse } from "../api/parse.ts";
-import { ByteWriter } from "../bytes/writer.ts";
+import { ByteWriter, utf8Bytes } from "../bytes/records.ts";
 import { parseForJson, writeExactJson } from "../bytes/exact-json.ts";
-import { utf8Bytes } from "../bytes/utf8.ts";
 import { leftMsAt } from "../cluster/store/past-lifetimes.ts";
 import { keyJson, parseMetadata, valueJson } from "../kv/item-json.ts";
 import {

@@ -3,7 +3,7 @@
 import { concatenate } from "../api/body/body.ts";
 import { equalBytes } from "../bytes/compare.ts";
 import { sha256 } from "../bytes/digest.ts";
-import { ByteWriter } from "../bytes/writer.ts";
+import { ByteWriter } from "../bytes/records.ts";
 import type { ClusterClient, NodeAnswer } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
 import type { Position } from "../cluster/routing/node-call.ts";

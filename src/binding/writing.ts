@@ -5,7 +5,7 @@ import { readCopy } from "../api/routes/copy.ts";
 import { copyPage } from "../cluster/copy/copy-page.ts";
 import { tallyOf } from "../cluster/copy/transaction.ts";
 import { ApiError } from "../cluster/errors.ts";
-import type { Position } from "../cluster/routing/position.ts";
+import type { Position } from "../cluster/routing/node-call.ts";
 import { revertKeyTo } from "../cluster/store/revert.ts";
 import { Fields } from "../api/body/json-fields.ts";
 import { OperationReader } from "../api/operations.ts";

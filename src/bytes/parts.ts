@@ -1,7 +1,6 @@
 /** Encodes sequences of byte strings, as one body or as a stream of unknown length. */
 
-import { ByteReader, MalformedError } from "./reader.ts";
-import { ByteWriter } from "./writer.ts";
+import { ByteReader, ByteWriter, MalformedError } from "./records.ts";
 
 /** The length that marks the end of a stream. Without it the stream was cut off. */
 const endMark = 0xffff_ffff;

@@ -1,9 +1,9 @@
 /** Errors of the public API: codes, HTTP statuses and the sentences that clients read. */
 
+import { maxReadOperations } from "../kv/codec.ts";
 import type { MembershipRefusalCode } from "../protocol/membership.ts";
 import { maxLeases, maxOperations, maxReadKeys, maxResponseBytes, maxSessions, maxTxnDepth } from "../kv/limits.ts";
 import type { StoreRefusal } from "../kv/model.ts";
-import { maxReadOperations } from "../kv/operation-codec.ts";
 import type { Position } from "./routing/node-call.ts";
 
 type StoreRefusalCode = Exclude<StoreRefusal["reason"], "malformed">;

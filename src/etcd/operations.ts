@@ -1,8 +1,8 @@
 /** Converts between messages of etcd's KV service and operations of the store. */
 
+import { maxReadOperations } from "../kv/codec.ts";
 import { maxKeyBytes, maxOperations, maxTxnDepth, maxValueBytes } from "../kv/limits.ts";
 import { deleteOperation, hasWritten, putOperation, rangeOperation } from "../kv/operations.ts";
-import { maxReadOperations } from "../kv/operation-codec.ts";
 import type {
   Compare,
   DeleteOperation,

@@ -1,16 +1,22 @@
 /** Encodes commands for the log. */
 
-import type { ByteReader } from "../bytes/reader.ts";
-import { ByteWriter } from "../bytes/writer.ts";
+import { type ByteReader, ByteWriter } from "../bytes/records.ts";
 import {
   decode,
-  validate,
   formatVersion,
+  isPut,
+  operationBytes,
   readBound,
   readInteger,
   readLease,
+  readOperation,
+  readTtl,
+  readTxn,
+  validate,
   writeInteger,
   writeLease,
+  writeOperation,
+  writeTxn,
 } from "./codec.ts";
 import {
   isHeaderText,
@@ -29,7 +35,6 @@ import {
   type Quota,
 } from "./model.ts";
 import { single } from "./operations.ts";
-import { isPut, operationBytes, readOperation, readTtl, readTxn, writeOperation, writeTxn } from "./operation-codec.ts";
 
 /** `operation` is a transaction of a single operation. Most commands are, and it is the shortest form. */
 const kinds = [

@@ -1,10 +1,8 @@
 /** Encodes queries and their answers. */
 
-import type { ByteReader } from "../bytes/reader.ts";
-import { ByteWriter } from "../bytes/writer.ts";
+import { type ByteReader, ByteWriter } from "../bytes/records.ts";
 import {
   decode,
-  validate,
   formatVersion,
   itemBytes,
   readBound,
@@ -14,13 +12,18 @@ import {
   readLease,
   readOptionalBytes,
   readOptionalItem,
+  readRange,
   readSpan,
+  readTxn,
+  validate,
   writeInteger,
   writeItem,
   writeLease,
   writeOptionalBytes,
   writeOptionalItem,
+  writeRange,
   writeSpan,
+  writeTxn,
 } from "./codec.ts";
 import { maxGetKeys, maxKeyBytes, maxLeaseRanges, maxPageItems, maxQuotaPrefixes } from "./limits.ts";
 import type {
@@ -33,7 +36,6 @@ import type {
   QueryAnswer,
   ReadsQuery,
 } from "./model.ts";
-import { readRange, readTxn, writeRange, writeTxn } from "./operation-codec.ts";
 import {
   decodeResult,
   encodeResult,

@@ -1,7 +1,6 @@
 /** Encodes watch requests and the messages of a watch. */
 
-import type { ByteReader } from "../bytes/reader.ts";
-import { ByteWriter } from "../bytes/writer.ts";
+import { type ByteReader, ByteWriter } from "../bytes/records.ts";
 import {
   decode,
   validate,

@@ -1,7 +1,6 @@
 /** Limits and results of command batches between the Worker and the leader. */
 
-import { ByteReader } from "../bytes/reader.ts";
-import { ByteWriter } from "../bytes/writer.ts";
+import { ByteReader, ByteWriter } from "../bytes/records.ts";
 import type { RefusalCode, CallOutcome } from "./calls.ts";
 import { decodeParts, encodeParts } from "../bytes/parts.ts";
 

@@ -1,10 +1,8 @@
 /** Encodes several calls of one isolate to the leader, which travel in one request, and their answers. */
 
-import type { CallOutcome } from "./calls.ts";
-import { ByteReader, MalformedError } from "../bytes/reader.ts";
-import { ByteWriter } from "../bytes/writer.ts";
+import { type Attempt, type CallOutcome, decodeAttempt, encodeAttempt } from "./calls.ts";
+import { ByteReader, ByteWriter, MalformedError } from "../bytes/records.ts";
 import { decodeParts, encodeParts } from "../bytes/parts.ts";
-import { type Attempt, decodeAttempt, encodeAttempt } from "./attempt.ts";
 import { decodeOutcome, encodeOutcome } from "./batch.ts";
 
 /** The most calls in a bundle. */

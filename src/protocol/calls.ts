@@ -81,7 +81,7 @@ export const internalHeader = {
   suspect: "x-raft-suspect",
   /** Request for a WebSocket: the subscription's request, or the name of a stream of commands, in base64url. */
   subscription: "x-raft-subscription",
-  /** Request to `propose` and `proposeAll` that the caller may repeat. See `attempt.ts`. */
+  /** Request to `propose` and `proposeAll` that the caller may repeat. See `Attempt`. */
   attempt: "x-raft-attempt",
   /**
    * Request: how many requests a second the caller may send to this node, and the caller's name, such as `10 Ym9i`. Missing:
@@ -330,4 +330,31 @@ export interface NodeStatus {
   readonly isEmptied?: true;
   /** Present while this node leads. */
   readonly peers?: readonly PeerStatus[];
+}
+
+/** Identifies one attempt of a repeated request. */
+export interface Attempt {
+  /** The term in which the called node leads, as far as the caller knows. */
+  readonly term: number;
+  /** The id of the write. It stays the same when the client repeats its request. */
+  readonly write: string;
+  /** The id of the request, the same for all of its attempts. */
+  readonly request: string;
+  /** Counted from 1 within the request. */
+  readonly number: number;
+  /** The highest index that a node of the group had applied when the attempt was sent, as far as the caller knows. */
+  readonly seenIndex: number;
+}
+
+const attemptForm = /^(\d{1,16}) ([\w-]{1,64}) ([\w-]{1,64}) (\d{1,6}) (\d{1,16})$/;
+
+export function encodeAttempt({ term, write, request, number, seenIndex }: Attempt): string {
+  return `${term} ${write} ${request} ${number} ${seenIndex}`;
+}
+
+/** Null for a missing or invalid header: the call is then not known to be one of several attempts. */
+export function decodeAttempt(header: string | null): Attempt | null {
+  const [, term, write, request, number, seenIndex] = attemptForm.exec(header ?? "") ?? [];
+  if (write === undefined || request === undefined) return null;
+  return { term: Number(term), write, request, number: Number(number), seenIndex: Number(seenIndex) };
 }

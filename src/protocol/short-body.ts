@@ -1,7 +1,7 @@
 /** Carries the short bodies of internal calls in a header, which the receiver reads sooner than a body. */
 
 import { decodeBase64, encodeBase64 } from "../bytes/base64.ts";
-import { MalformedError } from "../bytes/reader.ts";
+import { MalformedError } from "../bytes/records.ts";
 import { internalHeader } from "./calls.ts";
 
 // To read a body costs the receiver another turn of its event loop, and a write would wait for seven of them.

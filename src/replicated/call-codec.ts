@@ -1,7 +1,6 @@
 /** The calls of replicated objects as commands and queries, and their results. */
 
-import { ByteReader, MalformedError } from "../bytes/reader.ts";
-import { ByteWriter } from "../bytes/writer.ts";
+import { ByteReader, ByteWriter, MalformedError } from "../bytes/records.ts";
 import { decodeValue, encodeValue } from "./values.ts";
 
 /** The first byte of each record. */

@@ -1,7 +1,7 @@
 /** Replicates the calls of a class: the leader runs the methods, and every node repeats what they have changed. */
 
 import { equalBytes } from "../bytes/compare.ts";
-import { MalformedError } from "../bytes/reader.ts";
+import { MalformedError } from "../bytes/records.ts";
 import { machineTables } from "../node/snapshot/definitions.ts";
 import { digestTables } from "../sql/digest-tables.ts";
 import type {

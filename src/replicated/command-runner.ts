@@ -1,6 +1,6 @@
 /** Runs the commands of callers on the leader, and returns what they have changed. */
 
-import { MalformedError } from "../bytes/reader.ts";
+import { MalformedError } from "../bytes/records.ts";
 import type { NextEntry, Sql } from "../state-machine.ts";
 import { type Command, decodeCommand, encodeResult, nameOfCall, type WriteCall } from "./call-codec.ts";
 import { Context, type ContextHost } from "./command-context.ts";

@@ -1,7 +1,6 @@
 /** What the log stores of the commands of a replicated object: what they have changed, to be repeated on every node. */
 
-import { ByteReader, MalformedError } from "../bytes/reader.ts";
-import { ByteWriter } from "../bytes/writer.ts";
+import { ByteReader, ByteWriter, MalformedError } from "../bytes/records.ts";
 import type { Change } from "./tables/recorder.ts";
 
 /** The first byte of each record. Those of callers begin with 1. */

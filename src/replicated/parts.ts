@@ -1,6 +1,6 @@
 /** The contract of the parts of a replicated object, each of which keeps in tables of its own what methods ask for. */
 
-import type { ByteReader } from "../bytes/reader.ts";
+import type { ByteReader } from "../bytes/records.ts";
 
 /** The command that runs. */
 export interface CommandContext {

@@ -1,7 +1,6 @@
 /** Encodes arguments and results: the values that the platform's RPC copies between Workers, except streams and stubs. */
 
-import { ByteReader, MalformedError } from "../bytes/reader.ts";
-import { ByteWriter } from "../bytes/writer.ts";
+import { ByteReader, ByteWriter, MalformedError } from "../bytes/records.ts";
 
 // Tags never change: they are stored in logs.
 const tag = {

@@ -2,8 +2,8 @@
 
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { MalformedError } from "../../src/bytes/reader.ts";
 import { decodeParts, encodeLengthPrefixed, encodeParts, endOfParts, PartsReader } from "../../src/bytes/parts.ts";
+import { MalformedError } from "../../src/bytes/records.ts";
 
 const parts = fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 12 });
 

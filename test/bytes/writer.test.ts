@@ -2,8 +2,7 @@
 
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { ByteReader } from "../../src/bytes/reader.ts";
-import { ByteWriter, encodeText } from "../../src/bytes/writer.ts";
+import { ByteReader, ByteWriter, encodeText } from "../../src/bytes/records.ts";
 
 const records = fc.array(
   fc.record({ capacityBytes: fc.nat({ max: 2000 }), parts: fc.array(fc.uint8Array({ maxLength: 300 })) }),

@@ -12,10 +12,10 @@ import { LateAttempts } from "../../src/node/calls/late-attempts.ts";
 import { Pacer } from "../../src/node/streams/pacer.ts";
 import { StreamOutlet } from "../../src/node/streams/stream-outlet.ts";
 import { Subscriptions } from "../../src/node/streams/subscriptions.ts";
-import { decodeAttempt } from "../../src/protocol/attempt.ts";
 import { encodeOutcomes, linesHeader } from "../../src/protocol/batch.ts";
 import {
   type CallOutcome,
+  decodeAttempt,
   internalHeader,
   internalPath,
   type MemberStatus,

@@ -2,12 +2,12 @@
 
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { ByteWriter } from "../../src/bytes/writer.ts";
+import { ByteWriter } from "../../src/bytes/records.ts";
+import { maxReadOperations } from "../../src/kv/codec.ts";
 import { decodeAnswer, decodeQuery, encodeAnswer, encodeQuery } from "../../src/kv/query-codec.ts";
 import { decodeCommand, encodeCommand, withOrigin } from "../../src/kv/command-codec.ts";
 import { maxGetKeys, maxKeyBytes, maxPageItems, maxTtlMs, maxTxnDepth, maxValueBytes } from "../../src/kv/limits.ts";
 import type { CommandBody, Operation, PutOperation, Query, TxnOperation } from "../../src/kv/model.ts";
-import { maxReadOperations } from "../../src/kv/operation-codec.ts";
 import { putOperation } from "../../src/kv/operations.ts";
 import { decodeResult, encodeResult } from "../../src/kv/result-codec.ts";
 import {

@@ -3,7 +3,7 @@
 import { decodeBase64 } from "../../bytes/base64.ts";
 import { parseExactJson } from "../../bytes/exact-json.ts";
 import { repeatedName } from "../../bytes/repeated-name.ts";
-import { encodeText } from "../../bytes/writer.ts";
+import { encodeText } from "../../bytes/records.ts";
 import { readText } from "./body-text.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { isObject } from "../../protocol/json.ts";

@@ -34,7 +34,8 @@ async function writeAll({ cluster, request, headers, target }: GroupRequest): Pr
   // Each line has a key of its own, so that a client can retry the whole batch.
   const keyOf = (at: number) => idempotency && { ...idempotency, key: `${idempotency.key}/${at + 1}` };
   const batch = lines.map((line, at) => ({ ...line, idempotencyKey: keyOf(at) }));
-  const answers = await runBatch(cluster, target, batch, await nameOfWrite(idempotency));
+  const name = idempotency === null ? undefined : await nameOfWrite(idempotency);
+  const answers = await runBatch(cluster, target, batch, name);
   const positions = answers.flatMap(({ position }) => position ?? []);
   const last = positions.toSorted((one, other) => Number(one.index) - Number(other.index)).at(-1);
   const all = headersWith(last, { "content-type": "application/x-ndjson", "cache-control": uncached });

@@ -1,5 +1,6 @@
 /** The reads of keys: one key, its history, several keys at one revision, and lists. */
 
+import type { Position } from "../../cluster/routing/node-call.ts";
 import { cursorRule, encodeCursor, keyBeforePage, pageLimit } from "../cursor.ts";
 import type { GroupRequest } from "../group-request.ts";
 import { Fields, readJsonBody } from "../body/json-fields.ts";
@@ -9,7 +10,6 @@ import { type Parameters, refuseParameter } from "../parameters.ts";
 import { read } from "../read.ts";
 import { headersWith, jsonResponse, respond } from "../respond.ts";
 import { ApiError } from "../../cluster/errors.ts";
-import type { Position } from "../../cluster/routing/position.ts";
 import {
   defaultContentType,
   itemJson,

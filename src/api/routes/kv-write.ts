@@ -1,6 +1,6 @@
 /** `PUT`, `DELETE` and `POST` of `/kv/{key}`, and `DELETE /kv` for all keys with a prefix. */
 
-import type { Position } from "../../cluster/routing/position.ts";
+import type { Position } from "../../cluster/routing/node-call.ts";
 import { revertKeyTo } from "../../cluster/store/revert.ts";
 import { readBody, refuseBody, refuseCompression } from "../body/body.ts";
 import { type GroupRequest, keyOf, slashWarning } from "../group-request.ts";

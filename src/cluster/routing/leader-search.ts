@@ -2,8 +2,13 @@
 
 import { identifiersIn } from "../../env.ts";
 import { isUrgentCommand, isUrgentQuery } from "../../kv/urgent.ts";
-import type { Attempt } from "../../protocol/attempt.ts";
-import { type Consistency, internalPath, type MemberSpecification, type ReadBounds } from "../../protocol/calls.ts";
+import {
+  type Attempt,
+  type Consistency,
+  internalPath,
+  type MemberSpecification,
+  type ReadBounds,
+} from "../../protocol/calls.ts";
 import { encodeJson, parseJson } from "../../protocol/json.ts";
 import { memberRecord } from "../../protocol/membership.ts";
 import { Backoff, Deadline, pause } from "../../support/time.ts";

@@ -1,10 +1,11 @@
 /** The format of a call from the Worker to one node, and of its result. */
 
 import type { Env } from "../../env.ts";
-import { type Attempt, encodeAttempt } from "../../protocol/attempt.ts";
 import { linesHeader } from "../../protocol/batch.ts";
 import {
+  type Attempt,
   type Consistency,
+  encodeAttempt,
   internalHeader,
   internalPath,
   type MemberSpecification,

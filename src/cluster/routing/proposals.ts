@@ -1,7 +1,7 @@
 /** Sends commands in rounds: again after a change of leader, and in an earlier format while some nodes run an earlier release. */
 
 import { encodeParts } from "../../bytes/parts.ts";
-import { MalformedError } from "../../bytes/reader.ts";
+import { MalformedError } from "../../bytes/records.ts";
 import { decodeCommand, withOrigin } from "../../kv/command-codec.ts";
 import type { Origin } from "../../kv/model.ts";
 import { isMalformed } from "../../kv/result-codec.ts";

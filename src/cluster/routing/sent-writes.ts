@@ -1,9 +1,9 @@
 /** Records whether a write of a request may have taken effect, so that each of its errors says so. */
 
+import { MalformedError } from "../../bytes/records.ts";
 import { hasWritten } from "../../kv/operations.ts";
 import { decodeResult } from "../../kv/result-codec.ts";
 import { decodeOutcomes } from "../../protocol/batch.ts";
-import { MalformedError } from "../../bytes/reader.ts";
 import { type CallOutcome, internalPath } from "../../protocol/calls.ts";
 import { memberRecord } from "../../protocol/membership.ts";
 import { type ApiError, inDoubt } from "../errors.ts";

@@ -68,11 +68,8 @@ export async function fingerprintOf(body: CommandBody): Promise<Uint8Array> {
   return await sha256(encodeCommand({ body, idempotency: null }));
 }
 
-/** A name that all requests with this key share. Undefined without a key. */
-export async function nameOfWrite(once: IdempotencyKey): Promise<string>;
-export async function nameOfWrite(once: IdempotencyKey | null): Promise<string | undefined>;
-export async function nameOfWrite(once: IdempotencyKey | null): Promise<string | undefined> {
-  if (once === null) return undefined;
+/** A name that all requests with this key share. */
+export async function nameOfWrite(once: IdempotencyKey): Promise<string> {
   return encodeHex((await sha256(`${once.session}\n${once.key}`)).subarray(0, 16));
 }
 

@@ -233,7 +233,8 @@ export class StoreClient {
     const once = keyOf(repetition);
     const harmless = repetition.harmless === true;
     const bytes = await encodeWrite(command, once, {}, nowMs);
-    return await this.cluster.propose(this.target, bytes, harmless || once !== null, await nameOfWrite(once));
+    if (once === null) return await this.cluster.propose(this.target, bytes, harmless);
+    return await this.cluster.propose(this.target, bytes, true, await nameOfWrite(once));
   }
 }
 

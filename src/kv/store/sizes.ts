@@ -1,6 +1,6 @@
 /** Measures what keys take: of a quota, of the disk, and of a response. */
 
-import { utf8Bytes } from "../../bytes/utf8.ts";
+import { utf8Bytes } from "../../bytes/records.ts";
 import type { Sql } from "../../state-machine.ts";
 import type { Content } from "./key-state.ts";
 

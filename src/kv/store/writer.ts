@@ -1,6 +1,6 @@
 /** Writes puts and deletes to the history, the index, the leases and the counters. */
 
-import { utf8Bytes } from "../../bytes/utf8.ts";
+import { utf8Bytes } from "../../bytes/records.ts";
 import { maxKeyBytes } from "../limits.ts";
 import { type LeaseId, noLease } from "../model.ts";
 import { boundedRules, exactRules, follows } from "../rules.ts";

@@ -1,7 +1,7 @@
 /** Builds a node's HTTP responses to internal calls. */
 
 import { endOfParts } from "../../bytes/parts.ts";
-import { ByteWriter } from "../../bytes/writer.ts";
+import { ByteWriter } from "../../bytes/records.ts";
 import { encodeBundledAnswer } from "../../protocol/bundle.ts";
 import {
   type CallOutcome,

@@ -1,12 +1,12 @@
 /** Handles the Worker's calls to a node. */
 
 import { decodeParts } from "../../bytes/parts.ts";
-import { MalformedError } from "../../bytes/reader.ts";
-import { decodeAttempt } from "../../protocol/attempt.ts";
+import { MalformedError } from "../../bytes/records.ts";
 import { encodeOutcomes, linesHeader, maxBatchBytes, maxBatchCommands } from "../../protocol/batch.ts";
 import { type BundledCall, decodeBundle } from "../../protocol/bundle.ts";
 import {
   type CallOutcome,
+  decodeAttempt,
   internalHeader,
   internalPath,
   type ReadBounds,

@@ -1,7 +1,6 @@
 /** Admits the requests of clients to a node, and passes them to its driver. */
 
-import type { Attempt } from "../../protocol/attempt.ts";
-import type { CallOutcome, Consistency, ReadBounds, Refusal } from "../../protocol/calls.ts";
+import type { Attempt, CallOutcome, Consistency, ReadBounds, Refusal } from "../../protocol/calls.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import type { GroupMembership } from "../membership/group-membership.ts";
 import type { NodeMetrics } from "../metrics/node-metrics.ts";

@@ -1,7 +1,6 @@
 /** Refuses an attempt of a write that was sent before a later attempt was taken. */
 
-import type { Attempt } from "../../protocol/attempt.ts";
-import type { Refusal } from "../../protocol/calls.ts";
+import type { Attempt, Refusal } from "../../protocol/calls.ts";
 
 /** The number of writes whose last attempt a leader remembers. */
 const maxWrites = 50_000;

@@ -1,7 +1,6 @@
 /** Encodes rows of tables as the pages of a snapshot. */
 
-import { ByteReader, MalformedError } from "../../bytes/reader.ts";
-import { ByteWriter } from "../../bytes/writer.ts";
+import { ByteReader, ByteWriter, MalformedError } from "../../bytes/records.ts";
 import { type Exact, RawText } from "../../sql/exact.ts";
 
 /** Rows of one table, with their values in the order of `columns`. */

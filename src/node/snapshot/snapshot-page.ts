@@ -1,7 +1,6 @@
 /** The wire format of a snapshot: one page at a time, and the receiver's answer. */
 
-import { ByteReader, MalformedError } from "../../bytes/reader.ts";
-import { ByteWriter } from "../../bytes/writer.ts";
+import { ByteReader, ByteWriter, MalformedError } from "../../bytes/records.ts";
 import type { InstallSnapshot, Message } from "../../raft/message.ts";
 import { decodeFrame, encodeFrame, type Frame, FrameVersionError } from "../transport/frame.ts";
 import type { Page } from "./snapshot-store.ts";

@@ -1,6 +1,6 @@
 /** Receives a snapshot: stages its pages one after another, until it can be installed. */
 
-import { MalformedError } from "../../bytes/reader.ts";
+import { MalformedError } from "../../bytes/records.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { InstallSnapshot } from "../../raft/message.ts";
 import type { Raft } from "../../raft/raft.ts";

@@ -1,7 +1,6 @@
 /** Encodes configurations and their changes, for the log and for frames. */
 
-import type { ByteReader } from "../../bytes/reader.ts";
-import type { ByteWriter } from "../../bytes/writer.ts";
+import type { ByteReader, ByteWriter } from "../../bytes/records.ts";
 import type { Configuration } from "../../raft/configuration.ts";
 import type { ConfigurationChange, MemberChange, NodeId } from "../../raft/entry.ts";
 

@@ -1,7 +1,6 @@
 /** Encodes entries, in the same form for the log and for frames. */
 
-import { MalformedError, type ByteReader } from "../../bytes/reader.ts";
-import type { ByteWriter } from "../../bytes/writer.ts";
+import { type ByteReader, type ByteWriter, MalformedError } from "../../bytes/records.ts";
 import { readChange, writeChange } from "./configuration-codec.ts";
 import { type Entry, type EntryKind, firstGuardedRules } from "../../raft/entry.ts";
 

@@ -1,7 +1,6 @@
 /** Stores a node in SQLite: one row for its state, and one row of the log for each batch of entries. */
 
-import { ByteReader } from "../../bytes/reader.ts";
-import { ByteWriter } from "../../bytes/writer.ts";
+import { ByteReader, ByteWriter } from "../../bytes/records.ts";
 import type { Sql, SqlRow, SqlValue } from "../../state-machine.ts";
 import { assert } from "../../raft/assert.ts";
 import type { QuiescentState } from "../../raft/cluster-time.ts";

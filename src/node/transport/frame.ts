@@ -1,7 +1,6 @@
 /** The wire format between nodes: one frame carries all waiting messages to a peer. */
 
-import { ByteReader, MalformedError } from "../../bytes/reader.ts";
-import { ByteWriter } from "../../bytes/writer.ts";
+import { ByteReader, ByteWriter, MalformedError } from "../../bytes/records.ts";
 import type { MemberStatus } from "../../protocol/calls.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Message } from "../../raft/message.ts";

@@ -1,6 +1,6 @@
 /** Calls between nodes as HTTP: sends and receives frames through object stubs. */
 
-import { MalformedError } from "../../bytes/reader.ts";
+import { MalformedError } from "../../bytes/records.ts";
 import type { Env } from "../../env.ts";
 import { internalHeader, internalOrigin, internalPath, objectName, type Refusal } from "../../protocol/calls.ts";
 import { readBody, type RequestParts, requestParts, ShortBodyReaders } from "../../protocol/short-body.ts";

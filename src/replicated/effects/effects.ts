@@ -1,7 +1,6 @@
 /** Keeps the effects that methods asked for until they have happened or were given up. */
 
-import type { ByteReader } from "../../bytes/reader.ts";
-import { ByteWriter } from "../../bytes/writer.ts";
+import { type ByteReader, ByteWriter } from "../../bytes/records.ts";
 import type { Sql } from "../../state-machine.ts";
 import { type Effect, type EffectResult, targetOf } from "./effect.ts";
 import type { CommandContext, Part } from "../parts.ts";

@@ -1,7 +1,6 @@
 /** Who is connected to an object, on which of its nodes. */
 
-import type { ByteReader } from "../../bytes/reader.ts";
-import { ByteWriter } from "../../bytes/writer.ts";
+import { type ByteReader, ByteWriter } from "../../bytes/records.ts";
 import type { Sql } from "../../state-machine.ts";
 import type { Messages } from "./messages.ts";
 import type { CommandContext, Part } from "../parts.ts";

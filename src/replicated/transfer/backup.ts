@@ -1,7 +1,7 @@
 /** Exports a replicated object as bytes while it serves, and restores it from them. */
 
 import { equalBytes } from "../../bytes/compare.ts";
-import { ByteWriter } from "../../bytes/writer.ts";
+import { ByteWriter } from "../../bytes/records.ts";
 import type { Target } from "../../cluster/target.ts";
 import { encodeTimer } from "../call-codec.ts";
 import { propose, read } from "../object-calls.ts";

@@ -1,6 +1,6 @@
 /** Takes rows of another object's tables into a replicated one, a range of keys at a time. */
 
-import { ByteWriter } from "../../bytes/writer.ts";
+import { ByteWriter } from "../../bytes/records.ts";
 import { settingSequence } from "../../node/snapshot/definitions.ts";
 import { decodePage } from "../../node/snapshot/page-codec.ts";
 import { quoted, readShape, toRead } from "../../node/snapshot/table-shape.ts";

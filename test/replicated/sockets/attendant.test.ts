@@ -1,11 +1,11 @@
 /** Tests when a node reports its connections. */
 
 import { expect, test } from "vitest";
+import { ByteReader } from "../../../src/bytes/records.ts";
 import { Attendant, type Attended } from "../../../src/replicated/sockets/attendant.ts";
 import type { LiveRequest } from "../../../src/replicated/sockets/live-request.ts";
 import { Messages } from "../../../src/replicated/sockets/messages.ts";
 import type { CommandContext } from "../../../src/replicated/parts.ts";
-import { ByteReader } from "../../../src/bytes/reader.ts";
 import { type Attendance, encodeAttendance, PresentConnections } from "../../../src/replicated/sockets/presence.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 

@@ -1,7 +1,6 @@
 /** Adds subscriptions to a small store: subscribers receive its newest revision. */
 
-import { ByteReader } from "../../../src/bytes/reader.ts";
-import { ByteWriter } from "../../../src/bytes/writer.ts";
+import { ByteReader, ByteWriter } from "../../../src/bytes/records.ts";
 import type { CommittedCommand, Sink, StateMachine, Subscription } from "../../../src/state-machine.ts";
 import { TimedMachine } from "./timed-machine.ts";
 

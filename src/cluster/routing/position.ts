@@ -1,3 +1,0 @@
-/** The position of a node when it responded. */
-
-export type { Position } from "./node-call.ts";
