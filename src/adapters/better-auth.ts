@@ -16,9 +16,9 @@ export interface AuthStorage {
   /** `ttl` is in seconds. */
   set(key: string, value: string, ttl?: number): Promise<void>;
   delete(key: string): Promise<void>;
-  /** Of several callers only one gets the value. */
+  /** If several callers race, only one gets the value. */
   getAndDelete(key: string): Promise<string | null>;
-  /** Adds 1. A counter ends `ttl` seconds after its creation, whatever happens to it. */
+  /** Adds 1. A counter expires `ttl` seconds after its creation, regardless of later increments. */
   increment(key: string, ttl: number): Promise<number>;
 }
 
@@ -35,7 +35,7 @@ async function keyOf(prefix: string, name: string): Promise<string> {
   const { length } = encoder.encode(prefix + name);
   const isValid = length > 0 && length <= maxKeyBytes && !/\p{Surrogate}/u.test(name);
   if (isValid && !name.startsWith(hashed)) return prefix + name;
-  // JSON keeps halves of surrogate pairs apart, which UTF-8 does not.
+  // JSON distinguishes unpaired surrogates, and UTF-8 does not.
   const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", encoder.encode(JSON.stringify(name))));
   return prefix + hashed + Array.from(digest, (byte) => byte.toString(16).padStart(2, "0")).join("");
 }

@@ -11,15 +11,15 @@ import {
 } from "../client/index.ts";
 
 export interface RaftDriverOptions extends ConnectOptions {
-  /** Begins all keys in the store, as it is. End it with a separator, as in `app:`. Default: none. */
+  /** The prefix of all keys in the store, used verbatim. End it with a separator, as in `app:`. Default: none. */
   readonly base?: string;
-  /** Says that all keys which begin with a `base` without a separator are items of this storage. */
+  /** Declares that all keys that begin with `base` belong to this storage, although `base` has no separator. */
   readonly ownsPrefix?: boolean;
-  /** The lifetime of items in seconds, unless `setItem` names another. Default: without end. */
+  /** The lifetime of items in seconds, unless `setItem` sets another. Default: unlimited. */
   readonly ttl?: number;
 }
 
-/** What `setItem` takes as its third argument. */
+/** The third argument of `setItem`. */
 export interface RaftItemOptions {
   /** Seconds. */
   readonly ttl?: number;
@@ -46,14 +46,14 @@ export interface RaftDriver {
   dispose(): void;
 }
 
-/** The most keys of one read, and of one batch. */
+/** The maximum number of keys in one read, and in one batch. */
 const maxKeys = 100;
 const maxWrites = 1000;
 
-/** Tells the items of a storage from the other keys that begin with its base. */
+/** Distinguishes the items of a storage from other keys that begin with its base. */
 class Namespace {
   readonly base: string;
-  /** The base `app` also begins `apples`. Its items are therefore marked in their metadata. */
+  /** The base `app` is also a prefix of `apples`, so its items are marked in their metadata. */
   readonly isShared: boolean;
 
   constructor(base: string, ownsPrefix: boolean) {
@@ -70,7 +70,7 @@ class Namespace {
     return this.isShared ? { metadata: { unstorageBase: this.base } } : {};
   }
 
-  /** Earlier versions marked no item, so a key without a mark may be one. */
+  /** Earlier versions did not mark items, so an unmarked key may be an item. */
   ownerOf({ key, metadata }: Entry): "own" | "other" | "unknown" {
     if (this.isExclusive) return "own";
     const { unstorageBase } = (metadata ?? {}) as { readonly unstorageBase?: unknown };
@@ -110,7 +110,7 @@ export function raftDriver(options: RaftDriverOptions = {}): RaftDriver {
         raft,
         items.map(({ key }) => base + key),
       );
-      return items.map(({ key }, place) => ({ key, value: textOf(entries[place]) }));
+      return items.map(({ key }, index) => ({ key, value: textOf(entries[index]) }));
     },
     getItemRaw: async (key) => (await raft.get(base + key))?.value ?? null,
     getMeta: (key) => readMeta(raft, base + key),
@@ -185,9 +185,9 @@ async function listItems(raft: RaftClient, namespace: Namespace, within: string)
 async function clear(raft: RaftClient, namespace: Namespace, within: string): Promise<void> {
   if (namespace.isExclusive) return void (await raft.deleteMany({ prefix: namespace.base + within }));
   const items = await listItems(raft, namespace, within);
-  const doubtful = items.find((entry) => namespace.ownerOf(entry) === "unknown");
-  if (doubtful !== undefined) {
-    const sentence = `Nothing was deleted, because the key "${doubtful.key}" may not belong to the base "${namespace.base}".`;
+  const unmarked = items.find((entry) => namespace.ownerOf(entry) === "unknown");
+  if (unmarked !== undefined) {
+    const sentence = `Nothing was deleted, because the key "${unmarked.key}" may not belong to the base "${namespace.base}".`;
     throw new RaftError("invalid_parameter", `${sentence} ${advice}`);
   }
   for (let at = 0; at < items.length; at += maxWrites) {
@@ -218,7 +218,7 @@ async function watchItems(
             callback(type === "put" ? "update" : "remove", entry.key.slice(base.length));
           } catch (error) {
             // oxlint-disable-next-line no-console -- Later changes must still be reported.
-            console.error("durable-raft: a callback of the storage's watch has failed.", error);
+            console.error("durable-raft: a callback of the storage's watch failed.", error);
           }
         }
       }

@@ -20,7 +20,7 @@ export function toBytes(given: string, notation: Notation = "text"): Uint8Array 
   const compact = given.replaceAll(/\s/g, "");
   const form = notation === "hex" ? /^(?:[\da-f]{2})*$/i : /^[\w+/-]*={0,2}$/;
   const bytes = Buffer.from(compact, notation);
-  // One digit beyond a group of four has less than a byte.
+  // A single digit after a group of four encodes less than a byte.
   const isWhole = notation === "hex" || compact.replace(/=+$/, "").length % 4 !== 1;
   if (form.test(compact) && isWhole) return bytes;
   const example = notation === "hex" ? "6b6579" : "a2V5";

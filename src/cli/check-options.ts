@@ -12,7 +12,7 @@ export interface Written {
   readonly value: string;
 }
 
-/** The words of etcdctl, with the options that they stand for. */
+/** The options of etcdctl, and their equivalents in raftctl. */
 const synonyms: Readonly<Record<string, string>> = {
   "--endpoints": "--url",
   "--command-timeout": "--timeout",
@@ -20,16 +20,16 @@ const synonyms: Readonly<Record<string, string>> = {
   "--ignore-lease": "--keep-lease",
   "--rev": "--revision",
 };
-/** Words of etcdctl whose value turns an option on. Their other values turn it off. */
+/** Options of etcdctl with one value that turns an option on. Their other values turn it off. */
 const switches: Readonly<Record<string, { readonly flag: string; readonly on: string }>> = {
   "--write-out": { flag: "--json", on: "json" },
   "--order": { flag: "--reverse", on: "DESCEND" },
   "--consistency": { flag: "--stale", on: "s" },
 };
 const off = "off";
-/** It holds for every command. */
+/** This option applies to every command. */
 const universal = "--no-color";
-/** An empty value is often an unset variable of a script. It is refused, except for these, for which it has a meaning. */
+/** An empty value is often an unset variable of a script, so only these options accept one. */
 const mayBeEmpty = ["--prefix", "--token", "--content-type", "--key", "--value"];
 const exclusive = [
   ["--hex", "--base64"],
@@ -60,7 +60,7 @@ export function pathOf(command: Command): string {
   return parent === null ? "" : `${pathOf(parent)} ${command.name()}`.trim();
 }
 
-/** Returns warnings about what the user may not have meant. */
+/** Returns warnings about likely mistakes. */
 export function checkOptions(command: Command, operands: readonly string[], written: readonly Written[]): string[] {
   const path = pathOf(command);
   const found = byMeaning(command, written);
@@ -92,7 +92,7 @@ function checkEmptyValues(command: Command, written: readonly Written[]): string
   const empty = written.filter(({ flag, value }) => value === "" && findOption(command, flag)?.required === true);
   return empty.map(({ flag }) => {
     if (mayBeEmpty.includes(flag)) return `The value of ${flag} is empty.`;
-    throw new CliError(`The value of ${flag} is empty.`, exitCode.usage, "Give it a value, or leave the option out.");
+    throw new CliError(`The value of ${flag} is empty.`, exitCode.usage, "Give it a value, or omit the option.");
   });
 }
 

@@ -1,4 +1,4 @@
-/** Finds what can stand at the end of a command line, for the completion of shells. */
+/** Finds the candidates for shell completion. */
 
 import type { Command, Option } from "commander";
 import { contextOf } from "./context.ts";

@@ -12,15 +12,15 @@ import type { Store } from "./store.ts";
 const defaultGroup = "default";
 const defaultTimeoutMs = 10_000;
 
-/** Errors of a connection that another attempt may not have. Others, as of a certificate, stay. */
-const passing = /^(?:ECONNRESET|EPIPE|ETIMEDOUT|EAI_AGAIN|UND_ERR_\w+)$/;
+/** Transient connection errors. Others, such as certificate errors, are permanent. */
+const transientCodes = /^(?:ECONNRESET|EPIPE|ETIMEDOUT|EAI_AGAIN|UND_ERR_\w+)$/;
 
 export class Connection {
   readonly settings: Settings;
   readonly timeoutMs: number;
-  /** Aborts when there is no server, which no repetition changes. */
+  /** Aborts if there is no server, because no retry would help. */
   private readonly absent = new AbortController();
-  private hasAnswered = false;
+  private hasResponded = false;
   private isForeign = false;
   private isOurs = false;
   private speaksEtcd: boolean;
@@ -30,7 +30,7 @@ export class Connection {
     this.timeoutMs = timeoutMs;
     // Only etcd has users.
     this.speaksEtcd = settings.etcd === true || settings.user !== undefined;
-    // All calls at the same time listen to it.
+    // All concurrent calls listen to it.
     setMaxListeners(0, this.absent.signal);
   }
 
@@ -39,14 +39,14 @@ export class Connection {
     return this.settings.group ?? (this.speaksEtcd ? undefined : defaultGroup);
   }
 
-  /** What messages call the store. */
+  /** The name of the store in messages. */
   get name(): string {
     const { group } = this;
     const { url } = this.settings;
     return group === undefined ? url : `group ${group} at ${url}`;
   }
 
-  /** Runs `action` with the store. If the server turns out to be etcd, it runs again with that, as nothing happened. */
+  /** Runs `action` with the store. If the server turns out to be etcd, nothing has happened yet, and `action` runs again. */
   async run<Result>(action: (store: Store) => Promise<Result>): Promise<Result> {
     if (this.speaksEtcd) return await action(this.etcd());
     const store = new RaftStore({
@@ -101,7 +101,10 @@ export class Connection {
     await response.body?.cancel();
     const { url } = this.settings;
     if (response.ok) {
-      throw new RaftError("unexpected_response", `${url} sends a web page, such as a sign-in, in place of the API.`);
+      throw new RaftError(
+        "unexpected_response",
+        `${url} returned a web page, such as a sign-in page, instead of the API.`,
+      );
     }
     if (this.isForeign) throw new RaftError("unsupported", `${url} is not durable-raft, which this command needs.`);
     // A proxy can fail after it has forwarded the request.
@@ -112,14 +115,15 @@ export class Connection {
   private async fetch(input: string, init: RequestInit): Promise<Response> {
     try {
       const response = await fetch(input, init);
-      this.hasAnswered = true;
+      this.hasResponded = true;
       // After a response of durable-raft, such a page is a proxy's, and the action must not run again.
       this.isForeign = !this.isOurs && response.status === 404 && !isJson(response);
       this.isOurs ||= response.ok && !isPage(response);
       return response;
     } catch (error) {
       const { code = "", message = "" } = ((error as Error).cause ?? {}) as Partial<NodeJS.ErrnoException>;
-      if (!this.hasAnswered && code !== "" && !passing.test(code)) this.absent.abort(this.noServer(code, message));
+      if (!this.hasResponded && code !== "" && !transientCodes.test(code))
+        this.absent.abort(this.noServer(code, message));
       throw error;
     }
   }
@@ -129,22 +133,25 @@ export class Connection {
     const start = url === defaultUrl ? "Start one with `npm start` in a clone of durable-raft, or name" : "Name";
     const hint = `${start} another address with --url, RAFT_URL or \`raftctl login\`.`;
     const sentences: Readonly<Record<string, string>> = {
-      ECONNREFUSED: `No server runs at ${url}.`,
+      ECONNREFUSED: `No server is running at ${url}.`,
       EPROTO: `${url} does not speak https.`,
       ERR_SSL_WRONG_VERSION_NUMBER: `${url} does not speak https.`,
-      ENOTFOUND: `There is no host with the name in ${url}.`,
+      ENOTFOUND: `The host of ${url} was not found.`,
     };
-    return new CliError(sentences[code] ?? `${url} cannot be called: ${message}`, exitCode.unavailable, hint);
+    return new CliError(sentences[code] ?? `Cannot connect to ${url}: ${message}`, exitCode.unavailable, hint);
   }
 
-  /** Replaces an error by what caused it, where the user can do something about that. */
+  /** Replaces an error with its cause, if the user can act on that. */
   private explain(error: unknown): unknown {
     if (this.absent.signal.aborted) return this.absent.signal.reason;
     if (!(error instanceof RaftError)) return error;
     // The user of a command writes no headers and no parameters.
     if (!error.message.includes("header Authorization")) return withOptions(error);
     const isGiven = this.settings.token !== undefined;
-    return new RaftError(error.code, isGiven ? "The server does not accept the token." : "The server needs a token.");
+    return new RaftError(
+      error.code,
+      isGiven ? "The server does not accept the token." : "The server requires a token.",
+    );
   }
 
   private etcd(): Store {

@@ -1,4 +1,4 @@
-/** What every command gets: the connection, the output and the notation of keys. */
+/** The context of a command: its connection, its output and the notation of keys. */
 
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { Span } from "../client/index.ts";
@@ -40,13 +40,13 @@ export function addGlobalOptions(program: Command): void {
     .option("--group <name>", "group of the store (RAFT_GROUP)", parseName)
     .option("--timeout <duration>", "how long a call may take, such as 5s", parseInterval)
     .option("--etcd", "the server is etcd")
-    .option("--user <name:password>", "user of etcd", parseUser)
-    .optionsGroup("Form:")
-    .option("--json", "print JSON, one value a line")
+    .option("--user <name:password>", "etcd user", parseUser)
+    .optionsGroup("Format:")
+    .option("--json", "print JSON, one value per line")
     .option("--hex", "keys and values are hexadecimal digits")
     .option("--base64", "keys and values are base64")
     .option("--no-color", "print without colours (NO_COLOR)")
-    // The words of etcdctl.
+    // The options of etcdctl.
     .addOption(hidden("--endpoints <address>"))
     .addOption(hidden("--command-timeout <duration>").argParser(parseInterval))
     .addOption(hidden("-w, --write-out <format>").choices(["simple", "json", "table"]));
@@ -141,7 +141,7 @@ export function parseDuration(text: string): number {
   );
 }
 
-/** A duration that is longer than nothing. */
+/** Parses a positive duration. */
 export function parseLifetime(text: string): number {
   const durationMs = Math.round(parseDuration(text));
   if (durationMs < 1) throw new InvalidArgumentError("It must be longer than 0.");
@@ -171,11 +171,11 @@ const sizeUnits: Readonly<Record<string, number>> = { "": 1, KiB: 1 << 10, MiB: 
 /** Bytes, or a number with a unit, such as `50MiB`. */
 export function parseSize(text: string): number {
   const [, amount, unit = ""] = /^(\d+) ?(KiB|MiB|GiB|)$/.exec(text) ?? [];
-  if (amount === undefined) throw new InvalidArgumentError("Write a number of bytes, or such as 50MiB.");
+  if (amount === undefined) throw new InvalidArgumentError("Write a number of bytes, or a size such as 50MiB.");
   return Number(amount) * (sizeUnits[unit] ?? 1);
 }
 
-/** Aborts when the user presses Ctrl-C, or the process is to end. */
+/** Aborts when the user presses Ctrl-C, or the process is asked to terminate. */
 export function untilInterrupted(): AbortSignal {
   const controller = new AbortController();
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {

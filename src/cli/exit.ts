@@ -13,7 +13,7 @@ export const exitCode = {
   usage: 2,
   /** The key is missing, a condition does not hold, or another client has the lock. */
   unmet: 3,
-  /** No server or no leader responds. A repetition may succeed. */
+  /** No server or no leader responds. A retry may succeed. */
   unavailable: 4,
   /** The token is missing, wrong or not allowed to do this. */
   denied: 5,
@@ -27,7 +27,7 @@ export const exitCode = {
 export class CliError extends Error {
   override readonly name = "CliError";
   readonly exitCode: number;
-  /** What to do next. */
+  /** The suggested next step. */
   readonly hint: string;
 
   constructor(message: string, code: number, hint = "") {
@@ -39,7 +39,7 @@ export class CliError extends Error {
 
 /** A command has failed after some of its writes. */
 export class PartlyDone extends RaftError {
-  /** What is done, and how to go on. */
+  /** The progress so far, and how to continue. */
   readonly hint: string;
 
   constructor(code: string, sentence: string, hint: string) {

@@ -24,7 +24,7 @@ export async function readStdin(what: string): Promise<Uint8Array> {
   return Buffer.concat(chunks);
 }
 
-/** Whether a question reaches a person. */
+/** Whether a user at a terminal can answer a question. */
 export function canAsk(): boolean {
   return process.stdin.isTTY && process.stderr.isTTY;
 }

@@ -53,7 +53,7 @@ async function run(): Promise<void> {
 }
 
 function report(error: unknown): void {
-  // The text that the user asked for, or that shows what to ask for.
+  // commander has already printed the help or the version.
   if (error instanceof CommanderError && /^commander\.(?:help|version)/.test(error.code)) {
     process.exitCode = error.exitCode === 0 ? exitCode.done : exitCode.usage;
     return;
@@ -82,22 +82,22 @@ function describe(error: unknown): { readonly message: string; readonly hint: st
   if (error instanceof PartlyDone) return { message, hint: error.hint };
   if (error.ambiguous) {
     const doubt = message.includes("may have taken effect") ? "" : "The write may have taken effect. ";
-    return { message, hint: `${doubt}Read the key before you repeat it.` };
+    return { message, hint: `${doubt}Read the key before you repeat the command.` };
   }
   const hints: Readonly<Record<string, string>> = {
     unauthorized: "Run `raftctl login`, or set RAFT_TOKEN.",
-    forbidden: "`raftctl token` shows what yours may do.",
+    forbidden: "`raftctl token` shows what your token may do.",
     no_token_configured: "Set one with `npx wrangler secret put API_TOKEN`.",
   };
   return { message, hint: hints[error.code] ?? "" };
 }
 
-/** What does the work of commands that only etcdctl has. */
+/** The equivalents of commands that only etcdctl has. */
 const replacements: Readonly<Record<string, string>> = {
   alarm: "`raftctl status` shows which nodes are full.",
-  auth: "`raftctl token` looks after access.",
-  user: "`raftctl token` looks after access.",
-  role: "`raftctl token` looks after access.",
+  auth: "`raftctl token` manages access.",
+  user: "`raftctl token` manages access.",
+  role: "`raftctl token` manages access.",
   check: "`raftctl bench` measures the speed.",
   defrag: "There is nothing to defragment.",
   hashkv: "`raftctl status` compares the nodes.",
@@ -112,8 +112,8 @@ function describeMistake({ code, message }: CommanderError): { readonly message:
     code === "commander.unknownCommand" ? replacements[/'(.*)'/.exec(sentence)?.[1] ?? ""] : undefined;
   if (replacement !== undefined) return { message: sentence, hint: replacement };
   const hints: Readonly<Record<string, string>> = {
-    "commander.excessArguments": "A text with blanks must be in quotes.",
-    "commander.unknownOption": "--help lists the options. A text that begins with - must stand behind --.",
+    "commander.excessArguments": "An argument with spaces must be in quotes.",
+    "commander.unknownOption": "--help lists the options. An argument that begins with - must follow --.",
     "commander.unknownCommand": "`raftctl help` lists the commands.",
   };
   return { message: sentence, hint: suggestion === "" ? (hints[code] ?? "") : suggestion };

@@ -20,7 +20,7 @@ export interface Mode {
   readonly oneOf?: readonly (readonly string[])[];
   /** Only where the mode takes fewer arguments than its command. */
   readonly maxOperands?: number;
-  /** What to write instead of a refused option. */
+  /** The alternatives to refused options. */
   readonly hints?: Readonly<Record<string, string>>;
 }
 
@@ -153,7 +153,7 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
       "--key-blanks",
       "--repeated-header",
     ]),
-    { name: "without --format", uses: importing, hints: { "*": "The name of the file does not show its format." } },
+    { name: "without --format", uses: importing, hints: { "*": "The format cannot be inferred from the file name." } },
   ],
   export: [
     {
@@ -254,7 +254,7 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
   ],
   "token rotate": [{ uses: [...deployment, "--overlap", "--disconnect"] }],
   "token revoke": [
-    { uses: [...deployment, "--disconnect"], hints: { "--group": "A token ends in all groups at once." } },
+    { uses: [...deployment, "--disconnect"], hints: { "--group": "A token is revoked in all groups at once." } },
   ],
   bench: [{ uses: [...store, "--clients", "--duration", "--size", table] }],
 

@@ -38,7 +38,7 @@ Exit codes:
 
 export function createProgram(): Command {
   const program = new Command("raftctl")
-    .description("Command line of durable-raft. It knows the words of etcdctl, and talks to etcd, too.")
+    .description("Command line of durable-raft. It accepts the commands of etcdctl, and also works with etcd.")
     .configureHelp({ showGlobalOptions: true, sortSubcommands: false })
     .version(manifest.version, "--version", "print the version")
     .addHelpText("after", help)

@@ -1,4 +1,4 @@
-/** The store of durable-raft, by its client. */
+/** Implements `Store` with the client of durable-raft. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import {
@@ -20,7 +20,7 @@ import {
   type TypedTxnResult,
 } from "../client/index.ts";
 import { percent } from "../client/bytes.ts";
-import { errorOf, mayPass, sentenceOf } from "../client/errors.ts";
+import { errorOf, isTransient, sentenceOf } from "../client/errors.ts";
 import { textOf } from "./bytes.ts";
 import { linesOf } from "./lines.ts";
 import { changeOf, copyOf, type ExportLine, leaseOf, statusOf } from "./raft-json.ts";
@@ -156,8 +156,8 @@ export class RaftStore implements Store {
         const place = await (kind === "lock" ? this.client.lock(name, options) : this.client.campaign(name, options));
         if (place.held) return { token: place.token, keys: [place.key] };
       } catch (error) {
-        // The lease keeps the place in the queue through an outage.
-        if (!(error instanceof RaftError) || !mayPass(error) || performance.now() >= endMs) throw error;
+        // The lease keeps the position in the queue during an outage.
+        if (!(error instanceof RaftError) || !isTransient(error) || performance.now() >= endMs) throw error;
         await sleep(retryMs * Math.random(), undefined, { signal });
         continue;
       }
@@ -251,7 +251,7 @@ export class RaftStore implements Store {
   }
 }
 
-/** One request waits so long for its turn, and the next one keeps the place. */
+/** One request waits this long. The next one keeps the position in the queue. */
 const maxPollMs = 30_000;
 const retryMs = 1000;
 /** The shortest interval of the API. */

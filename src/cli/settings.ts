@@ -1,11 +1,11 @@
-/** Finds out which server to call: by flags, the environment, or the file that `raftctl login` writes. */
+/** Resolves the server's settings from flags, the environment, or the file that `raftctl login` writes. */
 
 import { chmodSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 import { CliError, exitCode } from "./exit.ts";
 
-/** Where `npm start` serves. */
+/** The address of `npm start`. */
 export const defaultUrl = "http://localhost:8787";
 
 export interface ServerSettings {
@@ -34,7 +34,7 @@ export function settingsPath({ XDG_CONFIG_HOME: folder = "" }: Environment = pro
   return join(folder === "" ? join(homedir(), ".config") : folder, "raftctl", "settings.json");
 }
 
-/** A flag is stronger than a variable, and a variable stronger than the file. */
+/** A flag overrides a variable, and a variable overrides the file. */
 export function resolveSettings(
   flags: Partial<Settings>,
   environment: Environment = process.env,

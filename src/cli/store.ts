@@ -1,4 +1,4 @@
-/** What the commands need of a store, which durable-raft and etcd both give. */
+/** The interface of a store, which both durable-raft and etcd implement. */
 
 import type {
   Change,
@@ -40,7 +40,7 @@ export interface PastChange extends Change {
 }
 
 export interface Copy extends Pick<Entry, "keyBytes" | "value" | "contentType" | "metadata"> {
-  /** How long the key still lives. Null for a key without an end. */
+  /** The remaining lifetime of the key. Null if it never expires. */
   readonly ttlMs: number | null;
 }
 
@@ -61,14 +61,14 @@ export interface Candidacy {
   readonly value: Uint8Array;
   /** Ends the wait. */
   readonly signal: AbortSignal;
-  /** Called with a sentence if the place does not exclude all other clients. */
+  /** Called with a warning if the lock or leadership does not exclude all other clients. */
   warn(sentence: string): void;
 }
 
 export interface Won {
   /** The fencing token, which is the revision that created the keys. */
   readonly token: number;
-  /** One in each queue that the place is in. */
+  /** The holder's key in each queue. */
   readonly keys: readonly string[];
 }
 
@@ -120,16 +120,16 @@ export interface Store {
   count(span: Span, options?: EntriesOptions): Promise<number>;
   put(key: Uint8Array, value: Uint8Array, options?: PutOptions): Promise<PutResult>;
   txn<const Given extends Txn>(txn: Given, signal?: AbortSignal): Promise<TypedTxnResult<Given>>;
-  /** The most writes of `writeMany`. */
+  /** The maximum number of writes for `writeMany`. */
   readonly maxWrites: number;
   /** Makes writes in one request. Each of them can fail alone. */
   writeMany(operations: readonly Operation[]): Promise<readonly (OperationResult | RaftError)[]>;
   /** The keys with a prefix at one revision, with their lifetimes. */
   copies(prefix: string, revision?: number): AsyncIterable<Copy>;
   follow(span: Span, options: FollowOptions): AsyncIterable<Change>;
-  /** The changes of a key that the store still has, the latest last. */
+  /** The retained changes of a key, oldest first. */
   history(key: Uint8Array): Promise<readonly PastChange[]>;
-  /** Gives a key what it had at a revision, at which it must exist. Returns the revision of that write. */
+  /** Restores a key to its state at a revision, at which it must exist. Returns the revision of that write. */
   revert(key: Uint8Array, revision: number, conditions: Conditions): Promise<number>;
   copy(verb: "copy" | "move", from: CopySource, to: Uint8Array, options: CopyOptions): Promise<CopyResult>;
   compact(revision: number): Promise<void>;

@@ -27,7 +27,7 @@ export function parseTxn(text: string): TxnLines {
   for (const line of lines.map(trim)) {
     if (line === "") part += 1;
     else if (part < parts.length) parts[part]?.push(line);
-    else throw wrong(line, "stands after the third empty line, which ends the transaction.");
+    else throw wrong(line, "comes after the third empty line, which ends the transaction.");
   }
   const [compares = [], success = [], failure = []] = parts;
   return {
@@ -84,7 +84,7 @@ export function parseCompare(line: string): Compare {
 function leaseOf(text: string, line: string): string {
   if (/^(?!0\d{15}$)\d+$/.test(text)) return text;
   if (/^[\da-f]{1,16}$/i.test(text)) return BigInt(`0x${text}`).toString();
-  throw wrong(line, "has an invalid id of a lease.");
+  throw wrong(line, "has an invalid lease id.");
 }
 
 /** The flags of each operation. Those that end with `=` have a value. */
@@ -160,7 +160,11 @@ function partsOf(line: string, words: readonly Word[], known: readonly string[],
       operands.push(word.bytes);
     } else {
       const names = known.map((one) => one.replace("=", "")).join(", ");
-      throw wrong(line, "has an unknown flag.", `The flags are ${names}. A text that begins with - stands after --.`);
+      throw wrong(
+        line,
+        "has an unknown flag.",
+        `The flags are ${names}. An argument that begins with - must follow --.`,
+      );
     }
   }
   return { line, operands, flags };
@@ -250,7 +254,7 @@ function bytesOf(characters: string): Bytes {
 }
 
 function notAnOperation(line: string): CliError {
-  const hint = 'Write it as put key "value", get key or del key. A text with spaces stands in quotes.';
+  const hint = 'Write it as put key "value", get key or del key. Quote an argument that has spaces.';
   return wrong(line, "is not an operation.", hint);
 }
 

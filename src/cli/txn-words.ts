@@ -17,8 +17,12 @@ export function splitWords(line: string): Word[] {
   for (word.lastIndex = 0; word.lastIndex < line.length;) {
     const [, text] = word.exec(line) ?? [];
     if (text === undefined) {
-      const hint = 'A text with spaces stands in quotes as a whole, such as "a \\"b\\"".';
-      throw new CliError(`${JSON.stringify(line)} has a quote that does not end with its word.`, exitCode.usage, hint);
+      const hint = 'Quote a whole argument that has spaces, such as "a \\"b\\"".';
+      throw new CliError(
+        `${JSON.stringify(line)} has a quote that is not closed at the end of its word.`,
+        exitCode.usage,
+        hint,
+      );
     }
     words.push({ bytes: unquote(text), isQuoted: /^["']/.test(text) });
   }

@@ -1,4 +1,4 @@
-/** Prepares the words of a command line where commander would read them otherwise than people mean them. */
+/** Rewrites the parts of a command line that commander would misread. */
 
 import type { Command, Option } from "commander";
 import { CliError, exitCode } from "./exit.ts";

@@ -1,18 +1,18 @@
-/** The state of a client: its server, the names of its writes, and what it has seen. */
+/** The state of a client: its server, its idempotency keys and its bookmark. */
 
 import { callOptions, checked } from "./arguments.ts";
 import { toHex } from "./bytes.ts";
 import { type ApiRequest, type CallOptions, decoded, jsonWith, request, type Server } from "./http.ts";
-import { Pipeline, type Ways } from "./pipeline.ts";
+import { Pipeline, type Transports } from "./pipeline.ts";
 import type { ReadOptions, WriteOptions } from "./types.ts";
 
 /**
- * Makes the result of a call from the body of its response, and throws if that has another shape. Every call has one,
- * because a status of 200 may come from a sign-in page.
+ * Decodes the body of a response, and throws if it has another shape. Every call needs a decoder, because a status of 200
+ * may come from a sign-in page.
  */
 type Decode<Result> = (text: string, isRepeated: boolean) => Result;
 
-/** A request without what the options of its call decide. */
+/** A request without the parts that depend on the options of its call. */
 type Wanted = Pick<ApiRequest, "method" | "path"> & Partial<ApiRequest>;
 
 export interface ApiOptions {
@@ -23,18 +23,21 @@ export interface ApiOptions {
 
 export class Api {
   readonly server: Server;
-  /** Takes commands over a WebSocket. Null for a client that sends each in a request of its own. */
+  /** Sends commands over a WebSocket. Null for a client that sends each command as a request. */
   readonly pipeline: Pipeline | null;
-  /** Whether the pipeline made a write after the latest bookmark, because its answers have none. */
+  /** Whether the pipeline has written since the latest bookmark. Its replies carry no bookmark. */
   hasUnmarkedWrites = false;
-  /** How many reads are on their way that bring a bookmark of such writes. */
+  /** The number of reads in flight that will return a bookmark for such writes. */
   private marking = 0;
   /** Empty for none. */
   private readonly session: string;
   /** The latest bookmark. */
   bookmark: string | undefined;
   private index = 0;
-  /** Begins the idempotency keys. Empty until the first write, because a Worker has no chance while it starts. */
+  /**
+   * The prefix of the idempotency keys. Empty until the first write, because a Worker cannot draw random numbers at
+   * startup.
+   */
   private name = "";
   private writes = 0;
 
@@ -68,20 +71,20 @@ export class Api {
     }
   }
 
-  /** A write that takes effect once, however often it is sent. It keeps its place among the commands of a stream. */
+  /** Sends a write that takes effect once, however often it is retried. It stays in order with the commands of a stream. */
   async write<Result>(wanted: Wanted, options: WriteOptions & CallOptions, decode: Decode<Result>): Promise<Result> {
     return await this.inOrder({ writes: true, request: (left) => this.writeNow(wanted, left, decode) }, options);
   }
 
-  /** The same for a call whose turn has come. */
+  /** Like `write`, for a call that has reached the front of the queue. */
   async writeNow<Result>(wanted: Wanted, options: WriteOptions & CallOptions, decode: Decode<Result>): Promise<Result> {
     const session = this.session === "" ? {} : { "idempotency-session": this.session };
     const headers = { ...wanted.headers, "idempotency-key": options.idempotencyKey ?? this.nextKey(), ...session };
     return await this.call({ ...wanted, headers }, options, decode);
   }
 
-  async inOrder<Result>(ways: Ways<Result>, options: CallOptions): Promise<Result> {
-    return await (this.pipeline?.run(ways, options) ?? ways.request(options));
+  async inOrder<Result>(transports: Transports<Result>, options: CallOptions): Promise<Result> {
+    return await (this.pipeline?.run(transports, options) ?? transports.request(options));
   }
 
   /** Returns the id. */
@@ -92,7 +95,7 @@ export class Api {
     return await this.call(wanted, checked(options, callOptions), (text) => String(jsonWith(text, "id")["id"]));
   }
 
-  /** Sends a request that may be repeated, unless it says otherwise. */
+  /** Sends a request, and retries it unless it is marked as not repeatable. */
   async call<Result>(wanted: Wanted, options: CallOptions, decode: Decode<Result>): Promise<Result> {
     const sent = { writes: true, repeatable: true, ...wanted };
     const { text, headers, isRepeated } = await request(this.server, sent, options);

@@ -1,4 +1,4 @@
-/** Refuses arguments that a call would ignore or misread, for programs without a compiler. */
+/** Validates arguments at run time, for callers without a type checker. */
 
 import { bytesOf } from "./bytes.ts";
 import { RaftError } from "./errors.ts";
@@ -62,7 +62,7 @@ export function checkArguments(given: object): void {
 }
 
 /**
- * Returns the options. One that is undefined counts as missing.
+ * Returns the options. An undefined option counts as missing.
  *
  * @param known the names that the call takes. Without them the server receives the options, and checks their names.
  */

@@ -5,7 +5,7 @@ import type { Bytes } from "./types.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder(undefined, { fatal: false, ignoreBOM: true });
-/** A call can have only so many arguments. */
+/** The number of arguments of a call is limited. */
 const pieceBytes = 0x80_00;
 
 export function utf8(text: string): Uint8Array {
@@ -24,9 +24,9 @@ export function bytesOf(value: unknown): Uint8Array | undefined {
   return undefined;
 }
 
-/** UTF-8 would have U+FFFD in the place of half a pair, which makes another key of it. */
+/** UTF-8 would replace an unpaired surrogate with U+FFFD, which would select another key. */
 function wellFormed(text: string): string {
-  if (/\p{Surrogate}/u.test(text)) throw new RaftError("invalid_parameter", "A text has half a surrogate pair.");
+  if (/\p{Surrogate}/u.test(text)) throw new RaftError("invalid_parameter", "A string has an unpaired surrogate.");
   return text;
 }
 

@@ -36,15 +36,15 @@ export interface ConnectOptions {
   readonly fetch?: Fetch | { fetch(input: string, init: RequestInit): Promise<Response> } | undefined;
   /** How long a call may take, with all its attempts, or `Infinity`. Default 10,000. */
   readonly timeoutMs?: number;
-  /** The most attempts of a call. Default: as many as the time allows. */
+  /** The maximum number of attempts of a call. Default: as many as the time allows. */
   readonly attempts?: number;
-  /** The `bookmark` of another client: stale reads then show at least what that one has seen. */
+  /** The `bookmark` of another client. Stale reads then return a state at least as recent as that client has seen. */
   readonly bookmark?: string | undefined;
   /** The id of a session from `openSession`, for writes with an `idempotencyKey` that are repeated after days. */
   readonly session?: string | undefined;
   /**
-   * Sends commands over one WebSocket, many at a time, for a client that writes all the time. `close` ends it. Where there is
-   * no WebSocket with headers, such as in Node 20 and in browsers with a token, the client goes on with requests.
+   * Pipelines commands over one WebSocket, for a client that writes continuously. `close` closes it. Without WebSockets
+   * that take headers, as in Node 20 and in browsers with a token, the client falls back to requests.
    */
   readonly stream?: boolean;
   /**
@@ -89,12 +89,12 @@ export class RaftClient {
     this.api = new Api(server, options);
   }
 
-  /** What this client has seen. Pass it to another client to read at least that. */
+  /** The latest state that this client has seen. Pass it to another client to read at least that state. */
   get bookmark(): string | undefined {
     return this.api.bookmark;
   }
 
-  /** Ends the WebSocket of `stream` when all calls have their answers. The next call opens another one. */
+  /** Closes the WebSocket of `stream` when all calls have completed. The next call opens another one. */
   close(): void {
     this.api.pipeline?.close();
   }
@@ -139,7 +139,7 @@ export class RaftClient {
     return readHistory(this.api, key, options);
   }
 
-  /** Puts back the value that the key had at a revision, with its content type, metadata and lifetime. */
+  /** Restores the value that the key had at a revision, with its content type, metadata and lifetime. */
   revert(
     key: types.Bytes,
     revision: number,
@@ -188,7 +188,7 @@ export class RaftClient {
     return change(this.api, "delete", key, {}, options);
   }
 
-  /** Deletes a key and returns it. Of several callers only one gets it. Null if it did not exist. */
+  /** Deletes a key and returns it. If several callers race, only one gets it. Null if it did not exist. */
   async take(
     key: types.Bytes,
     options: types.WriteOptions & types.Conditions & CallOptions = {},
@@ -225,8 +225,8 @@ export class RaftClient {
   }
 
   /**
-   * Makes up to 1,000 independent writes in one request, in their order. Each has its own result or error, and the call
-   * throws only if none of them is known.
+   * Sends up to 1,000 independent writes in one request, in order. Each has its own result or error. The call throws only
+   * if no result is known.
    */
   batch(operations: readonly types.Operation[], options: WriteOptions = {}): Promise<BatchResult[]> {
     return batch(this.api, operations, options);
@@ -241,7 +241,7 @@ export class RaftClient {
     return opening(start());
   }
 
-  /** Opens a session, and returns its id for `connect`. It ends when it had no write for `ttlMs`, default an hour. */
+  /** Opens a session, and returns its id for `connect`. It expires after `ttlMs` without a write, by default an hour. */
   async openSession(ttlMs?: number, options: CallOptions = {}): Promise<string> {
     return await this.api.openSession(ttlMs, options);
   }

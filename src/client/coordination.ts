@@ -1,4 +1,4 @@
-/** Leases, and the places in the queue of a lock or an election. */
+/** Calls the routes of leases, locks and elections. */
 
 import type { Api } from "./api.ts";
 import { callOptions, checkArguments, checked, invalid } from "./arguments.ts";
@@ -11,7 +11,7 @@ import type { Bytes, Held, Holder, HoldOptions, PlaceName } from "./types.ts";
 
 export type PlaceKind = "locks" | "elections";
 
-/** How the paths and codes of the two differ. */
+/** The paths and error codes that differ between locks and elections. */
 export const words = {
   locks: {
     first: "holder",
@@ -74,7 +74,7 @@ export async function hold(api: Api, kind: PlaceKind, name: string, given: HoldO
     method: "POST",
     path: `${pathOf(kind, name)}${words[kind].hold}`,
     query: { ttl: ttlMs === undefined ? undefined : `${ttlMs}ms`, lease, wait: `${waitMs}ms` },
-    // The server sends comments meanwhile, and so notices when this client gives up.
+    // The server sends comments during the wait, so it notices when this client gives up.
     headers: waitMs > 0 ? { accept: "text/event-stream" } : {},
     body: bytesOf(value),
     waitMs,
@@ -92,7 +92,7 @@ export async function hold(api: Api, kind: PlaceKind, name: string, given: HoldO
   }
 }
 
-/** The stream of a place has one event, at its end, and comments before it. */
+/** The stream has comments during the wait, and one event at its end. */
 function heldIn(text: string): PlaceJson {
   const [event] = parseEvents(text);
   if (event?.event === "held") return event.data as PlaceJson;
@@ -172,7 +172,7 @@ export function holderOf(place: PlaceJson): Holder {
 
 export function pathOf(kind: PlaceKind, name: string): string {
   checkArguments({ name });
-  // These would be another path.
+  // A URL would resolve these to another path.
   if (/^\.{0,2}$/.test(name)) throw new RaftError("invalid_name", "A name must not be empty, . or ..");
   return `/${kind}/${percent(name)}`;
 }

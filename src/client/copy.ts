@@ -12,7 +12,10 @@ import type { Bytes, WriteOptions } from "./types.ts";
 export type CopySource = Bytes | { readonly prefix: Bytes };
 
 export interface MoveOptions extends WriteOptions, CallOptions {
-  /** What happens if a new name is taken. By default the call throws `precondition_failed`, with the name in `facts.key`. */
+  /**
+   * The action if a new name already exists. By default the call throws `precondition_failed`, with the name in
+   * `facts.key`.
+   */
   readonly existing?: "refuse" | "skip" | "replace" | undefined;
   /** Called after each page, with the sums so far. `timeoutMs` limits each page. */
   readonly onProgress?: (done: CopyResult) => void;
@@ -28,7 +31,7 @@ export interface CopyResult {
   readonly keys: number;
   /** The keys whose new names were taken. */
   readonly skipped: number;
-  /** The keys that were left out, because the store has not kept their past lifetimes. */
+  /** The keys that were omitted, because the store no longer has their past lifetimes. */
   readonly expired: number;
   /** The revision of the store after the last page. */
   readonly revision: number;
@@ -70,7 +73,7 @@ export async function copy(
 
 function encoded(key: unknown): string {
   checkArguments({ key });
-  // The check has refused all else.
+  // The check has refused all other types.
   return toBase64(bytesOf(key) as Uint8Array);
 }
 
@@ -78,7 +81,7 @@ function encoded(key: unknown): string {
 function after(keys: number): (error: unknown) => never {
   return (error) => {
     if (keys === 0 || !(error instanceof RaftError)) throw error;
-    const sentence = `${sentenceOf(error)} Keys done so far: ${keys}. The same call continues.`;
+    const sentence = `${sentenceOf(error)} Keys done so far: ${keys}. Repeat the call to continue.`;
     throw new RaftError(error.code, sentence, { ambiguous: true, facts: { ...error.facts, keys }, cause: error });
   };
 }

@@ -39,15 +39,15 @@ export function sentenceOf({ code, message }: RaftError): string {
   return message.slice(code.length + 2);
 }
 
-/** Codes of errors that pass, so that another attempt may succeed. */
-const passingCodes = ["unreachable", "timeout", "unavailable", "no_leader", "overloaded"];
+/** Codes of transient errors, after which another attempt may succeed. */
+const transientCodes = ["unreachable", "timeout", "unavailable", "no_leader", "overloaded"];
 
-export function mayPass({ code }: RaftError): boolean {
-  return passingCodes.includes(code);
+export function isTransient({ code }: RaftError): boolean {
+  return transientCodes.includes(code);
 }
 
 /** Whether the client has lost its access, so that it can neither renew a lock nor see its release. */
-export function isShutOut(error: unknown): error is RaftError {
+export function isAccessLost(error: unknown): error is RaftError {
   return error instanceof RaftError && ["unauthorized", "forbidden", "group_deleted"].includes(error.code);
 }
 

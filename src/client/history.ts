@@ -1,4 +1,4 @@
-/** The revisions of a key. */
+/** Reads the history of a key, and reverts the key to an earlier revision. */
 
 import type { Api } from "./api.ts";
 import { checkArguments, checked, readOptions, writeOptions } from "./arguments.ts";
@@ -81,7 +81,8 @@ export async function revert(
 function pathOf(key: Bytes): string {
   checkArguments({ key });
   const name = percent(key);
-  // These would be another path.
-  if (/^(\.|%2e){0,2}$/.test(name)) throw new RaftError("invalid_key", "This call takes no key that is empty, . or ..");
+  // A URL would resolve these to another path.
+  if (/^(\.|%2e){0,2}$/.test(name))
+    throw new RaftError("invalid_key", "For this call, a key must not be empty, . or ..");
   return `/kv/${name}`;
 }

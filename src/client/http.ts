@@ -1,7 +1,7 @@
-/** Sends requests to the HTTP API, and repeats those that may be repeated. */
+/** Sends requests to the HTTP API, and retries them where that is safe. */
 
 import { invalid } from "./arguments.ts";
-import { endedError, errorOf, mayPass, RaftError, sentenceOf } from "./errors.ts";
+import { endedError, errorOf, isTransient, RaftError, sentenceOf } from "./errors.ts";
 import { isObject, type JsonObject } from "./json.ts";
 import { Limit, pause } from "./limit.ts";
 
@@ -25,7 +25,7 @@ export interface Server {
   /** Whether the caller gave a `fetch`, which a WebSocket of the runtime would bypass. */
   readonly hasOwnFetch: boolean;
   readonly timeoutMs: number;
-  /** The most attempts of a call. */
+  /** The maximum number of attempts of a call. */
   readonly attempts: number;
   /** For reads. Missing: `no-store`. */
   readonly cache?: CacheMode | undefined;
@@ -60,45 +60,45 @@ export interface ApiResponse {
 
 const firstPauseMs = 50;
 const maxPauseMs = 2000;
-/** An attempt without a response gets this time at least, and half of what is left: the next one may do better. */
+/** An attempt gets half of the remaining time, so that a retry is still possible, but at least this long. */
 const minAttemptMs = 2000;
 
 /** Throws a `RaftError`. */
 export async function request(server: Server, wanted: ApiRequest, options: CallOptions): Promise<ApiResponse> {
   const deadline = new Deadline(options, server.timeoutMs + (wanted.waitMs ?? 0));
-  let doubtful = false;
+  let ambiguous = false;
   for (let attempt = 1, pauseMs = firstPauseMs; ; attempt += 1, pauseMs = Math.min(maxPauseMs, pauseMs * 2)) {
     const outcome = await send(server, wanted, deadline);
-    if (!("error" in outcome)) return { ...outcome, isRepeated: doubtful };
+    if (!("error" in outcome)) return { ...outcome, isRepeated: ambiguous };
     const { error, retryMs } = outcome;
-    const mayRepeat = mayPass(error) && (wanted.repeatable || !error.ambiguous) && attempt < server.attempts;
-    const restMs = Math.max(pauseMs, retryMs) * (0.5 + Math.random() / 2);
-    if (!mayRepeat || deadline.leftMs <= restMs || deadline.isOver) throw withDoubt(error, doubtful);
-    doubtful ||= error.ambiguous;
-    await pause(restMs, deadline.signal);
+    const mayRepeat = isTransient(error) && (wanted.repeatable || !error.ambiguous) && attempt < server.attempts;
+    const delayMs = Math.max(pauseMs, retryMs) * (0.5 + Math.random() / 2);
+    if (!mayRepeat || deadline.leftMs <= delayMs || deadline.isOver) throw withAmbiguity(error, ambiguous);
+    ambiguous ||= error.ambiguous;
+    await pause(delayMs, deadline.signal);
     // A busy machine ends a pause late.
-    if (deadline.leftMs === 0) throw withDoubt(error, doubtful);
+    if (deadline.leftMs === 0) throw withAmbiguity(error, ambiguous);
   }
 }
 
-/** An earlier attempt may have taken effect, whatever the last one says. */
-export function withDoubt(error: RaftError, doubtful: boolean): RaftError {
-  if (!doubtful || error.ambiguous) return error;
+/** Marks an error as ambiguous if an earlier attempt may have taken effect. */
+export function withAmbiguity(error: RaftError, ambiguous: boolean): RaftError {
+  if (!ambiguous || error.ambiguous) return error;
   const { code, facts, cause } = error;
   return new RaftError(code, sentenceOf(error), { ambiguous: true, facts, cause });
 }
 
-/** The error of a line of a batch or a stream. One that comes before the log says nothing about an earlier attempt. */
+/** Reads the error of a line of a batch or a stream. A refusal before the log does not rule out an earlier attempt. */
 export function lineError(json: JsonObject, isRepeated: boolean): RaftError {
   if (typeof json["code"] !== "string") throw new TypeError("unknown error");
   const error = errorOf(json);
   const isOfToken = error.code === "forbidden" || error.facts["unit"] === "requests_per_second";
-  return withDoubt(error, isRepeated && (isOfToken || mayPass(error)));
+  return withAmbiguity(error, isRepeated && (isOfToken || isTransient(error)));
 }
 
 interface Failed {
   readonly error: RaftError;
-  /** How long the server wants to be left alone. */
+  /** The server's `Retry-After`. */
   readonly retryMs: number;
 }
 
@@ -113,7 +113,7 @@ async function send(
   const attemptMs = wanted.repeatable
     ? Math.max(waitMs + (leftMs - waitMs) / 2, Math.min(leftMs, minAttemptMs))
     : leftMs;
-  // The server says more about its failure than a connection that ends.
+  // The server times out first, because its error is more precise than a closed connection.
   const timeoutMs = Math.max(1, Math.min(maxServerMs, Math.floor((attemptMs - waitMs) * 0.9)));
   const address = addressOf(server, path, { ...query, timeout: `${timeoutMs}ms` });
   const attempt = new Limit(deadline.signal, attemptMs);
@@ -163,7 +163,7 @@ function cacheOf(cache: CacheMode = "no-store"): object {
   return takesCache ? { cache } : {};
 }
 
-/** Returns what `decode` makes of a response. If it fails, the response is not from durable-raft. */
+/** Returns the result of `decode`. If it throws, the response is not from durable-raft. */
 export function decoded<Result>(writes: boolean, decode: () => Result): Result {
   try {
     return decode();
@@ -189,7 +189,7 @@ export function jsonWith<Json = JsonObject>(text: string, ...fields: readonly (k
 /** The server's limit of `timeout`. */
 export const maxServerMs = 60_000;
 
-/** Throws a `RaftError` if the client was given no address, which no other attempt changes. */
+/** Throws a `RaftError` if the client's address or group is invalid. No retry can fix that. */
 export function addressOf({ url, group }: Server, path: string, query: Query = {}): string {
   if (!URL.canParse(url) || /[?#]/.test(url)) throw invalid(`The url ${JSON.stringify(url)} is not an address.`);
   // These would be the path of another group.
@@ -203,7 +203,7 @@ export function headersOf({ token }: Server, { headers }: Pick<ApiRequest, "head
   return { ...headers, ...(token !== undefined && { authorization: `Bearer ${token}` }) };
 }
 
-/** Whether there was no connection, so that nothing was sent. Browsers do not say it. */
+/** Whether the connection failed before anything was sent. Browsers do not report that. */
 function wasRefused(error: unknown): boolean {
   const { code, cause } = error as { readonly code?: unknown; readonly cause?: { readonly code?: unknown } };
   return /refused|ENOTFOUND|EAI_AGAIN/i.test(`${String(code)} ${String(cause?.code)}`);
@@ -237,7 +237,7 @@ function errorIn(text: string): JsonObject | undefined {
   }
 }
 
-/** The time of a call, which ends by itself or by the caller's signal. */
+/** The deadline of a call. The caller's signal can end it early. */
 class Deadline {
   private readonly endMs: number;
   readonly signal: AbortSignal | undefined;

@@ -17,7 +17,7 @@ export function jsonText(value: unknown, replacer?: typeof refuseOpaque): string
   } catch (error) {
     cause = error;
   }
-  throw new RaftError("invalid_body", "The value has no JSON.", { cause });
+  throw new RaftError("invalid_body", "The value cannot be serialized as JSON.", { cause });
 }
 
 /** A replacer for the caller's own values. `JSON.stringify` writes `{}` for a promise, a map, a set and their like. */

@@ -1,9 +1,9 @@
-/** A lease that is renewed until its work is done, and says in time when it is lost. */
+/** Renews a lease until its work is done, and signals its loss in time. */
 
 import type { Api } from "./api.ts";
 import { checkArguments, checked } from "./arguments.ts";
 import { grantLease, hold, holder, keepAlive, type PlaceKind, renewPlace, revokeLease, words } from "./coordination.ts";
-import { isShutOut, mayPass, RaftError } from "./errors.ts";
+import { isAccessLost, isTransient, RaftError } from "./errors.ts";
 import { Limit, pause } from "./limit.ts";
 import type { Bytes, Held, HoldOptions } from "./types.ts";
 import { RaftWatch } from "./watch.ts";
@@ -35,11 +35,11 @@ export interface KeptPlace extends KeptLease {
 }
 
 const defaultTtlMs = 60_000;
-/** One request waits so long for its turn, and the next one keeps the place. */
+/** One request waits this long. The next one keeps the position in the queue. */
 const maxPollMs = 30_000;
 /**
- * The client counts from before its request, and the store from after it. What is left of the lease then covers clocks that
- * differ, and gives the work time to stop.
+ * The client counts from before its request, and the store from after it. The remainder of the lease covers clock drift,
+ * and gives the work time to stop.
  */
 const safeShare = 0.85;
 const renewedShare = 1 / 3;
@@ -63,8 +63,8 @@ export async function withLease<Result>(
 }
 
 /**
- * Revokes the lease after the work. Throws an error with the code `lost` if the lease was lost before that, even if the work
- * went on: nothing else can tell what was done under it.
+ * Revokes the lease after the work. If the lease was lost earlier, throws an error with the code `lost`, even if the work
+ * continued: the caller has no other way to learn that the work was unprotected.
  */
 async function keeping<Result>(
   api: Api,
@@ -110,7 +110,7 @@ export async function withPlace<Result>(
   });
 }
 
-/** The lease keeps the place in the queue through an outage. Undefined if there was one. */
+/** Returns undefined during an outage. The lease keeps the position in the queue meanwhile. */
 async function take(
   api: Api,
   kind: PlaceKind,
@@ -120,7 +120,7 @@ async function take(
   try {
     return await hold(api, kind, name, options);
   } catch (error) {
-    if (!(error instanceof RaftError) || !mayPass(error) || options.signal.aborted) throw error;
+    if (!(error instanceof RaftError) || !isTransient(error) || options.signal.aborted) throw error;
     await pause(retryMs * Math.random(), options.signal);
     return undefined;
   }
@@ -141,7 +141,7 @@ interface Place {
 }
 
 class Keeper {
-  /** Set once it is held. Others can end a place and leave its lease. */
+  /** Set once the lock or leadership is held. Another client can release it without revoking the lease. */
   private place: Place | undefined;
   private isWorking = false;
   private readonly api: Api;
@@ -205,7 +205,7 @@ class Keeper {
     if (place !== undefined && this.lost === undefined) {
       const first = await holder(api, place.kind, place.name, { timeoutMs: confirmMs }).catch((error: unknown) => {
         // Without a response, the clock has decided.
-        if (isShutOut(error)) this.loseIfEarly(error);
+        if (isAccessLost(error)) this.loseIfEarly(error);
       });
       if (first !== undefined && first?.token !== place.token) this.loseIfEarly();
     }
@@ -237,7 +237,7 @@ class Keeper {
       this.readClock();
       if (asked.elapsedMs < ttlMs * renewedShare) continue;
       asked = new Clock();
-      // An answer may take long, and the time must be watched meanwhile.
+      // A response may be slow, and the clock must be checked meanwhile.
       void this.renew(asked);
     }
   }
@@ -255,7 +255,7 @@ class Keeper {
           if (message.type === "changes" && message.changes.some(({ type }) => type === "delete")) this.failed();
         }
       } catch (error) {
-        if (isShutOut(error)) this.failed(error);
+        if (isAccessLost(error)) this.failed(error);
       }
       await pause(this.kept.ttlMs / ticks, signal);
     }
@@ -271,11 +271,11 @@ class Keeper {
     const options = { timeoutMs: this.kept.ttlMs * renewedShare, signal: this.stopped.signal };
     try {
       await (place ? renewPlace(api, place.kind, place.name, place, options) : keepAlive(api, lease, options));
-      // A late answer says only that the lease lived when the request was sent.
+      // A late response proves only that the lease was alive when the request was sent.
       if (sent.elapsedMs < this.renewed.elapsedMs) this.renewed = sent;
     } catch (error) {
-      // While it waits for its turn, the caller gets such an error as it is.
-      if (this.isEnd(error) || (this.isWorking && isShutOut(error))) this.failed(error);
+      // While the caller waits in the queue, it gets such an error unchanged.
+      if (this.isEnd(error) || (this.isWorking && isAccessLost(error))) this.failed(error);
     }
   }
 
@@ -287,7 +287,7 @@ class Keeper {
   }
 }
 
-/** Measures time by two clocks: one stands still while the machine sleeps, and the other can be set back. */
+/** Measures time with two clocks, because one stops while the machine sleeps and the other can be set back. */
 class Clock {
   private readonly startMs = performance.now();
   private readonly startDateMs = Date.now();

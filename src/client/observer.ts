@@ -34,7 +34,7 @@ export class RaftObserver implements AsyncIterable<Leadership> {
           lastId = id;
           const { revision } = data as { readonly revision: number };
           const leader = event === "leader" ? holderOf(data as PlaceJson) : null;
-          // Only a leader is left out after a new connection.
+          // After a reconnection the server skips a known leader, but repeats a vacancy.
           if (leader !== null || !wasVacant) yield { leader, revision };
           wasVacant = leader === null;
         }

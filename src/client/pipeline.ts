@@ -1,24 +1,24 @@
-/** Sends commands in their order over one WebSocket, without waiting for the answers to earlier ones. */
+/** Pipelines commands in order over one WebSocket. */
 
-import { endedError, errorOf, mayPass, RaftError } from "./errors.ts";
-import { type CallOptions, decoded, jsonWith, lineError, type Server, withDoubt } from "./http.ts";
+import { endedError, errorOf, isTransient, RaftError } from "./errors.ts";
+import { type CallOptions, decoded, jsonWith, lineError, type Server, withAmbiguity } from "./http.ts";
 import { type JsonObject, jsonText } from "./json.ts";
 import { Limit, pause } from "./limit.ts";
 import { hasSockets, openSocket, type Socket } from "./socket.ts";
 
-/** The server accepts 1,000 commands without an answer, in 8 MiB. */
-const maxUnanswered = 900;
-const maxUnansweredChars = 2 * 1024 * 1024;
+/** The server accepts 1,000 pending commands, in 8 MiB. */
+const maxPending = 900;
+const maxPendingChars = 2 * 1024 * 1024;
 const maxMessageChars = 256 * 1024;
 const retryMs = 200;
-/** If requests pass this often where a WebSocket does not, and none ever opened, something on the way blocks them. */
+/** If no WebSocket has ever opened, and requests succeed this often, a proxy is blocking WebSockets. */
 const maxRefusals = 3;
 
-/** The two ways of a call to the server. */
-export interface Ways<Result> {
+/** The two transports of a call: a line of the stream, or a request. */
+export interface Transports<Result> {
   readonly writes: boolean;
   /** Missing if only a request can carry the call. */
-  readonly line?: { readonly operation: JsonObject; decode(answer: JsonObject): Result } | undefined;
+  readonly line?: { readonly operation: JsonObject; decode(reply: JsonObject): Result } | undefined;
   request(options: CallOptions): Promise<Result>;
 }
 
@@ -28,9 +28,9 @@ interface Command {
   readonly writes: boolean;
   /** Whether an earlier connection has sent it. */
   wasSent: boolean;
-  /** Whether the caller has its error already. An answer may still come. */
+  /** Whether the caller already has its error. A reply may still arrive. */
   isGivenUp: boolean;
-  resolve(answer: JsonObject): void;
+  resolve(reply: JsonObject): void;
   reject(error: unknown): void;
   /** Sends it as a request. Returns whether the server responded. */
   request(): Promise<boolean>;
@@ -40,7 +40,7 @@ interface Command {
 export class Pipeline {
   private readonly server: Server;
   private readonly openSession: () => Promise<string>;
-  /** Commands without an answer, in their order. The first `sent` of them are on their way. */
+  /** Pending commands, in order. The first `sent` of them are in flight. */
   private waiting: Command[] = [];
   private sent = 0;
   private sentChars = 0;
@@ -64,9 +64,9 @@ export class Pipeline {
     return hasSockets(this.server) && (this.refusals ?? 0) < maxRefusals;
   }
 
-  async run<Result>(ways: Ways<Result>, options: CallOptions): Promise<Result> {
-    if (!this.isStreaming) return await ways.request(options);
-    const { writes, line } = ways;
+  async run<Result>(transports: Transports<Result>, options: CallOptions): Promise<Result> {
+    if (!this.isStreaming) return await transports.request(options);
+    const { writes, line } = transports;
     const timeoutMs = options.timeoutMs ?? this.server.timeoutMs;
     const endMs = Date.now() + timeoutMs;
     const limit = new Limit(options.signal, timeoutMs);
@@ -79,12 +79,12 @@ export class Pipeline {
           writes,
           wasSent: false,
           isGivenUp: false,
-          resolve: (answer) => resolve(decoded(writes, () => line?.decode(answer) as Result)),
+          resolve: (reply) => resolve(decoded(writes, () => line?.decode(reply) as Result)),
           reject,
           request: async () => {
             // The request has the time that is left, and reports its end itself.
             limit.release();
-            const result = ways.request({ ...options, timeoutMs: endMs - Date.now() });
+            const result = transports.request({ ...options, timeoutMs: endMs - Date.now() });
             resolve(result);
             return await result.then(() => true, isResponse);
           },
@@ -126,13 +126,13 @@ export class Pipeline {
     });
   }
 
-  /** Sends the first commands as requests, side by side. A negative count means all. */
+  /** Sends the first commands as concurrent requests. A negative count means all. */
   private async request(count: number): Promise<boolean> {
     const commands = this.waiting.splice(0, count < 0 ? Infinity : count);
     return (await Promise.all(commands.map((command) => command.request()))).includes(true);
   }
 
-  /** Without a WebSocket the first command goes as a request, which also tells its caller what is wrong. */
+  /** Without a WebSocket the first command is sent as a request, which also reports the cause to its caller. */
   private async connect(): Promise<void> {
     this.socket = await this.dial().catch(() => undefined);
     if (this.socket !== undefined) {
@@ -142,7 +142,7 @@ export class Pipeline {
       return;
     }
     // Only a stream of the session can repeat a write safely.
-    if (this.waiting.some(isDoubtful)) await pause(retryMs * (0.5 + Math.random()), undefined);
+    if (this.waiting.some(isAmbiguous)) await pause(retryMs * (0.5 + Math.random()), undefined);
     else if ((await this.request(1)) && this.refusals !== null) this.refusals += 1;
   }
 
@@ -153,10 +153,10 @@ export class Pipeline {
   }
 
   private flush(socket: Socket): void {
-    while (socket.ended === undefined && this.sentChars < maxUnansweredChars) {
+    while (socket.ended === undefined && this.sentChars < maxPendingChars) {
       const lines: string[] = [];
       let chars = 0;
-      for (const { text } of this.waiting.slice(this.sent, maxUnanswered)) {
+      for (const { text } of this.waiting.slice(this.sent, maxPending)) {
         if (text === "" || (lines.length > 0 && chars + text.length > maxMessageChars)) break;
         chars += text.length;
         lines.push(text);
@@ -177,24 +177,24 @@ export class Pipeline {
     this.socket = undefined;
     // The session makes it safe to send the rest again.
     for (const command of this.waiting.slice(0, this.sent)) command.wasSent = true;
-    this.forgetSent();
+    this.resetSent();
     this.proceed();
   }
 
-  /** Returns false if the rest of the connection means nothing. */
+  /** Returns false if the rest of the connection must be ignored. */
   private take(line: string): boolean {
     const command = this.sent > 0 ? this.waiting[0] : undefined;
     if (command === undefined) return true;
     let isOurs = true;
     try {
-      const answer = decoded(command.writes, () => jsonWith(line));
-      const error = answer["error"] as JsonObject | undefined;
+      const reply = decoded(command.writes, () => jsonWith(line));
+      const error = reply["error"] as JsonObject | undefined;
       if (error?.["code"] === "session_expired") {
         this.renewSession(errorOf(error));
         return false;
       }
-      if (error === undefined) command.resolve(answer);
-      else command.reject(decoded(command.writes, () => lineError(error, isDoubtful(command))));
+      if (error === undefined) command.resolve(reply);
+      else command.reject(decoded(command.writes, () => lineError(error, isAmbiguous(command))));
     } catch (error) {
       command.reject(error);
       isOurs = false;
@@ -205,35 +205,38 @@ export class Pipeline {
     return isOurs;
   }
 
-  /** What this connection sent after the end of the session had no effect. Writes of earlier ones may have had one. */
+  /**
+   * Commands that this connection sent after the session expired had no effect. Writes of earlier connections may have had
+   * one.
+   */
   private renewSession(error: RaftError): void {
-    for (const command of this.waiting.filter(isDoubtful)) command.reject(withDoubt(error, true));
-    this.waiting = this.waiting.filter((command) => !isDoubtful(command));
-    this.forgetSent();
+    for (const command of this.waiting.filter(isAmbiguous)) command.reject(withAmbiguity(error, true));
+    this.waiting = this.waiting.filter((command) => !isAmbiguous(command));
+    this.resetSent();
     this.session = undefined;
   }
 
-  private forgetSent(): void {
+  private resetSent(): void {
     this.sent = 0;
     this.sentChars = 0;
   }
 
   /** A command that was not sent must not be sent later. */
   private giveUp(command: Command, signal: AbortSignal | undefined): void {
-    const place = this.waiting.indexOf(command);
-    if (place < 0) return;
-    const isSent = place < this.sent;
-    if (!isSent) this.waiting.splice(place, 1);
+    const index = this.waiting.indexOf(command);
+    if (index < 0) return;
+    const isSent = index < this.sent;
+    if (!isSent) this.waiting.splice(index, 1);
     command.isGivenUp = true;
     command.reject(endedError(signal, command.writes && (isSent || command.wasSent)));
     queueMicrotask(() => this.proceed());
   }
 }
 
-function isDoubtful({ writes, wasSent }: Command): boolean {
+function isAmbiguous({ writes, wasSent }: Command): boolean {
   return writes && wasSent;
 }
 
 function isResponse(error: unknown): boolean {
-  return error instanceof RaftError && !mayPass(error) && error.code !== "aborted";
+  return error instanceof RaftError && !isTransient(error) && error.code !== "aborted";
 }

@@ -1,4 +1,4 @@
-/** Reads. */
+/** Reads single keys and lists of keys. */
 
 import type { Api } from "./api.ts";
 import { checkArguments, checked, readOptions } from "./arguments.ts";

@@ -1,7 +1,7 @@
-/** Reads a stream of messages that begins again after each failure of its connection. */
+/** Reads a stream of messages, and reconnects after each failure. */
 
 import { addressOf, fetchOnce, type Query, refusalIn, type Server, unexpected, unreachable } from "./http.ts";
-import { endedError, mayPass, RaftError } from "./errors.ts";
+import { endedError, isTransient, RaftError } from "./errors.ts";
 import { readEvents, type ServerEvent } from "./events.ts";
 import { Limit, pause } from "./limit.ts";
 
@@ -10,8 +10,8 @@ const maxPauseMs = 10_000;
 const openMs = 15_000;
 
 /**
- * Yields the messages of one connection after the other, until `end` is aborted. `open` continues where the last one ended.
- * Throws an error that does not pass, and one if the first message takes longer than `timeoutMs`.
+ * Yields the messages of successive connections, until `end` is aborted. `open` resumes where the last connection ended.
+ * Throws if an error is not transient, or if the first message takes longer than `timeoutMs`.
  */
 export async function* resume<Message>(
   open: () => AsyncGenerator<Message, void>,
@@ -34,7 +34,7 @@ export async function* resume<Message>(
         if (isAborted(signal)) break;
         // Only the decoding of messages throws other errors.
         failure = error instanceof RaftError ? error : unexpected(false, error);
-        if (!mayPass(failure)) throw failure;
+        if (!isTransient(failure)) throw failure;
       }
       await pause(pauseMs * (0.5 + Math.random() / 2), signal);
     }
@@ -75,7 +75,7 @@ export async function* openEvents(
   }
 }
 
-/** The compiler takes the state of a signal for a constant. */
+/** The compiler assumes that the state of a signal is constant. */
 function isAborted({ aborted }: AbortSignal): boolean {
   return aborted;
 }

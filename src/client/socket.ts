@@ -8,7 +8,7 @@ import { Pinger } from "./pinger.ts";
 interface PlainSocket {
   send(text: string): void;
   close(code?: number, reason?: string): void;
-  /** Begins the messages in Cloudflare's runtime. */
+  /** Starts the delivery of messages in Cloudflare's runtime. */
   accept?(): void;
   addEventListener(type: "open" | "error", listener: () => void): void;
   addEventListener(type: "message", listener: (event: { readonly data: unknown }) => void): void;
@@ -23,8 +23,8 @@ export interface SocketEnd {
 const openMs = 15_000;
 
 /**
- * Undefined if this runtime has no WebSocket that can carry the token, or the server did not accept it. The reason is then
- * that of a request without a WebSocket.
+ * Returns undefined if this runtime has no WebSocket that can carry the token, or if the server refuses it. A plain
+ * request then reports the cause.
  */
 export async function openSocket(
   server: Server,
@@ -97,7 +97,7 @@ export class Socket {
   private readonly socket: PlainSocket;
   private readonly signal: AbortSignal;
   private readonly pinger: Pinger;
-  /** A `pong` keeps its place among the messages, so that unread ones do not count as read. */
+  /** A `pong` stays in order with the messages, so that unread messages are not acknowledged. */
   private readonly arrived: string[] = [];
   private wake: () => void = () => {};
 

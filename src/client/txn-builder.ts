@@ -1,4 +1,4 @@
-/** Builds a transaction in the words of etcd: `if`, `then`, `else` and `commit`. */
+/** Builds a transaction as etcd's client does: `if`, `then`, `else` and `commit`. */
 
 import { RaftError } from "./errors.ts";
 import type { CallOptions } from "./http.ts";

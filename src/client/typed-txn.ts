@@ -8,7 +8,7 @@ type ResultOf<Given> = Given extends { readonly txn: infer Nested extends Txn }
     ? Extract<OperationResult, { readonly kind: Kind }>
     : OperationResult;
 
-type Each<Given extends readonly Operation[]> = { readonly [Place in keyof Given]: ResultOf<Given[Place]> };
+type Each<Given extends readonly Operation[]> = { readonly [Index in keyof Given]: ResultOf<Given[Index]> };
 type ResultsOf<Given> = Given extends readonly Operation[] ? Each<Given> : readonly [];
 
 type Outcome<Success, Failure> =

@@ -59,7 +59,7 @@ export interface Lifetime {
   readonly ttlMs?: number;
   readonly expiresAt?: Date;
   readonly lease?: string;
-  /** Keeps the present lease of the key. */
+  /** Keeps the current lease of the key. */
   readonly keepLease?: boolean;
 }
 
@@ -78,7 +78,10 @@ export interface DeleteOptions extends WriteOptions, Conditions {
 export interface IncrementLimits {
   /** The lifetime of a new key. An existing one keeps its own. */
   readonly ttlMs?: number;
-  /** The least and the greatest sum. Others throw `number_below_min` or `number_above_max`, and the value stays. */
+  /**
+   * The minimum and maximum of the sum. A sum outside them throws `number_below_min` or `number_above_max`, and changes
+   * nothing.
+   */
   readonly min?: number | bigint;
   readonly max?: number | bigint;
 }

@@ -1,4 +1,4 @@
-/** Watches that continue after each outage, without lost or repeated changes. */
+/** Resumes a watch after each outage, without lost or repeated changes. */
 
 import { readQuery } from "./api.ts";
 import { checked, readOptions } from "./arguments.ts";
@@ -92,7 +92,7 @@ export class RaftWatch implements AsyncIterable<WatchMessage> {
     const withinMs = this.revision === 0 ? this.timeoutMs / 2 : Infinity;
     const socket = await openSocket(server, { path: "/watch", query: { ...query, ...from } }, end.signal, withinMs);
     const feed = socket === undefined ? this.eventFeed(id) : socketFeed(socket, start ?? { revision: 0, changes: 0 });
-    for await (const message of this.revision === 0 ? feed : toldOfCompaction(feed)) {
+    for await (const message of this.revision === 0 ? feed : reportingCompaction(feed)) {
       if (message.type === "created") this.id ??= idBefore(query["from"]) ?? String(message.revision);
       if (message.type === "changes") this.id = message.changes.at(-1)?.id ?? this.id;
       if (message.type === "progress") this.id = message.id;
@@ -120,8 +120,8 @@ export class RaftWatch implements AsyncIterable<WatchMessage> {
   }
 }
 
-/** After the start, the reader learns as a message that the next changes are gone. */
-async function* toldOfCompaction(feed: Feed): Feed {
+/** After the start, a compaction is reported as a message instead of an error. */
+async function* reportingCompaction(feed: Feed): Feed {
   try {
     yield* feed;
   } catch (error) {

@@ -1,11 +1,11 @@
-/** Writes: each takes effect once, even if the client sends it again. */
+/** Sends writes, each of which takes effect once even if it is retried. */
 
 import type { Api } from "./api.ts";
 import { checkArguments, checked, invalid, writeOptions } from "./arguments.ts";
 import { RaftError, sentenceOf } from "./errors.ts";
 import { type CallOptions, jsonWith, lineError } from "./http.ts";
 import { isObject, type JsonObject, jsonText, resultOf, toApi, type TxnJson, txnResultOf } from "./json.ts";
-import type { Ways } from "./pipeline.ts";
+import type { Transports } from "./pipeline.ts";
 import type { Bytes, Compare, Conditions, Operation, OperationResult, Txn, TxnResult, WriteOptions } from "./types.ts";
 
 /** The result of one operation of a batch, or its error. */
@@ -30,15 +30,15 @@ export async function transact(api: Api, txn: Txn, options: WriteOptions & CallO
 }
 
 /** The transaction as a command of a stream. A single operation is the shortest one. */
-function lineOf(api: Api, txn: Txn, writes: boolean): Ways<TxnResult>["line"] {
+function lineOf(api: Api, txn: Txn, writes: boolean): Transports<TxnResult>["line"] {
   const { success = [], ...others } = txn;
   const isPlain = Object.values<readonly unknown[] | undefined>(others).every((list = []) => list.length === 0);
   const [single] = isPlain && success.length === 1 ? success : [];
-  const decode = (answer: JsonObject): TxnResult => {
+  const decode = (reply: JsonObject): TxnResult => {
     api.hasUnmarkedWrites ||= writes;
-    const revision = Number(answer["revision"]);
-    if (single !== undefined) return { succeeded: true, results: [resultOf(answer)], revision };
-    return { ...txnResultOf(answer["txn"] as TxnJson), revision };
+    const revision = Number(reply["revision"]);
+    if (single !== undefined) return { succeeded: true, results: [resultOf(reply)], revision };
+    return { ...txnResultOf(reply["txn"] as TxnJson), revision };
   };
   return { operation: toApi(single ?? { txn }), decode };
 }
@@ -61,7 +61,7 @@ export async function change<Result>(
   const once = idempotencyKey === undefined ? {} : { idempotencyKey };
   const txn = { if: compares, success: [operation], failure };
   const written = transact(api, txn, { ...once, signal, timeoutMs }).catch((error: unknown) => {
-    throw withoutPlace(error);
+    throw withoutPath(error);
   });
   const { succeeded, results, revision } = await written;
   if (!succeeded) throw preconditionFailed(results[0]);
@@ -69,8 +69,8 @@ export async function change<Result>(
   return { revision, ...result } as Result;
 }
 
-/** The caller has made no transaction, so its places mean nothing. */
-function withoutPlace(error: unknown): unknown {
+/** The caller wrote no transaction, so the error must not name a path within one. */
+function withoutPath(error: unknown): unknown {
   if (!(error instanceof RaftError) || error.code !== "invalid_body") return error;
   return new RaftError(error.code, sentenceOf(error).replace(/^success\[0\]\.\w+\.(\w+)/, "`$1`"), error);
 }

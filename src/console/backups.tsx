@@ -43,7 +43,7 @@ export function BackupsView({ session }: { readonly session: Session }): VNode {
       {list.value?.backups.length === 0 && <p class="empty">There is no backup of this group yet.</p>}
       {list.value !== undefined && list.value.backups.length > 0 && (
         <Table
-          columns={["Copy of", "With all changes until", "Keys", "Size"]}
+          columns={["Copy of", "Changes until", "Keys", "Size"]}
           numbers={["Keys", "Size"]}
           rows={list.value.backups.map((backup) => ({
             key: backup.id,
@@ -85,8 +85,8 @@ function Restore({ session, backup, close }: RestoreOptions): VNode {
     const { verified = false, differing = 0 } = await session.admin.restore(options);
     setCompleted(completed + 1);
     if (differing > 0 || (isExact && !verified)) {
-      const cause = "Another program has written meanwhile, or the backup lacks the lifetime of a key.";
-      throw new Error(`The keys are written, but ${into} differs from the backup. ${cause}`);
+      const cause = "Another program wrote in the meantime, or the backup does not have the lifetime of a key.";
+      throw new Error(`The keys were written, but ${into} differs from the backup. ${cause}`);
     }
     location.hash = linkTo("data", { group: into });
   };
@@ -94,8 +94,8 @@ function Restore({ session, backup, close }: RestoreOptions): VNode {
   return (
     <Dialog title="Restore a state" action="Restore" perform={perform} close={close}>
       <p>
-        The last state has {plural(backup.until_keys ?? backup.keys, "key")}. Best restore it into a new group, look at
-        it, and then let your programs use that one.
+        The last state has {plural(backup.until_keys ?? backup.keys, "key")}. It is safest to restore it into a new
+        group, check the result, and then switch your programs to that group.
       </p>
       <Field label="Into the group" value={into} onInput={setInto} required />
       <Field

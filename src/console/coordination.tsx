@@ -1,4 +1,4 @@
-/** Locks, elections and leases: who holds them, who waits, and since when. */
+/** Shows locks, elections and leases with their holders and waiters. */
 
 import type { VNode } from "preact";
 import { type Lease, RaftError } from "../client/index.ts";
@@ -13,30 +13,30 @@ import type { Session } from "./session.ts";
 import { Table } from "./table.tsx";
 
 /** The holder, or a client that waits. */
-interface Place {
+interface Waiter {
   readonly key: string;
-  /** What the client has said of itself. */
+  /** The value that the client has supplied. */
   readonly label: string;
-  /** When it asked for its place. */
+  /** The time at which it joined the queue. */
   readonly since: Date | null;
 }
 
 interface Queue {
   readonly name: string;
   /** The first ones, in their order. The first of all holds the lock, or leads. */
-  readonly places: readonly Place[];
+  readonly waiters: readonly Waiter[];
   readonly count: number;
 }
 
 const shownAtOnce = 50;
-const shownPlaces = 6;
+const shownWaiters = 6;
 
 export function CoordinationView({ session }: { readonly session: Session }): VNode | null {
   return (
     <>
       <h1 class="unseen">Coordination</h1>
-      <Queues session={session} kind="locks" title="Locks" empty="Nobody holds a lock." />
-      <Queues session={session} kind="elections" title="Elections" empty="There is no election." />
+      <Queues session={session} kind="locks" title="Locks" empty="No lock is held." />
+      <Queues session={session} kind="elections" title="Elections" empty="There are no elections." />
       {session.rights.prefixes.length === 0 && <Leases session={session} />}
     </>
   );
@@ -65,21 +65,21 @@ function Queues({ session, kind, title, empty }: QueueOptions): VNode | null {
       {queues.value !== undefined && queues.value.length > 0 && (
         <Table
           columns={["Name", kind === "locks" ? "Holder" : "Leader", "Waiting"]}
-          rows={queues.value.map(({ name, places: [first, ...waiting], count }) => ({
+          rows={queues.value.map(({ name, waiters: [first, ...waiting], count }) => ({
             key: name,
             cells: [
               shownName(name),
-              first === undefined ? "nobody" : <Client session={session} place={first} />,
+              first === undefined ? "none" : <Client session={session} waiter={first} />,
               waiting.length === 0 ? (
-                "nobody"
+                "none"
               ) : (
                 <ol class="queue">
-                  {waiting.map((place) => (
-                    <li key={place.key}>
-                      <Client session={session} place={place} />
+                  {waiting.map((waiter) => (
+                    <li key={waiter.key}>
+                      <Client session={session} waiter={waiter} />
                     </li>
                   ))}
-                  {count > shownPlaces && <li>and {formatCount(count - shownPlaces)} more</li>}
+                  {count > shownWaiters && <li>and {formatCount(count - shownWaiters)} more</li>}
                 </ol>
               ),
             ],
@@ -90,16 +90,16 @@ function Queues({ session, kind, title, empty }: QueueOptions): VNode | null {
   );
 }
 
-function Client({ session, place }: { readonly session: Session; readonly place: Place }): VNode | null {
+function Client({ session, waiter }: { readonly session: Session; readonly waiter: Waiter }): VNode | null {
   return (
     <span>
-      <a href={linkTo("data", { group: session.group, key: place.key })}>{shownName(place.label)}</a>
-      {place.since !== null && <small> asked at {formatTime(place.since)}</small>}
+      <a href={linkTo("data", { group: session.group, key: waiter.key })}>{shownName(waiter.label)}</a>
+      {waiter.since !== null && <small> asked at {formatTime(waiter.since)}</small>}
     </span>
   );
 }
 
-/** Their places are keys below `locks/` and `elections/`, where a slash in a name is encoded. */
+/** Waiters are keys below `locks/` and `elections/`, where a slash in a name is encoded. */
 async function readQueues(session: Session, kind: "locks" | "elections"): Promise<readonly Queue[]> {
   const { prefixes } = session.rights;
   const names = prefixes.length === 0 ? [""] : prefixes.map((prefix) => encodeName(prefix));
@@ -118,16 +118,16 @@ function encodeName(name: string): string {
 
 async function readQueue(session: Session, kind: string, folder: string): Promise<Queue> {
   const [{ items, count }, page] = await Promise.all([
-    readOldest(session, folder, shownPlaces),
+    readOldest(session, folder, shownWaiters),
     // These have the times.
     listFolder(session, folder, null, 0),
   ]);
   const times = new Map(page.items.map((item) => [item.name, item.updatedAt]));
-  const places = items.map(({ name, value, createRevision }) => {
+  const waiters = items.map(({ name, value, createRevision }) => {
     const text = textIn(value ?? new Uint8Array(0)) ?? "";
     return { key: name, label: text === "" ? `token ${createRevision}` : text, since: times.get(name) ?? null };
   });
-  return { name: decodeURIComponent(folder.slice(kind.length + 1, -1)), places, count };
+  return { name: decodeURIComponent(folder.slice(kind.length + 1, -1)), waiters, count };
 }
 
 function Leases({ session }: { readonly session: Session }): VNode | null {
@@ -137,12 +137,12 @@ function Leases({ session }: { readonly session: Session }): VNode | null {
       <h2>Leases</h2>
       <Problem error={leases.error} retry={leases.reload} />
       {leases.value === undefined && leases.error === undefined && <Waiting />}
-      {leases.value?.total === 0 && <p class="empty">There is no lease.</p>}
+      {leases.value?.total === 0 && <p class="empty">There are no leases.</p>}
       {leases.value !== undefined && leases.value.total > 0 && (
         <>
           <Table
-            columns={["Lease", "Ends in", "Granted for", "Keys"]}
-            numbers={["Ends in", "Granted for", "Keys"]}
+            columns={["Lease", "Expires in", "Granted for", "Keys"]}
+            numbers={["Expires in", "Granted for", "Keys"]}
             rows={leases.value.shown.map(({ id, granted_ttl_ms: ttlMs, remaining_ms: remainingMs, keys }) => ({
               key: id,
               cells: [id, formatDuration(remainingMs), formatDuration(ttlMs), keys.length],
@@ -156,7 +156,7 @@ function Leases({ session }: { readonly session: Session }): VNode | null {
         </>
       )}
       <p class="muted">
-        Keys end with their lease. Those of locks and of keys with a lifetime of their own are left out.
+        Keys expire with their lease. The leases of locks, and of keys with their own lifetime, are not shown.
       </p>
     </section>
   );

@@ -131,13 +131,13 @@ export function SignIn({ error, signIn }: SignInOptions): VNode | null {
           value={token}
           onInput={setToken}
           required
-          hint="The deployment's API_TOKEN, or one that its admin has made for you."
+          hint="The deployment's API_TOKEN, or a token that an admin has created for you."
         />
         <label class="check">
           <input type="checkbox" checked={isKept} onChange={(event) => setKept(event.currentTarget.checked)} /> Keep it
           in this browser
         </label>
-        <Problem error={isUnknown(problem) ? "No such token. It may have ended, or was revoked." : problem} />
+        <Problem error={isUnknown(problem) ? "No such token. It may have expired or been revoked." : problem} />
         <button class="button main" disabled={isBusy}>
           Sign in
         </button>

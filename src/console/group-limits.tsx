@@ -1,4 +1,4 @@
-/** How much a group may store, and how much of its history stays readable. */
+/** Edits the storage limit and the history retention of a group. */
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
@@ -9,8 +9,8 @@ import type { Session } from "./session.ts";
 
 /** The field's label and hint, and how many of the API's units one of its own has. */
 const fields = [
-  ["max_bytes", "Megabytes at each node", "Empty: what the deployment allows.", 1e6],
-  ["keep_revisions", "Revisions in the history", "Or the hours below. Empty: as in the deployment.", 1],
+  ["max_bytes", "Megabytes per node", "Empty: what the deployment allows.", 1e6],
+  ["keep_revisions", "Revisions in the history", "Or the hours below. Empty: the deployment's default.", 1],
   ["keep_seconds", "Hours in the history", "", 3600],
 ] as const;
 
@@ -49,10 +49,10 @@ export function GroupLimits({ session, group, close }: Options): VNode | null {
   );
 }
 
-/** Null resets a limit. Throws for what is no number. */
+/** Null resets a limit. Throws if the text is not a positive number. */
 function limitOf(text: string, unit: number): number | null {
   if (text === "") return null;
   const limit = Math.round(Number(text) * unit);
   if (limit >= 1) return limit;
-  throw new Error(`“${text}” is no limit. Write a number, or leave it out for none.`);
+  throw new Error(`“${text}” is not a valid limit. Enter a number, or leave the field empty.`);
 }

@@ -25,7 +25,7 @@ export function GroupsView({ session }: { readonly session: Session }): VNode | 
         </Button>
       </div>
       <p class="muted">
-        Each group has its own nodes, keys and leader. One that nobody uses rests and costs storage only.
+        Each group has its own nodes, keys and leader. An unused group becomes idle, and costs only storage.
       </p>
       <Problem error={page.error} retry={page.reload} />
       {page.value === undefined && page.error === undefined && <Waiting />}
@@ -37,7 +37,7 @@ export function GroupsView({ session }: { readonly session: Session }): VNode | 
             key: group,
             cells: [
               <a href={linkTo("cluster", { group: group === defaultGroup ? "" : group })}>{group}</a>,
-              state === "idle" ? "rests" : state,
+              state,
               leader ?? "–",
               bytes === undefined || bytes === null ? "–" : formatBytes(bytes),
             ],
@@ -100,8 +100,8 @@ function DeleteGroup({ session, group, done, close }: DialogOptions & { readonly
     done();
   };
   return (
-    <Dialog title={`Delete ${group}?`} action="Delete for good" kind="danger" perform={perform} close={close}>
-      <p>All its keys, its history and its nodes are gone at once. Only a backup can bring them back.</p>
+    <Dialog title={`Delete ${group}?`} action="Delete permanently" kind="danger" perform={perform} close={close}>
+      <p>All its keys, its history and its nodes are deleted at once. Only a backup can bring them back.</p>
       <Field label={`Type ${group} to confirm`} value={typed} onInput={setTyped} required />
     </Dialog>
   );

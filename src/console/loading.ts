@@ -1,4 +1,4 @@
-/** Loads data for a view, once or again and again while somebody looks at it. */
+/** Loads data for a view, once or periodically while the page is visible. */
 
 import { useCallback, useEffect, useRef, useState } from "preact/hooks";
 
@@ -43,7 +43,7 @@ export function useLoaded<Value>(
       const pauseMs = latest.current.everyMs(value);
       if (pauseMs !== null) timer = setTimeout(whenVisible, pauseMs);
     };
-    /** A page that nobody sees asks for nothing. */
+    /** A hidden page sends no requests. */
     const whenVisible = (): void => {
       if (document.visibilityState === "visible") void run();
       else document.addEventListener("visibilitychange", whenVisible, { once: true });

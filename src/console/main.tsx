@@ -16,7 +16,7 @@ import { LiveView } from "./live/view.tsx";
 import { useLoaded } from "./loading.ts";
 import { type Route, useRoute } from "./route.ts";
 import { allRights, coversGroup, defaultGroup, describeRights, firstGroup, mayOpen, type Rights } from "./rights.ts";
-import { forgetToken, readToken, Session } from "./session.ts";
+import { clearToken, readToken, Session } from "./session.ts";
 import { TokensView } from "./tokens.tsx";
 
 function Console(): VNode | null {
@@ -28,7 +28,7 @@ function Console(): VNode | null {
   const session = useMemo(() => new Session(token, group, rights), [token, group, rights]);
   const live = useLoaded(() => hasStage(session), token);
   const signOut = (): void => {
-    forgetToken();
+    clearToken();
     setToken("");
   };
   if (entry.value === undefined && entry.error === undefined) return null;
@@ -50,7 +50,7 @@ function Console(): VNode | null {
 function Refusal({ rights, group }: { readonly rights: Rights; readonly group: string }): VNode | null {
   return (
     <section>
-      <h1>{coversGroup(rights, group) ? "This page is for admins" : `Your token does not open ${group}`}</h1>
+      <h1>{coversGroup(rights, group) ? "This page is for admins" : `Your token has no access to ${group}`}</h1>
       <p>{describeRights(rights)} An admin of the deployment can give you another one.</p>
     </section>
   );
@@ -75,5 +75,5 @@ function View({ session, route }: { readonly session: Session; readonly route: R
   }
 }
 
-const place = document.querySelector("#app");
-if (place !== null) render(<Console />, place);
+const root = document.querySelector("#app");
+if (root !== null) render(<Console />, root);

@@ -4,7 +4,7 @@ import type { ComponentChildren, TargetedInputEvent, VNode } from "preact";
 import { useEffect, useId, useRef, useState } from "preact/hooks";
 import { sentenceOf } from "./session.ts";
 
-/** An error that the user has to know of. Nothing without one. */
+/** Shows an error, or nothing if there is none. */
 export function Problem({
   error,
   retry,
@@ -25,7 +25,7 @@ interface ButtonOptions {
   readonly onClick: () => unknown;
   readonly kind?: "plain" | "main" | "danger";
   readonly disabled?: boolean;
-  /** What it acts on, if the words on it don't say so. For those who can't see the rest of the page. */
+  /** The target of the action for screen readers, if the label does not name it. */
   readonly of?: string;
 }
 
@@ -55,7 +55,7 @@ interface ConfirmOptions {
   readonly close: () => void;
 }
 
-/** Asks before something happens, and shows why it did not. */
+/** Confirms an action, and shows its error. */
 export function Dialog({ title, children, action, kind = "main", perform, close }: ConfirmOptions): VNode | null {
   const dialog = useRef<HTMLDialogElement>(null);
   const [problem, setProblem] = useState<unknown>();
@@ -137,7 +137,7 @@ export function Field({ label, value, onInput, hint, isSecret = false, required 
 /** After this time the user wants to know why. */
 const longMs = 4000;
 
-/** Reserves the place of what is loading, so that nothing jumps. */
+/** Reserves space for content that is loading, so that the layout does not shift. */
 export function Waiting({ rows = 3 }: { readonly rows?: number }): VNode | null {
   const [isLong, setLong] = useState(false);
   useEffect(() => {
@@ -149,7 +149,7 @@ export function Waiting({ rows = 3 }: { readonly rows?: number }): VNode | null 
       {Array.from({ length: rows }, (_, at) => (
         <span key={at} />
       ))}
-      {isLong && <p class="muted">This takes long. Under Cluster you see whether the group has a leader.</p>}
+      {isLong && <p class="muted">This is taking a while. The Cluster page shows whether the group has a leader.</p>}
     </div>
   );
 }

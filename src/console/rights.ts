@@ -1,4 +1,4 @@
-/** What the signed-in user may do, so that the page offers nothing else. */
+/** The rights of the signed-in user, which determine the actions that the page offers. */
 
 import type { Caller } from "../client/index.ts";
 
@@ -41,6 +41,6 @@ export function mayOpen(rights: Rights, view: string): boolean {
 export function describeRights({ role, groups, prefixes }: Rights): string {
   const verb = { reader: "read", writer: "read and write", admin: "administer" }[role];
   const keys = prefixes.length === 0 ? "all keys" : `the keys that begin with ${prefixes.join(" or ")}`;
-  const place = groups.includes("*") ? "" : ` in ${groups.join(" and ")}`;
-  return `Your token may ${verb} ${keys}${place}.`;
+  const scope = groups.includes("*") ? "" : ` in ${groups.join(" and ")}`;
+  return `Your token may ${verb} ${keys}${scope}.`;
 }

@@ -1,4 +1,4 @@
-/** The place in the console: a view and its parameters, in the part of the address that no server sees. */
+/** The route of the console: a view and its parameters, in the fragment of the URL. */
 
 import { useEffect, useState } from "preact/hooks";
 

@@ -33,7 +33,7 @@ export function keepToken(token: string, beyondTab: boolean): void {
   if (beyondTab) localStorage.setItem(storedToken, token);
 }
 
-export function forgetToken(): void {
+export function clearToken(): void {
   sessionStorage.removeItem(storedToken);
   localStorage.removeItem(storedToken);
 }

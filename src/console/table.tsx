@@ -1,4 +1,4 @@
-/** A table of things, each of which is a card on a phone. */
+/** A table whose rows become cards on a phone. */
 
 import type { ComponentChildren, VNode } from "preact";
 
@@ -6,7 +6,7 @@ interface Row {
   readonly key: string;
   /** One for each column. The first one names the row. */
   readonly cells: readonly ComponentChildren[];
-  /** Buttons for what can be done with it. */
+  /** The buttons of the row. */
   readonly actions?: ComponentChildren;
   readonly kind?: string;
 }

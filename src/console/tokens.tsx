@@ -1,4 +1,4 @@
-/** Who may do what: tokens with roles, groups, prefixes and quotas. */
+/** The tokens view: roles, groups, prefixes and quotas. */
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
@@ -48,10 +48,10 @@ export function TokensView({ session }: { readonly session: Session }): VNode | 
       )}
       <Problem error={page.error} retry={page.reload} />
       {page.value === undefined && page.error === undefined && <Waiting />}
-      {page.value?.tokens.length === 0 && <p class="empty">There is no token yet.</p>}
+      {page.value?.tokens.length === 0 && <p class="empty">There are no tokens yet.</p>}
       {page.value !== undefined && page.value.tokens.length > 0 && (
         <Table
-          columns={["Name", "Role", "Groups", "Keys", "Limits", "Ends"]}
+          columns={["Name", "Role", "Groups", "Keys", "Limits", "Expires"]}
           rows={page.value.tokens.map((token) => ({
             key: token.id,
             cells: [
@@ -104,7 +104,7 @@ export function TokensView({ session }: { readonly session: Session }): VNode | 
           close={() => setDialog(null)}
           perform={() => rotate(dialog.rotates)}
         >
-          <p>The present secret stops working in one hour. Until then both work.</p>
+          <p>The current secret stops working in one hour. Until then both work.</p>
         </Dialog>
       )}
       {dialog !== null && dialog !== "new" && "revokes" in dialog && (
@@ -118,7 +118,7 @@ export function TokensView({ session }: { readonly session: Session }): VNode | 
             page.reload();
           }}
         >
-          <p>Its open connections end at once, and its requests are refused within ten seconds.</p>
+          <p>Its open connections are closed at once, and its requests are refused within ten seconds.</p>
         </Dialog>
       )}
     </section>
@@ -129,7 +129,7 @@ function limitsOf({ keys, bytes, requests_per_second: rate }: Quotas): string[] 
   return [
     ...(keys === null ? [] : [plural(keys, "key")]),
     ...(bytes === null ? [] : [formatBytes(bytes)]),
-    ...(rate === null ? [] : [`${formatCount(rate)} requests a second`]),
+    ...(rate === null ? [] : [`${formatCount(rate)} requests per second`]),
   ];
 }
 
@@ -139,7 +139,7 @@ interface UseOptions {
   readonly close: () => void;
 }
 
-/** What the keys of a token take up in the present group. */
+/** Shows the usage of a token in the current group. */
 function TokenUse({ session, token, close }: UseOptions): VNode | null {
   const usage = useLoaded(() => session.admin.usage(token.id), token.id);
   const { keys, bytes } = token.quotas;
@@ -147,7 +147,7 @@ function TokenUse({ session, token, close }: UseOptions): VNode | null {
     <Dialog title={`What ${token.name} uses`} close={close}>
       <p>
         The keys {token.prefixes.length === 0 ? "" : `that begin with ${token.prefixes.join(" or ")}`} in the group{" "}
-        <strong>{session.group}</strong>, whoever wrote them:
+        <strong>{session.group}</strong>, regardless of their author:
       </p>
       <Problem error={usage.error} retry={usage.reload} />
       {usage.value === undefined && usage.error === undefined && <Waiting rows={2} />}
@@ -212,13 +212,7 @@ function NewToken({ session, done, close }: NewOptions): VNode | null {
   };
   return (
     <Dialog title="New token" action="Create" perform={perform} close={close}>
-      <Field
-        label="Name"
-        value={name}
-        onInput={setName}
-        required
-        hint="Of the person or the program that will use it."
-      />
+      <Field label="Name" value={name} onInput={setName} required hint="The person or program that will use it." />
       <label class="field">
         <span>Role</span>
         <select value={role} onChange={(event) => setRole(event.currentTarget.value as TokenRole)}>
@@ -236,7 +230,7 @@ function NewToken({ session, done, close }: NewOptions): VNode | null {
           hint="Separated by commas. Empty: all."
         />
       )}
-      <Field label="Ends after" value={ttl} onInput={setTtl} hint="30d, 12h or 10m. Empty: never." />
+      <Field label="Expires after" value={ttl} onInput={setTtl} hint="30d, 12h or 10m. Empty: never." />
       <details>
         <summary>Limits</summary>
         {limits.fields}
@@ -270,7 +264,7 @@ function useLimits(before?: Quotas): { readonly fields: VNode; readonly read: ()
       <>
         <Field label="Keys" value={keys} onInput={setKeys} hint="Empty: no limit." />
         <Field label="Megabytes" value={megabytes} onInput={setMegabytes} />
-        <Field label="Requests a second" value={requests} onInput={setRequests} />
+        <Field label="Requests per second" value={requests} onInput={setRequests} />
       </>
     ),
     read: () => ({
@@ -281,12 +275,12 @@ function useLimits(before?: Quotas): { readonly fields: VNode; readonly read: ()
   };
 }
 
-/** Throws for what is no number. */
+/** Throws if the text is not a positive number. */
 function limitIn(name: keyof Quotas, text: string, unit = 1): Partial<Quotas> {
   if (text.trim() === "") return {};
   const limit = Math.round(Number(text) * unit);
   if (limit >= 1) return { [name]: limit };
-  throw new Error(`“${text}” is no limit. Write a number, or leave it out for none.`);
+  throw new Error(`“${text}” is not a valid limit. Enter a number, or leave the field empty.`);
 }
 
 function wordsIn(text: string): string[] {

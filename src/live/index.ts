@@ -7,30 +7,30 @@
 
 import { Pinger } from "../client/pinger.ts";
 
-/** A connection to the object, as others see it. */
+/** A connection to the object, as other clients see it. */
 export interface Connection<Data = unknown> {
   readonly id: string;
-  /** What the Worker says about it. */
+  /** The data that the Worker has attached to the connection. */
   readonly data: Data;
 }
 
 export interface LiveOptions<State = unknown, Message = unknown, Data = unknown> {
   /**
-   * Takes the result of the read method that the Worker has named as `state`. Called at the start, and again when messages were
-   * missed that the object does not keep any more. All later messages follow from this state on.
+   * Receives the result of the read method that the Worker has named as `state`. Called at the start, and again after
+   * missed messages that the object no longer stores. All later messages follow this state.
    */
   onState?(state: State, details: { readonly missed: boolean }): void;
-  /** Takes each message once, in the order of the object. */
+  /** Receives each message once, in the object's order. */
   onMessage?(message: Message, topic: string): void;
-  /** Takes the connections to a topic, at the start and after each change. */
+  /** Receives the connections to a topic, at the start and after each change. */
   onConnections?(connections: readonly Connection<Data>[], topic: string): void;
-  /** Called when the connection begins, and when it is lost. It comes back by itself. */
+  /** Called when the connection opens, and when it is lost. It reconnects automatically. */
   onStatus?(isConnected: boolean): void;
-  /** Called when the object has refused the connection, for example because `state` throws. It is tried again. */
+  /** Called when the object refuses the connection, for example because `state` throws. The connection is retried. */
   onError?(error: Error): void;
 }
 
-/** The server has refused a message or the connection, or has not answered in time. */
+/** The server refused a message or the connection, or did not respond in time. */
 export class LiveError extends Error {
   override readonly name: string;
 
@@ -40,13 +40,13 @@ export class LiveError extends Error {
   }
 }
 
-/** A message waits for its answer for this long, through as many connections as it takes. */
-const answerMs = 60_000;
-/** A connection that leaves a message unanswered for this long is replaced. */
-const lookMs = 15_000;
+/** A message waits this long for its response, across reconnections. */
+const responseTimeoutMs = 60_000;
+/** If a message has no response for this long, the connection is replaced. */
+const checkIntervalMs = 15_000;
 const maxMessageLength = 65_536;
 const firstPauseMs = 200;
-const longestPauseMs = 10_000;
+const maxPauseMs = 10_000;
 const handlers = ["onState", "onMessage", "onConnections", "onStatus", "onError"];
 
 type Frame =
@@ -69,7 +69,7 @@ type Frame =
   | { readonly type: "error"; readonly id: number; readonly name: string; readonly message: string }
   | { readonly type: "failed"; readonly reason: string };
 
-interface Unanswered {
+interface PendingMessage {
   readonly text: string;
   readonly sinceMs: number;
   readonly resolve: (value: unknown) => void;
@@ -77,7 +77,7 @@ interface Unanswered {
 }
 
 export class LiveConnection {
-  /** How others see this connection. Undefined until it has begun. */
+  /** The id under which other clients see this connection. Undefined until it has opened. */
   id: string | undefined;
   private readonly address: URL;
   private readonly options: LiveOptions;
@@ -85,7 +85,7 @@ export class LiveConnection {
   /** The last message seen. Null before the first connection. */
   private seen: number | null = null;
   private sent = 0;
-  private readonly unanswered = new Map<number, Unanswered>();
+  private readonly pending = new Map<number, PendingMessage>();
   private readonly topics = new Map<string, Map<string, Connection>>();
   private pauseMs = firstPauseMs;
   private pinger: Pinger | undefined;
@@ -99,13 +99,13 @@ export class LiveConnection {
     address.protocol = address.protocol.replace("http", "ws");
     address.searchParams.set("key", crypto.randomUUID());
     address.searchParams.set("lines", "true");
-    this.timer = setInterval(() => this.look(), lookMs);
+    this.timer = setInterval(() => this.checkPending(), checkIntervalMs);
     this.open();
   }
 
   /**
-   * Sends a message to the object's `onMessage`, which takes it once and in order, also through an outage. Returns what the
-   * method returns. Throws its error, or a `LiveError` if there is no answer within a minute.
+   * Sends a message to the object's `onMessage`, which receives it once and in order, even across an outage. Returns the
+   * method's result. Throws its error, or a `LiveError` if there is no response within a minute.
    */
   send<Result = unknown>(message: unknown): Promise<Result> {
     this.sent += 1;
@@ -114,7 +114,7 @@ export class LiveConnection {
     return new Promise<Result>((resolve, reject) => {
       if (text.length > maxMessageLength) return reject(new RangeError("The message is too long."));
       if (this.isClosed) return reject(new LiveError("This connection was closed."));
-      this.unanswered.set(id, { text, sinceMs: Date.now(), resolve: (value) => resolve(value as Result), reject });
+      this.pending.set(id, { text, sinceMs: Date.now(), resolve: (value) => resolve(value as Result), reject });
       if (this.socket?.readyState === 1) this.socket.send(text);
     });
   }
@@ -135,7 +135,7 @@ export class LiveConnection {
         (text) => socket.send(text),
         () => this.reopen(),
       );
-      for (const { text } of this.unanswered.values()) socket.send(text);
+      for (const { text } of this.pending.values()) socket.send(text);
       this.options.onStatus?.(true);
     });
     socket.addEventListener("message", ({ data }) => {
@@ -168,23 +168,23 @@ export class LiveConnection {
       },
       this.pauseMs * (0.5 + Math.random() / 2),
     );
-    this.pauseMs = Math.min(this.pauseMs * 2, longestPauseMs);
+    this.pauseMs = Math.min(this.pauseMs * 2, maxPauseMs);
   }
 
-  private look(): void {
+  private checkPending(): void {
     const nowMs = Date.now();
-    for (const [id, { sinceMs, reject }] of this.unanswered) {
-      if (nowMs - sinceMs < answerMs) break;
-      this.unanswered.delete(id);
-      reject(new LiveError("There was no answer in time. The message may have taken effect."));
+    for (const [id, { sinceMs, reject }] of this.pending) {
+      if (nowMs - sinceMs < responseTimeoutMs) break;
+      this.pending.delete(id);
+      reject(new LiveError("There was no response in time. The message may have taken effect."));
     }
     if (this.socket?.readyState !== 1) return;
-    const [oldest] = this.unanswered.values();
-    const isStuck = oldest !== undefined && nowMs - Math.max(oldest.sinceMs, this.openedMs) >= lookMs;
+    const [oldest] = this.pending.values();
+    const isStuck = oldest !== undefined && nowMs - Math.max(oldest.sinceMs, this.openedMs) >= checkIntervalMs;
     if (isStuck) this.reopen();
   }
 
-  /** The error of a handler is reported like that of any listener, and must not cost the lines that follow. */
+  /** Reports the error of a handler like that of any listener, so that the following lines are still processed. */
   private takeLine(line: string): void {
     try {
       this.take(frameIn(line));
@@ -196,14 +196,14 @@ export class LiveConnection {
   }
 
   private take(frame: Frame): void {
-    const { options, unanswered } = this;
+    const { options, pending } = this;
     switch (frame.type) {
       case "state":
         this.id = frame.id;
         this.seen = frame.number;
         for (const [topic, connected] of Object.entries(frame.connected)) {
           this.topics.set(topic, new Map(connected.map((one) => [one.id, one])));
-          this.tellConnections(topic);
+          this.notifyConnections(topic);
         }
         options.onState?.(frame.state, { missed: frame.missed });
         return;
@@ -218,27 +218,27 @@ export class LiveConnection {
           if (frame.type === "joined") this.topics.get(frame.topic)?.set(one.id, one);
           else this.topics.get(frame.topic)?.delete(one.id);
         }
-        this.tellConnections(frame.topic);
+        this.notifyConnections(frame.topic);
         return;
       case "result":
-        unanswered.get(frame.id)?.resolve(frame.value);
-        unanswered.delete(frame.id);
+        pending.get(frame.id)?.resolve(frame.value);
+        pending.delete(frame.id);
         return;
       case "error":
-        unanswered.get(frame.id)?.reject(new LiveError(frame.message, frame.name));
-        unanswered.delete(frame.id);
+        pending.get(frame.id)?.reject(new LiveError(frame.message, frame.name));
+        pending.delete(frame.id);
         return;
       case "failed":
         this.fail(new LiveError(frame.reason));
     }
   }
 
-  private tellConnections(topic: string): void {
+  private notifyConnections(topic: string): void {
     this.options.onConnections?.([...(this.topics.get(topic)?.values() ?? [])], topic);
   }
 
   private fail(error: LiveError): void {
-    this.pauseMs = longestPauseMs;
+    this.pauseMs = maxPauseMs;
     this.reopen();
     if (this.options.onError !== undefined) this.options.onError(error);
     else if ("reportError" in globalThis) reportError(error);
@@ -249,8 +249,8 @@ export class LiveConnection {
     clearInterval(this.timer);
     this.pinger?.stop();
     this.socket?.close();
-    for (const { reject } of this.unanswered.values()) reject(reason);
-    this.unanswered.clear();
+    for (const { reject } of this.pending.values()) reject(reason);
+    this.pending.clear();
   }
 }
 

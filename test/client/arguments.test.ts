@@ -11,10 +11,22 @@ const circle: { self?: object } = {};
 circle.self = circle;
 
 test.each<[string, () => Promise<unknown>, string]>([
-  ["a value that contains itself", () => raft.putJson("a", circle), "invalid_body: The value has no JSON."],
-  ["a bigint as JSON", () => raft.putJson("a", 1n), "invalid_body: The value has no JSON."],
-  ["such metadata", () => raft.put("a", "b", { metadata: circle }), "invalid_body: The value has no JSON."],
-  ["such metadata in a batch", () => raft.batch([{ put: { key: "a", value: "b", metadata: circle } }]), "no JSON."],
+  [
+    "a value that contains itself",
+    () => raft.putJson("a", circle),
+    "invalid_body: The value cannot be serialized as JSON.",
+  ],
+  ["a bigint as JSON", () => raft.putJson("a", 1n), "invalid_body: The value cannot be serialized as JSON."],
+  [
+    "such metadata",
+    () => raft.put("a", "b", { metadata: circle }),
+    "invalid_body: The value cannot be serialized as JSON.",
+  ],
+  [
+    "such metadata in a batch",
+    () => raft.batch([{ put: { key: "a", value: "b", metadata: circle } }]),
+    "serialized as JSON.",
+  ],
   ["no date", () => raft.put("a", "b", { expiresAt: new Date("soon") }), "`expiresAt` must be RFC 3339"],
   [
     "no address",
@@ -100,9 +112,9 @@ test.each<[string, readonly unknown[], string]>([
   ["txn", [{ success: [{ delete: { start: "b", end: null } }] }], "`end` must be text or bytes"],
   ["batch", [[{ delete: { start: null, end: "c" } }]], "`start` must be text or bytes"],
   ["copy", ["a", "b", { revision: Number.NaN }], "revision must be an integer"],
-  ["move", ["a", "\uD800"], "half a surrogate pair"],
-  ["putJson", ["a", Promise.resolve(1)], "no JSON"],
-  ["putJson", ["a", { users: new Map([[1, 2]]) }], "no JSON"],
+  ["move", ["a", "\uD800"], "unpaired surrogate"],
+  ["putJson", ["a", Promise.resolve(1)], "serialized as JSON"],
+  ["putJson", ["a", { users: new Map([[1, 2]]) }], "serialized as JSON"],
   ["batch", [["a"]], "An operation must be an object"],
   ["revert", ["a", 1, { ifRevision: 2, ifPresent: true }], "Use only one"],
   ["history", [".."], "invalid_key"],

@@ -28,11 +28,15 @@ test("a group tolerates the loss of less than half of its voters", () => {
 });
 
 test.each([
-  ["all is well", [node("n1"), node("n2"), node("n3")], "good: All 3 nodes respond. One may fail and clients go on."],
+  [
+    "all is well",
+    [node("n1"), node("n2"), node("n3")],
+    "good: All 3 nodes respond. One can fail without affecting clients.",
+  ],
   [
     "one is gone",
     [node("n1"), node("n2", { reachable: false }), node("n3")],
-    "notice: n2 does not respond. No further one may fail.",
+    "notice: n2 does not respond. The group cannot tolerate another failure.",
   ],
   [
     "the majority is gone",
@@ -42,17 +46,17 @@ test.each([
   [
     "a follower is slow",
     [node("n1"), node("n2", { round_trip_ms: 310 }), node("n3", { round_trip_ms: 20 })],
-    "notice: n2 takes long to answer n1. Writes do not wait for it.",
+    "notice: n2 takes long to respond to n1. Writes do not wait for it.",
   ],
   [
     "the leader is slow",
     [node("n1"), node("n2", { round_trip_ms: 310 }), node("n3", { round_trip_ms: 320 })],
-    "notice: n2 and n3 take long to answer n1, so writes are slow.",
+    "notice: n2 and n3 take long to respond to n1, so writes are slow.",
   ],
   [
     "one is cut off from the others",
     [node("n1", { leader: "n1" }), node("n2", { leader: null }), node("n3", { leader: "n1" })],
-    "notice: n2 does not hear from n1. No further one may fail.",
+    "notice: n2 does not hear from n1. The group cannot tolerate another failure.",
   ],
   [
     "there is little room",
@@ -75,10 +79,10 @@ test("the storage that is full first is named, once it matters", () => {
     node(id, { store: { bytes, limit: 10e9, full: false, full_in_ms: days * 86_400_000 } });
   const textsOf = (...nodes: NodeState[]) => findingsIn(state(nodes)).map(({ text }) => text);
   expect(textsOf(filled("n1", 1e6, 18), filled("n2", 1e6, 17), node("n3"))).toEqual([
-    "All 3 nodes respond. One may fail and clients go on.",
+    "All 3 nodes respond. One can fail without affecting clients.",
   ]);
   expect(textsOf(filled("n1", 4e9, 18), filled("n2", 4e9, 17), node("n3"))).toEqual([
-    "At the present rate n2 is full in 17 days (4.0 GB of 10.0 GB).",
+    "At the current rate, n2 will be full in 17 days (4.0 GB of 10.0 GB).",
   ]);
 });
 

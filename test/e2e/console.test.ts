@@ -78,14 +78,14 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     await page.getByRole("textbox", { name: "Value" }).fill("12");
     await put("shop/apples/price", "11");
     await page.getByRole("button", { name: "Save" }).click();
-    await page.getByText("Somebody was faster").waitFor();
+    await page.getByText("Someone else has changed this key").waitFor();
     expect(await page.getByLabel("Difference").textContent()).toBe("- 11\n+ 12\n");
     expect(await get("shop/apples/price")).toBe("11");
-    await page.getByRole("button", { name: "Go on editing" }).press("Enter");
+    await page.getByRole("button", { name: "Keep editing" }).press("Enter");
     await expect.poll(() => page.locator(":focus").getAttribute("aria-label"), patience).toBe("Value");
     await put("shop/apples/price", "11");
     await page.getByRole("button", { name: "Save" }).click();
-    await page.getByRole("button", { name: "Replace theirs by mine" }).click();
+    await page.getByRole("button", { name: "Replace theirs with mine" }).click();
     await page.getByRole("button", { name: "Edit" }).waitFor();
     expect(await get("shop/apples/price")).toBe("12");
     await page.close();
@@ -128,7 +128,7 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     await Promise.all(keys.map((key) => put(key, `value of ${key}`)));
     const page = await open("#/data?prefix=old/");
     await page.getByRole("button", { name: "Rename all…" }).click();
-    await page.getByRole("textbox", { name: "New beginning" }).fill("new/ü/");
+    await page.getByRole("textbox", { name: "New prefix" }).fill("new/ü/");
     await page.getByRole("button", { name: "Rename", exact: true }).click();
     await page.getByRole("navigation", { name: "Folder" }).getByRole("link", { name: "ü/" }).waitFor();
     const left = await fetch(new URL("/v1/kv?prefix=old/", cluster.url));
@@ -173,7 +173,7 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     const page = await open(`#/data?prefix=past/&revision=${revision - 1}`);
     await page.getByRole("button", { name: "Put all back…" }).click();
     await page.getByRole("button", { name: "Put back", exact: true }).click();
-    await page.getByText("Put back 1 key. Kept the present value of 1 key.").waitFor();
+    await page.getByText("Put back 1 key. Kept the current value of 1 key.").waitFor();
     expect([await get("past/a"), await get("past/b")]).toEqual(["then", "now"]);
     await page.close();
   });
@@ -217,8 +217,8 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     await fetch(path, { method: "PUT", body: JSON.stringify({ max_bytes: 5_000_000, keep_revisions: 10 }) });
     const page = await open("#/groups");
     await page.getByRole("button", { name: "Limits… of small" }).click();
-    expect(await page.getByLabel("Megabytes at each node").inputValue()).toBe("5");
-    await page.getByLabel("Megabytes at each node").fill("7.5");
+    expect(await page.getByLabel("Megabytes per node").inputValue()).toBe("5");
+    await page.getByLabel("Megabytes per node").fill("7.5");
     await page.getByLabel("Revisions in the history").fill("");
     await page.getByRole("button", { name: "Save" }).click();
     await expect.poll(() => page.getByRole("dialog").count(), patience).toBe(0);

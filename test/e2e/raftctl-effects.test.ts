@@ -53,7 +53,7 @@ describe("a group that is named", () => {
 });
 
 test.each([
-  ["--into other --exact --yes", "name the group whose backup to take"],
+  ["--into other --exact --yes", "name the source group"],
   ["--group other --into other --exact --yes --only ''", "--only is empty"],
   ["--group default --into other --exact --yes --prefix ''", "--prefix is empty"],
   ["--into other --only a/ --prefix ''", "--prefix is empty"],

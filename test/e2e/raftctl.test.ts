@@ -204,7 +204,7 @@ test("a mistake is told with what to do about it", async () => {
   const errorsOf = async (...words: readonly string[]) => (await run(words)).errors;
   expect(await errorsOf("gett", "a")).toBe("raftctl: unknown command 'gett'\n(Did you mean get?)\n");
   expect(await errorsOf("put", "a", "two", "words")).toContain("must be in quotes");
-  expect(await errorsOf("put", "a", "-- Ada")).toContain("must stand behind --");
+  expect(await errorsOf("put", "a", "-- Ada")).toContain("must follow --");
   expect(await errorsOf("put", "", "x")).toBe("raftctl: The key is empty.\n");
   expect(await errorsOf("put", "k\uFFFD", "x")).toContain("not UTF-8.\nWrite its bytes with --hex");
   expect(await errorsOf("del", "", "--from-key")).toContain("This deletes all keys");
@@ -251,7 +251,7 @@ test("a wrong token is told apart from a missing one", async () => {
   const url = `http://127.0.0.1:${(server.address() as { readonly port: number }).port}`;
   const missing = await run(["get", "a"], { url });
   expect(missing.code).toBe(5);
-  expect(missing.errors).toContain("needs a token");
+  expect(missing.errors).toContain("requires a token");
   expect((await run(["get", "a", "--token", "wrong"], { url })).errors).toContain("does not accept the token");
   expect((await run(["status", "--token", "wrong"], { url })).errors).toContain("does not accept the token");
   server.close();
@@ -278,10 +278,10 @@ test("the exit code says what to do", async () => {
   const startMs = performance.now();
   const absent = await run(["put", "k", "v"], { url });
   expect(absent).toMatchObject({ code: 4, output: "" });
-  expect(absent.errors).toContain(`No server runs at ${url}.`);
+  expect(absent.errors).toContain(`No server is running at ${url}.`);
   expect(performance.now() - startMs).toBeLessThan(5000);
   for (const words of [["watch"], ["lock", "l", "--", "true"], ["status"]]) {
-    expect((await run(words, { url })).errors).toContain(`No server runs at ${url}.`);
+    expect((await run(words, { url })).errors).toContain(`No server is running at ${url}.`);
   }
 });
 
@@ -330,7 +330,7 @@ test("a command ends when its lock is lost", async () => {
   await fetch(new URL(`/v1/leases/${lease}`, cluster.url), { method: "DELETE" });
   const { code, errors } = await holder;
   expect(code).toBe(125);
-  expect(errors).toContain("The lock is lost");
+  expect(errors).toContain("The lock was lost");
 });
 
 test("a name is one lock, whichever API the holders use", async () => {

@@ -1,4 +1,4 @@
-/** Writes a backup to a file, and sends it back. */
+/** Writes a backup to a file, and uploads it for a restore. */
 
 import { createReadStream, readFileSync, statSync } from "node:fs";
 import { pipeline, Readable } from "node:stream";
@@ -40,7 +40,7 @@ interface End {
   readonly content: string;
 }
 
-/** A file changes when the backup is complete. Only its owner can read a new one. */
+/** Replaces a file only when the backup is complete. Only its owner can read a new file. */
 export async function save(
   path: string,
   flags: BackupFlags,
@@ -59,7 +59,7 @@ export async function save(
         yield chunk;
       }
     } catch (error) {
-      // The connection has ended, which the last line shows.
+      // The connection was lost. The check of the last line reports that.
       if (!(error instanceof TypeError)) throw error;
     }
     end = endOf(tail.toString("utf8"));

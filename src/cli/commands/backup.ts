@@ -3,7 +3,7 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Command, Option } from "commander";
-import { mayPass } from "../../client/errors.ts";
+import { isTransient } from "../../client/errors.ts";
 import { type ImportResult, RaftError } from "../../client/index.ts";
 import {
   type Context,
@@ -21,7 +21,7 @@ import { formatBytes, formatCount, plural } from "../terminal/format.ts";
 import { showElapsed } from "../terminal/progress.ts";
 import { type BackupFlags, importOptionsOf, type RestoreFlags, save, send } from "./backup-file.ts";
 
-/** An interrupted restore is repeated so often, and goes on where it stopped. */
+/** An interrupted restore is attempted this often, and resumes where it stopped. */
 const maxAttempts = 5;
 const retryMs = 1000;
 
@@ -29,12 +29,12 @@ export function addBackupCommands(program: Command): void {
   const backup = program
     .command("backup")
     .description("save all keys at one revision, with types, metadata and lifetimes")
-    .argument("[file]", "compressed if its name ends with .gz; - is standard output; default: the bucket of the server")
-    .option("--prefix <text>", "only keys that begin with it")
+    .argument("[file]", "compressed if its name ends with .gz; - is standard output; default: the server's bucket")
+    .option("--prefix <text>", "only keys with this prefix")
     .option("--revision <number>", "the state at this revision", parseCount)
-    .option("--allow-empty", "replace the file even by a backup without keys")
+    .option("--allow-empty", "replace the file even if the backup has no keys")
     .option("--list", "print the backups in the bucket")
-    .option("--former", "with --list: those of deleted groups that had this name")
+    .option("--former", "with --list: backups of deleted groups that had this name")
     .action(async (path: string | undefined, flags: BackupFlags) => {
       const context = contextOf(backup);
       if (flags.list === true) await listBackups(flags, context);
@@ -45,25 +45,27 @@ export function addBackupCommands(program: Command): void {
   const restore = program
     .command("restore")
     .description("write the keys of a backup, or of a dump of etcd, Consul or Workers KV")
-    .argument("[file]", "- is standard input; default: the newest state in the bucket of the server")
-    .option("--into <group>", "group that gets the keys; for a file the default is --group", parseName)
-    .option("--time <time>", "take the state at this time from the bucket, such as 2030-01-31T18:00:00Z")
-    .option("--revision <number>", "take the state at this revision from the bucket", parseCount)
-    .option("--former", "take a backup of a deleted group that had this name")
-    .option("--only <prefix>", "take only keys that begin with it from the bucket")
+    .argument("[file]", "- is standard input; default: the newest state in the server's bucket")
+    .option("--into <group>", "group to restore into; for a file the default is --group", parseName)
+    .option("--time <time>", "restore the state at this time from the bucket, such as 2030-01-31T18:00:00Z")
+    .option("--revision <number>", "restore the state at this revision from the bucket", parseCount)
+    .option("--former", "use a backup of a deleted group that had this name")
+    .option("--only <prefix>", "restore only keys with this prefix from the bucket")
     .option("--prefix <text>", "prefix of the new keys")
     .option("--exact", "roll back: also delete the keys that the state in the bucket does not have")
     .option("--allow-empty", "with --exact: delete keys even if that state has none")
     .option("-y, --yes", "with --exact: do not ask")
     .option("--keep-existing", "do not replace keys that exist")
     .option("--dry-run", "only check the backup, and say what would change")
-    .addOption(new Option("--lease-ttl <duration>", "lifetime of leases whose dump lacks it").argParser(parseLifetime))
+    .addOption(
+      new Option("--lease-ttl <duration>", "lifetime of leases for which the dump has none").argParser(parseLifetime),
+    )
     .option("--accept-loss", "restore a dump that shows signs of missing keys or damaged values")
-    .option("--continue <id>", "go on with an interrupted restore")
+    .option("--continue <id>", "resume an interrupted restore")
     .action(async (path: string | undefined, flags: RestoreFlags) => {
       if ((flags.only !== undefined || flags.exact === true) && (flags.only === "" || flags.prefix === "")) {
         const empty = flags.only === "" ? "--only" : "--prefix";
-        throw new CliError(`${empty} is empty.`, exitCode.usage, "Give a prefix, or leave it out.");
+        throw new CliError(`${empty} is empty.`, exitCode.usage, "Give a prefix, or omit the option.");
       }
       const [source, target] = [contextOf(restore), contextOf(restore, flags.into)];
       if (flags.exact === true && flags.into !== undefined) {
@@ -87,8 +89,8 @@ async function confirmExact(flags: RestoreFlags, source: Context, target: Contex
   const { only, prefix = only ?? "", yes, dryRun } = flags;
   const [from, into] = [source.connection.group, target.connection.group];
   if (!isNamed && from !== into) {
-    const advice = `To roll ${into} back to a backup of its own, add --group ${into}.`;
-    throw new CliError("With --exact, name the group whose backup to take with --group.", exitCode.usage, advice);
+    const advice = `To roll ${into} back to its own backup, add --group ${into}.`;
+    throw new CliError("With --exact, name the source group with --group.", exitCode.usage, advice);
   }
   if (dryRun === true) return;
   const keys = prefix === "" ? "all keys" : `the keys that begin with ${JSON.stringify(prefix)}`;
@@ -102,7 +104,7 @@ async function reportRestore(result: ImportResult, flags: RestoreFlags, target: 
   if (deleted > 0) counts.push(`${deleted} deleted`);
   if (result.time !== undefined) counts.push(`as of revision ${result.revision} at ${result.time}`);
   if (result.verified === true && flags.dryRun !== true) counts.push("verified");
-  const means = flags.dryRun === true ? "Nothing was written. A restore means: " : "";
+  const means = flags.dryRun === true ? "Nothing was written. A restore would result in: " : "";
   await reportChange(target, result, means + counts.join(", "));
   for (const loss of result.losses ?? []) output.note(loss, "yellow");
   if (expired > 0 && flags.leaseTtl === undefined && result.format !== "workers-kv") {
@@ -110,21 +112,22 @@ async function reportRestore(result: ImportResult, flags: RestoreFlags, target: 
   }
   if (result.from !== undefined) {
     const isEmpty = created + replaced + skipped + expired === 0;
-    if (isEmpty) output.note(`The backup of ${result.from} has no such keys at that moment.`, "yellow");
+    if (isEmpty) output.note(`The backup of ${result.from} has no such keys at that time.`, "yellow");
     else if (!output.isJson) output.note(`from the backup of ${result.from}`);
   }
   if (Date.parse(result.time ?? "") < Date.parse(flags.time ?? "")) {
-    output.note(`No backup has the state of ${flags.time}. This is the last one before it.`, "yellow");
+    output.note(`No backup has the state at ${flags.time}. This is the last one before it.`, "yellow");
   }
-  if (result.revoked !== undefined) output.note(`Left out: ${plural(result.revoked, "revoked token")}.`, "yellow");
-  if (result.remembered === true) output.note("An earlier attempt has written keys. They were not written again.");
+  if (result.revoked !== undefined) output.note(`Skipped ${plural(result.revoked, "revoked token")}.`, "yellow");
+  if (result.remembered === true)
+    output.note("An earlier attempt already wrote some keys. They were not written again.");
   if (result.revision_raised === false) {
     output.note("The nodes run an earlier release, so fencing tokens may be lower than those of the source.", "yellow");
   }
   if (extra > 0) output.note(`The group also has ${plural(extra, "key")} that the backup does not have.`, "yellow");
   const isWrong = flags.keepExisting !== true && (differing > 0 || (flags.exact === true && extra > 0));
   if (!isWrong) return;
-  const sentence = `The restore has ended, but the group differs from the backup in ${plural(differing + extra, "key")}.`;
+  const sentence = `The restore finished, but the group differs from the backup in ${plural(differing + extra, "key")}.`;
   throw new CliError(sentence, exitCode.ambiguous);
 }
 
@@ -162,7 +165,7 @@ type Send = (id: string) => Promise<ImportResult>;
 function restoreFromBucket(flags: RestoreFlags, { connection, output }: Context): Send {
   const { into, time, revision, only, exact, former } = flags;
   if (into === undefined) {
-    throw new CliError("Name a file, or the group that gets the backup with --into.", exitCode.usage);
+    throw new CliError("Name a file, or the target group with --into.", exitCode.usage);
   }
   const options = {
     ...importOptionsOf(flags),
@@ -188,7 +191,7 @@ function restoreFromBucket(flags: RestoreFlags, { connection, output }: Context)
   };
 }
 
-/** The server refuses a damaged file, and finds that out at its end: so it first reads it without writing. */
+/** The server detects a damaged file only at its end, so a dry run comes first. */
 async function restoreFromFile(path: string, flags: RestoreFlags, context: Context): Promise<Send> {
   const options = { ...importOptionsOf(flags), accept_loss: flags.acceptLoss };
   const plan = await send(path, "checked", { ...options, dry_run: true }, context);
@@ -197,18 +200,20 @@ async function restoreFromFile(path: string, flags: RestoreFlags, context: Conte
 }
 
 function incomplete(id: string): string {
-  return `The restore is not complete. To go on, repeat it with --continue ${id}`;
+  return `The restore is not complete. To resume it, repeat the command with --continue ${id}`;
 }
 
 function mayContinue(error: RaftError): boolean {
   // A server that restarts refuses connections for a moment.
   const isDisconnected = error.code === "unreachable" && error.cause !== undefined;
   return (
-    error.code === "no_leader" || isDisconnected || (error.ambiguous && (mayPass(error) || error.code === "internal"))
+    error.code === "no_leader" ||
+    isDisconnected ||
+    (error.ambiguous && (isTransient(error) || error.code === "internal"))
   );
 }
 
-/** After an attempt that may have written keys, no failure says that the command had no effect. */
+/** After an attempt that may have written keys, every failure is reported as partial. */
 async function untilComplete(sendOnce: Send, id: string, isDry: boolean): Promise<ImportResult> {
   let mayHaveWritten = false;
   for (let attempt = 1; ; attempt += 1) {
@@ -217,7 +222,7 @@ async function untilComplete(sendOnce: Send, id: string, isDry: boolean): Promis
     } catch (error) {
       const failure = error instanceof RaftError ? error : undefined;
       mayHaveWritten ||= !isDry && (failure?.ambiguous === true || Number(failure?.facts["imported"]) > 0);
-      // A refusal, as by a quota, is not repeated, even if a part was written before it.
+      // A refusal, for example by a quota, is not retried, even if some keys were written before it.
       if (failure !== undefined && mayContinue(failure) && attempt < maxAttempts) await sleep(retryMs * attempt);
       else if (!mayHaveWritten || !(error instanceof Error)) throw error;
       else throw new PartlyDone(failure?.code ?? "unreachable", sentenceOf(error), incomplete(id));

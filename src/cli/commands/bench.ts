@@ -24,9 +24,11 @@ export function addBenchCommand(program: Command): void {
   const bench = program
     .command("bench")
     .description("measure writes and reads, with keys that are deleted afterwards")
-    .addOption(new Option("--clients <count>", "calls at the same time").argParser(parseCount).default(16))
+    .addOption(new Option("--clients <count>", "number of concurrent calls").argParser(parseCount).default(16))
     .addOption(
-      new Option("--duration <duration>", "for writes and for reads").argParser(parseInterval).default(3000, "3s"),
+      new Option("--duration <duration>", "how long to measure writes, and then reads")
+        .argParser(parseInterval)
+        .default(3000, "3s"),
     )
     .addOption(new Option("--size <bytes>", "size of a value").argParser(parseCount).default(100))
     .action(async (flags: BenchFlags) => {

@@ -1,4 +1,4 @@
-/** `members`, `transfer`, `endpoint` and `compaction`: look after a group. */
+/** `members`, `transfer`, `recover` and `compaction`: administer a group. */
 
 import { type Command, Option } from "commander";
 import type { Members, RaftAdmin } from "../../client/index.ts";
@@ -23,7 +23,7 @@ export function addClusterCommands(program: Command): void {
       if (output.isJson) for (const member of found) await output.json(member);
       else await output.table([["NODE", "ROLE", ""], ...found.map(({ id, role, detail }) => [id, role, detail])]);
     });
-  const force = (): Option => new Option("--force", "although the group may lose its majority");
+  const force = (): Option => new Option("--force", "even if the group may lose its majority");
   const add = members
     .command("add")
     .description("add a node, which votes as soon as it has caught up")
@@ -62,7 +62,7 @@ export function addClusterCommands(program: Command): void {
     .command("transfer")
     .alias("move-leader")
     .description("make another node the leader")
-    .argument("[id]", "default: the one that has caught up most")
+    .argument("[id]", "default: the most up-to-date voter")
     .action(async (id: string | undefined) => {
       const { connection, output } = contextOf(transfer);
       const leader = await connection.run(async (store) => {
@@ -74,9 +74,9 @@ export function addClusterCommands(program: Command): void {
 
   const recover = program
     .command("recover")
-    .description("restart a group from one survivor, after its majority is lost for good")
+    .description("restart a group from one survivor, after the permanent loss of its majority")
     .argument("<id>", "the survivor with the newest log")
-    .option("--force", "although another node has a newer log")
+    .option("--force", "even if another node has a newer log")
     .option("--yes", "do not ask")
     .action(async (node: string, { yes, force: isForced }: { readonly yes?: boolean; readonly force?: boolean }) => {
       const context = contextOf(recover);

@@ -22,7 +22,11 @@ const forms = { copy: { doing: "copying", done: "copied" }, move: { doing: "movi
 export function addCopyCommands(program: Command): void {
   addCommand(program, "cp", "copy")
     .description("copy keys with their types, metadata and lifetimes")
-    .option("--revision <number>", "copy the keys of this revision; onto themselves, to put them back", parseCount);
+    .option(
+      "--revision <number>",
+      "copy the keys as of this revision; copy them onto themselves to restore them",
+      parseCount,
+    );
   addCommand(program, "mv", "move").description("rename keys with their types, metadata and lifetimes");
 }
 
@@ -33,7 +37,7 @@ function addCommand(program: Command, name: string, verb: Verb): Command {
     .argument("<from>", "key or prefix")
     .argument("<to>", "its new name")
     .option("--prefix", "all keys that begin with FROM")
-    .option("--overwrite", "replace a key that has a new name")
+    .option("--overwrite", "replace a key that already has the new name")
     .option("--keep-existing", "skip a key whose new name is taken");
   return command.action((from: string, to: string, flags: CopyFlags) => copyKeys(command, verb, [from, to], flags));
 }
@@ -65,18 +69,18 @@ function summaryOf(verb: Verb, { keys, skipped, expired }: CopyResult): string {
   return [
     `${plural(keys, "key")} ${forms[verb].done}`,
     ...(skipped === 0 ? [] : [`${skipped} skipped`]),
-    ...(expired === 0 ? [] : [`${expired} left out, because the store has not kept their lifetimes`]),
+    ...(expired === 0 ? [] : [`${expired} omitted, because the store no longer has their lifetimes`]),
   ].join(", ");
 }
 
-/** Speaks of arguments and options where the server speaks of fields. */
+/** Replaces the server's field names with the names of arguments and options. */
 function explain(error: unknown, isPrefix: boolean): unknown {
   if (!(error instanceof RaftError)) return error;
   const hinted = (hint: string): CliError => new CliError(sentenceOf(error), exitCodeOf(error), hint);
   if (error.code === "precondition_failed" && "key" in error.facts) {
     return hinted("--overwrite replaces such keys, and --keep-existing skips them.");
   }
-  if (error.code === "key_not_found" && !isPrefix) return hinted("--prefix takes all keys that begin with it.");
+  if (error.code === "key_not_found" && !isPrefix) return hinted("Add --prefix to select all keys that begin with it.");
   if (error.code !== "invalid_body") return error;
   const sentence = sentenceOf(error)
     .replace(/^to /, "TO ")

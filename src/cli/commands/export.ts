@@ -25,13 +25,13 @@ export function addExportCommand(program: Command): void {
     .description("write keys to a CSV, JSON or NDJSON file, as they are at one revision")
     .argument("[file]", "default: standard output")
     .addOption(
-      new Option("--format <format>", "default: by the name of the file, otherwise ndjson").choices([
+      new Option("--format <format>", "default: inferred from the file name, otherwise ndjson").choices([
         "csv",
         "json",
         "ndjson",
       ]),
     )
-    .option("--prefix <text>", "only keys that begin with it", "")
+    .option("--prefix <text>", "only keys with this prefix", "")
     .option("--revision <number>", "the state at this revision", parseCount)
     .action(async (given: string | undefined, flags: ExportFlags) => {
       const path = given ?? "-";
@@ -81,13 +81,13 @@ interface Writer {
 }
 
 const writers: Readonly<Record<"csv" | "json" | "ndjson", Writer>> = {
-  // Excel reads UTF-8 only behind a byte order mark.
+  // Excel reads UTF-8 only after a byte order mark.
   csv: { start: `\uFEFF${csvLine(exportHeader)}`, end: "", line: (entry) => csvEntry(entry) },
   json: { start: "[\n", end: "\n]\n", line: (entry, position) => `${position === 0 ? "" : ",\n"}${jsonEntry(entry)}` },
   ndjson: { start: "", end: "", line: (entry) => `${jsonEntry(entry)}\n` },
 };
 
-/** What the store says of a value that was put without a type. */
+/** The content type that the store reports for a value without one. */
 const noType = "application/octet-stream";
 
 function csvEntry({ keyBytes, value, contentType: given, metadata, ttlMs }: Copy): string {
@@ -95,7 +95,7 @@ function csvEntry({ keyBytes, value, contentType: given, metadata, ttlMs }: Copy
   const key = safeCell(keyBytes);
   const content = safeCell(value ?? new Uint8Array());
   const type = safeCell(toBytes(contentType));
-  // An encoding of its own would take a column that hardly any file needs.
+  // A separate encoding would need a column that few files use.
   const typeText = type.encoding === "" && contentType.startsWith('"') ? safeJson(contentType) : type.text;
   const facts = metadata === null ? "" : safeJson(metadata);
   return csvLine([key.text, content.text, key.encoding, content.encoding, typeText, facts, String(ttlMs ?? "")]);

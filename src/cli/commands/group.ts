@@ -20,7 +20,7 @@ export function addGroupCommand(program: Command): void {
   const list = group
     .command("list", { isDefault: true })
     .description("print the groups")
-    .option("-l, --long", "with their state, which takes a call for each")
+    .option("-l, --long", "with their state, which takes one call per group")
     .action(({ long = false }: { readonly long?: boolean }) => printList(long, contextOf(list)));
   const show = group
     .command("show")
@@ -38,8 +38,8 @@ export function addGroupCommand(program: Command): void {
     .option("--nodes <list>", "such as n1:weur,n2:weur,n3:eeur", parseNodes)
     .option("--keep <duration>", "how long to keep the history", parseDuration)
     .option("--keep-revisions <count>", "how much history to keep instead", parseCount)
-    .option("--max-bytes <size>", "limit of each node, such as 500MiB", parseSize)
-    .option("--recreate", "begin again with the name of a deleted group")
+    .option("--max-bytes <size>", "storage limit of each node, such as 500MiB", parseSize)
+    .option("--recreate", "reuse the name of a deleted group")
     .action(async (name: string, { nodes, keep, keepRevisions, maxBytes, recreate }: PutFlags) => {
       const context = contextOf(put);
       const keepSeconds = keep === undefined ? undefined : Math.ceil(keep / 1000);
@@ -49,12 +49,12 @@ export function addGroupCommand(program: Command): void {
     });
   const remove = group
     .command("delete")
-    .description("delete a group with all its data, for good")
+    .description("permanently delete a group with all its data")
     .argument("<name>")
     .option("--yes", "do not ask")
     .action(async (name: string, { yes }: { readonly yes?: boolean }) => {
       const { connection, output } = contextOf(remove);
-      await confirm(`This deletes all data of the group ${name} for good.`, yes);
+      await confirm(`This permanently deletes all data of the group ${name}.`, yes);
       const request = connection.administer((admin) => admin.deleteGroup(name));
       const result = await showElapsed("deleting the group", request);
       if (output.isJson) await output.json(result);
@@ -64,7 +64,7 @@ export function addGroupCommand(program: Command): void {
     });
 }
 
-/** Nodes with their regions, which can be left out. */
+/** Parses nodes with optional regions. */
 function parseNodes(text: string): NewMember[] {
   return text.split(",").map((node) => {
     const [, id, region] = /^([\w.-]+)(?::([\w-]+))?$/.exec(node.trim()) ?? [];
@@ -103,10 +103,10 @@ async function print(group: Group, { output }: Context): Promise<void> {
       ? `${formatCount(revisions)} revisions`
       : typeof seconds === "number"
         ? formatDuration(seconds * 1000)
-        : "as the deployment";
+        : "the deployment's default";
   await output.line(`${group.group}: ${group.state}, ${sizeOf(group)}`);
   await output.line(
-    `history: ${history}; limit: ${typeof limit === "number" ? formatBytes(limit) : "as the deployment"}`,
+    `history: ${history}; limit: ${typeof limit === "number" ? formatBytes(limit) : "the deployment's default"}`,
   );
   await output.table([["NODE", "ROLE", "REGION"], ...nodes.map((one) => [one.id, one.role, one.location_hint ?? ""])]);
 }

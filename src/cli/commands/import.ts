@@ -23,10 +23,10 @@ interface ImportFlags extends FileChoices {
 
 /** The limit of a request to etcd, and a good size for others. */
 const maxRequestBytes = 1_000_000;
-/** Requests at the same time. Their keys differ, so that the order does not matter. */
+/** The number of concurrent requests. Their keys differ, so the order does not matter. */
 const lanes = 4;
 const firstRows = 10;
-/** A sum or a note is below the data. */
+/** The preview shows the last rows too, because totals and notes appear there. */
 const lastRows = 3;
 const maxKeyBytes = 2048;
 const maxValueBytes = 1 << 20;
@@ -36,23 +36,27 @@ export function addImportCommand(program: Command): void {
     .command("import")
     .description("store the keys of a CSV, TSV, JSON, NDJSON or .env file")
     .argument("[file]", "default: standard input")
-    .addOption(new Option("--format <format>", "default: by the name of the file").choices(formats))
-    .option("--prefix <text>", "put this before each key", "")
+    .addOption(new Option("--format <format>", "default: inferred from the file name").choices(formats))
+    .option("--prefix <text>", "prepend this to each key", "")
     .option("--dry-run", "print the first and last keys as they would be stored")
     .option("--key <column>", "column or field with the keys")
     .option("--value <column>", "column or field with the values")
     .option("--rows", "the value is the row as a JSON object, without its key")
     .option("--no-header", "the first row has data, and columns have numbers")
-    .option("--separator <character>", "what separates cells: a character or tab")
+    .option("--separator <character>", "cell separator: a character or tab")
     .option("--encoding <name>", "encoding of the text, such as windows-1252")
-    .addOption(new Option("--comments <choice>", "what # begins in an .env file").choices(["strip", "keep"]))
+    .addOption(new Option("--comments <choice>", "how to treat # in an .env file").choices(["strip", "keep"]))
     .addOption(
-      new Option("--escapes <choice>", "what \\ begins in quotes of an .env file").choices(["keep", "lines", "expand"]),
+      new Option("--escapes <choice>", "how to treat \\ in quoted values of an .env file").choices([
+        "keep",
+        "lines",
+        "expand",
+      ]),
     )
     .addOption(new Option("--repeated-header <choice>", "rows that equal the header").choices(["skip", "keep"]))
-    .addOption(new Option("--duplicates <choice>", "which of equal keys counts").choices(["first", "last"]))
-    .addOption(new Option("--key-blanks <choice>", "blanks around a key in a table").choices(["strip", "keep"]))
-    .option("--skip-without-key", "leave out rows without a key")
+    .addOption(new Option("--duplicates <choice>", "which duplicate of a key to keep").choices(["first", "last"]))
+    .addOption(new Option("--key-blanks <choice>", "whitespace around a key in a table").choices(["strip", "keep"]))
+    .option("--skip-without-key", "skip rows without a key")
     .option("--keep-existing", "do not replace keys that exist")
     .action(async (path: string | undefined, flags: ImportFlags) => {
       const context = contextOf(importer);
@@ -74,7 +78,7 @@ export function addImportCommand(program: Command): void {
     });
 }
 
-/** Asks a person what the file leaves open. Without a terminal, the question is the error. */
+/** Asks the user to resolve ambiguities of the file. Without a terminal, the question becomes the error. */
 async function readWithAnswers(bytes: Uint8Array, format: Format, given: FileChoices): Promise<FileRecord[]> {
   let choices = given;
   for (;;) {
@@ -87,7 +91,7 @@ async function readWithAnswers(bytes: Uint8Array, format: Format, given: FileCho
       const answer = Number(await ask(`${question}\n${list}\n>`));
       const chosen = options[answer - 1];
       if (chosen === undefined) throw error;
-      // An empty name of a value stands for the whole row.
+      // An empty name of a value selects the whole row.
       choices =
         choice === "value" && chosen.value === "" ? { ...choices, rows: true } : { ...choices, [choice]: chosen.value };
     }
@@ -101,10 +105,10 @@ function warnOfLoss(records: readonly FileRecord[], output: Output): void {
       output.note(`${plural(found.length, "key")}, from line ${found[0]?.line} on: ${sentence}`, "yellow");
     }
   };
-  warn(({ ttlMs }) => ttlMs === 0, "the lifetime has ended, so the key is left out.");
+  warn(({ ttlMs }) => ttlMs === 0, "the key has expired, so it is skipped.");
   warn(({ ttlMs }) => ttlMs === null, "the file names a lease but no ttl_ms, so the key will not expire.");
   const isDamaged = (bytes: Uint8Array): boolean => textOf(bytes)?.includes("\uFFFD") === true;
-  warn(({ key, value }) => isDamaged(key) || isDamaged(value), "U+FFFD stands where a program may have lost bytes.");
+  warn(({ key, value }) => isDamaged(key) || isDamaged(value), "U+FFFD shows that a program may have lost bytes.");
 }
 
 function withoutDuplicates(records: readonly FileRecord[], { duplicates }: ImportFlags): readonly FileRecord[] {
@@ -124,17 +128,17 @@ function withoutDuplicates(records: readonly FileRecord[], { duplicates }: Impor
 
 function checked(record: FileRecord, prefix: string): FileRecord {
   const key = Buffer.concat([toBytes(prefix), record.key]);
-  const place = `Line ${record.line}:`;
-  if (key.length === 0) throw new CliError(`${place} The key is empty.`, exitCode.usage);
+  const location = `Line ${record.line}:`;
+  if (key.length === 0) throw new CliError(`${location} The key is empty.`, exitCode.usage);
   if (key.length > maxKeyBytes) {
     throw new CliError(
-      `${place} The key has ${key.length} bytes, and at most ${maxKeyBytes} are allowed.`,
+      `${location} The key has ${key.length} bytes, and at most ${maxKeyBytes} are allowed.`,
       exitCode.usage,
     );
   }
   if (record.value.length > maxValueBytes) {
     const size = formatBytes(record.value.length);
-    throw new CliError(`${place} The value has ${size}, and at most 1 MiB is allowed.`, exitCode.usage);
+    throw new CliError(`${location} The value has ${size}, and at most 1 MiB is allowed.`, exitCode.usage);
   }
   return { ...record, key };
 }
@@ -186,7 +190,7 @@ async function store(records: readonly FileRecord[], flags: ImportFlags, context
         if (failures.length > 0) break;
       }
     };
-    // The first request shows whether the server takes any.
+    // Fails early if the server accepts no requests.
     await target.check();
     // The count is right only when all lanes have ended.
     await Promise.all(Array.from({ length: lanes }, () => work().catch((error: unknown) => failures.push({ error }))));
@@ -207,7 +211,7 @@ function errorOf(failures: readonly Failure[], share: string, hasStored: boolean
   if (!hasStored && !mayHaveMore) return error instanceof RaftError ? new RaftError(error.code, sentence) : error;
   const outcome = `${mayHaveMore ? "At least " : ""}${share} had been stored in ${connection.name}.`;
   const code = error instanceof RaftError ? error.code : "failed";
-  return new PartlyDone(code, sentence, `${outcome} Remove the cause, and repeat the command.`);
+  return new PartlyDone(code, sentence, `${outcome} Fix the cause, and repeat the command.`);
 }
 
 function* requestsOf(records: readonly FileRecord[], maxWrites: number): Generator<FileRecord[], void> {

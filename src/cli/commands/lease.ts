@@ -8,10 +8,12 @@ import type { LeaseState } from "../store.ts";
 import { formatDuration } from "../terminal/format.ts";
 
 export function addLeaseCommand(program: Command): void {
-  const lease = program.command("lease").description("grant, renew and end lifetimes that keys share");
+  const lease = program
+    .command("lease")
+    .description("grant, renew and revoke leases, which are lifetimes that keys share");
   const grant = lease
     .command("grant")
-    .description("begin a lease, whose id `put --lease` takes")
+    .description("create a lease, for use with `put --lease`")
     .argument("<ttl>", "such as 60s", parseLifetime)
     .option("--id <id>", "the id, a number of up to 64 bits")
     .action(async (ttlMs: number, { id }: { readonly id?: string }) => {
@@ -22,7 +24,7 @@ export function addLeaseCommand(program: Command): void {
     });
   const revoke = lease
     .command("revoke")
-    .description("end a lease and delete its keys")
+    .description("revoke a lease and delete its keys")
     .argument("<id>")
     .action(async (id: string) => {
       const context = contextOf(revoke);

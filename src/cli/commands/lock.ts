@@ -1,11 +1,11 @@
-/** `lock` and `elect`: run a command, or wait, while this process is the only one. */
+/** `lock` and `elect`: hold a lock or a leadership, optionally while a command runs. */
 
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { RaftError } from "../../client/index.ts";
 import { type Context, contextOf, parseCount, parseDuration, parseLifetime, untilInterrupted } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { guardCommand, guardWork } from "../lock/guard.ts";
-import { hold as holdPlace, type Place } from "../lock/hold.ts";
+import { hold as holdOwnership, type Ownership } from "../lock/hold.ts";
 import { failedBeforeCommand, runCommand } from "../lock/run-command.ts";
 import { startElapsed } from "../terminal/progress.ts";
 import { visibleBytes } from "../terminal/visible.ts";
@@ -45,18 +45,18 @@ export function addLockCommands(program: Command): void {
     .command("elect")
     .description("lead an election until Ctrl-C, or follow it")
     .argument("<name>")
-    .argument("[value]", "what others see of the leader")
+    .argument("[value]", "the value that others see while this process leads")
     .option("-l, --listen", "print each leader instead")
     .action(async (name: string, value: string | undefined, flags: HoldFlags & { readonly listen?: boolean }) => {
       const context = contextOf(elect);
       if (flags.listen === true) await listen(name, context);
       else if (value !== undefined) await hold("election", name, value, [], flags, context);
-      else throw new CliError("Give the value that others see, or use --listen.", exitCode.usage);
+      else throw new CliError("Give the leader's value, or use --listen.", exitCode.usage);
     });
   addHoldOptions(elect);
 }
 
-const lockHelp = `The command gets the fencing token as RAFT_LOCK_TOKEN, and signals that raftctl gets.
+const lockHelp = `The command gets the fencing token as RAFT_LOCK_TOKEN, and raftctl forwards signals to it.
 The lock is held until all processes that the command has started have ended.
 The exit code is that of the command. 125: raftctl failed or lost the lock, which
 ends the command. 126 and 127: the command cannot run or was not found.`;
@@ -70,12 +70,12 @@ function parseExitCode(text: string): number {
 function addHoldOptions(command: Command): void {
   command
     .addOption(
-      new Option("--ttl <duration>", "others get it so long after this process is gone")
+      new Option("--ttl <duration>", "how long others wait if this process dies")
         .argParser(parseLifetime)
         .default(defaultTtlMs, "60s"),
     )
     .addOption(
-      new Option("--wait <duration>", "how long to wait for others; 0: not at all (default: without end)").argParser(
+      new Option("--wait <duration>", "how long to wait for others; 0: not at all (default: no limit)").argParser(
         parseDuration,
       ),
     );
@@ -97,15 +97,15 @@ async function hold(
   const warn = (sentence: string): void => context.output.note(sentence, "yellow");
   const options = { kind, name, ttlMs: ttl, waitMs: wait, value: Buffer.from(value), signal: waiting.signal, warn };
   const endWait = startElapsed(`waiting for ${name}`);
-  const body = async (place: Place): Promise<void> => {
+  const body = async (ownership: Ownership): Promise<void> => {
     endWait();
     interrupted.removeEventListener("abort", stopWaiting);
     const running = { leavesBackground: leaveBackground, interrupted, output: context.output };
-    if (words.length > 0) process.exitCode = await runCommand(words, place, running);
-    else await stay(kind, name, place, interrupted, context);
+    if (words.length > 0) process.exitCode = await runCommand(words, ownership, running);
+    else await stay(kind, name, ownership, interrupted, context);
   };
   try {
-    await context.connection.run((store) => holdPlace(store, options, body));
+    await context.connection.run((store) => holdOwnership(store, options, body));
   } catch (error) {
     if (waiting.signal.aborted || error === interrupted.reason) throw interrupted.reason;
     const isConflict = error instanceof RaftError && error.code === "lock_held";
@@ -115,11 +115,11 @@ async function hold(
   }
 }
 
-/** Holds a place until the user ends it. */
+/** Holds the lock or the leadership until the user interrupts. */
 async function stay(
   kind: "lock" | "election",
   name: string,
-  { token, tenure }: Place,
+  { token, tenure }: Ownership,
   interrupted: AbortSignal,
   { output }: Context,
 ): Promise<void> {

@@ -32,14 +32,14 @@ export function addLoginCommands(program: Command): void {
       // A wrong token is refused now, and not by the next command.
       await new Connection({ ...server, url }, connection.timeoutMs).run((store) => store.check());
       writeSettings(path, { url, servers: { ...servers, [url]: server } });
-      const place = token === undefined ? "" : ` ${path} has its token, and only you can read it.`;
+      const location = token === undefined ? "" : ` ${path} stores the token, and only you can read it.`;
       if (output.isJson) await output.json({ url });
-      else output.note(`raftctl now calls ${group === undefined ? "" : `the group ${group} at `}${url}.${place}`);
+      else output.note(`raftctl now calls ${group === undefined ? "" : `the group ${group} at `}${url}.${location}`);
     });
 
   const logout = program
     .command("logout")
-    .description("forget the address and the token of a server")
+    .description("delete the stored address and token of a server")
     .argument("[url]", "default: the one of the last login")
     .action(async (named: string | undefined) => {
       const { output } = contextOf(logout);
@@ -48,11 +48,13 @@ export function addLoginCommands(program: Command): void {
       const path = settingsPath();
       const { url: last, servers } = readSettings(path);
       const url = given === undefined ? last : normalizeUrl(given);
-      if (url === undefined || !(url in servers)) throw new CliError("There was no login.", exitCode.unmet);
+      if (url === undefined || !(url in servers)) {
+        throw new CliError("You are not logged in to that server.", exitCode.unmet);
+      }
       const rest = Object.fromEntries(Object.entries(servers).filter(([name]) => name !== url));
       writeSettings(path, { ...(last !== undefined && last !== url && { url: last }), servers: rest });
       if (output.isJson) await output.json({ url });
-      else output.note(`${url} is forgotten.`);
+      else output.note(`Logged out of ${url}.`);
     });
 }
 
@@ -63,7 +65,7 @@ async function askForUrl(present: string): Promise<string> {
   return answer.trim() === "" ? present : answer.trim();
 }
 
-/** Without a terminal, standard input has the token, so that it stands in no list of processes. */
+/** Without a terminal, the token is read from standard input, so that it appears in no process list. */
 async function askForToken(): Promise<string | undefined> {
   const answer = canAsk()
     ? await askSecret("Token (empty if the server needs none):")

@@ -33,7 +33,7 @@ interface ListFlags extends ReadFlags {
 function addReadOptions(command: Command): Command {
   return command
     .option("--revision <number>", "read the state at this revision", parseCount)
-    .option("--limit <count>", "read at most so many keys", parseCount)
+    .option("--limit <count>", "read at most this many keys", parseCount)
     .option("--reverse", "from the last key to the first")
     .option("--stale", "accept the state of one node, which may lag")
     .addOption(new Option("--rev <number>").argParser(parseCount).hideHelp())
@@ -73,7 +73,7 @@ export function addReadCommands(program: Command): void {
     .command("list")
     .alias("ls")
     .description("list keys")
-    .argument("[prefix]", "only keys that begin with it", "")
+    .argument("[prefix]", "only keys with this prefix", "")
     .option("-l, --long", "with revision, version and size")
     .option("--values", "with values");
   addReadOptions(list).action(async (prefix: string, flags: ListFlags) => {
@@ -84,7 +84,7 @@ export function addReadCommands(program: Command): void {
 
   const ttl = program
     .command("ttl")
-    .description("print how long a key still lives")
+    .description("print the remaining lifetime of a key")
     .argument("<key>")
     .action(async (name: string) => {
       const { connection, output, notation } = contextOf(ttl);
@@ -124,7 +124,7 @@ async function read(command: Command, span: ReturnType<typeof spanOf>, flags: Re
   });
 }
 
-/** The store sorts by other things than the key only in one piece. */
+/** The store supports other sort orders than by key only within a single response. */
 async function* entriesOf(
   store: Store,
   span: ReturnType<typeof spanOf>,
@@ -154,7 +154,7 @@ async function listLong(command: Command, span: ReturnType<typeof spanOf>, flags
   const { connection, output, notation } = contextOf(command);
   const rows = [["KEY", "REVISION", "VERSION", "SIZE", "LEASE", "TYPE", ...(flags.values === true ? ["VALUE"] : [])]];
   await connection.run(async (store) => {
-    // etcd tells no size without the value.
+    // etcd returns no size without the value.
     for await (const entry of entriesOf(store, span, flags)) {
       if (output.isJson) {
         await output.json(entryJson(flags.values === true ? entry : { ...entry, value: null }));

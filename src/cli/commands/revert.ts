@@ -49,11 +49,11 @@ async function revertKey(store: Store, key: Uint8Array, wanted: number | undefin
   return { revision: await store.revert(key, revision, condition), from: earlier.modRevision };
 }
 
-/** The revision of the last change of a missing key. */
+/** Returns the revision at which a missing key was deleted. */
 async function deletionOf(store: Store, key: Uint8Array): Promise<number> {
   const last = (await store.history(key)).at(-1);
   if (last !== undefined) return last.entry.modRevision;
-  throw new CliError("The key does not exist, and the history has no change of it.", exitCode.unmet);
+  throw new CliError("The key does not exist, and it has no history.", exitCode.unmet);
 }
 
 async function only(store: Store, key: Uint8Array, revision?: number): Promise<Entry | undefined> {

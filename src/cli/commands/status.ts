@@ -1,4 +1,4 @@
-/** `status` and `endpoint`: show how the nodes of a group are, live on a terminal. */
+/** `status` and `endpoint`: show the state of a group's nodes, live on a terminal. */
 
 import { type Command, Option } from "commander";
 import { type Context, contextOf, parseInterval, untilInterrupted } from "../context.ts";
@@ -13,9 +13,7 @@ export function addStatusCommands(program: Command): void {
     .command("status")
     .description("show the nodes of a group, live on a terminal")
     .option("--once", "print them once")
-    .addOption(
-      new Option("--interval <duration>", "time between two looks").argParser(parseInterval).default(2000, "2s"),
-    )
+    .addOption(new Option("--interval <duration>", "time between updates").argParser(parseInterval).default(2000, "2s"))
     .action(async ({ once, interval }: { readonly once?: boolean; readonly interval: number }) => {
       const context = contextOf(status);
       if (once === true || !context.output.isTerminal || context.output.isJson) await printStatus(context);
@@ -25,7 +23,7 @@ export function addStatusCommands(program: Command): void {
   const endpoint = program.command("endpoint").description("check the server that you call");
   const health = endpoint
     .command("health")
-    .description("check whether a leader serves")
+    .description("check whether a leader is serving requests")
     .addOption(new Option("--cluster").hideHelp())
     .action(async ({ cluster }: { readonly cluster?: boolean }) => {
       const { connection, output } = contextOf(health);
@@ -65,9 +63,9 @@ async function followStatus({ connection, output }: Context, intervalMs: number)
     await showLive(output, untilInterrupted(), async () => {
       const status = await store.status();
       const summary = status.isIdle ? "The group is idle." : `${status.leader ?? "No node"} leads.`;
-      // Each look loads the objects of the group, so that an idle one is left alone.
+      // Each update loads the group's objects, so an idle group is polled rarely.
       const rows = rowsOf(status).map((cells) => cells.slice(0, -1));
-      // A terminal has no room for them beside the rest.
+      // Problems are too wide for a column, so they are printed below the table.
       const notes = status.nodes.filter(({ problem }) => problem !== "").map(({ id, problem }) => `${id}: ${problem}`);
       const lines = [summary, "", ...output.formatTable(rows), ...(notes.length > 0 ? [""] : [])];
       return { lines, notes: notes.map((note) => visible(note)), intervalMs, isIdle: status.isIdle };

@@ -50,7 +50,7 @@ export function addTokenCommand(program: Command): void {
     });
   const usage = token
     .command("usage")
-    .description("print how much the keys of a token take up in the group")
+    .description("print how many keys and bytes a token uses in the group")
     .argument("[token]", "its name or id; default: the token that you use")
     .action(async (named: string | undefined) => {
       const context = contextOf(usage);
@@ -69,7 +69,7 @@ export function addTokenCommand(program: Command): void {
   const create = token
     .command("create")
     .description("create a token, and print its secret")
-    .argument("<name>", "author of what it writes")
+    .argument("<name>", "recorded as the author of its writes")
     .addOption(new Option("--role <role>", "what it may do").choices(roles).makeOptionMandatory())
     .action(async (name: string, flags: Rights & { readonly role: TokenRole }) => {
       const context = contextOf(create);
@@ -111,7 +111,7 @@ export function addTokenCommand(program: Command): void {
     });
   const revoke = token
     .command("revoke")
-    .description("end a token")
+    .description("revoke a token")
     .argument("<token>", "its name or id")
     .action(async (named: string, flags: Disconnecting) => {
       const context = contextOf(revoke);
@@ -122,7 +122,7 @@ export function addTokenCommand(program: Command): void {
       await (context.output.isJson ? context.output.json(result) : context.output.line(`token ${id} revoked`));
       requireDisconnected(result, `token revoke ${id}`);
     });
-  for (const command of [update, rotate, revoke]) command.option("--disconnect", "also end its open connections now");
+  for (const command of [update, rotate, revoke]) command.option("--disconnect", "also close its open connections now");
 }
 
 /** The server's time limit decides how many groups a disconnection reaches. */
@@ -147,7 +147,7 @@ async function listTokens(admin: RaftAdmin): Promise<readonly Token[]> {
   return tokens;
 }
 
-/** Several tokens can have the same name, and then only an id will do. */
+/** Resolves a name to an id. Throws if several tokens have the name. */
 async function idOf(named: string, admin: RaftAdmin): Promise<string> {
   if (/^[0-9a-f]{16}$/.test(named)) return named;
   const ids = (await listTokens(admin)).filter(({ name }) => name === named).map(({ id }) => id);
@@ -160,19 +160,23 @@ async function idOf(named: string, admin: RaftAdmin): Promise<string> {
 
 function addRightsOptions(command: Command): void {
   command
-    .option("--groups <names>", "groups, or their beginnings with a *, separated by commas", (text) => text.split(","))
-    .option("--prefix <text>", "only keys that begin with it; can be repeated", collect)
-    .option("--ttl <duration>", "when it ends, or never", (text) => (text === "never" ? text : parseDuration(text)))
+    .option("--groups <names>", "group names, or prefixes followed by *, separated by commas", (text) =>
+      text.split(","),
+    )
+    .option("--prefix <text>", "only keys with this prefix; can be repeated", collect)
+    .option("--ttl <duration>", "time until it expires, or never", (text) =>
+      text === "never" ? text : parseDuration(text),
+    )
     .option("--max-keys <count>", "quota of keys; 0: no limit", parseCount)
     .option("--max-bytes <size>", "quota of bytes, such as 50MiB; 0: no limit", parseSize)
     .option("--max-requests <count>", "requests per second; 0: no limit", parseCount);
 }
 
-/** `--groups` beside it takes patterns and lists, but a prefix is taken literally. */
+/** `--groups` takes patterns and lists, but a prefix is taken literally. */
 function warn({ prefixes, warning }: Token, { output }: Context): void {
   if (warning !== undefined) output.note(warning, "yellow");
   for (const text of prefixes.filter((one) => /[*,]/.test(one) && warning?.includes(one) !== true)) {
-    const advice = "A prefix needs no *, and each one needs a --prefix of its own.";
+    const advice = "Omit the *, and give each prefix its own --prefix.";
     output.note(`The token may use only keys that begin with exactly ${JSON.stringify(text)}. ${advice}`, "yellow");
   }
 }
@@ -199,7 +203,7 @@ async function printSecret(created: TokenWithSecret, { output }: Context): Promi
   const { id, name, role, groups, prefixes } = created;
   const keys = prefixes.length === 0 ? "all keys" : `keys that begin with ${prefixes.join(" or ")}`;
   const where = groups.includes("*") ? "all groups" : `the groups ${groups.join(", ")}`;
-  output.note(`Token ${id} of ${name}: ${role} of ${keys} in ${where}. Its secret is shown only now:`);
+  output.note(`Token ${id} of ${name}: ${role} of ${keys} in ${where}. Its secret is shown only once:`);
   await output.line(created.token);
 }
 

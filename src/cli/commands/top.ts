@@ -9,7 +9,7 @@ import { showLive } from "../terminal/live.ts";
 /** The samples of a scrape, by node and metric. Samples that differ in other labels are added. */
 type Scrape = ReadonlyMap<string, ReadonlyMap<string, number>>;
 
-interface Look {
+interface Reading {
   readonly atMs: number;
   readonly nodes: Scrape;
 }
@@ -30,21 +30,21 @@ export function addTopCommand(program: Command): void {
     .command("top")
     .description("show the load of each node, live on a terminal")
     .addOption(
-      new Option("--interval <duration>", "time of each measurement").argParser(parseInterval).default(2000, "2s"),
+      new Option("--interval <duration>", "duration of each measurement").argParser(parseInterval).default(2000, "2s"),
     )
     .action(async ({ interval }: { readonly interval: number }) => {
       const context = contextOf(top);
       const { output } = context;
-      let before = await look(context);
+      let before = await readMetrics(context);
       await sleep(interval);
       if (!output.isTerminal || output.isJson) {
-        const loads = loadsOf(before, await look(context));
+        const loads = loadsOf(before, await readMetrics(context));
         if (output.isJson) for (const load of loads) await output.json(load);
         else await output.table(rowsOf(loads));
         return;
       }
       await showLive(output, untilInterrupted(), async () => {
-        const now = await look(context);
+        const now = await readMetrics(context);
         const lines = output.formatTable(rowsOf(loadsOf(before, now)));
         before = now;
         const isIdle = [...now.nodes.values()].every((samples) => samples.get("quiescent") === 1);
@@ -53,7 +53,7 @@ export function addTopCommand(program: Command): void {
     });
 }
 
-async function look({ connection }: Context): Promise<Look> {
+async function readMetrics({ connection }: Context): Promise<Reading> {
   const text = await connection.administer((admin) => admin.metrics());
   const nodes = new Map<string, Map<string, number>>();
   for (const [, name = "", labels = "", value = ""] of text.matchAll(/^durable_raft_(\w+)\{([^}]*)\} (\S+)$/gm)) {
@@ -67,7 +67,7 @@ async function look({ connection }: Context): Promise<Look> {
   return { atMs: performance.now(), nodes };
 }
 
-function loadsOf(before: Look, now: Look): Load[] {
+function loadsOf(before: Reading, now: Reading): Load[] {
   const seconds = (now.atMs - before.atMs) / 1000;
   return Array.from(now.nodes, ([node, samples]) => {
     // A node that has restarted counts from 0 again.

@@ -28,7 +28,7 @@ all of them hold, and operations if not:
 
   get seat/12
 
-Instead it can be JSON for POST /v1/txn.`;
+The input can also be JSON for POST /v1/txn.`;
 
 export function addTxnCommand(program: Command): void {
   const txn = program
@@ -135,7 +135,7 @@ async function askForTxn(): Promise<TxnLines> {
   };
 }
 
-/** A wrong line is asked for again. */
+/** Prompts again after an invalid line. */
 async function askForLines<Parsed>(title: string, parse: (line: string) => Parsed): Promise<Parsed[]> {
   process.stderr.write(`${title}\n`);
   const parsed: Parsed[] = [];

@@ -24,7 +24,7 @@ export function addWatchCommands(program: Command): void {
     .argument("[end]", "first key that is not watched")
     .option("--prefix", "all keys that begin with KEY")
     .option("--from-key", "all keys from KEY on")
-    .option("--from <revision>", "begin with the changes of this revision", parseCount)
+    .option("--from <revision>", "start at this revision", parseCount)
     .option("--previous", "with the value before each change")
     .addOption(new Option("--rev <revision>").argParser(parseCount).hideHelp())
     .addOption(new Option("--prev-kv").hideHelp())
@@ -42,7 +42,7 @@ export function addWatchCommands(program: Command): void {
   const log = program
     .command("log")
     .alias("history")
-    .description("print the changes of a key that the store still has, the latest last")
+    .description("print the history of a key, oldest change first")
     .argument("<key>")
     .action(async (name: string) => {
       const context = contextOf(log);
@@ -82,7 +82,7 @@ async function printHistory(store: Store, key: Uint8Array, { output, notation }:
     }
     return;
   }
-  if (changes.length === 0) throw new CliError("The history has no change of this key.", exitCode.unmet);
+  if (changes.length === 0) throw new CliError("This key has no history.", exitCode.unmet);
   const hasOrigin = changes.some(({ time }) => time !== undefined);
   const rows = changes.map(({ type, entry, time = "", author = "" }) => {
     const value = entry.value ?? new Uint8Array();

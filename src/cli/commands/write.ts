@@ -59,13 +59,13 @@ export function addWriteCommands(program: Command): void {
     .option("--file <path>", "store the content of this file")
     .option("--ttl <duration>", "delete the key after this time", parseLifetime)
     .option("--lease <id>", "delete the key when this lease ends")
-    .option("--keep-lease", "keep the present lifetime of the key")
+    .option("--keep-lease", "keep the current lifetime of the key")
     .option("--content-type <type>", "store this type with the value")
     .option("--metadata <json>", "store this JSON with the value")
     .option("--if-revision <number>", "only if the key was last changed at this revision", parseCount)
     .option("--if-absent", "only if the key does not exist")
     .option("--if-present", "only if the key exists")
-    .option("--previous", "print the key with the value that it had")
+    .option("--previous", "print the key with its previous value")
     .addOption(new Option("--prev-kv").implies({ previous: true }).hideHelp())
     .addOption(new Option("--ignore-lease").implies({ keepLease: true }).hideHelp())
     .action(async (key: string, given: string | undefined, flags: PutFlags) => {
@@ -74,7 +74,7 @@ export function addWriteCommands(program: Command): void {
       const value = await valueOf(given, flags.file, (text) => toBytes(text, notation));
       if (given === "-" && !process.argv.includes("--")) {
         output.note(
-          "The value is a dash. To store standard input, leave it out. To store a dash, write -- before it.",
+          "The value is a dash. To store standard input, omit the value. To store a dash, write -- before it.",
           "yellow",
         );
       }
@@ -167,7 +167,7 @@ export function addWriteCommands(program: Command): void {
     });
 }
 
-/** Users of `rm` and of Redis list keys. Scripts rely on the range, so they get a warning only. */
+/** Users of `rm` and Redis expect a list of keys. Scripts rely on the range, so they get only a warning. */
 async function confirmRange(span: Span, { connection, output, notation }: Context): Promise<void> {
   const [start, end] = [span.start, span.end].map((key) => show(key as Uint8Array, notation));
   const meaning = `Two keys are a range: this deletes all keys from ${start} up to, but not including, ${end}`;
@@ -179,13 +179,13 @@ async function confirmRange(span: Span, { connection, output, notation }: Contex
   await confirm(`${meaning}: ${plural(count, "key")} of ${connection.name}.`);
 }
 
-/** `echo 5 | raftctl put` stores a line end, which no output shows. */
+/** `echo 5 | raftctl put` stores a newline, which no output shows. */
 async function explainNumber(error: unknown, store: Store, key: Uint8Array): Promise<unknown> {
   if (!(error instanceof RaftError) || error.code !== "not_a_number") return error;
   const { results } = await store.txn({ success: [{ get: { key } }] });
   const text = textOf(results[0]?.entries[0]?.value ?? new Uint8Array()) ?? "";
   if (text === text.trim() || !/^-?\d+$/.test(text.trim())) return error;
-  const cause = `It is ${JSON.stringify(text)}, with a line end or a space. printf writes a number without one.`;
+  const cause = `It is ${JSON.stringify(text)}, with a newline or a space. printf writes a number without one.`;
   return new RaftError(error.code, `${sentenceOf(error)} ${cause}`);
 }
 
@@ -234,5 +234,9 @@ function parseMetadata(text: string): Json {
   }
   if (!hasRoundedNumber(metadata)) return metadata;
   const hint = "Write it as a string, or use Node 22 or later.";
-  throw new CliError("--metadata has a number beyond 2^53, which this Node would round.", exitCode.usage, hint);
+  throw new CliError(
+    "--metadata has a number beyond 2^53, which this version of Node would round.",
+    exitCode.usage,
+    hint,
+  );
 }

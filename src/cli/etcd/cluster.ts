@@ -33,7 +33,7 @@ export async function readMembers(gateway: EtcdGateway): Promise<readonly Member
   }));
 }
 
-/** etcd tells the state of the node that was called, and the names of the others. */
+/** etcd returns the state of the node that was called, and only the names of the others. */
 export async function readStatus(gateway: EtcdGateway): Promise<ClusterStatus> {
   const [members, state] = await Promise.all([
     listMembers(gateway),
@@ -61,11 +61,11 @@ export async function readStatus(gateway: EtcdGateway): Promise<ClusterStatus> {
 export async function transferLeadership(gateway: EtcdGateway, to?: string): Promise<void> {
   const members = await listMembers(gateway);
   const target = members.find(({ ID, name }) => ID === to || name === to);
-  if (target === undefined) throw new RaftError("unknown_node", "Name the member that is to lead.");
+  if (target === undefined) throw new RaftError("unknown_node", "Name the member that should become the leader.");
   await gateway.call("maintenance/transfer-leadership", { targetID: target.ID }, true);
 }
 
 async function listMembers(gateway: EtcdGateway): Promise<readonly MemberResponse[]> {
-  const answer = await gateway.call<{ readonly members?: readonly MemberResponse[] }>("cluster/member/list", {});
-  return answer.members ?? [];
+  const reply = await gateway.call<{ readonly members?: readonly MemberResponse[] }>("cluster/member/list", {});
+  return reply.members ?? [];
 }

@@ -11,38 +11,38 @@ interface PlaceResponse {
   readonly leader?: { readonly key?: string };
 }
 
-/** How long a free place takes. */
+/** The time allowed for acquiring a free lock. */
 const minWaitMs = 2000;
-const longestTimerMs = 2 ** 31 - 1;
+const maxTimerMs = 2 ** 31 - 1;
 /** The HTTP API has no lock with a longer name. */
 const maxNameBytes = 256;
 
-/** In durable-raft a name has two queues, that of etcdctl and that of the HTTP API. The place must be first in both. */
+/** In durable-raft a name has two queues: that of etcdctl and that of the HTTP API. The holder must be first in both. */
 export async function enter(store: Store, gateway: EtcdGateway, candidacy: Candidacy): Promise<Won> {
   const { kind, name, lease, value, waitMs, signal } = candidacy;
   const queues = (await gateway.isDurableRaft()) ? await enterBoth(store, candidacy) : [name];
   if (queues.length === 1 && waitMs === 0 && (await store.count({ prefix: `${name}/` })) > 0) throw behind(kind);
-  const limit = waitMs > longestTimerMs ? [] : [AbortSignal.timeout(Math.ceil(Math.max(waitMs, minWaitMs)))];
+  const limit = waitMs > maxTimerMs ? [] : [AbortSignal.timeout(Math.ceil(Math.max(waitMs, minWaitMs)))];
   const path = kind === "lock" ? "lock/lock" : "election/campaign";
   const keys: Uint8Array[] = [];
   for (const queue of queues) {
     const wanted = { name: encode(queue), lease, ...(kind !== "lock" && { value: encode(value) }) };
-    const answer = await gateway.wait<PlaceResponse>(path, wanted, AbortSignal.any([signal, ...limit]));
-    if (answer === undefined) throw behind(kind);
-    keys.push(decode(answer.leader?.key ?? answer.key));
+    const reply = await gateway.wait<PlaceResponse>(path, wanted, AbortSignal.any([signal, ...limit]));
+    if (reply === undefined) throw behind(kind);
+    keys.push(decode(reply.leader?.key ?? reply.key));
   }
   const { results } = await store.txn({ success: keys.map((key) => ({ get: { key, keysOnly: true } })) });
   const entries = results.flatMap((result) => result.entries);
   const token = entries[0]?.createRevision;
   if (token === undefined || entries.filter(({ createRevision }) => createRevision === token).length < keys.length) {
-    throw new RaftError("lock_not_held", "The lease or the key ended before the lock was taken.");
+    throw new RaftError("lock_not_held", "The lease expired or the key was deleted before the lock was acquired.");
   }
   return { token, keys: entries.map(({ key }) => key) };
 }
 
 /**
- * Puts the keys that the calls for a lock will find, and returns the names of their queues. One revision creates both, so all
- * places have the same order in both queues: no two wait for each other, and the fencing tokens rise.
+ * Puts the keys that the lock calls will find, and returns the names of their queues. One revision creates both keys, so
+ * all waiters have the same order in both queues. That prevents deadlocks, and keeps the fencing tokens increasing.
  */
 async function enterBoth(store: Store, candidacy: Candidacy): Promise<string[]> {
   const { kind, name, lease, value, waitMs } = candidacy;

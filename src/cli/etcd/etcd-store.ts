@@ -45,7 +45,7 @@ import {
 
 const firstPageEntries = 100;
 const maxPageEntries = 10_000;
-/** What a page should have, by the size of the one before. */
+/** The target size of a page, estimated from the previous page. */
 const pageBytes = 4 << 20;
 const silenceMs = 1000;
 
@@ -130,8 +130,8 @@ export class EtcdStore implements Store {
 
   async txn<const Given extends Txn>(txn: Given): Promise<TypedTxnResult<Given>> {
     const writes = [...(txn.success ?? []), ...(txn.failure ?? [])].some((operation) => !("get" in operation));
-    const answer = await this.gateway.call<TxnResponse>("kv/txn", txnJson(txn), writes);
-    const { succeeded = false, responses = [], header } = answer;
+    const reply = await this.gateway.call<TxnResponse>("kv/txn", txnJson(txn), writes);
+    const { succeeded = false, responses = [], header } = reply;
     return { succeeded, results: responses.map(resultOf), revision: Number(header?.revision ?? 0) } as never;
   }
 
@@ -194,7 +194,7 @@ export class EtcdStore implements Store {
     return await watchedHistory(this, key);
   }
 
-  /** etcd does not remember an ended lease, so the key keeps its present one. */
+  /** etcd does not keep expired leases, so the key keeps its current one. */
   async revert(key: Uint8Array, revision: number, conditions: Conditions): Promise<number> {
     const { results } = await this.txn({ success: [{ get: { key, revision } }] });
     const value = results[0]?.entries[0]?.value ?? new Uint8Array(0);

@@ -22,7 +22,7 @@ interface Refusal {
   readonly code?: number;
 }
 
-/** The names of gRPC's status codes that etcd uses, in the words of the HTTP API where it has the same error. */
+/** The gRPC status codes that etcd uses, named like the equivalent error of the HTTP API where there is one. */
 const codes: Readonly<Record<number, string>> = {
   1: "aborted",
   3: "invalid_argument",
@@ -102,7 +102,7 @@ export class EtcdGateway {
     const isBare = path === "maintenance/transfer-leadership" && typeof json === "object";
     if (isBare || (json?.["header"] ?? json?.["result"]) !== undefined) return json;
     if (json?.error !== undefined) throw refusalOf(json);
-    const sentence = `The response is not from etcd's API. Check the address, and any sign-in page or proxy before it.`;
+    const sentence = `The response is not from etcd's API. Check the address, and any sign-in page or proxy in front of it.`;
     throw new RaftError("unexpected_response", sentence, { ambiguous: writes });
   }
 
@@ -134,7 +134,7 @@ export class EtcdGateway {
     throw new CliError(
       `${url} has no groups, so there is no group ${group}.`,
       exitCode.usage,
-      "Leave out --group and RAFT_GROUP.",
+      "Omit --group and unset RAFT_GROUP.",
     );
   }
 
@@ -145,9 +145,9 @@ export class EtcdGateway {
     const credentials = { name: user.slice(0, colon), password: user.slice(colon + 1) };
     const signal = AbortSignal.timeout(this.server.timeoutMs);
     const response = await this.post("auth/authenticate", credentials, {}, signal, false);
-    const answer = parse(await response.text());
-    if (response.ok) return (answer as { readonly token?: string } | undefined)?.token;
-    throw refusalOf(answer ?? {});
+    const reply = parse(await response.text());
+    if (response.ok) return (reply as { readonly token?: string } | undefined)?.token;
+    throw refusalOf(reply ?? {});
   }
 
   private unreachable(cause: unknown, writes: boolean): RaftError {

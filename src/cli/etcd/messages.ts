@@ -64,7 +64,7 @@ export function decode(text = ""): Uint8Array {
   return Uint8Array.from(Buffer.from(text, "base64"));
 }
 
-/** The bounds of a span. A zero byte as `range_end` stands for the end of all keys. */
+/** The bounds of a span. A zero byte as `range_end` means the end of all keys. */
 export function boundsOf({ key, prefix, start, end }: Span): { readonly key: string; readonly range_end?: string } {
   if (key !== undefined) return { key: encode(key) };
   if (prefix !== undefined && bytesOf(prefix).length > 0) {

@@ -9,13 +9,13 @@ const marks = [
   { bytes: [0xff, 0xfe], encoding: "utf-16le" },
   { bytes: [0xfe, 0xff], encoding: "utf-16be" },
 ];
-/** What Windows, older Macs and Linux have saved before UTF-8. */
+/** The encodings that Windows, older Macs and Linux used before UTF-8. */
 const legacyEncodings = [
   "windows-1252",
   "windows-1250",
   "windows-1251",
   "macintosh",
-  // These have bytes that stand for nothing, so few other files can be read as them.
+  // These have unassigned bytes, so few other files decode as them.
   "shift_jis",
   "gbk",
   "euc-kr",
@@ -32,7 +32,7 @@ const binaries = [
   { bytes: [0x1f, 0x8b], kind: "compressed", hint: "`raftctl restore` reads backups. Unpack others with gunzip." },
 ];
 
-/** Refuses what people have in place of a text file. */
+/** Refuses common binary formats. */
 export function refuseBinary(file: Uint8Array): void {
   const known = binaries.find(({ bytes }) => startsWith(file, bytes));
   if (known !== undefined) throw new CliError(`The file is ${known.kind}.`, exitCode.usage, known.hint);
@@ -60,7 +60,7 @@ function decodeAs(bytes: Uint8Array, encoding: string): string {
     void new TextDecoder(encoding);
   } catch {
     const examples = ["utf-8", "utf-16le", ...legacyEncodings].join(", ");
-    throw new CliError(`There is no encoding ${encoding}.`, exitCode.usage, `Known are ${examples} and others.`);
+    throw new CliError(`There is no encoding ${encoding}.`, exitCode.usage, `Supported encodings include ${examples}.`);
   }
   try {
     return decodeStrictly(bytes, encoding);
@@ -92,7 +92,7 @@ function utf16Of(bytes: Uint8Array): string | undefined {
   return even > sample.length / 8 && odd < even / 8 ? "utf-16be" : undefined;
 }
 
-/** The same bytes are other letters in each of the old encodings, so a person has to read them. */
+/** The same bytes are different letters in each legacy encoding, so the user has to choose. */
 function questionOf(bytes: Uint8Array): OpenQuestion {
   const lenient = new TextDecoder().decode(bytes);
   const at = lenient.indexOf("\uFFFD");
@@ -113,7 +113,7 @@ function questionOf(bytes: Uint8Array): OpenQuestion {
   });
   return new OpenQuestion(
     "encoding",
-    `The file is not UTF-8 from line ${line} on. Which of these reads right?`,
+    `The file is not UTF-8 from line ${line} on. Which of these looks right?`,
     options,
     ["Choose with --encoding:", ...options.map(({ label }) => `  ${label}`)].join("\n"),
   );

@@ -1,4 +1,4 @@
-/** Reads `.env` files: a name and a value a line. */
+/** Reads `.env` files, which have one name and value per line. */
 
 import { toBytes } from "../bytes.ts";
 import { type FileChoices, type FileRecord, OpenQuestion, wrongFile } from "./record.ts";
@@ -21,7 +21,8 @@ export function readEnv(given: string, choices: FileChoices): FileRecord[] {
     if (/^\s*(?:#[^\n]*)?$/.test(text.slice(at))) return records;
     assignment.lastIndex = at;
     const match = assignment.exec(text);
-    if (match === null) throw wrongFile(line, "This is no NAME=value.", "A value of several lines must be in quotes.");
+    if (match === null)
+      throw wrongFile(line, "This is not of the form NAME=value.", "A multi-line value must be in quotes.");
     const [all, name = "", quoted, plain = ""] = match;
     const value = quoted === undefined ? plainValue(plain, line, choices) : unquote(quoted, line, choices);
     records.push({ key: toBytes(name), value: toBytes(value), line });
@@ -49,7 +50,7 @@ function unquote(quoted: string, line: number, { escapes }: FileChoices): string
   if (expand === lines && (lines === keep || !mayBePath)) return lines;
   const options = [
     { value: "keep", label: "no, each backslash is a character of the value" },
-    { value: "lines", label: String.raw`only \n and \r, which are line ends` },
+    { value: "lines", label: String.raw`only \n and \r, which are line breaks` },
     { value: "expand", label: String.raw`yes: \n, \r, \t, \\ and \"` },
   ];
   throw new OpenQuestion(
@@ -60,11 +61,11 @@ function unquote(quoted: string, line: number, { escapes }: FileChoices): string
   );
 }
 
-/** Docker keeps what stands behind a `#`, and dotenv takes it for a comment. */
+/** Docker keeps the text after a `#`, and dotenv treats it as a comment. */
 function plainValue(text: string, line: number, { comments }: FileChoices): string {
   const value = text.trim();
-  if (/^(["'`]).*\1/.test(value)) throw wrongFile(line, "There is text behind the value in quotes.");
-  if (/^["'`]/.test(value)) throw wrongFile(line, "The quote does not end.");
+  if (/^(["'`]).*\1/.test(value)) throw wrongFile(line, "There is text after the quoted value.");
+  if (/^["'`]/.test(value)) throw wrongFile(line, "The closing quote is missing.");
   const comment = value.indexOf("#");
   if (comment === -1 || comments === "keep") return value;
   const rest = value.slice(0, comment).trim();

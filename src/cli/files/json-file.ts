@@ -1,4 +1,4 @@
-/** Reads keys from JSON: an object with a member a key, a list of objects, or one object a line. */
+/** Reads keys from JSON: an object with one member per key, a list of objects, or one object per line. */
 
 import { textOf, toBytes } from "../bytes.ts";
 import { CliError, exitCode } from "../exit.ts";
@@ -7,7 +7,7 @@ import { type FileChoices, type FileRecord, OpenQuestion, parseMetadata, parseTt
 
 /** The fields of an item in the HTTP API's JSON. */
 const itemFields = new Set(["key", "key_encoding", "value", "encoding", "content_type", "metadata", "ttl_ms"]);
-/** What the store sets itself. */
+/** The fields that the store sets itself. */
 const storeFields = new Set([
   "value_bytes",
   "create_revision",
@@ -44,12 +44,13 @@ function readWhole(text: string, choices: FileChoices): FileRecord[] {
   if (parts === undefined) throw wrongFile(1, "The JSON must be an object or a list.");
   const isList = text.trimStart().startsWith("[");
   if (isList) return parts.flatMap((part) => itemOf(part, choices));
-  // What `raftctl get --json` and a page of the HTTP API have around the items.
+  // `raftctl get --json` and a page of the HTTP API wrap the items.
   const items = parts.find(({ name }) => name === "items");
   const isPage = items !== undefined && parts.every(({ name }) => ["items", "cursor", "revision"].includes(name));
   if (isPage) {
     const hasMore = parts.some(({ name, json }) => name === "cursor" && json !== "null");
-    if (hasMore) choices.warn?.("The file is one page of a longer list: it has a cursor, and lacks the keys after it.");
+    if (hasMore)
+      choices.warn?.("The file is one page of a longer list: it has a cursor, and the keys after it are missing.");
     return readWhole(items.json, choices);
   }
   const names = new Set(parts.map(({ name }) => name));
@@ -68,14 +69,14 @@ function readWhole(text: string, choices: FileChoices): FileRecord[] {
   }
   if ([choices.key, choices.value, choices.rows].some((choice) => choice !== undefined)) {
     throw new CliError(
-      "Each member of this object is a key, so --key, --value and --rows have no use.",
+      "Each member of this object is a key, so --key, --value and --rows do not apply.",
       exitCode.usage,
     );
   }
   return parts.map(({ name, json, line }) => ({ key: encode(name, line), value: valueOf(json, line), line }));
 }
 
-/** What `wrangler kv bulk get` prints for each key. */
+/** Matches the output of `wrangler kv bulk get` for one key. */
 function isBulkValue(json: string): boolean {
   return /^\{"value":(?:null|"(?:[^"\\]|\\.)*")(?:,"metadata":.*)?\}$/.test(json);
 }
@@ -85,13 +86,13 @@ function valueOf(json: string, line: number): Uint8Array {
   return encode(json.startsWith('"') ? (JSON.parse(json) as string) : json, line);
 }
 
-/** Half a character has no UTF-8. Python writes it for bytes that are no text. */
+/** UTF-8 cannot encode an unpaired surrogate. Python writes those for bytes that are not text. */
 function encode(text: string, line: number): Uint8Array {
   if (!/\p{Surrogate}/u.test(text)) return toBytes(text);
-  throw wrongFile(line, "The text has half a character, such as \\udcff.", "Write bytes that are no text in base64.");
+  throw wrongFile(line, "The text has an unpaired surrogate, such as \\udcff.", "Write binary data in base64.");
 }
 
-/** An item without a key is left out if the user says so. */
+/** Skips an item without a key if the user allows that. */
 function itemOf({ json, line }: JsonPart, choices: FileChoices): FileRecord | [] {
   const fields = json.startsWith("{") ? (splitJson(json, line) ?? []) : undefined;
   if (fields === undefined) throw wrongFile(line, "Each entry must be an object with a key and its value.");
@@ -101,7 +102,7 @@ function itemOf({ json, line }: JsonPart, choices: FileChoices): FileRecord | []
   const key = find(fields, choices.key ?? "key", "key", line);
   if (key.json === "null" || key.json === '""') {
     if (choices.skipWithoutKey === true) return [];
-    throw wrongFile(line, "The object has no key.", "Leave out such objects with --skip-without-key.");
+    throw wrongFile(line, "The object has no key.", "Skip such objects with --skip-without-key.");
   }
   // A change from a watch has other fields, too.
   const isEncoded = fields.some(({ name, json: value }) => name === "encoding" && /^"(?:utf8|base64)"$/.test(value));

@@ -1,4 +1,4 @@
-/** Takes JSON apart without changing its values: numbers keep all digits, and repeated names are found. */
+/** Splits JSON without changing its values: numbers keep all digits, and repeated names are found. */
 
 import { wrongFile } from "./record.ts";
 
@@ -10,7 +10,7 @@ export interface JsonPart {
   readonly line: number;
 }
 
-/** Any value that is no object or array, or one mark of those, after blanks. */
+/** Matches a scalar or a punctuation mark, after whitespace. */
 const token = /\s*("(?:[^"\\]|\\.)*"|[[\]{}:,]|[^\s[\]{}:,"]+)/y;
 
 /** The members of an object, or the elements of an array. `undefined` for other JSON. */
@@ -70,7 +70,7 @@ export function splitValues(text: string): JsonPart[] | undefined {
   return depth === 0 && text.slice(end).trim() === "" ? parts : undefined;
 }
 
-/** Gives the lines of places, which must come in their order. */
+/** Maps ascending offsets to line numbers. */
 class LineCounter {
   private readonly text: string;
   private line: number;
@@ -82,8 +82,8 @@ class LineCounter {
     this.end = text.indexOf("\n");
   }
 
-  at(place: number): number {
-    while (this.end !== -1 && this.end < place) {
+  at(offset: number): number {
+    while (this.end !== -1 && this.end < offset) {
       this.line += 1;
       this.end = this.text.indexOf("\n", this.end + 1);
     }
@@ -93,11 +93,11 @@ class LineCounter {
 
 export function checkJson(text: string, firstLine = 1): void {
   if (isJson(text)) return;
-  const place = findMistake(text);
-  const near = text.slice(Math.max(0, place - 20), place + 20).replaceAll(/\s+/g, " ");
-  const reason = place === text.length ? "The JSON ends too early." : "This is no JSON.";
+  const offset = findMistake(text);
+  const near = text.slice(Math.max(0, offset - 20), offset + 20).replaceAll(/\s+/g, " ");
+  const reason = offset === text.length ? "The JSON ends too early." : "This is not valid JSON.";
   const hint = "JSON has no comments, and no comma before ] or }.";
-  throw wrongFile(new LineCounter(text, firstLine).at(place), reason, `It stops near: ${near}\n${hint}`);
+  throw wrongFile(new LineCounter(text, firstLine).at(offset), reason, `The error is near: ${near}\n${hint}`);
 }
 
 export function isJson(text: string): boolean {

@@ -67,9 +67,9 @@ async function writeNamed(path: string, chunks: Chunks, mode: number): Promise<v
   });
 }
 
-/** Returns what is at the path. Throws if `cp` would not write there. */
+/** Returns the status of the path. Throws if `cp` would not write there. */
 function writable(path: string): fs.Stats | undefined {
-  if (path === "") throw new CliError("The name of the file is empty.", exitCode.usage);
+  if (path === "") throw new CliError("The file name is empty.", exitCode.usage);
   const present = statOf(path);
   if (present?.isDirectory() === true || path.endsWith("/")) throw isFolder(path);
   if (present === undefined && fs.lstatSync(path, { throwIfNoEntry: false }) !== undefined) {
@@ -103,7 +103,7 @@ function succeeds(action: () => void): boolean {
   }
 }
 
-/** Runs `action` with a file that has what `path` has, and can be read more than once. A pipe is copied for that. */
+/** Runs `action` with a file that has the content of `path` and can be read repeatedly. A pipe is copied first. */
 export async function withFile<Result>(path: string, action: (path: string) => Promise<Result>): Promise<Result> {
   const isInput = isStandard(path, "input");
   if (!isInput && readable(path).isFile() && !namesDescriptor(path)) return await action(path);

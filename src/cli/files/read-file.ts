@@ -22,7 +22,7 @@ const extensions: Readonly<Record<string, Format>> = {
   ".env": "env",
 };
 
-/** The format that a file's name stands for, such as `.env.local` or Wrangler's `.dev.vars`. */
+/** Infers the format from a file name, such as `.env.local` or Wrangler's `.dev.vars`. */
 export function formatOf(path: string): Format | undefined {
   const name = path.split(/[/\\]/).at(-1) ?? "";
   return /^\.(?:env|dev\.vars)(?:\.|$)/.test(name) ? "env" : extensions[extname(name).toLowerCase()];

@@ -1,4 +1,4 @@
-/** What an imported file says about a key, and what it leaves open. */
+/** The records of an imported file, and the choices that resolve its ambiguities. */
 
 import { CliError, exitCode } from "../exit.ts";
 
@@ -9,15 +9,15 @@ export interface FileRecord {
   readonly metadata?: unknown;
   /** How long the key lives. 0 if its lifetime has ended. Null if it has a lease whose end the file does not have. */
   readonly ttlMs?: number | null;
-  /** Where it begins, counted from 1. */
+  /** The first line of the record, counted from 1. */
   readonly line: number;
 }
 
 /** Decisions that the user can make by flags. */
 export interface FileChoices {
-  /** The name of a file says less about its format than the user. */
+  /** Whether the user named the format, which overrides the file name. */
   readonly isFormatNamed?: boolean;
-  /** Gets what is suspicious in the file, but has only one reading. */
+  /** Receives warnings about content that is suspicious but unambiguous. */
   readonly warn?: (sentence: string) => void;
   /** Names or, without a header, numbers of columns. */
   readonly key?: string | undefined;
@@ -61,11 +61,11 @@ export class OpenQuestion extends CliError {
 export function parseMetadata(json: string, line: number): unknown {
   const metadata: unknown = JSON.parse(json);
   if (!hasRoundedNumber(metadata)) return metadata;
-  const hint = "`raftctl restore` keeps its digits, if each entry is on a line of its own.";
+  const hint = "`raftctl restore` keeps its digits, if each entry is on its own line.";
   throw wrongFile(line, "The metadata has a number beyond 2^53.", hint);
 }
 
-/** The longest lifetime that the store takes. */
+/** The maximum lifetime that the store accepts. */
 const maxTtlMs = 9e12;
 
 export function parseTtl(text: string, line: number): number {

@@ -1,4 +1,4 @@
-/** Writes cells that no spreadsheet takes for a formula. */
+/** Writes cells that no spreadsheet interprets as a formula. */
 
 import { fromBytes, textOf, toBytes } from "../bytes.ts";
 
@@ -10,9 +10,9 @@ export interface Cell {
   readonly encoding: CellEncoding;
 }
 
-/** What begins a formula, also as the wide characters of East Asian keyboards. */
+/** The characters that start a formula, including their full-width forms. */
 const signs = String.raw`=+\-@\uFF1D\uFF0B\uFF0D\uFF20`;
-/** A number begins like a formula, and is none. */
+/** A signed number starts like a formula, but is harmless. */
 const number = String.raw`[+-]\d+(?:\.\d+)?(?:[\s,;|"'\]}]|$)`;
 /**
  * Programs skip blanks before a formula. One that expects another separator begins a new cell in the middle of this one,

@@ -33,12 +33,12 @@ export function parseTable(text: string, separator: string, skippedLines: number
       if (rows !== undefined) return { separator, rows };
       const line = ((error as unknown as { readonly lines?: number }).lines ?? 0) + skippedLines;
       const hint = "A cell with a quote has to be quoted as a whole, and the quote within it doubled.";
-      return { separator, rows: [], error: wrongFile(line, "A quote is not where the table can have one.", hint) };
+      return { separator, rows: [], error: wrongFile(line, "The table has a misplaced quote.", hint) };
     }
   }
 }
 
-/** Stands for a quote while the text is parsed. It is in no alphabet. */
+/** Replaces a quote while the text is parsed. It is a private-use character. */
 const quoteMark = "\uE000";
 
 /**
@@ -78,7 +78,7 @@ function parseRows(
   });
 }
 
-/** Whether each separator has a blank behind it, which then belongs to no cell. A cell in quotes shows nothing. */
+/** Whether each separator is followed by a space, which then belongs to no cell. Quoted cells are ignored. */
 function isSpaced(rows: readonly Row[], text: string, separator: string): boolean {
   const spaced = /^ \S/;
   const [first] = rows.filter(({ cells }) => cells.length > 1);

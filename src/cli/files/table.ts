@@ -13,7 +13,7 @@ const olderHeader = exportHeader.slice(0, -1);
 
 const separators = [",", ";", "\t", "|"];
 const separatorNames: Readonly<Record<string, string>> = { "\t": "tab" };
-/** They show the separator and the header, with a title and notes above it. */
+/** The number of rows that are searched for the separator and the header, which may follow a title and notes. */
 const headRows = 50;
 
 export function readTable(text: string, choices: FileChoices): FileRecord[] {
@@ -45,7 +45,7 @@ function isSkippedHeader({ cells, line }: Row, { names }: Columns, { repeatedHea
     "repeatedHeader",
     `Line ${line}: Does this row repeat the header?`,
     [
-      { value: "skip", label: "yes, leave out such rows" },
+      { value: "skip", label: "yes, skip such rows" },
       { value: "keep", label: "no, it has a key and a value" },
     ],
     "Choose with --repeated-header skip or --repeated-header keep.",
@@ -78,7 +78,7 @@ interface Reading {
   readonly first: number;
 }
 
-/** Finds the header: the first row that has the columns. What stands above it is a title. */
+/** Finds the header: the first row that has the columns. Rows above it are a title. */
 function titled(tables: readonly Table[], choices: FileChoices): Reading {
   const key = choices.key ?? "key";
   const wanted = choices.value === undefined ? [key] : [key, choices.value];
@@ -122,7 +122,7 @@ function columnsOf({ cells, line }: Row, choices: FileChoices, keyName: string):
     "Which column has the values?",
     [
       ...others.map(({ name }) => ({ value: name, label: name })),
-      { value: "", label: "all, as one JSON object a row" },
+      { value: "", label: "all, as one JSON object per row" },
     ],
     `Choose with --value: ${others.map(({ name }) => name).join(", ")}. With --rows each row becomes a JSON object.`,
   );
@@ -138,7 +138,7 @@ function noHeader(tables: readonly Table[], { key: given }: FileChoices, name: s
   const failed = tables.find(({ error }) => error !== undefined)?.error;
   const readable = tables.filter(({ rows }) => rows.some(({ cells }) => cells.some((cell) => /[^\s,;|]/.test(cell))));
   if (readable.length === 0) return failed ?? new CliError("The file is empty.", exitCode.usage);
-  // The table that falls into most cells, and its first full row: only to have names to offer.
+  // Offers the names in the first full row of the widest table.
   const widths = readable.map(({ rows }) => Math.max(...rows.map(({ cells }) => countFull(cells))));
   const { rows = [] } = readable[widths.indexOf(Math.max(...widths))] ?? {};
   const names =
@@ -146,7 +146,7 @@ function noHeader(tables: readonly Table[], { key: given }: FileChoices, name: s
   if (failed !== undefined && Math.max(...widths) < 2) return failed;
   const question = given === undefined ? "Which column has the keys?" : `There is no column ${name}.`;
   const options = names.map((column) => ({ value: column.trim(), label: column.trim() }));
-  const hint = `Choose with --key: ${names.join(", ")}. If that is no header, add --no-header and the numbers of columns.`;
+  const hint = `Choose with --key: ${names.join(", ")}. If that row is not a header, add --no-header and give column numbers.`;
   return new OpenQuestion("key", question, options, hint);
 }
 
@@ -184,27 +184,27 @@ function numbered(tables: readonly Table[], { key = "1", value = "2", rows: isWh
 
 /** The names of columns without a header. */
 function numbersOf(rows: readonly Row[]): string[] {
-  // A call can have only so many arguments.
-  const width = rows.reduce((most, { cells }) => Math.max(most, cells.length), 0);
+  // The number of arguments of a call is limited.
+  const width = rows.reduce((max, { cells }) => Math.max(max, cells.length), 0);
   return Array.from({ length: width }, (_, position) => String(position + 1));
 }
 
 function toPositions(numbers: readonly number[]): number[] {
   if (numbers.every((number) => Number.isSafeInteger(number) && number > 0)) return numbers.map((number) => number - 1);
-  throw new CliError("With --no-header, --key and --value are numbers of columns, from 1 on.", exitCode.usage);
+  throw new CliError("With --no-header, --key and --value are column numbers, starting at 1.", exitCode.usage);
 }
 
 function recordOf({ cells, line }: Row, columns: Columns, choices: FileChoices): FileRecord[] {
   const { key, value, names, isExport } = columns;
   const surplus = cells.slice(names.length).find((cell) => cell.trim() !== "");
   if (surplus !== undefined) {
-    const hint = "A cell that has the separator must be in quotes.";
+    const hint = "A cell that contains the separator must be in quotes.";
     throw wrongFile(line, `The row has ${cells.length} cells, and the header ${names.length}.`, hint);
   }
   const name = isExport ? (cells[key] ?? "") : keyIn(cells[key] ?? "", line, choices);
   if (name === "") {
     if (choices.skipWithoutKey === true) return [];
-    throw wrongFile(line, "The row has no key.", "Leave out such rows with --skip-without-key.");
+    throw wrongFile(line, "The row has no key.", "Skip such rows with --skip-without-key.");
   }
   const missing = value ?? 1;
   if (cells.length <= missing && names.length > 1) {
@@ -222,7 +222,7 @@ function keyIn(typed: string, line: number, { keyBlanks }: FileChoices): string 
   if (keyBlanks === "keep") return typed;
   throw new OpenQuestion(
     "keyBlanks",
-    `Line ${line}: Do the blanks around ${JSON.stringify(bare)} belong to the key?`,
+    `Line ${line}: Does the whitespace around ${JSON.stringify(bare)} belong to the key?`,
     [
       { value: "strip", label: `no, the key is ${JSON.stringify(bare)}` },
       { value: "keep", label: `yes, the key is ${JSON.stringify(typed)}` },

@@ -1,10 +1,10 @@
-/** Ends the work under a lock from a second process, if raftctl is killed or stopped. */
+/** Terminates the work under a lock from a second process, if raftctl is killed or stopped. */
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { elapsedMs, now, patienceMs, type Term, tickMs, untilKillMs, untilLossMs } from "./term.ts";
+import { elapsedMs, now, killGraceMs, type Term, tickMs, untilKillMs, untilLossMs } from "./term.ts";
 import { Work } from "./work.ts";
 
 /** A line on the standard input of the guard. The input ends when raftctl does. */
@@ -23,8 +23,8 @@ export interface Guard {
 
 /** The hidden command of raftctl that calls `guardWork`. */
 export const guardCommand = "guard-work";
-/** Processes that hide their origin are known only if they were seen as descendants. */
-export const lookMs = 1000;
+/** A process that hides its origin is known only if a scan has seen it as a descendant. */
+export const scanIntervalMs = 1000;
 
 /** The guard has a session of its own, so that a signal to the job of raftctl does not reach it. */
 export async function startGuard(id: string, term: Term): Promise<Guard> {
@@ -64,15 +64,15 @@ export async function guardWork(id: string): Promise<void> {
   process.stdout.write("ready\n");
   const termOf = (): Term => state.term ?? { renewed: now(), ttlMs: 0 };
   // raftctl has the first half of the time between loss and kill to act itself.
-  for (let looked = now(); state.isAlone !== true && untilLossMs(termOf()) + untilKillMs(termOf()) > 0;) {
-    if (elapsedMs(looked) > lookMs) {
-      work.look();
-      looked = now();
+  for (let scanned = now(); state.isAlone !== true && untilLossMs(termOf()) + untilKillMs(termOf()) > 0;) {
+    if (elapsedMs(scanned) > scanIntervalMs) {
+      work.scan();
+      scanned = now();
     }
     await sleep(tickMs(termOf()));
   }
   if (state.isEnding !== true) work.signal("SIGTERM");
   const asked = now();
-  await work.killAfter(() => Math.min(patienceMs - elapsedMs(asked), untilKillMs(termOf())));
+  await work.killAfter(() => Math.min(killGraceMs - elapsedMs(asked), untilKillMs(termOf())));
   process.exit();
 }

@@ -1,7 +1,7 @@
-/** Keeps a lock or a leadership in either store, and says in time when it is lost. */
+/** Holds a lock or a leadership in either store, and signals its loss in time. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { isShutOut, RaftError } from "../../client/errors.ts";
+import { isAccessLost, RaftError } from "../../client/errors.ts";
 import type { Candidacy, Store, Won } from "../store.ts";
 import { elapsedMs, now, type Term, tickMs, untilLossMs } from "./term.ts";
 
@@ -10,7 +10,7 @@ export interface HoldOptions extends Omit<Candidacy, "lease"> {
 }
 
 /** A lock that this process holds, or an election that it has won. */
-export interface Place {
+export interface Ownership {
   /** The fencing token. Each later holder has a greater one. */
   readonly token: number;
   readonly tenure: Tenure;
@@ -21,8 +21,12 @@ const renewalShare = 1 / 4;
 const retryShare = 1 / 8;
 const watchRetryMs = 1000;
 
-/** Runs `body` while this process has the place. Throws if it was lost before the end, even if `body` has succeeded. */
-export async function hold(store: Store, options: HoldOptions, body: (place: Place) => Promise<void>): Promise<void> {
+/** Runs `body` while this process is the holder. Throws if the ownership was lost early, even if `body` succeeded. */
+export async function hold(
+  store: Store,
+  options: HoldOptions,
+  body: (ownership: Ownership) => Promise<void>,
+): Promise<void> {
   const renewed = now();
   const { id: lease, ttlMs } = await store.grantLease(options.ttlMs);
   const tenure = new Tenure(store, lease, { renewed, ttlMs });
@@ -39,20 +43,23 @@ export async function hold(store: Store, options: HoldOptions, body: (place: Pla
     await tenure.end();
   }
   if (!tenure.lost.aborted) return;
-  const place = options.kind === "lock" ? "lock" : "leadership";
-  throw new RaftError("lock_not_held", `The ${place} is lost: the lease or the key of ${options.name} has ended.`);
+  const noun = options.kind === "lock" ? "lock" : "leadership";
+  throw new RaftError(
+    "lock_not_held",
+    `The ${noun} was lost: the lease or the key of ${options.name} no longer exists.`,
+  );
 }
 
 /** Renews a lease until it is ended or lost. */
 export class Tenure {
   term: Term;
-  /** Whether the store has ended the place, so that another client may already have it. */
+  /** Whether the store has ended the ownership, so that another client may already be the holder. */
   isRevoked = false;
   onRenewal = (): void => {};
   private readonly store: Store;
   private readonly lease: string;
-  /** Null until this process has the place. */
-  private place: Won | null = null;
+  /** Null until this process is the holder. */
+  private ownership: Won | null = null;
   private readonly loss = new AbortController();
   private readonly ended = new AbortController();
 
@@ -67,36 +74,36 @@ export class Tenure {
     return this.loss.signal;
   }
 
-  /** A process that was stopped or blocked has had no timer to notice the time. */
+  /** Reads the clock, because no timer fires while a process is stopped or blocked. */
   check(): void {
     if (untilLossMs(this.term) <= 0) this.loss.abort();
   }
 
-  /** Revokes the lease, and with it the key of the place. */
+  /** Revokes the lease, which deletes the holder's key. */
   async end(): Promise<void> {
     this.check();
     this.ended.abort();
     // Without a response, the time has shown that the work ended within the term.
-    const unread = (error: unknown) => ({ isHeld: !isShutOut(error) });
-    if (!this.lost.aborted && !(await this.readPlace().catch(unread)).isHeld) this.loss.abort();
+    const unread = (error: unknown) => ({ isHeld: !isAccessLost(error) });
+    if (!this.lost.aborted && !(await this.readOwnership().catch(unread)).isHeld) this.loss.abort();
     await this.store.revokeLease(this.lease).catch((error: unknown) => {
       // Without a response the lease ends by itself.
       if (isGone(error)) this.loss.abort();
     });
   }
 
-  /** Call it when this process has the place. */
-  begin(place: Won): void {
-    this.place = place;
-    for (const key of place.keys) void this.watch(key);
+  /** Call it when this process has become the holder. */
+  begin(ownership: Won): void {
+    this.ownership = ownership;
+    for (const key of ownership.keys) void this.watch(key);
   }
 
-  /** A renewal notices the end of the place only after a part of the lifetime. */
+  /** A renewal notices a loss only after a part of the lifetime, and a watch notices it at once. */
   private async watch(key: string): Promise<void> {
     const { signal } = this.ended;
     while (!this.isOver) {
       try {
-        const { isHeld, revision } = await this.readPlace(signal);
+        const { isHeld, revision } = await this.readOwnership(signal);
         if (!isHeld) return this.revoked();
         for await (const { type } of this.store.follow({ key }, { from: revision + 1, signal })) {
           if (type === "delete") this.revoked();
@@ -113,17 +120,17 @@ export class Tenure {
   }
 
   /** A watch can fall silent, so each renewal and the end read the key. */
-  private async readPlace(signal?: AbortSignal): Promise<{ readonly isHeld: boolean; readonly revision: number }> {
-    if (this.place === null) return { isHeld: true, revision: 0 };
-    const { keys, token } = this.place;
+  private async readOwnership(signal?: AbortSignal): Promise<{ readonly isHeld: boolean; readonly revision: number }> {
+    if (this.ownership === null) return { isHeld: true, revision: 0 };
+    const { keys, token } = this.ownership;
     const success = keys.map((key) => ({ get: { key, keysOnly: true } }));
     const { results, revision } = await this.store.txn({ success }, signal);
     return { isHeld: results.every(({ entries }) => entries[0]?.createRevision === token), revision };
   }
 
-  /** After any other error the place is safe for the rest of its term. */
+  /** After any other error the ownership is safe for the rest of its term. */
   private failed(error: unknown): void {
-    if (isGone(error) || isShutOut(error)) this.revoked();
+    if (isGone(error) || isAccessLost(error)) this.revoked();
   }
 
   private async keep(): Promise<void> {
@@ -133,7 +140,7 @@ export class Tenure {
       this.check();
       if (elapsedMs(this.term.renewed) >= ttlMs * renewalShare && elapsedMs(asked) >= ttlMs * retryShare) {
         asked = now();
-        // A response may take long, and the time must be watched meanwhile.
+        // A response may be slow, and the clock must be checked meanwhile.
         void this.renew({ renewed: asked, ttlMs });
       }
       await this.pause(tickMs(this.term));
@@ -143,7 +150,7 @@ export class Tenure {
   private async renew(term: Term): Promise<void> {
     try {
       await this.store.renewLease(this.lease, this.ended.signal);
-      if (!(await this.readPlace(this.ended.signal)).isHeld) return this.revoked();
+      if (!(await this.readOwnership(this.ended.signal)).isHeld) return this.revoked();
     } catch (error) {
       return this.failed(error);
     }

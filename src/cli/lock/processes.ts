@@ -1,4 +1,4 @@
-/** Lists the living processes of this machine. */
+/** Lists the running processes of this machine. */
 
 import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
@@ -8,7 +8,7 @@ export interface Process {
   readonly parent: number;
   /** The id of the session. Where the system does not show it, that of the process group. */
   readonly session: number;
-  /** Tells the process from a later one with the same id. */
+  /** Distinguishes the process from a later one with the same id. */
   readonly start: string;
   /** Reads its variables. Empty where the system does not show them. */
   readonly environment: () => string;

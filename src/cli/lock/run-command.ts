@@ -6,19 +6,19 @@ import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CliError, sentenceOf } from "../exit.ts";
 import type { Output } from "../terminal/output.ts";
-import { type Guard, lookMs, startGuard } from "./guard.ts";
-import type { Place, Tenure } from "./hold.ts";
-import { elapsedMs, now, patienceMs, untilKillMs } from "./term.ts";
+import { type Guard, scanIntervalMs, startGuard } from "./guard.ts";
+import type { Ownership, Tenure } from "./hold.ts";
+import { elapsedMs, now, killGraceMs, untilKillMs } from "./term.ts";
 import { Work, workVariable } from "./work.ts";
 
-/** As `env`, `timeout` and shells have them. */
+/** The exit codes of `env`, `timeout` and shells. */
 const lockFailed = 125;
 const cannotRun = 126;
 const notFound = 127;
 const signalBase = 128;
 
 /** The time between SIGTERM and SIGKILL if another client may already have the lock. */
-const revokedPatienceMs = 500;
+const revokedKillGraceMs = 500;
 const pollMs = 100;
 
 export interface RunOptions {
@@ -29,14 +29,14 @@ export interface RunOptions {
   readonly output: Output;
 }
 
-/** An error of `raftctl` itself, which scripts can tell from those of the command. */
+/** An error of `raftctl` itself, which scripts can distinguish from those of the command. */
 export function failedBeforeCommand(error: unknown, code = lockFailed): CliError {
   return new CliError(sentenceOf(error), code, error instanceof CliError ? error.hint : "");
 }
 
 /** Returns the exit code of the command, when all of its processes have ended. */
-export async function runCommand(words: readonly string[], place: Place, options: RunOptions): Promise<number> {
-  const { tenure } = place;
+export async function runCommand(words: readonly string[], ownership: Ownership, options: RunOptions): Promise<number> {
+  const { tenure } = ownership;
   const id = randomUUID();
   const guard = await startGuard(id, tenure.term);
   try {
@@ -45,7 +45,7 @@ export async function runCommand(words: readonly string[], place: Place, options
     tenure.check();
     tenure.lost.throwIfAborted();
     options.interrupted.throwIfAborted();
-    return await run(words, id, place, guard, options);
+    return await run(words, id, ownership, guard, options);
   } finally {
     guard.dismiss();
   }
@@ -54,7 +54,7 @@ export async function runCommand(words: readonly string[], place: Place, options
 async function run(
   [program = "", ...words]: readonly string[],
   id: string,
-  { token, tenure }: Place,
+  { token, tenure }: Ownership,
   guard: Guard,
   { leavesBackground, output }: RunOptions,
 ): Promise<number> {
@@ -72,47 +72,47 @@ async function run(
     work.begin(child.pid);
   }
   const stopForwarding = forwardSignals(child, work, hasTerminal);
-  const looks = setInterval(() => work.look(), lookMs);
+  const scans = setInterval(() => work.scan(), scanIntervalMs);
   const exit = exitOf(child, program, output);
   try {
     await Promise.race([exit, new Promise((resolve) => tenure.lost.addEventListener("abort", resolve))]);
-    if (!leavesBackground) await awaitRest(work, tenure, output);
+    if (!leavesBackground) await awaitRemaining(work, tenure, output);
     if (!tenure.lost.aborted) return await exit;
     guard.report({ isEnding: true });
     await end(work, tenure, output);
     return lockFailed;
   } finally {
-    clearInterval(looks);
+    clearInterval(scans);
     stopForwarding();
   }
 }
 
 /** Keeps the lock for the processes that the command has left behind. */
-async function awaitRest(work: Work, { lost }: Tenure, output: Output): Promise<void> {
+async function awaitRemaining(work: Work, { lost }: Tenure, output: Output): Promise<void> {
   const since = now();
-  let isTold = false;
+  let isReported = false;
   while (!lost.aborted && !work.isOver()) {
-    if (!isTold && elapsedMs(since) > lookMs) {
-      const rest = `The lock is held until the processes that it has started end, too: ${work.look().join(", ")}.`;
+    if (!isReported && elapsedMs(since) > scanIntervalMs) {
+      const rest = `The lock is held until the processes that it has started end, too: ${work.scan().join(", ")}.`;
       output.note(`The command has ended. ${rest} --leave-background would not wait for them.`, "yellow");
-      isTold = true;
+      isReported = true;
     }
-    await sleep(isTold ? lookMs : pollMs, undefined, { signal: lost }).catch(() => {});
+    await sleep(isReported ? scanIntervalMs : pollMs, undefined, { signal: lost }).catch(() => {});
   }
 }
 
 async function end(work: Work, tenure: Tenure, output: Output): Promise<void> {
   const asked = now();
   work.signal("SIGTERM");
-  output.note("The lock is lost, so the command is ended.", "red");
+  output.note("The lock was lost, so raftctl is terminating the command.", "red");
   await work.killAfter(() => {
-    return Math.min((tenure.isRevoked ? revokedPatienceMs : patienceMs) - elapsedMs(asked), untilKillMs(tenure.term));
+    return Math.min((tenure.isRevoked ? revokedKillGraceMs : killGraceMs) - elapsedMs(asked), untilKillMs(tenure.term));
   });
-  const rest = work.look();
-  if (rest.length > 0) output.note(`raftctl is not allowed to end these processes: ${rest.join(", ")}.`, "red");
+  const rest = work.scan();
+  if (rest.length > 0) output.note(`raftctl is not allowed to terminate these processes: ${rest.join(", ")}.`, "red");
 }
 
-/** Returns what ends the forwarding. */
+/** Returns a function that stops the forwarding. */
 function forwardSignals(child: ChildProcess, work: Work, hasTerminal: boolean): () => void {
   const forward = (name: NodeJS.Signals): void => {
     const isRunning = child.exitCode === null && child.signalCode === null;

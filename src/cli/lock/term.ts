@@ -1,4 +1,4 @@
-/** Says how long work may go on after the last renewal of its lease. */
+/** Computes how long work may continue after the last renewal of its lease. */
 
 /** A moment by two clocks that all processes of a machine share: one stops while it sleeps, and one can be set back. */
 export interface Instant {
@@ -12,11 +12,11 @@ export interface Term {
   readonly ttlMs: number;
 }
 
-/** The longest time between SIGTERM and SIGKILL. */
-export const patienceMs = 10_000;
-/** The rest of a lease covers clocks that run differently, and the time that a kill takes. */
+/** The maximum time between SIGTERM and SIGKILL. */
+export const killGraceMs = 10_000;
+/** The remainder of a lease covers clock drift, and the time that a kill takes. */
 const usableShare = 0.95;
-const patienceShare = 0.2;
+const killGraceShare = 0.2;
 
 export function now(): Instant {
   return { steadyMs: Number(process.hrtime.bigint() / 1_000_000n), dateMs: Date.now() };
@@ -34,10 +34,10 @@ export function untilKillMs({ renewed, ttlMs }: Term): number {
 
 /** The time until the lock counts as lost, and work is asked to end. */
 export function untilLossMs(term: Term): number {
-  return untilKillMs(term) - Math.min(patienceMs, term.ttlMs * patienceShare);
+  return untilKillMs(term) - Math.min(killGraceMs, term.ttlMs * killGraceShare);
 }
 
-/** How often to look at the clocks. A single timer would not count the time that the machine sleeps. */
+/** The interval between checks of the clocks. A single timer would not count the time that the machine sleeps. */
 export function tickMs({ ttlMs }: Term): number {
   return Math.min(250, ttlMs / 50);
 }

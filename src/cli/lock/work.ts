@@ -1,4 +1,4 @@
-/** Finds and ends all processes that a command has started. */
+/** Finds and terminates all processes that a command has started. */
 
 import { spawnSync } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -14,12 +14,12 @@ const pollMs = 25;
  */
 export class Work {
   private readonly id: string;
-  /** The command, until the first look. Its process id is free for others when it has ended. */
+  /** The command, until the first scan. Its process id is free for others when it has ended. */
   private first: number | undefined;
   private command: number | undefined;
   private session: number | undefined;
   private hadSession = true;
-  /** The start of each process at the last look. */
+  /** The start of each process at the last scan. */
   private known = new Map<number, string>();
 
   constructor(id: string) {
@@ -31,11 +31,11 @@ export class Work {
     this.command = pid;
     // A command at a terminal leads no session, so that nothing has this id.
     this.session = pid;
-    this.look();
+    this.scan();
   }
 
-  /** Returns the ids of the living processes. */
-  look(): number[] {
+  /** Returns the ids of the running processes. */
+  scan(): number[] {
     const all = listProcesses();
     if (all === undefined) return this.command !== undefined && send(this.command, 0) ? [this.command] : [];
     const found = new Map(all.filter((one) => this.hasSign(one)).map(({ pid, start }) => [pid, start]));
@@ -52,14 +52,14 @@ export class Work {
     return [...found.keys()];
   }
 
-  /** One look can miss a process that starts another and ends meanwhile. */
+  /** One scan can miss a process that starts another and ends meanwhile. */
   isOver(): boolean {
-    return this.look().length + this.look().length === 0;
+    return this.scan().length + this.scan().length === 0;
   }
 
   /** Returns whether a process has got the signal. */
   signal(name: NodeJS.Signals): boolean {
-    const pids = this.look();
+    const pids = this.scan();
     if (process.platform !== "win32") return pids.filter((pid) => send(pid, name)).length > 0;
     return pids.filter((pid) => spawnSync("taskkill", ["/pid", String(pid), "/t", "/f"]).status === 0).length > 0;
   }
@@ -67,7 +67,7 @@ export class Work {
   /** Waits for the end of all processes while `leftMs` allows it, and then kills them. */
   async killAfter(leftMs: () => number): Promise<void> {
     while (leftMs() > 0 && !this.isOver()) await sleep(Math.min(pollMs, leftMs()));
-    // A process can start another between the look and the signal.
+    // A process can start another between the scan and the signal.
     while (this.signal("SIGKILL")) await sleep(pollMs);
   }
 

@@ -9,22 +9,22 @@ export interface Frame {
   /** Sentences below them, which may need several lines. */
   readonly notes?: readonly string[];
   readonly intervalMs: number;
-  /** Whether what is shown changes only by a request of others. */
+  /** Whether the content changes only after a request of another client. */
   readonly isIdle: boolean;
 }
 
-/** A terminal that tells no size. */
+/** The size of a terminal that reports none. */
 const endless = 10_000;
-/** How often something idle is looked at. */
+/** The update interval for idle content. */
 const idleMs = 60_000;
 
-/** Shows what `read` returns until `signal` aborts. */
+/** Shows the frames that `read` returns until `signal` aborts. */
 export async function showLive(output: Output, signal: AbortSignal, read: () => Promise<Frame>): Promise<void> {
   let shown = 0;
   while (!signal.aborted) {
     const { lines, notes = [], intervalMs, isIdle } = await read();
     const pauseMs = isIdle ? Math.max(idleMs, intervalMs) : intervalMs;
-    const footer = `${new Date().toLocaleTimeString()}, next look in ${Math.round(pauseMs / 1000)} s. Ctrl-C ends.`;
+    const footer = `${new Date().toLocaleTimeString()}, next update in ${Math.round(pauseMs / 1000)} s. Press Ctrl-C to quit.`;
     const wrapped = notes.flatMap((note) => wrap(note, process.stdout.columns || endless));
     const fitting = [...lines, ...wrapped, "", footer].slice(0, (process.stdout.rows || endless) - 1);
     // Up to the first line, and clear everything below.
@@ -41,7 +41,7 @@ export function wrap(text: string, width: number): string[] {
   return text.match(new RegExp(`\\S.{0,${width - 1}}(?=\\s|$)|\\S{${width}}`, "gu")) ?? [];
 }
 
-/** A line that wraps would move those below it. Colours take no room. */
+/** A line that wraps would move those below it. Colour codes have no width. */
 function cut(line: string, width: number): string {
   const bare = stripVTControlCharacters(line);
   return bare.length <= width ? line : `${bare.slice(0, width - 1)}…`;

@@ -44,7 +44,7 @@ export class Output {
     await this.write(`${this.isTerminal ? visibleJson(text) : text}\n`);
   }
 
-  /** Tells the user something beside the result. */
+  /** Prints a message to standard error. */
   note(text: string, colour: Colour = "dim"): void {
     process.stderr.write(`${this.paint(visible(text, "\n"), colour, process.stderr.isTTY)}\n`);
   }
@@ -57,7 +57,7 @@ export class Output {
   formatTable(rows: readonly (readonly string[])[]): string[] {
     const shown = rows.map((row) => row.map((cell) => visible(cell)));
     const widths =
-      shown[0]?.map((_, column) => shown.reduce((most, row) => Math.max(most, widthOf(row[column] ?? "")), 0)) ?? [];
+      shown[0]?.map((_, column) => shown.reduce((max, row) => Math.max(max, widthOf(row[column] ?? "")), 0)) ?? [];
     return shown.map((row, position) => {
       const cells = row.map((cell, column) => cell + " ".repeat((widths[column] ?? 0) - widthOf(cell)));
       return this.paint(cells.join("  ").trimEnd(), position === 0 ? "bold" : undefined, this.isTerminal);

@@ -1,8 +1,8 @@
-/** Shows on a terminal how far a long task is, and how long it still takes. */
+/** Shows the progress and the remaining time of a long task on a terminal. */
 
 import { formatCount, formatDuration } from "./format.ts";
 
-/** What is done sooner needs no progress. */
+/** A task that finishes sooner shows no progress. */
 const delayMs = 1000;
 const intervalMs = 200;
 
@@ -46,7 +46,7 @@ export class Progress {
   }
 }
 
-/** Shows how long something takes that does not say how far it is. Returns what ends that. */
+/** Shows the elapsed time of a task that reports no progress. Returns a function that ends the display. */
 export function startElapsed(task: string): () => void {
   const startMs = performance.now();
   const progress = new Progress(task, undefined, () => "");

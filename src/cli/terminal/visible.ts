@@ -1,4 +1,4 @@
-/** Makes bytes and text visible that a terminal would take for commands. */
+/** Escapes bytes and text that a terminal would interpret as commands. */
 
 import { textOf } from "../bytes.ts";
 

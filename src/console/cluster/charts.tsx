@@ -1,4 +1,4 @@
-/** Live charts of what the group does: its load, how long that takes, and elections. */
+/** Live charts of a group's load, latency and elections. */
 
 import type { VNode } from "preact";
 import { useEffect, useRef } from "preact/hooks";
@@ -16,7 +16,7 @@ interface ChartOptions {
   readonly lines: readonly Line[];
   readonly unit: string;
   readonly times: readonly number[];
-  /** What the caption says of a line. */
+  /** Formats the figure of a line for the caption. */
   readonly figureOf?: (values: Line["values"]) => string;
 }
 
@@ -30,7 +30,7 @@ export function Charts({ rates }: { readonly rates: readonly Rates[] }): VNode |
     <div class="charts">
       <Chart
         lines={[line("Writes", ({ writes }) => writes), line("reads", ({ reads }) => reads)]}
-        unit="a second"
+        unit="per second"
         times={times}
       />
       <Chart
@@ -58,11 +58,11 @@ function latest(values: Line["values"]): string {
 }
 
 function Chart({ lines, unit, times, figureOf = latest }: ChartOptions): VNode | null {
-  const place = useRef<HTMLDivElement>(null);
+  const container = useRef<HTMLDivElement>(null);
   const chart = useRef<UPlot | null>(null);
 
   useEffect(() => {
-    const element = place.current;
+    const element = container.current;
     if (element === null) return undefined;
     const { muted, line, wash, ...strokes } = coloursOf(element, ["muted", "line", "wash", ...colours]);
     const axis = {
@@ -77,7 +77,7 @@ function Chart({ lines, unit, times, figureOf = latest }: ChartOptions): VNode |
         height,
         cursor: { show: false },
         legend: { show: false },
-        scales: { y: { range: (_chart, _least, most) => [0, Math.max(1, most * 1.15)] } },
+        scales: { y: { range: (_chart, _min, max) => [0, Math.max(1, max * 1.15)] } },
         axes: [
           { ...axis, space: 70, values: (_chart, seconds) => seconds.map(clockTime) },
           { ...axis, size: 42, space: 32 },
@@ -116,7 +116,7 @@ function Chart({ lines, unit, times, figureOf = latest }: ChartOptions): VNode |
         ))}
         {unit}
       </figcaption>
-      <div ref={place} class="plot" aria-hidden="true" />
+      <div ref={container} class="plot" aria-hidden="true" />
     </figure>
   );
 }

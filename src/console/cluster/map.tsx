@@ -38,7 +38,7 @@ function toBits(code: string): string {
   return value.toString(2).padStart(columns, "0");
 }
 
-function placeOf([longitude, latitude]: readonly [number, number]): readonly [number, number] {
+function pointOf([longitude, latitude]: readonly [number, number]): readonly [number, number] {
   return [((longitude + 180) / degrees) * cell, ((north - latitude) / degrees) * cell];
 }
 
@@ -48,7 +48,7 @@ interface Placed {
   readonly y: number;
 }
 
-const least = 30;
+const minDistance = 30;
 
 /** Nodes in the same or in near regions are moved apart. */
 function place(nodes: readonly NodeState[]): Placed[] {
@@ -56,10 +56,10 @@ function place(nodes: readonly NodeState[]): Placed[] {
   for (const node of nodes) {
     const region = regions[node.location_hint ?? ""];
     if (region === undefined) continue;
-    const [x, y] = placeOf(region);
+    const [x, y] = pointOf(region);
     let at = { node, x, y };
-    for (let turn = 0; placed.some((other) => Math.hypot(other.x - at.x, other.y - at.y) < least); turn += 1) {
-      const radius = least * (1 + Math.floor(turn / 8));
+    for (let turn = 0; placed.some((other) => Math.hypot(other.x - at.x, other.y - at.y) < minDistance); turn += 1) {
+      const radius = minDistance * (1 + Math.floor(turn / 8));
       const angle = (turn % 8) * (Math.PI / 4) + Math.PI / 2;
       at = { node, x: x + radius * Math.cos(angle), y: y + radius * Math.sin(angle) };
     }

@@ -1,4 +1,4 @@
-/** Asks before a change of the members, and says what it costs in fault tolerance. */
+/** Confirms a change of members, and shows its effect on fault tolerance. */
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
@@ -49,7 +49,7 @@ export function MemberDialog({ session, state, action, done, close }: Options): 
     >
       {action.kind === "add" && (
         <>
-          <Field label="Name" value={id} onInput={setId} required hint="Its object is created by this." />
+          <Field label="Name" value={id} onInput={setId} required hint="This creates its Durable Object." />
           <label class="field">
             <span>Region</span>
             <select value={region} onChange={(event) => setRegion(event.currentTarget.value)}>
@@ -91,7 +91,7 @@ function costOf({ nodes }: GroupState, action: MemberAction): string {
   const begins = action.kind === "add" ? "It first receives all data, and then votes. " : "";
   const count = plural(voters.length + change, "voter");
   if (before === after) return `${begins}With ${count} the group tolerates ${failures(after)}, as before.`;
-  return `${begins}With ${count} the group tolerates ${failures(after)}. Now it tolerates ${failures(before)}.`;
+  return `${begins}With ${count} the group tolerates ${failures(after)}. It currently tolerates ${failures(before)}.`;
 }
 
 function failures(count: number): string {

@@ -36,7 +36,7 @@ export function ratesBetween(before: Reading, after: Reading): Rates | null {
     let sum = 0;
     for (const [node, samples] of after.nodes) {
       const known = before.nodes.get(node);
-      // What a node has counted before it was seen is not new.
+      // The first reading of a node is only a baseline.
       if (known === undefined) continue;
       const [now, earlier] = [samples.get(metric) ?? 0, known.get(metric) ?? 0];
       // A node that has restarted counts from 0 again.

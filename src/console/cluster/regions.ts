@@ -1,4 +1,4 @@
-/** Where the regions are. */
+/** The coordinates of the regions. */
 
 /** Longitude and latitude of the regions (Durable Objects docs, "Data location"). */
 export const regions: Readonly<Record<string, readonly [number, number]>> = {

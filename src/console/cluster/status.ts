@@ -1,4 +1,4 @@
-/** The state of a group as `GET /v1/cluster` tells it, and what it means for its users. */
+/** Derives findings for users from the state of a group. */
 
 import type { GroupState, NodeState } from "../../client/index.ts";
 import { formatBytes, formatDuration, plural } from "../format.ts";
@@ -6,7 +6,7 @@ import { formatBytes, formatDuration, plural } from "../format.ts";
 export interface Finding {
   readonly level: "good" | "notice" | "bad";
   readonly text: string;
-  /** What to do. */
+  /** The suggested action. */
   readonly advice?: string;
 }
 
@@ -16,7 +16,7 @@ export const scarceShare = 0.8;
 const slowMs = 300;
 const nearMs = 24 * 3_600_000;
 
-/** How many voters may fail while the group goes on. */
+/** The number of voters that can fail while the group stays available. */
 export function toleranceOf(voters: number): number {
   return Math.max(0, Math.ceil(voters / 2) - 1);
 }
@@ -32,7 +32,7 @@ export function findingsIn(state: GroupState): Finding[] {
       level: "bad",
       text: `${namesOf(silent)} ${silent.length === 1 ? "does" : "do"} not respond, so there is no majority. Writes wait.`,
       advice:
-        "The group goes on by itself as soon as a majority responds. If it is gone for good, see “Lose a majority” in docs/operations.md.",
+        "The group resumes automatically as soon as a majority responds. If the majority is permanently lost, see “Lose a majority” in docs/operations.md.",
     });
   } else if (leader === null && !state.quiescent) {
     found.push({ level: "bad", text: "The group has no leader at the moment. Writes wait for the election." });
@@ -40,7 +40,7 @@ export function findingsIn(state: GroupState): Finding[] {
     found.push({
       level: "notice",
       text: `${namesOf(silent)} ${silent.length === 1 ? "does" : "do"} not respond. ${spare(voters.length, silent.length)}`,
-      advice: "A node that returns catches up by itself. Replace one that is gone for good.",
+      advice: "A node that returns catches up automatically. Replace one that is permanently lost.",
     });
   }
   found.push(...slownessIn(voters, leader));
@@ -50,7 +50,7 @@ export function findingsIn(state: GroupState): Finding[] {
     found.push({
       level: "notice",
       text: `${namesOf(apart)} ${verb} not hear from ${leader}. ${spare(voters.length, silent.length + apart.length)}`,
-      advice: "The nodes can't reach each other, though clients can. Once they can, it catches up by itself.",
+      advice: "The nodes can't reach each other, though clients can. Replication catches up as soon as they can.",
     });
   }
   for (const { id, lag = 0, store, paused, divergence } of nodes) {
@@ -58,15 +58,15 @@ export function findingsIn(state: GroupState): Finding[] {
       found.push({
         level: "bad",
         text: `The data of ${id} differs from the majority's.`,
-        advice: "It serves nothing and does not vote until the leader has sent it a copy, which happens by itself.",
+        advice: "It serves nothing and does not vote until the leader has sent it a copy, which happens automatically.",
       });
     }
     if (divergence?.state === "disputed") {
       found.push({
         level: "bad",
-        text: `The data of ${divergence.nodes?.join(", ")} differs, and no majority has the same.`,
+        text: `The data of ${divergence.nodes?.join(", ")} differs, and no majority agrees.`,
         advice:
-          "Nothing is replaced by itself. Decide which node is right, then remove each other one and add it again.",
+          "Nothing is replaced automatically. Decide which node is right, then remove each other one and add it again.",
       });
     }
     if (paused !== undefined) {
@@ -81,7 +81,7 @@ export function findingsIn(state: GroupState): Finding[] {
       found.push({
         level: "bad",
         text: `The storage of ${id} is full, so writes that enlarge it are refused.`,
-        advice: "Delete keys or compact the history. Writes are taken again within seconds.",
+        advice: "Delete keys or compact the history. Writes are accepted again within seconds.",
       });
     }
   }
@@ -99,16 +99,16 @@ export function findingsIn(state: GroupState): Finding[] {
   return [{ level: "good", text: nodes.length === 1 ? all.slice(4) : `${all} ${spare(voters.length, 0)}` }];
 }
 
-/** Followers that take long to answer the leader. A write waits for the fastest ones that are a majority with it. */
+/** Reports slow followers. A write waits for the fastest followers that form a majority with the leader. */
 function slownessIn(voters: readonly NodeState[], leader: string | null): Finding[] {
   const slow = voters.filter(({ round_trip_ms: roundTripMs }) => (roundTripMs ?? 0) >= slowMs);
   if (leader === null || slow.length === 0) return [];
   const silent = voters.filter(({ reachable }) => !reachable);
-  const text = `${namesOf(slow)} ${slow.length === 1 ? "takes" : "take"} long to answer ${leader}`;
+  const text = `${namesOf(slow)} ${slow.length === 1 ? "takes" : "take"} long to respond to ${leader}`;
   if (slow.length + silent.length <= toleranceOf(voters.length)) {
     return [{ level: "notice", text: `${text}. Writes do not wait for ${slow.length === 1 ? "it" : "them"}.` }];
   }
-  const advice = "If that lasts, make another node the leader.";
+  const advice = "If this persists, make another node the leader.";
   return [{ level: "notice", text: `${text}, so writes are slow.`, advice }];
 }
 
@@ -116,7 +116,7 @@ function isApart({ id, reachable, leader }: NodeState, present: string | null): 
   return reachable && leader !== undefined && leader !== present && id !== present;
 }
 
-/** A node with little room refuses large writes before it is full. */
+/** A node with little free capacity refuses large writes before it is full. */
 function scarcityIn(nodes: readonly NodeState[]): Finding[] {
   const scarce = nodes.filter(({ store }) => store?.full === false && store.bytes > store.limit * scarceShare);
   if (scarce.length === 0) return [];
@@ -129,7 +129,7 @@ function scarcityIn(nodes: readonly NodeState[]): Finding[] {
   ];
 }
 
-/** When the first node is full, if that is near enough to think of. */
+/** Forecasts when the first node will be full, if that is soon enough to matter. */
 function forecastIn(nodes: readonly NodeState[]): Finding[] {
   const [first] = nodes
     .flatMap(({ id, store }) => (store?.full === false && store.full_in_ms !== null ? [{ id, ...store }] : []))
@@ -141,7 +141,7 @@ function forecastIn(nodes: readonly NodeState[]): Finding[] {
   return [
     {
       level: "notice",
-      text: `At the present rate ${id} is full in ${time} (${formatBytes(bytes)} of ${formatBytes(limit)}).`,
+      text: `At the current rate, ${id} will be full in ${time} (${formatBytes(bytes)} of ${formatBytes(limit)}).`,
     },
   ];
 }
@@ -151,8 +151,8 @@ const order = ["bad", "notice", "good"];
 
 function spare(voters: number, silent: number): string {
   const left = toleranceOf(voters) - silent;
-  if (left <= 0) return "No further one may fail.";
-  return `${left === 1 ? "One" : left} ${silent > 0 ? "more " : ""}may fail and clients go on.`;
+  if (left <= 0) return "The group cannot tolerate another failure.";
+  return `${left === 1 ? "One" : left} ${silent > 0 ? "more " : ""}can fail without affecting clients.`;
 }
 
 function namesOf(nodes: readonly NodeState[]): string {

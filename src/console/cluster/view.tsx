@@ -1,4 +1,4 @@
-/** The group's nodes: who leads, what is wrong, how fast it is, and changes of its members. */
+/** The cluster view: leader, problems, latency and membership changes. */
 
 import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
@@ -33,7 +33,7 @@ export function ClusterView({ session }: { readonly session: Session }): VNode |
     async () => {
       const state = await session.admin.status();
       const before = last?.state.group === state.group ? last : null;
-      // Metrics of a resting group do not change.
+      // The metrics of an idle group do not change.
       const reading = state.quiescent || !hasMetrics ? null : readMetrics(await session.admin.metrics(), Date.now());
       const rate = before?.reading && reading ? ratesBetween(before.reading, reading) : null;
       const rates = [...(before?.rates ?? []), ...(rate === null ? [] : [rate])].slice(-shownRates);
@@ -42,7 +42,7 @@ export function ClusterView({ session }: { readonly session: Session }): VNode |
       return next;
     },
     session.group,
-    // Asking a resting group again and again would keep its objects in memory.
+    // Polling an idle group would keep its objects in memory.
     (value) => (value?.state.quiescent === true ? null : intervalMs),
   );
   const { value, error, reload } = observed;
@@ -57,10 +57,10 @@ export function ClusterView({ session }: { readonly session: Session }): VNode |
       <Problem error={error} retry={reload} />
       {state.quiescent ? (
         <section class="asleep">
-          <h1>This group rests.</h1>
+          <h1>This group is idle.</h1>
           <p>
-            Nobody has used it for a while, so its nodes have no timers and cost nothing but storage. The next request
-            wakes it within two round trips. What you see here is what the nodes last knew.
+            It has had no requests for a while, so its nodes have no timers and cost nothing but storage. The next
+            request wakes it within two round trips. What you see here is what the nodes last knew.
           </p>
           <Button kind="main" onClick={wake}>
             Wake it

@@ -21,7 +21,7 @@ interface Draft {
   readonly seen: Item | null;
 }
 
-/** What was typed and not saved, by user, group and key, while the user looks at something else. */
+/** Unsaved drafts by user, group and key. They survive navigation. */
 const drafts = new Map<string, Draft>();
 
 function idOf(session: Session, name: string): string {
@@ -90,9 +90,11 @@ export function Editor({ session, item, done, cancel }: Options): VNode | null {
       {conflict !== null ? (
         <div ref={question} class="conflict" role="alert" tabIndex={-1}>
           <p>
-            <strong>{conflict.present === null ? "Somebody has deleted this key" : "Somebody was faster"}</strong>
+            <strong>
+              {conflict.present === null ? "Someone has deleted this key" : "Someone else has changed this key"}
+            </strong>
             {conflict.present !== null && conflict.present.updatedBy !== null && `: ${conflict.present.updatedBy}`}.
-            Yours against what is stored now:
+            Your version, compared with the stored one:
           </p>
           <Diff before={conflict.text} after={withLineEnds(text, conflict.text)} />
           <div class="actions start">
@@ -104,7 +106,7 @@ export function Editor({ session, item, done, cancel }: Options): VNode | null {
                 return save(conflict.present);
               }}
             >
-              Replace theirs by mine
+              Replace theirs with mine
             </Button>
             <Button
               onClick={() => {
@@ -120,7 +122,7 @@ export function Editor({ session, item, done, cancel }: Options): VNode | null {
                 setConflict(null);
               }}
             >
-              Go on editing
+              Keep editing
             </Button>
           </div>
         </div>
@@ -166,7 +168,7 @@ interface Conflict {
 async function readConflict(session: Session, name: string): Promise<Conflict> {
   try {
     const present = await readItem(session, name);
-    return { present, text: textIn(present.value ?? new Uint8Array(0)) ?? "(bytes that are no text)" };
+    return { present, text: textIn(present.value ?? new Uint8Array(0)) ?? "(binary data)" };
   } catch (error) {
     if (error instanceof RaftError && error.code === "key_not_found") return { present: null, text: "" };
     throw error;

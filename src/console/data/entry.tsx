@@ -1,4 +1,4 @@
-/** One key, and what can be done with it. */
+/** Shows one key with its actions. */
 
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
@@ -160,7 +160,7 @@ function ReplaceDialog({ session, item, done, close }: ReplaceOptions): VNode | 
     done();
   };
   return (
-    <Dialog title="Replace the value by a file" action="Replace" perform={perform} close={close}>
+    <Dialog title="Replace the value with a file" action="Replace" perform={perform} close={close}>
       <label class="field">
         <span>File</span>
         <input type="file" onChange={(event) => setFile(event.currentTarget.files?.[0] ?? null)} />

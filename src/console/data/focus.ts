@@ -1,4 +1,4 @@
-/** Keeps the keyboard's place while a key opens and closes. */
+/** Keeps the keyboard focus while a key opens and closes. */
 
 import { useEffect, useRef } from "preact/hooks";
 

@@ -1,4 +1,4 @@
-/** A folder: its keys in pages, and what can be done with all of them. */
+/** Shows the keys of a folder in pages, with actions for all of them. */
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
@@ -24,7 +24,7 @@ interface FolderOptions {
   readonly changed: () => void;
   /** Gets the folder as it was before its deletion. */
   readonly deleted: (folder: PastFolder) => void;
-  /** Gets a sentence on what was put back. */
+  /** Receives a summary of the restored keys. */
   readonly returned: (outcome: string) => void;
 }
 
@@ -124,7 +124,7 @@ function Keys({ session, prefix, revision, selected, link, changed, deleted, ret
         <CopyDialog
           what="all of these keys"
           from={prefix}
-          label="New beginning"
+          label="New prefix"
           moves={dialog === "rename"}
           copy={(to, report) => copyFolder(session, prefix, to, dialog === "rename", report)}
           close={() => setDialog(null)}

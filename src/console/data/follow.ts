@@ -1,4 +1,4 @@
-/** Follows a key while somebody looks at it. */
+/** Watches a key while it is on screen. */
 
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Session } from "../session.ts";

@@ -1,4 +1,4 @@
-/** The revisions of a key: when, by whom, what changed, and back to any of them. */
+/** Shows the history of a key, and reverts the key to any revision. */
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
@@ -34,7 +34,7 @@ export function History({ session, name, present, reverted }: Options): VNode | 
     setMore([...more, ...page.changes]);
     setNext(page.cursor);
   };
-  if (changes.length === 0) return <p class="empty">The history of this key is compacted.</p>;
+  if (changes.length === 0) return <p class="empty">The history of this key has been compacted.</p>;
   return (
     <>
       <ol class="history">
@@ -99,7 +99,7 @@ function Revert({ session, name, change, present, close, done }: RevertOptions):
       {earlier.value === undefined && earlier.error === undefined && <Waiting />}
       {earlier.value !== undefined &&
         (now === undefined || then === undefined ? (
-          <p>The values are no text, so their difference can't be shown.</p>
+          <p>The values are not text, so their difference can't be shown.</p>
         ) : (
           <Diff before={now} after={then} />
         ))}

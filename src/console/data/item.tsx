@@ -31,7 +31,7 @@ function Picture({ value, type }: { readonly value: Uint8Array; readonly type: s
   const [isBroken, setBroken] = useState(false);
   const address = useMemo(() => URL.createObjectURL(blobOf(value, type)), [value, type]);
   useEffect(() => () => URL.revokeObjectURL(address), [address]);
-  if (isBroken) return <p class="empty">The type is {type}, but no browser could show this value as a picture.</p>;
+  if (isBroken) return <p class="empty">The type is {type}, but the browser cannot show this value as a picture.</p>;
   return <img class="picture" src={address} alt="The value as a picture" onError={() => setBroken(true)} />;
 }
 

@@ -17,7 +17,7 @@ export interface PastFolder {
 interface Options {
   readonly session: Session;
   readonly folder: PastFolder;
-  /** Gets a sentence on what was done. */
+  /** Receives a summary of the restored keys. */
   readonly done: (outcome: string) => void;
 }
 
@@ -29,8 +29,8 @@ async function putBack(
   const { keys, skipped, expired } = await putFolderBack(session, folder.prefix, folder.revision, replaces, report);
   const sentences = [
     `Put back ${plural(keys, "key")}.`,
-    ...(skipped === 0 ? [] : [`Kept the present value of ${plural(skipped, "key")}.`]),
-    ...(expired === 0 ? [] : [`Left out ${plural(expired, "key")} with an unknown lifetime.`]),
+    ...(skipped === 0 ? [] : [`Kept the current value of ${plural(skipped, "key")}.`]),
+    ...(expired === 0 ? [] : [`Skipped ${plural(expired, "key")} with an unknown lifetime.`]),
   ];
   done(sentences.join(" "));
 }
@@ -68,7 +68,7 @@ export function UndoNotice(options: Options): VNode | null {
   return (
     <>
       <p class="notice" role="status">
-        The keys that begin with <code>{shownName(options.folder.prefix)}</code> are deleted.{" "}
+        The keys that begin with <code>{shownName(options.folder.prefix)}</code> were deleted.{" "}
         <Button onClick={undo} disabled={count !== null}>
           {count === null ? "Put them back" : `${plural(count, "key")} so far…`}
         </Button>

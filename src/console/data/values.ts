@@ -1,4 +1,4 @@
-/** What a value is, and how the page shows it. */
+/** Classifies values, and formats them for the page. */
 
 import type { Entry } from "../../client/index.ts";
 
@@ -8,7 +8,7 @@ const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 /** Pictures that a page can show without running anything in them. */
 const imageTypes = new Set(["image/png", "image/jpeg", "image/gif", "image/webp", "image/avif"]);
 
-/** Undefined for bytes that are no text. */
+/** Returns undefined for binary data. */
 export function textIn(value: Uint8Array): string | undefined {
   try {
     const text = decoder.decode(value);
@@ -53,8 +53,8 @@ function isJson(text: string): boolean {
 const lineEnd = /\r\n|\r|\n/g;
 
 /**
- * The text fields of a page have `\n` for all line ends. Lines before and behind a change get back those of `original`,
- * and changed ones that of its first line.
+ * Text fields normalize all line endings to `\n`. Unchanged lines get their endings back from `original`, and changed
+ * lines get the ending of its first line.
  */
 export function withLineEnds(edited: string, original: string): string {
   if (!original.includes("\r")) return edited;

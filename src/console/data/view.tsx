@@ -1,4 +1,4 @@
-/** Any key in three clicks: folders by `/`, a key with its value, and the whole store at an earlier revision. */
+/** The data view: folders by `/`, a key with its value, and the whole store at an earlier revision. */
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";

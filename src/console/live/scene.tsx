@@ -9,7 +9,7 @@ const width = 640;
 const middle = { x: 320, y: 215 };
 const ring = 148;
 const nodeRadius = 44;
-/** Real messages take a millisecond here, which nobody could see. */
+/** Real messages take a millisecond here, which is too fast to see. */
 const flightMs = 520;
 /** Heartbeats come so often that only some are shown. */
 const heartbeatPauseMs = 420;
@@ -27,7 +27,7 @@ interface Point {
   readonly y: number;
 }
 
-function placeOf(at: number, count: number): Point {
+function pointOf(at: number, count: number): Point {
   const angle = (at / count) * 2 * Math.PI - Math.PI / 2;
   return { x: middle.x + ring * 1.25 * Math.cos(angle), y: middle.y + ring * Math.sin(angle) };
 }
@@ -35,25 +35,25 @@ function placeOf(at: number, count: number): Point {
 export function Scene({ state, faults, messages }: SceneOptions): VNode | null {
   const layer = useRef<SVGGElement>(null);
   const shownAt = useRef(new Map<string, number>());
-  const places = new Map(state.nodes.map(({ id }, at) => [id, placeOf(at, state.nodes.length)]));
+  const points = new Map(state.nodes.map(({ id }, at) => [id, pointOf(at, state.nodes.length)]));
 
   useEffect(() => {
     const target = layer.current;
     if (target === null || matchMedia("(prefers-reduced-motion: reduce)").matches) return;
     for (const [at, message] of messages.entries()) {
-      const [from, to] = [places.get(message.from), places.get(message.to)];
+      const [from, to] = [points.get(message.from), points.get(message.to)];
       if (from === undefined || to === undefined || !isDue(message, shownAt.current)) continue;
       fly(target, message, from, to, (at / messages.length) * 200);
     }
   }, [messages]);
 
-  const ys = [...places.values()].map(({ y }) => y);
+  const ys = [...points.values()].map(({ y }) => y);
   const [top, bottom] = [Math.min(...ys) - nodeRadius - 6, Math.max(...ys) + nodeRadius + 24];
   return (
     <svg class="scene" viewBox={`0 ${top} ${width} ${bottom - top}`} role="img" aria-label={describe(state, faults)}>
       {state.nodes.flatMap((one, at) =>
         state.nodes.slice(at + 1).map((other) => {
-          const [from, to] = [places.get(one.id), places.get(other.id)];
+          const [from, to] = [points.get(one.id), points.get(other.id)];
           const isCut = [one, other].some(({ id }) => faults[id] === "cut" || faults[id] === "stopped");
           return (
             <line
@@ -74,7 +74,7 @@ export function Scene({ state, faults, messages }: SceneOptions): VNode | null {
           node={node}
           state={state}
           fault={faults[node.id]}
-          place={places.get(node.id) ?? middle}
+          point={points.get(node.id) ?? middle}
         />
       ))}
     </svg>
@@ -113,10 +113,10 @@ interface MarkOptions {
   readonly node: NodeState;
   readonly state: GroupState;
   readonly fault: Fault | undefined;
-  readonly place: Point;
+  readonly point: Point;
 }
 
-function NodeMark({ node, state, fault, place: { x, y } }: MarkOptions): VNode | null {
+function NodeMark({ node, state, fault, point: { x, y } }: MarkOptions): VNode | null {
   const { id, role, term, log } = node;
   const isLeader = state.leader === id && node.reachable && role === "leader";
   const word = fault === "stopped" ? "stopped" : !node.reachable ? "starting" : role === "preCandidate" ? "asks" : role;

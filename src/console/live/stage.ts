@@ -1,4 +1,4 @@
-/** The part of a local cluster that shows its messages and makes faults, which a deployment lacks. */
+/** Calls the routes that show messages and inject faults, which only a local cluster has. */
 
 import type { Session } from "../session.ts";
 

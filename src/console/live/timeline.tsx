@@ -1,4 +1,4 @@
-/** The last twenty seconds of a client's writes: a line for each, as high as it took long, and gaps where none came back. */
+/** Draws the latency of each write in the last twenty seconds, and the gaps without an acknowledged write. */
 
 import type { VNode } from "preact";
 import { useEffect, useRef } from "preact/hooks";
@@ -27,8 +27,8 @@ function lengthOf({ fromMs, toMs }: Gap): number {
 
 /** The times without an acknowledged write. The last one may go on. */
 function gapsIn({ writes }: Writer, nowMs: number): Gap[] {
-  const answered = writes.flatMap(({ atMs, tookMs }) => (tookMs === null ? [] : [atMs]));
-  const all = answered.map((fromMs, at) => ({ fromMs, toMs: answered[at + 1] ?? nowMs }));
+  const acknowledged = writes.flatMap(({ atMs, tookMs }) => (tookMs === null ? [] : [atMs]));
+  const all = acknowledged.map((fromMs, at) => ({ fromMs, toMs: acknowledged[at + 1] ?? nowMs }));
   const usualMs = all.map(lengthOf).toSorted((one, other) => one - other)[Math.floor(all.length / 2)] ?? 0;
   return all.filter((gap) => lengthOf(gap) >= Math.max(namedGapMs, unusual * usualMs));
 }

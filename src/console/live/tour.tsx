@@ -40,7 +40,7 @@ export function Tour({ state, faults, gapMs, close }: TourOptions): VNode | null
     </p>,
     <p key="1">
       A client writes below, and each line is one write. The leader sends it to the others. As soon as a majority has
-      stored it, it can't be lost any more, and the client gets its answer.
+      stored it, it can no longer be lost, and the client gets its response.
     </p>,
     <p key="2">
       Now stop {leader}: with its button, or its number on the keyboard. Watch the nodes and the line of the client.
@@ -53,12 +53,12 @@ export function Tour({ state, faults, gapMs, close }: TourOptions): VNode | null
         </>
       ) : hasSuccessor ? (
         <>
-          {stopped} is gone. The others missed its messages and elected {state.leader}. Each election begins a new term,
-          now number {state.term}. The client had to wait for {formatDuration(Math.round(gapMs))}, and nothing that it
-          had written is lost.
+          {stopped} is gone. The others stopped hearing from it and elected {state.leader}. Each election begins a new
+          term, now number {state.term}. The client had to wait for {formatDuration(Math.round(gapMs))}, and nothing
+          that it had written is lost.
         </>
       ) : (
-        <>{stopped} is gone. The others miss its messages, and one of them asks for votes…</>
+        <>{stopped} is gone. The others no longer hear from it, and one of them asks for votes…</>
       )}
     </p>,
     <p key="4">Start {stopped} again. It gets what it missed, and follows the new leader.</p>,

@@ -31,7 +31,7 @@ export function LiveView({ session, hasTour }: { readonly session: Session; read
   const [isTour, setTour] = useState(hasTour);
   const faults = seen?.stage.faults ?? {};
   const change = (id: string, fault: Fault): void => {
-    writers.group.forgetGaps();
+    writers.group.resetGaps();
     void setFault(session, id, faults[id] === fault ? null : fault);
   };
   useKeys((digit) => {
@@ -52,9 +52,7 @@ export function LiveView({ session, hasTour }: { readonly session: Session; read
         <Legend />
       </section>
       <section class="controls">
-        {isTour && (
-          <Tour state={state} faults={faults} gapMs={writers.group.longestGapMs} close={() => setTour(false)} />
-        )}
+        {isTour && <Tour state={state} faults={faults} gapMs={writers.group.maxGapMs} close={() => setTour(false)} />}
         <h2>Break something</h2>
         {state.nodes.map((node, at) => (
           <NodeControls key={node.id} node={node} digit={at + 1} fault={faults[node.id]} change={change} />
@@ -98,7 +96,7 @@ function useStage(session: Session): {
   useEffect(() => {
     const end = new AbortController();
     let last = 0;
-    const look = async (): Promise<void> => {
+    const poll = async (): Promise<void> => {
       try {
         const [state, stage] = await Promise.all([session.admin.status(), readStage(session, last)]);
         ({ last } = stage);
@@ -110,7 +108,7 @@ function useStage(session: Session): {
     };
     const run = async (): Promise<void> => {
       while (!end.signal.aborted) {
-        if (document.visibilityState === "visible") await look();
+        if (document.visibilityState === "visible") await poll();
         await new Promise((resolve) => setTimeout(resolve, intervalMs));
       }
     };
@@ -201,8 +199,8 @@ function Lane({ title, writer, children }: LaneOptions): VNode | null {
   const waitsMs = writer.gapMs;
   const sentence =
     waitsMs > 1000
-      ? `no answer for ${formatDuration(Math.round(waitsMs / 100) * 100)}`
-      : `longest gap ${formatDuration(Math.round(writer.longestGapMs))}`;
+      ? `no response for ${formatDuration(Math.round(waitsMs / 100) * 100)}`
+      : `longest gap ${formatDuration(Math.round(writer.maxGapMs))}`;
   return (
     <div class="lane">
       <div class="heading">

@@ -11,10 +11,10 @@ const keptMs = 30_000;
 
 export class Writer {
   readonly writes: Write[] = [];
-  /** When the write under way began. Null between two. */
+  /** The start of the write in flight. Null between writes. */
   sinceMs: number | null = null;
   /** The longest time without an acknowledged write. */
-  longestGapMs = 0;
+  maxGapMs = 0;
   private readonly write: (signal: AbortSignal) => Promise<unknown>;
   private readonly end = new AbortController();
   private acknowledgedMs: number | null = null;
@@ -38,7 +38,7 @@ export class Writer {
       const nowMs = performance.now();
       this.sinceMs = null;
       if (isDone) {
-        if (this.acknowledgedMs !== null) this.longestGapMs = Math.max(this.longestGapMs, nowMs - this.acknowledgedMs);
+        if (this.acknowledgedMs !== null) this.maxGapMs = Math.max(this.maxGapMs, nowMs - this.acknowledgedMs);
         this.acknowledgedMs = nowMs;
       }
       this.writes.push({ atMs: nowMs, tookMs: isDone ? nowMs - startMs : null });
@@ -47,8 +47,8 @@ export class Writer {
     }
   }
 
-  forgetGaps(): void {
-    this.longestGapMs = 0;
+  resetGaps(): void {
+    this.maxGapMs = 0;
   }
 
   stop(): void {

@@ -91,12 +91,12 @@ describe("JSON", () => {
   });
 
   test.each<[string, string, RegExp]>([
-    ["a comma too many", '{\n "a": 1,\n}', /Line 3: This is no JSON/],
+    ["a comma too many", '{\n "a": 1,\n}', /Line 3: This is not valid JSON/],
     ["a missing end", '{"a": 1', /ends too early/],
     ["an object that can be one entry or two", '{"key":"a","value":"b"}', /--format ndjson/],
     ["an entry without a key", '[{"key":null,"value":"c"}]', /has no key.\n.*--skip-without-key/],
     ["a long number", '[{"key":"a","value":"b","metadata":{"id":12345678901234567890}}]', /2\^53.\n.*raftctl restore/],
-    ["half a character", '{"a":"\\udcff"}', /half a character/],
+    ["half a character", '{"a":"\\udcff"}', /unpaired surrogate/],
     ["no text at all", " \n", /The file is empty/],
     ["a repeated member", '[{"key":"a","key":"b","value":"c"}]', /has key twice/],
   ])("with %s is refused", (_, text, message) => {
@@ -156,8 +156,8 @@ describe(".env", () => {
   test("names what is open or wrong", () => {
     expect(refusal("A=1\nB=x # y\n", "env")).toMatch(/^Line 2: Is # y a comment\?\n.*--comments strip/);
     expect(refusal("A=1\nwhat\n", "env")).toMatch(/^Line 2: /);
-    expect(refusal('A="1\n', "env")).toMatch(/^Line 1: The quote does not end/);
-    expect(refusal('A="1" 2\n', "env")).toMatch(/^Line 1: There is text behind the value/);
+    expect(refusal('A="1\n', "env")).toMatch(/^Line 1: The closing quote is missing/);
+    expect(refusal('A="1" 2\n', "env")).toMatch(/^Line 1: There is text after the quoted value/);
     expect(read("B=x # y\n", "env", { comments: "strip" })).toEqual([["B", "x"]]);
     expect(read("B=x # y\n", "env", { comments: "keep" })).toEqual([["B", "x # y"]]);
   });

@@ -62,7 +62,7 @@ describe("a table", () => {
   test("can have quotes within cells, as Google Sheets writes them into TSV", () => {
     const table = 'key\tvalue\npipe\t5" wide\nhi\tsay "hi, you" twice\nlines\t"a ""b""\nc"\n';
     expect(read(table)).toEqual({ pipe: '5" wide', hi: 'say "hi, you" twice', lines: 'a "b"\nc' });
-    expect(refusal('key\tvalue\na\t"hi" he said\n')).toContain("Line 2: A quote is not where");
+    expect(refusal('key\tvalue\na\t"hi" he said\n')).toContain("Line 2: The table has a misplaced quote");
   });
 
   test("in windows-1252 has its signs, on every version of Node", () => {
