@@ -10,7 +10,7 @@ import type { Message } from "../../src/raft/message.ts";
 import type { RaftOptions } from "../../src/raft/options.ts";
 import { textOf } from "./build.ts";
 import { group, names } from "./disk.ts";
-import { type NodeSettings, TestNode } from "./test-node.ts";
+import { TestNode } from "./test-node.ts";
 import { InvariantChecker } from "./invariant-checker.ts";
 
 export interface ClusterSettings {
@@ -33,7 +33,7 @@ export interface ClusterSettings {
 
 export class Cluster {
   readonly configuration: Configuration;
-  readonly nodes: ReadonlyMap<NodeId, TestNode>;
+  readonly nodes = new Map<NodeId, TestNode>();
   readonly witness = new InvariantChecker();
   /** The messages in flight, in the order in which they were sent. */
   network: Message[] = [];
@@ -52,20 +52,19 @@ export class Cluster {
     const { voters = 3, learners = 0, spares = 0, options = {}, optionsOf = {}, logs = {}, hardStates = {} } = settings;
     this.configuration = group(voters, learners);
     this.random = settings.random ?? randomOf(settings.seed ?? 1);
-    this.nodes = new Map(
-      [...members(this.configuration), ...names("s", spares)].map((id) => {
-        const own: NodeSettings = {
-          id,
-          configuration: this.configuration,
-          options: { ...options, ...optionsOf[id] },
-          random: this.random,
-          timers: settings.timers ?? false,
-          ...(logs[id] === undefined ? {} : { log: logs[id] }),
-          ...(hardStates[id] === undefined ? {} : { hardState: hardStates[id] }),
-        };
-        return [id, this.connect(new TestNode(own))];
-      }),
-    );
+    for (const id of [...members(this.configuration), ...names("s", spares)]) {
+      const node = new TestNode({
+        id,
+        configuration: this.configuration,
+        options: { ...options, ...optionsOf[id] },
+        random: this.random,
+        timers: settings.timers ?? false,
+        ...(logs[id] === undefined ? {} : { log: logs[id] }),
+        ...(hardStates[id] === undefined ? {} : { hardState: hardStates[id] }),
+      });
+      node.send = (message) => this.send(message);
+      this.nodes.set(id, node);
+    }
   }
 
   node(id: NodeId): TestNode {
@@ -251,21 +250,19 @@ export class Cluster {
     }
   }
 
-  private connect(node: TestNode): TestNode {
-    node.send = (message) => {
-      this.witness.leaves(message);
-      this.history.push(message);
-      if (this.lose(message)) this.ended(message, false);
-      else this.network.push(message);
-    };
-    return node;
+  /** Checks a message that leaves a node, and passes it to the network. */
+  send(message: Message): void {
+    this.witness.leaves(message);
+    this.history.push(message);
+    if (this.lose(message)) this.ended(message, false);
+    else this.network.push(message);
   }
 
   private ended({ type, from, to }: Message, delivered: boolean): void {
     if (type === "installSnapshot") this.reports.push({ from, to, delivered });
   }
 
-  private isCut({ from, to }: Message): boolean {
+  isCut({ from, to }: Message): boolean {
     return this.cuts.has(`${from}>${to}`);
   }
 }

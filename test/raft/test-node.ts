@@ -4,7 +4,7 @@ import type { Configuration } from "../../src/raft/configuration.ts";
 import type { Proposal } from "../../src/raft/core.ts";
 import type { Entry, HardState, NodeId } from "../../src/raft/entry.ts";
 import type { Leader } from "../../src/raft/leader.ts";
-import type { Message } from "../../src/raft/message.ts";
+import type { Message, Snapshot } from "../../src/raft/message.ts";
 import type { RaftOptions } from "../../src/raft/options.ts";
 import { Raft } from "../../src/raft/raft.ts";
 import type { ConfirmedRead, Ready } from "../../src/raft/ready.ts";
@@ -16,6 +16,8 @@ export interface NodeSettings {
   readonly configuration?: Configuration;
   readonly log?: readonly Entry[];
   readonly hardState?: HardState;
+  /** Replaces `configuration`, `log` and `hardState`. */
+  readonly disk?: Disk;
   readonly options?: Partial<RaftOptions>;
   /** The position of each election timeout in its range, from 0 to 1. */
   readonly random?: () => number;
@@ -51,7 +53,7 @@ export class TestNode {
     this.id = id;
     this.options = { ...testOptions, ...options };
     this.random = random;
-    this.disk = new Disk(configuration, log, settings.hardState ?? { term: lastTerm, vote: null });
+    this.disk = settings.disk ?? new Disk(configuration, log, settings.hardState ?? { term: lastTerm, vote: null });
     this.raft = this.create();
   }
 
@@ -109,6 +111,18 @@ export class TestNode {
     return this.sent.slice(before);
   }
 
+  /** Runs one turn. Returns false if there was no work. */
+  step(): boolean {
+    const ready = this.raft.ready(this.nowMs);
+    if (ready !== null) this.perform(ready);
+    return ready !== null;
+  }
+
+  /** Attaches the state machine's part to an outgoing snapshot. */
+  attachState(snapshot: Snapshot): void {
+    snapshotStates.set(snapshot, this.disk.applied.slice(0, snapshot.index));
+  }
+
   crash(): void {
     this.down = true;
   }
@@ -147,12 +161,10 @@ export class TestNode {
     return raft;
   }
 
-  private settle(): void {
-    for (let turns = 0; !this.down; turns += 1) {
-      const ready = this.raft.ready(this.nowMs);
-      if (ready === null) break;
+  /** Runs the turns that follow an event. */
+  protected settle(): void {
+    for (let turns = 0; !this.down && this.step(); turns += 1) {
       if (turns === 10_000) throw new Error(`${this.id} is never done`);
-      this.perform(ready);
     }
     if (this.timers) this.raft.awaitTimer(nextTimerMs(this.disk.applied));
   }
@@ -171,9 +183,7 @@ export class TestNode {
       return;
     }
     for (const message of ready.messages) {
-      if (message.type === "installSnapshot") {
-        snapshotStates.set(message.snapshot, this.disk.applied.slice(0, message.snapshot.index));
-      }
+      if (message.type === "installSnapshot") this.attachState(message.snapshot);
       this.send(message);
     }
     this.reads.push(...ready.reads);

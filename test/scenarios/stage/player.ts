@@ -1,16 +1,14 @@
-/** A node of a scenario: its core, which moves step by step, and its disk. */
+/** A node of a scenario, which runs a turn only on command and counts time in ticks. */
 
 import type { Configuration } from "../../../src/raft/configuration.ts";
 import type { Entry, NodeId } from "../../../src/raft/entry.ts";
-import type { Message, Snapshot } from "../../../src/raft/message.ts";
+import type { Message } from "../../../src/raft/message.ts";
 import { defaultOptions, type RaftOptions } from "../../../src/raft/options.ts";
-import { Raft } from "../../../src/raft/raft.ts";
-import type { Ready } from "../../../src/raft/ready.ts";
-import { Disk, snapshotStates } from "../../raft/disk.ts";
-import type { CheckedNode } from "../../raft/invariant-checker.ts";
+import { Disk } from "../../raft/disk.ts";
+import { TestNode } from "../../raft/test-node.ts";
 
 /** Scenarios measure time in ticks: a heartbeat is one, the shortest election timeout three. */
-const tickMs = 1001;
+export const tickMs = 1001;
 const electionMinMs = 3000;
 /** So long that no election starts unless a scenario sets its timeout. */
 const unsetTimeoutTicks = 5;
@@ -28,84 +26,40 @@ export interface Beginning {
   readonly configuration: Configuration;
 }
 
-export class Player implements CheckedNode {
-  raft: Raft;
+export class Player extends TestNode {
   /** Messages of turns that the scenario has not processed yet. */
   held: Message[] = [];
-  down = false;
-  private timeoutTicks = unsetTimeoutTicks;
-  private ticks = 0;
-  readonly id: NodeId;
-  readonly disk: Disk;
-  readonly reads = [];
-  private readonly options: RaftOptions;
+  override send = (message: Message): void => void this.held.push(message);
+  private readonly timeout: { ticks: number };
 
-  constructor(id: NodeId, options: NodeOptions, { before, entries, term, configuration }: Beginning) {
-    this.id = id;
-    this.options = {
-      ...defaultOptions,
-      preVote: false,
-      checkQuorum: false,
-      maxInflightMessages: 256,
-      ...options,
-      heartbeatMs: 1000,
-      electionMinMs,
-      electionMaxMs: electionMinMs + 1,
-    };
-    const hardState = { term, vote: null };
-    this.disk = before.index > 0 ? Disk.behind(configuration, before) : new Disk(configuration, entries, hardState);
-    this.disk.hardState = hardState;
-    this.raft = this.create();
+  constructor(id: NodeId, own: NodeOptions, { before, entries, term, configuration }: Beginning) {
+    const defaults = { ...defaultOptions, preVote: false, checkQuorum: false, maxInflightMessages: 256 };
+    const options = { ...defaults, ...own, heartbeatMs: 1000, electionMinMs, electionMaxMs: electionMinMs + 1 };
+    const disk = before.index > 0 ? Disk.behind(configuration, before) : new Disk(configuration, entries);
+    disk.hardState = { term, vote: null };
+    const timeout = { ticks: unsetTimeoutTicks };
+    super({ id, options, disk, random: () => fractionOf(timeout.ticks) });
+    this.timeout = timeout;
   }
 
-  get nowMs(): number {
-    return this.ticks * tickMs;
-  }
-
-  pass(): void {
-    this.ticks += 1;
-  }
-
-  /** Saves the changes of a turn. */
-  save(ready: Ready): void {
-    this.disk.save(ready);
-    for (const message of ready.messages) if (message.type === "installSnapshot") this.giveState(message.snapshot);
-  }
-
-  /** The state machine's part of an outgoing snapshot. */
-  giveState(snapshot: Snapshot): void {
-    snapshotStates.set(snapshot, this.disk.applied.slice(0, snapshot.index));
-  }
-
-  compact(index: number): void {
-    this.raft.log.compactTo(index);
-    this.disk.compactTo(index);
-  }
-
-  crash(): void {
-    this.down = true;
+  override crash(): void {
+    super.crash();
     this.held = [];
-  }
-
-  restart(): void {
-    this.down = false;
-    this.raft = this.create();
   }
 
   setElectionTimeout(ticks: number): void {
     // This also changes the running timer. etcd does the same, as it compares the time since the timer's start.
     const role = (this.raft as unknown as { current: { deadlineMs: number; timeoutFraction?: number } }).current;
-    role.deadlineMs += (ticks - this.timeoutTicks) * tickMs;
-    this.timeoutTicks = ticks;
-    if (role.timeoutFraction !== undefined) role.timeoutFraction = this.timeoutFraction;
+    role.deadlineMs += (ticks - this.timeout.ticks) * tickMs;
+    this.timeout.ticks = ticks;
+    if (role.timeoutFraction !== undefined) role.timeoutFraction = fractionOf(ticks);
   }
 
-  /** The position of this node's timeout in the range of timeouts, which is one millisecond wide. */
-  private get timeoutFraction(): number {
-    return this.timeoutTicks * tickMs - electionMinMs;
-  }
+  /** As in the interaction tests of etcd/raft, no turn follows an event automatically. */
+  protected override settle(): void {}
+}
 
-  private create(): Raft {
-    return new Raft(this.id, this.options, this.disk.stored, this.disk, () => this.timeoutFraction, this.nowMs);
-  }
+/** The position of a timeout in the range of timeouts, which is one millisecond wide. */
+function fractionOf(ticks: number): number {
+  return ticks * tickMs - electionMinMs;
 }

@@ -1,14 +1,13 @@
-/** A group of cores with a queue of messages, moved step by step by a scenario. */
+/** Runs the commands of a scenario on a `Cluster`, one step at a time. */
 
 import { type Configuration, simpleConfiguration } from "../../../src/raft/configuration.ts";
 import type { ConfigurationChange, Entry, NodeId } from "../../../src/raft/entry.ts";
-import type { Message, Snapshot } from "../../../src/raft/message.ts";
+import type { Message } from "../../../src/raft/message.ts";
 import { Follower } from "../../../src/raft/follower.ts";
 import type { Raft } from "../../../src/raft/raft.ts";
-import type { Ready } from "../../../src/raft/ready.ts";
 import type { RoleName } from "../../../src/raft/role.ts";
-import { InvariantChecker } from "../../raft/invariant-checker.ts";
-import { type Beginning, type NodeOptions, Player } from "./player.ts";
+import { Cluster } from "../../raft/cluster.ts";
+import { type Beginning, type NodeOptions, Player, tickMs } from "./player.ts";
 
 /** The visible state of a node. */
 export interface Look {
@@ -30,19 +29,15 @@ export interface Audience {
 }
 
 export class ScenarioGroup {
-  private readonly players = new Map<NodeId, Player>();
+  private readonly cluster = new Cluster({ voters: 0 });
   private readonly audience: Audience | null;
-  private readonly invariants = new InvariantChecker();
-  private queue: Message[] = [];
-  /** The nodes on the same side of a partition; null if there is none. */
-  private sides: readonly (readonly NodeId[])[] | null = null;
 
   constructor(audience: Audience | null = null) {
     this.audience = audience;
   }
 
   get ids(): readonly NodeId[] {
-    return [...this.players.keys()];
+    return [...this.cluster.nodes.keys()];
   }
 
   raft(id: NodeId): Raft {
@@ -83,8 +78,8 @@ export class ScenarioGroup {
 
   /** Adds a node with stored state. */
   enter(id: NodeId, options: NodeOptions, beginning: Beginning): void {
-    if (this.players.has(id)) throw new Error(`there is a node ${id} already`);
-    this.players.set(id, new Player(id, options, beginning));
+    if (this.cluster.nodes.has(id)) throw new Error(`there is a node ${id} already`);
+    this.cluster.nodes.set(id, new Player(id, options, beginning));
   }
 
   campaign(id: NodeId): void {
@@ -113,26 +108,21 @@ export class ScenarioGroup {
   process(id: NodeId): boolean {
     const player = this.player(id);
     if (player.down) return false;
-    const { held } = player;
-    player.held = [];
-    this.send(held);
-    const ready = this.takeReady(player, id);
-    if (ready === null) return held.length > 0;
-    this.send([...ready.early, ...ready.messages]);
-    return true;
+    const hadMessages = this.flush(player);
+    const hadWork = this.act(id, () => player.step());
+    this.flush(player);
+    return hadMessages || hadWork;
   }
 
   /** Delivers or loses the queued messages of a node. Returns false if there were none. */
   deliver(id: NodeId, kind: Message["type"] | null, drop: boolean): boolean {
-    const chosen = this.queue.filter((message) => message.to === id && (kind === null || message.type === kind));
-    if (chosen.length === 0) return false;
-    this.queue = this.queue.filter((message) => !chosen.includes(message));
+    const chosen = this.cluster.hold((message) => message.to === id && (kind === null || message.type === kind));
     for (const message of chosen) {
       const obstacle = drop ? "dropped" : this.obstacle(message);
       if (obstacle === null) this.arrive(message);
       else this.audience?.lost(message, obstacle);
     }
-    return true;
+    return chosen.length > 0;
   }
 
   /** Processes and delivers among some nodes until no work is left. No time passes. */
@@ -147,7 +137,7 @@ export class ScenarioGroup {
   tick(id: NodeId, count: number): void {
     const player = this.player(id);
     for (let passed = 0; passed < count; passed += 1) {
-      player.pass();
+      player.pass(tickMs);
       this.act(id, ({ raft, nowMs }) => raft.tick(nowMs));
       this.endTurn(id);
     }
@@ -158,14 +148,14 @@ export class ScenarioGroup {
   }
 
   compact(id: NodeId, index: number): void {
-    this.player(id).compact(index);
+    this.player(id).compactTo(index);
   }
 
   sendSnapshot(from: NodeId, to: NodeId): void {
     const { term } = this.raft(from);
-    const snapshot: Snapshot = this.raft(from).snapshot();
-    this.player(from).giveState(snapshot);
-    this.queue.push({ type: "installSnapshot", from, to, term, snapshot, round: 0 });
+    const snapshot = this.raft(from).snapshot();
+    this.player(from).attachState(snapshot);
+    this.cluster.put({ type: "installSnapshot", from, to, term, snapshot, round: 0 });
   }
 
   reportUnreachable(reporter: NodeId, peer: NodeId): void {
@@ -186,11 +176,12 @@ export class ScenarioGroup {
 
   /** Loses all messages between different sides until `heal`. A node on no side is isolated. */
   partition(sides: readonly (readonly NodeId[])[]): void {
-    this.sides = sides;
+    this.cluster.heal();
+    for (const id of this.ids) this.cluster.partition(...(sides.find((side) => side.includes(id)) ?? [id]));
   }
 
   heal(): void {
-    this.sides = null;
+    this.cluster.heal();
   }
 
   /** Crashes a node. Its saved state and its sent messages remain. */
@@ -202,9 +193,11 @@ export class ScenarioGroup {
     this.act(id, (player) => player.restart());
   }
 
-  private send(messages: readonly Message[]): void {
-    for (const message of messages) this.invariants.leaves(message);
-    this.queue.push(...messages);
+  /** Sends the held messages of a node. Returns false if there were none. */
+  private flush({ held }: Player): boolean {
+    const messages = held.splice(0);
+    for (const message of messages) this.cluster.send(message);
+    return messages.length > 0;
   }
 
   private arrive(message: Message): void {
@@ -212,16 +205,15 @@ export class ScenarioGroup {
     this.act(message.to, ({ raft, nowMs }) => raft.step(message, nowMs));
   }
 
-  private obstacle({ from, to }: Message): string | null {
-    if (this.player(to).down) return `${to} is down`;
-    const side = this.sides?.find((ids) => ids.includes(from)) ?? [from];
-    return this.sides === null || side.includes(to) ? null : "cut off";
+  private obstacle(message: Message): string | null {
+    if (this.isDown(message.to)) return `${message.to} is down`;
+    return this.cluster.isCut(message) ? "cut off" : null;
   }
 
   /** Followers of etcd/raft forward proposals. Here the caller follows the leader, so the stage does that. */
   private proposerFor(id: NodeId): NodeId {
     const { leader } = this.raft(id);
-    return leader !== null && this.players.has(leader) ? leader : id;
+    return leader !== null && this.cluster.nodes.has(leader) ? leader : id;
   }
 
   /**
@@ -229,34 +221,22 @@ export class ScenarioGroup {
    * would also commit the entries of an only voter, which etcd/raft leaves to the next `Ready`.
    */
   private endTurn(id: NodeId): void {
-    const player = this.player(id);
-    const { raft, held } = player;
-    if (raft.leadership === null || raft.leadership.peers.size === 0) return;
-    const ready = this.takeReady(player, id);
-    if (ready !== null) held.push(...ready.early, ...ready.messages);
-  }
-
-  private takeReady(player: Player, id: NodeId): Ready | null {
-    let ready: Ready | null = null;
-    this.act(id, ({ raft, nowMs }) => {
-      ready = raft.ready(nowMs);
-      if (ready !== null) player.save(ready);
-    });
-    return ready;
+    const { leadership } = this.raft(id);
+    if (leadership !== null && leadership.peers.size > 0) this.act(id, (player) => player.step());
   }
 
   /** Runs an event on a node, and reports the changes to the observer. */
-  private act(id: NodeId, happens: (player: Player) => void): void {
+  private act<Result>(id: NodeId, happens: (player: Player) => Result): Result {
     const player = this.player(id);
     const before = this.audience === null ? null : this.look(id);
-    happens(player);
-    this.invariants.looks(player);
+    // Each node has its own clock.
+    this.cluster.nowMs = player.nowMs;
+    const result = this.cluster.act(id, () => happens(player));
     if (before !== null) this.audience?.changed(id, before, this.look(id));
+    return result;
   }
 
   private player(id: NodeId): Player {
-    const player = this.players.get(id);
-    if (player === undefined) throw new Error(`no node ${id}`);
-    return player;
+    return this.cluster.node(id) as Player;
   }
 }
