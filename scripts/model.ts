@@ -4,12 +4,13 @@ import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSy
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { parseArgs } from "node:util";
-import { modelMutants, mutate } from "../test/model/model-mutants.ts";
+import { type ModelMutant, modelMutants, mutate } from "../test/model/model-mutants.ts";
 import { divergenceOf } from "../test/model/replay.ts";
 import { type Machine, protocol, replacement, sample, type Sampled } from "../test/model/sample.ts";
 import { readTrace } from "../test/model/trace.ts";
 import { memberMutants } from "../test/sim/member-mutants.ts";
 import { mutants } from "../test/sim/mutants.ts";
+import { type Finding, findMutant, reportMutants } from "../test/support/mutant-runner.ts";
 
 const usage = `npm run model -- [--samples N] [--steps N] [--seed N] [--mutants]
   --samples  how many ways to go (200)
@@ -120,47 +121,37 @@ function replayAll({ traces, witnessed }: Sampled, totals: Totals, seed: number)
   return true;
 }
 
-/** The maximum number of samples, rounded up to whole runs. */
-async function findViolation(machine: Machine) {
-  const startedAtMs = performance.now();
-  const seconds = (): number => (performance.now() - startedAtMs) / 1000;
-  for (let tried = 0; tried < mutantSamples; tried += mutantBatch) {
-    const seed = firstSeed + tried;
-    const { violated } = await sample({ machine, samples: mutantBatch, steps, seed, folder: null });
-    if (violated.length > 0) return { violated, tried: tried + mutantBatch, seconds: seconds() };
-  }
-  return { violated: [], tried: mutantSamples, seconds: seconds() };
+/** One seed of the search is one run of Quint, with `mutantBatch` samples. */
+async function findInModel(mutant: ModelMutant): Promise<Finding> {
+  const { machine = protocol } = mutant;
+  // One file imports the other by name.
+  for (const { path } of [protocol, replacement]) copyFileSync(path, join(folder, basename(path)));
+  const path = join(folder, basename(machine.path));
+  writeFileSync(path, mutate(readFileSync(machine.path, "utf8"), mutant));
+  const trial = async (position: number): Promise<string | null> => {
+    const seed = firstSeed + position * mutantBatch;
+    const { violated } = await sample({
+      machine: { ...machine, path },
+      samples: mutantBatch,
+      steps,
+      seed,
+      folder: null,
+    });
+    return violated.join(", ") || null;
+  };
+  return await findMutant(mutant, trial, { firstSeed: 0, maxSeeds: mutantSamples / mutantBatch });
 }
 
 async function findMutants(): Promise<boolean> {
-  console.log(`mistakes in the model, with at most ${mutantSamples} samples each:`);
-  let missed = 0;
-  for (const mutant of modelMutants) {
-    const { machine = protocol } = mutant;
-    // One file imports the other by name.
-    for (const { path } of [protocol, replacement]) copyFileSync(path, join(folder, basename(path)));
-    const path = join(folder, basename(machine.path));
-    writeFileSync(path, mutate(readFileSync(machine.path, "utf8"), mutant));
-    const { violated, tried, seconds } = await findViolation({ ...machine, path });
-    if (violated.length === 0) missed += 1;
-    const told = `${String(tried).padStart(4)} samples  ${seconds.toFixed(0).padStart(4)} s`;
-    console.log(`  ${told}  ${(violated.join(", ") || "NOT FOUND").padEnd(20)}  ${mutant.name}`);
-  }
-  const { traces } = await sampleBatch(mutantTraces, firstSeed);
-  console.log(`mistakes in the core, with ${traces.length} traces each:`);
-  const ways = traces.map(readTrace);
-  let found = 0;
+  console.log(`mistakes in the model, with ${mutantBatch} samples for each seed:`);
+  const inModel = await reportMutants(modelMutants, findInModel);
+  const traces = (await sampleBatch(mutantTraces, firstSeed)).traces.map(readTrace);
+  console.log("\nmistakes in the core, with one trace for each seed:");
   const patched = [...mutants, ...memberMutants].filter(({ install }) => install !== undefined);
-  for (const { name, install } of patched) {
-    const undo = install?.() ?? (() => {});
-    const at = ways.findIndex((states) => divergenceOf(states) !== null);
-    undo();
-    if (at >= 0) found += 1;
-    console.log(`  ${(at < 0 ? "-" : `trace ${at + 1}`).padEnd(20)}  ${name}`);
-  }
+  const trial = (position: number): string | null =>
+    divergenceOf(traces[position] ?? []) === null ? null : "a divergence";
+  const limits = { firstSeed: 0, maxSeeds: traces.length };
+  const inCore = await reportMutants(patched, (mutant) => findMutant(mutant, trial, limits));
   // Most of the others are mistakes in parts that the model does not have.
-  console.log(
-    `${modelMutants.length - missed} of ${modelMutants.length} in the model, ${found} of ${patched.length} in the core`,
-  );
-  return missed === 0 && found > 0;
+  return inModel === modelMutants.length && inCore > 0;
 }

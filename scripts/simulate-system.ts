@@ -2,6 +2,7 @@
 
 import { parseArgs } from "node:util";
 import { provideWorkerdModules } from "../test/fuzz/workerd-modules.ts";
+import { reportMutants } from "../test/support/mutant-runner.ts";
 
 const usage = `npm run simulate:system -- [--seed N] [--seeds N] [--minutes N] [--plot "STEP …"] [--trace]
   --seed     the first seed; default 1
@@ -29,18 +30,17 @@ const { values } = parseArgs({
 
 // Not before, because these modules import what only workerd has.
 provideWorkerdModules();
-const { findMutants, playKnown, search } = await import("../test/system/search.ts");
+const { findInSystem, playKnown, search } = await import("../test/system/search.ts");
+const { allMutants } = await import("../test/system/all-mutants.ts");
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 if (values.help) print(usage);
 else if (values.mutants !== undefined) {
-  const isAll = await findMutants({
-    only: values.mutants,
-    isFree: values.free,
-    minutes: Number(values.minutes ?? 2),
-    print,
-  });
-  process.exit(isAll ? 0 : 1);
+  const only = values.mutants;
+  const chosen = allMutants.filter(({ name }) => name.includes(only));
+  const limits = { maxSeconds: Number(values.minutes ?? 2) * 60 };
+  const caught = await reportMutants(chosen, (mutant) => findInSystem(mutant, limits, values.free));
+  process.exit(caught === chosen.length ? 0 : 1);
 } else if (values.known) process.exit((await playKnown(print)) ? 1 : 0);
 else {
   const isOne = values.plot !== undefined || values.trace;

@@ -1,38 +1,30 @@
 /** Measures how many seeds the simulator needs to find a mutant. */
 
-import { runSeeds, seedsFrom } from "./campaign.ts";
+import { type Finding, findMutant, type SearchLimits } from "../support/mutant-runner.ts";
+import { Violation } from "./check/violation.ts";
 import type { Mutant } from "./mutants.ts";
-import type { RunOptions } from "./run-seed.ts";
-
-export interface Finding {
-  /** The number of seeds that were run. */
-  readonly seeds: number;
-  /** The violation; null if no seed found the mutant. */
-  readonly error: Error | null;
-  /** The result of the last seed in the same world without the mutant. A violation there has another cause. */
-  readonly withoutBug: Error | null;
-}
+import { type RunOptions, runSeed } from "./run-seed.ts";
 
 /** The settings in which a mutant can be found. They do not install it. */
 export function mutantOptions({ tampering, adjust }: Mutant): RunOptions {
   return { ...(tampering === undefined ? {} : { tampering }), ...(adjust === undefined ? {} : { adjust }) };
 }
 
-/** @param goOn returns whether there is time for another seed */
-export async function findMutant(
-  mutant: Mutant,
-  first: number,
-  most: number,
-  goOn: () => boolean = () => true,
-): Promise<Finding> {
+/** Throws if the seed that finds the mutant also fails without it, because that failure has another cause. */
+export async function findInSimulator(mutant: Mutant, limits: SearchLimits): Promise<Finding> {
   const { install, tampering, adjust } = mutant;
-  const undo = install?.();
   const options = mutantOptions(mutant);
-  const tally = await runSeeds(seedsFrom(first, most), options, goOn).finally(() => undo?.());
-  const failure = tally.failures[0];
-  if (failure === undefined) return { seeds: tally.seeds, error: null, withoutBug: null };
+  const finding = await findMutant(mutant, async (seed) => ruleOf((await runSeed(seed, options)).failure), limits);
   // A mutant of the simulated world cannot be left out of it.
   const isOfWorld = install === undefined && tampering === undefined;
-  const again = isOfWorld ? null : await runSeeds([failure.seed], adjust === undefined ? {} : { adjust });
-  return { seeds: tally.seeds, error: failure.error, withoutBug: again?.failures[0]?.error ?? null };
+  if (finding.by === null || isOfWorld) return finding;
+  const seed = (limits.firstSeed ?? 1) + finding.seeds - 1;
+  const { failure } = await runSeed(seed, adjust === undefined ? {} : { adjust });
+  if (failure !== null) throw new Error(`seed ${seed} also breaks a rule without the bug`, { cause: failure });
+  return finding;
+}
+
+function ruleOf(error: Error | null): string | null {
+  if (error === null) return null;
+  return error instanceof Violation ? error.rule : `an assertion (${error.message.split("\n")[0]?.slice(0, 40)})`;
 }

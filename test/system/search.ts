@@ -1,8 +1,8 @@
 /** Runs one seed after another until a promise is broken, and prints the failure. */
 
+import { type Finding, findMutant, type SearchLimits } from "../support/mutant-runner.ts";
 import { Breach } from "./breach.ts";
 import { knownSeeds } from "./known-seeds.ts";
-import { allMutants } from "./all-mutants.ts";
 import type { Mutant } from "./mutants.ts";
 import { formatPlot, parsePlot } from "./plot.ts";
 import { shrink } from "./shrink.ts";
@@ -46,43 +46,14 @@ export async function search({ first, seeds, minutes, plot, trace, print }: Sear
   return failed !== null;
 }
 
-export interface MutantSearch {
-  /** Selects the mutants with this text in their names. */
-  readonly only: string;
-  /** Whether the seeds draw the steps, instead of the mutant's `shape`. */
-  readonly isFree: boolean;
-  /** The maximum time for each mutant. */
-  readonly minutes: number;
-  readonly print: Search["print"];
-}
-
-/** Counts the seeds until each mutant is found. Returns whether all were found. */
-export async function findMutants({ only, isFree, minutes, print }: MutantSearch): Promise<boolean> {
-  let isAll = true;
-  for (const mutant of allMutants.filter(({ name }) => name.includes(only))) {
-    const untilMs = performance.now() + minutes * 60_000;
-    const undo = mutant.install();
-    const { seeds, found } = await findMutant(mutant, isFree, () => performance.now() < untilMs).finally(undo);
-    isAll &&= found !== null;
-    print(`${String(seeds).padStart(5)} seeds  ${(found?.promised ?? "NOT FOUND").padEnd(42)}  ${mutant.name}`);
-  }
-  return isAll;
-}
-
-/** Starts with seed 1. */
-export async function findMutant(
-  { breaks, shape }: Mutant,
-  isFree: boolean,
-  mayContinue: () => boolean,
-): Promise<{ readonly seeds: number; readonly found: Breach | null }> {
-  let seeds = 0;
-  while (mayContinue()) {
-    seeds += 1;
-    const { failure } = await run(seeds, isFree ? {} : { plot: parsePlot(shape, seeds) });
-    const isIt = failure instanceof Breach && (breaks ?? failure.promised) === failure.promised;
-    if (isIt) return { seeds, found: failure };
-  }
-  return { seeds, found: null };
+/** @param isFree whether the seeds draw the steps, instead of the mutant's `shape` */
+export async function findInSystem(mutant: Mutant, limits: SearchLimits, isFree = false): Promise<Finding> {
+  const { breaks, shape } = mutant;
+  const trial = async (seed: number): Promise<string | null> => {
+    const { failure } = await run(seed, isFree ? {} : { plot: parsePlot(shape, seed) });
+    return failure instanceof Breach && (breaks ?? failure.promised) === failure.promised ? failure.promised : null;
+  };
+  return await findMutant(mutant, trial, limits);
 }
 
 /** Repeats the runs that have broken a promise before. Returns whether one still does. */

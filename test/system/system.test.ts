@@ -2,9 +2,10 @@
 
 import { expect, test, vi } from "vitest";
 import { extent } from "../support/extent.ts";
+import { sampleMutants } from "../support/mutant-runner.ts";
 import { allMutants } from "./all-mutants.ts";
 import { run } from "./run.ts";
-import { findMutant } from "./search.ts";
+import { findInSystem } from "./search.ts";
 
 vi.mock("cloudflare:workers", async () => await import("../fuzz/durable-object.ts"));
 
@@ -23,16 +24,9 @@ test("what clients are told stays true", { timeout }, async () => {
   for (let seed = 2; seed <= lastSeed; seed += 1) expect((await run(seed)).failure).toBeNull();
 });
 
-/** The mutants that few seeds find. A short run takes every third, starting at a random one. */
-const step = extent({ share: 3, all: 1 });
-const first = Math.floor(Math.random() * step);
-const plain = allMutants
-  .filter(({ withinSeeds }) => withinSeeds !== null && withinSeeds <= 10)
-  .filter((_, position) => position % step === first);
+/** The mutants that few seeds find. */
+const plain = allMutants.filter(({ withinSeeds }) => withinSeeds !== null && withinSeeds <= 10);
 
-test.each(plain)("it is found that $name", { timeout }, async (mutant) => {
-  const undo = mutant.install();
-  let left = mutant.withinSeeds ?? 0;
-  const { found } = await findMutant(mutant, false, () => (left -= 1) >= 0).finally(undo);
-  expect(found).not.toBeNull();
+test.each(sampleMutants(plain, 3))("it is found that $name", { timeout }, async (mutant) => {
+  expect((await findInSystem(mutant, { maxSeeds: mutant.withinSeeds ?? 0 })).by).not.toBeNull();
 });

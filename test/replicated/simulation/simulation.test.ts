@@ -2,6 +2,7 @@
 
 import { expect, test, vi } from "vitest";
 import { extent } from "../../support/extent.ts";
+import { findMutant } from "../../support/mutant-runner.ts";
 import { mutants } from "./mutants.ts";
 import { run } from "./run.ts";
 
@@ -27,13 +28,7 @@ test("a seed leads to the same run each time", { timeout }, async () => {
   expect(one.calls).toBeGreaterThan(5);
 });
 
-test.each(mutants)("it is found that $name", { timeout }, async ({ install, withinSeeds }) => {
-  const undo = install();
-  let found: Error | null = null;
-  try {
-    for (let seed = 1; seed <= withinSeeds && found === null; seed += 1) found = (await run(seed)).failure;
-  } finally {
-    undo();
-  }
-  expect(found).not.toBeNull();
+test.each(mutants)("it is found that $name", { timeout }, async (mutant) => {
+  const trial = async (seed: number) => (await run(seed)).failure?.message ?? null;
+  expect((await findMutant(mutant, trial, { maxSeeds: mutant.withinSeeds })).by).not.toBeNull();
 });
