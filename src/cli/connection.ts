@@ -122,8 +122,9 @@ export class Connection {
       return response;
     } catch (error) {
       const { code = "", message = "" } = ((error as Error).cause ?? {}) as Partial<NodeJS.ErrnoException>;
-      if (!this.hasResponded && code !== "" && !transientCodes.test(code))
+      if (!this.hasResponded && code !== "" && !transientCodes.test(code)) {
         this.absent.abort(this.noServer(code, message));
+      }
       throw error;
     }
   }

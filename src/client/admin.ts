@@ -33,7 +33,8 @@ export class RaftAdmin {
   private readonly server: Server;
 
   constructor(client: RaftClient) {
-    this.server = client.api.server;
+    // `api` is private to users of the package.
+    this.server = client["api"].server;
   }
 
   /** Returns the rights of the client's own token. */

@@ -64,8 +64,7 @@ type WriteOptions = types.WriteOptions & CallOptions;
 
 /** All methods throw a `RaftError`. */
 export class RaftClient {
-  /** @internal */
-  readonly api: Api;
+  private readonly api: Api;
 
   constructor(options: ConnectOptions = {}) {
     checked(options, connectOptions);

@@ -31,7 +31,7 @@ export async function* resume<Message>(
           yield message;
         }
       } catch (error) {
-        if (isAborted(signal)) break;
+        if (end.isOver) break;
         // Only the decoding of messages throws other errors.
         failure = error instanceof RaftError ? error : unexpected(false, error);
         if (!isTransient(failure)) throw failure;
@@ -73,9 +73,4 @@ export async function* openEvents(
   } finally {
     opening.release();
   }
-}
-
-/** The compiler assumes that the state of a signal is constant. */
-function isAborted({ aborted }: AbortSignal): boolean {
-  return aborted;
 }

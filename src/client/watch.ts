@@ -87,13 +87,14 @@ export class RaftWatch implements AsyncIterable<WatchMessage> {
   private async *open(): Feed {
     const { server, end, query, id } = this;
     const start = id === undefined ? undefined : pointOf(id);
-    const from = start === undefined ? {} : { from: String(start.revision) };
+    const from = start === undefined ? {} : { from: start.revision };
     // If a proxy swallows WebSockets, half of the time is left for a stream.
     const withinMs = this.revision === 0 ? this.timeoutMs / 2 : Infinity;
     const socket = await openSocket(server, { path: "/watch", query: { ...query, ...from } }, end.signal, withinMs);
     const feed = socket === undefined ? this.eventFeed(id) : socketFeed(socket, start ?? { revision: 0, changes: 0 });
     for await (const message of this.revision === 0 ? feed : reportingCompaction(feed)) {
-      if (message.type === "created") this.id ??= idBefore(query["from"]) ?? String(message.revision);
+      if (message.type === "created")
+        this.id ??= String(query["from"] === undefined ? message.revision : Number(query["from"]) - 1);
       if (message.type === "changes") this.id = message.changes.at(-1)?.id ?? this.id;
       if (message.type === "progress") this.id = message.id;
       yield message;
@@ -140,10 +141,6 @@ interface Point {
 function pointOf(id: string): Point {
   const [revision = 0, changes] = id.split(".").map(Number);
   return changes === undefined ? { revision: revision + 1, changes: 0 } : { revision, changes };
-}
-
-function idBefore(from: Query[string]): string | undefined {
-  return from === undefined ? undefined : String(Number(from) - 1);
 }
 
 /** A WebSocket begins with a whole revision, of which the reader may know a part. */

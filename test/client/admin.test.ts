@@ -11,7 +11,11 @@ test.each([
   ["a sign-in page", () => new Response("<h1>Sign in</h1>"), "unexpected_response"],
   ["the JSON of another API", () => new Response("{}"), "unexpected_response"],
   ["the error of a proxy", () => new Response("Bad gateway", { status: 502 }), "unreachable"],
-  ["a broken body", () => new Response(new ReadableStream({ pull: (body) => body.error() })), "unreachable"],
+  [
+    "a broken body",
+    () => new Response(new ReadableStream({ pull: (body) => body.error(new Error("lost")) })),
+    "unreachable",
+  ],
 ])("after %s only a change is ambiguous, and nothing is retried", async (_, respond, code) => {
   const fetch = vi.fn<Fetch>(async () => respond());
   const admin = adminWith(fetch);

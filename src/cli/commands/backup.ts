@@ -119,8 +119,9 @@ async function reportRestore(result: ImportResult, flags: RestoreFlags, target: 
     output.note(`No backup has the state at ${flags.time}. This is the last one before it.`, "yellow");
   }
   if (result.revoked !== undefined) output.note(`Skipped ${plural(result.revoked, "revoked token")}.`, "yellow");
-  if (result.remembered === true)
+  if (result.remembered === true) {
     output.note("An earlier attempt already wrote some keys. They were not written again.");
+  }
   if (result.revision_raised === false) {
     output.note("The nodes run an earlier release, so fencing tokens may be lower than those of the source.", "yellow");
   }

@@ -21,8 +21,9 @@ export function readEnv(given: string, choices: FileChoices): FileRecord[] {
     if (/^\s*(?:#[^\n]*)?$/.test(text.slice(at))) return records;
     assignment.lastIndex = at;
     const match = assignment.exec(text);
-    if (match === null)
+    if (match === null) {
       throw wrongFile(line, "This is not of the form NAME=value.", "A multi-line value must be in quotes.");
+    }
     const [all, name = "", quoted, plain = ""] = match;
     const value = quoted === undefined ? plainValue(plain, line, choices) : unquote(quoted, line, choices);
     records.push({ key: toBytes(name), value: toBytes(value), line });

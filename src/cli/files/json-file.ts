@@ -49,8 +49,9 @@ function readWhole(text: string, choices: FileChoices): FileRecord[] {
   const isPage = items !== undefined && parts.every(({ name }) => ["items", "cursor", "revision"].includes(name));
   if (isPage) {
     const hasMore = parts.some(({ name, json }) => name === "cursor" && json !== "null");
-    if (hasMore)
+    if (hasMore) {
       choices.warn?.("The file is one page of a longer list: it has a cursor, and the keys after it are missing.");
+    }
     return readWhole(items.json, choices);
   }
   const names = new Set(parts.map(({ name }) => name));
