@@ -1,9 +1,9 @@
 /** Finds out whether the system group can serve, without keeping it awake. */
 
-import { internalOrigin, internalPath, type NodeStatus, refusalStatus } from "../protocol/calls.ts";
+import { internalPath, type NodeStatus, refusalStatus } from "../protocol/calls.ts";
 import type { ClusterClient } from "./cluster-client.ts";
 import { ApiError } from "./errors.ts";
-import { callHeaders, type NodeCall, statusIn, stubOf } from "./routing/node-call.ts";
+import { fetchNode, type NodeCall, statusIn } from "./routing/node-call.ts";
 import { askUntil, idsOf, isMajority, maxStatusMs } from "./routing/node-status.ts";
 import { StoreClient } from "./store/store.ts";
 import { type Target, within } from "./target.ts";
@@ -57,8 +57,7 @@ export function isWorking(node: NodeStatus, other: NodeStatus): boolean {
 async function refusesGroupName({ env, group, members, timeoutMs }: Target): Promise<boolean> {
   const call: NodeCall = { env, group, path: internalPath.status, body: null, consistency: "stale", timeoutMs };
   const asked = members.map(async (member) => {
-    const init = { method: "POST", headers: callHeaders(member, call), signal: AbortSignal.timeout(timeoutMs) };
-    const response = await stubOf(member, call).fetch(internalOrigin + call.path, init);
+    const response = await fetchNode(member, call);
     const text = await response.text();
     return response.status === refusalStatus && text.includes("A group's name is needed.");
   });

@@ -66,8 +66,8 @@ export const maxSessions = 10_000;
  * An author with a quota holds as many leases and sessions as it may have keys, but at least this many, and at most this
  * part of those of the store.
  */
-export const leastOwnedLimit = 100;
-export const mostOwnedPart = 1 / 10;
+export const minOwnedLimit = 100;
+export const maxOwnedPart = 1 / 10;
 /** The most recent commands whose results a session keeps. */
 export const maxSessionCommands = 1024;
 export const maxSessionTtlMs = 7 * 24 * 60 * 60 * 1000;

@@ -22,9 +22,9 @@ export interface BundledCall {
   readonly rate: string;
 }
 
-/** The answer to the call at this place in its bundle, with the position of the node at that time. */
+/** The answer to the call at this index in its bundle, with the position of the node at that time. */
 export interface BundledAnswer {
-  readonly place: number;
+  readonly callIndex: number;
   readonly term: number;
   readonly index: number;
   readonly generation: number;
@@ -62,10 +62,10 @@ export function decodeBundle(bytes: Uint8Array): BundledCall[] {
 }
 
 export function encodeBundledAnswer(answer: BundledAnswer): Uint8Array {
-  const { place, term, index, generation, leader, outcome } = answer;
+  const { callIndex, term, index, generation, leader, outcome } = answer;
   const encoded = encodeOutcome(outcome);
   return new ByteWriter(encoded.length + 64)
-    .u16(place)
+    .u16(callIndex)
     .u53(term)
     .u53(index)
     .u53(generation)
@@ -77,8 +77,8 @@ export function encodeBundledAnswer(answer: BundledAnswer): Uint8Array {
 /** Throws a `MalformedError` for invalid bytes. */
 export function decodeBundledAnswer(part: Uint8Array): BundledAnswer {
   const reader = new ByteReader(part);
-  const [place, term, index, generation] = [reader.u16(), reader.u53(), reader.u53(), reader.u53()];
+  const [callIndex, term, index, generation] = [reader.u16(), reader.u53(), reader.u53(), reader.u53()];
   const leader = reader.text();
   const outcome = decodeOutcome(reader.raw(reader.remaining));
-  return { place, term, index, generation, leader: leader === "" ? null : leader, outcome };
+  return { callIndex, term, index, generation, leader: leader === "" ? null : leader, outcome };
 }

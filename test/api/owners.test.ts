@@ -1,7 +1,7 @@
 /** Tests that tokens which share a group can't take each other's leases and sessions, nor all of them. */
 
 import { beforeEach, expect, test, vi } from "vitest";
-import { leastOwnedLimit } from "../../src/kv/limits.ts";
+import { minOwnedLimit } from "../../src/kv/limits.ts";
 import { trimRules } from "../../src/kv/rules.ts";
 import { TestClient } from "./client.ts";
 
@@ -79,8 +79,8 @@ test.each([
   ["sessions", "POST sessions"],
 ])("a token with a quota has a limited number of %s, and gets room when they end", async (unit, line) => {
   const [a, b] = [await tenant("a", { quotas: { keys: 1 } }), await tenant("b", { quotas: { keys: 1 } })];
-  const [first] = await Promise.all(Array.from({ length: leastOwnedLimit }, () => a(line)));
-  expect((await a(line)).body).toMatchObject({ code: "quota_exceeded", unit, used: leastOwnedLimit });
+  const [first] = await Promise.all(Array.from({ length: minOwnedLimit }, () => a(line)));
+  expect((await a(line)).body).toMatchObject({ code: "quota_exceeded", unit, used: minOwnedLimit });
   expect([await statuses(b, line), await statuses(admin, line)]).toEqual([[201], [201]]);
   expect(await statuses(a, `DELETE ${unit}/${String(first?.body["id"])}`, line, line)).toEqual([200, 201, 429]);
   client.group.advance(2 * 60 * 60 * 1000);

@@ -25,7 +25,7 @@ const call: fc.Arbitrary<BundledCall> = fc.record({
   rate: fc.string({ unit: "grapheme" }),
 });
 const answer: fc.Arbitrary<BundledAnswer> = fc.record({
-  place: fc.nat(999),
+  callIndex: fc.nat(999),
   term: number,
   index: number,
   generation: number,

@@ -7,6 +7,7 @@ import {
   type Consistency,
   encodeAttempt,
   internalHeader,
+  internalOrigin,
   internalPath,
   type MemberSpecification,
   type NodeStatus,
@@ -103,19 +104,34 @@ export function isRetried(path: string): boolean {
   return retriedPaths.has(path);
 }
 
+export interface NodeRequest extends Pick<RequestInit, "method" | "body" | "signal"> {
+  /** Added to the headers of the call. */
+  readonly headers?: Readonly<Record<string, string>>;
+  /** Missing: the path of the call. */
+  readonly path?: string;
+}
+
 /**
- * A new stub for a node's object. Each call needs its own, because a stub that has failed once may keep failing. Without the
- * platform's retries an error comes at once, and the caller can ask another node.
+ * Sends a request to a node's object, by default a POST that ends with the call's timeout. Each request needs a new stub, because
+ * a stub that has failed once may keep failing. Without the platform's retries an error comes at once, and the caller can ask
+ * another node.
  */
-export function stubOf(member: MemberSpecification, { env, group, path }: NodeCall): DurableObjectStub {
-  return env.RAFT_NODE.getByName(objectName(group, member.id), {
+export function fetchNode(member: MemberSpecification, call: NodeCall, request: NodeRequest = {}): Promise<Response> {
+  const stub = call.env.RAFT_NODE.getByName(objectName(call.group, member.id), {
     // wrangler.toml may name regions that these types do not know.
     ...(member.locationHint !== undefined && { locationHint: member.locationHint as DurableObjectLocationHint }),
-    ...(!isRetried(path) && { retry: { maxRetries: 0 } }),
+    ...(!isRetried(call.path) && { retry: { maxRetries: 0 } }),
+  });
+  const { path = call.path, headers, signal = AbortSignal.timeout(Math.max(1, call.timeoutMs)), ...init } = request;
+  return stub.fetch(internalOrigin + path, {
+    method: "POST",
+    ...init,
+    headers: { ...callHeaders(member, call), ...headers },
+    signal,
   });
 }
 
-export function callHeaders(member: MemberSpecification, call: NodeCall): Record<string, string> {
+function callHeaders(member: MemberSpecification, call: NodeCall): Record<string, string> {
   return {
     [internalHeader.group]: call.group,
     [internalHeader.node]: member.id,

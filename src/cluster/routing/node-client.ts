@@ -13,7 +13,6 @@ import {
 import {
   type Consistency,
   internalHeader,
-  internalOrigin,
   internalPath,
   type MemberSpecification,
   objectName,
@@ -27,8 +26,8 @@ import { chunkReader } from "../streams/chunk-reader.ts";
 import { maxMessageBytes, type Opening } from "../streams/node-stream.ts";
 import type { Target } from "../target.ts";
 import {
-  callHeaders,
   type CallResult,
+  fetchNode,
   isBadRequest,
   type NodeCall,
   patienceMs,
@@ -36,7 +35,6 @@ import {
   readAnswer,
   readError,
   statusIn,
-  stubOf,
   unreachable,
 } from "./node-call.ts";
 
@@ -136,19 +134,14 @@ export async function callNode(
   readers: ShortBodyReaders,
 ): Promise<CallResult> {
   const object = objectName(call.group, member.id);
-  const { method, headers, body } = requestParts(call.body, readers.includes(object));
+  const request = requestParts(call.body, readers.includes(object));
   const deadline = new Deadline(call.timeoutMs);
   try {
-    const response = await stubOf(member, call).fetch(internalOrigin + call.path, {
-      method,
-      headers: { ...callHeaders(member, call), ...headers },
-      body,
-      signal: AbortSignal.timeout(Math.max(1, call.timeoutMs)),
-    });
+    const response = await fetchNode(member, call, request);
     readers.responded(object, response.headers);
     const result = readAnswer(response.status, response.headers, await readBody(response));
     // An object that runs an earlier release again has refused the call because of its method.
-    if (method === "POST" || !isBadRequest(result)) return result;
+    if (request.method === "POST" || !isBadRequest(result)) return result;
     return await callNode(member, { ...call, timeoutMs: deadline.remainingMs }, new ShortBodyReaders());
   } catch (error) {
     return readError(error);
@@ -171,7 +164,7 @@ const unsupportedMs = 60_000;
 
 export interface WaitingCall {
   readonly call: NodeCall;
-  readonly deadlineMs: number;
+  readonly deadline: Deadline;
   readonly settle: (attempt: CallResult) => void;
 }
 
@@ -210,13 +203,14 @@ export class CallBundler {
     if (!isBusy && lane.waiting.length === 0) {
       return await this.occupy(lane, () => callNode(member, call, this.readers));
     }
-    const answer = join(lane, call, nowMs);
+    const deadline = new Deadline(call.timeoutMs);
+    const answer = join(lane, call, deadline);
     // If the sender has not sent by now, the platform has ended its request.
     const hasSender = lane.sender !== null && nowMs - lane.sender.sinceMs < maxBusyMs;
     if (!hasSender) call.keepAlive(this.sendWaiting(lane, member, call));
     const result = await answer;
     if (!isBadRequest(result)) return result;
-    return await callNode(member, { ...call, timeoutMs: nowMs + call.timeoutMs - Date.now() }, this.readers);
+    return await callNode(member, { ...call, timeoutMs: deadline.remainingMs }, this.readers);
   }
 
   /** Makes a request of this lane. Its response wakes the sender of the waiting calls. */
@@ -242,8 +236,7 @@ export class CallBundler {
     // The clients that have just received a response send their next requests, which join this bundle.
     await pause(0);
     if (lane.sender === own) lane.sender = null;
-    const nowMs = Date.now();
-    const calls = lane.waiting.filter(({ deadlineMs }) => deadlineMs > nowMs);
+    const calls = lane.waiting.filter(({ deadline }) => deadline.remainingMs > 0);
     lane.waiting = [];
     await Promise.all(bundlesOf(calls).map((bundle) => this.occupy(lane, () => this.send(member, call, bundle))));
   }
@@ -278,10 +271,10 @@ function bundlesOf(calls: readonly WaitingCall[]): readonly (readonly WaitingCal
   return bundles;
 }
 
-async function join(lane: Lane, call: NodeCall, nowMs: number): Promise<CallResult> {
+async function join(lane: Lane, call: NodeCall, deadline: Deadline): Promise<CallResult> {
   const { promise, resolve } = Promise.withResolvers<CallResult>();
   const timer = setTimeout(() => resolve({ kind: "unreachable", reason: "timeout" }), call.timeoutMs);
-  lane.waiting.push({ call, deadlineMs: nowMs + call.timeoutMs, settle: resolve });
+  lane.waiting.push({ call, deadline, settle: resolve });
   const attempt = await promise;
   clearTimeout(timer);
   return attempt;
@@ -293,16 +286,11 @@ async function sendBundle(
   { env, group, path }: NodeCall,
   calls: readonly WaitingCall[],
 ): Promise<CallResult> {
-  const nowMs = Date.now();
-  const timeoutMs = Math.max(...calls.map(({ deadlineMs }) => deadlineMs - nowMs));
+  const timeoutMs = Math.max(...calls.map(({ deadline }) => deadline.remainingMs));
   const request: NodeCall = { env, group, path, body: null, consistency: "linearizable", timeoutMs };
   try {
-    const response = await stubOf(member, request).fetch(internalOrigin + internalPath.bundle, {
-      method: "POST",
-      headers: callHeaders(member, request),
-      body: encodeBundle(calls.map((call) => toBundled(call, nowMs))),
-      signal: AbortSignal.timeout(timeoutMs),
-    });
+    const bundle = encodeBundle(calls.map(toBundled));
+    const response = await fetchNode(member, request, { path: internalPath.bundle, body: bundle });
     const { status, headers, body } = response;
     if (status !== 200 || headers.get(internalHeader.node) === null || body === null) {
       const refused = readAnswer(status, headers, new Uint8Array(await response.arrayBuffer()));
@@ -313,7 +301,7 @@ async function sendBundle(
     for (let chunk = await reader.read(); chunk !== undefined; chunk = await reader.read()) {
       for (const part of parts.take(chunk)) {
         const answer = decodeBundledAnswer(part);
-        calls[answer.place]?.settle(toResult(answer, member.id));
+        calls[answer.callIndex]?.settle(toResult(answer, member.id));
       }
     }
     return unreachable;
@@ -322,11 +310,11 @@ async function sendBundle(
   }
 }
 
-function toBundled({ call, deadlineMs }: WaitingCall, nowMs: number): BundledCall {
+function toBundled({ call, deadline }: WaitingCall): BundledCall {
   return {
     kind: call.path === internalPath.query ? "query" : "propose",
     body: call.body ?? new Uint8Array(0),
-    timeoutMs: patienceMs(deadlineMs - nowMs),
+    timeoutMs: patienceMs(deadline.remainingMs),
     attempt: call.which ?? null,
     minIndex: call.bounds?.minIndex ?? 0,
     rate: call.rate ?? "",

@@ -13,7 +13,7 @@ export function withoutLine(bytes: Uint8Array): Uint8Array | undefined {
 /** The keys of later lines must not make the first one too long for the log. */
 export const maxFirstLineBytes = 1_700_000;
 
-/** Returns the line at a place as the first one of its sequence, for when those before it are not proposed. */
+/** Returns the line at an index as the first one of its sequence, for when those before it are not proposed. */
 export function asFirstLine(lines: readonly Uint8Array[], at: number): Uint8Array {
   const [head = new Uint8Array(0), line = head] = [lines[0], lines[at]];
   const [command, laterKeys] = [decodeCommand(line), decodeCommand(head)?.laterKeys?.slice(at)];

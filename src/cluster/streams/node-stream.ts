@@ -1,17 +1,17 @@
 /** One stream of messages from one node, as HTTP or as a WebSocket. */
 
-import { internalHeader, internalOrigin, type MemberSpecification } from "../../protocol/calls.ts";
+import { internalHeader, type MemberSpecification } from "../../protocol/calls.ts";
 import { encodeBase64Url } from "../../bytes/base64.ts";
 import { pause } from "../../support/time.ts";
 import { type ChunkReader, chunkReader } from "./chunk-reader.ts";
 import {
-  callHeaders,
+  fetchNode,
   type NodeCall,
+  type NodeRequest,
   type Position,
   readAnswer,
   readError,
   readPosition,
-  stubOf,
   unreachable,
   type Unserved,
 } from "../routing/node-call.ts";
@@ -41,8 +41,7 @@ export async function openNodeStream(
   call: NodeCall,
   more: Readonly<Record<string, string>>,
 ): Promise<Opening<NodeStream>> {
-  const request = { method: "POST", headers: { ...callHeaders(member, call), ...more }, body: call.body };
-  return await open(member, call, request, ({ status, body }, controller) => {
+  return await open(member, call, { headers: more, body: call.body }, ({ status, body }, controller) => {
     return status === 200 && body !== null ? new NodeStream(body as ReadableStream<Uint8Array>, controller) : null;
   });
 }
@@ -59,13 +58,11 @@ export async function openNodeSocket(
   call: NodeCall,
   more: Readonly<Record<string, string>>,
 ): Promise<Opening<Response>> {
-  const headers = {
-    ...callHeaders(member, call),
-    upgrade: "websocket",
-    [internalHeader.subscription]: encodeBase64Url(call.body ?? new Uint8Array(0)),
-    ...more,
-  };
-  const opening = await open(member, call, { headers }, (response) => (response.webSocket === null ? null : response));
+  const subscription = encodeBase64Url(call.body ?? new Uint8Array(0));
+  const headers = { upgrade: "websocket", [internalHeader.subscription]: subscription, ...more };
+  const opening = await open(member, call, { method: "GET", headers }, (response) =>
+    response.webSocket === null ? null : response,
+  );
   if (opening.kind === "open") await pause(departureMs);
   return opening;
 }
@@ -74,16 +71,13 @@ export async function openNodeSocket(
 async function open<Stream>(
   member: MemberSpecification,
   call: NodeCall,
-  request: RequestInit,
+  request: NodeRequest,
   take: (response: Response, controller: AbortController) => Stream | null,
 ): Promise<Opening<Stream>> {
   const controller = new AbortController();
   const timer = setTimeout(() => controller.abort(new DOMException("no answer", "TimeoutError")), call.timeoutMs);
   try {
-    const response = await stubOf(member, call).fetch(internalOrigin + call.path, {
-      ...request,
-      signal: controller.signal,
-    });
+    const response = await fetchNode(member, call, { ...request, signal: controller.signal });
     const position = readPosition(response.headers);
     const opened = position.node === "" ? null : take(response, controller);
     if (opened !== null) return { kind: "open", opened, position };

@@ -120,9 +120,9 @@ export class ResumingStream implements MessageStream {
       await this.backoff.wait();
     }
     const timeoutMs = this.brokenSinceMs + maxBreakMs - Date.now();
-    if (timeoutMs <= 0)
-      throw new ApiError("unavailable", "No node is available to serve this stream.", { position: this.position });
-    this.replace(await this.reopen(this.options.resume(), timeoutMs, this.position.node));
+    const { position } = this;
+    if (timeoutMs <= 0) throw new ApiError("unavailable", "No node is available to serve this stream.", { position });
+    this.replace(await this.reopen(this.options.resume(), timeoutMs, position.node));
   }
 
   private replace({ opened, position }: Opened<NodeStream>): void {

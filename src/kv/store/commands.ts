@@ -1,5 +1,6 @@
-/** Executes commands. */
+/** Executes commands, and completes their results. */
 
+import type { LateSteps } from "../../state-machine.ts";
 import { maxLeases } from "../limits.ts";
 import {
   type CommandBody,
@@ -13,6 +14,7 @@ import {
   type TxnOperation,
   type WithoutRevision,
 } from "../model.ts";
+import { encodeResult } from "../result-codec.ts";
 import { boundedRules, exactRules, follows } from "../rules.ts";
 import { sessionId } from "../session-id.ts";
 import { noAuthor } from "./authors.ts";
@@ -21,7 +23,9 @@ import type { CommandContext, Deduplicator } from "./deduplicator.ts";
 import { wholeKeyRange } from "./key-text.ts";
 import { type Lease, minTtlMs } from "./leases.ts";
 import { refuseAnother, refuseQuota } from "./quota.ts";
+import type { Meta } from "./schema.ts";
 import type { Sessions } from "./sessions.ts";
+import { defaultStepWork, Pace, type Steps } from "./steps.ts";
 import type { StoreParts } from "./store-parts.ts";
 import { performTxn, planTxn, type TxnPlan } from "./txn.ts";
 import type { UnreadItems } from "./unread-items.ts";
@@ -303,4 +307,66 @@ function isSmall({ compares, success, failure }: TxnOperation): boolean {
 
 function refused(refusal: StoreRefusal): CommandEffect {
   return { result: { status: "refused", refusal }, hasEffect: false };
+}
+
+interface LateResult {
+  readonly result: CommandResult;
+  readonly unread: readonly UnreadItems[];
+}
+
+/** The memory for an item that is not read yet, beside its content. */
+const bytesPerRow = 80;
+
+/** Completes results with many items, which are read after the turn of their command. */
+export class LateResults {
+  private readonly meta: Meta;
+  private readonly stepWork: number;
+  /** Those that are not complete. */
+  private readonly open = new Set<LateResult>();
+
+  /** @param stepWork see `Pace` */
+  constructor(meta: Meta, stepWork = defaultStepWork) {
+    this.meta = meta;
+    this.stepWork = stepWork;
+  }
+
+  /** True if reading the items takes longer than a short step. */
+  areMany(unread: readonly UnreadItems[]): boolean {
+    const pace = new Pace(this.stepWork);
+    for (const items of unread) pace.spend(items.work);
+    return pace.endsStep();
+  }
+
+  /** Returns the steps that complete a result, which must all be taken. */
+  complete(result: CommandResult, unread: readonly UnreadItems[]): LateSteps {
+    const late = { result, unread };
+    this.open.add(late);
+    // A compaction can make all results read their items at once.
+    const heldBytes = unread.reduce((sum, { size, bytes }) => sum + size * bytesPerRow + bytes, 0);
+    return Object.assign(this.steps(late), { heldBytes });
+  }
+
+  /** Called before a compaction deletes rows. Reads what it may delete. */
+  hold(): void {
+    for (const { result, unread } of this.open) {
+      if (result.revision < this.meta.compactRevision) readAll(unread);
+    }
+  }
+
+  private *steps(late: LateResult): Steps<Uint8Array> {
+    const pace = new Pace(this.stepWork);
+    for (const items of late.unread) {
+      while (!items.isRead) {
+        if (pace.endsStep()) yield;
+        pace.spend(items.readNext());
+      }
+    }
+    this.open.delete(late);
+    yield;
+    return encodeResult(late.result);
+  }
+}
+
+export function readAll(unread: readonly UnreadItems[]): void {
+  for (const items of unread) while (!items.isRead) items.readNext();
 }

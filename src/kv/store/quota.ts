@@ -1,6 +1,6 @@
 /** Enforces the quota of a command when it takes effect. */
 
-import { leastOwnedLimit, maxLeases, maxSessions, mostOwnedPart } from "../limits.ts";
+import { minOwnedLimit, maxLeases, maxSessions, maxOwnedPart } from "../limits.ts";
 import type { Quota, StoreRefusal } from "../model.ts";
 import { exists } from "./key-state.ts";
 import { isWithin, keyRange, type KeyRange, type KeyText, latin1FromBytes, prefixEnd } from "./key-text.ts";
@@ -30,8 +30,8 @@ export function refuseQuota(usages: Usages, effects: TxnPlan["effects"], quota: 
 
 /** Refuses another lease or session to an author that holds `used` of them. */
 export function refuseAnother(unit: keyof typeof ofStore, used: number, { maxKeys }: Quota): StoreRefusal | null {
-  const most = ofStore[unit] * mostOwnedPart;
-  const limit = maxKeys === 0 ? most : Math.min(most, Math.max(leastOwnedLimit, maxKeys));
+  const most = ofStore[unit] * maxOwnedPart;
+  const limit = maxKeys === 0 ? most : Math.min(most, Math.max(minOwnedLimit, maxKeys));
   return used < limit ? null : { reason: "quota_exceeded", unit, used, limit };
 }
 

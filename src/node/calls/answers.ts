@@ -121,10 +121,10 @@ export class AnswerStream {
   }
 
   /** Outcomes of the same turn leave together. */
-  add(place: number, outcome: CallOutcome): void {
+  add(callIndex: number, outcome: CallOutcome): void {
     const { term, index, generation, leader } = this.node.answeredBy();
     const at = outcome.done ? outcome.index : index;
-    this.parts.push(encodeBundledAnswer({ place, term, index: at, generation, leader, outcome }));
+    this.parts.push(encodeBundledAnswer({ callIndex, term, index: at, generation, leader, outcome }));
     this.settled();
   }
 

@@ -152,9 +152,9 @@ export function answerBundle(
   if (calls.length === 0) return badRequest("The body is not a valid bundle of calls.", node.answeredBy());
   const { readable, writable } = new IdentityTransformStream();
   const answers = new AnswerStream(writable.getWriter(), calls.length, node);
-  for (const [place, call] of calls.entries()) {
+  for (const [callIndex, call] of calls.entries()) {
     answerCall(call).then(
-      (outcome) => answers.add(place, outcome),
+      (outcome) => answers.add(callIndex, outcome),
       () => answers.settled(),
     );
   }

@@ -42,13 +42,13 @@ function serve(each: Serve, isWhole = true): void {
     const calls = decodeBundle(call.body);
     requests.push(calls.map(({ body }) => text(body)).join(" "));
     await pause(20);
-    const parts = calls.flatMap((bundled, place) => {
+    const parts = calls.flatMap((bundled, callIndex) => {
       const outcome = each(text(bundled.body), bundled);
       if (outcome === null) return [];
       const at = { term: 3, index: outcome.done ? outcome.index : 50, generation: 0, leader: group.leader };
-      return [encodeLengthPrefixed(encodeBundledAnswer({ place, ...at, outcome }))];
+      return [encodeLengthPrefixed(encodeBundledAnswer({ callIndex, ...at, outcome }))];
     });
-    // The last answer comes first: callers are told apart by their places.
+    // The last answer comes first: callers are told apart by their indexes.
     const chunks = [...parts.toReversed(), ...(isWhole ? [endOfParts] : [])];
     return group.respond(call.node, new Blob(chunks).stream());
   };

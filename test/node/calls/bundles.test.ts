@@ -30,12 +30,12 @@ async function answers(
   return { arrived, isWhole: reader.ended };
 }
 
-test("answers arrive in the order in which they are known, with their places", async () => {
+test("answers arrive in the order in which they are known, with their indexes", async () => {
   const { arrived, isWhole } = await answers(["30", "10", "20"], async (text) => {
     for (let event = 0; event < Number(text); event += 1) await new Promise((resolve) => setImmediate(resolve));
     return { done: true, result: new TextEncoder().encode(text), index: Number(text) };
   });
-  expect([arrived.map(({ place, index }) => [place, index]), isWhole]).toEqual([
+  expect([arrived.map(({ callIndex, index }) => [callIndex, index]), isWhole]).toEqual([
     [
       [1, 10],
       [2, 20],
@@ -50,5 +50,5 @@ test("a call that fails with an error costs the others nothing", async () => {
     if (text === "broken") throw new Error("a state machine's mistake");
     return { done: true, result: new Uint8Array(0), index: 1 };
   });
-  expect([arrived.map(({ place }) => place), isWhole]).toEqual([[0, 2], true]);
+  expect([arrived.map(({ callIndex }) => callIndex), isWhole]).toEqual([[0, 2], true]);
 });
