@@ -120,7 +120,7 @@ function writeMessage(writer: ByteWriter, message: Message): void {
   }
 }
 
-/** The frequent messages name each field, which is faster than to copy an object (`hidden-classes.ts`). */
+/** The frequent messages name each field, which is faster than copying an object. */
 function readMessage(reader: ByteReader, from: NodeId, to: NodeId): Message {
   const kind = reader.u8();
   const term = reader.u53();
