@@ -44,11 +44,11 @@ export async function readGroup(request: Request): Promise<GroupFields> {
 }
 
 /** Undefined for a missing field, and null for null. */
-function positive(fields: Fields, name: string, least: number): number | null | undefined {
+function positive(fields: Fields, name: string, min: number): number | null | undefined {
   if (fields.isNull(name)) return null;
   if (!fields.has(name)) return undefined;
   const value = fields.number(name);
-  return value >= least ? value : fields.refuse(name, `must be an integer of at least ${least}`);
+  return value >= min ? value : fields.refuse(name, `must be an integer of at least ${min}`);
 }
 
 function setting<Name extends keyof GroupSettings>(

@@ -43,16 +43,16 @@ export function readId(fields: Fields, name: string): string | undefined {
 }
 
 /** Null is refused: a variable that was never set must not decide which node changes, or where a new one is created. */
-function fieldsWithoutNull(value: unknown, place: string, known: readonly string[]): Fields {
-  return new Fields(value, place, known).withoutNull("must not be null");
+function fieldsWithoutNull(value: unknown, path: string, known: readonly string[]): Fields {
+  return new Fields(value, path, known).withoutNull("must not be null");
 }
 
-function readChange(value: unknown, place: string, isOnly: boolean): RequestedChange {
-  const fields = fieldsWithoutNull(value, place, actions);
+function readChange(value: unknown, path: string, isOnly: boolean): RequestedChange {
+  const fields = fieldsWithoutNull(value, path, actions);
   const [action, ...more] = actions.filter((name) => fields.has(name));
   if (action === undefined || more.length > 0) return fields.refuseAll(`must have one of ${actions.join(", ")}`);
   if (action !== "add") return { action, id: readId(fields, action) ?? "" };
-  return readNode(fieldsWithoutNull(fields.value(action), fields.placeOf(action), nodeFields), isOnly);
+  return readNode(fieldsWithoutNull(fields.value(action), fields.pathOf(action), nodeFields), isOnly);
 }
 
 function readNode(fields: Fields, promoteVoters: boolean): RequestedChange {
@@ -63,10 +63,10 @@ function readNode(fields: Fields, promoteVoters: boolean): RequestedChange {
 
 /** A list of all nodes of a group: `[{"id", "role", "location_hint"}]`. */
 export function readMembers(fields: Fields, name: string): readonly MemberSpecification[] | undefined {
-  const place = fields.placeOf(name);
+  const path = fields.pathOf(name);
   const members = fields
     .list(name)
-    ?.map((value, at) => readMember(fieldsWithoutNull(value, `${place}[${at}]`, ["id", "role", "location_hint"])));
+    ?.map((value, at) => readMember(fieldsWithoutNull(value, `${path}[${at}]`, ["id", "role", "location_hint"])));
   if (members === undefined) return undefined;
   if (!members.some(({ role }) => role === "voter")) fields.refuse(name, "must have at least one voter");
   if (new Set(members.map(({ id }) => id)).size < members.length) fields.refuse(name, "must not name a node twice");

@@ -170,8 +170,8 @@ const mayHaveExpiry = /expires_at|\\u/;
  *
  * @param text the line that `value` was parsed from
  */
-export function readLine(value: unknown, text: string, place: string): (nowMs: number) => TxnOperation {
-  const build = (nowMs: number): TxnOperation => single(new OperationReader(nowMs).operation(value, place));
+export function readLine(value: unknown, text: string, path: string): (nowMs: number) => TxnOperation {
+  const build = (nowMs: number): TxnOperation => single(new OperationReader(nowMs).operation(value, path));
   if (mayHaveExpiry.test(text)) return build;
   const txn = build(0);
   return () => txn;
@@ -190,8 +190,8 @@ export class OperationReader {
   }
 
   /** `{"if": [compares], "then": [operations], "else": [operations]}`. Missing lists are empty. */
-  txn(value: unknown, place: string, depth = 1): TxnOperation {
-    const fields = new Fields(value, place, ["if", "then", "else"], this.wording);
+  txn(value: unknown, path: string, depth = 1): TxnOperation {
+    const fields = new Fields(value, path, ["if", "then", "else"], this.wording);
     const lists = (["if", "then", "else"] as const).map((name) => fields.list(name) ?? []);
     // Checks only the limits of the encoding. The store checks those that include nested transactions.
     const maxLength = Math.max(...lists.map((list) => list.length));
@@ -201,9 +201,9 @@ export class OperationReader {
     }
     const [compares = [], success = [], failure = []] = lists;
     const operation = (name: string) => (one: unknown, at: number) =>
-      this.operation(one, `${fields.placeOf(name)}[${at}]`, depth);
+      this.operation(one, `${fields.pathOf(name)}[${at}]`, depth);
     const compare = (one: unknown, at: number): Compare =>
-      readCompare(new Fields(one, `${fields.placeOf("if")}[${at}]`, compareFields, this.wording));
+      readCompare(new Fields(one, `${fields.pathOf("if")}[${at}]`, compareFields, this.wording));
     return {
       kind: "txn",
       compares: compares.map(compare),
@@ -213,18 +213,18 @@ export class OperationReader {
   }
 
   /** One of `{"put": …}`, `{"get": …}`, `{"delete": …}`, `{"increment": …}` and `{"txn": …}`. */
-  operation(value: unknown, place: string, depth = 1): Operation {
-    const fields = new Fields(value, place, kinds, this.wording);
+  operation(value: unknown, path: string, depth = 1): Operation {
+    const fields = new Fields(value, path, kinds, this.wording);
     const [kind, ...more] = kinds.filter((name) => fields.has(name));
     if (kind === undefined || more.length > 0) {
       return fields.refuseAll(`must have exactly one of ${kinds.join(", ")}`);
     }
-    return this.ofKind(kind, fields.value(kind), fields.placeOf(kind), depth);
+    return this.ofKind(kind, fields.value(kind), fields.pathOf(kind), depth);
   }
 
   /** Reads the object inside an operation. */
-  ofKind(kind: (typeof kinds)[number], value: unknown, place: string, depth = 1): Operation {
-    const fields = (known: readonly string[]): Fields => new Fields(value, place, known, this.wording);
+  ofKind(kind: (typeof kinds)[number], value: unknown, path: string, depth = 1): Operation {
+    const fields = (known: readonly string[]): Fields => new Fields(value, path, known, this.wording);
     switch (kind) {
       case "put":
         return readPut(fields(putFields), this.nowMs);
@@ -235,7 +235,7 @@ export class OperationReader {
       case "increment":
         return readIncrement(fields([...keyFields, ...incrementNames]));
       case "txn":
-        return this.txn(value, place, depth + 1);
+        return this.txn(value, path, depth + 1);
     }
   }
 }

@@ -19,7 +19,7 @@ const maxShownLength = 64;
  */
 export class Parameters {
   private readonly values = new Map<string, string>();
-  /** The names with a `=` and nothing behind it. */
+  /** The names with a `=` and an empty value. */
   private readonly blank = new Set<string>();
 
   constructor(url: string, known: readonly string[]) {

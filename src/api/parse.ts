@@ -10,7 +10,7 @@ export type Refuse = (name: string, rule: string, named?: readonly string[]) => 
 /** Also with a point before zeros, or an exponent. In a query, a plus arrives as a space. */
 const numeral = /^([+-]?)(\d{1,40})(?:\.(\d{1,40}))?(?:e[+ ]?(\d{1,2}))?$/i;
 
-/** A whole number, also if it is spelled as `+5`, `05`, `5.0` or `1e3`. Undefined if it is none. */
+/** A whole number, also if it is spelled as `+5`, `05`, `5.0` or `1e3`. Undefined if it is invalid. */
 export function parseWhole(text: string): bigint | undefined {
   const [, sign, digits, fraction = "", exponent = "0"] = numeral.exec(text.trim()) ?? [];
   if (digits === undefined) return undefined;

@@ -10,7 +10,7 @@ import { maxOpenCommands, type StreamNode } from "../protocol/stream.ts";
 /** The result of a command, or why it has none. */
 export type Written = CommandResult | ApiError;
 
-/** What became of a line. */
+/** The outcome of a line. */
 export interface Outcome {
   readonly isWrite?: boolean;
   /** Missing for a line without a command. */
@@ -34,7 +34,7 @@ export class StreamOrder {
   private readIds: Set<string> | null = new Set();
   private commands = 0;
 
-  /** A client repeats commands at the beginning of a connection, and at most as many as may be unanswered. */
+  /** A client repeats commands only at the beginning of a connection, and at most `maxOpenCommands`. */
   endRepetitions(): void {
     this.readIds = null;
   }
@@ -51,7 +51,7 @@ export class StreamOrder {
     return true;
   }
 
-  /** Records a write that the node has refused. Older ones than a client may leave unanswered are not repeated. */
+  /** Records a write that the node has refused. A client repeats only its last `maxOpenCommands` writes. */
   refused(command: Uint8Array): void {
     const cancellation = cancellationOf(command);
     if (cancellation !== undefined) this.cancellations.push(cancellation);
@@ -59,7 +59,7 @@ export class StreamOrder {
   }
 
   /**
-   * Lets a stream go on that a refusal has stopped, so that its client can make room. Returns what must be proposed first: the
+   * Resumes a stream that a refusal has stopped, so that its client can free space. Returns what must be proposed first: the
    * answer with the refusal may be lost, and a repetition would then put the refused writes behind the next ones.
    */
   async proceed(node: StreamNode): Promise<readonly Uint8Array[]> {

@@ -64,10 +64,10 @@ export class StreamReader implements MessageReader {
   readonly name: string;
   endsAtMs: number;
   readonly session: string;
-  /** What a limited client may do. */
+  /** The rights of a limited client. */
   readonly access: Access | null;
   readonly order = new StreamOrder();
-  /** Why this connection takes no more writes. */
+  /** The reason why this connection accepts no more writes. */
   refusal: ApiError | null = null;
 
   /** @param opening a session, which makes the ids of commands idempotency keys, or empty; or a `LimitedStream` */
@@ -294,7 +294,7 @@ class MessageCommands implements StreamedCommands {
     return Array.from(answers, ([at, answer]) => [at, answer instanceof ApiError ? answer : answer.result]);
   }
 
-  /** For each step, the revision that a read in its place is to see. */
+  /** For each step, the revision that a read at its position must see. */
   private async latestRevisions(node: StreamNode, steps: readonly Settled[]): Promise<readonly (number | ApiError)[]> {
     const confirmed = await (this.confirmed ?? confirmedRevision(node));
     if (confirmed instanceof ApiError) return steps.map(() => confirmed);
@@ -332,7 +332,7 @@ function resultIn(outcome: CallOutcome, { expired }: Command): Written {
   if (!outcome.done) return errorOf(outcome);
   const result = decodeResult(outcome.result);
   if (!isProbeResult(result)) return result ?? notUnderstood({ ambiguous: true });
-  const message = "This command was refused before, and later ones have followed it. Send it with a new id.";
+  const message = "This command was refused before, and later commands have run since. Send it with a new id.";
   return expired ?? new ApiError("idempotency_key_reused", message);
 }
 
@@ -352,14 +352,14 @@ async function readAt(node: StreamNode, reads: ReadsQuery["reads"]): Promise<({ 
   return answer?.status === "reads" ? answer.results.map((result) => ({ result })) : [];
 }
 
-function readCommand(text: string, place: string, isOfSession: boolean, nowMs: number): Line {
+function readCommand(text: string, path: string, isOfSession: boolean, nowMs: number): Line {
   let id: Id;
   try {
-    const { id: given, ...operation } = parseObject(text, place);
-    id = readId(given, place);
-    const line = txnLineOf(readLine(operation, text, place), nowMs);
+    const { id: given, ...operation } = parseObject(text, path);
+    id = readId(given, path);
+    const line = txnLineOf(readLine(operation, text, path), nowMs);
     if (line.isRead) return { ...line, kind: "read", id };
-    if (isOfSession && id === undefined) throw new ApiError("invalid_body", `${place}.id is required in a session.`);
+    if (isOfSession && id === undefined) throw new ApiError("invalid_body", `${path}.id is required in a session.`);
     // Without a session there is no earlier attempt.
     if (!isOfSession && line.expired !== undefined) throw line.expired;
     return { ...line, kind: "write", id };
@@ -369,18 +369,18 @@ function readCommand(text: string, place: string, isOfSession: boolean, nowMs: n
   }
 }
 
-function parseObject(text: string, place: string): Readonly<Record<string, unknown>> {
-  const value = parseJsonText(text, place);
+function parseObject(text: string, path: string): Readonly<Record<string, unknown>> {
+  const value = parseJsonText(text, path);
   if (isObject(value)) return value;
-  throw new ApiError("invalid_body", `${place} must be a JSON object.`);
+  throw new ApiError("invalid_body", `${path} must be a JSON object.`);
 }
 
-function readId(given: unknown, place: string): Id {
+function readId(given: unknown, path: string): Id {
   if (given === undefined || given === null) return undefined;
   if (Number.isSafeInteger(given)) return given as number;
   if (typeof given === "string" && given !== "" && isHeaderText(given, maxIdempotencyKeyLength)) return given;
   const rule = `must be an integer or 1 to ${maxIdempotencyKeyLength} ASCII characters`;
-  throw new ApiError("invalid_body", `${place}.id ${rule}.`);
+  throw new ApiError("invalid_body", `${path}.id ${rule}.`);
 }
 
 /** A write without a result ends the stream, unless the node has refused this one alone. */
@@ -398,7 +398,7 @@ function errorOf(refused: Refused): ApiError {
 
 /** A write has taken effect all the same. */
 function tooLong({ kind }: Line): ApiError {
-  const message = "The answer to this message would be too long, because JSON escapes many of its characters.";
+  const message = "The response to this message would be too long, because JSON escapes many of its characters.";
   return new ApiError("answer_too_large", message, { ambiguous: kind === "write" });
 }
 

@@ -25,7 +25,7 @@ async function listBackups({ cluster, target, parameters }: GroupRequest): Promi
 }
 
 async function makeBackup({ cluster, request, target }: GroupRequest): Promise<Response> {
-  await refuseFields(request, "A backup takes no body: it has all keys of the group.");
+  await refuseFields(request, "A backup takes no body: it always includes all keys of the group.");
   const archive = await permittedArchive(cluster, target);
   const patient = { ...target, timeoutMs: Math.max(target.timeoutMs, backupTimeoutMs) };
   const backup = await backUp(cluster, patient, archive, readBackupPlan(target.env));

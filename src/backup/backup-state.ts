@@ -12,7 +12,7 @@ import type { SystemRestore } from "./system-restore.ts";
 export interface Selection {
   /** Only keys with this prefix. */
   readonly only: Uint8Array;
-  /** The lifetime of keys whose backup does not say it. Null: they are left out. */
+  /** The lifetime of keys whose backup does not record it. Null: they are left out. */
   readonly leaseTtlMs: number | null;
   /** Null unless the target is the system group. */
   readonly system: SystemRestore | null;
@@ -32,7 +32,7 @@ export class BackupState {
   private readonly moment: Moment;
   private readonly selection: Selection;
   private readonly only: KeyText;
-  /** What the latest change knew of each shared lease. */
+  /** The lifetime of each shared lease at its latest change. */
   private readonly leases = new Map<LeaseId, Lifetime>();
 
   private constructor(archive: Archive, moment: Moment, selection: Selection) {

@@ -1,4 +1,4 @@
-/** Compares the keys of a group with what was to be written to it. */
+/** Compares the keys of a group with the entries that an import or a restore wrote. */
 
 import { ApiError } from "../cluster/errors.ts";
 import type { StoreClient } from "../cluster/store/store.ts";
@@ -6,7 +6,7 @@ import { maxGetKeys } from "../kv/limits.ts";
 import { type Item, noLease } from "../kv/model.ts";
 import { ContentChecksum, type Entry, entryOf } from "./entry.ts";
 
-/** What a comparison needs of an entry. */
+/** The parts of an entry that a comparison needs. */
 export interface Expected {
   /** Of the value, the content type and the metadata. Null for a deleted key. */
   readonly content: string | null;
@@ -31,7 +31,7 @@ export function hasContent(item: Item, entry: Entry): boolean {
   return entry.value !== null && contentOf(entryOf(item, null)) === contentOf(entry);
 }
 
-/** Calls `visit` for each entry with the key that the group has in its place, or with null. */
+/** Calls `visit` for each entry with the group's item for that key, or with null. */
 export async function visitItems<Kind extends Entry>(
   store: StoreClient,
   entries: readonly Kind[],
@@ -66,7 +66,7 @@ export class Comparison {
     this.startMs = startMs;
   }
 
-  /** @param item null if the group lacks the key */
+  /** @param item null if the key is missing */
   add({ content, leftMs }: Expected, item: Item | null): void {
     if (item === null) {
       const hasExpired = leftMs !== null && leftMs > 0 && leftMs <= Date.now() - this.startMs;

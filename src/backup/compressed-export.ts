@@ -32,7 +32,7 @@ export class CompressedExport {
     this.lines.add(revisions, entry, this.lagMs);
     if (!this.lines.isLong) return;
     await this.write(this.lines.take());
-    // Other requests of this isolate come between long parts.
+    // Yields to other requests of this isolate between long parts.
     await pause(0);
   }
 

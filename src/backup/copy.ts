@@ -21,7 +21,7 @@ export async function newCopy(
 }
 
 /**
- * Completes a copy, and returns it. Each part is stored at once: if the platform ends this call, the next one goes on behind
+ * Completes a copy, and returns it. Each part is stored at once: if the platform ends this call, the next one resumes after
  * the last part. Throws an `ApiError` with the code `compacted` if its revision can no longer be read.
  */
 export async function completeCopy(

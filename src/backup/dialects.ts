@@ -9,13 +9,13 @@ import type { TextPart } from "./text-parts.ts";
 
 export type Dialect = "workers-kv" | "consul" | "etcd";
 
-/** A value of a dump in one of these dialects. `entry` is null for a value that is no key. */
+/** A value of a dump in one of these dialects. `entry` is null for a value that is not a key. */
 export interface Dialectal {
   readonly dialect: Dialect;
   readonly entry: Entry | null;
   /** A sentence about what the dump has lost, if this value shows it. */
   readonly loss?: string;
-  /** How many keys the source had, if this value says it. */
+  /** The number of keys in the source, if this value states it. */
   readonly count?: number;
   /** The key, if it is the name of a member. */
   readonly name?: string;
@@ -30,46 +30,46 @@ export const listsOfKeys = /^"kvs"\s*:\s*$/;
 
 /** @param known the dialect of the values before. The first value of a dump shows it */
 export function readDialect({ number, text }: TextPart, known: Dialect | null, nowMs: number): Dialectal {
-  const place = `Value ${number}`;
-  if (text.startsWith('"') && /^"(?:[^"\\]|\\.)*"\s*:/.test(text)) return readMember(text, place, known, nowMs);
-  const json = parseJsonText(text, place);
-  if (!isObject(json)) throw new ApiError("invalid_body", `${place} must be an object with a key and its value.`);
-  const dialect = known ?? dialectOf(json, place);
+  const path = `Value ${number}`;
+  if (text.startsWith('"') && /^"(?:[^"\\]|\\.)*"\s*:/.test(text)) return readMember(text, path, known, nowMs);
+  const json = parseJsonText(text, path);
+  if (!isObject(json)) throw new ApiError("invalid_body", `${path} must be an object with a key and its value.`);
+  const dialect = known ?? dialectOf(json, path);
   switch (dialect) {
     case "workers-kv":
-      return workersKvValue(json, place, nowMs);
+      return workersKvValue(json, path, nowMs);
     case "consul":
-      return { dialect, ...consulValue(json, place) };
+      return { dialect, ...consulValue(json, path) };
     case "etcd":
-      return { dialect, entry: etcdEntry(json, place) };
+      return { dialect, entry: etcdEntry(json, path) };
   }
 }
 
-function dialectOf(json: Json, place: string): Dialect {
+function dialectOf(json: Json, path: string): Dialect {
   if ("flags" in json || "Flags" in json) return "consul";
   if ("mod_revision" in json) return "etcd";
   if ("key" in json && "value" in json) return "workers-kv";
   const isList = "name" in json && !("value" in json);
-  const advice = isList ? " This is a list of keys: pass it to `wrangler kv bulk get`, and send what that prints." : "";
-  throw new ApiError("invalid_body", `${place} must have a key and its value.${advice}`);
+  const advice = isList ? " This is a list of keys: pass it to `wrangler kv bulk get`, and send the output." : "";
+  throw new ApiError("invalid_body", `${path} must have a key and its value.${advice}`);
 }
 
 /** A member of an object that has a key of Workers KV as its name, or of what etcdctl prints around its keys. */
-function readMember(text: string, place: string, known: Dialect | null, nowMs: number): Dialectal {
-  const [[name, value] = ["", null]] = Object.entries(parseJsonText(`{${text}}`, place) as Json);
+function readMember(text: string, path: string, known: Dialect | null, nowMs: number): Dialectal {
+  const [[name, value] = ["", null]] = Object.entries(parseJsonText(`{${text}}`, path) as Json);
   if (known === "etcd" || (known === null && isAroundKeys(name, value))) return aroundKeys(name, value);
   const dialect = "workers-kv";
   // `wrangler kv bulk get` prints null for a key that does not exist.
   if (value === null || (isObject(value) && value["value"] === null)) return { dialect, entry: null };
   const { key: extra, ...content } = isObject(value) ? value : { value };
-  const named = `${place} (${JSON.stringify(name.slice(0, maxShownLength))})`;
+  const named = `${path} (${JSON.stringify(name.slice(0, maxShownLength))})`;
   if (extra === undefined) return { ...workersKvValue({ ...content, key: name }, named, nowMs), name };
-  throw new ApiError("invalid_body", `${place} must be a key with its value.`);
+  throw new ApiError("invalid_body", `${path} must be a key with its value.`);
 }
 
 function aroundKeys(name: string, value: unknown): Dialectal {
   const around = { dialect: "etcd", entry: null } as const;
-  if (name === "more" && value === true) return { ...around, loss: 'The dump has "more":true: a limit has cut it.' };
+  if (name === "more" && value === true) return { ...around, loss: 'The dump has "more":true: a limit truncated it.' };
   // The gateway of etcd writes numbers as strings.
   return name === "count" && Number(value) > 0 ? { ...around, count: Number(value) } : around;
 }
@@ -86,15 +86,15 @@ function isNumber(value: unknown): boolean {
 const maxShownLength = 64;
 const workersKvFields = ["key", "value", "base64", "metadata", "expiration", "expiration_ttl"];
 
-function workersKvValue(json: Json, place: string, nowMs: number): Dialectal {
-  const read = { dialect: "workers-kv", entry: workersKvEntry(json, place, nowMs) } as const;
+function workersKvValue(json: Json, path: string, nowMs: number): Dialectal {
+  const read = { dialect: "workers-kv", entry: workersKvEntry(json, path, nowMs) } as const;
   const { value } = json;
   if (typeof value !== "string" || !value.includes("\uFFFD")) return read;
-  return { ...read, loss: `${place} has U+FFFD, which \`wrangler kv bulk get\` prints in place of binary data.` };
+  return { ...read, loss: `${path} has U+FFFD, which \`wrangler kv bulk get\` prints in path of binary data.` };
 }
 
-function workersKvEntry(json: Json, place: string, nowMs: number): Entry {
-  const fields = new Fields(json, place, workersKvFields);
+function workersKvEntry(json: Json, path: string, nowMs: number): Entry {
+  const fields = new Fields(json, path, workersKvFields);
   const text = fields.text("value") ?? fields.refuse("value", "is required");
   return checkedEntry(fields, {
     key: encoder.encode(fields.text("key") ?? fields.refuse("key", "is required")),
@@ -119,9 +119,9 @@ const consulFields = [
 ];
 
 /** From `consul kv export`, or from Consul's HTTP API, whose names are capitalized. The flags become metadata. */
-function consulValue(json: Json, place: string): Pick<Dialectal, "entry" | "space"> {
+function consulValue(json: Json, path: string): Pick<Dialectal, "entry" | "space"> {
   const lower = Object.fromEntries(Object.entries(json).map(([name, value]) => [name.toLowerCase(), value]));
-  const fields = new Fields(lower, place, consulFields);
+  const fields = new Fields(lower, path, consulFields);
   const flags = fields.value("flags") ?? 0;
   const entry = checkedEntry(fields, {
     key: encoder.encode(fields.text("key") ?? fields.refuse("key", "is required")),
@@ -135,8 +135,8 @@ function consulValue(json: Json, place: string): Pick<Dialectal, "entry" | "spac
 }
 
 /** From `etcdctl get -w json`, which does not say how long leases last. */
-function etcdEntry(json: Json, place: string): Entry {
-  const fields = new Fields(json, place, ["key", "value", "create_revision", "mod_revision", "version", "lease"]);
+function etcdEntry(json: Json, path: string): Entry {
+  const fields = new Fields(json, path, ["key", "value", "create_revision", "mod_revision", "version", "lease"]);
   const lease = fields.int64("lease") ?? "0";
   return checkedEntry(fields, {
     key: base64Of(fields, "key", fields.text("key") ?? ""),

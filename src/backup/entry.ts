@@ -17,13 +17,13 @@ import {
 import { type Item, type LeaseId, type LeaseTerms, noLease, type Revisions } from "../kv/model.ts";
 import { Checksum } from "../kv/store/checksum.ts";
 
-/** How long a key still lives. */
+/** The remaining lifetime of a key. */
 export interface Lifetime {
   /** 0 if it has ended. Null if the dump does not say. */
   readonly leftMs: number | null;
   /** The lease that the key shares with others. Null for a lifetime of its own. */
   readonly lease: LeaseId | null;
-  /** From these follows what is left at another time. Only an archive stores them. */
+  /** The terms that give the remaining lifetime at another time. Only an archive stores them. */
   readonly terms?: Omit<LeaseTerms, "isOwn">;
 }
 
@@ -123,11 +123,11 @@ const entryFields = [
   ...(["metadata_text", "time_ms", "granted_ms", "expires_at_ms"] as const),
 ];
 
-/** Throws an `ApiError` that names the place and the mistake. */
-export function readEntry(json: unknown, place: string): Entry {
-  const fields = new Fields(json, place, entryFields);
+/** Throws an `ApiError` that names the position and the cause. */
+export function readEntry(json: unknown, path: string): Entry {
+  const fields = new Fields(json, path, entryFields);
   const isDeleted = fields.flag("deleted");
-  if (fields.has("value") === isDeleted) fields.refuse("value", isDeleted ? "must be missing" : "is required");
+  if (fields.has("value") === isDeleted) fields.refuse("value", isDeleted ? "must be omitted" : "is required");
   return checkedEntry(fields, {
     key: fields.bytes("key", "key_encoding") ?? fields.refuse("key", "is required"),
     value: fields.bytes("value", "encoding") ?? null,

@@ -19,7 +19,7 @@ export const exportFormat = 1;
 /** That of the objects in an archive, whose lines also have times. */
 export const archiveFormat = 2;
 
-/** How many characters are written together. */
+/** The number of characters that are written together. */
 const maxChunkLength = 64 * 1024;
 
 export interface ExportRequest {
@@ -101,7 +101,7 @@ const encoder = new TextEncoder();
 
 interface Page {
   readonly entries: readonly (readonly [Entry, Revisions])[];
-  /** The last key, if there are more behind it. */
+  /** The last key, if more keys follow. */
   readonly next: Uint8Array | null;
 }
 
@@ -183,7 +183,7 @@ export async function* pagesOf(store: StoreClient, prefix: Uint8Array): AsyncGen
   } while (after !== null);
 }
 
-/** The bytes of an export. Its last line is the end, or the error that cut it. */
+/** The bytes of an export. Its last line is the end, or the error that truncated it. */
 export async function* exportBytes(
   reader: RevisionReader,
   header: ExportHeader,
@@ -198,7 +198,7 @@ export async function* exportBytes(
         if (!writer.isLong) continue;
         const bytes = writer.take();
         if (withKeys) yield bytes;
-        // Other requests of this isolate come between long parts.
+        // Yields to other requests of this isolate between long parts.
         await pause(0);
       }
     }

@@ -6,7 +6,7 @@ import type { Entry } from "./entry.ts";
 export interface ImportedEntry extends Entry {
   /** Whether it is written to the key and the group that it comes from. */
   readonly isInPlace: boolean;
-  /** What that key still has of the entry. Missing: it is written as a new key would be. */
+  /** The parts of the entry that this key still has. Missing: it is written as a new key would be. */
   readonly keeps?: "all" | "lease";
 }
 
@@ -23,8 +23,8 @@ interface OpenChunk extends Chunk {
   bytes: number;
 }
 
-/** Where a key is in its chunk. */
-interface Place {
+/** The position of a key in its chunk. */
+interface Slot {
   readonly chunk: OpenChunk;
   readonly at: number;
 }
@@ -35,7 +35,7 @@ interface Place {
  */
 const chunkKeys = 100;
 const chunkBytes = 256 * 1024;
-/** One call to the leader has this much, so that other clients' writes come in between. */
+/** The size of one call to the leader. The writes of other clients run between the calls. */
 const windowKeys = 500;
 const windowBytes = 1024 * 1024;
 
@@ -43,7 +43,7 @@ const windowBytes = 1024 * 1024;
 export class ChunkWindow {
   private chunks: OpenChunk[] = [];
   private bytes = 0;
-  private places = new Map<KeyText, Place>();
+  private slots = new Map<KeyText, Slot>();
   private nextNumber = 0;
 
   /** Numbers the next keys from here on. The window must be empty. */
@@ -55,18 +55,18 @@ export class ChunkWindow {
   add(entry: ImportedEntry): "added" | "replaced" | "full" {
     const key = latin1FromBytes(entry.key);
     const bytes = entry.key.length + (entry.value?.length ?? 0) + entry.metadata.length;
-    const place = this.places.get(key);
-    if (place !== undefined) {
+    const slot = this.slots.get(key);
+    if (slot !== undefined) {
       // The commands of a call may overtake each other, so a key must not be in two of them.
-      if (place.chunk.bytes + bytes > chunkBytes) return "full";
-      place.chunk.entries[place.at] = entry;
-      place.chunk.bytes += bytes;
+      if (slot.chunk.bytes + bytes > chunkBytes) return "full";
+      slot.chunk.entries[slot.at] = entry;
+      slot.chunk.bytes += bytes;
     } else {
-      if (this.places.size >= windowKeys || (this.places.size > 0 && this.bytes + bytes > windowBytes)) return "full";
-      this.places.set(key, this.append(entry, bytes));
+      if (this.slots.size >= windowKeys || (this.slots.size > 0 && this.bytes + bytes > windowBytes)) return "full";
+      this.slots.set(key, this.append(entry, bytes));
     }
     this.bytes += bytes;
-    return place === undefined ? "added" : "replaced";
+    return slot === undefined ? "added" : "replaced";
   }
 
   /** Removes and returns all chunks. */
@@ -74,11 +74,11 @@ export class ChunkWindow {
     const { chunks } = this;
     this.chunks = [];
     this.bytes = 0;
-    this.places = new Map();
+    this.slots = new Map();
     return chunks;
   }
 
-  private append(entry: ImportedEntry, bytes: number): Place {
+  private append(entry: ImportedEntry, bytes: number): Slot {
     const last = this.chunks.at(-1);
     const isFull = last === undefined || last.entries.length === chunkKeys || last.bytes + bytes > chunkBytes;
     const chunk = isFull ? { first: this.nextNumber, entries: [], bytes: 0 } : last;

@@ -24,7 +24,7 @@ import { withKeptParts } from "./in-place.ts";
 import { Retries } from "./retries.ts";
 
 export interface ImportOptions {
-  /** Takes the place of the prefix that the export selected. Null leaves the keys as they are. */
+  /** Replaces the prefix that the export selected. Null leaves the keys as they are. */
   readonly prefix: Uint8Array | null;
   /** Leaves existing keys as they are. */
   readonly ifAbsent: boolean;
@@ -37,15 +37,15 @@ export interface ImportOptions {
   readonly mayRepeat: boolean;
   /** Ends the import between two calls to the leader. */
   readonly signal: AbortSignal;
-  /** Is called before each call to the leader that writes keys. */
+  /** Called before each call to the leader that writes keys. */
   readonly prepare?: () => Promise<void>;
-  /** Is called if the group or a quota is full. Returns whether it has deleted keys. */
+  /** Called if the group or a quota is full. Returns whether it has deleted keys. */
   readonly makeRoom?: () => Promise<boolean>;
-  /** Is called with the entries of each call to the leader, after they are written or found to be. */
+  /** Called with the entries of each call to the leader, after they are written or found to be. */
   readonly settled?: (entries: readonly Entry[], areRemembered: boolean) => Promise<void>;
 }
 
-/** What became of the keys. */
+/** The number of keys by outcome. */
 export interface ImportCounts {
   created: number;
   replaced: number;
@@ -64,9 +64,9 @@ const maxPartKeys = 100_000_000;
 
 export class Importer {
   readonly counts: ImportCounts = { created: 0, replaced: 0, skipped: 0, expired: 0, deleted: 0 };
-  /** The number of keys whose fate is settled. */
+  /** The number of keys with a final outcome. */
   done = 0;
-  /** How many of them an earlier request has settled. */
+  /** The number of those that an earlier request has handled. */
   remembered = 0;
   position: Position | undefined;
   private readonly cluster: ClusterClient;
@@ -135,7 +135,7 @@ export class Importer {
     const { lifetime } = entry;
     const key = prefix === null ? entry.key : concatenate([prefix, entry.key.subarray(entry.prefixBytes)]);
     if (key.length > maxKeyBytes) {
-      const message = `A key would have ${key.length} bytes with this prefix, and can have ${maxKeyBytes}.`;
+      const message = `A key would have ${key.length} bytes with this prefix, but the limit is ${maxKeyBytes}.`;
       throw new ApiError("invalid_parameter", message);
     }
     const isInPlace = !ifAbsent && entry.source?.group === this.target.group && equalBytes(key, entry.key);
@@ -203,7 +203,7 @@ export class Importer {
 
   /**
    * Makes the store remember the chunks whose keys `ifAbsent` has all skipped, before any later chunk is sent. Returns the
-   * answers that take the place of the first ones.
+   * results that replace the first ones.
    */
   private async seal(
     chunks: readonly Chunk[],
@@ -261,7 +261,7 @@ export class Importer {
     if (reason === "lease_not_found") return await this.leases.withoutEnded(chunk);
     // A key that was to keep its lease has been deleted since it was read.
     if (reason === "key_not_found") return chunk;
-    // The chunk took effect. What became of each of its keys is no longer known.
+    // The chunk took effect. The outcome of each of its keys is no longer known.
     if (reason === "result_forgotten") this.countForgotten(chunk);
     else this.count(chunk, outcomeIn("txn", result, answer).txn.results);
     return null;
@@ -289,7 +289,7 @@ export class Importer {
 
   /**
    * A chunk with puts is not a line, because the store would remember its refusal: a repeated import could not continue after
-   * room was made. Its second attempt overtakes nothing, because no other chunk of its call has its keys, and the next call
+   * space was freed. Its second attempt overtakes nothing, because no other chunk of its call has its keys, and the next call
    * waits for it.
    */
   private commandOf(chunk: Chunk): Promise<Uint8Array> {

@@ -1,4 +1,4 @@
-/** Finds out what the keys of a group still have of the entries that were saved from them. */
+/** Compares the keys of a group with the entries that were saved from them. */
 
 import type { StoreClient } from "../cluster/store/store.ts";
 import { type Item, noLease } from "../kv/model.ts";
@@ -8,7 +8,7 @@ import type { Chunk, ImportedEntry } from "./import-chunks.ts";
 
 /**
  * A key stays on the lease that it had, because its owner may still renew that. An unchanged key is not written, so a
- * rollback needs room only for what it changes.
+ * rollback needs space only for the keys that it changes.
  */
 export async function withKeptParts(store: StoreClient, chunks: readonly Chunk[]): Promise<readonly Chunk[]> {
   const asked = chunks.flatMap(({ entries }) => entries).filter((entry) => entry.isInPlace && !hasEnded(entry));

@@ -16,7 +16,7 @@ export interface Present {
   /** On the wall clock, as all times of an archive are. */
   readonly timeMs: number;
   /**
-   * How far the cluster time is behind the wall clock, because it stops without a leader. It is never too small, so no
+   * The lag of the cluster time behind the wall clock, because it stops without a leader. It is never too small, so no
    * change seems earlier than it was, and a restore to a time has no later change.
    */
   readonly lagMs: number;

@@ -1,4 +1,4 @@
-/** Records what has changed in a group since its backup. */
+/** Records the changes of a group since its backup. */
 
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";

@@ -29,7 +29,7 @@ import { backupTimeoutMs } from "./schedule.ts";
 import { adoptSetup, isUnused, raiseRevision } from "./succession.ts";
 import { SystemRestore } from "./system-restore.ts";
 
-/** The parameters that tell one restore from another. */
+/** The parameters that identify a restore. */
 const known = ["into", "time", "revision", "only", "prefix", "if_absent", "exact", "lease_ttl", "former", "dry_run"];
 /** A restore must not wait long for a source that may be lost. */
 const sourceTimeoutMs = 3000;
@@ -44,7 +44,7 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   const given = idempotencyOf(headers, maxImportKeyLength);
   const into = parameters.text("into");
   if (into === undefined) {
-    throw new ApiError("invalid_parameter", "into must name the group to write to, best a new one.");
+    throw new ApiError("invalid_parameter", "into must name the group to write to, preferably a new one.");
   }
   const [wanted, chosen] = [wantedMomentOf(parameters), optionsOf(parameters)];
   const archive = await permittedArchive(cluster, target, parameters.firmFlag("former"));
@@ -53,7 +53,7 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   if (into === systemGroup && target.group !== systemGroup) {
     throw new ApiError(
       "invalid_parameter",
-      `${systemGroup} takes only a backup of its own, not one of ${target.group}.`,
+      `${systemGroup} can be restored only from its own backup, not from one of ${target.group}.`,
     );
   }
   const store = new StoreClient(cluster, written);
@@ -161,7 +161,8 @@ async function earlierAttempt(
   const begun = name === null ? null : await archive.restored(name);
   if (begun === null || begun.startMs < Date.now() - idempotencyWindowMs) return null;
   const backup = (await archive.list()).find(({ id }) => id === begun.id);
-  if (backup === undefined) throw new ApiError("not_found", "The backup that this restore began with is deleted.");
+  if (backup === undefined)
+    throw new ApiError("not_found", "The backup that this restore began with has been deleted.");
   return { begun, moment: { backup, revision: begun.revision, timeMs: begun.timeMs } };
 }
 
@@ -198,7 +199,10 @@ async function requireMoment(
   if (moment !== null) {
     const isEarlier = wanted.revision === undefined && moment.timeMs < (timeMs ?? Number.POSITIVE_INFINITY);
     if (isEarlier && (await archive.hasLostStatesAfter(moment))) {
-      throw noStateAfter(moment, "because the bucket has lost an object. Back the group up again, or give a revision");
+      throw noStateAfter(
+        moment,
+        "because an object is missing from the bucket. Back the group up again, or give a revision",
+      );
     }
     const rollsBackFurther = isInPlace && exact && moment.timeMs < (timeMs ?? 0);
     if (!rollsBackFurther || (await store.query("status", { kind: "status" })).keys === 0) return moment;
@@ -206,7 +210,7 @@ async function requireMoment(
   }
   const oldest = backups.at(-1);
   const since = oldest && `${new Date(oldest.timeMs).toISOString()}, revision ${oldest.revision}`;
-  const sentence = since === undefined ? "" : ` The oldest state is of ${since}.`;
+  const sentence = since === undefined ? "" : ` The oldest state is from ${since}.`;
   const hint = archive.epoch === 0 || archive.isFormer ? "" : " Backups of a deleted group need former=true.";
   throw new ApiError("not_found", `No backup of this group has that state.${sentence}${hint}`);
 }
@@ -225,11 +229,11 @@ async function catchUp(
 }
 
 function noStateAfter({ revision, timeMs }: Pick<Moment, "revision" | "timeMs">, reason: string): ApiError {
-  const last = `The last one before it is of ${new Date(timeMs).toISOString()}, revision ${revision}.`;
+  const last = `The last one before it is from ${new Date(timeMs).toISOString()}, revision ${revision}.`;
   return new ApiError("not_found", `No backup has that state, ${reason}. ${last}`);
 }
 
-/** Lets the target take the place of the source, and stores what each attempt of the restore has to know. */
+/** Prepares the target to replace the source, and stores the state that all attempts of the restore share. */
 async function begin(
   store: StoreClient,
   source: StoreClient,
@@ -242,7 +246,7 @@ async function begin(
   const status = await store.query("status", { kind: "status" });
   const backedUp = Math.max(...(await archive.list()).map((one) => lastOf(one).revision));
   const isSource = store.target.group === source.target.group && !archive.isFormer && status.revision >= backedUp;
-  // A group that is in use and takes a part of the keys does not take the place of the source. It keeps its history.
+  // A group that is in use and takes a part of the keys does not replace the source. It keeps its history.
   const succeeds = !dryRun && !isSource && (isUnused(status) || only.length + prefix.length === 0);
   if (succeeds && !isUnused(status)) await restore.check();
   const isRaised = !succeeds || (await succeed(store, source, archive, backup, backedUp, status.keys === 0));

@@ -15,7 +15,7 @@ import { pagesOf } from "./export.ts";
 import { type ImportCounts, Importer, requireClient } from "./import.ts";
 
 export interface RestoreOptions extends Selection {
-  /** Takes the place of `only` in the keys. */
+  /** Replaces `only` in the keys. */
   readonly prefix: Uint8Array;
   readonly ifAbsent: boolean;
   /** Deletes the keys below the prefix that the state does not have. */
@@ -95,7 +95,7 @@ export class Restore {
     const { importer, options } = this;
     this.targetRevision = begun.targetRevision;
     Object.assign(importer.counts, begun.counts);
-    // The keys that are to go may have filled the group.
+    // The keys that will be deleted may have filled the group.
     if (options.exact) importer.counts.deleted += await this.deleteWhere(([expected]) => expected === null);
     await this.write(begun);
     const comparison = new Comparison(begun.startMs);

@@ -4,7 +4,7 @@ import type { NodeAnswer } from "../cluster/cluster-client.ts";
 import { ApiError, notUnderstood } from "../cluster/errors.ts";
 import { Backoff, Deadline } from "../support/time.ts";
 
-/** How long no command may succeed before the attempts end. An election around the world takes half a minute. */
+/** The attempts end after this long without a success. An election around the world takes half a minute. */
 const patienceMs = 60_000;
 const firstPauseMs = 50;
 const maxPauseMs = 1000;
@@ -12,7 +12,7 @@ const maxPauseMs = 1000;
 const temporary: ReadonlySet<string> = new Set(["overloaded", "no_leader", "timeout", "unavailable"]);
 
 export class Retries {
-  /** Why the last attempt did not succeed. */
+  /** The error of the last attempt. */
   private failure: ApiError = notUnderstood();
   private deadline = new Deadline(patienceMs);
   private readonly backoff = new Backoff(firstPauseMs, maxPauseMs);

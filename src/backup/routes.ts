@@ -133,7 +133,7 @@ function stopped(error: ApiError, imported: number, mayRepeat: boolean): ApiErro
   const advice = mayRepeat
     ? "Send the request again with the same Idempotency-Key to continue."
     : "With an Idempotency-Key a repeated request continues instead of writing them again.";
-  const said = imported === 0 ? message : `${message} ${imported} keys were imported before. ${advice}`;
+  const said = imported === 0 ? message : `${message} ${imported} keys were already imported. ${advice}`;
   const details = { ambiguous, headers, facts: { ...facts, imported }, ...(position && { position }) };
   return new ApiError(code, said, details);
 }

@@ -18,7 +18,7 @@ import { recordChanges } from "./record.ts";
 import { readSetup } from "./succession.ts";
 
 const dayMs = 24 * 60 * 60 * 1000;
-/** A restore holds the keys in memory that have changed since the copy. So many make a new copy due. */
+/** A restore holds the keys in memory that have changed since the copy. At this number, a new copy is due. */
 const maxChangedKeys = 250_000;
 const pageGroups = 1000;
 /** How long the nodes may be unreachable before a backup stops. The next one continues it. */

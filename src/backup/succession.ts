@@ -1,4 +1,4 @@
-/** Prepares a group to take the place of another one. */
+/** Prepares a group to replace another one. */
 
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { placeGroup } from "../cluster/groups/creation.ts";
@@ -10,7 +10,7 @@ import { decodeResult } from "../kv/result-codec.ts";
 import { internalPath, type MemberSpecification } from "../protocol/calls.ts";
 import { type ChangeRequest, type GroupSettings, numbersPerMs } from "../protocol/membership.ts";
 
-/** What a backup has of a group besides its keys. */
+/** The nodes and the settings of a group in a backup. */
 export interface GroupSetup {
   readonly nodes: readonly MemberSpecification[];
   readonly settings: GroupSettings;
@@ -51,7 +51,7 @@ export async function adoptSetup(
  *
  * @param reached the last revision of the other group that is known
  * @param isEmpty an empty group skips to a number that the present time gives, as after a recovery, because the other group
- *   may have gone on. A group with keys does not, because that would end a history that is limited in revisions
+ *   may have continued. A group with keys does not, because that would end a history that is limited in revisions
  */
 export async function raiseRevision(
   cluster: ClusterClient,

@@ -15,7 +15,7 @@ import type { Entry } from "./entry.ts";
 import { pagesOf } from "./export.ts";
 
 const [groupsPrefix, usersPrefix] = [latin1FromBytes(directoryPrefix), latin1FromBytes(usersKey(""))];
-/** How many groups or tokens are asked at the same time. */
+/** The number of groups or tokens that are read at the same time. */
 const maxAsked = 16;
 
 /**
@@ -76,7 +76,7 @@ export class SystemRestore {
   /** For a dump that is read only once. An export has the directory before tokens and users. */
   async take(entries: readonly DumpedEntry[], merged: Uint8Array | null): Promise<DumpedEntry[]> {
     if (!entries.every(isOfSystem)) {
-      throw new ApiError("invalid_body", `${systemGroup} takes only an export of its own.`);
+      throw new ApiError("invalid_body", `${systemGroup} accepts only its own exports.`);
     }
     this.read(entries);
     if (entries.some(({ key }) => !latin1FromBytes(key).startsWith(groupsPrefix))) await this.settle(merged);

@@ -54,13 +54,13 @@ export class Lines implements TextDivider {
   }
 }
 
-/** The name of a list, with the blanks behind it. */
+/** The name of a list, with the blanks after it. */
 const maxNameLength = 1024;
 const [comma, colon] = [0x2c, 0x3a];
 
 /**
  * The values of a list, and the members of an object such as `"a": 1`. If a member has a list that `lists` names, the values
- * of that list take its place.
+ * of that list replace it.
  */
 export class Values extends JsonSplitter implements TextDivider {
   private readonly lists: RegExp;

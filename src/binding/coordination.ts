@@ -58,7 +58,7 @@ export async function hold(
 ): Promise<Held> {
   const fields = argumentFields(options, ["ttl", "lease", "wait_ms", "value"]);
   const waitMs = fields.number("wait_ms");
-  if (waitMs > maxWaitMs) fields.refuse("wait_ms", `can be up to ${maxWaitMs}`);
+  if (waitMs > maxWaitMs) fields.refuse("wait_ms", `must be at most ${maxWaitMs}`);
   const value = fields.has("value") ? valueFrom(fields.value("value")) : nothing;
   const request = { value, lease: placeLeaseIn(fields), waitMs, background };
   const acquired = await acquire(store, placesOf(store, kind, name), request);
@@ -114,7 +114,7 @@ function placeIn(named: PlaceName): { readonly token: number } | { readonly leas
   if (lease !== undefined && !fields.has("token")) return { lease };
   const token = fields.number("token");
   if (lease === undefined && token > 0) return { token };
-  return fields.refuse("token", "or lease is required, and only one of them");
+  return fields.refuse("token", "or lease is required, but not both");
 }
 
 function placeLeaseIn(fields: Fields): PlaceLease {

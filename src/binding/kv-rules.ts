@@ -19,7 +19,7 @@ const maxNameBytes = 512;
 const maxNames = 100;
 const minCacheTtl = 30;
 const minTtl = 60;
-/** The longest TTL of the store in seconds, less one second that may pass until the write. */
+/** The maximum TTL of the store in seconds, less one second that may pass until the write. */
 const maxTtl = maxTtlMs / 1000 - 1;
 export const maxListed = 1000;
 

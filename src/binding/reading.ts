@@ -71,7 +71,7 @@ export async function list(store: StoreClient, options: ListOptions): Promise<Li
   const fields = argumentFields(options, listFields);
   const part = (name: string): Uint8Array | null => {
     const bytes = fields.bytes(name, "encoding") ?? nothing;
-    if (bytes.length > maxKeyBytes) fields.refuse(name, `can have up to ${maxKeyBytes} bytes`);
+    if (bytes.length > maxKeyBytes) fields.refuse(name, `must be at most ${maxKeyBytes} bytes long`);
     return bytes.length === 0 ? null : bytes;
   };
   const { items, commonPrefixes, next, revision } = await store.query(

@@ -1,4 +1,4 @@
-/** Finds out who calls etcd's API: a token of the deployment or of a user, in each form that etcd's clients send. */
+/** Identifies the caller of etcd's API: a token of the deployment or of a user, in each form that etcd's clients send. */
 
 import { apiToken, type Authorizer, closedReason, isOpen, jwtOf, jwtSettingsIn } from "../api/auth/auth.ts";
 import type { Access } from "../cluster/access/access.ts";
@@ -17,10 +17,10 @@ export function userNameEmpty(): StatusError {
 }
 
 /**
- * Finds out what the caller may do. Returns null if a token is needed and the request has none. Throws an error if the
+ * Returns the rights of the caller. Returns null if a token is needed and the request has none. Throws an error if the
  * token is wrong, or if the deployment has no token and is closed.
  */
-export async function authenticate(
+export async function identify(
   authorizer: Authorizer,
   request: Request,
   { env, group, keepAlive }: Pick<Target, "env" | "group" | "keepAlive">,

@@ -17,7 +17,7 @@ export interface Call {
   readonly url: string;
   /** Aborted when the client disconnects, if the platform reports it. */
   readonly signal: AbortSignal;
-  /** The longest pause between messages of a stream. Some platforms notice a disconnect only at the next write. */
+  /** The maximum pause between messages of a stream. Some platforms notice a disconnect only at the next write. */
   readonly maxSilenceMs?: number;
   /** Keeps work alive after the response. */
   background(this: void, work: Promise<unknown>): void;

@@ -26,7 +26,7 @@ export function readMessage<Type extends AnyMessageType>(type: Type, json: unkno
 }
 
 function readFields(type: AnyMessageType, json: unknown, depth: number): Json {
-  if (depth > maxDepth) throw invalidArgument(`${type.name} nests too deep`);
+  if (depth > maxDepth) throw invalidArgument(`${type.name} is nested too deeply`);
   const fields: Record<string, unknown> = { ...defaultsOf(type) };
   if (json === null || json === undefined) return fields;
   if (typeof json !== "object" || Array.isArray(json)) throw invalidArgument(`${type.name} must be an object`);
@@ -80,10 +80,10 @@ function readScalar(type: Scalar, value: unknown, name: string): unknown {
 }
 
 function readNumber(type: keyof typeof numberRanges, value: unknown, name: string): bigint {
-  const [least, most] = numberRanges[type];
+  const [min, max] = numberRanges[type];
   const number = wholeNumber(value);
-  if (number !== undefined && number >= least && number <= most) return number;
-  throw invalidArgument(`${name} must be a whole number from ${least} to ${most}`);
+  if (number !== undefined && number >= min && number <= max) return number;
+  throw invalidArgument(`${name} must be a whole number from ${min} to ${max}`);
 }
 
 /** Reads a number or a string with one; undefined if it is neither. */

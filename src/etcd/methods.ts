@@ -85,7 +85,7 @@ export const methods: ReadonlyMap<string, Method> = new Map<string, Method>([
   ["auth/role/revoke", unary(messages.roleRevokeRequest, headerResponse, users.revokePermission)],
 ]);
 
-/** The least role for methods that read before they change something. Without it, some errors would come first. */
+/** The minimum role for methods that read before they change something. Without it, some errors would come first. */
 export const rolesOfMethods: ReadonlyMap<string, Role> = new Map<string, Role>([
   ...["lock/unlock", "election/proclaim", "election/resign"].map((path) => [path, "writer"] as const),
   ...["add", "remove", "promote", "update"].map((action) => [`cluster/member/${action}`, "admin"] as const),
@@ -108,5 +108,5 @@ export const unauthenticatedMethods: ReadonlyMap<string, Method> = new Map<strin
 ]);
 
 function downgrade(): Promise<never> {
-  return Promise.reject(unimplemented("there is no earlier version to go back to"));
+  return Promise.reject(unimplemented("there is no earlier version to downgrade to"));
 }

@@ -88,12 +88,12 @@ interface Budget {
 }
 
 function txnWithin({ compare, success, failure }: TxnRequest, budget: Budget): TxnOperation {
-  const longest = Math.max(compare.length, success.length, failure.length);
+  const maxLength = Math.max(compare.length, success.length, failure.length);
   budget.total.left -= compare.length + success.length + failure.length;
-  if (longest > budget.operations || budget.depth > maxTxnDepth || budget.total.left < 0) {
+  if (maxLength > budget.operations || budget.depth > maxTxnDepth || budget.total.left < 0) {
     throw invalidArgument("etcdserver: too many operations in txn request");
   }
-  const within = { ...budget, operations: budget.operations - longest, depth: budget.depth + 1 };
+  const within = { ...budget, operations: budget.operations - maxLength, depth: budget.depth + 1 };
   return {
     kind: "txn",
     compares: compare.map(compareOf),
@@ -131,7 +131,7 @@ function compareOf(compare: CompareRequest): Compare {
 
 function spanOf(key: Uint8Array, rangeEnd: Uint8Array): KeySpan {
   demandKey(key);
-  // The key after a longest key is one byte longer.
+  // The key after a key of maximum length is one byte longer.
   if (rangeEnd.length > maxKeyBytes + 1) throw tooLarge();
   return { key, rangeEnd: rangeEnd.length === 0 ? null : rangeEnd };
 }
@@ -203,12 +203,12 @@ class TxnAnswer {
   }
 }
 
-const most = BigInt(Number.MAX_SAFE_INTEGER);
+const maxSafe = BigInt(Number.MAX_SAFE_INTEGER);
 
 /** Revisions, versions and counts stay far below 2^53, so larger numbers can be read as 2^53 - 1. */
 export function toNumber(value: bigint): number {
-  if (value > most) return Number.MAX_SAFE_INTEGER;
-  return value < -most ? Number.MIN_SAFE_INTEGER : Number(value);
+  if (value > maxSafe) return Number.MAX_SAFE_INTEGER;
+  return value < -maxSafe ? Number.MIN_SAFE_INTEGER : Number(value);
 }
 
 /** A negative count means no limit, and a negative revision the current one. */

@@ -29,7 +29,7 @@ export async function* readDocuments(request: Request): AsyncGenerator {
   }
 }
 
-/** Mistakes of a body are reported as those of its messages are. */
+/** Reports an invalid body in the same way as an invalid message. */
 function refuse(error: unknown): never {
   throw statusOf(error);
 }
@@ -91,7 +91,7 @@ export class DocumentReader extends JsonSplitter {
 
 function notAnObject(rest: string): Error {
   const [line = ""] = rest.slice(0, maxShownLength).split(/[\r\n]/, 1);
-  if (line.includes("\uFFFD")) return invalidArgument("The body must be UTF-8, and is not.");
+  if (line.includes("\uFFFD")) return invalidArgument("The body is not valid UTF-8.");
   const isValue = /^(?:["[\d-]|true|false|null)/.test(line);
-  return invalidArgument(isValue ? "invalid JSON: a message is an object" : `invalid JSON. ${jsonMistake(line)}`);
+  return invalidArgument(isValue ? "invalid JSON: a message must be an object" : `invalid JSON. ${jsonMistake(line)}`);
 }

@@ -10,7 +10,7 @@ import { ApiError } from "../cluster/errors.ts";
 import { jsonBody, respond, uncached } from "../api/respond.ts";
 import { StoreClient } from "../cluster/store/store.ts";
 import { defaultGroup, storeTarget, type Target } from "../cluster/target.ts";
-import { authenticate, type Caller, requireUsable, subprotocolOf, userNameEmpty } from "./access.ts";
+import { identify, type Caller, requireUsable, subprotocolOf, userNameEmpty } from "./access.ts";
 import type { Call } from "./call.ts";
 import { statusOf, StatusError } from "./status.ts";
 import { lineStream, socketStream } from "./streams.ts";
@@ -42,7 +42,7 @@ export function etcdRoutes(cluster: ClusterClient, authorizer: Authorizer): Hono
       const path = method.exec(c.req.path)?.[1] ?? "";
       const response = await answer(cluster, authorizer, c, path);
       const isLogged = administeringMethods.has(path) && isAuthorized(raw);
-      if (isLogged) logAdministration(raw, placeOf(c).group, response.status);
+      if (isLogged) logAdministration(raw, siteOf(c).group, response.status);
       return response;
     });
   }
@@ -64,13 +64,13 @@ async function answer(cluster: ClusterClient, authorizer: Authorizer, c: ApiCont
   try {
     // The caller's token may have expired, so authentication ignores it.
     const isOpen = path === authenticatePath;
-    const place = placeOf(c);
+    const site = siteOf(c);
     if (isOpen) requireUsable(c.req.raw, c.env);
-    const caller = isOpen ? null : await authenticate(authorizer, c.req.raw, place);
+    const caller = isOpen ? null : await identify(authorizer, c.req.raw, site);
     const allowed = isOpen || caller !== null ? called : unauthenticatedMethods.get(path);
     if (allowed === undefined) throw userNameEmpty();
     requireRole(caller?.access, rolesOfMethods.get(path) ?? "reader", "change anything");
-    const call = callOf(cluster, authorizer, c, place, caller);
+    const call = callOf(cluster, authorizer, c, site, caller);
     if (allowed.kind === "unary") return json(await allowed.answer(call, await readDocument(c.req.raw)));
     return isSocket ? overSocket(allowed, call, c.req.raw) : await overHttp(allowed, call, c.req.raw);
   } catch (error) {
@@ -103,12 +103,12 @@ async function* just(value: unknown): AsyncGenerator {
   yield value;
 }
 
-interface Place extends Pick<Target, "env" | "group" | "keepAlive"> {
+interface Site extends Pick<Target, "env" | "group" | "keepAlive"> {
   /** The path before `/v3/`. */
   readonly start: string;
 }
 
-function placeOf(c: ApiContext): Place {
+function siteOf(c: ApiContext): Site {
   const [start = "", group = defaultGroup] = prefix.exec(c.req.path) ?? [];
   return { start, group, env: c.env, keepAlive: keepAliveOf(c) };
 }
@@ -118,7 +118,7 @@ function callOf(
   cluster: ClusterClient,
   authorizer: Authorizer,
   c: ApiContext,
-  { start, group, keepAlive }: Place,
+  { start, group, keepAlive }: Site,
   caller: Caller | null,
 ): Call {
   if (caller !== null) setCaller(c.req.raw, caller.access);
@@ -145,10 +145,10 @@ function callOf(
 async function health(cluster: ClusterClient, authorizer: Authorizer, c: ApiContext): Promise<Response> {
   let call: Call;
   try {
-    const place = placeOf(c);
-    const caller = await authenticate(authorizer, c.req.raw, place);
+    const site = siteOf(c);
+    const caller = await identify(authorizer, c.req.raw, site);
     if (caller === null) throw userNameEmpty();
-    call = callOf(cluster, authorizer, c, place, caller);
+    call = callOf(cluster, authorizer, c, site, caller);
   } catch (error) {
     return failure(error, false);
   }

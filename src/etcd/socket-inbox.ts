@@ -2,7 +2,7 @@
 
 import { DocumentReader, maxDocumentBytes, parseJson } from "./request-body.ts";
 
-/** How many frames a client may send ahead of the responses. */
+/** The maximum number of frames that a client may send ahead of the responses. */
 const maxWaiting = 1000;
 
 const encoder = new TextEncoder();

@@ -143,7 +143,7 @@ describe("a batch", () => {
       `Line 1 must be JSON. Column 32: more text follows the end of the value. ${whole}`,
     ],
     [`${put("a")}\n\n7`, "invalid_body", "Line 3 must be a JSON object."],
-    [`[\n${put("a")}\n]`, "invalid_body", "The body must have one operation on each line, and not a list."],
+    [`[\n${put("a")}\n]`, "invalid_body", "The body must have one operation per line, not a list."],
     [`${put("a")}${put("b")}`, "invalid_body", expect.stringContaining("--data-binary") as string],
     [`${put("a")}\n7`, "invalid_body", "Line 2 must be a JSON object."],
     [`${put("a")}\n{"put":{"key":"b"}}`, "invalid_body", "Line 2.put.value is required."],

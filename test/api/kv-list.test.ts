@@ -213,7 +213,7 @@ test.each(["GET", "DELETE"])("%s of a list with a slash too many names the slash
   const client = await filled("a");
   const response = await client.send(method, "/v1/kv/?prefix=a");
   expect(response.status).toBe(400);
-  expect(await response.text()).toContain("Lists are at /v1/kv, without a slash behind it.");
+  expect(await response.text()).toContain("Lists are at /v1/kv, without a trailing slash.");
   expect(await listedKeys(client, "prefix=a")).toEqual(["a"]);
 });
 

@@ -331,7 +331,7 @@ test("a lost object of changes is refused, until the next backup replaces it", a
   }
   const { objects } = await bucket.list({ prefix: "default/" });
   await bucket.delete(objects.flatMap(({ key }) => (key.includes("since-") ? [key] : [])).slice(0, 1));
-  expect(JSON.stringify(await client.post("/v1/restore?into=copy"))).toContain("has lost an object");
+  expect(JSON.stringify(await client.post("/v1/restore?into=copy"))).toContain("an object is missing");
   await client.put("/v1/kv/last", "4");
   await client.post("/v1/backups");
   expect(await client.post("/v1/restore?into=copy")).toMatchObject({ verified: true });
@@ -342,7 +342,7 @@ describe("the system group", () => {
   test("takes no keys of another group", async () => {
     const { client } = await backedUp();
     for (const dump of [await client.export(), '{"key":"a","value":"1"}']) {
-      expect(await (await client.import(dump, "", {}, "_system")).text()).toContain("only an export of its own");
+      expect(await (await client.import(dump, "", {}, "_system")).text()).toContain("only its own exports");
     }
   });
 

@@ -74,10 +74,10 @@ test.each<[string, (store: StoreClient) => Promise<unknown>]>([
     "success[0].put.ttlMs can't be combined with keepLease.",
     (store) => transact(store, { success: [{ put: any({ key: "a", value: "1", ttl_ms: 5, keep_lease: true }) }] }, {}),
   ],
-  ["waitMs can be up to 600000.", (store) => lock(store, { waitMs: 600_001 })],
+  ["waitMs must be at most 600000.", (store) => lock(store, { waitMs: 600_001 })],
   ["lease cannot be combined with ttlMs.", (store) => lock(store, { ttlMs: 5000, lease: "5" })],
   ["A name must have 1 to 256 bytes of UTF-8.", (store) => hold(store, "locks", "", {}, () => undefined)],
-  ["token or lease is required, and only one of them.", (store) => renewPlace(store, "locks", "a", any({}))],
+  ["token or lease is required, but not both.", (store) => renewPlace(store, "locks", "a", any({}))],
 ])("%s", async (sentence, call) => {
   const nodes = new FakeNamespace();
   const store = new StoreClient(new ClusterClient(), nodes.target());

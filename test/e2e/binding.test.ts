@@ -369,7 +369,7 @@ describe.each([
     ["put", ["a", "1", { ttlMs: -1 }], /^ttlMs must be a whole number from 1 to \d+\.$/],
     ["txn", [{ success: [{ put: { key: "a" } }] }], /^success\[0\]\.put\.value /],
     ["txn", [{ unknown: [] }], /^The argument .*\bsuccess, failure\b/],
-    ["lock", ["a", { waitMs: 600_001 }], /^waitMs can be up to 600000\.$/],
+    ["lock", ["a", { waitMs: 600_001 }], /^waitMs must be at most 600000\.$/],
   ] as const)("errors of %s have the names that the caller wrote (%$)", async (method, parameters, expected) => {
     const { threw } = await call(method, ...parameters);
     expect(String(threw?.["message"]).replace("invalid_body: ", "")).toMatch(expected);

@@ -154,7 +154,7 @@ describe("a user or role that does not exist", () => {
   });
 });
 
-test("there is no earlier version to go back to", async () => {
+test("there is no earlier version to downgrade to", async () => {
   expect(codes(await new EtcdApp().call("maintenance/downgrade"))).toEqual([501, 12]);
 });
 

@@ -32,7 +32,7 @@ export class Authorizer {
   }
 
   /**
-   * Returns undefined for a caller who may do everything. Throws an `ApiError` for one who may do nothing, or whose rights
+   * Returns undefined for a caller that may do everything. Throws an `ApiError` for one that may do nothing, or whose rights
    * can't be read.
    *
    * @param given the credential in the request, if it has one
@@ -61,7 +61,7 @@ export class Authorizer {
     }
     // An open server ignores the tokens of other deployments. But it must not allow everything for a mistyped one.
     if (given !== undefined && (first !== undefined || resemblesToken(given))) {
-      throw unauthorized("This token is wrong, or for another API.");
+      throw unauthorized("This token is invalid, or belongs to another API.");
     }
     if (first !== undefined) throw unauthorized();
     return undefined;
@@ -127,7 +127,7 @@ export function isOpen(request: Request, env: Env): boolean {
   return origin === null || loopback.test(origin) || isListedOrigin(origin, env);
 }
 
-/** Why a server without a token refuses a request, and what to do on this machine or in a deployment. */
+/** The reason for a refusal by a server without a token, with advice for use on this machine or in a deployment. */
 export function closedReason({ url }: Request, { RAFT_OPEN: open }: Env): string {
   if (open === "loopback") return localOnly;
   return loopback.test(url) ? closedDevelopment : closed;
@@ -139,8 +139,8 @@ const closedDevelopment =
 const closed =
   "This deployment has no API token, so it refuses everything but /healthz. Set one: npx wrangler secret put API_TOKEN";
 const unusable =
-  "The secret API_TOKEN has a line end or another control character, which no header can carry, so no client can be " +
-  "authorized. Set another: npx wrangler secret put API_TOKEN";
+  "The secret API_TOKEN contains a line break or another control character, which no header can carry, so no client can be " +
+  "authorized. Set a new one: npx wrangler secret put API_TOKEN";
 /** The developer has no token to set, but can use another host name. */
 const localOnly =
   "This server runs without a token, so it accepts only requests to localhost or 127.0.0.1, and only from its own " +

@@ -5,14 +5,14 @@ import { authorOf, logAccess } from "../../cluster/access/log.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { SentWrites } from "../../cluster/routing/sent-writes.ts";
 
-/** Null for a caller who may do everything. */
+/** Null for a caller that may do everything. */
 const callers = new WeakMap<Request, Access | null>();
 
 export function setCaller(request: Request, access: Access | undefined): void {
   callers.set(request, access ?? null);
 }
 
-/** Undefined for a caller who may do everything. Throws for a request that nothing has authorized. */
+/** Undefined for a caller that may do everything. Throws for a request that nothing has authorized. */
 export function callerOf(request: Request): Access | undefined {
   const access = callers.get(request);
   if (access === undefined) throw new ApiError("unauthorized", "This request was not authorized.");

@@ -15,7 +15,7 @@ export interface JwtProvider {
   readonly audienceClaim: string;
 }
 
-/** Signatures with a public key. With a shared secret, whoever reads the settings could sign. */
+/** Signatures with a public key. With a shared secret, any reader of the settings could sign. */
 const algorithms = [
   "RS256",
   "RS384",
@@ -30,7 +30,7 @@ const algorithms = [
   "Ed25519",
 ];
 const keysTimeoutMs = 3000;
-/** How long an unknown key is not looked for again. */
+/** The pause before an unknown key is fetched again. */
 const keysPauseMs = 5000;
 const clockToleranceSeconds = 5;
 

@@ -19,7 +19,7 @@ interface JwtSettings extends JwtProvider {
 interface Rule {
   /** Undefined: each token that is valid. */
   readonly claim: string | undefined;
-  /** What the claim is, or has in its list. */
+  /** The value of the claim, or one value in its list. */
   readonly value: unknown;
   readonly rights: Rights;
 }
@@ -41,7 +41,7 @@ export class JwtAuthorizer {
   private readonly known = new WeakMap<object, Promise<Issuer>>();
 
   /**
-   * What the holder may do until the token expires. Throws `unauthorized` for an invalid token, `forbidden` if no rule matches,
+   * The holder's rights until the token expires. Throws `unauthorized` for an invalid token, `forbidden` if no rule matches,
    * and `unavailable` if the provider's keys can't be read.
    */
   async authorize(jwt: string, settings: unknown): Promise<Access> {
@@ -88,7 +88,7 @@ function accessOf(claims: JWTPayload, rules: readonly Rule[]): Access {
   const states = [...read].map(
     (claim) => `${claim} ${claimAt(claims, claim) === undefined ? "is missing" : "differs"}`,
   );
-  throw forbidden(access, `use this deployment: no rule of RAFT_JWT names you (${states.join(", ")})`);
+  throw forbidden(access, `use this deployment: no rule of RAFT_JWT matches you (${states.join(", ")})`);
 }
 
 const nothing = { role: "reader", groups: [], quotas: { keys: 0, bytes: 0, requestsPerSecond: 0 } } as const;
@@ -107,26 +107,26 @@ function readSettings(given: object): JwtSettings {
   return { jwks: readAddress(jwks), issuer, audience: audiences, audienceClaim, rules: rules.map(readRule) };
 }
 
-/** Whoever can change the keys on their way here could sign any token. */
+/** An attacker that can change the keys in transit could sign any token. */
 function readAddress(jwks: unknown): URL {
   const url = typeof jwks === "string" ? URL.parse(jwks) : null;
   const isLocal = url?.hostname === "localhost" || url?.hostname === "127.0.0.1";
   if (url !== null && (url.protocol === "https:" || (url.protocol === "http:" && isLocal))) return url;
-  throw misconfigured("jwks must be an address that begins with https://");
+  throw misconfigured("jwks must be a URL that begins with https://");
 }
 
 function readRule(rule: unknown, at: number): Rule {
   const { claim, value, ...rights } = isObject(rule) ? rule : {};
-  const place = `rules[${at}]`;
+  const path = `rules[${at}]`;
   const unknown = Object.keys(rights).find((name) => !ruleNames.includes(name));
-  if (unknown !== undefined) throw misconfigured(`${place}.${unknown} is unknown. Use ${ruleNames.join(", ")}`);
-  if (typeof value === "object") throw misconfigured(`${place}.value must be one text, number or boolean`);
-  if (claim !== undefined && typeof claim !== "string") throw misconfigured(`${place}.claim must be a string`);
-  if ((claim === undefined) !== (value === undefined)) throw misconfigured(`${place} needs both claim and value`);
+  if (unknown !== undefined) throw misconfigured(`${path}.${unknown} is unknown. Use ${ruleNames.join(", ")}`);
+  if (typeof value === "object") throw misconfigured(`${path}.value must be a single string, number or boolean`);
+  if (claim !== undefined && typeof claim !== "string") throw misconfigured(`${path}.claim must be a string`);
+  if ((claim === undefined) !== (value === undefined)) throw misconfigured(`${path} needs both claim and value`);
   try {
     return { claim, value, rights: readRights({ name: "jwt", ...rights }) };
   } catch (error) {
-    if (error instanceof ApiError) throw misconfigured(`${place}: ${error.message}`);
+    if (error instanceof ApiError) throw misconfigured(`${path}: ${error.message}`);
     throw error;
   }
 }

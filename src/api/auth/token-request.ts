@@ -35,8 +35,8 @@ export function changeRights<Before extends Rights>(before: Before, body: unknow
 }
 
 /** Null is refused: a variable that was never set must not widen what a token may do. */
-function fieldsOf(value: unknown, place: string, known: readonly string[]): Fields {
-  return new Fields(value, place, known).withoutNull("must not be null: leave it out");
+function fieldsOf(value: unknown, path: string, known: readonly string[]): Fields {
+  return new Fields(value, path, known).withoutNull("must not be null: leave it out");
 }
 
 function changed(before: Rights, fields: Fields): Rights {
@@ -68,7 +68,7 @@ function prefixesIn(fields: Fields): readonly string[] | undefined {
 function textsIn(
   fields: Fields,
   name: string,
-  most: number,
+  max: number,
   mistakeIn: (text: string) => string | undefined,
 ): readonly string[] | undefined {
   const list = fields.list(name);
@@ -76,7 +76,7 @@ function textsIn(
   if (list.length === 0) {
     fields.refuse(name, `must not be empty: write ${name === "groups" ? '["*"]' : '"all"'} for all`);
   }
-  if (list.length > most) fields.refuse(name, `must have at most ${most} entries`);
+  if (list.length > max) fields.refuse(name, `must have at most ${max} entries`);
   return list.map((text, at) => {
     const mistake = typeof text === "string" && text.isWellFormed() ? mistakeIn(text) : "must be a string";
     return mistake === undefined ? (text as string) : fields.refuse(`${name}[${at}]`, mistake);
@@ -85,7 +85,7 @@ function textsIn(
 
 function checkGroup(text: string): string | undefined {
   const isPattern = text.endsWith("*") && (text === "*" || isIdentifier(text.slice(0, -1)));
-  return isPattern || isIdentifier(text) ? undefined : 'must be the name of a group, or its beginning and a "*"';
+  return isPattern || isIdentifier(text) ? undefined : 'must be the name of a group, or a prefix followed by "*"';
 }
 
 function checkPrefix(text: string): string | undefined {
@@ -130,9 +130,9 @@ export function warningOf({ groups, prefixes, quotas }: Rights): { readonly warn
   const starred = prefixes.find((prefix) => prefix.includes("*"));
   const isUnbounded = (quotas.keys > 0 || quotas.bytes > 0) && groups.some((group) => group.endsWith("*"));
   const warnings = [
-    ...(starred === undefined ? [] : [`The * in the prefix ${starred} is a character of the keys, not a pattern.`]),
+    ...(starred === undefined ? [] : [`The * in the prefix ${starred} is a literal character, not a pattern.`]),
     ...(isUnbounded
-      ? ["Quotas count in each group, and this token may use any number of groups. Name them in groups."]
+      ? ["Quotas apply per group, and this token may use any number of groups. List them in groups."]
       : []),
   ];
   return warnings.length === 0 ? {} : { warning: warnings.join(" ") };

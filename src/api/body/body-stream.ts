@@ -6,7 +6,7 @@ import { brokenCompression, type Compression, compressionOf, declaresDeflate, un
 /**
  * Yields the body as text, without a byte order mark at its start. Its first bytes show compression and UTF-16.
  *
- * @param refusal what to answer to bytes that are no text. Missing: they are replaced
+ * @param refusal the error message for bytes that are not text. Missing: they are replaced
  */
 export async function* textChunks({ headers, body }: Request, refusal?: string): AsyncGenerator<string, void> {
   const isDeflate = declaresDeflate(headers);

@@ -11,10 +11,10 @@ const charset = /;\s*charset\s*=\s*"?(?!utf-?(?:16|32))([^\s";]+)/i;
 const habitual = /^(?:utf-?8|iso-8859-1|latin-?1|(?:us-)?ascii)$/i;
 
 export const brokenCompression =
-  "The compressed body ended early, or is damaged. It must be one file, not several joined ones.";
+  "The compressed body ended early, or is damaged. It must be one file, not several concatenated files.";
 /** Some clients name a character set here. */
 const notCompressions = /^(?:identity|utf-?8|(?:us-)?ascii|iso-8859-1|)$/;
-/** How JSON can begin, with the marks of UTF-8 and UTF-16. No compressed JSON begins so. */
+/** The first bytes of JSON, with byte order marks. Compressed JSON never begins with these. */
 const startOfText = /^[{["\s\0\xef\xfe\xff]/;
 
 type Unicode = "utf-8" | "utf-16le" | "utf-16be";
@@ -61,7 +61,7 @@ export function decodeText(bytes: Uint8Array, contentType = ""): string {
     if (text === undefined) continue;
     // Two files with a mark each may have been joined.
     if (!text.includes("\0")) return text.replace(/^\uFEFF+/, "");
-    throw new ApiError("invalid_body", "The body must be UTF-8, and has zero bytes.");
+    throw new ApiError("invalid_body", "The body must be UTF-8, but contains NUL bytes.");
   }
   throw new ApiError("invalid_body", mistakeIn(bytes, unicode));
 }
@@ -88,5 +88,5 @@ function mistakeIn(bytes: Uint8Array, unicode: Unicode): string {
   if (unicode !== "utf-8") return "The body must be UTF-8. It looks like UTF-16, but has invalid characters.";
   const before = new TextDecoder().decode(bytes).split("\uFFFD", 1)[0] ?? "";
   const line = before.split(/\r\n|\r|\n/).length;
-  return `The body must be UTF-8, and line ${line} is not. Save it as UTF-8, or name its charset in Content-Type.`;
+  return `The body must be UTF-8, but line ${line} is not. Save it as UTF-8, or name its charset in Content-Type.`;
 }

@@ -34,14 +34,14 @@ const restWording: Wording = { whole: "The body", object: "a JSON object", nameO
 /** Refuses unknown fields, because a mistyped option would silently have no effect. Null counts as missing. */
 export class Fields {
   /** The path of this object in the body, for error messages. Empty for the body itself. */
-  private readonly place: string;
+  private readonly path: string;
   private readonly known: readonly string[];
   private readonly wording: Wording;
   readonly given: Json;
 
-  constructor(value: unknown, place: string, known: readonly string[], wording = restWording) {
+  constructor(value: unknown, path: string, known: readonly string[], wording = restWording) {
     this.wording = wording;
-    this.place = place;
+    this.path = path;
     this.known = known;
     if (!isObject(value)) this.refuseAll(`must be ${wording.object}`);
     this.given = value;
@@ -53,17 +53,17 @@ export class Fields {
   }
 
   /** The path of a field in the body. */
-  placeOf(name: string): string {
-    return (this.place === "" ? "" : `${this.place}.`) + this.wording.nameOf(name);
+  pathOf(name: string): string {
+    return (this.path === "" ? "" : `${this.path}.`) + this.wording.nameOf(name);
   }
 
   refuse = (name: string, rule: string, named: readonly string[] = []): never => {
-    throw new ApiError("invalid_body", `${this.placeOf(name)} ${[rule, this.spelled(named)].join(" ").trim()}.`);
+    throw new ApiError("invalid_body", `${this.pathOf(name)} ${[rule, this.spelled(named)].join(" ").trim()}.`);
   };
 
   /** Refuses the object as a whole. */
   refuseAll(rule: string): never {
-    throw new ApiError("invalid_body", `${this.place || this.wording.whole} ${rule}.`);
+    throw new ApiError("invalid_body", `${this.path || this.wording.whole} ${rule}.`);
   }
 
   /** Refuses a field that is null. */

@@ -12,7 +12,7 @@ const otherQuotes = "'`\u2018\u2019\u201c\u201d\u201e\u00ab\u00bb";
 
 type Expected = "value" | "first value" | "name" | "first name" | "colon" | "comma";
 
-/** A sentence with the place and the cause. */
+/** A sentence with the position and the cause. */
 export function jsonMistake(text: string): string {
   const { at, cause } = new JsonScanner(text).mistake();
   const lines = text.slice(0, at).split(/\r\n|\r|\n/);
@@ -42,15 +42,15 @@ class JsonScanner {
 
   private causeAtEnd(): string {
     // The parser has other limits than the syntax.
-    return this.expected === "comma" && this.open.length === 0 ? "it nests too deep" : "the text ends early";
+    return this.expected === "comma" && this.open.length === 0 ? "it is nested too deeply" : "the text ends early";
   }
 
   /** Reads one token. Returns what is wrong with it, if anything. */
   private step(next: string): string | undefined {
     if (invisible.test(next)) return `the invisible character ${codePoint(next)} is not allowed here`;
     if (next === "}" || next === "]") return this.close(next);
-    if (next === "/" || next === "#") return "JSON has no comments";
-    if (this.at === 0 && this.text.startsWith("--")) return "this is a form, and only its file must be sent";
+    if (next === "/" || next === "#") return "JSON does not allow comments";
+    if (this.at === 0 && this.text.startsWith("--")) return "this is a multipart form: send only the file";
     switch (this.expected) {
       case "colon":
         return next === ":" ? this.pass("value") : "a colon must follow the name";
@@ -76,11 +76,11 @@ class JsonScanner {
   }
 
   private close(next: "}" | "]"): string | undefined {
-    if (this.open.at(-1) !== (next === "}" ? "{" : "[")) return `${next} closes nothing here`;
+    if (this.open.at(-1) !== (next === "}" ? "{" : "[")) return `${next} has no matching opening bracket`;
     if (this.expected === "colon") return "a colon and a value must follow the name";
     const follows = this.text.slice(0, this.at).trimEnd().at(-1);
     if (this.expected === "name" || this.expected === "value") {
-      return follows === "," ? `JSON has no comma before ${next}` : "a value is missing";
+      return follows === "," ? `JSON does not allow a comma before ${next}` : "a value is missing";
     }
     this.open.pop();
     return this.pass("comma");
@@ -89,12 +89,12 @@ class JsonScanner {
   /** The cause where a string should be. */
   private causeInText(other: string): string {
     const next = this.text.charAt(this.at);
-    if (otherQuotes.includes(next)) return `JSON has no quotes but ", and ${next} is another character`;
+    if (otherQuotes.includes(next)) return `JSON needs straight double quotes ("), not ${next}`;
     if (!this.take(stringStart)) return other;
     if (this.at === this.text.length) return "the text ends within a string";
     return this.text.charAt(this.at) === "\\"
       ? "a backslash in a string must be written as \\\\"
-      : "a string has no line ends and control characters: write \\n or \\u escapes";
+      : "a string must not contain line breaks or control characters: write \\n or \\u escapes";
   }
 
   private shown(): string {

@@ -60,7 +60,7 @@ async function readLines(request: Request): Promise<readonly Line[]> {
   if (given.length > maxBatchCommands) throw new ApiError("too_large", limits);
   if (given.length === 0) throw new ApiError("invalid_body", "The body must have one or more lines of JSON.");
   if (given[0]?.line.trimStart().startsWith("[") === true) {
-    throw new ApiError("invalid_body", "The body must have one operation on each line, and not a list.");
+    throw new ApiError("invalid_body", "The body must have one operation per line, not a list.");
   }
   return await mapYielding(given, checkedLine, ({ length }) => length);
 }

@@ -66,7 +66,7 @@ async function describeGroup({ cluster, target }: GroupRequest): Promise<Respons
     const { present, deleted } = await new GroupDirectory(cluster, target).find(group);
     if (deleted !== null) throw new ApiError("group_deleted", failureMessages.group_deleted);
     if (present === null) {
-      throw new ApiError("not_found", "There is no such group. It begins with its first use, or with PUT.");
+      throw new ApiError("not_found", "There is no such group. A group is created on first use, or with PUT.");
     }
   }
   // One node alone may have missed a change of the members.

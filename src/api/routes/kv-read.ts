@@ -75,7 +75,7 @@ function valueResponse(item: Item, etag: string, position: Position, wanted: Hea
   return respond(200, value, contentHeaders, headers);
 }
 
-/** What a program sends that names no type: curl, and nothing at all. Browsers download both. */
+/** The types of a value whose writer named none: curl's default, and ours. Browsers download both. */
 const unnamedTypes: readonly string[] = ["application/x-www-form-urlencoded", defaultContentType];
 
 /** A browser gets text of an unnamed type as text, so that it shows it. */

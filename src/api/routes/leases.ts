@@ -24,7 +24,7 @@ export const leaseRoutes = [
 /** `ttl` is required. `id` selects an unused id. */
 async function grantLease({ headers, store, parameters }: GroupRequest): Promise<Response> {
   const [ttlMs, id] = [leaseTtlMsOf(parameters), leaseIdOf(parameters, "id")];
-  if (ttlMs === undefined) throw new ApiError("invalid_parameter", "ttl is required in the address, such as ?ttl=30s.");
+  if (ttlMs === undefined) throw new ApiError("invalid_parameter", "ttl is required in the query, such as ?ttl=30s.");
   const idempotencyKey = idempotencyKeyOf(headers);
   const isPlain = id === undefined && idempotencyKey === null;
   // A retry with the same Idempotency-Key must be the same request, so the store has to choose the id.

@@ -45,7 +45,7 @@ function valuedPlaceJson(place: QueuePlace): Record<string, unknown> {
 /** The default of etcd's locks. */
 const defaultTtlMs = 60_000;
 
-/** The lease of a new place: an existing one, or a new one with a time to live. */
+/** The lease of a new waiter: an existing one, or a new one with a time to live. */
 function placeLeaseOf(parameters: Parameters): PlaceLease {
   const [lease, ttlMs] = [leaseIdOf(parameters), leaseTtlMsOf(parameters)];
   if (lease === undefined) return { ttlMs: ttlMs ?? defaultTtlMs };
@@ -58,24 +58,24 @@ function waitMsOf(parameters: Parameters, maxWaitMs: number): number {
   return parameters.number("wait", parseDurationMs, 0, maxWaitMs, rule) ?? 0;
 }
 
-/** Selects a place by its token or by its lease. */
+/** Selects a waiter by its token or by its lease. */
 function placeNamed(parameters: Parameters): { readonly token: number } | { readonly lease: LeaseId } {
   const [lease, token] = [leaseIdOf(parameters), parseCount(parameters.text("token") ?? "") ?? 0];
   if (lease !== undefined && !parameters.has("token")) return { lease };
   if (lease === undefined && token > 0) return { token };
-  throw new ApiError("invalid_parameter", "Specify the place with either token= or lease=.");
+  throw new ApiError("invalid_parameter", "Specify the holder or waiter with either token= or lease=.");
 }
 
-/** What differs between locks and elections, which both are queues of places. */
+/** The differences between locks and elections, which both are queues of waiters. */
 interface QueueKind {
   readonly path: "locks" | "elections";
-  /** The field that says whether the place is first in the queue. */
+  /** The field that says whether the waiter is first in the queue. */
   readonly heldField: "held" | "leads";
-  /** The field that says that the place was given up. */
+  /** The field that says that the waiter has left. */
   readonly leftField: "released" | "resigned";
-  /** The error when one other place is ahead in the queue. */
+  /** The error when one other waiter is ahead in the queue. */
   readonly behind: readonly ["lock_held" | "not_elected", string];
-  /** The error when the place does not exist. */
+  /** The error when the waiter does not exist. */
   readonly missing: readonly ["lock_not_held" | "not_elected", string];
 }
 
@@ -102,7 +102,8 @@ const isDots = /^(?:\.|%2e){1,2}$/i;
 /** Decodes the name in a segment of the path. Most clients resolve dots, and so does Cloudflare (URL Standard). */
 export function nameOf(segment: string): string {
   const bytes = decodePercent(segment);
-  if (isDots.test(segment)) throw new ApiError("invalid_name", 'URLs lose the names "." and "..": choose another.');
+  if (isDots.test(segment))
+    throw new ApiError("invalid_name", 'A URL cannot contain the names "." and "..": choose another.');
   // Invalid UTF-8 becomes U+FFFD, which `checkedName` refuses.
   return checkedName(bytes === undefined ? "" : decoder.decode(bytes));
 }
@@ -113,7 +114,7 @@ const maxStreamWaitMs = 60 * 60 * 1000;
 /** How soon a disconnected reader of a stream is detected. */
 const keepAliveMs = 2000;
 
-/** Renews the lease of a place. */
+/** Renews the lease of a waiter. */
 async function renewPlace({ kind, name, store, places, parameters }: QueueRequest): Promise<Response> {
   const renewed = await renew(store, places, placeNamed(parameters));
   if (renewed === undefined) throw missingPlace(kind);
@@ -122,7 +123,7 @@ async function renewPlace({ kind, name, store, places, parameters }: QueueReques
   return jsonResponse(200, body, position);
 }
 
-/** Gives up a place, whether it is first in the queue or waits. */
+/** Removes a waiter, whether or not it is first in the queue. */
 async function leavePlace({ kind, name, places, parameters }: QueueRequest): Promise<Response> {
   const place = await places.find(placeNamed(parameters));
   const left = place && (await places.leave(place));
@@ -135,7 +136,7 @@ function missingPlace({ missing: [code, message] }: QueueKind): ApiError {
   return new ApiError(code, message);
 }
 
-/** The error for a place that is not first in the queue. */
+/** The error for a waiter that is not first in the queue. */
 function placeBehind(kind: QueueKind, { place, ahead, position }: Omit<NotAcquired, "held">): ApiError {
   const [code, sentence] = kind.behind;
   const message = ahead === 1 ? sentence : `${ahead} clients are ahead in the queue.`;
@@ -146,14 +147,14 @@ function placeBehind(kind: QueueKind, { place, ahead, position }: Omit<NotAcquir
 type NotAcquired = Acquired & { readonly held: false };
 
 /**
- * Takes a place in the queue, with the body as its value. Returns 201 when the place is first, or an error when the time to
+ * Adds a waiter to the queue, with the body as its value. Returns 201 when the waiter is first, or an error when the time to
  * wait is over. With `Accept: text/event-stream` it returns a stream of one event, `held` or `failure`: comments before it
  * keep the connection open and reveal that the client has disconnected.
  */
 async function takePlace({ c, headers, kind, name, store, places, parameters }: QueueRequest): Promise<Response> {
   refuseCompression(headers);
   const value = await readBody(c.req.raw);
-  refuseIdempotency(headers, "grant a lease and send lease=, so that a retry finds the same place");
+  refuseIdempotency(headers, "grant a lease and send lease=, so that a retry finds the same waiter");
   const isStream = acceptsEvents(headers);
   const end = new AbortController();
   const request: AcquireRequest = {
@@ -178,7 +179,7 @@ async function takePlace({ c, headers, kind, name, store, places, parameters }: 
   return eventStreamResponse(events, end, undefined, keepAliveMs);
 }
 
-/** How many waiting places are shown. */
+/** The maximum number of waiters that are shown. */
 const maxShown = 100;
 
 const locks: QueueKind = {
@@ -186,7 +187,7 @@ const locks: QueueKind = {
   heldField: "held",
   leftField: "released",
   behind: ["lock_held", "Another client has the lock."],
-  missing: ["lock_not_held", "No such place. It was given up, its lease has expired, or it never existed."],
+  missing: ["lock_not_held", "No such holder or waiter. It was released, its lease has expired, or it never existed."],
 };
 
 export const lockRoutes = [
@@ -243,12 +244,12 @@ async function proclaim({ request, headers, name, places, parameters }: QueueReq
   const place = await places.find(named);
   if (place === undefined) {
     if (idempotencyKey === null) throw missingPlace(elections);
-    // An earlier request with the same key may have succeeded before the place was deleted. Only its token finds it again.
+    // An earlier request with the same key may have succeeded before the waiter was deleted. Only its token finds it again.
     if (!("token" in named)) throw inDoubt(missingPlace(elections));
     const earlier = await places.recallChange(named.token, value, { idempotencyKey }, missingPlace(elections));
     return respond(earlier.place, earlier.answer);
   }
-  // A leader keeps its place until it is deleted: no candidate can get ahead of it.
+  // A leader stays first until it is deleted: no candidate can get ahead of it.
   const { ahead, position } = await places.rank(place.token);
   if (ahead > 0) throw placeBehind(elections, { place, ahead, position });
   return respond(place, await places.change(place, value, { idempotencyKey }));

@@ -33,7 +33,7 @@ import { plainResource, type Resource, resource } from "./resource.ts";
 
 const defaultOverlap = "1h";
 const maxOverlapMs = 90 * 24 * 60 * 60 * 1000;
-/** The most secrets that a token has while it is rotated. */
+/** The maximum number of secrets that a token has while it is rotated. */
 const maxSecrets = 5;
 
 /** @param directory gets the changes that this isolate makes at once */
@@ -52,7 +52,7 @@ export function tokenRoutes(directory: TokenDirectory): readonly Resource[] {
   ];
 }
 
-/** Shows what the caller may do. */
+/** Shows the rights of the caller. */
 function showCaller({ c }: RouteCall): Response {
   refuseParameters(c.req.raw.url);
   return jsonResponse(200, accessJson(callerOf(c.req.raw)), undefined);
@@ -100,7 +100,7 @@ async function change({ c, tokens, by, disconnect }: Administration): Promise<Re
   return jsonResponse(200, body, position);
 }
 
-/** The earlier secrets go on working for the time `overlap`. */
+/** The earlier secrets remain valid for the duration `overlap`. */
 async function rotate({ c, tokens, by, disconnect }: Administration): Promise<Response> {
   refuseIdempotency(c.req.raw.headers, "after a lost response, rotate again");
   const fields = new Fields(await readOptionalJsonBody(c.req.raw), "", ["overlap"]);
@@ -198,8 +198,8 @@ async function listUsers({ cluster, target, parameters }: GroupRequest): Promise
 export const usageRoutes = [resource("/usage", { GET: showUsage })];
 
 /**
- * Counts the keys with the caller's prefixes, whoever wrote them. Without a prefix, all keys of the group. Whoever
- * administers the tokens may ask for those of another one.
+ * Counts the keys with the caller's prefixes, regardless of their author. Without a prefix, all keys of the group. An admin that
+ * administers the tokens may ask for the usage of another token.
  */
 async function showUsage(request: GroupRequest): Promise<Response> {
   const { cluster, target, parameters } = request;

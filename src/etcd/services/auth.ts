@@ -32,7 +32,7 @@ interface Credential {
   readonly access: Access | undefined;
 }
 
-/** Undefined if the password is no token of the deployment. */
+/** Undefined if the password is not a token of the deployment. */
 async function knownToken({ authorizer, target }: Call, given: string): Promise<Credential | undefined> {
   const { env, keepAlive } = target;
   const token = readToken(given);

@@ -50,9 +50,9 @@ export async function status(call: Call): Promise<Sent<typeof statusResponse>> {
   };
 }
 
-/** Lists the nodes whose storage is full. The alarm ends by itself when there is room, so deactivating it is not needed. */
+/** Lists the nodes whose storage is full. The alarm ends by itself when space is free, so deactivating it is not needed. */
 export async function alarm(call: Call, request: Received<typeof alarmRequest>): Promise<Sent<typeof alarmResponse>> {
-  if (request.action === "ACTIVATE") throw unimplemented("alarms are raised by the nodes alone");
+  if (request.action === "ACTIVATE") throw unimplemented("only the nodes can raise alarms");
   if (request.action === "DEACTIVATE" || request.alarm === "CORRUPT") return {};
   const { nodes, newest } = await reportGroup(call.cluster, call.target);
   const full = nodes.filter(({ report }) => "status" in report && report.status.store?.isFull === true);

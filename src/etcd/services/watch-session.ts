@@ -24,7 +24,7 @@ const notifyMs = 600_000;
 const invalidId = -1n;
 const permissionDenied = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
 const firstKey = new Uint8Array(1);
-/** The most bytes of an incomplete revision that wait for its last event. */
+/** The maximum number of bytes of an incomplete revision that wait for its last event. */
 export const maxHeldBytes = 16 * 1024 * 1024;
 
 interface Watcher {

@@ -37,7 +37,7 @@ describe("with a token", () => {
     const messageFor = async (headers: Record<string, string>): Promise<string> => {
       return (await (await withToken().get("/v1/kv", headers)).json<ErrorBody>()).error.message;
     };
-    expect(await messageFor({ authorization: "Bearer secret-2" })).toContain("This token is wrong");
+    expect(await messageFor({ authorization: "Bearer secret-2" })).toContain("This token is invalid");
     expect(await messageFor({ authorization: "Basic secret-1" })).toContain("requires the header");
   });
 
@@ -89,7 +89,7 @@ describe("a secret", () => {
     log.mockRestore();
     expect(answer.error.code).toBe("no_token_configured");
     for (const text of [answer.error.message, logged]) {
-      expect(text).toContain("The secret API_TOKEN has a line end");
+      expect(text).toContain("The secret API_TOKEN contains a line break");
       expect(text).not.toContain("-1");
     }
   });

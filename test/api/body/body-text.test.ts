@@ -44,7 +44,7 @@ const readable: readonly Saved[] = [
 ];
 
 const refused: readonly [...Saved, cause: RegExp][] = [
-  ["Windows-1252", latin1, {}, /must be UTF-8, and line 1 is not/],
+  ["Windows-1252", latin1, {}, /must be UTF-8, but line 1 is not/],
   ["half of gzip", (text) => Uint8Array.from(gzipSync(text).subarray(0, 20)), {}, /ended early, or is damaged/],
   ["brotli", latin1, { "content-encoding": "br" }, /must be gzip, deflate or identity/],
   ["gzip twice", latin1, { "content-encoding": "gzip, gzip" }, /must be gzip, deflate or identity/],
@@ -54,7 +54,7 @@ const refused: readonly [...Saved, cause: RegExp][] = [
     {},
     /An object has "é" twice/,
   ],
-  ["a comment", (text) => utf8(`// ${text}`), {}, /[Cc]olumn 1: JSON has no comments/],
+  ["a comment", (text) => utf8(`// ${text}`), {}, /[Cc]olumn 1: JSON does not allow comments/],
   ["a space of a web page", (text) => utf8(`\u00A0${text}`), {}, /[Cc]olumn 1: the invisible character U\+00A0/],
 ];
 
@@ -88,7 +88,10 @@ describe.each(addresses)("%s", (path, body) => {
 test("gzip files that were joined are named as the cause", async () => {
   const body = Uint8Array.from([...gzipSync('{"delete":{"key":"a"}}\n'), ...gzipSync('{"delete":{"key":"b"}}\n')]);
   const response = await new TestClient().send("POST", "/v1/batch", { body });
-  expect([response.status, await response.text()]).toEqual([400, expect.stringContaining("not several joined ones")]);
+  expect([response.status, await response.text()]).toEqual([
+    400,
+    expect.stringContaining("not several concatenated files"),
+  ]);
 });
 
 describe("a stream of requests", () => {

@@ -5,11 +5,11 @@ import { expect, test } from "vitest";
 import { jsonMistake } from "../../../src/api/body/json-mistake.ts";
 
 test.each([
-  ['{"a":1,}', "Column 8: JSON has no comma before }."],
-  ["[1,2,]", "Column 6: JSON has no comma before ]."],
-  ['{\r\n  "a": 1, // one\r\n}', "Line 2, column 11: JSON has no comments."],
-  ["{'a':1}", "Column 2: JSON has no quotes but \", and ' is another character."],
-  ['{"a":“x”}', 'Column 6: JSON has no quotes but ", and “ is another character.'],
+  ['{"a":1,}', "Column 8: JSON does not allow a comma before }."],
+  ["[1,2,]", "Column 6: JSON does not allow a comma before ]."],
+  ['{\r\n  "a": 1, // one\r\n}', "Line 2, column 11: JSON does not allow comments."],
+  ["{'a':1}", "Column 2: JSON needs straight double quotes (\"), not '."],
+  ['{"a":“x”}', 'Column 6: JSON needs straight double quotes ("), not “.'],
   ["{a:1}", "Column 2: a name needs double quotes."],
   ['{"a":True}', "Column 6: True is not a JSON value."],
   ['{"a":1', "Column 7: the text ends early."],
@@ -17,7 +17,7 @@ test.each([
   ['{"a":"C:\\Users"}', "Column 9: a backslash in a string must be written as \\\\."],
   ['{"a":1}{"b":2}', "Column 8: more text follows the end of the value."],
   ['{"a":1 "b":2}', "Column 8: a comma is missing."],
-  ["--x\r\nContent-Disposition: form-data", "Line 1, column 1: this is a form, and only its file must be sent."],
+  ["--x\r\nContent-Disposition: form-data", "Line 1, column 1: this is a multipart form: send only the file."],
   ["key=value", "Column 1: key=value is not a JSON value."],
 ])("%s", (text, sentence) => {
   expect(jsonMistake(text)).toBe(sentence);
@@ -34,7 +34,7 @@ test("a text with one character changed is never called valid, and a valid text 
       } catch {
         isValid = false;
       }
-      expect(jsonMistake(changed).endsWith("it nests too deep.")).toBe(isValid);
+      expect(jsonMistake(changed).endsWith("it is nested too deeply.")).toBe(isValid);
     }),
   );
 });

@@ -335,7 +335,7 @@ test("a request with an unknown lease learns that, also while another client has
 });
 
 test.each([".", "..", "%2e", ".%2E"])("the name %s is refused, because a URL can lose it", (segment) => {
-  expect(() => nameOf(segment)).toThrow('URLs lose the names "." and ".."');
+  expect(() => nameOf(segment)).toThrow('A URL cannot contain the names "." and ".."');
 });
 
 test("random ids fit into a double", () => {
