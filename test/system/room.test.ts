@@ -1,6 +1,7 @@
 /** What only one node stores gives way on a small disk: snapshots in transfer, the log, and a state that is behind. */
 
 import { afterEach, expect, test, vi } from "vitest";
+import { SqlSnapshots } from "../../src/node/snapshot/sql-snapshots.ts";
 import { recoveryConfirmation } from "../../src/protocol/membership.ts";
 import { ids, SmallGroup } from "./small-group.ts";
 
@@ -35,6 +36,43 @@ test("a leader that is too full to send a snapshot says so, and sends it when th
   expect(await group.ask("DELETE", "kv?prefix=fill/")).toMatchObject({ status: 200 });
   await group.system.pass(4000);
   expect(await group.ask("GET", "kv/kept?node=n4")).toMatchObject({ status: 200, text: "1" });
+});
+
+/** Lets the only follower that runs need a snapshot from a leader without room for a cut. Returns both followers. */
+async function stallFullLeader(): Promise<{ readonly behind: string; readonly third: string }> {
+  group = new SmallGroup(1_150_000);
+  await group.ask("PUT", "kv/kept?ttl=1h", "1");
+  const behind = group.follower;
+  group.stop(behind);
+  await group.fill("fill/", 30_000);
+  await group.system.pass(100);
+  const [leader = "", third = ""] = ids.filter((id) => id !== behind);
+  group.stop(third);
+  group.object(leader).resize(group.object(leader).sql.databaseSize + 30_000);
+  group.resume(behind);
+  return { behind, third };
+}
+
+test("a full leader that needs a follower for its majority sends it a snapshot without room for a cut", async () => {
+  const { behind } = await stallFullLeader();
+  expect(await group.ask("GET", `kv/kept?node=${behind}&timeout=20s`)).toMatchObject({ status: 200, text: "1" });
+  expect(await group.ask("DELETE", "kv?prefix=fill/")).toMatchObject({ status: 200 });
+});
+
+test("such a transfer ends when the state changes, so no snapshot mixes two states", async () => {
+  const { behind, third } = await stallFullLeader();
+  void group.system.clientOf(0).ask({ kind: "other" }, "DELETE", "kv/kept?timeout=20s");
+  await group.until(() => hasRows(behind, "raft_staging"));
+  group.stop(behind);
+  group.resume(third);
+  const installed = vi.spyOn(SqlSnapshots.prototype, "installStaging");
+  expect(await group.ask("DELETE", "kv/fill/0?timeout=20s")).toMatchObject({ status: 200 });
+  group.resume(behind);
+  await group.until(() => installed.mock.calls.length > 0);
+  installed.mockRestore();
+  const lists = [];
+  for (const id of ids) lists.push((await group.ask("GET", `kv?keys_only=true&node=${id}`)).text);
+  expect(new Set(lists).size).toBe(1);
 });
 
 test("a snapshot in transfer gives way to a compaction whose rows it would keep", async () => {

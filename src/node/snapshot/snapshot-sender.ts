@@ -13,6 +13,10 @@ export interface SenderHost {
   transaction<T>(work: () => T): T;
   sendPart(to: NodeId, part: SnapshotPage): void;
   random(): number;
+  /** The last entry that the state includes, or is about to. */
+  appliedIndex(): number;
+  /** Whether this node has room to preserve its state. Otherwise a cut is bare (`SnapshotStore.openBareCut`). */
+  hasRoomForCut(): boolean;
 }
 
 export interface SenderLimits {
@@ -40,6 +44,7 @@ export class SnapshotSender {
   /** The page that is being sent. */
   private underWay: SnapshotPage | null = null;
   private idleSinceMs: number;
+  private isBare = false;
 
   constructor(host: SenderHost, limits: SenderLimits, nowMs: number) {
     this.host = host;
@@ -51,6 +56,11 @@ export class SnapshotSender {
   /** Whether a page is under way. */
   get isSending(): boolean {
     return this.underWay !== null;
+  }
+
+  /** Whether changes of the state take room in a cut. */
+  get isPreserving(): boolean {
+    return this.cut !== null && !this.isBare;
   }
 
   /** The log must be kept from the entry after this index on. */
@@ -69,7 +79,9 @@ export class SnapshotSender {
     if (!this.canContinue(message.to, firstIndex)) {
       const { snapshots } = this.host;
       const id = drawId(() => this.host.random());
-      this.host.transaction(() => snapshots.openCut(id, message.to, message.snapshot, tables));
+      this.isBare = snapshots.openBareCut !== undefined && !this.host.hasRoomForCut();
+      const open = this.isBare ? "openBareCut" : "openCut";
+      this.host.transaction(() => snapshots[open]?.(id, message.to, message.snapshot, tables));
       this.cut = snapshots.cut();
     }
     this.sendPage(message);
@@ -105,8 +117,9 @@ export class SnapshotSender {
     }
   }
 
-  /** Deletes a snapshot that was not used for a long time. */
+  /** Deletes a snapshot that was not used for a long time, or whose state is gone. */
   expire(nowMs: number): void {
+    if (this.isOutdated) this.close();
     if (this.cut === null || this.underWay !== null) return;
     if (nowMs - this.idleSinceMs >= this.limits.cutIdleMs) this.close();
   }
@@ -124,11 +137,15 @@ export class SnapshotSender {
 
   /** Whether the open cut serves this peer. */
   canContinue(peer: NodeId, firstIndex: number): boolean {
-    return this.cut?.peer === peer && firstIndex <= this.cut.snapshot.index + 1;
+    return this.cut?.peer === peer && firstIndex <= this.cut.snapshot.index + 1 && !this.isOutdated;
+  }
+
+  private get isOutdated(): boolean {
+    return this.isBare && this.cut !== null && this.cut.snapshot.index !== this.host.appliedIndex();
   }
 
   private staged(part: SnapshotPage, sequence: number, wanted: boolean): Sending {
-    if (this.cut === null) return "failed";
+    if (this.cut === null || this.isOutdated) return "failed";
     // The last page is kept until the receiver has installed the snapshot.
     if (part.page.done && sequence === part.sequence + 1) return "failed";
     if (!this.advanceTo(sequence, part)) {

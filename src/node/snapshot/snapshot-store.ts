@@ -61,6 +61,11 @@ export interface SnapshotStore {
   /** About how much `openCut` stores. Missing: nothing. */
   cutBytes?(tables: readonly string[]): number;
   /**
+   * Like `openCut`, but stores nothing. So the cut ends with this instance, and must not be read once a command was applied.
+   * Missing: that is impossible.
+   */
+  openBareCut?(id: string, peer: NodeId, snapshot: Snapshot, tables: readonly string[]): void;
+  /**
    * Returns the next page, which stays the same until `advanceCut`. It may exceed `maxBytes` by the size of one row.
    */
   readCut(maxBytes: number): Page;

@@ -83,17 +83,22 @@ export class Snapshots {
   private readonly divergent = new Map<NodeId, number>();
   /** The room that this node had when it was first full during the present cut. */
   private firstRoom = Number.POSITIVE_INFINITY;
+  /** The last applied entry, since when it is the last one, and whether that is longer than an election takes. */
+  private rest: { readonly index: number; readonly sinceMs: number; readonly isLong: boolean };
 
   constructor(host: SnapshotsHost, raft: Raft, nowMs: number, state: ReplacedState) {
     const { storage, snapshots, limits } = host;
     this.host = host;
     this.raft = raft;
     this.state = state;
+    this.rest = { index: raft.log.appliedIndex, sinceMs: nowMs, isLong: false };
     const work = {
       snapshots,
       transaction: <T>(writes: () => T): T => storage.transaction(writes),
       sendPart: (to: NodeId, part: SnapshotPage) => host.sendPart(to, part),
       random: () => host.random(),
+      appliedIndex: () => raft.log.appliedIndex,
+      hasRoomForCut: () => this.hasRoomForCut(),
       stagingRefusal: (sender: NodeId | null) => host.stagingRefusal?.(sender) ?? null,
       // A page that is longer than the limit has a single row.
       hasRoomFor: (bytes: number) => bytes + worstSlack * Math.min(bytes, limits.maxPageBytes) <= this.roomBytes,
@@ -106,7 +111,7 @@ export class Snapshots {
 
   /** Whether a state is being preserved for a peer. */
   get hasCut(): boolean {
-    return this.sender.pinnedIndex !== Number.POSITIVE_INFINITY;
+    return this.sender.isPreserving;
   }
 
   /** Sends the snapshot of the message. Its state is still the present one, so it must be preserved now. */
@@ -157,7 +162,7 @@ export class Snapshots {
     const yields = this.yielding.has(peer) && this.mayEmpty(raft.id, peer);
     const refusal = yields ? null : (host.snapshotRefusal?.(peer) ?? null);
     if (refusal !== null || sender.canContinue(peer, raft.log.firstIndex) || this.hasRoomForCut()) return refusal;
-    return `no room for a snapshot: ${raft.id} is too full to send one. Delete keys`;
+    return this.maySendBare ? null : `no room for a snapshot: ${raft.id} is too full to send one. Delete keys`;
   }
 
   /** Ends a running transfer, because its tables are about to change or its room is needed. The peer gets a later snapshot. */
@@ -216,6 +221,7 @@ export class Snapshots {
     this.receiver.discardUnneeded(this.raft.leastSnapshotIndex, nowMs);
     this.sender.expire(nowMs);
     this.keepRoom();
+    this.measureRest(nowMs);
     const index = this.compaction.next(this.raft, this.sender.pinnedIndex, nowMs);
     if (index !== null) this.compactTo(index);
   }
@@ -242,6 +248,21 @@ export class Snapshots {
     const { roomBytes } = this;
     if (roomBytes === Number.POSITIVE_INFINITY) return true;
     return (this.host.snapshots.cutBytes?.(this.state.tables()) ?? 0) <= roomBytes;
+  }
+
+  /**
+   * A leader that needs this peer for a majority commits nothing, so no deletion can make room for a cut. But then its state
+   * does not change either, and needs no preserving. In a group that commits, each entry would end such a transfer.
+   */
+  private get maySendBare(): boolean {
+    const { index, isLong } = this.rest;
+    return this.host.snapshots.openBareCut !== undefined && isLong && index === this.raft.log.appliedIndex;
+  }
+
+  private measureRest(nowMs: number): void {
+    const { log, timing } = this.raft;
+    const sinceMs = this.rest.index === log.appliedIndex ? this.rest.sinceMs : nowMs;
+    this.rest = { index: log.appliedIndex, sinceMs, isLong: nowMs - sinceMs >= timing.electionMaxMs };
   }
 
   private mayEmpty(sender: NodeId, receiver: NodeId): boolean {

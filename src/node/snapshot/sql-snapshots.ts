@@ -51,6 +51,8 @@ export class SqlSnapshots implements SnapshotStore {
   /** The open cut, whose row may lag behind by `unsavedPages`. Undefined: look it up. */
   private opened: CutRow | null | undefined;
   private unsavedPages = 0;
+  /** Whether the open cut is in memory only. */
+  private isBare = false;
 
   constructor(sql: Sql) {
     this.sql = sql;
@@ -91,6 +93,13 @@ export class SqlSnapshots implements SnapshotStore {
     );
   }
 
+  openBareCut(id: string, peer: string, snapshot: Snapshot, all: readonly string[]): void {
+    this.closeCut();
+    this.isBare = true;
+    const described = { snapshot: JSON.stringify(snapshot), tables: JSON.stringify(this.withRows(all)) };
+    this.opened = { cut_id: id, peer, ...described, sequence: 0, checksum: 0, position: 0 };
+  }
+
   cutBytes(tables: readonly string[]): number {
     return this.withRows(tables).reduce(
       (sum, table) => sum + new TableCut(this.sql, readShape(this.sql, table)).openBytes,
@@ -126,6 +135,7 @@ export class SqlSnapshots implements SnapshotStore {
     const table = tables[end.position];
     if (table !== undefined && end.row !== null) this.tableCut(table).advance(end.row);
     this.opened = { ...row, sequence: row.sequence + 1, checksum, position: end.position };
+    if (this.isBare) return;
     this.unsavedPages += 1;
     if (end.position > row.position || this.unsavedPages > maxUnsavedPages) this.saveCut(this.opened, row.position);
   }
@@ -139,6 +149,7 @@ export class SqlSnapshots implements SnapshotStore {
     this.sql.exec("DELETE FROM raft_cut");
     this.opened = null;
     this.unsavedPages = 0;
+    this.isBare = false;
   }
 
   staging(): Staging | null {
@@ -202,7 +213,7 @@ export class SqlSnapshots implements SnapshotStore {
   }
 
   private tableCut(table: string): TableCut {
-    const cut = this.cuts.get(table) ?? new TableCut(this.sql, readShape(this.sql, table));
+    const cut = this.cuts.get(table) ?? new TableCut(this.sql, readShape(this.sql, table), this.isBare);
     this.cuts.set(table, cut);
     return cut;
   }

@@ -41,13 +41,16 @@ export class TableCut {
   readonly shape: TableShape;
   private readonly sides: readonly Side[];
   private readonly cursor: string;
+  private readonly isBare: boolean;
   /** The key of the last row that the peer has. Null: the cursor has it, unless the peer has no row. */
   private received: readonly Exact[] | null = null;
   /** About how many rows to measure for the next page. */
   private likelyRows = maxRows;
 
-  constructor(sql: Sql, shape: TableShape) {
+  /** @param isBare whether the table stays as it is. Such a cut is only read and advanced, and stores nothing */
+  constructor(sql: Sql, shape: TableShape, isBare = false) {
     this.sql = sql;
+    this.isBare = isBare;
     this.shape = shape;
     const { name, key, columns } = shape;
     const others = columns.slice(key.length);
@@ -164,13 +167,15 @@ export class TableCut {
   private selection(side: Side, wanted: string): { readonly statement: string; readonly values: readonly Value[] } {
     const { shape } = this;
     const { name, key, collations } = shape;
-    this.received ??= this.readCursor();
+    if (!this.isBare) this.received ??= this.readCursor();
     const values: Value[] = [];
     const unread = this.received === null ? "1" : compareKey(shape, ">", this.received, values, "t.");
     const order = collations.map((collation, position) => `${position + 1}${collation}`).join(", ");
     // The key comes first, only for sorting. Its names are unique, so that no column name appears twice.
     const columns = `${key.map((column, position) => `t.${quoted(column)} AS raft_${position}`).join(", ")}, ${wanted}`;
-    const statement = `SELECT ${columns} FROM ${quoted(name)} AS t WHERE ${unread} AND NOT ${this.isSaved(side, "t.")}
+    const present = `SELECT ${columns} FROM ${quoted(name)} AS t WHERE ${unread}`;
+    if (this.isBare) return { statement: `${present} ORDER BY ${order} LIMIT ?`, values };
+    const statement = `${present} AND NOT ${this.isSaved(side, "t.")}
       UNION ALL SELECT ${columns} FROM ${side.table} AS t WHERE ${unread} AND raft_absent = 0 ORDER BY ${order} LIMIT ?`;
     return { statement, values: [...values, ...values] };
   }

@@ -156,6 +156,23 @@ describe("a cut", () => {
     );
   });
 
+  test("that is bare has the same pages, and writes nothing", () => {
+    fc.assert(
+      fc.property(fc.array(write, { maxLength: 40 }), fc.constantFrom(1, 40, 5000), (writes, maxBytes) => {
+        const [from, to] = [newNode(), newNode()];
+        for (const each of writes) if (typeof each !== "string") perform(from.sql, each);
+        from.sql.exec("PRAGMA query_only = ON");
+        from.store.openBareCut("cut", "n2", snapshot, tables);
+        to.store.beginStaging("cut", snapshot, tables);
+        while (!sendPage(from, to, maxBytes));
+        to.sql.transaction(() => to.store.installStaging());
+        expect(content(to.sql)).toBe(content(from.sql));
+        expect(new SqlSnapshots(from.sql).cut()).toBeNull();
+      }),
+      { numRuns: 20 },
+    );
+  });
+
   test("does not change what the same writes lead to", () => {
     fc.assert(
       fc.property(fc.array(write, { maxLength: 60 }), fc.nat({ max: 60 }), (writes, opened) => {
