@@ -44,9 +44,9 @@ export async function failingEntries(cluster: ClusterClient, target: Target): Pr
 /**
  * Lets all nodes skip one entry, so that its command has no effect. All other entries are applied. A repeated call does no
  * harm. Throws an `ApiError`: `not_skippable` unless a node has failed at this entry and none is known to have applied it,
- * and `node_unreachable` without a majority of the voters.
+ * and `node_unreachable` without a majority of the voters, or with `onward` without all members.
  *
- * @param force do without a majority, before a forced recovery
+ * @param force do without the nodes that do not respond, as before a forced recovery
  * @param onward skip the commands after it, too, as far as the logs reach now. No node has applied any of them
  */
 export async function skipEntry(
@@ -56,7 +56,7 @@ export async function skipEntry(
   { force = false, onward = false }: { readonly force?: boolean; readonly onward?: boolean } = {},
 ): Promise<SkippedEntry> {
   await authorized(target, (access) => Promise.resolve(requireRole(access, "admin", "administer groups")));
-  const { statuses, voters } = await membersOf(cluster, target);
+  const { statuses, members, voters } = await membersOf(cluster, target);
   const skipped = statuses
     .flatMap((status) => status.skipped ?? [])
     .find(({ index, lastIndex }) => index === entry && onward === (lastIndex !== undefined));
@@ -68,6 +68,9 @@ export async function skipEntry(
     const asked = await step("ask");
     if (asked.applied.length > 0) throw wasApplied(entry, asked);
     if (!force && !isMajority(asked.willing, voters)) throw new ApiError("node_unreachable", noMajority);
+    // A member with a larger disk may have led, and have acknowledged all these commands.
+    const silent = members.filter((id) => !asked.willing.includes(id));
+    if (onward && !force && silent.length > 0) throw mayHaveApplied(silent);
   }
   const marked = await step("mark");
   if (isMajority(marked.willing, voters)) {
@@ -91,15 +94,20 @@ interface Answers {
   readonly applied: readonly string[];
 }
 
-async function membersOf(
-  cluster: ClusterClient,
-  target: Target,
-): Promise<{ readonly statuses: readonly NodeStatus[]; readonly voters: readonly string[] }> {
+interface Members {
+  /** Of those that respond. */
+  readonly statuses: readonly NodeStatus[];
+  readonly members: readonly string[];
+  readonly voters: readonly string[];
+}
+
+async function membersOf(cluster: ClusterClient, target: Target): Promise<Members> {
   const { statuses, newest } = await reportGroup(cluster, target);
   if (newest === undefined) throw new ApiError("node_unreachable", "No node of the group is responding.");
   const { groupId, members } = newest.status;
   return {
     statuses: statuses.filter((status) => status.groupId === groupId && status.standing === "member"),
+    members: members.map(({ id }) => id),
     voters: idsOf(members, "voter"),
   };
 }
@@ -122,6 +130,11 @@ function failureAt(entry: number, statuses: readonly NodeStatus[]): { readonly t
   const others = [...new Set(failures.map(({ index }) => index))];
   const advice = others.length === 0 ? "" : ` Nodes have failed at entry ${others.join(" and ")}.`;
   throw new ApiError("not_skippable", `No node has failed at entry ${entry}.${advice}`);
+}
+
+function mayHaveApplied(silent: readonly string[]): ApiError {
+  const risk = `${silent.join(", ")} did not respond, and may have applied and acknowledged these entries.`;
+  return new ApiError("node_unreachable", `${risk} Repeat the request, or use force=true to give up such writes.`);
 }
 
 function wasApplied(entry: number, { applied }: Answers): ApiError {

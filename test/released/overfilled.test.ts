@@ -114,6 +114,20 @@ test("a group applies all of them by itself when its disks have grown", async ()
   expect((await group.ask("GET", "kv?prefix=document&keys_only=true")).text).toContain('"version":41');
 });
 
+test("nothing is skipped onward while a member is away that may have acknowledged it", async () => {
+  await overfill(async () => {
+    group.object("n2").resize(8_000_000);
+    expect(await group.ask("POST", "cluster/transfer", { to: "n2" })).toMatchObject({ status: 200 });
+    expect(JSON.stringify(await copyOften())).toContain(":41");
+  });
+  group.stop("n2");
+  const refusal = await skipOnward(["n1", "n3"]);
+  expect(refusal).toMatchObject({ status: 503, body: { code: "node_unreachable", ambiguous: false } });
+  expect(refusal.text).toContain("n2");
+  group.resume("n2");
+  expect(await skipOnward(["n1", "n3"])).toMatchObject({ status: 409, body: { code: "not_skippable" } });
+});
+
 test("a node that has applied more than the others can is recovered without a loss", async () => {
   await overfill(async () => {
     group.object("n2").resize(2 * diskBytes);
