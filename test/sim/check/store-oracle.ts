@@ -8,7 +8,7 @@ import type { Retention } from "../../../src/kv/store/compaction.ts";
 import { decodeResult, encodeResult } from "../../../src/kv/result-codec.ts";
 import { equalBytes } from "../../../src/bytes/compare.ts";
 import type { Entry } from "../../../src/raft/entry.ts";
-import { range, text } from "../../kv/store/requests.ts";
+import { range, text, watchOf } from "../../kv/store/requests.ts";
 import { ReferenceStore } from "../../kv/store/reference.ts";
 import { Commands } from "./commands.ts";
 import { demand } from "./violation.ts";
@@ -26,6 +26,7 @@ interface Expected {
 const rowsAtOnce = 500;
 /** A compaction waits until it can delete this fraction of the retained history. */
 const leastPart = 10;
+const deletions = watchOf("\0", "\0", { noPut: true });
 
 export class StoreOracle {
   readonly commands = new Commands();
@@ -78,9 +79,9 @@ export class StoreOracle {
     demand(wasAsked, "exactly once", () => `no client has requested the ${body.kind} at ${index}, or not that often`);
     if (body.kind === "timer") this.checkTimer(index, timeMs);
     if (body.kind === "compact" && !this.commands.wasBegun(data)) this.checkCompaction(body.revision, timeMs);
-    const keysBefore = this.reference.status.keys;
+    const nextRevision = this.reference.revision + 1;
     const result = this.reference.apply(command, index, timeMs, rules < originRules);
-    this.deletedKeys += Math.max(0, keysBefore - this.reference.status.keys);
+    this.deletedKeys += this.reference.events(deletions, nextRevision).length;
     if (!this.madeAtMs.has(this.reference.revision)) this.madeAtMs.set(this.reference.revision, timeMs);
     this.expected.set(index, { result, reasons: this.reference.possibleReasons });
     this.states[index] = this.reference.frozen();
