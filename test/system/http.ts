@@ -67,6 +67,11 @@ class Message {
     return this.stream;
   }
 
+  /** The product releases no reader. */
+  get bodyUsed(): boolean {
+    return this.stream?.locked === true;
+  }
+
   async bytesRead(): Promise<Uint8Array> {
     if (this.bytes !== null) return this.bytes;
     const chunks: Uint8Array[] = [];
