@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 import { describe, expect, test, vi } from "vitest";
-import { MalformedError } from "../../../src/bytes/reader.ts";
+import { MalformedError } from "../../../src/bytes/records.ts";
 import type { SqlValue } from "../../../src/state-machine.ts";
 import { encodePage } from "../../../src/node/snapshot/page-codec.ts";
 import { ForeignPageError, maxUnsavedPages } from "../../../src/node/snapshot/snapshot-store.ts";

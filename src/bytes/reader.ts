@@ -1,3 +1,0 @@
-/** The error of a malformed record. */
-
-export { MalformedError } from "./records.ts";
