@@ -28,7 +28,7 @@ const advice: Readonly<Record<string, string>> = {
  */
 export function guardContext(ctx: DurableObjectState, guarded: GuardedStorage): DurableObjectState {
   const before = new Map(
-    ["storage", "blockConcurrencyWhile", ...Object.keys(refused)].map((name) => [
+    ["storage", "abort", "blockConcurrencyWhile", ...Object.keys(refused)].map((name) => [
       name,
       Reflect.get(ctx, name) as unknown,
     ]),

@@ -260,6 +260,12 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       return Promise.resolve(undefined);
     };
     Object.defineProperty(this.ctx, "blockConcurrencyWhile", { value: block, configurable: true });
+    // It runs no `finally`, so the isolate would keep the globals of the call. And the next leader would run the same code.
+    const abort = (...args: Parameters<DurableObjectState["abort"]>): void => {
+      if (this.#access === null) return own.abort(...args);
+      throw new Error("ctx.abort() can't be used in a replicated call. Throw an error to undo the call.");
+    };
+    Object.defineProperty(this.ctx, "abort", { value: abort, configurable: true });
   }
 
   #defines(name: string): boolean {

@@ -38,3 +38,8 @@ test("no method writes past the log", async () => {
   const replicated = replicas(HABITS, { ...env, RAFT_PROFILE: "laptop" }).get("h2");
   await expect(replicated.deleteAll()).rejects.toThrow("ctx.storage.deleteAll can't be used in a replicated object");
 });
+
+test("no method ends its node", async () => {
+  const replicated = replicas(HABITS, { ...env, RAFT_PROFILE: "laptop" }).get("h3");
+  await expect(replicated.abort()).rejects.toThrow("ctx.abort() can't be used in a replicated call");
+});

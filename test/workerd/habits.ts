@@ -86,6 +86,10 @@ export class Habits extends Replicated {
     return habits[habit]?.(this.ctx.storage);
   }
 
+  abort(): void {
+    this.ctx.abort("done");
+  }
+
   deleteAll(): void {
     void this.ctx.storage.deleteAll();
   }
