@@ -10,6 +10,7 @@ import type { Moment } from "./same-world.ts";
 import type { Statement } from "./tables/statement.ts";
 import { MustAwait, type Steps, undone } from "./steps.ts";
 import { requireContent, requireCopies, requirePortable, withoutRowids } from "./tables/table-rules.ts";
+import { thrownText } from "./thrown-text.ts";
 
 /** Each entry of the log names the version in one byte. */
 const maxVersion = 255;
@@ -158,7 +159,7 @@ export class ClassState {
     } catch (error) {
       if (isStorageFailure(error) || error instanceof MustAwait) throw error;
       const name = progress.from === 0 ? "onCreate()" : `onMigrate(${progress.from})`;
-      this.failure = new Error(`${name} failed: ${String(error)}`);
+      this.failure = new Error(`${name} failed: ${thrownText(error)}`);
       this.hasFailedInDeploy = isInDeploy;
       return null;
     }

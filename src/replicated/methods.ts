@@ -16,6 +16,7 @@ import type { Statement } from "./tables/statement.ts";
 import { attempt, MustAwait, type Runner, type Steps, undone } from "./steps.ts";
 import { halfRestored, importMethod, importPages, type TablePage } from "./transfer/table-import.ts";
 import { decodeValue, encodeValue } from "./values.ts";
+import { thrownText } from "./thrown-text.ts";
 
 /** SQLite's rows have at most 2 MB. */
 const maxResultBytes = 1_500_000;
@@ -93,9 +94,9 @@ export class Methods {
       if (sql.hasUndoneError && recorder.length === length) throw sql.lastError;
       this.deferred.push(...sql.deferred);
     } catch (error) {
-      const isVague = sql.lastError instanceof Error && !String(error).includes(sql.lastError.message);
+      const isVague = sql.lastError instanceof Error && !thrownText(error).includes(sql.lastError.message);
       if (error instanceof StorageFailure || error instanceof MustAwait || !isVague) throw error;
-      throw new Error(`${String(error)}, after ${String(sql.lastError)}`, { cause: error });
+      throw new Error(`${thrownText(error)}, after ${String(sql.lastError)}`, { cause: error });
     }
   }
 
@@ -276,5 +277,5 @@ function encodeError(error: unknown, method: string): Uint8Array {
   } catch {
     // Then its text has to do.
   }
-  return encodeResult({ kind: "threw", error: new Error(String(error).slice(0, 1000)) }, method);
+  return encodeResult({ kind: "threw", error: new Error(thrownText(error).slice(0, 1000)) }, method);
 }

@@ -11,6 +11,7 @@ import type { PresentConnections } from "./sockets/presence.ts";
 import type { Schedules } from "./schedules.ts";
 import type { Transactions } from "./steps.ts";
 import type { StoredValues } from "./tables/stored-values.ts";
+import { thrownText } from "./thrown-text.ts";
 
 /** What a method can reach while it runs. */
 export interface Scope {
@@ -97,13 +98,13 @@ const sameOnAllNodes = ["ERROR", "AUTH", "CONSTRAINT", "MISMATCH", "TOOBIG", "RA
 
 /** How a statement has failed: SQLite's code, or the text of an error that the platform has made itself. */
 export function failureOf(error: unknown): string {
-  return code.exec(String(error))?.[1] ?? String(error);
+  return code.exec(thrownText(error))?.[1] ?? thrownText(error);
 }
 
 export function isStorageFailure(error: unknown): boolean {
   const failure = failureOf(error);
   // A class can misuse its full-text index.
-  if (String(error).includes("SQLITE_CORRUPT_VTAB")) return false;
+  if (thrownText(error).includes("SQLITE_CORRUPT_VTAB")) return false;
   // A statement that compiles to too many steps fails so. If memory really runs out, the platform itself ends the object.
   if (failure === "SQLITE_NOMEM") return false;
   return error instanceof StorageFailure || (failure.startsWith("SQLITE_") && !sameOnAllNodes.includes(failure));

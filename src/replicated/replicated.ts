@@ -24,6 +24,7 @@ import { alarmMethod } from "./schedules.ts";
 import { stubOf } from "./stub.ts";
 import { readStatements } from "./tables/statement.ts";
 import { quiet } from "./steps.ts";
+import { thrownText } from "./thrown-text.ts";
 
 /** What the static members of a subclass say. */
 interface ClassOptions {
@@ -399,7 +400,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       clients: this.#clients,
       attempt: (work) => this.#storage.transactionSync(work),
       circumstances: () => circumstances(this.#nodeEnv),
-      failed: (method, error) => this.#report("method_failed", { method, reason: String(error) }),
+      failed: (method, error) => this.#report("method_failed", { method, reason: thrownText(error) }),
       effectGivenUp: (effect, reason) => this.#report("effect_failed", { effect, reason }),
       makeEffects: (queue) => this.#effects.look(queue),
     };

@@ -320,3 +320,23 @@ function columnsOf(sql: NodeSql): string[] {
     .toArray()
     .map(({ name }) => name);
 }
+
+test.each<readonly [string, unknown]>([
+  ["no prototype", Object.assign(Object.create(null), { retry: () => {} })],
+  ["a field toString", { toString: "text", retry: () => {} }],
+  ["a symbol as its name", Object.assign(new Error("no"), { name: Symbol("name") })],
+])("a thrown value with %s fails its call, and not the node", (_, thrown) => {
+  class Throwing extends Stock {
+    override fail(): void {
+      throw thrown;
+    }
+  }
+  class Unborn extends Throwing {
+    override create(): void {
+      this.fail();
+    }
+  }
+  for (const instance of [new Throwing(), new Unborn()]) {
+    expect(new ClassNode(instance).apply(write("fail"))).toMatchObject({ kind: "threw" });
+  }
+});

@@ -11,6 +11,7 @@ import {
 import { ClassMachine } from "../../src/replicated/class-machine.ts";
 import type { ReplicatedClass, Scope } from "../../src/replicated/replicated-class.ts";
 import type { Effects } from "../../src/replicated/effects/effects.ts";
+import { thrownText } from "../../src/replicated/thrown-text.ts";
 import type { CommittedCommand, Sql } from "../../src/state-machine.ts";
 import { NodeSql } from "../support/node-sql.ts";
 
@@ -84,7 +85,7 @@ export class ClassNode {
       makeEffects: () => {},
       clients: { changed: () => {}, receive: async () => {}, updateTables: async () => {} },
       effectGivenUp: (id, reason) => this.failures.push(`${id}: ${reason}`),
-      failed: (method, error) => this.failures.push(`${method}: ${String(error)}`),
+      failed: (method, error) => this.failures.push(`${method}: ${thrownText(error)}`),
     };
     this.machine = new ClassMachine(this.sql, this.object);
     if (!isEmpty && options.sql === undefined) this.apply(this.machine.timerCommand());

@@ -9,6 +9,7 @@ import type { Attempt, DueEffect } from "./effects.ts";
 import { write } from "../object-calls.ts";
 import { groupOf } from "../object-names.ts";
 import { encodeValue } from "../values.ts";
+import { thrownText } from "../thrown-text.ts";
 
 type Outcome = { readonly kind: Attempt["kind"]; readonly value: unknown };
 
@@ -24,7 +25,7 @@ export async function tryEffect(due: DueEffect, env: object): Promise<Attempt> {
   const { target, number, id } = due;
   const { kind, value } = await outcomeOf(due, env).catch((error: unknown): Outcome => ({
     kind: "failed",
-    value: String(error).slice(0, 1000),
+    value: thrownText(error).slice(0, 1000),
   }));
   return { target, number, id, ...encoded(kind, value) };
 }

@@ -5,6 +5,7 @@ import type { Sql } from "../../state-machine.ts";
 import { type Effect, type EffectResult, targetOf } from "./effect.ts";
 import type { CommandContext, Part } from "../parts.ts";
 import { decodeValue, encodeValue } from "../values.ts";
+import { thrownText } from "../thrown-text.ts";
 
 /** An effect that is to happen now. */
 export interface DueEffect {
@@ -242,5 +243,5 @@ function decodeAttempts(reader: ByteReader): readonly Attempt[] {
 }
 
 function errorOf(thrown: unknown): Error {
-  return thrown instanceof Error ? thrown : new Error(String(thrown), { cause: thrown });
+  return thrown instanceof Error ? thrown : new Error(thrownText(thrown), { cause: thrown });
 }

@@ -3,6 +3,7 @@
 import { callIdBytes, type CallResult, decodeResult, nameOfCall, type WriteCall } from "../call-codec.ts";
 import type { Live, Viewer } from "./live.ts";
 import type { Connection } from "./presence.ts";
+import { thrownText } from "../thrown-text.ts";
 
 export interface ClientCallsHost {
   /** Makes the calls in their order. Returns false if one of them may not have taken effect. */
@@ -121,6 +122,6 @@ function answerText(id: number, result: CallResult): string {
     return answerText(id, { kind: "threw", error });
   }
   const error = result.kind === "threw" ? result.error : new Error("onMessage() can't be one of the class's reads.");
-  const { name, message } = error instanceof Error ? error : new Error(String(error));
+  const { name, message } = error instanceof Error ? error : new Error(thrownText(error));
   return JSON.stringify({ type: "error", id, name, message });
 }

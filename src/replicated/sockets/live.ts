@@ -4,6 +4,7 @@ import type { Sink, Subscription } from "../../state-machine.ts";
 import { decodeLiveRequest, encodeLiveRequest, type LiveRequest } from "./live-request.ts";
 import type { Messages, SentMessage } from "./messages.ts";
 import type { PresentConnections } from "./presence.ts";
+import { thrownText } from "../thrown-text.ts";
 
 export interface LiveHost {
   /** Whether the tables have to be created or migrated before they are read. */
@@ -132,7 +133,7 @@ export class Live {
     try {
       this.begin(viewer);
     } catch (error) {
-      this.fail(viewer.sink, String(error));
+      this.fail(viewer.sink, thrownText(error));
       return;
     }
     this.viewers.add(viewer);
@@ -203,7 +204,7 @@ export class Live {
     try {
       this.sendState(viewer, true);
     } catch (error) {
-      this.refuse(viewer, String(error));
+      this.refuse(viewer, thrownText(error));
     }
   }
 
