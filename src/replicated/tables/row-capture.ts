@@ -424,9 +424,11 @@ function mayUseVaryingDefault({ tokens }: Statement, { tables }: WatchedSchema):
     // `REPLACE` puts the default in place of a null.
     if (tokens.some(({ key }) => key === "replace") || /\bREPLACE\b/i.test(definition)) return true;
     if (at < 0) return tokens.some(({ key }, place) => key === "into" && tokens[place + 2]?.key === ".");
-    if (["select", "values", "with"].includes(tokens[at + 1]?.key ?? "")) return false;
+    const from = at + (tokens[at + 1]?.key === "as" ? 3 : 1);
+    if (["select", "values", "with"].includes(tokens[from]?.key ?? "")) return false;
+    if (tokens[from]?.key !== "(") return true;
     const named = tokens.slice(
-      at + 1,
+      from,
       tokens.findIndex(({ key }, place) => place > at && key === ")"),
     );
     return !varyingDefaults.every((column) => named.some(({ value }) => value === folded(column)));

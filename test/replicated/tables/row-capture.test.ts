@@ -537,3 +537,13 @@ test("a method can make sure of definitions that exist, and of no others", () =>
     value: ["done", "done", expect.stringContaining("onCreate()")],
   });
 });
+
+test("an alias does not pass for the column whose default an insert of many rows draws", () => {
+  const schema = ["CREATE TABLE t (v, r DEFAULT (random()))"];
+  const [leader, other] = [new ClassNode(new Any(schema)), new ClassNode(new Any(schema))];
+  const numbers = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 10001)";
+  const insert = write("run", `${numbers} INSERT INTO t AS r (v) SELECT i FROM n`);
+  expect(leader.apply(insert, {}, [other])).toMatchObject({ value: ["done"] });
+  const sumOf = ({ sql }: ClassNode): unknown => sql.exec("SELECT sum(r % 1000000) FROM t").toArray();
+  expect(sumOf(other)).toEqual(sumOf(leader));
+});
