@@ -53,3 +53,16 @@ test("calls that overlap share one copy, so that none goes on after the move", a
   });
   expect(await replicas(CART).get("twice").total()).toBe(1);
 });
+
+test("a restarted object that has asked for its mark keeps it through deleteAll", async () => {
+  await runInDurableObject(SINK.getByName("erased"), async (_, state) => {
+    state.storage.sql.exec("CREATE TABLE items (sku TEXT PRIMARY KEY, count INTEGER NOT NULL, added TEXT NOT NULL)");
+    await moveTables(state, CART, "erased");
+  });
+  await runInDurableObject(SINK.getByName("erased"), (_, state) => state.abort("restart")).catch(() => undefined);
+  await runInDurableObject(SINK.getByName("erased"), async (_, state) => {
+    hasMoved(state);
+    await state.storage.deleteAll();
+    expect(hasMoved(state)).toBe(true);
+  });
+});

@@ -65,7 +65,10 @@ async function copyTables(ctx: DurableObjectState, target: Target, name: string)
   });
 }
 
-/** Whether `moveTables` has moved this plain object. From then on it must pass its calls to the replicated one. */
+/**
+ * Whether `moveTables` has moved this plain object. From then on it must pass its calls to the replicated one. Call it in the
+ * constructor, too: only an instance that has seen the mark of the move keeps it through `deleteAll`.
+ */
 export function hasMoved(ctx: DurableObjectState): boolean {
   const name = ctx.storage.kv.get(movedKey);
   if (name !== undefined) keepMark(ctx.storage, name);
