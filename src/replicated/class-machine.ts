@@ -3,7 +3,7 @@
 import { equalBytes } from "../bytes/compare.ts";
 import { MalformedError } from "../bytes/records.ts";
 import { machineTables } from "../node/snapshot/definitions.ts";
-import { digestTables } from "../sql/digest-tables.ts";
+import { digestShapes, readShapes, type Shape } from "../sql/digest-tables.ts";
 import type {
   CommittedCommand,
   DigestPart,
@@ -49,6 +49,7 @@ export const partNumbers = { schedules: 0, effects: 1, presence: 2 } as const;
 /** The entries of one batch have about so many bytes at most, unless a single command has more. */
 const maxBatchBytes = 4_000_000;
 const namesPart = /replicated_(?!calls|values)/;
+const defines = /\b(?:CREATE|ALTER|DROP)\b/i;
 const nothing = encodeResult({ kind: "returned", value: undefined }, "");
 
 /** What the leader proposes for a command, and what it calls when that is applied. */
@@ -83,6 +84,8 @@ export class ClassMachine implements StateMachine {
   private awaited: Awaited | null = null;
   /** When a part has something to do. Null if their tables have changed since. Most calls leave them alone. */
   private partsDueMs: number | null = null;
+  /** The columns of all tables, for digests. Null if the definitions may have changed since. */
+  private shapes: readonly Shape[] | null = null;
   /** The commands that this node has proposed and that call bindings, by the index of their last entry. */
   private readonly proposed = new Map<number, Prepared>();
   /** The calls of bindings whose commands are applied. */
@@ -190,7 +193,8 @@ export class ClassMachine implements StateMachine {
   }
 
   digest(from: string, work: number): DigestPart {
-    return digestTables(this.sql, this.tables, from, work);
+    this.shapes ??= readShapes(this.sql, this.tables);
+    return digestShapes(this.sql, this.shapes, from, work);
   }
 
   /** Timers, results of effects, and connections that end must go on, or nothing would ever make room again. */
@@ -219,7 +223,8 @@ export class ClassMachine implements StateMachine {
   }
 
   publish(): void {
-    for (const part of this.inOrder) part.publish?.();
+    // Each waiting effect has a time at which it is due.
+    if (this.partsDueMs !== Infinity) for (const part of this.inOrder) part.publish?.();
     this.live.publish();
     this.make(this.due);
   }
@@ -371,6 +376,7 @@ export class ClassMachine implements StateMachine {
         return nothing;
       case "migration":
         this.partsDueMs = null;
+        this.shapes = null;
         this.object.attempt(() => this.state.migrate(record, committed.timeMs));
         return nothing;
       case "piece": {
@@ -382,6 +388,8 @@ export class ClassMachine implements StateMachine {
         if (this.capture.watch().hasForeignKeys) this.object.attempt(() => this.capture.repeat(record.changes));
         else this.capture.repeat(record.changes);
         if (record.changes.some(({ statement }) => namesPart.test(statement))) this.partsDueMs = null;
+        // Some tables of the library are created when they are first needed.
+        if (record.changes.some(({ statement }) => defines.test(statement))) this.shapes = null;
         this.finish(record, committed.index);
         this.state.changed();
         return record.result;

@@ -17,7 +17,7 @@ interface Position {
   readonly skipped: number;
 }
 
-interface Shape {
+export interface Shape {
   readonly table: string;
   readonly key: readonly string[];
   readonly columns: readonly string[];
@@ -44,7 +44,17 @@ export function digestRows(
   maxWork: number,
   addRelated: AddRelated,
 ): DigestPart {
-  const shapes = readShapes(sql, tables);
+  return digestShapes(sql, readShapes(sql, tables), from, maxWork, addRelated);
+}
+
+/** The same for a caller that knows when its tables change. To read their columns takes longer than the rows of small ones. */
+export function digestShapes(
+  sql: Sql,
+  shapes: readonly Shape[],
+  from: string,
+  maxWork: number,
+  addRelated: AddRelated = () => {},
+): DigestPart {
   const version = new RowHash();
   version.add(JSON.stringify(shapes));
   const hash = new RowHash();
@@ -72,7 +82,7 @@ export function digestRows(
 }
 
 /** In the order of their names. A table without a primary key has no order that all nodes share, and is left out. */
-function readShapes(sql: Sql, tables: readonly string[]): readonly Shape[] {
+export function readShapes(sql: Sql, tables: readonly string[]): readonly Shape[] {
   const statement = "SELECT name, pk FROM pragma_table_xinfo(?) WHERE hidden = 0 ORDER BY pk, name";
   const shapes = tables.toSorted().map((table) => {
     const found = sql.exec<{ name: string; pk: number }>(statement, table).toArray();

@@ -4,6 +4,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { callIdBytes, decodeResult, encodeWrite } from "../../src/replicated/call-codec.ts";
 import { StorageFailure } from "../../src/replicated/replicated-class.ts";
+import { digestTables } from "../../src/sql/digest-tables.ts";
 import { NodeSql } from "../support/node-sql.ts";
 import { ClassNode, TestClass, write } from "./class-node.ts";
 
@@ -339,4 +340,23 @@ test.each<readonly [string, unknown]>([
   for (const instance of [new Throwing(), new Unborn()]) {
     expect(new ClassNode(instance).apply(write("fail"))).toMatchObject({ kind: "threw" });
   }
+});
+
+test("digests follow the tables that migrations change and that calls create", () => {
+  class Keeping extends Stock {
+    keep(): void {
+      this.scope.parts.values.put([["key", 1]]);
+    }
+  }
+  const [leader, other] = [new ClassNode(new Keeping()), new ClassNode(new Keeping())];
+  const expectFresh = (): void =>
+    expect(other.machine.digest("", 100)).toEqual(digestTables(other.sql, other.machine.tables, "", 100));
+  expectFresh();
+  leader.apply(write("keep"), {}, [other]);
+  expectFresh();
+  const deployed = new ClassNode(new Keeping(), { version: 2, sql: leader.sql });
+  deployed.index = leader.index;
+  deployed.apply(write("add", "a", 1), {}, [other]);
+  expect(other.sql.exec("SELECT v2 FROM items").toArray()).toHaveLength(1);
+  expectFresh();
 });

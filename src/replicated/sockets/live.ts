@@ -72,7 +72,7 @@ export class Live {
 
   /** Called after commands were applied and stored. */
   publish(): void {
-    this.look();
+    if (this.viewers.size > 0) this.look();
     // The turn of a waiting connection comes late on a busy node, whose calls meanwhile delete old messages.
     const ready = [...this.waiting].filter(({ sink }) => sink.pendingBytes <= maxPendingBytes);
     for (const viewer of ready.slice(0, maxHurried)) if (viewer.position < this.last) this.sendMessages(viewer);
