@@ -39,7 +39,7 @@ export function addLockCommands(program: Command): void {
   lock
     .option("--conflict-exit-code <code>", "exit code if another client has the lock; default: 125", parseExitCode)
     .option("--leave-background", "do not wait for processes that the command leaves behind");
-  program.command(guardCommand, { hidden: true }).argument("<id>").action(guardWork);
+  program.command(guardCommand, { hidden: true }).argument("<id>").argument("<owner>").action(guardWork);
 
   const elect = program
     .command("elect")

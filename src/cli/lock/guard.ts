@@ -1,8 +1,9 @@
 /** Terminates the work under a lock from a second process, if raftctl is killed or stopped. */
 
-import { spawn } from "node:child_process";
+import { type ChildProcessByStdio, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
+import type { Readable, Writable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { elapsedMs, now, killGraceMs, type Term, tickMs, untilKillMs, untilLossMs } from "./term.ts";
 import { Work } from "./work.ts";
@@ -10,8 +11,8 @@ import { Work } from "./work.ts";
 /** A line on the standard input of the guard. The input ends when raftctl does. */
 export interface Report {
   readonly term?: Term;
-  /** The command has started. */
-  readonly pid?: number;
+  /** The command has started. Null when it has ended, because its id is then free for others. */
+  readonly pid?: number | null;
   /** raftctl has sent SIGTERM itself. */
   readonly isEnding?: boolean;
 }
@@ -26,41 +27,62 @@ export const guardCommand = "guard-work";
 /** A process that hides its origin is known only if a scan has seen it as a descendant. */
 export const scanIntervalMs = 1000;
 
-/** The guard has a session of its own, so that a signal to the job of raftctl does not reach it. */
+/** Starts a guard, and another one whenever it is killed. */
 export async function startGuard(id: string, term: Term): Promise<Guard> {
-  const words = [...process.execArgv, process.argv[1] ?? "", guardCommand, id];
+  const state: Report = { term };
+  let child: GuardProcess;
+  let isDismissed = false;
+  const report = (news: Report): void => {
+    Object.assign(state, news);
+    child.stdin.write(`${JSON.stringify(news)}\n`);
+  };
+  const start = async (): Promise<void> => {
+    child = spawnGuard(id);
+    report(state);
+    const exit = once(child, "exit");
+    const isReady = await Promise.race([once(child.stdout, "data").then(() => true), exit.then(() => false)]);
+    if (!isReady) throw new Error("The process that guards the command did not start.");
+    // If that fails, raftctl still ends the work itself.
+    void exit.then(([code]) => (code === null && !isDismissed ? start() : undefined)).catch(() => {});
+  };
+  await start();
+  const dismiss = (): void => {
+    isDismissed = true;
+    child.kill("SIGKILL");
+  };
+  return { report, dismiss };
+}
+
+type GuardProcess = ChildProcessByStdio<Writable, Readable, null>;
+
+/** The guard has a session of its own, so that a signal to the job of raftctl does not reach it. */
+function spawnGuard(id: string): GuardProcess {
+  const words = [...process.execArgv, process.argv[1] ?? "", guardCommand, id, String(process.pid)];
   const child = spawn(process.execPath, words, {
     stdio: ["pipe", "pipe", "ignore"],
     detached: true,
     windowsHide: true,
   });
   child.stdin.on("error", () => {});
-  const report = (one: Report): void => {
-    child.stdin.write(`${JSON.stringify(one)}\n`);
-  };
-  report({ term });
-  const isReady = await Promise.race([
-    once(child.stdout, "data").then(() => true),
-    once(child, "exit").then(() => false),
-  ]);
-  if (!isReady) throw new Error("The process that guards the command did not start.");
-  return { report, dismiss: () => child.kill("SIGKILL") };
+  return child;
 }
 
-export async function guardWork(id: string): Promise<void> {
+export async function guardWork(id: string, owner: string): Promise<void> {
   // A kill of raftctl by its name must not hit the guard.
   process.title = "lock-guard";
   for (const name of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(name, () => {});
-  const work = new Work(id);
+  const work = new Work(id, Number(owner));
   const state: { term?: Term; isEnding?: boolean; isAlone?: boolean } = {};
   const reports = createInterface({ input: process.stdin });
   reports.on("line", (line) => {
     const { pid, ...news } = JSON.parse(line) as Report;
     Object.assign(state, news);
-    if (pid !== undefined) work.begin(pid);
+    if (typeof pid === "number") work.begin(pid);
   });
   reports.on("close", () => Object.assign(state, { isAlone: true }));
   await once(reports, "line");
+  // raftctl may be gone already, and the default handler would end this process.
+  process.stdout.removeAllListeners("error").on("error", () => {});
   process.stdout.write("ready\n");
   const termOf = (): Term => state.term ?? { renewed: now(), ttlMs: 0 };
   // raftctl has the first half of the time between loss and kill to act itself.

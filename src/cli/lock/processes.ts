@@ -12,26 +12,59 @@ export interface Process {
   readonly start: string;
   /** Reads its variables. Empty where the system does not show them. */
   readonly environment: () => string;
+  /** Reads what `withMark` has given it. Empty where the system does not show it. */
+  readonly mark: () => string;
 }
 
-/** Undefined if the system has no list, as Windows. */
-export function listProcesses(): Process[] | undefined {
+/**
+ * Undefined if the system has no list, as Windows.
+ *
+ * @param since a `startOf`. Older processes cannot have inherited anything from that one, so they are not read.
+ */
+export function listProcesses(since: number): Process[] | undefined {
   if (process.platform === "win32") return undefined;
-  return process.platform === "linux" ? fromProc() : fromPs();
+  return process.platform === "linux" ? fromProc(since) : fromPs();
 }
 
-function fromProc(): Process[] | undefined {
-  const ownStart = Number(statOf("self")[startField]);
-  if (Number.isNaN(ownStart)) return undefined;
+/** In ticks of the kernel. NaN where the system does not show it. */
+export function startOf(pid: number): number {
+  return Number(statOf(String(pid))[startField]);
+}
+
+/**
+ * Gives a number to the processes that `start` creates, and to all their descendants. The number is the soft limit of file
+ * locks, which Linux inherits but does not enforce; see getrlimit(2). It survives a new session, a new parent and a new
+ * environment. Without `prlimit` of util-linux, the processes get no mark.
+ */
+export function withMark<Result>(mark: string, start: () => Result): Result {
+  const before = markOf("self");
+  const set = (limit: string): void => {
+    if (before !== "") spawnSync("prlimit", ["--pid", String(process.pid), `--locks=${limit}:`], { stdio: "ignore" });
+  };
+  set(mark);
+  try {
+    return start();
+  } finally {
+    set(before);
+  }
+}
+
+function markOf(name: string): string {
+  return /^Max file locks +(\S+)/m.exec(read(`/proc/${name}/limits`))?.[1] ?? "";
+}
+
+function fromProc(since: number): Process[] | undefined {
+  if (statOf("self").length === 0) return undefined;
   return readdirSync("/proc").flatMap((name) => {
     const fields = /^\d+$/.test(name) ? statOf(name) : [];
     const [state = "X", parent, , session] = fields;
     const start = fields[startField] ?? "";
     // The first thread of a process can end before the others.
     if (state === "X" || (state === "Z" && fields[threadsField] === "1")) return [];
-    // An older process cannot have a variable that this one, or its parent, has set.
-    const environment = (): string => (Number(start) < ownStart ? "" : read(`/proc/${name}/environ`));
-    return [{ pid: Number(name), parent: Number(parent), session: Number(session), start, environment }];
+    const isOlder = Number(start) < since;
+    const environment = (): string => (isOlder ? "" : read(`/proc/${name}/environ`));
+    const mark = (): string => (isOlder ? "" : markOf(name));
+    return [{ pid: Number(name), parent: Number(parent), session: Number(session), start, environment, mark }];
   });
 }
 
@@ -60,7 +93,8 @@ export function fromPs(): Process[] | undefined {
   return Array.from(
     stdout.matchAll(/^ *(\d+) +(\d+) +(\d+) +[^Z\s]\S* +(.*)$/gm),
     ([, pid, parent, group, start = ""]) => {
-      return { pid: Number(pid), parent: Number(parent), session: Number(group), start, environment: () => "" };
+      const unknown = { environment: () => "", mark: () => "" };
+      return { pid: Number(pid), parent: Number(parent), session: Number(group), start, ...unknown };
     },
   );
 }

@@ -8,6 +8,7 @@ import { CliError, sentenceOf } from "../exit.ts";
 import type { Output } from "../terminal/output.ts";
 import { type Guard, scanIntervalMs, startGuard } from "./guard.ts";
 import type { Ownership, Tenure } from "./hold.ts";
+import { withMark } from "./processes.ts";
 import { elapsedMs, now, killGraceMs, untilKillMs } from "./term.ts";
 import { Work, workVariable } from "./work.ts";
 
@@ -61,16 +62,18 @@ async function run(
   // In a session of its own the command could not read the terminal.
   const hasTerminal = process.stdin.isTTY || process.stdout.isTTY || process.stderr.isTTY;
   const ids = `${process.env[workVariable] ?? ""} ${id}`.trim();
-  const child = spawn(program, words, {
-    stdio: "inherit",
-    env: { ...process.env, RAFT_LOCK_TOKEN: String(token), [workVariable]: ids },
-    detached: !hasTerminal && process.platform !== "win32",
+  const work = new Work(id, process.pid);
+  const child = withMark(work.mark, () => {
+    const started = spawn(program, words, {
+      stdio: "inherit",
+      env: { ...process.env, RAFT_LOCK_TOKEN: String(token), [workVariable]: ids },
+      detached: !hasTerminal && process.platform !== "win32",
+    });
+    guard.report({ pid: started.pid ?? null });
+    return started;
   });
-  const work = new Work(id);
-  if (child.pid !== undefined) {
-    guard.report({ pid: child.pid });
-    work.begin(child.pid);
-  }
+  child.on("exit", () => guard.report({ pid: null }));
+  if (child.pid !== undefined) work.begin(child.pid);
   const stopForwarding = forwardSignals(child, work, hasTerminal);
   const scans = setInterval(() => work.scan(), scanIntervalMs);
   const exit = exitOf(child, program, output);

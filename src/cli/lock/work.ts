@@ -2,18 +2,23 @@
 
 import { spawnSync } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
-import { listProcesses, type Process } from "./processes.ts";
+import { listProcesses, type Process, startOf } from "./processes.ts";
 
 /** Has the ids of all works that a process belongs to, because locks can be nested. */
 export const workVariable = "RAFT_LOCK_WORK";
 const pollMs = 25;
+/** Marks are far above any real limit, and fit into 31 bits. */
+const firstMark = 2 ** 30;
 
 /**
- * A process belongs to the work if it has the work's id in its environment, is in the session of the command, or descends
- * from a process that belongs to it. No single sign is enough: a process can lose each of them.
+ * A process belongs to the work if it has the work's mark, has its id in the environment, is in the session of the command,
+ * or descends from a process that belongs to it. No single sign is enough: a process can lose each of them.
  */
 export class Work {
+  readonly mark: string;
   private readonly id: string;
+  private readonly owner: number;
+  private readonly since: number;
   /** The command, until the first scan. Its process id is free for others when it has ended. */
   private first: number | undefined;
   private command: number | undefined;
@@ -22,8 +27,15 @@ export class Work {
   /** The start of each process at the last scan. */
   private known = new Map<number, string>();
 
-  constructor(id: string) {
+  /**
+   * @param id a UUID
+   * @param owner the process id of the raftctl that starts the command
+   */
+  constructor(id: string, owner: number) {
     this.id = id;
+    this.mark = String(firstMark + (Number.parseInt(id.slice(0, 8), 16) % firstMark));
+    this.owner = owner;
+    this.since = startOf(owner);
   }
 
   begin(pid: number): void {
@@ -36,7 +48,7 @@ export class Work {
 
   /** Returns the ids of the running processes. */
   scan(): number[] {
-    const all = listProcesses();
+    const all = listProcesses(this.since);
     if (all === undefined) return this.command !== undefined && send(this.command, 0) ? [this.command] : [];
     const found = new Map(all.filter((one) => this.hasSign(one)).map(({ pid, start }) => [pid, start]));
     // The iteration also visits what it adds.
@@ -66,14 +78,16 @@ export class Work {
 
   /** Waits for the end of all processes while `leftMs` allows it, and then kills them. */
   async killAfter(leftMs: () => number): Promise<void> {
-    while (leftMs() > 0 && !this.isOver()) await sleep(Math.min(pollMs, leftMs()));
+    while (leftMs() > 0 && !this.isOver()) await sleep(Math.max(0, Math.min(pollMs, leftMs())));
     // A process can start another between the scan and the signal.
     while (this.signal("SIGKILL")) await sleep(pollMs);
   }
 
-  private hasSign({ pid, session, start, environment }: Process): boolean {
+  private hasSign({ pid, session, start, environment, mark }: Process): boolean {
+    // The owner has the mark while it starts the command.
+    if (pid === this.owner) return false;
     if (pid === this.first || session === this.session || this.known.get(pid) === start) return true;
-    return environment().includes(this.id);
+    return environment().includes(this.id) || mark() === this.mark;
   }
 }
 
