@@ -174,8 +174,9 @@ export class DumpReader {
     return held ?? [];
   }
 
-  private lose(sign: string): void {
-    if (!this.acceptsLoss) {
+  /** @param isOnlyCut whether the keys that the dump has are intact. It may be one page of several. */
+  private lose(sign: string, isOnlyCut = false): void {
+    if (!this.acceptsLoss && !isOnlyCut) {
       throw new ApiError("invalid_body", `${sign} Make the dump again, or import it as it is with accept_loss=true.`);
     }
     if (this.losses.length < maxLosses) this.losses.push(sign);
@@ -184,7 +185,7 @@ export class DumpReader {
   private readValue(part: TextPart): Entry | null {
     const known = this.format === "lines" || this.format === "export" ? null : this.format;
     const { dialect, entry, loss, count = 0, name, space } = readDialect(part, known, this.nowMs);
-    if (loss !== undefined) this.lose(loss);
+    if (loss !== undefined) this.lose(loss, dialect === "etcd");
     if (name !== undefined) this.checkName(name);
     if (this.space !== undefined && space !== this.space) {
       this.lose(`Value ${part.number} is of another namespace or partition, whose keys would replace those before.`);
@@ -248,7 +249,7 @@ export class DumpReader {
   }
 
   private checkEnd(): void {
-    if (this.count > this.keys) this.lose(`The dump has ${this.keys} keys, but its count is ${this.count}.`);
+    if (this.count > this.keys) this.lose(`The dump has ${this.keys} keys, but its count is ${this.count}.`, true);
     if (this.section === null) return;
     throw new ApiError(
       "invalid_body",

@@ -85,6 +85,12 @@ test.each([
   ["a limit", etcd.replace('"count":2', '"more":true,"count":5'), '"more":true'],
   ["a count", etcd.replace('"count":2', '"count":3'), "has 2 keys, but its count is 3"],
   ["a count alone", '{"header":{"cluster_id":"1"},"count":"5"}', "has 0 keys, but its count is 5"],
+])("a dump of etcd that shows by %s that it is a page is imported with a warning", async (_, dump, sign) => {
+  const { losses } = await new BackupClient().imported(dump);
+  expect(losses).toContainEqual(expect.stringContaining(sign));
+});
+
+test.each([
   ["an unknown first field", '{"type":"string","key":"k","value":"1"}', '"key" and "value"'],
   ["capitalized fields", '{"Key":"k","Value":"MQ=="}', '"Key" and "Value"'],
   ["repeated fields", '{"id":"k","text":"1"}\n{"id":"l","text":"2"}', '"id" twice'],
