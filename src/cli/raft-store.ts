@@ -22,6 +22,7 @@ import {
 import { percent } from "../client/bytes.ts";
 import { errorOf, isTransient, sentenceOf } from "../client/errors.ts";
 import { textOf } from "./bytes.ts";
+import { hasRoundedNumber } from "./files/record.ts";
 import { linesOf } from "./lines.ts";
 import { changeOf, copyOf, type ExportLine, leaseOf, statusOf } from "./raft-json.ts";
 import type {
@@ -122,7 +123,8 @@ export class RaftStore implements Store {
         const json = JSON.parse(line) as ExportLine;
         if (json.end !== undefined) return;
         if (json.error !== undefined) throw errorOf(json.error);
-        if (json.key !== undefined) yield copyOf(json);
+        if (json.key === undefined) continue;
+        yield { ...copyOf(json), isRounded: "metadata" in json && hasRoundedNumber(line) };
       }
     } catch (error) {
       // A connection that ends leaves half a line, or an error of the stream.

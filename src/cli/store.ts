@@ -40,6 +40,8 @@ export interface PastChange extends Change {
 }
 
 export interface Copy extends Pick<Entry, "keyBytes" | "value" | "contentType" | "metadata"> {
+  /** Whether a number of the metadata has lost digits. */
+  readonly isRounded?: boolean;
   /** The remaining lifetime of the key. Null if it never expires. */
   readonly ttlMs: number | null;
 }

@@ -122,10 +122,21 @@ test("an empty backup replaces a file with keys only on request", async () => {
   expect((await raftctl.run(`${line} --allow-empty && ${line}`)).code).toBe(0);
 });
 
-test("empty input does not empty a key", async () => {
+test("empty input empties a key, with a warning", async () => {
   await raft.put("precious", "1");
-  expect((await raftctl.run("raftctl put blank </dev/null && raftctl put precious </dev/null")).code).toBe(2);
-  expect([await raft.getText("blank"), await raft.getText("precious")]).toEqual(["", "1"]);
+  const { code, errors } = await raftctl.run("raftctl put blank </dev/null && raftctl put precious </dev/null");
+  expect([code, errors.match(/Standard input was empty/g)?.length]).toEqual([0, 1]);
+  expect([await raft.getText("blank"), await raft.getText("precious")]).toEqual(["", ""]);
+});
+
+test("a large number in metadata stops an export only if its digits would change", async () => {
+  const metadata = { ns: 1_700_000_000_000_000_000, mass: 6e24, id: "9007199254740993" };
+  await raft.put("large/1", "1", { metadata });
+  const script = "raftctl export --prefix large/ | raftctl import - --format ndjson --prefix again/";
+  expect((await raftctl.run(script)).code).toBe(0);
+  expect((await raft.get("again/large/1"))?.metadata).toEqual(metadata);
+  const rounded = `raftctl put large/2 1 --metadata '[9007199254740993]' && raftctl export --prefix large/`;
+  expect((await raftctl.run(rounded)).errors).toContain("large/2 has a number beyond 2^53");
 });
 
 test("the deletion of a misspelled group is told apart", async () => {
@@ -241,6 +252,29 @@ describe.skipIf(process.platform !== "linux").concurrent("work under a lock", ()
     rmSync(join(folder, "c.pid"));
     expect(await result).toMatchObject({ code: 143, output: "" });
     expect(await raft.lockHolder("c")).toBeNull();
+  });
+
+  test.skipIf(spawnSync("prlimit").status !== 0)("includes a daemon with a new session and environment", async () => {
+    const { result } = raftctl.start(`exec raftctl lock e -- sh -c 'setsid env -i ./worker e >/dev/null 2>&1 &'`);
+    const runs = await workerOf("e");
+    expect((await raftctl.run("raftctl lock e --wait 500ms -- true")).code).toBe(125);
+    await raft.revokeLease((await raft.lockHolder("e"))?.lease ?? "");
+    expect((await result).code).toBe(125);
+    expect(runs()).toBe(false);
+  });
+
+  test("ends if raftctl is killed after its guard", async () => {
+    const { child } = raftctl.start("exec raftctl lock f --ttl 6s -- ./worker f");
+    const runs = await workerOf("f");
+    const guards = (): string[] => {
+      const children = readFileSync(`/proc/${child.pid}/task/${child.pid}/children`, "utf8").trim().split(" ");
+      return children.filter((pid) => readFileSync(`/proc/${pid}/comm`, "utf8") === "lock-guard\n");
+    };
+    const [first] = guards();
+    process.kill(Number(first), "SIGKILL");
+    await vi.waitFor(() => expect(guards().filter((pid) => pid !== first)).toHaveLength(1), soon);
+    child.kill("SIGKILL");
+    expect(await raft.withLock("f", async () => runs())).toBe(false);
   });
 
   test("can leave a server behind on request", async () => {

@@ -6,7 +6,6 @@ import { type Context, contextOf, parseCount, show } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { isStandard, writePath } from "../files/paths.ts";
 import { type Format, formatOf } from "../files/read-file.ts";
-import { hasRoundedNumber } from "../files/record.ts";
 import { csvLine, safeCell, safeJson } from "../files/safe-cell.ts";
 import { exportHeader } from "../files/table.ts";
 import type { Copy } from "../store.ts";
@@ -57,7 +56,7 @@ async function exportTo(
     async function* chunks(): AsyncGenerator<string, void> {
       yield writer.start;
       for await (const copy of source.copies(prefix, revision)) {
-        if (hasRoundedNumber(copy.metadata)) {
+        if (copy.isRounded === true) {
           const sentence = `The metadata of ${show(copy.keyBytes, "text")} has a number beyond 2^53.`;
           throw new CliError(sentence, exitCode.refused, "`raftctl backup` keeps its digits.");
         }

@@ -79,10 +79,12 @@ export function addWriteCommands(program: Command): void {
         );
       }
       await connection.run(async (store) => {
-        const isMissing = given === undefined && flags.file === undefined && value.length === 0;
-        if (isMissing && flags.ifAbsent !== true) await refuseEmptying(store, toKey(key, notation));
         const written = await store.put(toKey(key, notation), value, putOptionsOf(flags));
         const { revision, version, lease, previous } = written;
+        // Empty input may come from a forgotten argument, or from a command before the pipe that has failed.
+        if (given === undefined && flags.file === undefined && value.length === 0 && version > 1) {
+          output.note("Standard input was empty, so the key is empty now. `raftctl revert` undoes that.", "yellow");
+        }
         const before = previous !== null && { previous: entryJson(previous) };
         const result = { revision, version, ...(lease !== null && { lease }), ...before };
         // A new key overwrites nothing.
@@ -201,15 +203,6 @@ async function valueOf(
   return await readPath(file ?? "-", "the value");
 }
 
-/** Empty input may come from a forgotten argument, or from a command before the pipe that has failed. */
-async function refuseEmptying(store: Store, key: Uint8Array): Promise<void> {
-  for await (const { value } of store.entries({ key })) {
-    if ((value?.length ?? 0) === 0) continue;
-    const hint = 'To empty it, give "" as the value.';
-    throw new CliError("Standard input is empty, and the key has a value.", exitCode.usage, hint);
-  }
-}
-
 function putOptionsOf(flags: PutFlags): PutOptions {
   const { ttl, lease, keepLease, contentType, metadata, ifRevision, ifAbsent, ifPresent, previous } = flags;
   const given = { ttlMs: ttl, lease, keepLease, contentType, ifRevision, ifAbsent, ifPresent, previous };
@@ -232,7 +225,7 @@ function parseMetadata(text: string): Json {
   } catch {
     throw new CliError(`--metadata takes JSON, such as '{"by":"me"}'.`, exitCode.usage);
   }
-  if (!hasRoundedNumber(metadata)) return metadata;
+  if (rawJSON !== undefined || !hasRoundedNumber(text)) return metadata;
   const hint = "Write it as a string, or use Node 22 or later.";
   throw new CliError(
     "--metadata has a number beyond 2^53, which this version of Node would round.",

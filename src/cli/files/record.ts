@@ -60,7 +60,7 @@ export class OpenQuestion extends CliError {
 /** Metadata of an exported entry. Throws if reading it changes its numbers. */
 export function parseMetadata(json: string, line: number): unknown {
   const metadata: unknown = JSON.parse(json);
-  if (!hasRoundedNumber(metadata)) return metadata;
+  if (!hasRoundedNumber(json)) return metadata;
   const hint = "`raftctl restore` keeps its digits, if each entry is on its own line.";
   throw wrongFile(line, "The metadata has a number beyond 2^53.", hint);
 }
@@ -73,10 +73,10 @@ export function parseTtl(text: string, line: number): number {
   throw wrongFile(line, `ttl_ms must be a whole number from 0 to ${maxTtlMs}, not ${text}.`);
 }
 
-/** Whether a parsed value has an integer that JavaScript may have rounded. */
-export function hasRoundedNumber(value: unknown): boolean {
-  if (typeof value === "number") return Number.isInteger(value) && !Number.isSafeInteger(value);
-  return typeof value === "object" && value !== null && Object.values(value).some(hasRoundedNumber);
+/** Whether valid JSON has an integer that JavaScript would write with other digits. */
+export function hasRoundedNumber(json: string): boolean {
+  const tokens = json.match(/"[^"\\]*(?:\\.[^"\\]*)*"|[\d.eE+-]+/g) ?? [];
+  return tokens.some((token) => /^-?\d{16,}$/.test(token) && String(Number(token)) !== token);
 }
 
 export function wrongFile(line: number, sentence: string, hint = ""): CliError {
