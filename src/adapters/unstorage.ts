@@ -85,6 +85,8 @@ export function raftDriver(options: RaftDriverOptions = {}): RaftDriver {
   // Nitro passes the name of the driver along.
   const { driver: _, ...own }: RaftDriverOptions & { readonly driver?: unknown } = checked(options);
   const { base = "", ownsPrefix = false, ttl: defaultTtl = 0, ...connection } = own;
+  // Other drivers have this name for it. Without a base, `clear` would delete the items of other storages.
+  if ("prefix" in connection) throw invalid("Unknown option `prefix`. Use base.");
   const raft = connect(connection);
   const namespace = new Namespace(base, ownsPrefix);
   if (namespace.isShared) {

@@ -17,7 +17,7 @@ import {
   unreachable,
 } from "./http.ts";
 import { type JsonObject, jsonText } from "./json.ts";
-import { Limit } from "./limit.ts";
+import { Limit, timeoutOf } from "./limit.ts";
 
 /** The client waits this much longer than the server, whose error is more precise than a closed connection. */
 const graceMs = 5000;
@@ -213,7 +213,7 @@ export class RaftAdmin {
    * @param path relative to the client's group, such as `txn`, or to its address if it begins with `/`
    */
   async request(path: string, options: types.RequestOptions = {}): Promise<Response> {
-    checked(options, ["method", "query", "headers", "body", "signal", "timeoutMs"]);
+    checked(options, ["method", "query", "headers", "body", "signal", "timeoutMs"], true);
     const limit = new Limit(undefined, this.waitMs(options));
     return await this.send(path, options, limit).finally(() => limit.release());
   }
@@ -283,8 +283,8 @@ export class RaftAdmin {
     return parameters.length === 0 ? address : `${address}${path.includes("?") ? "&" : "?"}${parameters.join("&")}`;
   }
 
-  private waitMs({ timeoutMs = this.server.timeoutMs }: CallOptions): number {
-    return timeoutMs + graceMs;
+  private waitMs(options: CallOptions): number {
+    return timeoutOf(options, this.server.timeoutMs) + graceMs;
   }
 
   private incomplete(ambiguous: boolean, cause?: unknown): RaftError {

@@ -28,24 +28,26 @@ export class Api {
   /** Whether the pipeline has written since the latest bookmark. Its replies carry no bookmark. */
   hasUnmarkedWrites = false;
   /** The number of reads in flight that will return a bookmark for such writes. */
-  private marking = 0;
+  #marking = 0;
   /** Empty for none. */
-  private readonly session: string;
+  readonly #session: string;
   /** The latest bookmark. */
   bookmark: string | undefined;
-  private index = 0;
+  #index = 0;
   /**
    * The prefix of the idempotency keys. Empty until the first write, because a Worker cannot draw random numbers at
    * startup.
    */
-  private name = "";
-  private writes = 0;
+  #name = "";
+  #writes = 0;
 
   constructor(server: Server, { bookmark, session = "", stream = false }: ApiOptions) {
     this.server = server;
     this.pipeline = stream ? new Pipeline(server, () => this.openSession(undefined, {})) : null;
     this.bookmark = bookmark;
-    this.session = session;
+    this.#session = session;
+    // Vue wraps objects in proxies, which have no private members, but leaves a sealed object and its parts alone.
+    Object.seal(this);
   }
 
   async read<Result>(wanted: Wanted, options: ReadOptions & CallOptions, decode: Decode<Result>): Promise<Result> {
@@ -56,10 +58,10 @@ export class Api {
       const query = { ...wanted.query, ...readQuery(read) };
       return this.call({ writes: false, isCacheable: true, ...wanted, query, headers }, options, decode);
     };
-    if (!this.hasUnmarkedWrites && this.marking === 0) return await send(options);
+    if (!this.hasUnmarkedWrites && this.#marking === 0) return await send(options);
     // A write that is made meanwhile sets it again.
     this.hasUnmarkedWrites = false;
-    this.marking += 1;
+    this.#marking += 1;
     try {
       const { consistency, maxStalenessMs: _, ...linearizable } = options;
       return await send(consistency === "stale" ? linearizable : options);
@@ -67,7 +69,7 @@ export class Api {
       this.hasUnmarkedWrites = true;
       throw error;
     } finally {
-      this.marking -= 1;
+      this.#marking -= 1;
     }
   }
 
@@ -78,7 +80,7 @@ export class Api {
 
   /** Like `write`, for a call that has reached the front of the queue. */
   async writeNow<Result>(wanted: Wanted, options: WriteOptions & CallOptions, decode: Decode<Result>): Promise<Result> {
-    const session = this.session === "" ? {} : { "idempotency-session": this.session };
+    const session = this.#session === "" ? {} : { "idempotency-session": this.#session };
     const headers = { ...wanted.headers, "idempotency-key": options.idempotencyKey ?? this.nextKey(), ...session };
     return await this.call({ ...wanted, headers }, options, decode);
   }
@@ -100,23 +102,23 @@ export class Api {
     const sent = { writes: true, repeatable: true, ...wanted };
     const { text, headers, isRepeated } = await request(this.server, sent, options);
     const result = decoded(sent.writes, () => decode(text, isRepeated));
-    this.see(headers);
+    this.#see(headers);
     return result;
   }
 
   /** Responses can arrive in another order than the server sent them. */
-  private see(headers: Headers): void {
+  #see(headers: Headers): void {
     const index = Number(headers.get("x-raft-index") ?? 0);
     const bookmark = headers.get("x-raft-bookmark");
-    if (bookmark === null || index < this.index) return;
-    this.index = index;
+    if (bookmark === null || index < this.#index) return;
+    this.#index = index;
     this.bookmark = bookmark;
   }
 
   nextKey(): string {
-    this.name ||= toHex(crypto.getRandomValues(new Uint8Array(12)));
-    this.writes += 1;
-    return `${this.name}-${this.writes}`;
+    this.#name ||= toHex(crypto.getRandomValues(new Uint8Array(12)));
+    this.#writes += 1;
+    return `${this.#name}-${this.#writes}`;
   }
 }
 

@@ -7,57 +7,55 @@ export const callOptions = ["signal", "timeoutMs"] as const;
 export const readOptions = [...callOptions, "consistency", "maxStalenessMs", "node"] as const;
 export const writeOptions = [...callOptions, "idempotencyKey"] as const;
 
-interface Rule {
-  readonly names: readonly string[];
-  readonly expected: string;
-  holds(value: unknown): boolean;
-}
+/** The names, divided by spaces, what they must be, and the test. */
+type Rule = readonly [names: string, expected: string, holds: (value: unknown) => boolean];
 
 /** For the values that the client interprets itself. The server checks those that are passed on. */
 const rules: readonly Rule[] = [
-  {
-    names: ["key", "prefix", "start", "end", "delimiter", "value"],
-    expected: "text or bytes",
-    holds: (value) => typeof value === "string" || bytesOf(value) !== undefined,
-  },
-  {
-    names: ["ifAbsent", "ifPresent", "previous", "all", "stream", "ownsPrefix"],
-    expected: "true or false",
-    holds: (value) => typeof value === "boolean",
-  },
-  {
-    names: ["timeoutMs", "attempts"],
-    expected: "a number above 0",
-    holds: (value) => typeof value === "number" && value > 0,
-  },
-  { names: ["waitMs"], expected: "a number, 0 or more", holds: (value) => typeof value === "number" && value >= 0 },
-  {
-    // Null would become the name "null", which all callers with this mistake would share.
-    names: ["group", "base"],
-    expected: "text",
-    holds: (value) => typeof value === "string" || typeof value === "bigint" || Number.isFinite(value),
-  },
-  { names: ["name", "after"], expected: "text", holds: (value) => typeof value === "string" },
-  {
-    // `fetch` throws for other headers as it does for a lost connection.
-    names: ["token", "idempotencyKey", "bookmark", "session"],
-    expected: "one line of ASCII text",
-    holds: (value) => typeof value === "number" || (typeof value === "string" && /^\s*[\t -\u00FF]*\s*$/.test(value)),
-  },
-  { names: ["keys", "operations", "if", "success", "failure"], expected: "an array", holds: Array.isArray },
-  { names: ["work"], expected: "a function", holds: (value) => typeof value === "function" },
-  {
-    names: ["signal"],
-    expected: "an AbortSignal",
-    holds: (value) => typeof (value as Partial<AbortSignal> | null)?.addEventListener === "function",
-  },
+  [
+    "key prefix start end delimiter value",
+    "text or bytes",
+    (value) => typeof value === "string" || bytesOf(value) !== undefined,
+  ],
+  ["ifAbsent ifPresent previous all stream ownsPrefix", "true or false", (value) => typeof value === "boolean"],
+  // These two often come from variables, as text.
+  ["timeoutMs", "a number above 0", (value) => Number(value) > 0],
+  ["attempts", "a number, 0 or more", (value) => Number(value) >= 0],
+  ["waitMs", "a number, 0 or more", (value) => typeof value === "number" && value >= 0],
+  [
+    "group base name",
+    "text",
+    (value) => typeof value === "string" || typeof value === "bigint" || Number.isFinite(value),
+  ],
+  ["after", "text", (value) => typeof value === "string"],
+  // `fetch` throws for other headers as it does for a lost connection.
+  [
+    "token idempotencyKey bookmark session",
+    "one line of ASCII text",
+    (value) => typeof value === "number" || (typeof value === "string" && /^\s*[\t -\u00FF]*\s*$/.test(value)),
+  ],
+  ["keys operations if success failure", "an array", Array.isArray],
+  ["cache", "no-store, default or force-cache", (value) => /^(no-store|default|force-cache)$/.test(String(value))],
+  [
+    "fetch",
+    "a function or a service binding",
+    (value) =>
+      typeof value === "function" || typeof (value as { readonly fetch?: unknown } | null)?.fetch === "function",
+  ],
+  ["work", "a function", (value) => typeof value === "function"],
+  [
+    "signal",
+    "an AbortSignal",
+    (value) => typeof (value as Partial<AbortSignal> | null)?.addEventListener === "function",
+  ],
 ];
 
 /** Checks the values of named arguments. */
 export function checkArguments(given: object): void {
   for (const [name, value] of Object.entries(given)) {
-    const rule = rules.find(({ names }) => names.includes(name));
-    if (rule?.holds(value) === false) throw invalid(`\`${name}\` must be ${rule.expected}.`);
+    for (const [names, expected, holds] of rules) {
+      if (names.split(" ").includes(name) && !holds(value)) throw invalid(`\`${name}\` must be ${expected}.`);
+    }
   }
 }
 
@@ -65,19 +63,50 @@ export function checkArguments(given: object): void {
  * Returns the options. An undefined option counts as missing.
  *
  * @param known the names that the call takes. Without them the server receives the options, and checks their names.
+ * @param isStrict whether all other names are refused. Otherwise only likely mistakes are, because programs of earlier
+ *   releases pass one object to several calls.
  */
-export function checked<Options extends object>(options: Options, known?: readonly string[]): Options {
+export function checked<Options extends object>(
+  options: Options,
+  known?: readonly string[],
+  isStrict = false,
+): Options {
   // A date, a signal or a map in this place has no properties of its own.
+  const advice = known === undefined ? "" : ` Use ${known.join(", ")}.`;
   if (Object.prototype.toString.call(options) !== "[object Object]") {
-    const names = known?.filter((name) => !callOptions.includes(name as never)).slice(0, 3) ?? [];
-    throw invalid(`The options must be an object${names.length > 0 ? `, such as { ${names.join(", ")} }` : ""}.`);
+    throw invalid(`The options must be an object.${advice}`);
   }
   for (const [name, value] of Object.entries(options as Record<string, unknown>)) {
     if (value === undefined) continue;
-    if (known?.includes(name) === false) throw invalid(`Unknown option \`${name}\`. Use ${known.join(", ")}.`);
-    checkArguments({ [name]: value });
+    if (known?.includes(name) === false) {
+      const sentence = `Unknown option \`${name}\`.${advice}`;
+      // A read that ignores `revision` returns the wrong state.
+      if (isStrict || name === "revision" || known.some((one) => resembles(name, one))) throw invalid(sentence);
+      warn(sentence);
+    } else if (value === null && name === "group") warn('The group is "null".');
+    else if (value !== null || !nullable.includes(name)) checkArguments({ [name]: value });
   }
   return options;
+}
+
+/** Options for which null counts as missing. */
+const nullable = [...callOptions, "bookmark", "ifAbsent", "ifPresent"];
+
+/** Whether a name looks like a misspelling of another, as `gruop`, `Token`, `prefx` and `ttl` do. */
+function resembles(name: string, known: string): boolean {
+  const [given, meant] = [name.toLowerCase(), known.toLowerCase()];
+  const foreign = given.split("").filter((letter) => !meant.includes(letter));
+  return given[0] === meant[0] && Math.abs(given.length - meant.length) < 3 && foreign.length < 2;
+}
+
+const warnings = new Set<string>();
+
+/** Prints each sentence once. */
+export function warn(sentence: string): void {
+  if (warnings.has(sentence)) return;
+  warnings.add(sentence);
+  // oxlint-disable-next-line no-console -- The call must go on, so there is no other way to the programmer.
+  console.warn(`durable-raft: ${sentence}`);
 }
 
 export function invalid(sentence: string): RaftError {

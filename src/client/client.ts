@@ -16,8 +16,9 @@ import {
   withLease,
   withPlace,
 } from "./kept-lease.ts";
+import { timeoutOf } from "./limit.ts";
 import { type Leadership, RaftObserver } from "./observer.ts";
-import { jsonText, refuseOpaque } from "./json.ts";
+import { checkOpaque, jsonText } from "./json.ts";
 import { getMany, list, type Listing } from "./reading.ts";
 import { TxnBuilder } from "./txn-builder.ts";
 import type { TypedTxnResult } from "./typed-txn.ts";
@@ -56,7 +57,6 @@ export interface ConnectOptions {
 
 const defaultUrl = "http://localhost:8787";
 const defaultTimeoutMs = 10_000;
-const cacheModes: readonly unknown[] = [undefined, "no-store", "default", "force-cache"];
 const connectOptions = "url token group fetch timeoutMs attempts bookmark session stream cache".split(" ");
 
 type ReadOptions = types.ReadOptions & CallOptions;
@@ -68,8 +68,7 @@ export class RaftClient {
 
   constructor(options: ConnectOptions = {}) {
     checked(options, connectOptions);
-    const { url = defaultUrl, token = "", group, cache, timeoutMs = defaultTimeoutMs, attempts = Infinity } = options;
-    if (!cacheModes.includes(cache)) throw invalid("`cache` must be no-store, default or force-cache.");
+    const { url = defaultUrl, token = "", group, cache, attempts = Infinity } = options;
     const server = {
       // People write an address as their browser shows it, and a variable may end with a line break.
       url: String(url)
@@ -82,7 +81,7 @@ export class RaftClient {
       cache,
       fetch: fetchOf(options),
       hasOwnFetch: options.fetch !== undefined,
-      timeoutMs,
+      timeoutMs: timeoutOf(options, defaultTimeoutMs),
       attempts,
     };
     this.api = new Api(server, options);
@@ -179,7 +178,7 @@ export class RaftClient {
     value: unknown,
     options: types.PutOptions & CallOptions = {},
   ): Promise<types.PutResult> {
-    return await this.put(key, jsonText(value, refuseOpaque), { contentType: "application/json", ...checked(options) });
+    return await this.put(key, jsonText(value, checkOpaque), { contentType: "application/json", ...checked(options) });
   }
 
   /** `deleted` is 0 if the key did not exist. */
@@ -362,8 +361,5 @@ function opening<Stream extends AsyncIterable<Message>, Message>(opened: Promise
 function fetchOf({ fetch: given }: ConnectOptions): Fetch {
   if (given === undefined) return (input, init) => fetch(input, init);
   if (typeof given === "function") return given;
-  if (typeof (given as { readonly fetch?: unknown } | null)?.fetch !== "function") {
-    throw invalid("`fetch` must be a function or a service binding.");
-  }
   return (input, init) => given.fetch(input, init);
 }

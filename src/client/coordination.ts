@@ -170,11 +170,11 @@ export function holderOf(place: PlaceJson): Holder {
   return { token, lease, key: entryOf(place).key, value: valueOf(place) ?? new Uint8Array(0) };
 }
 
-export function pathOf(kind: PlaceKind, name: string): string {
+export function pathOf(kind: PlaceKind, name: string | number): string {
   checkArguments({ name });
   // A URL would resolve these to another path.
-  if (/^\.{0,2}$/.test(name)) throw new RaftError("invalid_name", "A name must not be empty, . or ..");
-  return `/${kind}/${percent(name)}`;
+  if (/^\.{0,2}$/.test(String(name))) throw new RaftError("invalid_name", "A name must not be empty, . or ..");
+  return `/${kind}/${percent(String(name))}`;
 }
 
 function placeQuery(place: PlaceName): Record<string, string> {

@@ -47,9 +47,9 @@ export async function copy(
   options: CopyOptions,
 ): Promise<CopyResult> {
   const known = ["existing", "onProgress", ...(path === "/copy" ? ["revision"] : []), ...writeOptions];
-  const { existing, revision, onProgress, idempotencyKey, ...call } = checked(options, known);
+  const { existing, revision, onProgress, idempotencyKey, ...call } = checked(options, known, true);
   const isPrefix = isObject(from) && bytesOf(from) === undefined;
-  const name = isPrefix ? checked(from as { readonly prefix: Bytes }, ["prefix"]).prefix : from;
+  const name = isPrefix ? checked(from as { readonly prefix: Bytes }, ["prefix"], true).prefix : from;
   const names = { [isPrefix ? "prefix" : "key"]: encoded(name), to: encoded(to), key_encoding: "base64" };
   let done: CopyResult = { keys: 0, skipped: 0, expired: 0, revision: 0 };
   for (let [cursor, count]: [string | null, number] = ["", 1]; cursor !== null; count += 1) {

@@ -3,7 +3,7 @@
 import { invalid } from "./arguments.ts";
 import { endedError, errorOf, isTransient, RaftError, sentenceOf } from "./errors.ts";
 import { isObject, type JsonObject } from "./json.ts";
-import { Limit, pause } from "./limit.ts";
+import { Limit, pause, timeoutOf } from "./limit.ts";
 
 /** Options of every call. */
 export interface CallOptions {
@@ -181,7 +181,7 @@ export function unexpected(writes: boolean, cause?: unknown): RaftError {
 export function jsonWith<Json = JsonObject>(text: string, ...fields: readonly (keyof Json & string)[]): Json {
   const json: unknown = JSON.parse(text);
   if (!isObject(json) || !fields.every((name) => name in json)) {
-    throw new TypeError(`unknown JSON: ${text.slice(0, 80)}`);
+    throw new TypeError(text.slice(0, 80));
   }
   return json as Json;
 }
@@ -206,7 +206,7 @@ export function headersOf({ token }: Server, { headers }: Pick<ApiRequest, "head
 /** Whether the connection failed before anything was sent. Browsers do not report that. */
 function wasRefused(error: unknown): boolean {
   const { code, cause } = error as { readonly code?: unknown; readonly cause?: { readonly code?: unknown } };
-  return /refused|ENOTFOUND|EAI_AGAIN/i.test(`${String(code)} ${String(cause?.code)}`);
+  return /refused|ENOTFOUND|EAI_AGAIN/i.test([code, cause?.code].join());
 }
 
 export function unreachable({ url }: Server, cause: unknown, writes: boolean, isLate: boolean): RaftError {
@@ -239,16 +239,16 @@ function errorIn(text: string): JsonObject | undefined {
 
 /** The deadline of a call. The caller's signal can end it early. */
 class Deadline {
-  private readonly endMs: number;
+  readonly #endMs: number;
   readonly signal: AbortSignal | undefined;
 
-  constructor({ signal, timeoutMs }: CallOptions, defaultMs: number) {
-    this.signal = signal;
-    this.endMs = Date.now() + (timeoutMs ?? defaultMs);
+  constructor(options: CallOptions, defaultMs: number) {
+    this.signal = options.signal;
+    this.#endMs = Date.now() + timeoutOf(options, defaultMs);
   }
 
   get leftMs(): number {
-    return Math.max(0, this.endMs - Date.now());
+    return Math.max(0, this.#endMs - Date.now());
   }
 
   get isOver(): boolean {

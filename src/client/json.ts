@@ -1,5 +1,6 @@
 /** Translates between the client's types and the JSON of the HTTP API. */
 
+import { invalid, warn } from "./arguments.ts";
 import { bytesOf, fromBase64, textOf, toBase64, utf8 } from "./bytes.ts";
 import { RaftError } from "./errors.ts";
 import type * as types from "./types.ts";
@@ -9,7 +10,7 @@ export type JsonObject = Readonly<Record<string, unknown>>;
 /** The API has other names for these: an object with a member `then` counts as a promise. */
 const names: Readonly<Record<string, string>> = { ttlMs: "ttl", success: "then", failure: "else" };
 /** Throws a `RaftError` for a value that JSON cannot express. */
-export function jsonText(value: unknown, replacer?: typeof refuseOpaque): string {
+export function jsonText(value: unknown, replacer?: typeof checkOpaque): string {
   let cause: unknown;
   try {
     const text = JSON.stringify(value, replacer) as string | undefined;
@@ -21,9 +22,11 @@ export function jsonText(value: unknown, replacer?: typeof refuseOpaque): string
 }
 
 /** A replacer for the caller's own values. `JSON.stringify` writes `{}` for a promise, a map, a set and their like. */
-export function refuseOpaque(_: string, value: unknown): unknown {
+export function checkOpaque(name: string, value: unknown): unknown {
   if (isObject(value) && Symbol.toStringTag in value && Object.keys(value).length === 0) {
-    throw new TypeError("unknown JSON");
+    // Nothing of the whole value would be stored. A field may be a cache that nobody wants to store.
+    if (name === "") throw new TypeError("unknown JSON");
+    warn("A promise, map or set is stored as {}.");
   }
   return value;
 }
@@ -47,9 +50,14 @@ export function toApi(given: object): JsonObject {
     }
     fields[encoding] = "base64";
   }
-  // A missing field must not replace one with the same name in the API.
-  const entries = Object.entries(fields).filter(([, value]) => value !== undefined);
-  return Object.fromEntries(entries.map(([name, value]) => [names[name] ?? snakeCase(name), apiValue(name, value)]));
+  const json = new Map<string, unknown>();
+  for (const [name, value] of Object.entries(fields)) {
+    if (value === undefined) continue;
+    const apiName = names[name] ?? snakeCase(name);
+    if (json.has(apiName)) throw invalid(`\`${name}\` is also given under another name.`);
+    json.set(apiName, apiValue(name, value));
+  }
+  return Object.fromEntries(json);
 }
 
 function snakeCase(name: string): string {

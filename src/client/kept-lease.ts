@@ -142,157 +142,157 @@ interface Place {
 
 class Keeper {
   /** Set once the lock or leadership is held. Another client can release it without revoking the lease. */
-  private place: Place | undefined;
-  private isWorking = false;
-  private readonly api: Api;
-  private readonly kept: Kept;
-  private readonly end: Limit;
-  private readonly stopped = new AbortController();
-  private lost: RaftError | undefined;
+  #place: Place | undefined;
+  #isWorking = false;
+  readonly #api: Api;
+  readonly #kept: Kept;
+  readonly #end: Limit;
+  readonly #stopped = new AbortController();
+  #lost: RaftError | undefined;
   /** Since the last request that renewed the lease was sent. */
-  private renewed: Clock;
+  #renewed: Clock;
 
   constructor(api: Api, kept: Kept, granted: Clock, outer: AbortSignal | undefined) {
-    this.api = api;
-    this.kept = kept;
-    this.end = new Limit(outer);
-    this.renewed = granted;
+    this.#api = api;
+    this.#kept = kept;
+    this.#end = new Limit(outer);
+    this.#renewed = granted;
     // No timer runs while the work blocks the event loop, so the signal reads the clock whenever it is asked.
     const { signal } = this;
     const isAborted = (): boolean => {
-      this.readClock();
+      this.#readClock();
       return signal.reason !== undefined;
     };
     const throwIfAborted = (): void => {
       if (isAborted()) throw signal.reason;
     };
     Object.defineProperties(signal, { aborted: { get: isAborted }, throwIfAborted: { value: throwIfAborted } });
-    void this.keep();
+    void this.#keep();
   }
 
   get lease(): string {
-    return this.kept.lease;
+    return this.#kept.lease;
   }
 
   get signal(): AbortSignal {
-    return this.end.signal;
+    return this.#end.signal;
   }
 
-  private get isKept(): boolean {
-    return !this.stopped.signal.aborted && this.lost === undefined;
+  get #isKept(): boolean {
+    return !this.#stopped.signal.aborted && this.#lost === undefined;
   }
 
   /** Call it before the work. Throws if the lease is lost. */
   begin(place?: Place): void {
-    this.place = place;
-    this.check();
-    this.isWorking = true;
-    if (place !== undefined) void this.watch(place);
+    this.#place = place;
+    this.#check();
+    this.#isWorking = true;
+    if (place !== undefined) void this.#watch(place);
   }
 
   /** Throws if the lease is lost. */
-  private check(): void {
-    this.readClock();
-    if (this.lost !== undefined) throw this.lost;
+  #check(): void {
+    this.#readClock();
+    if (this.#lost !== undefined) throw this.#lost;
   }
 
   /** Revokes the lease. Throws if it, or its place, was lost before. */
   async release(): Promise<void> {
-    this.readClock();
-    this.stopped.abort();
-    this.end.release();
-    const { api, place, lease } = this;
-    if (place !== undefined && this.lost === undefined) {
+    this.#readClock();
+    this.#stopped.abort();
+    this.#end.release();
+    const [api, place, lease] = [this.#api, this.#place, this.lease];
+    if (place !== undefined && this.#lost === undefined) {
       const first = await holder(api, place.kind, place.name, { timeoutMs: confirmMs }).catch((error: unknown) => {
         // Without a response, the clock has decided.
-        if (isAccessLost(error)) this.loseIfEarly(error);
+        if (isAccessLost(error)) this.#loseIfEarly(error);
       });
-      if (first !== undefined && first?.token !== place.token) this.loseIfEarly();
+      if (first !== undefined && first?.token !== place.token) this.#loseIfEarly();
     }
     // Without a response the lease ends by itself.
-    await revokeLease(api, lease, {}).catch((error: unknown) => {
-      if (this.isEnd(error)) this.loseIfEarly(error);
+    await revokeLease(api, lease, this.#lost === undefined ? {} : { timeoutMs: confirmMs }).catch((error: unknown) => {
+      if (this.#isEnd(error)) this.#loseIfEarly(error);
     });
-    this.check();
+    this.#check();
   }
 
   /** Later, the lease may have expired after the work. */
-  private loseIfEarly(cause?: RaftError): void {
-    if (this.renewed.elapsedMs < this.kept.ttlMs) this.lose(cause);
+  #loseIfEarly(cause?: RaftError): void {
+    if (this.#renewed.elapsedMs < this.#kept.ttlMs) this.#lose(cause);
   }
 
-  private readClock(): void {
-    if (this.isKept && this.renewed.elapsedMs >= this.kept.ttlMs * safeShare) this.lose();
+  #readClock(): void {
+    if (this.#isKept && this.#renewed.elapsedMs >= this.#kept.ttlMs * safeShare) this.#lose();
   }
 
-  private isEnd(error: unknown): error is RaftError {
-    return error instanceof RaftError && (error.code === "lease_not_found" || error.code === this.kept.lost);
+  #isEnd(error: unknown): error is RaftError {
+    return error instanceof RaftError && (error.code === "lease_not_found" || error.code === this.#kept.lost);
   }
 
-  private async keep(): Promise<void> {
-    const { ttlMs } = this.kept;
-    let asked = this.renewed;
-    while (this.isKept) {
-      await pause(ttlMs / ticks, this.stopped.signal);
-      this.readClock();
+  async #keep(): Promise<void> {
+    const { ttlMs } = this.#kept;
+    let asked = this.#renewed;
+    while (this.#isKept) {
+      await pause(ttlMs / ticks, this.#stopped.signal);
+      this.#readClock();
       if (asked.elapsedMs < ttlMs * renewedShare) continue;
       asked = new Clock();
       // A response may be slow, and the clock must be checked meanwhile.
-      void this.renew(asked);
+      void this.#renew(asked);
     }
   }
 
   /** A renewal notices a release only after a part of the lifetime. It still does if this watch fails. */
-  private async watch({ key }: Place): Promise<void> {
-    const { signal } = this.stopped;
+  async #watch({ key }: Place): Promise<void> {
+    const { signal } = this.#stopped;
     await pause(unwatchedMs, signal);
-    while (this.isKept) {
+    while (this.#isKept) {
       try {
-        const watch = await new RaftWatch(this.api.server, { key, signal }).start();
+        const watch = await new RaftWatch(this.#api.server, { key, signal }).start();
         // The place may have ended before the watch began.
-        void this.renew(new Clock());
+        void this.#renew(new Clock());
         for await (const message of watch) {
-          if (message.type === "changes" && message.changes.some(({ type }) => type === "delete")) this.failed();
+          if (message.type === "changes" && message.changes.some(({ type }) => type === "delete")) this.#failed();
         }
       } catch (error) {
-        if (isAccessLost(error)) this.failed(error);
+        if (isAccessLost(error)) this.#failed(error);
       }
-      await pause(this.kept.ttlMs / ticks, signal);
+      await pause(this.#kept.ttlMs / ticks, signal);
     }
   }
 
   /** After the work, `release` decides. */
-  private failed(cause?: RaftError): void {
-    if (this.isKept) this.lose(cause);
+  #failed(cause?: RaftError): void {
+    if (this.#isKept) this.#lose(cause);
   }
 
-  private async renew(sent: Clock): Promise<void> {
-    const { api, place, lease } = this;
-    const options = { timeoutMs: this.kept.ttlMs * renewedShare, signal: this.stopped.signal };
+  async #renew(sent: Clock): Promise<void> {
+    const [api, place, lease] = [this.#api, this.#place, this.lease];
+    const options = { timeoutMs: this.#kept.ttlMs * renewedShare, signal: this.#stopped.signal };
     try {
       await (place ? renewPlace(api, place.kind, place.name, place, options) : keepAlive(api, lease, options));
       // A late response proves only that the lease was alive when the request was sent.
-      if (sent.elapsedMs < this.renewed.elapsedMs) this.renewed = sent;
+      if (sent.elapsedMs < this.#renewed.elapsedMs) this.#renewed = sent;
     } catch (error) {
       // While the caller waits in the queue, it gets such an error unchanged.
-      if (this.isEnd(error) || (this.isWorking && isAccessLost(error))) this.failed(error);
+      if (this.#isEnd(error) || (this.#isWorking && isAccessLost(error))) this.#failed(error);
     }
   }
 
-  private lose(cause?: RaftError): void {
-    if (this.lost !== undefined) return;
+  #lose(cause?: RaftError): void {
+    if (this.#lost !== undefined) return;
     const sentence = "The lease was lost before the work was done.";
-    this.lost = new RaftError(this.kept.lost, sentence, { ambiguous: true, cause });
-    this.end.abort(this.lost);
+    this.#lost = new RaftError(this.#kept.lost, sentence, { ambiguous: true, cause });
+    this.#end.abort(this.#lost);
   }
 }
 
 /** Measures time with two clocks, because one stops while the machine sleeps and the other can be set back. */
 class Clock {
-  private readonly startMs = performance.now();
-  private readonly startDateMs = Date.now();
+  readonly #startMs = performance.now();
+  readonly #startDateMs = Date.now();
 
   get elapsedMs(): number {
-    return Math.max(performance.now() - this.startMs, Date.now() - this.startDateMs);
+    return Math.max(performance.now() - this.#startMs, Date.now() - this.#startDateMs);
   }
 }

@@ -3,21 +3,28 @@
 /** A timer with a longer delay fires at once. */
 const maxTimerMs = 2 ** 31 - 1;
 
+/** The option may be text, because it often comes from a variable. */
+export function timeoutOf({ timeoutMs }: { readonly timeoutMs?: unknown }, defaultMs: number): number {
+  return Number(timeoutMs ?? defaultMs);
+}
+
 export class Limit {
-  private readonly controller = new AbortController();
-  private readonly outer: AbortSignal | undefined;
-  private timer: ReturnType<typeof setTimeout> | undefined;
+  readonly #controller = new AbortController();
+  readonly #outer: AbortSignal | undefined;
+  #timer: ReturnType<typeof setTimeout> | undefined;
 
   /** Call `release` when the work is done. */
   constructor(outer: AbortSignal | undefined, ms?: number) {
-    this.outer = outer;
-    if (ms !== undefined) this.abortIn(ms);
+    // Vue wraps objects in proxies, which have no private members, but leaves a sealed object and its parts alone.
+    Object.seal(this);
+    this.#outer = outer;
+    if (ms !== undefined) this.#abortIn(ms);
     outer?.addEventListener("abort", this.abort);
     if (outer?.aborted === true) this.abort();
   }
 
   get signal(): AbortSignal {
-    return this.controller.signal;
+    return this.#controller.signal;
   }
 
   get isOver(): boolean {
@@ -25,23 +32,23 @@ export class Limit {
   }
 
   readonly abort = (reason?: unknown): void => {
-    this.controller.abort(reason instanceof Error ? reason : this.outer?.reason);
+    this.#controller.abort(reason instanceof Error ? reason : this.#outer?.reason);
     this.release();
   };
 
   /** From now on only the other signal counts. */
   stopClock(): void {
-    if (this.timer !== undefined) clearTimeout(this.timer);
+    if (this.#timer !== undefined) clearTimeout(this.#timer);
   }
 
   release(): void {
     this.stopClock();
-    this.outer?.removeEventListener("abort", this.abort);
+    this.#outer?.removeEventListener("abort", this.abort);
   }
 
-  private abortIn(ms: number): void {
-    const next = ms > maxTimerMs ? () => this.abortIn(ms - maxTimerMs) : this.abort;
-    this.timer = setTimeout(next, Math.min(ms, maxTimerMs));
+  #abortIn(ms: number): void {
+    const next = ms > maxTimerMs ? () => this.#abortIn(ms - maxTimerMs) : this.abort;
+    this.#timer = setTimeout(next, Math.min(ms, maxTimerMs));
   }
 }
 

@@ -15,71 +15,73 @@ const pongTimeoutMs = 15_000;
  * waiting node soon sees two of them.
  */
 export class Pinger {
-  private readonly send: (text: string) => void;
-  private readonly onLost: () => void;
+  readonly #send: (text: string) => void;
+  readonly #onLost: () => void;
   /** `received`: the `pong` has arrived, behind messages that the reader has not taken yet. */
-  private state: "idle" | "asking" | "received" | "stopped" = "idle";
-  private timer: ReturnType<typeof setTimeout> | undefined;
-  private delayMs = idleMs;
+  #state: "idle" | "asking" | "received" | "stopped" = "idle";
+  #timer: ReturnType<typeof setTimeout> | undefined;
+  #delayMs = idleMs;
   /** Read since the last `ping`. */
-  private chars = 0;
-  private isSilent = false;
+  #chars = 0;
+  #isSilent = false;
 
   constructor(send: (text: string) => void, onLost: () => void) {
-    this.send = send;
-    this.onLost = onLost;
-    this.ping();
+    // Vue wraps objects in proxies, which have no private members, but leaves a sealed object and its parts alone.
+    Object.seal(this);
+    this.#send = send;
+    this.#onLost = onLost;
+    this.#ping();
   }
 
   /** Call it for each message that arrives. */
   arrived(text: string): void {
-    this.isSilent = false;
-    if (text !== "pong" || this.state !== "asking") return;
-    this.state = "received";
-    this.stopClock();
+    this.#isSilent = false;
+    if (text !== "pong" || this.#state !== "asking") return;
+    this.#state = "received";
+    this.#stopClock();
   }
 
   /** Call it when the reader takes a message, and for a `pong` when it has taken all earlier ones. */
   read(text: string): void {
     if (text === "pong") {
-      if (this.state === "received") this.schedulePing();
+      if (this.#state === "received") this.#schedulePing();
       return;
     }
-    this.chars += text.length;
-    const delayMs = this.chars >= burstChars ? 0 : busyMs;
-    if (delayMs >= this.delayMs) return;
-    this.delayMs = delayMs;
-    if (this.state === "idle") this.schedulePing();
+    this.#chars += text.length;
+    const delayMs = this.#chars >= burstChars ? 0 : busyMs;
+    if (delayMs >= this.#delayMs) return;
+    this.#delayMs = delayMs;
+    if (this.#state === "idle") this.#schedulePing();
   }
 
   stop(): void {
-    this.state = "stopped";
-    this.stopClock();
+    this.#state = "stopped";
+    this.#stopClock();
   }
 
-  private schedulePing(): void {
-    this.state = "idle";
-    this.stopClock();
+  #schedulePing(): void {
+    this.#state = "idle";
+    this.#stopClock();
     // Browsers delay the timers of a page in the background.
-    if (this.delayMs === 0) this.ping();
-    else this.timer = setTimeout(() => this.ping(), this.delayMs);
+    if (this.#delayMs === 0) this.#ping();
+    else this.#timer = setTimeout(() => this.#ping(), this.#delayMs);
   }
 
-  private ping(): void {
-    this.state = "asking";
-    this.chars = 0;
-    this.delayMs = Math.min(idleMs, Math.max(2, 2 * this.delayMs));
-    this.awaitPong();
-    this.send("ping");
+  #ping(): void {
+    this.#state = "asking";
+    this.#chars = 0;
+    this.#delayMs = Math.min(idleMs, Math.max(2, 2 * this.#delayMs));
+    this.#awaitPong();
+    this.#send("ping");
   }
 
   /** On a slow line the `pong` may be far behind other data. */
-  private awaitPong(): void {
-    this.isSilent = true;
-    this.timer = setTimeout(() => (this.isSilent ? this.onLost() : this.awaitPong()), pongTimeoutMs);
+  #awaitPong(): void {
+    this.#isSilent = true;
+    this.#timer = setTimeout(() => (this.#isSilent ? this.#onLost() : this.#awaitPong()), pongTimeoutMs);
   }
 
-  private stopClock(): void {
-    if (this.timer !== undefined) clearTimeout(this.timer);
+  #stopClock(): void {
+    if (this.#timer !== undefined) clearTimeout(this.#timer);
   }
 }

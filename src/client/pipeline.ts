@@ -3,7 +3,7 @@
 import { endedError, errorOf, isTransient, RaftError } from "./errors.ts";
 import { type CallOptions, decoded, jsonWith, lineError, type Server, withAmbiguity } from "./http.ts";
 import { type JsonObject, jsonText } from "./json.ts";
-import { Limit, pause } from "./limit.ts";
+import { Limit, pause, timeoutOf } from "./limit.ts";
 import { hasSockets, openSocket, type Socket } from "./socket.ts";
 
 /** The server accepts 1,000 pending commands, in 8 MiB. */
@@ -38,44 +38,44 @@ interface Command {
 
 /** All calls pass one queue, so a request never overtakes a command of the WebSocket, nor the reverse. */
 export class Pipeline {
-  private readonly server: Server;
-  private readonly openSession: () => Promise<string>;
+  readonly #server: Server;
+  readonly #openSession: () => Promise<string>;
   /** Pending commands, in order. The first `sent` of them are in flight. */
-  private waiting: Command[] = [];
-  private sent = 0;
-  private sentChars = 0;
-  private id = 0;
-  private session: string | undefined;
-  private socket: Socket | undefined;
+  #waiting: Command[] = [];
+  #sent = 0;
+  #sentChars = 0;
+  #id = 0;
+  #session: string | undefined;
+  #socket: Socket | undefined;
   /** Whether the queue waits for a connection or for requests. */
-  private isBusy = false;
-  private isClosing = false;
+  #isBusy = false;
+  #isClosing = false;
   /** Null once a WebSocket has opened. */
-  private refusals: number | null = 0;
+  #refusals: number | null = 0;
 
   /** @param openSession makes repeated commands take effect once */
   constructor(server: Server, openSession: () => Promise<string>) {
-    this.server = server;
-    this.openSession = openSession;
+    this.#server = server;
+    this.#openSession = openSession;
   }
 
   /** False where there are no WebSockets: each call is a request then. */
   get isStreaming(): boolean {
-    return hasSockets(this.server) && (this.refusals ?? 0) < maxRefusals;
+    return hasSockets(this.#server) && (this.#refusals ?? 0) < maxRefusals;
   }
 
   async run<Result>(transports: Transports<Result>, options: CallOptions): Promise<Result> {
     if (!this.isStreaming) return await transports.request(options);
     const { writes, line } = transports;
-    const timeoutMs = options.timeoutMs ?? this.server.timeoutMs;
+    const timeoutMs = timeoutOf(options, this.#server.timeoutMs);
     const endMs = Date.now() + timeoutMs;
     const limit = new Limit(options.signal, timeoutMs);
     try {
       return await new Promise<Result>((resolve, reject) => {
         if (limit.isOver) throw endedError(options.signal, false);
-        this.id += 1;
+        this.#id += 1;
         const command: Command = {
-          text: line === undefined ? "" : jsonText({ id: this.id, ...line.operation }),
+          text: line === undefined ? "" : jsonText({ id: this.#id, ...line.operation }),
           writes,
           wasSent: false,
           isGivenUp: false,
@@ -89,11 +89,11 @@ export class Pipeline {
             return await result.then(() => true, isResponse);
           },
         };
-        limit.signal.addEventListener("abort", () => this.giveUp(command, options.signal));
-        this.waiting.push(command);
-        this.isClosing = false;
+        limit.signal.addEventListener("abort", () => this.#giveUp(command, options.signal));
+        this.#waiting.push(command);
+        this.#isClosing = false;
         // Calls of the same moment share a message.
-        queueMicrotask(() => this.proceed());
+        queueMicrotask(() => this.#proceed());
       });
     } finally {
       limit.release();
@@ -102,95 +102,95 @@ export class Pipeline {
 
   /** Ends the WebSocket as soon as no call waits. */
   close(): void {
-    this.isClosing = true;
-    this.proceed();
+    this.#isClosing = true;
+    this.#proceed();
   }
 
-  private proceed(): void {
-    if (this.isBusy) return;
-    if (this.socket === undefined) this.waiting = this.waiting.filter(({ isGivenUp }) => !isGivenUp);
-    const [first] = this.waiting;
-    if (this.isClosing && this.waiting.every(({ isGivenUp }) => isGivenUp)) this.socket?.close();
+  #proceed(): void {
+    if (this.#isBusy) return;
+    if (this.#socket === undefined) this.#waiting = this.#waiting.filter(({ isGivenUp }) => !isGivenUp);
+    const [first] = this.#waiting;
+    if (this.#isClosing && this.#waiting.every(({ isGivenUp }) => isGivenUp)) this.#socket?.close();
     if (first === undefined) return;
-    if (!this.isStreaming) this.during(this.request(this.waiting.length));
-    else if (first.text === "") this.during(this.request(this.waiting.findIndex(({ text }) => text !== "")));
-    else if (this.socket === undefined) this.during(this.connect());
-    else this.flush(this.socket);
+    if (!this.isStreaming) this.#during(this.#request(this.#waiting.length));
+    else if (first.text === "") this.#during(this.#request(this.#waiting.findIndex(({ text }) => text !== "")));
+    else if (this.#socket === undefined) this.#during(this.#connect());
+    else this.#flush(this.#socket);
   }
 
-  private during(work: Promise<unknown>): void {
-    this.isBusy = true;
+  #during(work: Promise<unknown>): void {
+    this.#isBusy = true;
     void work.finally(() => {
-      this.isBusy = false;
-      this.proceed();
+      this.#isBusy = false;
+      this.#proceed();
     });
   }
 
   /** Sends the first commands as concurrent requests. A negative count means all. */
-  private async request(count: number): Promise<boolean> {
-    const commands = this.waiting.splice(0, count < 0 ? Infinity : count);
+  async #request(count: number): Promise<boolean> {
+    const commands = this.#waiting.splice(0, count < 0 ? Infinity : count);
     return (await Promise.all(commands.map((command) => command.request()))).includes(true);
   }
 
   /** Without a WebSocket the first command is sent as a request, which also reports the cause to its caller. */
-  private async connect(): Promise<void> {
-    this.socket = await this.dial().catch(() => undefined);
-    if (this.socket !== undefined) {
-      this.refusals = null;
-      this.waiting = this.waiting.filter(({ isGivenUp }) => !isGivenUp);
-      void this.read(this.socket);
+  async #connect(): Promise<void> {
+    this.#socket = await this.#dial().catch(() => undefined);
+    if (this.#socket !== undefined) {
+      this.#refusals = null;
+      this.#waiting = this.#waiting.filter(({ isGivenUp }) => !isGivenUp);
+      void this.#read(this.#socket);
       return;
     }
     // Only a stream of the session can repeat a write safely.
-    if (this.waiting.some(isAmbiguous)) await pause(retryMs * (0.5 + Math.random()), undefined);
-    else if ((await this.request(1)) && this.refusals !== null) this.refusals += 1;
+    if (this.#waiting.some(isAmbiguous)) await pause(retryMs * (0.5 + Math.random()), undefined);
+    else if ((await this.#request(1)) && this.#refusals !== null) this.#refusals += 1;
   }
 
-  private async dial(): Promise<Socket | undefined> {
-    this.session ??= await this.openSession();
-    const wanted = { path: "/stream", query: { session: this.session } };
-    return await openSocket(this.server, wanted, new AbortController().signal);
+  async #dial(): Promise<Socket | undefined> {
+    this.#session ??= await this.#openSession();
+    const wanted = { path: "/stream", query: { session: this.#session } };
+    return await openSocket(this.#server, wanted, new AbortController().signal);
   }
 
-  private flush(socket: Socket): void {
-    while (socket.ended === undefined && this.sentChars < maxPendingChars) {
+  #flush(socket: Socket): void {
+    while (!socket.hasEnded && this.#sentChars < maxPendingChars) {
       const lines: string[] = [];
       let chars = 0;
-      for (const { text } of this.waiting.slice(this.sent, maxPending)) {
+      for (const { text } of this.#waiting.slice(this.#sent, maxPending)) {
         if (text === "" || (lines.length > 0 && chars + text.length > maxMessageChars)) break;
         chars += text.length;
         lines.push(text);
       }
       if (lines.length === 0) return;
-      this.sent += lines.length;
-      this.sentChars += chars;
+      this.#sent += lines.length;
+      this.#sentChars += chars;
       socket.send(lines.join("\n"));
     }
   }
 
-  private async read(socket: Socket): Promise<void> {
+  async #read(socket: Socket): Promise<void> {
     for (let text = await socket.next(); text !== undefined; text = await socket.next()) {
-      if (!text.split("\n").every((line) => this.take(line))) break;
-      this.proceed();
+      if (!text.split("\n").every((line) => this.#take(line))) break;
+      this.#proceed();
     }
     socket.close();
-    this.socket = undefined;
+    this.#socket = undefined;
     // The session makes it safe to send the rest again.
-    for (const command of this.waiting.slice(0, this.sent)) command.wasSent = true;
-    this.resetSent();
-    this.proceed();
+    for (const command of this.#waiting.slice(0, this.#sent)) command.wasSent = true;
+    this.#resetSent();
+    this.#proceed();
   }
 
   /** Returns false if the rest of the connection must be ignored. */
-  private take(line: string): boolean {
-    const command = this.sent > 0 ? this.waiting[0] : undefined;
+  #take(line: string): boolean {
+    const command = this.#sent > 0 ? this.#waiting[0] : undefined;
     if (command === undefined) return true;
     let isOurs = true;
     try {
       const reply = decoded(command.writes, () => jsonWith(line));
       const error = reply["error"] as JsonObject | undefined;
       if (error?.["code"] === "session_expired") {
-        this.renewSession(errorOf(error));
+        this.#renewSession(errorOf(error));
         return false;
       }
       if (error === undefined) command.resolve(reply);
@@ -199,9 +199,9 @@ export class Pipeline {
       command.reject(error);
       isOurs = false;
     }
-    this.waiting.shift();
-    this.sent -= 1;
-    this.sentChars -= command.text.length;
+    this.#waiting.shift();
+    this.#sent -= 1;
+    this.#sentChars -= command.text.length;
     return isOurs;
   }
 
@@ -209,27 +209,27 @@ export class Pipeline {
    * Commands that this connection sent after the session expired had no effect. Writes of earlier connections may have had
    * one.
    */
-  private renewSession(error: RaftError): void {
-    for (const command of this.waiting.filter(isAmbiguous)) command.reject(withAmbiguity(error, true));
-    this.waiting = this.waiting.filter((command) => !isAmbiguous(command));
-    this.resetSent();
-    this.session = undefined;
+  #renewSession(error: RaftError): void {
+    for (const command of this.#waiting.filter(isAmbiguous)) command.reject(withAmbiguity(error, true));
+    this.#waiting = this.#waiting.filter((command) => !isAmbiguous(command));
+    this.#resetSent();
+    this.#session = undefined;
   }
 
-  private resetSent(): void {
-    this.sent = 0;
-    this.sentChars = 0;
+  #resetSent(): void {
+    this.#sent = 0;
+    this.#sentChars = 0;
   }
 
   /** A command that was not sent must not be sent later. */
-  private giveUp(command: Command, signal: AbortSignal | undefined): void {
-    const index = this.waiting.indexOf(command);
+  #giveUp(command: Command, signal: AbortSignal | undefined): void {
+    const index = this.#waiting.indexOf(command);
     if (index < 0) return;
-    const isSent = index < this.sent;
-    if (!isSent) this.waiting.splice(index, 1);
+    const isSent = index < this.#sent;
+    if (!isSent) this.#waiting.splice(index, 1);
     command.isGivenUp = true;
     command.reject(endedError(signal, command.writes && (isSent || command.wasSent)));
-    queueMicrotask(() => this.proceed());
+    queueMicrotask(() => this.#proceed());
   }
 }
 

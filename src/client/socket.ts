@@ -10,14 +10,8 @@ interface PlainSocket {
   close(code?: number, reason?: string): void;
   /** Starts the delivery of messages in Cloudflare's runtime. */
   accept?(): void;
-  addEventListener(type: "open" | "error", listener: () => void): void;
+  addEventListener(type: "open" | "close" | "error", listener: () => void): void;
   addEventListener(type: "message", listener: (event: { readonly data: unknown }) => void): void;
-  addEventListener(type: "close", listener: (event: SocketEnd) => void): void;
-}
-
-export interface SocketEnd {
-  readonly code: number;
-  readonly reason: string;
 }
 
 const openMs = 15_000;
@@ -92,71 +86,68 @@ async function dialed(
 }
 
 export class Socket {
-  /** Set when the connection has ended. */
-  ended: SocketEnd | undefined;
-  private readonly socket: PlainSocket;
-  private readonly signal: AbortSignal;
-  private readonly pinger: Pinger;
+  hasEnded = false;
+  readonly #socket: PlainSocket;
+  readonly #signal: AbortSignal;
+  readonly #pinger: Pinger;
   /** A `pong` stays in order with the messages, so that unread messages are not acknowledged. */
-  private readonly arrived: string[] = [];
-  private wake: () => void = () => {};
+  readonly #arrived: string[] = [];
+  #wake: () => void = () => {};
 
   constructor(socket: PlainSocket, signal: AbortSignal) {
-    this.socket = socket;
-    this.signal = signal;
-    socket.addEventListener("message", ({ data }) => this.take(String(data)));
-    socket.addEventListener("close", ({ code, reason }) => this.end({ code, reason }));
-    socket.addEventListener("error", () => this.end(lost));
+    this.#socket = socket;
+    this.#signal = signal;
+    socket.addEventListener("message", ({ data }) => this.#take(String(data)));
+    socket.addEventListener("close", () => this.#end());
+    socket.addEventListener("error", () => this.#end());
     signal.addEventListener("abort", this.close);
     socket.accept?.();
-    this.pinger = new Pinger((text) => this.send(text), this.close);
+    this.#pinger = new Pinger((text) => this.send(text), this.close);
   }
 
   /** Waits for the next message. Undefined after the last. */
   async next(): Promise<string | undefined> {
-    while (this.arrived.length === 0 && this.ended === undefined) {
-      await new Promise<void>((resolve) => (this.wake = resolve));
+    while (this.#arrived.length === 0 && !this.hasEnded) {
+      await new Promise<void>((resolve) => (this.#wake = resolve));
     }
-    const text = this.arrived.shift();
-    if (text !== undefined) this.pinger.read(text);
-    this.passPongs();
+    const text = this.#arrived.shift();
+    if (text !== undefined) this.#pinger.read(text);
+    this.#passPongs();
     return text;
   }
 
   send(text: string): void {
     try {
-      this.socket.send(text);
+      this.#socket.send(text);
     } catch {
       // Cloudflare's runtime throws once the connection has ended. An event reports that.
     }
   }
 
   readonly close = (): void => {
-    if (this.ended !== undefined) return;
-    this.end(lost);
-    this.socket.close(1000);
+    if (this.hasEnded) return;
+    this.#end();
+    this.#socket.close(1000);
   };
 
-  private take(text: string): void {
-    this.pinger.arrived(text);
-    this.arrived.push(text);
-    this.passPongs();
-    this.wake();
+  #take(text: string): void {
+    this.#pinger.arrived(text);
+    this.#arrived.push(text);
+    this.#passPongs();
+    this.#wake();
   }
 
-  private passPongs(): void {
-    while (this.arrived[0] === "pong") {
-      this.arrived.shift();
-      this.pinger.read("pong");
+  #passPongs(): void {
+    while (this.#arrived[0] === "pong") {
+      this.#arrived.shift();
+      this.#pinger.read("pong");
     }
   }
 
-  private end(ended: SocketEnd): void {
-    this.ended ??= ended;
-    this.pinger.stop();
-    this.signal.removeEventListener("abort", this.close);
-    this.wake();
+  #end(): void {
+    this.hasEnded = true;
+    this.#pinger.stop();
+    this.#signal.removeEventListener("abort", this.close);
+    this.#wake();
   }
 }
-
-const lost: SocketEnd = { code: 1006, reason: "" };

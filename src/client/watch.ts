@@ -34,13 +34,13 @@ export class RaftWatch implements AsyncIterable<WatchMessage> {
   private id: string | undefined;
 
   constructor(server: Server, given: WatchOptions & CallOptions) {
-    const { after, signal, timeoutMs = server.timeoutMs, ...options } = checked(given, watchOptions);
-    this.timeoutMs = timeoutMs;
+    const { after, signal, timeoutMs, ...options } = checked(given, watchOptions);
+    this.timeoutMs = timeoutMs ?? server.timeoutMs;
     this.server = server;
     this.query = queryOf(options);
     this.id = after;
     this.end = new Limit(signal);
-    this.messages = resume(() => this.open(), this.end, timeoutMs);
+    this.messages = resume(() => this.open(), this.end, this.timeoutMs);
   }
 
   /** Waits until the watch has started. */

@@ -1,7 +1,7 @@
 /** Sends writes, each of which takes effect once even if it is retried. */
 
 import type { Api } from "./api.ts";
-import { checkArguments, checked, invalid, writeOptions } from "./arguments.ts";
+import { checkArguments, checked, invalid, warn, writeOptions } from "./arguments.ts";
 import { RaftError, sentenceOf } from "./errors.ts";
 import { type CallOptions, jsonWith, lineError } from "./http.ts";
 import { isObject, type JsonObject, jsonText, resultOf, toApi, type TxnJson, txnResultOf } from "./json.ts";
@@ -16,14 +16,14 @@ const txnFields = ["if", "success", "failure", "then", "else"];
 
 export async function transact(api: Api, txn: Txn, options: WriteOptions & CallOptions): Promise<TxnResult> {
   const { idempotencyKey } = checked(options, writeOptions);
-  const writes = hasWrites(checked(txn, txnFields));
-  const request = (left: CallOptions): Promise<TxnResult> => {
+  const writes = hasWrites(checked(txn, txnFields, true));
+  const request = async (left: CallOptions): Promise<TxnResult> => {
     const wanted = { method: "POST", path: "/txn", body: jsonText(toApi(txn)), writes } as const;
     const decode = (text: string): TxnResult => {
       const json = jsonWith<TxnJson & { readonly revision: number }>(text, "succeeded", "revision");
       return { ...txnResultOf(json), revision: json.revision };
     };
-    return writes ? api.writeNow(wanted, left, decode) : api.call(wanted, left, decode);
+    return await (writes ? api.writeNow(wanted, left, decode) : api.call(wanted, left, decode));
   };
   const line = api.pipeline === null || idempotencyKey !== undefined ? undefined : lineOf(api, txn, writes);
   return await api.inOrder({ writes, line, request }, options);
@@ -138,12 +138,14 @@ function hasWrites(txn: Txn): boolean {
   const branches = Object.entries(txn).filter(([name]) => name !== "if");
   const operations = branches.flatMap(([, list = []]) => list as readonly Operation[]);
   for (const operation of operations) checkOperation(operation);
-  return operations.some((one) => ("txn" in one ? hasWrites(checked(one.txn, txnFields)) : !("get" in one)));
+  return operations.some((one) => ("txn" in one ? hasWrites(checked(one.txn, txnFields, true)) : !("get" in one)));
 }
 
 function checkOperation(operation: unknown): void {
   if (!isObject(operation)) throw invalid("An operation must be an object, such as { put: { key, value } }.");
-  // A bound without a value may come from a variable that was never set, and would delete to the end of the store.
+  // A bound without a value may come from a variable that was never set, and deletes to the end of the store.
   const { start, end } = { start: "", end: "", ...(operation as { readonly delete?: object }).delete };
-  if ([start, end].some(Boolean)) checkArguments({ start, end });
+  if (![start, end].some(Boolean)) return;
+  if ([start, end].includes(undefined as never)) warn("An undefined start or end of a deletion is no bound.");
+  else checkArguments({ start, end });
 }

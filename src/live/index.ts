@@ -270,9 +270,10 @@ export function live<State = unknown, Message = unknown, Data = unknown>(
   options: LiveOptions<State, Message, Data> = {},
 ): LiveConnection {
   if (typeof options !== "object") throw new TypeError("The options must be an object, such as { onMessage }.");
-  // An instance of a class may have fields of its own beside its handlers.
+  // An instance of a class may have methods of its own beside its handlers, and any object may have fields.
   const names = Object.getPrototypeOf(options) === Object.prototype ? Object.keys(options) : [];
-  const unknown = names.find((name) => !handlers.includes(name));
+  const isHandler = (name: string): boolean => /^on/i.test(name) && typeof Reflect.get(options, name) === "function";
+  const unknown = names.find((name) => isHandler(name) && !handlers.includes(name));
   if (unknown !== undefined) throw new TypeError(`Unknown option ${unknown}. Use ${handlers.join(", ")}.`);
   const { location } = globalThis as { readonly location?: { readonly href: string } };
   return new LiveConnection(new URL(url, location?.href), options);

@@ -1,6 +1,6 @@
 /** Tests that arguments that make no sense are refused at once, with a `RaftError`. */
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { connect, type Fetch, type RaftClient, RaftError } from "../../src/client/index.ts";
 import { TestWorker } from "../cluster/test-worker.ts";
 
@@ -84,13 +84,13 @@ const calls: Readonly<Record<Exclude<keyof RaftClient, "bookmark" | "close">, re
   withLeadership: ["l", work],
 };
 
-test.each(Object.entries(calls))("%s accepts no options that it would ignore", async (method, values) => {
+test.each(Object.entries(calls))("%s refuses options that it would misread", async (method, values) => {
   const call = (options: unknown): unknown => (raft as unknown as Loose)[method]?.(...values, options);
   for (const options of ["c/", 60, null, new Date(), AbortSignal.abort(), ["a"]]) {
     await expect(call(options)).rejects.toThrow("invalid_parameter: The options must be an object");
   }
-  await expect(call({ prefx: "c/" })).rejects.toThrow("prefx");
-  for (const timeoutMs of [0, -1, Number.NaN, "5000", null]) {
+  await expect(call({ timeuotMs: 5, singal: 1 })).rejects.toThrow(/timeuotMs|singal/);
+  for (const timeoutMs of method.startsWith("with") ? [] : [0, -1, Number.NaN, "5s", ""]) {
     await expect(call({ timeoutMs })).rejects.toThrow("`timeoutMs`");
   }
   await expect(call({ signal: new AbortController() })).rejects.toThrow("`signal` must be an AbortSignal");
@@ -108,13 +108,18 @@ test.each<[string, readonly unknown[], string]>([
   ["put", ["a", "1", { idempotencyKey: "a\nb" }], "`idempotencyKey` must be one line"],
   ["txn", [{ compare: [], success: [{ delete: { key: "a" } }] }], "Unknown option `compare`"],
   ["txn", [{ success: { get: { key: "a" } } }], "`success` must be an array"],
-  ["deleteMany", [{ start: "b", end: undefined }], "`end` must be text or bytes"],
+  ["txn", [{ success: [], failure: [], else: [] }], "`else` is also given under another name"],
+  ["txn", [{ success: [{ txn: { else: [], failure: [] } }] }], "`failure` is also given"],
+  ["put", ["a", "1", { ttlMs: 1000, ttl: "1h" }], "`ttl` is also given"],
+  ["list", [{ prefx: "c/" }], "Unknown option `prefx`"],
+  ["lock", ["l", { ttl: 5 }], "Unknown option `ttl`"],
+  ["copy", ["a", "b", { overwrite: true }], "Unknown option `overwrite`"],
   ["txn", [{ success: [{ delete: { start: "b", end: null } }] }], "`end` must be text or bytes"],
   ["batch", [[{ delete: { start: null, end: "c" } }]], "`start` must be text or bytes"],
   ["copy", ["a", "b", { revision: Number.NaN }], "revision must be an integer"],
   ["move", ["a", "\uD800"], "unpaired surrogate"],
   ["putJson", ["a", Promise.resolve(1)], "serialized as JSON"],
-  ["putJson", ["a", { users: new Map([[1, 2]]) }], "serialized as JSON"],
+  ["putJson", ["a", new Map([[1, 2]])], "serialized as JSON"],
   ["batch", [["a"]], "An operation must be an object"],
   ["revert", ["a", 1, { ifRevision: 2, ifPresent: true }], "Use only one"],
   ["history", [".."], "invalid_key"],
@@ -122,23 +127,51 @@ test.each<[string, readonly unknown[], string]>([
   ["lock", ["l", { value: { host: "a" } }], "`value` must be text or bytes"],
   ["withLock", ["l", { ttlMs: 1000 }, work], "`work` must be a function"],
   ["withLock", ["l", work, { waitMs: "5000" }], "`waitMs` must be a number"],
-  ["withLease", [work, { waitMs: 5 }], "Unknown option `waitMs`"],
 ])("%s refuses %j", async (method, values, message) => {
   await expect((raft as unknown as Loose)[method]?.(...values)).rejects.toThrow(message);
 });
 
 test.each([
   "http://example.com",
-  { adress: "a" },
-  { timeoutMs: "5000" },
-  { attempts: 0 },
+  { gruop: "a" },
+  { URL: "a" },
+  { timeout: 5000 },
+  { attempts: "many" },
   { fetch: {} },
   { cache: "no" },
-  { group: null },
   { group: Number.NaN },
   { group: { name: "a" } },
   { group: false },
 ])("connect refuses %j", (options) => expect(() => connect(options as never)).toThrow(RaftError));
+
+const loose = raft as unknown as Loose;
+const looseOf = (options: object): RaftClient => connect({ fetch, ...options });
+
+test.each<[string, () => unknown, string?]>([
+  ["numbers as text", () => looseOf({ timeoutMs: "5000", attempts: "3" }).put("a", "1")],
+  ["no repetition", () => looseOf({ attempts: 0 }).get("a")],
+  ["no bookmark", () => looseOf({ bookmark: null }).get("a", { consistency: "stale" })],
+  ["null options", () => loose["put"]?.("a", "1", { signal: null, timeoutMs: null, ifAbsent: null })],
+  ["a number as a name", () => loose["withLock"]?.(7, work)],
+  ["a whole configuration", () => looseOf({ port: 3000 }).get("a"), "Unknown option `port`"],
+  ["the options of a write", () => loose["get"]?.("a", { idempotencyKey: "k" }), "`idempotencyKey`"],
+  ["the options of a lock", () => loose["withLease"]?.(work, { waitMs: 5 }), "`waitMs`"],
+  ["the group null", () => looseOf({ group: null }).get("a"), 'The group is "null"'],
+  ["an open bound", () => loose["deleteMany"]?.({ start: "z", end: undefined }), "no bound"],
+  ["a map in a field", () => raft.putJson("a", { cache: new Map() }), "as {}"],
+])("a program of an earlier release can pass %s", async (_, call, warning) => {
+  const warn = vi.spyOn(console, "warn").mockImplementation(() => {});
+  await call();
+  await call();
+  expect(warn).toHaveBeenCalledTimes(warning === undefined ? 0 : 1);
+  expect(warn.mock.calls.join()).toContain(warning ?? "");
+  warn.mockRestore();
+});
+
+test("a timeout as text is not joined to other numbers", async () => {
+  const silent: Fetch = (_, { signal }) => new Promise((__, reject) => signal?.addEventListener("abort", reject));
+  await expect(looseOf({ fetch: silent, timeoutMs: "20" }).get("a")).rejects.toThrow("in time");
+});
 
 test.each(["", ".."])("the group %j is not taken for the default one", async (group) => {
   await expect(connect({ fetch, group }).get("a")).rejects.toMatchObject({ code: "invalid_group" });

@@ -158,7 +158,8 @@ test("a reader that pauses holds up its node, and then continues", async () => {
 test("live refuses a handler that it would never call, and reports a server that is no object", async () => {
   expect(() => live("http://localhost", { onmessage() {} } as never)).toThrow("Unknown option onmessage");
   const onError = vi.fn<(error: Error) => void>();
-  const connection = live("http://localhost", { onError });
+  const shared = { onError, room: "lobby", online: true };
+  const connection = live("http://localhost", shared);
   Line.last.publish(["<html>"]);
   await vi.advanceTimersByTimeAsync(10);
   expect(onError.mock.calls).toMatchObject([[{ name: "LiveError" }]]);

@@ -214,3 +214,11 @@ test("an answer of another server fails its command, and no later one gets it", 
   await expect(raft.put("a", "1")).resolves.toMatchObject({ revision: 2 });
   raft.close();
 });
+
+test("a write that cannot be encoded fails, also if it waits for its turn as a request", async () => {
+  const asked = stubFetch(() => new Response(null, { status: 500 }));
+  stubSocket(() => null);
+  const txn = { failure: [{ put: { key: "a", value: "1" } }], else: [] };
+  await expect(connect({ stream: true }).txn(txn, { idempotencyKey: "k" })).rejects.toThrow("another name");
+  expect(asked).toEqual([]);
+});
