@@ -150,7 +150,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     if (!request.headers.has(forwardedHeader)) return await this.#node.fetch(request);
     if (this.onRequest === undefined) return new Response("This class has no method onRequest().", { status: 501 });
     const [group = ""] = (this.ctx.id.name ?? "").split("/");
-    const namespace = this.#nodeEnv.RAFT_NODE as unknown as DurableObjectNamespace;
+    const namespace = this.#nodeEnv.RAFT_NODE;
     return await this.onRequest(request, stubOf(namespace, this.#nodeEnv, group) as never);
   }
 
