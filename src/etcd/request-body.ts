@@ -3,8 +3,8 @@
 import { textChunks } from "../api/body/body-stream.ts";
 import { readText } from "../api/body/body-text.ts";
 import { parseStrictJson } from "../api/body/json-fields.ts";
-import { jsonMistake } from "../api/body/json-mistake.ts";
 import { JsonSplitter } from "../bytes/json-splitter.ts";
+import { jsonMistake } from "../support/json-mistake.ts";
 import { invalidArgument, statusOf } from "./status.ts";
 
 /** etcd takes 1.5 MiB, which is 2 MiB in base64. */

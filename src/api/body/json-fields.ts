@@ -4,11 +4,11 @@ import { decodeBase64 } from "../../bytes/base64.ts";
 import { parseExactJson } from "../../bytes/exact-json.ts";
 import { repeatedName } from "../../bytes/repeated-name.ts";
 import { encodeText } from "../../bytes/records.ts";
+import { jsonMistake } from "../../support/json-mistake.ts";
 import { readText } from "./body-text.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { isObject } from "../../protocol/json.ts";
 import { parseCount, parseInt64 } from "../parse.ts";
-import { jsonMistake } from "./json-mistake.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 

@@ -1,5 +1,6 @@
 /** Splits JSON without changing its values: numbers keep all digits, and repeated names are found. */
 
+import { jsonMistakeOffset } from "../../support/json-mistake.ts";
 import { wrongFile } from "./record.ts";
 
 export interface JsonPart {
@@ -93,7 +94,7 @@ class LineCounter {
 
 export function checkJson(text: string, firstLine = 1): void {
   if (isJson(text)) return;
-  const offset = findMistake(text);
+  const offset = jsonMistakeOffset(text);
   const near = text.slice(Math.max(0, offset - 20), offset + 20).replaceAll(/\s+/g, " ");
   const reason = offset === text.length ? "The JSON ends too early." : "This is not valid JSON.";
   const hint = "JSON has no comments, and no comma before ] or }.";
@@ -101,32 +102,10 @@ export function checkJson(text: string, firstLine = 1): void {
 }
 
 export function isJson(text: string): boolean {
-  return mistakeIn(text) === undefined;
-}
-
-function mistakeIn(text: string): string | undefined {
   try {
     JSON.parse(text);
-    return undefined;
-  } catch (error) {
-    return (error as Error).message;
+    return true;
+  } catch {
+    return false;
   }
-}
-
-/** Not all versions of Node say where the mistake is. A beginning of the text without it fails only because it ends. */
-function findMistake(text: string): number {
-  const isFineUpTo = (end: number): boolean => {
-    const message = mistakeIn(text.slice(0, end));
-    if (message === undefined) return true;
-    const position = Number(/position (\d+)/.exec(message)?.[1] ?? -1);
-    return /^Unexpected end|^Unterminated/.test(message) || position === end;
-  };
-  let fine = 0;
-  let wrong = text.length + 1;
-  while (wrong - fine > 1) {
-    const middle = Math.floor((fine + wrong) / 2);
-    if (isFineUpTo(middle)) fine = middle;
-    else wrong = middle;
-  }
-  return fine;
 }

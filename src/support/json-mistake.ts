@@ -20,6 +20,11 @@ export function jsonMistake(text: string): string {
   return `${/[\r\n]/.test(text.trim()) ? `Line ${lines.length}, ${column}` : `C${column.slice(1)}`}: ${cause}.`;
 }
 
+/** Returns the offset of the first mistake, or the length of a text that ends early. */
+export function jsonMistakeOffset(text: string): number {
+  return new JsonScanner(text).mistake().at;
+}
+
 class JsonScanner {
   private readonly text: string;
   private at = 0;

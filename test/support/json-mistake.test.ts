@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { jsonMistake } from "../../../src/api/body/json-mistake.ts";
+import { jsonMistake } from "../../src/support/json-mistake.ts";
 
 test.each([
   ['{"a":1,}', "Column 8: JSON does not allow a comma before }."],
