@@ -19,32 +19,32 @@ import * as writing from "./writing.ts";
 export class Raft extends WorkerEntrypoint<Env, BindingProps> {
   /** Null if the key does not exist. */
   get(key: types.Bytes, options: types.ReadOptions = {}): Promise<types.Entry | null> {
-    return this.call(async (store) => (await reading.getMany(store, [key], options))[0] ?? null);
+    return this.#call(async (store) => (await reading.getMany(store, [key], options))[0] ?? null);
   }
 
   /** The value as UTF-8 text. Null if the key does not exist. */
   async getText(key: types.Bytes, options: types.ReadOptions = {}): Promise<string | null> {
-    return await this.call((store) => reading.getText(store, key, options));
+    return await this.#call((store) => reading.getText(store, key, options));
   }
 
   /** The parsed JSON value. Null if the key does not exist. */
   getJson(key: types.Bytes, options: types.ReadOptions = {}): Promise<types.Json> {
-    return this.call((store) => reading.getJson(store, key, options));
+    return this.#call((store) => reading.getJson(store, key, options));
   }
 
   /** Reads up to 100 keys at one revision. The entries have the order of the keys. */
   getMany(keys: readonly types.Bytes[], options: types.ReadOptions = {}): Promise<(types.Entry | null)[]> {
-    return this.call((store) => reading.getMany(store, keys, options));
+    return this.#call((store) => reading.getMany(store, keys, options));
   }
 
   /** A page of keys in the order of their bytes. */
   list(options: types.ListOptions = {}): Promise<types.ListResult> {
-    return this.call((store) => reading.list(store, options));
+    return this.#call((store) => reading.list(store, options));
   }
 
   /** The revisions of a key, the newest first, back to the compacted revision. */
   history(key: types.Bytes, options: types.HistoryOptions = {}): Promise<types.HistoryResult> {
-    return this.call((store) => reading.history(store, key, options));
+    return this.#call((store) => reading.history(store, key, options));
   }
 
   put(
@@ -52,24 +52,24 @@ export class Raft extends WorkerEntrypoint<Env, BindingProps> {
     value: types.Bytes | ReadableStream<Uint8Array>,
     options: types.PutOptions = {},
   ): Promise<types.PutResult> {
-    return this.call((store) => writing.put(store, key, value, options));
+    return this.#call((store) => writing.put(store, key, value, options));
   }
 
   /** `deleted` is 0 if the key did not exist. */
   delete(key: types.Bytes, options: types.DeleteOptions = {}): Promise<types.DeleteResult> {
-    return this.call((store) => writing.remove(store, key, options));
+    return this.#call((store) => writing.remove(store, key, options));
   }
 
   /** Deletes a key and returns it. Of several callers only one gets it. Null if it did not exist. */
   take(key: types.Bytes, options: types.WriteOptions & types.Conditions = {}): Promise<types.Entry | null> {
-    return this.call(async (store) => {
+    return this.#call(async (store) => {
       return (await writing.remove(store, key, { ...options, previous: true })).previous[0] ?? null;
     });
   }
 
   /** Deletes all keys of a span at one revision. */
   deleteMany(span: types.Span, options: types.WriteOptions = {}): Promise<types.DeleteResult> {
-    return this.call((store) => writing.removeMany(store, span, options));
+    return this.#call((store) => writing.removeMany(store, span, options));
   }
 
   /** Puts back the value that the key had at a revision, with its content type and metadata. */
@@ -78,7 +78,7 @@ export class Raft extends WorkerEntrypoint<Env, BindingProps> {
     revision: number,
     options: types.WriteOptions & types.Conditions = {},
   ): Promise<types.PutResult> {
-    return this.call((store) => writing.revert(store, key, revision, options));
+    return this.#call((store) => writing.revert(store, key, revision, options));
   }
 
   /**
@@ -86,12 +86,12 @@ export class Raft extends WorkerEntrypoint<Env, BindingProps> {
    * error the same call continues with the rest.
    */
   copy(from: types.CopySource, to: types.Bytes, options: types.CopyOptions = {}): Promise<types.CopyResult> {
-    return this.call((store) => writing.copy(store, false, from, to, options));
+    return this.#call((store) => writing.copy(store, false, from, to, options));
   }
 
   /** As `copy`, and deletes each key with the put of its copy. */
   move(from: types.CopySource, to: types.Bytes, options: types.MoveOptions = {}): Promise<types.CopyResult> {
-    return this.call((store) => writing.copy(store, true, from, to, options));
+    return this.#call((store) => writing.copy(store, true, from, to, options));
   }
 
   /** Adds `by` to a number. A missing key counts as 0. */
@@ -100,91 +100,92 @@ export class Raft extends WorkerEntrypoint<Env, BindingProps> {
     by: number | bigint = 1,
     options: types.IncrementOptions = {},
   ): Promise<types.IncrementResult> {
-    return this.call((store) => writing.increment(store, key, by, options));
+    return this.#call((store) => writing.increment(store, key, by, options));
   }
 
   /** Runs `success` if all compares hold, otherwise `failure`, atomically at one revision. */
   txn(txn: types.Txn, options: types.WriteOptions = {}): Promise<types.TxnResult> {
-    return this.call((store) => writing.transact(store, txn, options));
+    return this.#call((store) => writing.transact(store, txn, options));
   }
 
   /** Reports changes from the moment this call returns, or from an earlier revision. */
   watch(options: types.WatchOptions): Promise<RaftWatch> {
-    return this.call((store) => openRaftWatch(store, options));
+    return this.#call((store) => openRaftWatch(store, options));
   }
 
   grantLease(ttlMs: number, options: { readonly id?: string } = {}): Promise<{ id: string; ttlMs: number }> {
-    return this.call((store) => coordination.grantLease(store, ttlMs, options));
+    return this.#call((store) => coordination.grantLease(store, ttlMs, options));
   }
 
   /** Renews a lease. Returns its new time to live in milliseconds. */
   keepAlive(lease: string): Promise<number> {
-    return this.call((store) => coordination.keepAlive(store, lease));
+    return this.#call((store) => coordination.keepAlive(store, lease));
   }
 
   /** Revokes a lease, and deletes its keys. */
   revokeLease(lease: string): Promise<void> {
-    return this.call((store) => coordination.revokeLease(store, lease));
+    return this.#call((store) => coordination.revokeLease(store, lease));
   }
 
   /** Acquires a lock, and waits for it up to `waitMs`. */
   lock(name: string, options: types.HoldOptions = {}): Promise<types.Held> {
-    return this.hold("locks", name, options);
+    return this.#hold("locks", name, options);
   }
 
   /** Returns the new time to live in milliseconds. Throws `lock_not_held` if the lock is not held. */
   renewLock(name: string, place: types.PlaceName): Promise<number> {
-    return this.call((store) => coordination.renewPlace(store, "locks", name, place));
+    return this.#call((store) => coordination.renewPlace(store, "locks", name, place));
   }
 
   /** Returns false if the lock was no longer held. */
   unlock(name: string, place: types.PlaceName): Promise<boolean> {
-    return this.call((store) => coordination.leavePlace(store, "locks", name, place));
+    return this.#call((store) => coordination.leavePlace(store, "locks", name, place));
   }
 
   /** Null if the lock is free. */
   lockHolder(name: string): Promise<types.Holder | null> {
-    return this.call((store) => coordination.holder(store, "locks", name));
+    return this.#call((store) => coordination.holder(store, "locks", name));
   }
 
   /** Enters an election, and waits up to `waitMs` to become its leader. */
   campaign(name: string, options: types.HoldOptions = {}): Promise<types.Held> {
-    return this.hold("elections", name, options);
+    return this.#hold("elections", name, options);
   }
 
   /** Changes the leader's value. Throws `not_elected` if this candidate does not lead. */
   proclaim(name: string, place: types.PlaceName, value: types.Bytes): Promise<void> {
-    return this.call((store) => coordination.proclaim(store, name, place, value));
+    return this.#call((store) => coordination.proclaim(store, name, place, value));
   }
 
   /** Returns the new time to live in milliseconds. Throws `not_elected` if the candidacy has ended. */
   renewCandidacy(name: string, place: types.PlaceName): Promise<number> {
-    return this.call((store) => coordination.renewPlace(store, "elections", name, place));
+    return this.#call((store) => coordination.renewPlace(store, "elections", name, place));
   }
 
   /** Returns false if the candidacy had already ended. */
   resign(name: string, place: types.PlaceName): Promise<boolean> {
-    return this.call((store) => coordination.leavePlace(store, "elections", name, place));
+    return this.#call((store) => coordination.leavePlace(store, "elections", name, place));
   }
 
   /** Null if there is no leader. */
   leader(name: string): Promise<types.Holder | null> {
-    return this.call((store) => coordination.holder(store, "elections", name));
+    return this.#call((store) => coordination.holder(store, "elections", name));
   }
 
   /** Reports the leader of an election, and each change. */
   observe(name: string): Promise<RaftObserver> {
-    return this.call((store) =>
+    return this.#call((store) =>
       Promise.resolve(new RaftObserver(store, coordination.placesOf(store, "elections", name))),
     );
   }
 
-  private hold(kind: "locks" | "elections", name: string, options: types.HoldOptions): Promise<types.Held> {
+  // RPC reaches every method that only TypeScript calls private.
+  #hold(kind: "locks" | "elections", name: string, options: types.HoldOptions): Promise<types.Held> {
     const background = (work: Promise<unknown>): void => this.ctx.waitUntil(work);
-    return this.call((store) => coordination.hold(store, kind, name, options, background));
+    return this.#call((store) => coordination.hold(store, kind, name, options, background));
   }
 
-  private call<Value>(work: (store: StoreClient) => Promise<Value>): Promise<Value> {
+  #call<Value>(work: (store: StoreClient) => Promise<Value>): Promise<Value> {
     return withPublicErrors((writes) => work(openStore(this.env, this.ctx, writes)));
   }
 }

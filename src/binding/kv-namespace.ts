@@ -58,15 +58,15 @@ interface Single {
 export class KvNamespace extends WorkerEntrypoint<Env, KvNamespaceProps> {
   get(name: string | readonly string[], options?: GetOptions): Promise<unknown> {
     return call("GET", async () => {
-      if (isMany(name)) return await this.getMany(name, options, bulkValueAs);
-      return (await this.getOne(name, options)).value;
+      if (isMany(name)) return await this.#getMany(name, options, bulkValueAs);
+      return (await this.#getOne(name, options)).value;
     });
   }
 
   getWithMetadata(name: string | readonly string[], options?: GetOptions): Promise<unknown> {
     return call("GET", async () => {
-      if (!isMany(name)) return await this.getOne(name, options);
-      return await this.getMany(name, options, (item, type) => {
+      if (!isMany(name)) return await this.#getOne(name, options);
+      return await this.#getMany(name, options, (item, type) => {
         return { value: bulkValueAs(item, type), metadata: metadataIn(item) };
       });
     });
@@ -74,30 +74,30 @@ export class KvNamespace extends WorkerEntrypoint<Env, KvNamespaceProps> {
 
   put(name: string, value: unknown, options: PutOptions | null = {}): Promise<void> {
     return call("PUT", async (writes) => {
-      const key = this.keyOf(nameBytes("PUT", textIn(given("put", 1, name))));
+      const key = this.#keyOf(nameBytes("PUT", textIn(given("put", 1, name))));
       given("put", 2, value);
       const nowMs = Date.now();
       const expiration = expirationOf(options ?? {}, nowMs);
       const metadata = metadataText(options ?? {});
       const contentType = expiringType(expiration);
       const ttlMs = expiration === undefined ? 0 : expiration * 1000 - nowMs;
-      await this.change(writes, putOperation({ key, metadata, contentType, ttlMs, value: await valueBytes(value) }));
+      await this.#change(writes, putOperation({ key, metadata, contentType, ttlMs, value: await valueBytes(value) }));
     });
   }
 
   delete(name: string): Promise<void> {
     return call("DELETE", async (writes) => {
-      const key = this.keyOf(nameBytes("DELETE", textIn(given("delete", 1, name))));
-      await this.change(writes, deleteOperation(oneKey(key)));
+      const key = this.#keyOf(nameBytes("DELETE", textIn(given("delete", 1, name))));
+      await this.#change(writes, deleteOperation(oneKey(key)));
     });
   }
 
   list(options: ListOptions | null = {}): Promise<unknown> {
     return call("GET", async () => {
       const { prefix, limit, cursor } = options ?? {};
-      const { items, next } = await this.store().query("list", {
+      const { items, next } = await this.#store().query("list", {
         kind: "list",
-        prefix: this.keyOf(shortBytes("GET", textIn(prefix ?? ""))),
+        prefix: this.#keyOf(shortBytes("GET", textIn(prefix ?? ""))),
         start: null,
         end: null,
         after: cursorOf(cursor),
@@ -107,31 +107,32 @@ export class KvNamespace extends WorkerEntrypoint<Env, KvNamespaceProps> {
         keysOnly: true,
         revision: 0,
       });
-      const keys = items.map((item) => this.listed(item));
+      const keys = items.map((item) => this.#listed(item));
       return next === null
         ? { keys, list_complete: true, cacheStatus: null }
         : { keys, list_complete: false, cursor: encodeCursor(next), cacheStatus: null };
     });
   }
 
-  private async getOne(name: string, options: GetOptions): Promise<Single> {
-    const key = this.keyOf(nameBytes("GET", textIn(given("get", 1, name))));
+  // RPC reaches every method that only TypeScript calls private.
+  async #getOne(name: string, options: GetOptions): Promise<Single> {
+    const key = this.#keyOf(nameBytes("GET", textIn(given("get", 1, name))));
     const type = typeIn(options);
-    const { items } = await this.store().query("many", { kind: "getMany", keys: [key], withValues: true });
+    const { items } = await this.#store().query("many", { kind: "getMany", keys: [key], withValues: true });
     const item = items[0] ?? null;
     if (item === null) return { value: null, metadata: null, cacheStatus: null };
     return { value: valueAs(item, type), metadata: metadataIn(item), cacheStatus: null };
   }
 
-  private async getMany(
+  async #getMany(
     names: readonly string[],
     options: GetOptions,
     show: (item: Item, type: "text" | "json") => unknown,
   ): Promise<Map<string, unknown>> {
     const wanted = [...new Set(manyNames(names.map(textIn)))];
     const type = bulkType(typeIn(options));
-    const keys = wanted.map((name) => this.keyOf(shortBytes("GET_BULK", name)));
-    const { items } = await this.store().query("many", { kind: "getMany", keys, withValues: true });
+    const keys = wanted.map((name) => this.#keyOf(shortBytes("GET_BULK", name)));
+    const { items } = await this.#store().query("many", { kind: "getMany", keys, withValues: true });
     return new Map(
       wanted.map((name, at) => {
         const item = items[at] ?? null;
@@ -140,15 +141,15 @@ export class KvNamespace extends WorkerEntrypoint<Env, KvNamespaceProps> {
     );
   }
 
-  private async change(writes: SentWrites, operation: Operation): Promise<void> {
-    await this.store(writes).txn(single(operation));
+  async #change(writes: SentWrites, operation: Operation): Promise<void> {
+    await this.#store(writes).txn(single(operation));
   }
 
-  private store(writes?: SentWrites): StoreClient {
+  #store(writes?: SentWrites): StoreClient {
     return openStore(this.env, this.ctx, writes, ["prefix"]);
   }
 
-  private keyOf(name: Uint8Array): Uint8Array {
+  #keyOf(name: Uint8Array): Uint8Array {
     const prefix = encoder.encode(this.ctx.props.prefix ?? "");
     const key = new Uint8Array(prefix.length + name.length);
     key.set(prefix);
@@ -156,8 +157,8 @@ export class KvNamespace extends WorkerEntrypoint<Env, KvNamespaceProps> {
     return key;
   }
 
-  private listed(item: Item): { readonly name: string; readonly expiration?: number; readonly metadata?: unknown } {
-    const name = decoder.decode(item.key.subarray(this.keyOf(nothing).length));
+  #listed(item: Item): { readonly name: string; readonly expiration?: number; readonly metadata?: unknown } {
+    const name = decoder.decode(item.key.subarray(this.#keyOf(nothing).length));
     const [expiration, metadata] = [expirationIn(item), metadataIn(item)];
     return { name, ...(expiration !== undefined && { expiration }), ...(metadata !== null && { metadata }) };
   }
