@@ -1,5 +1,6 @@
-/** Matches the claims of a JSON Web Token against the claim and value of a rule. */
+/** Reads the claims of a JSON Web Token: who holds it, and whether it has the claim and value of a rule. */
 
+import { digestOf } from "../../cluster/tokens/secret.ts";
 import { isObject } from "../../protocol/json.ts";
 
 export type Claims = Readonly<Record<string, unknown>>;
@@ -15,6 +16,41 @@ export function unverifiedIn(claims: Claims): readonly string[] {
     const verified = claims[`${name}_verified`];
     return name in claims && verified !== undefined && verified !== true && verified !== "true";
   });
+}
+
+/** The claims that name a person or a service, the best first. */
+const nameClaims = ["email", "common_name", "sub"] as const;
+/** These differ between the tokens of one holder. */
+const issuanceClaims: ReadonlySet<string> = new Set([
+  "exp",
+  "nbf",
+  "iat",
+  "jti",
+  "auth_time",
+  "nonce",
+  "at_hash",
+  "c_hash",
+  "sid",
+]);
+const digestDigits = 16;
+
+/** Leases and sessions belong to the name, and idempotency keys to the subject. So two holders must share neither. */
+export async function holderOf(claims: Claims): Promise<{ readonly name: string; readonly subject: string }> {
+  const name = nameClaims.map((claim) => textOf(claimAt(claims, claim))).find(Boolean) ?? (await nameByClaims(claims));
+  return { name, subject: textOf(claims["sub"]) ?? name };
+}
+
+/** Some providers send a number as the subject, and for a service null or an empty text. */
+function textOf(claim: unknown): string | undefined {
+  if (typeof claim === "number") return String(claim);
+  return typeof claim === "string" && claim !== "" ? claim : undefined;
+}
+
+/** A provider may name the holder in any claim, such as `client_id` or `uid`. */
+async function nameByClaims(claims: Claims): Promise<string> {
+  const lasting = Object.keys(claims).filter((claim) => !issuanceClaims.has(claim));
+  const digest = await digestOf(JSON.stringify(lasting.toSorted().map((claim) => [claim, claims[claim]])));
+  return `jwt-${digest.slice(0, digestDigits)}`;
 }
 
 export function matches(claims: Claims, name: string, value: unknown): boolean {

@@ -6,7 +6,7 @@ import { ApiError } from "../../cluster/errors.ts";
 import { logAccess } from "../../cluster/access/log.ts";
 import { maxAuthorLength } from "../../kv/limits.ts";
 import { isObject } from "../../protocol/json.ts";
-import { claimAt, matches, unverifiedIn } from "./jwt-claims.ts";
+import { claimAt, holderOf, matches, unverifiedIn } from "./jwt-claims.ts";
 import type { JwtProvider, JwtVerifier } from "./jwt-verifier.ts";
 import { readRights, type Rights } from "./token-request.ts";
 
@@ -27,8 +27,6 @@ interface Rule {
 const settingNames = ["jwks", "issuer", "audience", "audienceClaim", "rules"];
 /** `name` is only a label: the token names its holder, and has its own expiry. */
 const ruleNames = ["claim", "value", "name", "role", "groups", "prefixes", "quotas"];
-/** The claims that name a person or a service, the best first. */
-const nameClaims = ["email", "common_name", "sub"] as const;
 
 /** Some providers give a token that never expires the greatest number that they have. */
 const lastDateMs = Date.UTC(9999, 11, 31);
@@ -49,7 +47,7 @@ export class JwtAuthorizer {
     const known = this.known.get(settings) ?? createIssuer(readSettings(settings));
     this.known.set(settings, known);
     const { verifier, rules } = await known;
-    return accessOf(await verifier.verify(jwt), rules);
+    return await accessOf(await verifier.verify(jwt), rules);
   }
 }
 
@@ -64,17 +62,15 @@ async function createIssuer({ rules, ...provider }: JwtSettings): Promise<Issuer
   return { verifier: new JwtVerifier(provider), rules };
 }
 
-function accessOf(claims: JWTPayload, rules: readonly Rule[]): Access {
+async function accessOf(claims: JWTPayload, rules: readonly Rule[]): Promise<Access> {
   const rule = rules.find(({ claim, value }) => claim === undefined || matches(claims, claim, value));
-  const names = nameClaims.map((claim) => claimAt(claims, claim));
-  const [name = "jwt"] = names.filter((text): text is string => typeof text === "string" && text !== "");
+  const { name, subject } = await holderOf(claims);
   const grant: Omit<Grant, "prefixes"> = {
     ...(rule?.rights ?? nothing),
     // The store has the author in UTF-8, and leases and sessions belong to that name.
     name: name.slice(0, maxAuthorLength).toWellFormed(),
     expiresAtMs: Math.min(Math.floor((claims.exp ?? 0) * 1000), lastDateMs),
-    // Cloudflare Access leaves `sub` empty in the tokens of services.
-    scope: `${claims.iss ?? ""} ${claims.sub === undefined || claims.sub === "" ? name : claims.sub}`,
+    scope: `${claims.iss ?? ""} ${subject}`,
   };
   const access = accessTo({
     ...grant,

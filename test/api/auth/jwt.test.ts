@@ -153,6 +153,35 @@ test("services without a subject have idempotency keys of their own", async () =
   }
 });
 
+test.each<[object, object]>([
+  [{ sub: 1 }, { sub: 2 }],
+  [
+    { sub: null, email: "a@example.com" },
+    { sub: null, email: "b@example.com" },
+  ],
+  [
+    { sub: undefined, client_id: "a" },
+    { sub: undefined, client_id: "b" },
+  ],
+  [
+    { sub: "", email: "a@example.com", email_verified: false },
+    { sub: "", email: "b@example.com", email_verified: false },
+  ],
+])("the holders of %j and %j share no session and no idempotency key", async (one, other) => {
+  client = clientWith({ rules: [{ role: "writer" }] });
+  const [first, second] = [bearer(await provider.sign({ ...one })), bearer(await provider.sign({ ...other }))];
+  const refreshed = bearer(await provider.sign({ ...one, jti: "2" }, "1", "2h"));
+  const versions: unknown[] = [];
+  for (const headers of [first, second, refreshed]) {
+    const response = await client.put("/v1/kv/a", "1", { ...headers, "idempotency-key": "1" });
+    versions.push((await response.json<{ version: number }>()).version);
+  }
+  expect(versions).toEqual([1, 2, 1]);
+  const { id } = await (await client.send("POST", "/v1/sessions", { headers: first })).json<{ id: string }>();
+  expect((await client.send("DELETE", `/v1/sessions/${id}`, { headers: second })).status).toBe(404);
+  expect((await client.send("DELETE", `/v1/sessions/${id}`, { headers: refreshed })).status).toBe(200);
+});
+
 describe("a token is refused", () => {
   test.each<[string, JWTPayload, string?]>([
     ["of another issuer", { iss: "https://other.example.com" }],
