@@ -226,7 +226,7 @@ export function readStoreLimit(env: Pick<Env, "RAFT_STORE">): number {
 
 /** `[vars.RAFT_ACCESS]` in wrangler.toml. */
 export interface AccessSettings {
-  /** False: only `PUT /v1/groups/{group}` and a restore create a group. */
+  /** False: only `PUT /v1/groups/{group}` creates a group. */
   readonly createGroupsByUse: boolean;
   /** The other origins whose pages may use a credential that the browser adds, or an open server. */
   readonly origins: readonly string[];

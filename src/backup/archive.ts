@@ -94,12 +94,16 @@ export class Archive {
   readonly epoch: number;
   /** Whether it shows the backups of the groups before, in place of the group's own. */
   readonly isFormer: boolean;
+  /** Of the last of the groups before. */
+  private readonly formerEpoch: number;
   private readonly bucket: R2Bucket;
   private readonly folder: string;
 
-  constructor(bucket: R2Bucket, group: string, epoch: number, isFormer = false) {
+  /** @param formerEpoch if it is given, the archive shows the backups of the groups before */
+  constructor(bucket: R2Bucket, group: string, epoch: number, formerEpoch?: number) {
     this.epoch = epoch;
-    this.isFormer = isFormer;
+    this.isFormer = formerEpoch !== undefined;
+    this.formerEpoch = formerEpoch ?? 0;
     this.bucket = bucket;
     this.folder = `${group}/`;
   }
@@ -125,9 +129,13 @@ export class Archive {
     });
   }
 
+  /** Whether another group may have had the name, and was deleted, after the group of this backup. */
+  isOfOlderNamesake({ epoch, timeMs }: Backup): boolean {
+    return epochOfBackup(epoch, timeMs) < this.formerEpoch;
+  }
+
   private shows(epoch: number | null, timeMs: number): boolean {
-    // An epoch is the second at which the group was created.
-    const isOwn = (epoch ?? timeMs / 1000) >= this.epoch;
+    const isOwn = epochOfBackup(epoch, timeMs) >= this.epoch;
     return isOwn !== this.isFormer;
   }
 
@@ -264,6 +272,11 @@ export class Archive {
 
 /** R2 deletes as many at once. */
 const maxDeleted = 1000;
+
+/** An epoch is the second at which the group was created. */
+function epochOfBackup(epoch: number | null, timeMs: number): number {
+  return epoch ?? timeMs / 1000;
+}
 
 function lost(name: string): ApiError {
   return new ApiError("not_found", `The backup has lost its object ${name}.`);

@@ -26,9 +26,12 @@ export async function permittedArchive(cluster: ClusterClient, target: Target, i
   if (env.RAFT_BACKUPS === undefined) {
     throw new ApiError("misconfigured", "wrangler.toml has no bucket with the binding RAFT_BACKUPS.");
   }
-  const { epoch, isDeleted } = await readLastGroup(cluster, target);
+  // If the predecessor is unknown, no backup counts as one of it.
+  const { epoch, formerEpoch = epoch, isDeleted } = await readLastGroup(cluster, target);
+  if (!isFormer) return new Archive(env.RAFT_BACKUPS, group, epoch);
   // Until a new group takes the name, all backups are of former ones.
-  return new Archive(env.RAFT_BACKUPS, group, isFormer && isDeleted ? Number.POSITIVE_INFINITY : epoch, isFormer);
+  if (isDeleted === true) return new Archive(env.RAFT_BACKUPS, group, Number.POSITIVE_INFINITY, epoch);
+  return new Archive(env.RAFT_BACKUPS, group, epoch, formerEpoch);
 }
 
 /** The epoch of the last group with this name, which may be deleted. */
@@ -39,12 +42,16 @@ export async function readEpoch(cluster: ClusterClient, target: Target): Promise
 async function readLastGroup(
   cluster: ClusterClient,
   target: Target,
-): Promise<{ readonly epoch: number; readonly isDeleted?: boolean }> {
+): Promise<{ readonly epoch: number; readonly formerEpoch?: number | undefined; readonly isDeleted?: boolean }> {
   // These two can't be deleted.
   if (target.group === defaultGroup || target.group === systemGroup) return { epoch: 0 };
   try {
     const { present, deleted } = await new GroupDirectory(cluster, target).find(target.group);
-    return { epoch: present?.epoch ?? deleted?.epoch ?? 0, isDeleted: deleted !== null };
+    return {
+      epoch: present?.epoch ?? deleted?.epoch ?? 0,
+      formerEpoch: present?.formerEpoch,
+      isDeleted: deleted !== null,
+    };
   } catch (error) {
     // Backups must go on while the directory has no leader.
     const status = error instanceof ApiError ? await readMemberStatus(cluster, target) : null;

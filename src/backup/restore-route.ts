@@ -161,8 +161,9 @@ async function earlierAttempt(
   const begun = name === null ? null : await archive.restored(name);
   if (begun === null || begun.startMs < Date.now() - idempotencyWindowMs) return null;
   const backup = (await archive.list()).find(({ id }) => id === begun.id);
-  if (backup === undefined)
+  if (backup === undefined) {
     throw new ApiError("not_found", "The backup that this restore began with has been deleted.");
+  }
   return { begun, moment: { backup, revision: begun.revision, timeMs: begun.timeMs } };
 }
 
@@ -198,6 +199,7 @@ async function requireMoment(
   const moment = await findMoment(archive, backups, wanted);
   if (moment !== null) {
     const isEarlier = wanted.revision === undefined && moment.timeMs < (timeMs ?? Number.POSITIVE_INFINITY);
+    if (isEarlier && archive.isOfOlderNamesake(moment.backup)) throw ofOlderNamesake(moment);
     if (isEarlier && (await archive.hasLostStatesAfter(moment))) {
       throw noStateAfter(
         moment,
@@ -226,6 +228,12 @@ async function catchUp(
   const last = lastOf(backup);
   if (present.revision <= last.revision || !(await hasState(askLeader(cluster, target), last))) return false;
   throw noStateAfter(last, "because the history was compacted before a backup read it");
+}
+
+function ofOlderNamesake({ timeMs }: Moment): ApiError {
+  const reason = "The last deleted group of this name has no known backup.";
+  const advice = `To restore what may be an older group, give the time ${new Date(timeMs).toISOString()}.`;
+  return new ApiError("not_found", `${reason} ${advice}`);
 }
 
 function noStateAfter({ revision, timeMs }: Pick<Moment, "revision" | "timeMs">, reason: string): ApiError {

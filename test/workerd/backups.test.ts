@@ -175,6 +175,32 @@ describe("a backup", () => {
     expect(restored).toMatchObject({ created: 1, verified: true });
   });
 
+  test("of an older namesake is restored only by its time or revision", async () => {
+    const worker = new BackupWorker("thrice");
+    await worker.fetch("PUT", "kv/owner", "first");
+    const { until, revision } = await worker.call("POST", "backups");
+    await worker.call("DELETE", "groups/thrice?confirm=thrice");
+    await worker.call("PUT", "groups/thrice?recreate=true");
+    const restore = (query: string): Promise<Response> =>
+      worker.fetch("POST", `restore?into=older&former=true&${query}`);
+    for (const [method, query] of [
+      ["DELETE", "confirm=thrice"],
+      ["PUT", "recreate=true"],
+    ] as const) {
+      await worker.call(method, `groups/thrice?${query}`);
+      for (const vague of ["", `time=${new Date(Date.now() + 1).toISOString()}`]) {
+        const refused = await restore(vague);
+        expect([refused.status, await refused.text()]).toEqual([
+          404,
+          expect.stringContaining(`the time ${String(until)}`),
+        ]);
+      }
+      for (const named of [`time=${String(until)}`, `revision=${String(revision)}`]) {
+        expect(await (await restore(named)).json()).toMatchObject({ verified: true });
+      }
+    }
+  });
+
   test("is made by the trigger for each planned group, and kept for as long as the plan says", async () => {
     const worker = new BackupWorker("planned");
     for (const group of ["a", "b"]) await worker.fetch("PUT", `groups/${group}/kv/k`, group);
@@ -241,6 +267,16 @@ describe("a restore of the system group", () => {
     await call("POST", "import", file);
     const statuses = groups.map(async (group) => (await call("GET", `groups/${group}`)).status);
     expect(await Promise.all(statuses)).toEqual([200, 410, 410, 200]);
+  });
+
+  test("closes the name of a deleted group on nodes that never had it, unless they have data", async () => {
+    await call("PUT", "groups/in-use/kv/order", "paid");
+    const lines = ["never-had", "in-use"].map((group) => ({ key: `groups/deleted/${group}`, value: '{"epoch":0}' }));
+    expect((await call("POST", "import", lines.map((line) => JSON.stringify(line)).join("\n"))).status).toBe(200);
+    expect((await call("PUT", "groups/never-had/kv/order", "paid")).status).toBe(410);
+    expect(await read("groups/in-use/kv/order")).toBe("paid");
+    expect((await recreate("never-had")).status).toBe(200);
+    expect((await call("PUT", "groups/never-had/kv/order", "paid")).status).toBe(201);
   });
 
   test("may be followed by recreate=true, which keeps a group that the directory calls deleted", async () => {

@@ -35,7 +35,7 @@ export async function createGroup(cluster: ClusterClient, target: Target, again:
   for (;;) {
     const entry = await directory.find(group);
     const { present, deleted } = entry;
-    const { epoch = 0, founding, creating = false } = present ?? {};
+    const { epoch = 0, formerEpoch, founding, creating = false } = present ?? {};
     if (deleted !== null) {
       // A deletion that follows this call's own decision is the later request.
       if (!again || hasDecided) throw groupDeleted();
@@ -51,7 +51,10 @@ export async function createGroup(cluster: ClusterClient, target: Target, again:
     } else if (founding !== undefined || creating) {
       if (founding === undefined) await continueEarlierCreation(cluster, timed, epoch);
       else await foundGroup(cluster, timed, { epoch, founding }, hasDecided);
-      await directory.replace(group, entry, { ...entry, present: { epoch } });
+      await directory.replace(group, entry, {
+        ...entry,
+        present: { epoch, ...(formerEpoch !== undefined && { formerEpoch }) },
+      });
     } else {
       // The nodes of a new group create themselves.
       await cluster.leaderStatus(timed());
@@ -91,7 +94,7 @@ const skippedMs = 60_000;
 function successorOf(
   { epoch: lastEpoch, generation = 0, lastIndex = 0 }: DeletedGroup,
   members: readonly MemberSpecification[],
-): { readonly epoch: number; readonly founding: Founding } {
+): GroupEntry["present"] {
   // Times, so that nothing is used twice even if the directory was lost, or no node reported its numbers.
   const nowMs = Date.now();
   const epoch = Math.max(lastEpoch + 1, Math.floor(nowMs / 1000));
@@ -102,7 +105,7 @@ function successorOf(
     voters: idsOf(members, "voter"),
     learners: idsOf(members, "learner"),
   };
-  return { epoch, founding };
+  return { epoch, formerEpoch: lastEpoch, founding };
 }
 
 /** How long the creation waits for a founder that does not respond. */

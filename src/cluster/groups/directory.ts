@@ -18,6 +18,8 @@ export interface GroupEntry {
   readonly present: {
     /** Missing: 0. */
     readonly epoch?: number;
+    /** That of the deleted group whose name it has taken. Missing if there was none, or if that is unknown. */
+    readonly formerEpoch?: number;
     /** While the group is created anew after a deletion. */
     readonly founding?: Founding;
     /** In place of `founding`, if an earlier release has begun that creation. */

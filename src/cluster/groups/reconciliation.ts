@@ -6,6 +6,7 @@ import { ApiError, ignoring } from "../errors.ts";
 import { reportGroup } from "../routing/node-status.ts";
 import { StoreClient } from "../store/store.ts";
 import { type Target, within } from "../target.ts";
+import { finishDeletion } from "./deletion.ts";
 import { GroupDirectory, type GroupEntry } from "./directory.ts";
 
 /** Grows with each creation and each deletion of a group with this name. -1 for an unknown name. */
@@ -22,7 +23,9 @@ export async function reconcile(cluster: ClusterClient, target: Target, saved: G
     const next = await confirmed(cluster, target, saved);
     if (stageOf(next) <= stageOf(entry)) return entry;
     const merged = { ...next, unfinished: entry.unfinished ?? next.unfinished };
-    if (await directory.replace(target.group, entry, merged)) return merged;
+    if (!(await directory.replace(target.group, entry, merged))) continue;
+    if (merged.deleted !== null) await finishDeletion(cluster, within(target, maxCheckMs), directory, merged);
+    return merged;
   }
 }
 
@@ -30,14 +33,18 @@ export async function reconcile(cluster: ClusterClient, target: Target, saved: G
 async function confirmed(cluster: ClusterClient, target: Target, saved: GroupEntry): Promise<GroupEntry> {
   const savedEpoch = Math.floor(stageOf(saved) / 2);
   const { epoch, hasDeleted } = await readLife(cluster, target);
-  const living = { present: { epoch: Math.max(epoch, savedEpoch) }, deleted: null, unfinished: null };
+  const formerEpoch = epoch <= savedEpoch ? saved.present?.formerEpoch : undefined;
+  const present = { epoch: Math.max(epoch, savedEpoch), ...(formerEpoch !== undefined && { formerEpoch }) };
+  const living = { present, deleted: null, unfinished: null };
   const deleted = { present: null, deleted: { ...saved.deleted, epoch: savedEpoch }, unfinished: null };
   // Such a deletion is of an earlier group than the one on the nodes.
   const unfinished = (saved.unfinished?.epoch ?? epoch) < epoch ? saved.unfinished : null;
   if (2 * epoch >= stageOf(saved)) return { ...living, unfinished };
   if (hasDeleted) return { ...deleted, unfinished: saved.unfinished };
   // The nodes are those of a new deployment, or they don't respond.
-  return stageOf(saved) === stageOf(deleted) && !(await hasWrites(cluster, target)) ? deleted : living;
+  if (stageOf(saved) !== stageOf(deleted) || (await hasWrites(cluster, target))) return living;
+  // Unless they learn of the deletion, they accept writes that no trigger backs up and that a new group of this name erases.
+  return { ...deleted, unfinished: { epoch: savedEpoch, nodes: target.members.map(({ id }) => id) } };
 }
 
 /** The highest epoch of a group that a node runs, or -1, and whether a node has deleted its group. */
