@@ -4,10 +4,11 @@ import type { VNode } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { type Backup, RaftError } from "../client/index.ts";
 import { formatBytes, formatCount, formatTime, plural } from "./format.ts";
+import { momentIn } from "./input.ts";
 import { useLoaded } from "./loading.ts";
 import { Button, Dialog, Field, Problem, Waiting } from "./parts.tsx";
 import { linkTo } from "./route.ts";
-import type { Session } from "./session.ts";
+import { Session } from "./session.ts";
 import { Table } from "./table.tsx";
 
 export function BackupsView({ session }: { readonly session: Session }): VNode {
@@ -77,11 +78,20 @@ function Restore({ session, backup, close }: RestoreOptions): VNode {
   const [moment, setMoment] = useState(backup.until);
   const [only, setOnly] = useState("");
   const [isExact, setExact] = useState(false);
+  // The group that may get the keys: it was empty, or the user was warned.
+  const [accepted, setAccepted] = useState<string | null>(null);
   const [completed, setCompleted] = useState(0);
   // A restore that was interrupted continues when it is sent again.
   const once = useMemo(() => crypto.randomUUID(), [into, moment, only, isExact, completed]);
   const perform = async (): Promise<void> => {
-    const options = { into, ...stateAt(moment), ...(only !== "" && { only }), exact: isExact, idempotencyKey: once };
+    const options = { into, ...momentIn(moment), ...(only !== "" && { only }), exact: isExact, idempotencyKey: once };
+    if (into !== accepted) {
+      const isInUse = await hasKeys(new Session(session.token, into), only);
+      setAccepted(into);
+      if (isInUse) {
+        throw new Error(`${into} has keys already. Choose another name, or press Restore again to overwrite them.`);
+      }
+    }
     const { verified = false, differing = 0 } = await session.admin.restore(options);
     setCompleted(completed + 1);
     if (differing > 0 || (isExact && !verified)) {
@@ -115,9 +125,6 @@ function Restore({ session, backup, close }: RestoreOptions): VNode {
   );
 }
 
-function stateAt(moment: string): { readonly revision: number } | { readonly time: string } {
-  if (/^\d+$/.test(moment.trim())) return { revision: Number(moment) };
-  const time = new Date(moment);
-  if (Number.isNaN(time.getTime())) throw new Error("Enter a revision, or a time such as 2030-01-31 18:00.");
-  return { time: time.toISOString() };
+async function hasKeys({ client }: Session, prefix: string): Promise<boolean> {
+  return (await client.list({ prefix, limit: 1, keysOnly: true })).entries.length > 0;
 }

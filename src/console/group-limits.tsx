@@ -3,6 +3,7 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { GroupChange, GroupSettings } from "../client/index.ts";
+import { limitIn } from "./input.ts";
 import { useLoaded } from "./loading.ts";
 import { Dialog, Field, Problem, Waiting } from "./parts.tsx";
 import type { Session } from "./session.ts";
@@ -26,7 +27,7 @@ export function GroupLimits({ session, group, close }: Options): VNode | null {
   const perform = async (): Promise<void> => {
     const changes = fields.flatMap(([name, , , unit]) => {
       const text = typed[name]?.trim();
-      return text === undefined ? [] : [[name, limitOf(text, unit)]];
+      return text === undefined ? [] : [[name, limitIn(text, unit)]];
     });
     await session.admin.putGroup(group, Object.fromEntries(changes) as GroupChange);
   };
@@ -47,12 +48,4 @@ export function GroupLimits({ session, group, close }: Options): VNode | null {
         ))}
     </Dialog>
   );
-}
-
-/** Null resets a limit. Throws if the text is not a positive number. */
-function limitOf(text: string, unit: number): number | null {
-  if (text === "") return null;
-  const limit = Math.round(Number(text) * unit);
-  if (limit >= 1) return limit;
-  throw new Error(`“${text}” is not a valid limit. Enter a number, or leave the field empty.`);
 }

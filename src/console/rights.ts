@@ -9,6 +9,8 @@ export const allRights: Rights = { name: null, role: "admin", groups: ["*"], pre
 export const defaultGroup = "default";
 
 export function coversGroup({ groups }: Rights, group: string): boolean {
+  // A browser resolves a name such as `..` to the path of the default group.
+  if (!/^\w/.test(group)) return false;
   return groups.some((name) => (name.endsWith("*") ? group.startsWith(name.slice(0, -1)) : group === name));
 }
 

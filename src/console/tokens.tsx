@@ -4,6 +4,7 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { Quotas, Token, TokenRole } from "../client/index.ts";
 import { formatBytes, formatCount, formatTime, plural } from "./format.ts";
+import { limitIn, listIn } from "./input.ts";
 import { useLoaded } from "./loading.ts";
 import { Button, Dialog, Field, Problem, Waiting } from "./parts.tsx";
 import type { Session } from "./session.ts";
@@ -199,7 +200,7 @@ function NewToken({ session, done, close }: NewOptions): VNode | null {
   const [ttl, setTtl] = useState("");
   const limits = useLimits();
   const perform = async (): Promise<void> => {
-    const [ofGroups, ofPrefixes] = [wordsIn(groups), wordsIn(prefixes)];
+    const [ofGroups, ofPrefixes] = [listIn(groups), listIn(prefixes)];
     const made = await session.admin.createToken({
       name,
       role,
@@ -222,7 +223,7 @@ function NewToken({ session, done, close }: NewOptions): VNode | null {
         </select>
       </label>
       <Field label="Groups" value={groups} onInput={setGroups} hint="Separated by commas. Empty: all." />
-      {role !== "admin" && (
+      {(role !== "admin" || prefixes !== "") && (
         <Field
           label="Keys that begin with"
           value={prefixes}
@@ -268,24 +269,14 @@ function useLimits(before?: Quotas): { readonly fields: VNode; readonly read: ()
       </>
     ),
     read: () => ({
-      ...limitIn("keys", keys),
-      ...limitIn("bytes", megabytes, 1e6),
-      ...limitIn("requests_per_second", requests),
+      ...quotaIn("keys", keys),
+      ...quotaIn("bytes", megabytes, 1e6),
+      ...quotaIn("requests_per_second", requests),
     }),
   };
 }
 
-/** Throws if the text is not a positive number. */
-function limitIn(name: keyof Quotas, text: string, unit = 1): Partial<Quotas> {
-  if (text.trim() === "") return {};
-  const limit = Math.round(Number(text) * unit);
-  if (limit >= 1) return { [name]: limit };
-  throw new Error(`“${text}” is not a valid limit. Enter a number, or leave the field empty.`);
-}
-
-function wordsIn(text: string): string[] {
-  return text
-    .split(",")
-    .map((word) => word.trim())
-    .filter((word) => word !== "");
+function quotaIn(name: keyof Quotas, text: string, unit = 1): Partial<Quotas> {
+  const limit = limitIn(text, unit);
+  return limit === null ? {} : { [name]: limit };
 }

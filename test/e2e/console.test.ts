@@ -212,6 +212,53 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     await page.close();
   });
 
+  test("neither deletes, replaces nor reverts a version that came while a dialog was open", async () => {
+    for (const value of ["old", "seen"]) await put("contested", value);
+    const page = await open("#/data?key=contested");
+    const click = (name: string): Promise<void> => page.getByRole("button", { name, exact: true }).click();
+    const refuses = async (action: string): Promise<void> => {
+      await put("contested", `before ${action}`);
+      await page.getByText(`before ${action}`, { exact: true }).waitFor();
+      await click(action);
+      await page.getByText("Somebody has changed this key meanwhile").waitFor();
+      expect(await get("contested")).toBe(`before ${action}`);
+      await click("Cancel");
+    };
+    await click("Delete…");
+    await refuses("Delete");
+    await click("Upload…");
+    const file = join(folder, "mine.txt");
+    writeFileSync(file, "mine");
+    await page.getByLabel("File", { exact: true }).setInputFiles(file);
+    await refuses("Replace");
+    await click("History");
+    await page.getByRole("button", { name: "Compare" }).last().click();
+    await refuses("Put it back");
+    await page.getByRole("button", { name: "Compare" }).last().click();
+    await click("Put it back");
+    await expect.poll(() => get("contested"), patience).toBe("old");
+    await page.close();
+  });
+
+  test("warns before it restores into a group with keys", async () => {
+    const [source, target] = [
+      new URL("/v1/groups/shelf/", cluster.url),
+      new URL("/v1/groups/shelf-restored/kv/a", cluster.url),
+    ];
+    await fetch(new URL("kv/a", source), { method: "PUT", body: "saved" });
+    await fetch(new URL("backups", source), { method: "POST" });
+    await fetch(target, { method: "PUT", body: "live" });
+    const page = await open("#/backups?group=shelf");
+    await page.getByRole("button", { name: "Restore…" }).click();
+    await page.getByRole("button", { name: "Restore", exact: true }).click();
+    await page.getByText("shelf-restored has keys already").waitFor();
+    expect(await (await fetch(target)).text()).toBe("live");
+    await page.getByRole("button", { name: "Restore", exact: true }).click();
+    await page.waitForURL(/group=shelf-restored/);
+    expect(await (await fetch(target)).text()).toBe("saved");
+    await page.close();
+  });
+
   test("shows and changes the limits of a group", async () => {
     const path = new URL("/v1/groups/small", cluster.url);
     await fetch(path, { method: "PUT", body: JSON.stringify({ max_bytes: 5_000_000, keep_revisions: 10 }) });

@@ -13,7 +13,7 @@ import { useFollow } from "./follow.ts";
 import { History } from "./history.tsx";
 import { Facts, Value } from "./item.tsx";
 import { shownName } from "./names.ts";
-import { copyItem, deleteItem, hasPath, type Item, readItem, saveItem } from "./store.ts";
+import { copyItem, deleteItem, hasPath, type Item, overSeen, readItem, saveItem } from "./store.ts";
 import { blobOf, textIn } from "./values.ts";
 
 interface Options {
@@ -45,6 +45,10 @@ export function EntryPanel({ session, name, revision, changed, close, show }: Op
   const done = (): void => {
     setMode("view");
     changed();
+    reload();
+  };
+  const dismiss = (): void => {
+    setMode("view");
     reload();
   };
   return (
@@ -105,7 +109,15 @@ export function EntryPanel({ session, name, revision, changed, close, show }: Op
           </Button>
         </p>
       )}
-      {mode === "history" && <History session={session} name={name} present={item ?? null} reverted={done} />}
+      {mode === "history" && (
+        <History
+          session={session}
+          name={name}
+          present={isMissing ? null : (item ?? null)}
+          reverted={done}
+          reload={reload}
+        />
+      )}
       {item !== undefined && (mode === "copy" || mode === "rename") && (
         <CopyDialog
           what="this key"
@@ -121,42 +133,53 @@ export function EntryPanel({ session, name, revision, changed, close, show }: Op
         />
       )}
       {item !== undefined && mode === "replace" && (
-        <ReplaceDialog session={session} item={item} done={done} close={() => setMode("view")} />
+        <ReplaceDialog session={session} item={item} done={done} close={dismiss} />
       )}
       {item !== undefined && mode === "delete" && (
-        <Dialog
-          title="Delete this key?"
-          action="Delete"
-          kind="danger"
-          perform={async () => {
-            await deleteItem(session, name, item.modRevision);
+        <DeleteDialog
+          session={session}
+          item={item}
+          done={() => {
             changed();
             close();
           }}
-          close={() => setMode("view")}
-        >
-          <p>
-            <code>{shownName(name)}</code> stays in the history until that is compacted.
-          </p>
-        </Dialog>
+          close={dismiss}
+        />
       )}
     </section>
   );
 }
 
-interface ReplaceOptions {
+interface DialogOptions {
   readonly session: Session;
+  /** It follows the key while the dialog covers it, so only its first version counts as seen. */
   readonly item: Item;
   readonly done: () => void;
   readonly close: () => void;
 }
 
-function ReplaceDialog({ session, item, done, close }: ReplaceOptions): VNode | null {
+function DeleteDialog({ session, item, done, close }: DialogOptions): VNode | null {
+  const [seen] = useState(item);
+  const perform = async (): Promise<void> => {
+    await overSeen(deleteItem(session, seen.name, seen.modRevision));
+    done();
+  };
+  return (
+    <Dialog title="Delete this key?" action="Delete" kind="danger" perform={perform} close={close}>
+      <p>
+        <code>{shownName(seen.name)}</code> stays in the history until that is compacted.
+      </p>
+    </Dialog>
+  );
+}
+
+function ReplaceDialog({ session, item, done, close }: DialogOptions): VNode | null {
+  const [seen] = useState(item);
   const [file, setFile] = useState<File | null>(null);
   const perform = async (): Promise<void> => {
     if (file === null) throw new Error("Choose a file.");
-    const type = file.type === "" ? item.contentType : file.type;
-    await saveItem(session, item.name, new Uint8Array(await file.arrayBuffer()), type, item);
+    const type = file.type === "" ? seen.contentType : file.type;
+    await overSeen(saveItem(session, seen.name, new Uint8Array(await file.arrayBuffer()), type, seen));
     done();
   };
   return (

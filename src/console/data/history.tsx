@@ -8,7 +8,7 @@ import { Button, Dialog, Problem, Waiting } from "../parts.tsx";
 import { mayWrite } from "../rights.ts";
 import type { Session } from "../session.ts";
 import { Diff } from "./editor.tsx";
-import { type Change, type Item, readHistory, readItem, revertItem } from "./store.ts";
+import { type Change, type Item, overSeen, readHistory, readItem, revertItem } from "./store.ts";
 import { textIn } from "./values.ts";
 
 interface Options {
@@ -17,9 +17,11 @@ interface Options {
   /** Null if the key does not exist now. */
   readonly present: Item | null;
   readonly reverted: () => void;
+  /** Reads the present key again. */
+  readonly reload: () => void;
 }
 
-export function History({ session, name, present, reverted }: Options): VNode | null {
+export function History({ session, name, present, reverted, reload }: Options): VNode | null {
   const [more, setMore] = useState<readonly Change[]>([]);
   const [next, setNext] = useState<string | null | undefined>();
   const [chosen, setChosen] = useState<Change | null>(null);
@@ -62,7 +64,10 @@ export function History({ session, name, present, reverted }: Options): VNode | 
           name={name}
           change={chosen}
           present={present}
-          close={() => setChosen(null)}
+          close={() => {
+            setChosen(null);
+            reload();
+          }}
           done={reverted}
         />
       )}
@@ -81,12 +86,13 @@ interface RevertOptions {
 
 function Revert({ session, name, change, present, close, done }: RevertOptions): VNode | null {
   const isEditable = mayWrite(session.rights);
+  const [seen] = useState(present);
   const earlier = useLoaded(() => readItem(session, name, change.modRevision), String(change.modRevision));
   const perform = async (): Promise<void> => {
-    await revertItem(session, name, change.modRevision);
+    await overSeen(revertItem(session, name, change.modRevision, seen));
     done();
   };
-  const texts = [present?.value ?? new Uint8Array(0), earlier.value?.value ?? new Uint8Array(0)].map(textIn);
+  const texts = [seen?.value ?? new Uint8Array(0), earlier.value?.value ?? new Uint8Array(0)].map(textIn);
   const [now, then] = texts;
   return (
     <Dialog

@@ -136,8 +136,23 @@ export async function deleteItem(session: Session, name: string, modRevision: nu
   await session.client.delete(bytesOfName(name), { ifRevision: modRevision });
 }
 
-export async function revertItem(session: Session, name: string, revision: number): Promise<void> {
-  await session.client.revert(bytesOfName(name), revision);
+/** Puts back a revision if the key is as the user has seen it. */
+export async function revertItem(session: Session, name: string, revision: number, seen: Item | null): Promise<void> {
+  await session.client.revert(
+    bytesOfName(name),
+    revision,
+    seen === null ? { ifAbsent: true } : { ifRevision: seen.modRevision },
+  );
+}
+
+/** Explains the failure of a write over the version that the user has seen. */
+export async function overSeen(write: Promise<void>): Promise<void> {
+  try {
+    await write;
+  } catch (error) {
+    if (!(error instanceof RaftError && error.code === "precondition_failed")) throw error;
+    throw new Error("Somebody has changed this key meanwhile. Cancel, and look at it again.", { cause: error });
+  }
 }
 
 /** Copies or moves a key to a free name. */

@@ -1,0 +1,33 @@
+/** Parses what the user has typed, and throws an `Error` for ambiguous text. */
+
+/** @param unit how many of the API's units one typed unit has. With 1 a dot is refused, because it may separate thousands */
+export function limitIn(text: string, unit = 1): number | null {
+  if (text.trim() === "") return null;
+  const isNumber = (unit === 1 ? /^\d+$/ : /^\d*\.?\d+$/).test(text.trim());
+  const limit = Math.round(Number(text) * unit);
+  if (isNumber && limit >= 1 && Number.isSafeInteger(limit)) return limit;
+  throw new Error(
+    `“${text}” is not a valid limit. Enter a ${unit === 1 ? "whole " : ""}number, or leave the field empty.`,
+  );
+}
+
+/** Only an empty field gives an empty list, because that means "all". */
+export function listIn(text: string): string[] {
+  const words = text
+    .split(",")
+    .map((word) => word.trim())
+    .filter((word) => word !== "");
+  if (words.length > 0 || text === "") return words;
+  throw new Error(`“${text}” names nothing. Leave the field empty for all.`);
+}
+
+const moment = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d)?)$/;
+
+/** A revision, or a time that is local unless it has an offset. `Date` alone finds a day in "rev 5" and in February 31. */
+export function momentIn(text: string): { readonly revision: number } | { readonly time: string } {
+  if (/^\d+$/.test(text.trim())) return { revision: Number(text) };
+  const [, day = "", clock = ""] = moment.exec(text.trim()) ?? [];
+  const time = new Date(`${day}T${clock}`);
+  if (!Number.isNaN(time.getTime()) && new Date(day).toISOString().startsWith(day)) return { time: time.toISOString() };
+  throw new Error("Enter a revision, or a time such as 2030-01-31 18:00.");
+}
