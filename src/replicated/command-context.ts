@@ -94,9 +94,19 @@ export class Context implements CommandContext {
     else runner.now(steps);
   }
 
+  inTurn(work: () => void): void {
+    if (this.postponed.length === 0) work();
+    else this.postponed.push(this.stepsWith(work));
+  }
+
   /** Call it when the parts have done their work. */
   *finish(): Steps<void> {
     for (const steps of this.postponed.splice(0)) yield* steps;
+  }
+
+  private *stepsWith(work: () => void): Steps<void> {
+    work();
+    yield* this.finish();
   }
 
   private *stepsOf(method: string, args: readonly unknown[], atLeastMs: number): Steps<void> {

@@ -22,6 +22,8 @@ export interface CommandContext {
   copy(): CommandContext;
   /** Runs a method like a call that nobody waits for: if it throws, its effect is undone and the error is logged. */
   run(method: string, args: readonly unknown[], atLeastMs?: number): void;
+  /** Does `work` when the methods that `run` was given have run, which is later if they may await. Only then `isFull` counts them. */
+  inTurn(work: () => void): void;
 }
 
 /**

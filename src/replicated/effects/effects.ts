@@ -138,25 +138,29 @@ export class Effects implements Part, EffectQueue {
       )
       .toArray();
     for (const { target, tries, is_paused: isPaused } of due) {
-      if (command.isFull) return;
-      const first = isPaused === 0 ? this.next(target, 0) : null;
-      if (first !== null && command.timeMs >= first.endsMs) this.giveUp(first, "there was no answer", command);
-      else this.begin(target, tries + isPaused, command);
+      command.inTurn(() => {
+        if (command.isFull) return;
+        const first = isPaused === 0 ? this.next(target, 0) : null;
+        if (first !== null && command.timeMs >= first.endsMs) this.giveUp(first, "there was no answer", command);
+        else this.begin(target, tries + isPaused, command);
+      });
     }
   }
 
   /** Applies what the leader reports of its tries. A result that comes again finds its effect no more. */
   apply(reader: ByteReader, command: CommandContext): void {
     for (const { target, number, id, kind, value: encoded } of decodeAttempts(reader)) {
-      // The leader makes the others again, with the same ids.
-      if (command.isFull) return;
-      const row = this.next(target, number - 1);
-      if (row?.number !== number || row.id !== id) continue;
       const value = decodeValue(encoded);
-      if (kind === "failed") this.failed(target, String(value), command);
-      else if (kind === "impossible") this.giveUp(row, String(value), command);
-      else if (kind === "returned") this.end(row, { id, ok: true, value }, command);
-      else this.end(row, { id, ok: false, error: errorOf(value), givenUp: false }, command);
+      command.inTurn(() => {
+        // The leader makes the others again, with the same ids.
+        if (command.isFull) return;
+        const row = this.next(target, number - 1);
+        if (row?.number !== number || row.id !== id) return;
+        if (kind === "failed") this.failed(target, String(value), command);
+        else if (kind === "impossible") this.giveUp(row, String(value), command);
+        else if (kind === "returned") this.end(row, { id, ok: true, value }, command);
+        else this.end(row, { id, ok: false, error: errorOf(value), givenUp: false }, command);
+      });
     }
   }
 

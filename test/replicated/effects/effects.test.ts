@@ -1,10 +1,13 @@
 /** Tests the effects that methods ask for, from their call to their result. */
 
 import { expect, test } from "vitest";
-import { encodePartCommand } from "../../../src/replicated/call-codec.ts";
+import { ByteReader } from "../../../src/bytes/records.ts";
+import { encodePartCommand, encodeResult } from "../../../src/replicated/call-codec.ts";
 import { partNumbers } from "../../../src/replicated/class-machine.ts";
+import { Context } from "../../../src/replicated/command-context.ts";
 import type { Effect, EffectResult } from "../../../src/replicated/effects/effect.ts";
 import { type Attempt, type DueEffect, encodeAttempts } from "../../../src/replicated/effects/effects.ts";
+import { Runner } from "../../../src/replicated/steps.ts";
 import { encodeValue } from "../../../src/replicated/values.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
 
@@ -175,4 +178,31 @@ test("refuses what can't be an effect", () => {
   refused({ ...message("a"), withinMs: 8 * 24 * hourMs }, "withinMs");
   refused({ ...message("a".repeat(1_000_001)) }, "more than 1000000 bytes");
   expect(one.effects.targets()).toEqual([]);
+});
+
+test("a command whose methods may await takes no further results when it is full", () => {
+  const shop = node();
+  shop.apply(write("askOften", { queue: "ORDERS", message: 1, then: "ended" }, 3));
+  const [target = ""] = shop.effects.targets();
+  const attempts: Attempt[] = [];
+  for (let next = shop.effects.next(target, 0); next !== null; next = shop.effects.next(target, next.number)) {
+    attempts.push({ ...next, kind: "returned", value: encodeValue(1, "") });
+  }
+  const runner = new Runner(
+    shop.object,
+    () => () => {},
+    () => false,
+  );
+  runner.canAwait = true;
+  let runs = 0;
+  function* run(): Generator<never, Uint8Array> {
+    runs += 1;
+    yield* [];
+    return encodeResult({ kind: "returned", value: undefined }, "");
+  }
+  const host = { sql: shop.sql, runner, run, changedBytes: () => runs * 3_000_000, failed: () => {} };
+  const context = new Context(host, shop.object.circumstances(), { index: 9, timeMs: 0, most: 100, rules: 6 }, 0);
+  shop.effects.apply(new ByteReader(encodeAttempts(attempts)), context);
+  runner.now(context.finish());
+  expect([runs, shop.effects.next(target, 0)?.id]).toEqual([2, attempts[2]?.id]);
 });
