@@ -210,7 +210,7 @@ export function readHistoryLimit(env: Pick<Env, "RAFT_HISTORY">): Retention {
 /** What the platform allows an object to store. */
 export const defaultStoreBytes = 10_000_000_000;
 /** A smaller store would have no room for a single large command. */
-export const leastStoreBytes = 1_000_000;
+export const minStoreBytes = 1_000_000;
 
 /** How many bytes a node may store. Throws an `Error` that names the mistake. */
 export function readStoreLimit(env: Pick<Env, "RAFT_STORE">): number {
@@ -218,8 +218,8 @@ export function readStoreLimit(env: Pick<Env, "RAFT_STORE">): number {
   if (!isObject(given)) throw new Error("RAFT_STORE must be a table");
   refuseUnknown(given, ["maxBytes"], "RAFT_STORE");
   const { maxBytes = defaultStoreBytes } = given;
-  if (typeof maxBytes !== "number" || !Number.isSafeInteger(maxBytes) || maxBytes < leastStoreBytes) {
-    throw new Error(`RAFT_STORE.maxBytes must be a whole number of at least ${leastStoreBytes}`);
+  if (typeof maxBytes !== "number" || !Number.isSafeInteger(maxBytes) || maxBytes < minStoreBytes) {
+    throw new Error(`RAFT_STORE.maxBytes must be a whole number of at least ${minStoreBytes}`);
   }
   return maxBytes;
 }

@@ -322,7 +322,7 @@ export interface NextEntry extends Pick<CommittedCommand, "index" | "timeMs"> {
   readonly postpone?: () => () => void;
 }
 
-/** What the leader knows beside the state when it chooses or judges a command. */
+/** What the leader knows beside the state when it chooses or checks a command. */
 export interface LeaderView {
   /** The present cluster time. */
   readonly timeMs: number;

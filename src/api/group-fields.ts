@@ -1,6 +1,6 @@
 /** Reads the nodes and the settings of a group from JSON. */
 
-import { leastStoreBytes } from "../env.ts";
+import { minStoreBytes } from "../env.ts";
 import type { MemberSpecification } from "../protocol/calls.ts";
 import type { GroupSettings } from "../protocol/membership.ts";
 import { Fields, readOptionalJsonBody } from "./body/json-fields.ts";
@@ -27,7 +27,7 @@ export async function readGroup(request: Request): Promise<GroupFields> {
   const nodes = readMembers(fields, "nodes");
   const keepRevisions = positive(fields, "keep_revisions", 1);
   const keepSeconds = positive(fields, "keep_seconds", 1);
-  const maxBytes = positive(fields, "max_bytes", leastStoreBytes);
+  const maxBytes = positive(fields, "max_bytes", minStoreBytes);
   return {
     nodes,
     changeSettings: (before) => {

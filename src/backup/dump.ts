@@ -4,7 +4,7 @@ import { Fields, parseJsonText } from "../api/body/json-fields.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { Checksum } from "../kv/store/checksum.ts";
 import { isObject } from "../protocol/json.ts";
-import { Breaks, pause } from "../support/time.ts";
+import { YieldPoints, pause } from "../support/time.ts";
 import { type Dialect, listsOfKeys, readDialect } from "./dialects.ts";
 import { ContentChecksum, type Entry, hexOf, readEntry } from "./entry.ts";
 import { archiveFormat, exportFormat } from "./export.ts";
@@ -260,12 +260,12 @@ export class DumpReader {
 
 /** Lets other requests of this isolate come between the pieces, because much of a dump may have arrived already. */
 async function* piecesOf(chunks: AsyncIterable<string>): AsyncGenerator<string, void> {
-  const breaks = new Breaks();
+  const yields = new YieldPoints();
   for await (const chunk of chunks) {
     for (let at = 0; at < chunk.length; at += pieceLength) {
       const piece = chunk.slice(at, at + pieceLength);
       yield piece;
-      if (breaks.areDueAfter(piece.length)) await pause(0);
+      if (yields.areDueAfter(piece.length)) await pause(0);
     }
   }
 }

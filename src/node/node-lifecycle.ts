@@ -19,10 +19,10 @@ import type { Survivor } from "./membership/recovery.ts";
 import { log } from "./metrics/log-lines.ts";
 import { Node } from "./node.ts";
 import { NodeTables } from "./node-tables.ts";
-import { isStorageFull, pauseMsAfter, type Setback, setbacks, storeSizeOf, withRoom } from "./room/setbacks.ts";
+import { isStorageFull, pauseMsAfter, type Crash, crashes, storeSizeOf, withRoom } from "./capacity/crash-history.ts";
 import type { SnapshotStore } from "./snapshot/snapshot-store.ts";
 import type { Identity, StoredNode } from "./storage/storage.ts";
-import { closeCodes } from "./streams/socket-outlet.ts";
+import { closeCodes } from "./streams/socket-connection.ts";
 
 export interface RunningNode {
   readonly node: Node;
@@ -95,7 +95,7 @@ export class NodeLifecycle {
       if (stored !== null) this.start(stored);
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
-      if (isStorageFull(reason)) setbacks.record(this.name, reason, Date.now());
+      if (isStorageFull(reason)) crashes.record(this.name, reason, Date.now());
       this.failedToStart(reason);
       throw error;
     }
@@ -136,7 +136,7 @@ export class NodeLifecycle {
       return write();
     } catch (error) {
       const reason = error instanceof Error ? `${error.name}: ${error.message}` : String(error);
-      if (this.applying !== null) setbacks.record(this.name, reason, Date.now(), this.applying);
+      if (this.applying !== null) crashes.record(this.name, reason, Date.now(), this.applying);
       this.host.ctx.abort(reason);
       throw error;
     }
@@ -160,7 +160,7 @@ export class NodeLifecycle {
   /** Drops what an object keeps of its group outside of the storage, so that a later group of the name inherits nothing. */
   private leaveGroup(): void {
     this.stop();
-    setbacks.forgetObject(this.name);
+    crashes.forgetObject(this.name);
     this.firstSettings = {};
     // A node that was not in memory has not closed its sockets.
     for (const socket of this.host.ctx.getWebSockets()) {
@@ -175,21 +175,21 @@ export class NodeLifecycle {
   /** A node that has failed repeatedly starts with a pause. */
   private start(stored: StoredNode): void {
     this.firstSettings = settingsOf(stored.configuration);
-    const setback = setbacks.of(this.name, Date.now());
-    const running = this.build(stored, setback);
+    const crash = crashes.of(this.name, Date.now());
+    const running = this.build(stored, crash);
     const { node } = running;
-    const pauseMs = setback === null ? 0 : setback.atMs + pauseMsAfter(setback) - Date.now();
-    if (setback === null || pauseMs <= 0) {
+    const pauseMs = crash === null ? 0 : crash.atMs + pauseMsAfter(crash) - Date.now();
+    if (crash === null || pauseMs <= 0) {
       participate(running, this.host.env);
     } else {
-      const entry = setback.entry?.index ?? node.stored.log.appliedIndex + 1;
-      node.startPause({ reason: setback.reason, count: setback.count, entry, endsAtMs: node.nowMs() + pauseMs });
+      const entry = crash.entry?.index ?? node.stored.log.appliedIndex + 1;
+      node.startPause({ reason: crash.reason, count: crash.count, entry, endsAtMs: node.nowMs() + pauseMs });
     }
     this.current = running;
     this.host.started(node);
   }
 
-  private build(opened: StoredNode, setback: Setback | null): RunningNode {
+  private build(opened: StoredNode, crash: Crash | null): RunningNode {
     const { host, name } = this;
     const { env, ctx } = host;
     const { storage } = ctx;
@@ -200,10 +200,10 @@ export class NodeLifecycle {
     const size = storeSizeOf(name, storage.sql, () =>
       Math.min(deploymentBytes, membership.settings.maxBytes ?? Infinity),
     );
-    const stored = setback?.isFull === true ? withRoom(opened, sqlStorage, snapshots, setback) : opened;
+    const stored = crash?.isFull === true ? withRoom(opened, sqlStorage, snapshots, crash) : opened;
     const timing = readTiming(env);
     const clock = new MonotonicClock();
-    const callTimeoutMs = Math.min(Math.max(2 * timing.electionMaxMs, leastCallTimeoutMs), mostCallTimeoutMs);
+    const callTimeoutMs = Math.min(Math.max(2 * timing.electionMaxMs, minCallTimeoutMs), maxCallTimeoutMs);
     const listed = new Map(readMembers(env).map(({ id, locationHint }) => [id, locationHint]));
     const membership = new GroupMembership(memberships, stored, {
       view: () => node.view(),
@@ -249,12 +249,12 @@ export class NodeLifecycle {
       sizeOf: (peer) => calls.sizes.of(peer, Date.now()),
       endCalls: () => calls.end(),
       abort: (reason, entry) => {
-        setbacks.record(name, reason, Date.now(), entry);
+        crashes.record(name, reason, Date.now(), entry);
         this.ended = true;
         ctx.abort(reason);
       },
       failure: () => {
-        const { entry, reason = "" } = setbacks.of(name, Date.now()) ?? {};
+        const { entry, reason = "" } = crashes.of(name, Date.now()) ?? {};
         return entry === undefined ? null : { ...entry, reason };
       },
       rowsWritten: () => sqlStorage.rowsWritten,
@@ -285,7 +285,7 @@ function optionsOf(name: string, timing: ReturnType<typeof readTiming>): RaftOpt
     ...timing,
     // One entry at a time shows which one fails, and keeps what was applied before it.
     get maxApplyBytes(): number {
-      return setbacks.of(name, Date.now()) === null ? defaultOptions.maxApplyBytes : 0;
+      return crashes.of(name, Date.now()) === null ? defaultOptions.maxApplyBytes : 0;
     },
   };
 }
@@ -307,5 +307,5 @@ function hasOneFounder({ state }: GroupMembership): boolean {
   return state.first.voters.length === 1;
 }
 
-const leastCallTimeoutMs = 1000;
-const mostCallTimeoutMs = 10_000;
+const minCallTimeoutMs = 1000;
+const maxCallTimeoutMs = 10_000;

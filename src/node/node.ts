@@ -23,8 +23,8 @@ import { nodeStatus, type Pause } from "./node-status.ts";
 import { type PeerEnvironment, Peers } from "./transport/peers.ts";
 import type { PageAnswer, SnapshotPage } from "./snapshot/snapshot-page.ts";
 import type { StoredNode } from "./storage/storage.ts";
-import { RoomKeeper, type RoomHost } from "./room/room-keeper.ts";
-import { encodeStoreSize, StoreGauge, type StoreSize } from "./room/store-size.ts";
+import { CapacityKeeper, type CapacityHost } from "./capacity/capacity-keeper.ts";
+import { encodeStoreSize, StoreGauge, type StoreSize } from "./capacity/store-size.ts";
 import type { CallAnswer } from "./transport/transport.ts";
 import { runtimeTimers, Scheduler } from "./turn/scheduler.ts";
 
@@ -65,7 +65,7 @@ export class Node {
   readonly events: NodeEvents;
   readonly probes = new PeerProbes(this);
   private readonly store: StoreGauge;
-  readonly room: RoomKeeper;
+  readonly room: CapacityKeeper;
   private readonly scheduler = new Scheduler(runtimeTimers(() => this.nowMs()));
   private pause: Pause | null = null;
 
@@ -87,7 +87,7 @@ export class Node {
       () => environment.storeSize(),
       (state, { bytes, limit }) => this.events.log("store", { state, bytes, limit }),
     );
-    this.room = new RoomKeeper(this.roomHost());
+    this.room = new CapacityKeeper(this.capacityHost());
     this.peers = new Peers({
       environment,
       events: this.events,
@@ -97,7 +97,7 @@ export class Node {
       rules: () => this.rules,
       needsRules: () => this.driver.machine.needsRules === true,
       nowMs: () => this.nowMs(),
-      answered: () => this.room.look(),
+      answered: () => this.room.reclaim(),
     });
     this.driver = new Driver(options, stored, this.driverHost(), this.nowMs());
     this.requests = new ClientRequests(this);
@@ -124,7 +124,7 @@ export class Node {
     this.environment.timer.fired();
     if (this.pause !== null) this.environment.timer.arm(this.pause.endsAtMs);
     this.driver.onTimer(this.nowMs());
-    this.room.look();
+    this.room.reclaim();
   }
 
   /** Called after the start of a node that has failed repeatedly. Until the end it only answers stale reads. */
@@ -233,7 +233,7 @@ export class Node {
     return failed !== null && failed.index > log.appliedIndex && log.term(failed.index) === failed.term ? failed : null;
   }
 
-  private roomHost(): RoomHost {
+  private capacityHost(): CapacityHost {
     const { environment } = this;
     return {
       id: this.stored.identity.node,

@@ -15,7 +15,7 @@ export const notLeader = refusal("not_leader", "this node is not the leader");
 export const overloaded = refusal("overloaded", "too many bytes are waiting to be committed");
 
 /** Other commands took so long that this one was not proposed before its deadline. */
-export const notProposed = refusal("timeout", "not proposed in time, because of other commands with much work");
+export const notProposed = refusal("timeout", "not proposed in time, because other commands took too long");
 export const superseded = refusal(
   "superseded",
   "another leader's entry replaced the command, which has not taken effect",

@@ -156,9 +156,9 @@ export class QuiescenceCheck {
     if (quiescentState === false || !votes || configuration.promoting.length === 0) return Number.POSITIVE_INFINITY;
     const searchedForMs = Math.max(0, this.startedAtMs - quiescentState.sinceMs);
     if (searchedForMs === 0) return quiescentState.sinceMs + firstSearchMs;
-    return this.startedAtMs + Math.min(Math.max(searchedForMs, firstSearchMs), longestSearchMs);
+    return this.startedAtMs + Math.min(Math.max(searchedForMs, firstSearchMs), maxSearchMs);
   }
 }
 
 const firstSearchMs = 5000;
-const longestSearchMs = 3_600_000;
+const maxSearchMs = 3_600_000;

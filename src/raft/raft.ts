@@ -287,7 +287,7 @@ export class Raft implements Core {
   }
 
   /** A snapshot with a lower index is of no use to this node. */
-  get leastSnapshotIndex(): number {
+  get minSnapshotIndex(): number {
     return this.log.isSuspended ? this.log.appliedIndex : this.log.commitIndex + 1;
   }
 
@@ -406,7 +406,7 @@ export class Raft implements Core {
   /** Installs a leader's snapshot, unless the log already has everything in it (Raft paper, figure 13). */
   restore(snapshot: Snapshot): void {
     const { index, term, configuration } = snapshot;
-    if (index < this.leastSnapshotIndex) return;
+    if (index < this.minSnapshotIndex) return;
     // A snapshot whose configuration does not include this node was not meant for it.
     if (!isMember(configuration, this.id)) return;
     const hasEntries = this.log.term(index) === term;

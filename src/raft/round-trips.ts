@@ -2,7 +2,7 @@
 
 const sampleCount = 256;
 /** With fewer samples, a single slow reply would decide. */
-const leastSamples = 16;
+const minSamples = 16;
 /** The percentile is computed once per this many replies, because it needs a sort. */
 const refreshEvery = 16;
 
@@ -19,7 +19,7 @@ export class RoundTrips {
   add(roundTripMs: number): void {
     this.samples[this.taken % sampleCount] = roundTripMs;
     this.taken += 1;
-    if (this.taken < leastSamples || this.taken % refreshEvery !== 0) return;
+    if (this.taken < minSamples || this.taken % refreshEvery !== 0) return;
     const sorted = this.samples.toSorted((left, right) => left - right);
     this.percentileMs = sorted[Math.ceil(sorted.length * 0.99) - 1] ?? 0;
   }

@@ -108,7 +108,7 @@ async function erase(target: Target): Promise<void> {
   const nodes = found.nodes.filter((id) => id !== memberRecord.node);
   const { statuses, deletedEpochs, silent } = await survey(target, nodes);
   if (deletedEpochs.length === 0 && silent.length > 0 && (silent.length > 1 || !hasOthers(found.voters, silent))) {
-    const message = `Nothing was erased: ${silent.join(", ")} did not respond, and could go on as this object. Call delete() again later. restore() needs no deletion.`;
+    const message = `Nothing was erased: ${silent.join(", ")} did not respond, and could keep serving this object. Call delete() again later. restore() needs no deletion.`;
     throw new ApiError("node_unreachable", message, { ambiguous: false });
   }
   // The next object takes its generation from this number. Isolates ignore one below that of a recovery.
@@ -181,7 +181,7 @@ async function settleDeletion(target: Target): Promise<number | null> {
   const missed = await eraseNodes(briefly(target), nodes, epoch);
   if (recorded !== null && missed.length <= 1) return epoch;
   const silent = recorded === null ? "The record of its nodes" : missed.join(", ");
-  const message = `${silent} did not respond, so the deleted object could go on beside a new one. Call again later.`;
+  const message = `${silent} did not respond, so the deleted object could keep running beside a new one. Call again later.`;
   throw new ApiError("node_unreachable", message, { ambiguous: false });
 }
 
@@ -203,7 +203,7 @@ async function create(target: Target): Promise<void> {
 
 async function replaceNode(target: Target, id: string, by: ObjectNode): Promise<void> {
   if (by.id === id) {
-    throw new ApiError("invalid_parameter", "The new node needs another id than the one that it replaces.");
+    throw new ApiError("invalid_parameter", "The new node needs a different id from the node that it replaces.");
   }
   const { members } = (await clientOf(target).leaderStatus(target)).status;
   const replaced = members.find((member) => member.id === id);

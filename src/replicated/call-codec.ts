@@ -137,7 +137,7 @@ function readCall(reader: ByteReader): Call {
   if (reader.u8() !== formatVersion) throw new MalformedError("unknown version");
   const method = reader.text();
   const args = decodeValue(reader.raw(reader.remaining));
-  if (!Array.isArray(args)) throw new MalformedError("arguments that are no list");
+  if (!Array.isArray(args)) throw new MalformedError("arguments that are not a list");
   return { method, args };
 }
 

@@ -21,7 +21,7 @@ const maxVersion = 255;
 const rulesBefore = 5;
 /** How long the leader waits until it tries a migration again that not all members can make yet. It doubles each time. */
 const firstPauseMs = 1000;
-const longestPauseMs = 60_000;
+const maxPauseMs = 60_000;
 
 /** @param rules those that every member knows */
 export function hasEarlierRelease(rules: number): boolean {
@@ -122,7 +122,7 @@ export class ClassState {
   postponeMigration(clusterMs: number): void {
     const isPossible = this.isOld && (this.failure === null || this.hasFailedInDeploy);
     this.nextMigrationMs = isPossible ? clusterMs + this.pauseMs : Number.POSITIVE_INFINITY;
-    this.pauseMs = Math.min(2 * this.pauseMs, longestPauseMs);
+    this.pauseMs = Math.min(2 * this.pauseMs, maxPauseMs);
   }
 
   /** Lets the migration run again. */

@@ -55,7 +55,7 @@ export function classStorage(sql: GuardedStorage["sql"], present: () => Scope): 
         throw new TypeError("setAlarm() takes a valid Date, or a time in milliseconds.");
       }
       const { parts, clock } = writing();
-      if (clock === undefined) throw new Error("setAlarm() can be used during a replicated call only.");
+      if (clock === undefined) throw new Error("setAlarm() can only be used during a replicated call.");
       return promise(parts.schedules.setAlarm(Number(time), clock));
     },
     deleteAlarm: () => promise(writing().parts.schedules.deleteAlarm()),

@@ -77,7 +77,7 @@ export class Context implements CommandContext {
   nextNumber(): number {
     this.numbers += 1;
     if (this.numbers >= numbersPerEntry) {
-      throw new RangeError(`One call can ask for at most ${numbersPerEntry - 1} things.`);
+      throw new RangeError(`One call can request at most ${numbersPerEntry - 1} schedules, effects and messages.`);
     }
     const { index } = this.place;
     if (index * numbersPerEntry < firstCounted) return index * numbersPerEntry + this.numbers;

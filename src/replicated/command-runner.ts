@@ -14,7 +14,7 @@ import type { ReplicatedClass } from "./replicated-class.ts";
 import type { Runner, Steps } from "./steps.ts";
 
 /** How long the result of a call is kept at most: an effect of another object can repeat it for a week, and some time more. */
-const longestKeptMs = 8 * 86_400_000;
+const maxKeptMs = 8 * 86_400_000;
 
 export interface RunnerHost {
   /** Recorded. */
@@ -101,7 +101,7 @@ export class CommandRunner {
 }
 
 function keepingOf({ id, keptMs }: WriteCall, timeMs: number): CommandRecord["kept"] {
-  return { call: nameOfCall(id), untilMs: timeMs + Math.min(keptMs, longestKeptMs) };
+  return { call: nameOfCall(id), untilMs: timeMs + Math.min(keptMs, maxKeptMs) };
 }
 
 function unknownCommand(): Uint8Array {

@@ -142,13 +142,13 @@ export class Methods {
   private *write(invocation: Invocation): Steps<Uint8Array> {
     const { capture, recorder, runner } = this.host;
     const { length } = recorder;
-    const { doubtfulRecords } = capture;
+    const { ambiguousRecords } = capture;
     const call = this.call(invocation);
-    const doubtful: Run[] = [];
+    const runs: Run[] = [];
     function* orUndo(): Steps<Uint8Array> {
       const result = yield* call;
-      if (!invocation.sql.mayHaveCausedChanges && capture.doubtfulRecords === doubtfulRecords) return result;
-      doubtful.push({ result, changes: recorder.since(length) });
+      if (!invocation.sql.mayHaveCausedChanges && capture.ambiguousRecords === ambiguousRecords) return result;
+      runs.push({ result, changes: recorder.since(length) });
       throw undo;
     }
     try {
@@ -156,7 +156,7 @@ export class Methods {
     } catch (error) {
       if (error !== undo) throw error;
     }
-    const [{ changes, result }] = doubtful as [Run];
+    const [{ changes, result }] = runs as [Run];
     const { orphans } = invocation.sql;
     refuseNewOrphans(countOrphans(this.host.sql, orphans.keys()), orphans);
     runner.attempt(() => capture.repeat(changes));

@@ -24,9 +24,9 @@ export function differenceOf(method: string, one: Run, other: Run): Error | null
 
 function differs(method: string, first: string, second: string): Error {
   return new Error(
-    `${method}() does not do the same each time. Two runs from the same state did, in one place: ` +
+    `${method}() is not deterministic. Two runs from the same state differed here: ` +
       `1. ${short(first)} 2. ${short(second)} Keep what the method needs in tables, because fields of the object and ` +
-      "variables outside of it are others on another node.",
+      "variables outside of it differ from node to node.",
   );
 }
 
@@ -56,7 +56,7 @@ function textOf(value: unknown): string {
 
 function short(text: string): string {
   const line = text.replaceAll(/\s+/g, " ");
-  return line.length <= mostCharacters ? line : `${line.slice(0, mostCharacters)}…`;
+  return line.length <= maxCharacters ? line : `${line.slice(0, maxCharacters)}…`;
 }
 
-const mostCharacters = 300;
+const maxCharacters = 300;

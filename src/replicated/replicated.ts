@@ -225,7 +225,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   /** The clients that are connected to a topic, if the Worker has connected them with `present`. */
   protected connected(topic: string): Connection[] {
     const access = this.#reach();
-    if (access === null) throw new Error("connected() can be used during a replicated call only.");
+    if (access === null) throw new Error("connected() can only be used during a replicated call.");
     return access.parts.presence.in(topic);
   }
 
@@ -235,7 +235,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
    */
   protected get tableVersion(): number {
     const access = this.#reach();
-    if (access === null || access.changes === "tables") throw new Error("tableVersion is known during a call only.");
+    if (access === null || access.changes === "tables") throw new Error("tableVersion is only known during a call.");
     return tableVersionIn(access);
   }
 
@@ -317,7 +317,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     if (access !== null) return access;
     if (this.#isBuilt) {
       throw new Error(
-        "The storage can be used in onCreate(), onMigrate() and replicated calls only: call this method through replicas(). " +
+        "The storage can only be used in onCreate(), onMigrate() and replicated calls: call this method through replicas(). " +
           "If a method has started this code, declare it as async and await the code.",
       );
     }
@@ -338,7 +338,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   #recording(name: string): Scope & { readonly command: CommandContext } {
     const access = this.#reach();
     if (access?.command !== undefined) return { ...access, command: access.command };
-    throw new Error(`${name}() can be used during a replicated call that may write only.`);
+    throw new Error(`${name}() can only be used during a replicated call that may write.`);
   }
 
   #requireMethod(name: string): void {

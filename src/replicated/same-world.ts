@@ -13,7 +13,7 @@ export interface Moment {
 
 /** What code must not reach during a call, with what to use in its place. */
 const outside = {
-  fetch: "call other services before, and pass what they answered as an argument",
+  fetch: "call other services first, and pass their response as an argument",
   setTimeout: "a replicated method ends before anything else happens",
   setInterval: "a replicated method ends before anything else happens",
   setImmediate: "a replicated method ends before anything else happens",

@@ -118,7 +118,7 @@ export class Schedules implements Part {
   }
 
   private insert(id: number, inMs: number, method: string, args: Uint8Array, clock: Clock): void {
-    const waitMs = Math.min(Math.max(0, Math.ceil(inMs)), longestWaitMs);
+    const waitMs = Math.min(Math.max(0, Math.ceil(inMs)), maxWaitMs);
     // Timers run by the cluster's time, of which a node's clock knows nothing.
     const insert = "INSERT INTO replicated_schedules VALUES (?, ?, ?, ?, ?)";
     this.sql.exec(insert, id, clock.clusterMs + waitMs, clock.timeMs + waitMs, method, args);
@@ -126,4 +126,4 @@ export class Schedules implements Part {
 }
 
 /** A thousand years, far below 2^53 together with any present time. */
-const longestWaitMs = 1000 * yearMs;
+const maxWaitMs = 1000 * yearMs;

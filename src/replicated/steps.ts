@@ -23,7 +23,7 @@ export class MustAwait extends Error {
 }
 
 /** A library that is asynchronous in form takes some dozens of microtasks from one statement to the next. */
-const mostIdleMicrotasks = 100_000;
+const maxIdleMicrotasks = 100_000;
 /** Code that nothing awaits counts as ended after so many. Each call that can have such code pays for them. */
 const quietMicrotasks = 1000;
 
@@ -172,8 +172,8 @@ async function settled(promise: PromiseLike<unknown>, progress: () => number): P
   for (let [idle, seen] = [0, progress()]; !state.isSettled; idle += 1) {
     await Promise.resolve();
     if (progress() !== seen) [idle, seen] = [0, progress()];
-    if (idle < mostIdleMicrotasks) continue;
-    throw new TypeError("A replicated method can await its own tables only. Reach the outside with this.after().");
+    if (idle < maxIdleMicrotasks) continue;
+    throw new TypeError("A replicated method can only await its own storage. Call other services with this.after().");
   }
   return await promise;
 }

@@ -31,7 +31,7 @@ export interface ReplicaOptions {
 }
 
 const defaultTimeoutMs = 10_000;
-const longestKeptMs = 7 * 86_400_000;
+const maxKeptMs = 7 * 86_400_000;
 /** For how long the object keeps the result of a call after the caller has stopped to repeat it. Clocks differ. */
 const keptLongerMs = 5 * 60_000;
 /** Names of methods that are no reads, by the namespace of their class. */
@@ -60,7 +60,7 @@ export function stubOf(
       if (result.needsLog !== true) known.add(method);
     }
     const id = crypto.getRandomValues(new Uint8Array(callIdBytes));
-    const keptMs = Math.ceil(Math.min(timeoutMs, longestKeptMs)) + keptLongerMs;
+    const keptMs = Math.ceil(Math.min(timeoutMs, maxKeptMs)) + keptLongerMs;
     return await write(target, { method, args, id, keptMs });
   };
   const connections: ReplicaConnections = {

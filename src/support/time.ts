@@ -52,11 +52,11 @@ export class Backoff {
   }
 }
 
-/** So many characters or bytes are worked on between two breaks. */
+/** So many characters or bytes are worked on before other events get a turn. */
 const breakAfter = 64 * 1024;
 
 /** Decides when a long computation has to pause, so that other requests of this isolate come between its parts. */
-export class Breaks {
+export class YieldPoints {
   private size = 0;
 
   /** Call it after each part, with the size of the part. If it returns true, wait for `pause(0)`. */
@@ -74,12 +74,12 @@ export async function mapYielding<Item, Result>(
   convert: (item: Item) => Result,
   sizeOf: (result: Result, item: Item) => number,
 ): Promise<Result[]> {
-  const breaks = new Breaks();
+  const yields = new YieldPoints();
   const results: Result[] = [];
   for (const item of items) {
     const result = convert(item);
     results.push(result);
-    if (breaks.areDueAfter(sizeOf(result, item))) await pause(0);
+    if (yields.areDueAfter(sizeOf(result, item))) await pause(0);
   }
   return results;
 }

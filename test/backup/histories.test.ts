@@ -146,8 +146,8 @@ class History {
   }
 }
 
-/** @param leastMs the shortest lifetime that the entries can have */
-function expectState(entries: readonly Json[], { keys }: State, timeMs: number, leastMs: number): void {
+/** @param minMs the shortest lifetime that the entries can have */
+function expectState(entries: readonly Json[], { keys }: State, timeMs: number, minMs: number): void {
   expect(entries.map(({ key }) => key)).toEqual([...keys.keys()].sort());
   for (const entry of entries) {
     const { value, lease } = keys.get(String(entry["key"]))!;
@@ -155,9 +155,9 @@ function expectState(entries: readonly Json[], { keys }: State, timeMs: number, 
     expect(["ttl_ms" in entry, "lease" in entry]).toEqual([lease !== null, typeof lease?.id === "string"]);
     if (lease === null) continue;
     expect(entry["ttl_ms"]).toBeLessThanOrEqual(lease.ttlMs);
-    expect(entry["ttl_ms"]).toBeGreaterThanOrEqual(leastMs);
+    expect(entry["ttl_ms"]).toBeGreaterThanOrEqual(minMs);
     // A renewal has no revision, so the model knows only the bounds.
-    if (!lease.isRenewed) assert.equal(entry["ttl_ms"], Math.max(leastMs, lease.expiresAtMs - timeMs));
+    if (!lease.isRenewed) assert.equal(entry["ttl_ms"], Math.max(minMs, lease.expiresAtMs - timeMs));
   }
 }
 

@@ -4,8 +4,8 @@ import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { connect } from "../../src/client/index.ts";
 import { live } from "../../src/live/index.ts";
 import { Pacer } from "../../src/node/streams/pacer.ts";
-import { SocketOutlet } from "../../src/node/streams/socket-outlet.ts";
-import { SocketRoom } from "../../src/node/streams/socket-room.ts";
+import { SocketConnection } from "../../src/node/streams/socket-connection.ts";
+import { SocketDrain } from "../../src/node/streams/socket-drain.ts";
 
 const windowBytes = 1024 * 1024;
 const wayMs = 1;
@@ -19,7 +19,7 @@ class Line extends EventTarget {
   isCut = false;
   private lastPingMs: number | null = null;
   private readonly due: string[] = [];
-  private readonly outlet: SocketOutlet;
+  private readonly outlet: SocketConnection;
 
   constructor() {
     super();
@@ -31,8 +31,8 @@ class Line extends EventTarget {
       serializeAttachment() {},
       deserializeAttachment: () => null,
     };
-    const host = { credit: { bytes: 0 }, room: new SocketRoom(clock, new Pacer(clock)), onGone() {} };
-    this.outlet = new SocketOutlet(end, () => this.lastPingMs, host);
+    const host = { credit: { bytes: 0 }, room: new SocketDrain(clock, new Pacer(clock)), onGone() {} };
+    this.outlet = new SocketConnection(end, () => this.lastPingMs, host);
     setTimeout(() => {
       this.dispatchEvent(new Event("open"));
       this.publish([JSON.stringify({ type: "created", revision: 1 })]);

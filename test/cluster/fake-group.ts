@@ -10,7 +10,7 @@ import { KeyValueMachine } from "../../src/kv/machine.ts";
 import { RequestRates } from "../../src/node/calls/client-requests.ts";
 import { LateAttempts } from "../../src/node/calls/late-attempts.ts";
 import { Pacer } from "../../src/node/streams/pacer.ts";
-import { StreamOutlet } from "../../src/node/streams/stream-outlet.ts";
+import { StreamConnection } from "../../src/node/streams/stream-connection.ts";
 import { Subscriptions } from "../../src/node/streams/subscriptions.ts";
 import { encodeOutcomes, linesHeader } from "../../src/protocol/batch.ts";
 import {
@@ -261,7 +261,7 @@ export class FakeGroup {
   private subscribe({ node, body, signal }: Call): Response {
     const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
     let leave: (() => void) | null = null;
-    const outlet = new StreamOutlet(writable.getWriter(), this.timeMs, () => leave?.(), pacer);
+    const outlet = new StreamConnection(writable.getWriter(), this.timeMs, () => leave?.(), pacer);
     leave = this.node(node).subscriptions.open(body, outlet);
     signal.addEventListener("abort", () => leave?.());
     return this.respond(node, readable);

@@ -4,7 +4,7 @@ import { internalHeader, internalOrigin } from "../../src/protocol/calls.ts";
 import type { Env } from "../../src/env.ts";
 import type { CommittedCommand, Sql, SqlRow, SqlValue, StateMachine } from "../../src/state-machine.ts";
 import type { Node } from "../../src/node/node.ts";
-import { setbacks } from "../../src/node/room/setbacks.ts";
+import { crashes } from "../../src/node/capacity/crash-history.ts";
 import { ReplicatedObject } from "../../src/node/replicated-object.ts";
 import { NodeSql } from "../support/node-sql.ts";
 import { WatchedMachine } from "./watched-machine.ts";
@@ -102,7 +102,7 @@ export class ObjectHost {
     this.aborted = null;
     const databaseSize = (): number => this.databaseSize;
     // As in a new isolate. Otherwise the node would pause, because the fuzzer makes instances fail all the time.
-    setbacks.forget();
+    crashes.forget();
     // All that a node uses of its context.
     const context: Pick<DurableObjectState, "getWebSockets"> & Surroundings & Record<string, unknown> = {
       id: { name: this.name },

@@ -96,7 +96,7 @@ async function exchange(
 ): Promise<{ readonly answers: readonly string[]; readonly ended: string | null }> {
   const answers: string[] = [];
   let ended: string | null = null;
-  const outlet = {
+  const connection = {
     pendingBytes: 0,
     write: (answer: string | Uint8Array) => {
       answers.push(...(typeof answer === "string" ? answer : new TextDecoder().decode(answer)).split("\n"));
@@ -106,7 +106,7 @@ async function exchange(
     close: (_: number, reason: string) => void (ended = (JSON.parse(reason) as { readonly code: string }).code),
   };
   const kept = { name: session, term: node.driver.raft.term, answered: 0 };
-  const host = { outlet, reader: new StreamReader(session), running: () => node, onClosed: () => undefined };
+  const host = { connection, reader: new StreamReader(session), running: () => node, onClosed: () => undefined };
   await new CommandStream(kept, host).receive(message);
   return { answers, ended };
 }

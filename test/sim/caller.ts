@@ -147,8 +147,8 @@ export abstract class Caller {
   private patienceMs({ attempts }: Operation): number {
     const { clients, options } = this.setup.settings;
     if (!this.persistent) return clients.patienceMs;
-    const leastMs = Math.min(clients.patienceMs, options.electionMaxMs);
-    return Math.min(leastMs * 2 ** attempts, maxPatience * options.electionMaxMs);
+    const minMs = Math.min(clients.patienceMs, options.electionMaxMs);
+    return Math.min(minMs * 2 ** attempts, maxPatience * options.electionMaxMs);
   }
 
   private drawBounds({ kind }: Operation): ReadBounds {

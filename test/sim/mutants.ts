@@ -51,7 +51,7 @@ export const mutants: readonly Mutant[] = [
     hazard: null,
     withinSeeds: 20,
     install: () =>
-      patchMethod(Applier.prototype, "lookAt", (self, [, look]) =>
+      patchMethod(Applier.prototype, "inspectAt", (self, [, look]) =>
         (look as (machine: unknown) => void)(self["instance"]),
       ),
   },

@@ -16,7 +16,7 @@ import { LifecycleCalls } from "../../src/node/calls/lifecycle-calls.ts";
 import { ClientRequests } from "../../src/node/calls/client-requests.ts";
 import { RecoveryNotices } from "../../src/node/membership/peer-probes.ts";
 import type { NodeLifecycle } from "../../src/node/node-lifecycle.ts";
-import { RoomKeeper } from "../../src/node/room/room-keeper.ts";
+import { CapacityKeeper } from "../../src/node/capacity/capacity-keeper.ts";
 import { Outbox, Transport, type TransportHost } from "../../src/node/transport/transport.ts";
 import type { JoinRequest } from "../../src/protocol/membership.ts";
 import type { NodeId } from "../../src/raft/entry.ts";
@@ -168,7 +168,9 @@ export const mutants: readonly Mutant[] = [
     withinSeeds: 10,
     breaks: "a node stays whole",
     install: () =>
-      patchMethod(RoomKeeper.prototype, "sizes", (_, __, original) => (original() as readonly unknown[]).slice(0, 1)),
+      patchMethod(CapacityKeeper.prototype, "sizes", (_, __, original) =>
+        (original() as readonly unknown[]).slice(0, 1),
+      ),
   },
   {
     name: "two callers of a bundle get each other's answers",
@@ -250,7 +252,7 @@ function refuseLost({ settle, ...waiting }: WaitingCall): WaitingCall {
 function refuseLate(): () => void {
   const refusals = new WeakMap<object, unknown>();
   const undo = [
-    patchMethod(RoomKeeper.prototype, "judge", (_, [command, mayWait], original) => {
+    patchMethod(CapacityKeeper.prototype, "check", (_, [command, mayWait], original) => {
       const verdict = original(command, mayWait);
       if (typeof verdict !== "object") return verdict;
       refusals.set(command as Uint8Array, verdict);

@@ -1,7 +1,7 @@
 /** The simulated product with its clients, and the actions that steps need. */
 
 import type { Node } from "../../src/node/node.ts";
-import { setbacks } from "../../src/node/room/setbacks.ts";
+import { crashes } from "../../src/node/capacity/crash-history.ts";
 import type { Configuration } from "../../src/raft/configuration.ts";
 import { Random } from "../sim/random.ts";
 import { Client } from "./client.ts";
@@ -40,7 +40,7 @@ export class SimulatedSystem {
     const chance = new Random(settings.seed, "platform");
     this.undo = [installPlatform(timeline, chance, this.runtime), this.recoveredHistories.listen()];
     // Earlier runs have used the same memory.
-    setbacks.forget();
+    crashes.forget();
     this.deployment = new Deployment(this.runtime, settings);
     this.newIsolate();
     this.newIsolate();

@@ -5,7 +5,7 @@ import { env } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
 import { createApp } from "../../src/app.ts";
 import type { Env } from "../../src/env.ts";
-import { setbacks } from "../../src/node/room/setbacks.ts";
+import { crashes } from "../../src/node/capacity/crash-history.ts";
 import { ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";
 import { TestGroup } from "./test-group.ts";
@@ -73,7 +73,7 @@ test("the nodes of a new group do not inherit the pauses of the deleted one", as
   while ((await pausedMs()) === 0) await client.call("PUT", "kv/poison?timeout=500ms", "1");
   faults.broken.clear();
   const names = group.ids.map((id) => group.object(id));
-  const remembered = (): unknown[] => names.flatMap((name) => setbacks.of(name, Date.now()) ?? []);
+  const remembered = (): unknown[] => names.flatMap((name) => crashes.of(name, Date.now()) ?? []);
   expect(remembered()).not.toEqual([]);
   expect([await remove(group), await administer(group, "PUT", "recreate=true&timeout=20s")]).toEqual([200, 200]);
   expect([await pausedMs(), remembered()]).toEqual([0, []]);

@@ -4,7 +4,7 @@ import { evictDurableObject, reset, runInDurableObject } from "cloudflare:test";
 import { afterEach, describe, expect, test } from "vitest";
 import { encodeBase64Url } from "../../src/bytes/base64.ts";
 import { internalHeader, internalPath, type NodeStatus } from "../../src/protocol/calls.ts";
-import { maxKeptBytes } from "../../src/node/streams/socket-outlet.ts";
+import { maxKeptBytes } from "../../src/node/streams/socket-connection.ts";
 import { isLong } from "../support/extent.ts";
 import { numbersRequest } from "../support/number-machine.ts";
 import { faults } from "./faults.ts";

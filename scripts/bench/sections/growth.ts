@@ -24,7 +24,7 @@ interface Growing {
 
 const mostKeys = 1000;
 /** All values together have at most this size. */
-const mostBytes = 10_000_000;
+const maxBytes = 10_000_000;
 const fillConnections = 16;
 
 export const growthSections: readonly Section[] = [
@@ -44,7 +44,7 @@ function grow({ dimension, sizes, isScaled, valueBytesOf, dialectOf, optionsOf, 
     measure: (settings) => {
       const size = isScaled === true ? scaled(documented, settings) : documented;
       const valueBytes = valueBytesOf?.(size) ?? 100;
-      const keys = Math.min(mostKeys, mostBytes / valueBytes);
+      const keys = Math.min(mostKeys, maxBytes / valueBytes);
       const { put, get } = dialectOf?.(size) ?? rest;
       const load = { dimension, size, valueBytes, put: put(valueBytes, keys), get: get(keys) };
       return withArena(async (arena) => {

@@ -5,7 +5,7 @@ import { BoundedMap } from "../../support/bounded-map.ts";
 import type { GroupMembership } from "../membership/group-membership.ts";
 import type { NodeMetrics } from "../metrics/node-metrics.ts";
 import { notLeader, refusal, type Refused } from "../refusals.ts";
-import type { RoomKeeper } from "../room/room-keeper.ts";
+import type { CapacityKeeper } from "../capacity/capacity-keeper.ts";
 import type { Driver } from "../turn/driver.ts";
 import { type CommandSequence, refuseRest } from "../turn/proposals.ts";
 import { LateAttempts } from "./late-attempts.ts";
@@ -19,7 +19,7 @@ export interface Freshness {
 
 export interface ClientRequestsHost {
   readonly driver: Driver;
-  readonly room: RoomKeeper;
+  readonly room: CapacityKeeper;
   readonly metrics: NodeMetrics;
   readonly membership: GroupMembership;
   nowMs(): number;
@@ -94,7 +94,7 @@ export class ClientRequests {
     const { stoppedBy } = sequence;
     const outcomes = await proposed;
     // A write may have left a storage short of room.
-    this.host.room.look();
+    this.host.room.reclaim();
     for (const outcome of outcomes) this.count(outcome);
     const next = outcomes.values();
     return commands.map((command) => (fits(command) ? (next.next().value ?? stoppedBy ?? notLeader) : commandTooLarge));

@@ -24,7 +24,7 @@ import { found, foundAfterAsking } from "../membership/founding.ts";
 import { isConfirmed, recover, repeatedAnswer, requestedGroup, type SurvivorPosition } from "../membership/recovery.ts";
 import type { Node } from "../node.ts";
 import type { NodeLifecycle, NodeName, RunningNode } from "../node-lifecycle.ts";
-import { setbacks } from "../room/setbacks.ts";
+import { crashes } from "../capacity/crash-history.ts";
 
 export class LifecycleCalls {
   private readonly lifecycle: NodeLifecycle;
@@ -150,9 +150,9 @@ export class LifecycleCalls {
     const { step, ...entries } = request;
     const answered: SkipAnswer = { hasApplied: node.driver.replica.hasApplied(request) };
     if (step !== "ask") node.driver.skip({ ...entries, isDecided: step === "decide" }, node.nowMs());
-    const failed = setbacks.of(lifecycle.name, Date.now())?.entry;
+    const failed = crashes.of(lifecycle.name, Date.now())?.entry;
     if (step !== "ask" && failed !== undefined && isAmong(failed, [entries])) {
-      setbacks.forgetObject(lifecycle.name);
+      crashes.forgetObject(lifecycle.name);
       if (node.isPaused) lifecycle.stop();
     }
     return answerJson(answered, (lifecycle.resume()?.node ?? node).answeredBy());

@@ -98,7 +98,7 @@ export class Administration {
       return refusal("not_a_voter", `${to} is not a voter of this group.`);
     }
     await this.gatherContacts();
-    const target = to ?? this.mostUpToDate(raft.configuration.voters);
+    const target = to ?? this.bestSuccessor(raft.configuration.voters);
     if (target === null) return refusal("transfer_failed", "The leader has no contact with any other voter.");
     const leader = await this.handOver(target);
     this.host.transferEnded(target, leader === target);
@@ -128,7 +128,7 @@ export class Administration {
    * to make the change itself.
    */
   private async transferBeforeRemoval({ voters }: ChangePlan, force: boolean): Promise<boolean> {
-    const target = this.mostUpToDate(voters);
+    const target = this.bestSuccessor(voters);
     if (target === null) return force;
     const leader = await this.handOver(target);
     this.host.transferEnded(target, leader === target);
@@ -205,7 +205,7 @@ export class Administration {
     return contactMs !== null && this.host.nowMs() - contactMs <= this.host.driver.raft.timing.electionMaxMs;
   }
 
-  private mostUpToDate(voters: readonly NodeId[]): NodeId | null {
+  private bestSuccessor(voters: readonly NodeId[]): NodeId | null {
     const { leadership } = this.host.driver.raft;
     if (leadership === null) return null;
     const matchIndex = (id: NodeId): number => leadership.peers.get(id)?.matchIndex ?? 0;

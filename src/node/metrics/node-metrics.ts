@@ -39,7 +39,7 @@ export class NodeMetrics {
   );
   readonly framesRefused = this.registry.counter(
     "durable_raft_frames_refused_total",
-    "Frames of peers that this node did not take, by reason.",
+    "Frames of peers that this node refused, by reason.",
   );
   readonly requestsRefused = this.registry.counter(
     "durable_raft_requests_refused_total",
@@ -47,7 +47,7 @@ export class NodeMetrics {
   );
   readonly snapshotsSent = this.registry.counter(
     "durable_raft_snapshots_sent_total",
-    "Snapshots whose sending has ended, by peer and result. A failed one goes on at a later heartbeat.",
+    "Snapshots whose sending has ended, by peer and result. A failed one resumes at a later heartbeat.",
   );
   readonly snapshotsInstalled = this.registry.counter(
     "durable_raft_snapshots_installed_total",
@@ -127,7 +127,7 @@ function registerRaft(registry: MetricsRegistry, source: () => MetricsSource): v
   registry.observed(
     "gauge",
     "durable_raft_store_full_seconds",
-    "When writes will be refused at the present rate. Missing: not in sight.",
+    "When writes will be refused at the present rate. Absent if the storage is not growing.",
     () => {
       const { fullInMs } = source().store;
       return fullInMs === null ? [] : [{ value: fullInMs / 1000 }];

@@ -212,7 +212,7 @@ export class Replica {
       asked.part = machine !== null && !applier.isEmptied ? this.digest(machine, check) : null;
     };
     if (this.isSuspended) look(null);
-    else applier.lookAt(check.index, look);
+    else applier.inspectAt(check.index, look);
   }
 
   /** Returns null after an error, which must not stop a node that can apply its log. */

@@ -49,7 +49,7 @@ export class SnapshotReceiver {
     this.receivedMs = nowMs;
     // The page itself is valid, but the leader of the present term may be sending pages, too.
     if (message.term < raft.term) return this.answer("refused", cutId, `the sender's term ${message.term} is outdated`);
-    if (message.snapshot.index < raft.leastSnapshotIndex) {
+    if (message.snapshot.index < raft.minSnapshotIndex) {
       // A node that waits to be rebuilt needs a later snapshot.
       return raft.log.isSuspended
         ? this.answer("corrupt", cutId, "the snapshot is behind this node's state")
@@ -74,9 +74,9 @@ export class SnapshotReceiver {
    * Deletes a staged snapshot if this node has reached its state from the log, or if its sender no longer continues it.
    * Otherwise the rest of an interrupted transfer could take the room that the next one needs.
    */
-  discardUnneeded(leastIndex: number, nowMs: number): void {
+  discardUnneeded(minIndex: number, nowMs: number): void {
     if (this.staging === null) return;
-    if (this.staging.snapshot.index < leastIndex || nowMs - this.receivedMs >= this.idleMs) this.discard();
+    if (this.staging.snapshot.index < minIndex || nowMs - this.receivedMs >= this.idleMs) this.discard();
   }
 
   /** Deletes the staged pages, which the sender then has to send again. */

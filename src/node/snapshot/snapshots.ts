@@ -218,7 +218,7 @@ export class Snapshots {
 
   /** Deletes unneeded log entries and snapshots. */
   cleanUp(nowMs: number): void {
-    this.receiver.discardUnneeded(this.raft.leastSnapshotIndex, nowMs);
+    this.receiver.discardUnneeded(this.raft.minSnapshotIndex, nowMs);
     this.sender.expire(nowMs);
     this.keepRoom();
     this.measureRest(nowMs);

@@ -13,7 +13,7 @@ const hasRules = 16;
  * this code makes them refuse it.
  */
 const hasGuardedRules = 32;
-const leastEntryBytes = 20;
+const minEntryBytes = 20;
 const noData = new Uint8Array(0);
 
 /** Writes consecutive entries, after the index of the first one. */
@@ -40,7 +40,7 @@ function formOf(rules: number): number {
 export function readEntries(reader: ByteReader): Entry[] {
   const firstIndex = reader.u53();
   const count = reader.u32();
-  if (count * leastEntryBytes > reader.remaining) throw new MalformedError("more entries than bytes");
+  if (count * minEntryBytes > reader.remaining) throw new MalformedError("more entries than bytes");
   if (count > 0 && firstIndex === 0) throw new MalformedError("entries are counted from 1");
   const entries: Entry[] = [];
   for (let position = 0; position < count; position += 1) {

@@ -35,7 +35,7 @@ export function fitLogLimits<Limits extends LogLimits>(limits: Limits, storeByte
 const maxStepBatches = 64;
 const maxStepBytes = 4 * mebibyte;
 /** The log is checked each time that this fraction of a limit was added. */
-const looksPerLimit = 16;
+const checksPerLimit = 16;
 
 export class LogCompaction {
   private readonly storage: NodeStorage;
@@ -64,13 +64,13 @@ export class LogCompaction {
   next(raft: Raft, pinnedIndex: number, nowMs: number): number | null {
     this.followRole(raft, nowMs);
     const { keepEntries, keepBytes } = this.limits;
-    if (this.addedEntries < keepEntries / looksPerLimit && this.addedBytes < keepBytes / looksPerLimit) return null;
+    if (this.addedEntries < keepEntries / checksPerLimit && this.addedBytes < keepBytes / checksPerLimit) return null;
     this.addedEntries = 0;
     this.addedBytes = 0;
-    return this.look(raft, pinnedIndex, nowMs);
+    return this.check(raft, pinnedIndex, nowMs);
   }
 
-  private look(raft: Raft, pinnedIndex: number, nowMs: number): number | null {
+  private check(raft: Raft, pinnedIndex: number, nowMs: number): number | null {
     const { keepEntries, keepBytes, maxEntries, maxBytes } = this.limits;
     const { appliedIndex } = raft.log;
     const slowest = Math.min(appliedIndex, this.slowestIndex(raft, nowMs));

@@ -8,7 +8,7 @@ import type { Freshness } from "../calls/client-requests.ts";
 import type { Node } from "../node.ts";
 import { notLeader, refusal, type Refused } from "../refusals.ts";
 import { CommandStream, isLedElsewhere, type KeptStream } from "./command-stream.ts";
-import { requestKept } from "./socket-outlet.ts";
+import { requestKept } from "./socket-connection.ts";
 import { callerTags, commandTag, type Subscribers } from "./subscribers.ts";
 
 /** The most streams of commands to a node. */
@@ -106,8 +106,8 @@ export class CommandSockets {
 
   private serve(socket: WebSocket, kept: KeptStream, reader: MessageReader): CommandStream {
     const onClosed = (): void => void this.streams.delete(socket);
-    const outlet = this.host.subscribers.outletOf(socket, { onGone: () => stream.leave() });
-    const stream = new CommandStream(kept, { reader, outlet, running: () => this.host.running(), onClosed });
+    const connection = this.host.subscribers.connectionOf(socket, { onGone: () => stream.leave() });
+    const stream = new CommandStream(kept, { reader, connection, running: () => this.host.running(), onClosed });
     this.streams.set(socket, stream);
     return stream;
   }
@@ -116,8 +116,8 @@ export class CommandSockets {
   private follow(node: Node): void {
     if (this.followed === node || this.streams.size === 0) return;
     this.followed = node;
-    const look = (): true | undefined => (isLedElsewhere(node) ? true : undefined);
-    void node.driver.waitUntil(look, Number.POSITIVE_INFINITY, node.nowMs()).then((moved) => {
+    const find = (): true | undefined => (isLedElsewhere(node) ? true : undefined);
+    void node.driver.waitUntil(find, Number.POSITIVE_INFINITY, node.nowMs()).then((moved) => {
       this.followed = null;
       if (moved === true) for (const stream of this.streams.values()) stream.finish("moved");
     });

@@ -15,7 +15,7 @@ import {
 import type { Node } from "../node.ts";
 import { notLeader } from "../refusals.ts";
 import type { CommandSequence } from "../turn/proposals.ts";
-import type { SocketOutlet } from "./socket-outlet.ts";
+import type { SocketConnection } from "./socket-connection.ts";
 
 /** The state that survives hibernation. */
 export interface KeptStream {
@@ -27,7 +27,7 @@ export interface KeptStream {
 
 export interface CommandStreamHost {
   readonly reader: MessageReader;
-  readonly outlet: Pick<SocketOutlet, "pendingBytes" | "write" | "onRoom" | "keep" | "close">;
+  readonly connection: Pick<SocketConnection, "pendingBytes" | "write" | "onRoom" | "keep" | "close">;
   /** The node of this object, if there is one. */
   running(): Node | null;
   onClosed(): void;
@@ -97,7 +97,7 @@ export class CommandStream implements StreamNode {
   leave(): void {
     if (this.isClosed) return;
     this.isClosed = true;
-    this.host.outlet.close(1000, "");
+    this.host.connection.close(1000, "");
     this.host.onClosed();
   }
 
@@ -107,7 +107,7 @@ export class CommandStream implements StreamNode {
     const { opening: name, term, open } = this;
     const continues = open.commands === 0 && !this.isStopped && this.host.reader.endsAtMs !== 0;
     const kept: KeptStream = { name, term, answered: continues ? this.answered : null };
-    this.host.outlet.keep(encoder.encode(JSON.stringify(kept)));
+    this.host.connection.keep(encoder.encode(JSON.stringify(kept)));
   }
 
   get rules(): number {
@@ -206,7 +206,7 @@ export class CommandStream implements StreamNode {
     this.inFlight -= 1;
     if (text !== "" && !(await this.hasRoom())) return this.close({ code: "slow", ambiguous: true });
     if (this.isClosed) return;
-    if (text !== "") this.host.outlet.write(typeof message === "string" ? text : encoder.encode(text));
+    if (text !== "") this.host.connection.write(typeof message === "string" ? text : encoder.encode(text));
     this.answered += count;
     this.open = { commands: this.open.commands - commands.count, length: this.open.length - length };
     if (lost !== null) {
@@ -219,11 +219,11 @@ export class CommandStream implements StreamNode {
 
   /** Waits until the client has read enough. Returns false if it does not. */
   private async hasRoom(): Promise<boolean> {
-    const { outlet } = this.host;
-    if (outlet.pendingBytes <= maxUnreadBytes) return true;
+    const { connection } = this.host;
+    if (connection.pendingBytes <= maxUnreadBytes) return true;
     return await new Promise((resolve) => {
       const timer = setTimeout(() => resolve(false), maxFullMs);
-      outlet.onRoom(() => {
+      connection.onRoom(() => {
         clearTimeout(timer);
         resolve(true);
       });
@@ -234,7 +234,7 @@ export class CommandStream implements StreamNode {
     if (this.isClosed) return;
     this.isClosed = true;
     const reason: StreamEnd = { code, ambiguous, answered: this.answered };
-    this.host.outlet.close(streamEnds[code], JSON.stringify(reason));
+    this.host.connection.close(streamEnds[code], JSON.stringify(reason));
     this.host.onClosed();
   }
 }
@@ -258,8 +258,8 @@ async function untilLed(node: Node): Promise<void> {
   const { driver } = node;
   const nowMs = node.nowMs();
   driver.wakeGroup(null, nowMs);
-  const look = (): true | undefined => (driver.raft.role === "leader" || isLedElsewhere(node) ? true : undefined);
-  await driver.waitUntil(look, nowMs + commandTimeoutMs, nowMs);
+  const find = (): true | undefined => (driver.raft.role === "leader" || isLedElsewhere(node) ? true : undefined);
+  await driver.waitUntil(find, nowMs + commandTimeoutMs, nowMs);
 }
 
 /** Undefined for bytes that are not UTF-8. */

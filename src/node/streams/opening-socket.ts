@@ -1,9 +1,9 @@
 /** A WebSocket that is accepted when its first messages are known. */
 
-import type { OutletSocket } from "./socket-outlet.ts";
+import type { HibernatableSocket } from "./socket-connection.ts";
 
 /** The part of a `WebSocket` that is not accepted yet. */
-interface NewSocket extends OutletSocket {
+interface NewSocket extends HibernatableSocket {
   accept(): void;
 }
 
@@ -12,7 +12,7 @@ interface NewSocket extends OutletSocket {
  * would keep its connection for 10 more seconds after that, for which clients wait (workerd 1.20261023). So only a stream
  * that goes on is accepted in that way.
  */
-export class OpeningSocket implements OutletSocket {
+export class OpeningSocket implements HibernatableSocket {
   private readonly socket: NewSocket;
   private readonly messages: (Uint8Array | string)[] = [];
   private attachment: unknown = null;

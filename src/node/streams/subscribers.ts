@@ -12,16 +12,16 @@ import {
   closeCodes,
   maxCreditBytes,
   maxKeptBytes,
-  type OutletSocket,
+  type HibernatableSocket,
   requestKept,
   type SocketCredit,
   type SocketHost,
-  SocketOutlet,
-} from "./socket-outlet.ts";
-import { SocketRoom } from "./socket-room.ts";
+  SocketConnection,
+} from "./socket-connection.ts";
+import { SocketDrain } from "./socket-drain.ts";
 import { OpeningSocket } from "./opening-socket.ts";
 import { Pacer, type PacerClock } from "./pacer.ts";
-import { StreamOutlet } from "./stream-outlet.ts";
+import { StreamConnection } from "./stream-connection.ts";
 
 /** Distinguishes these sockets from those of subscribers. */
 export const commandTag = "commands";
@@ -40,20 +40,23 @@ const clock: PacerClock = {
   schedule: (work, afterMs) => void setTimeout(work, afterMs),
 };
 
-interface OutletOptions extends Pick<SocketHost, "onGone" | "onKept" | "endsAtMs"> {
+interface ConnectionOptions extends Pick<SocketHost, "onGone" | "onKept" | "endsAtMs"> {
   /** In place of the socket itself. */
-  readonly to?: OutletSocket;
+  readonly to?: HibernatableSocket;
 }
 
 export class Subscribers {
   private readonly ctx: DurableObjectState;
   private readonly running: () => Node | null;
-  private readonly sockets = new Map<WebSocket, { readonly outlet: SocketOutlet; readonly leave: () => void }>();
+  private readonly sockets = new Map<
+    WebSocket,
+    { readonly connection: SocketConnection; readonly leave: () => void }
+  >();
   /** Each with its `callerHeader`. */
-  private readonly streams = new Map<StreamOutlet, string | null>();
+  private readonly streams = new Map<StreamConnection, string | null>();
   private readonly scheduler = new Scheduler(runtimeTimers(Date.now));
   private readonly pacer = new Pacer(clock);
-  private readonly socketRoom = new SocketRoom(clock, this.pacer);
+  private readonly drain = new SocketDrain(clock, this.pacer);
   private readonly credit: SocketCredit = { bytes: maxCreditBytes };
 
   /** @param running returns the node of this object, if there is one */
@@ -92,24 +95,24 @@ export class Subscribers {
   /** Called when a client has sent anything that the platform did not answer by itself. */
   message(socket: WebSocket, message: string | ArrayBuffer): Promise<void> | undefined {
     const served = this.sockets.get(socket);
-    const received = served?.outlet.receive(message);
+    const received = served?.connection.receive(message);
     if (received !== undefined) return received;
-    served?.outlet.close(closeCodes.unexpectedMessage, `this stream accepts only ${ping} messages`);
+    served?.connection.close(closeCodes.unexpectedMessage, `this stream accepts only ${ping} messages`);
     this.gone(socket);
     return undefined;
   }
 
   /** Called when a client has closed its end, which must be answered, or the connection has failed. */
   closed(socket: WebSocket): void {
-    this.sockets.get(socket)?.outlet.close(closeCodes.ended, "");
+    this.sockets.get(socket)?.connection.close(closeCodes.ended, "");
     this.gone(socket);
   }
 
   /** Ends the streams and WebSockets of a caller as if this node had failed, so that the caller opens new ones. */
   disconnect(caller: string): void {
-    for (const [outlet, own] of this.streams) if (own === caller) outlet.breakOff();
+    for (const [connection, own] of this.streams) if (own === caller) connection.breakOff();
     for (const socket of this.ctx.getWebSockets(callerTags(caller)[0])) {
-      this.sockets.get(socket)?.outlet.breakOff();
+      this.sockets.get(socket)?.connection.breakOff();
       this.gone(socket);
     }
   }
@@ -120,9 +123,9 @@ export class Subscribers {
   }
 
   /** Sends to a WebSocket, within what the clients of this node may leave unread together. */
-  outletOf(socket: WebSocket, { to = socket, ...host }: OutletOptions): SocketOutlet {
+  connectionOf(socket: WebSocket, { to = socket, ...host }: ConnectionOptions): SocketConnection {
     const lastPing = (): number | null => this.ctx.getWebSocketAutoResponseTimestamp(socket)?.getTime() ?? null;
-    return new SocketOutlet(to, lastPing, { credit: this.credit, room: this.socketRoom, ...host });
+    return new SocketConnection(to, lastPing, { credit: this.credit, room: this.drain, ...host });
   }
 
   private openStream(request: Uint8Array, node: Node, { signal, headers }: Request): Response {
@@ -131,16 +134,16 @@ export class Subscribers {
     const { readable, writable } = new IdentityTransformStream();
     let leave = (): void => undefined;
     const gone = (): void => {
-      this.streams.delete(outlet);
+      this.streams.delete(connection);
       leave();
     };
-    const outlet = new StreamOutlet(writable.getWriter(), node.nowMs(), gone, this.pacer);
+    const connection = new StreamConnection(writable.getWriter(), node.nowMs(), gone, this.pacer);
     try {
-      leave = node.driver.subscribe(request, outlet, node.nowMs());
+      leave = node.driver.subscribe(request, connection, node.nowMs());
     } catch (error) {
       return refuse(failedRead(error), node.answeredBy());
     }
-    this.streams.set(outlet, headers.get(callerHeader));
+    this.streams.set(connection, headers.get(callerHeader));
     signal.addEventListener("abort", gone);
     // The client may have disconnected while the node was catching up. No later event reports that.
     if (signal.aborted) gone();
@@ -170,15 +173,15 @@ export class Subscribers {
     request: Uint8Array,
     node: Node,
     endsAt: string | null,
-    to: OutletSocket = socket,
+    to: HibernatableSocket = socket,
   ): void {
-    const outlet = this.outletOf(socket, {
+    const connection = this.connectionOf(socket, {
       onGone: () => this.gone(socket),
       onKept: () => this.scheduleTick(),
       to,
       endsAtMs: endsAt === null ? undefined : Number(endsAt),
     });
-    this.sockets.set(socket, { outlet, leave: node.driver.subscribe(request, outlet, node.nowMs()) });
+    this.sockets.set(socket, { connection, leave: node.driver.subscribe(request, connection, node.nowMs()) });
   }
 
   private serveAgain(socket: WebSocket, request: Uint8Array, node: Node): void {
@@ -196,7 +199,7 @@ export class Subscribers {
 
   private gone(socket: WebSocket): void {
     const served = this.sockets.get(socket);
-    served?.outlet.release();
+    served?.connection.release();
     served?.leave();
     this.sockets.delete(socket);
   }

@@ -110,8 +110,8 @@ export class Subscriptions {
   }
 
   /** Serves a subscriber with the stream that `request` asks for. Returns a function that ends this. */
-  open(request: Uint8Array, outlet: Connection): () => void {
-    const subscriber: Subscriber = new Subscriber(outlet, {
+  open(request: Uint8Array, connection: Connection): () => void {
+    const subscriber: Subscriber = new Subscriber(connection, {
       onWrite: () => void this.unsaved.add(subscriber),
       proceed: (work) =>
         this.guard(() => {
@@ -128,11 +128,11 @@ export class Subscriptions {
     if (this.all.size === 0) this.outOfTouchSinceMs = null;
     // A new subscriber must not be notified of earlier changes.
     this.publish();
-    this.pacer = outlet.pacer;
+    this.pacer = connection.pacer;
     subscriber.begin(this.machine, request);
     if (subscriber.isServed) {
       this.all.add(subscriber);
-      if (outlet.keep === undefined) this.streams.add(subscriber);
+      if (connection.keep === undefined) this.streams.add(subscriber);
     }
     subscriber.keep();
     return () => subscriber.leave();
@@ -195,13 +195,13 @@ interface SubscriberHost {
 }
 
 class Subscriber {
-  private readonly outlet: Connection;
+  private readonly connection: Connection;
   private readonly host: SubscriberHost;
   private sink: SubscriptionSink | null = null;
   private subscription: Subscription | null = null;
 
-  constructor(outlet: Connection, host: SubscriberHost) {
-    this.outlet = outlet;
+  constructor(connection: Connection, host: SubscriberHost) {
+    this.connection = connection;
     this.host = host;
   }
 
@@ -210,35 +210,35 @@ class Subscriber {
   }
 
   begin(machine: StateMachine, request: Uint8Array): void {
-    const feed = new SubscriptionSink(this.outlet, {
+    const sink = new SubscriptionSink(this.connection, {
       onWrite: () => this.host.onWrite(),
       onEnd: () => this.forget(),
       proceed: (work) => this.host.proceed(work),
     });
-    this.sink = feed;
-    const subscription = machine.subscribe?.(request, feed) ?? null;
+    this.sink = sink;
+    const subscription = machine.subscribe?.(request, sink) ?? null;
     // It may have ended as soon as it began.
-    this.subscription = feed.open ? subscription : null;
+    this.subscription = sink.open ? subscription : null;
   }
 
   /** Continues with another state machine. */
   continueWith(machine: StateMachine): void {
-    const { subscription, sink: feed } = this;
-    if (subscription === null || feed === null) return;
+    const { subscription, sink } = this;
+    if (subscription === null || sink === null) return;
     // The former machine may still have messages to send.
     const resumption = subscription.resumption();
-    feed.open = false;
+    sink.open = false;
     this.begin(machine, resumption);
   }
 
   /** Stores how to resume the stream. */
   keep(): void {
-    if (this.subscription !== null) this.outlet.keep?.(this.subscription.resumption());
+    if (this.subscription !== null) this.connection.keep?.(this.subscription.resumption());
   }
 
   tick(nowMs: number): void {
     this.subscription?.tick?.(nowMs);
-    if (this.subscription !== null) this.outlet.tick?.(nowMs);
+    if (this.subscription !== null) this.connection.tick?.(nowMs);
   }
 
   /** Called when the connection is closed. */
@@ -250,7 +250,7 @@ class Subscriber {
 
   breakOff(): void {
     this.leave();
-    this.outlet.breakOff();
+    this.connection.breakOff();
   }
 
   private forget(): void {
@@ -271,34 +271,34 @@ class SubscriptionSink implements Sink {
   open = true;
   readonly onRoom?: (proceed: () => void) => void;
   readonly onMessage?: (receive: (message: string | ArrayBuffer) => Promise<void>) => void;
-  private readonly outlet: Connection;
+  private readonly connection: Connection;
   private readonly host: SinkHost;
 
-  constructor(outlet: Connection, host: SinkHost) {
-    this.outlet = outlet;
+  constructor(connection: Connection, host: SinkHost) {
+    this.connection = connection;
     this.host = host;
-    if (outlet.onMessage !== undefined) this.onMessage = (receive) => outlet.onMessage?.(receive);
-    if (outlet.onRoom === undefined) return;
+    if (connection.onMessage !== undefined) this.onMessage = (receive) => connection.onMessage?.(receive);
+    if (connection.onRoom === undefined) return;
     this.onRoom = (proceed) =>
-      outlet.onRoom?.(() => {
+      connection.onRoom?.(() => {
         if (this.open) host.proceed(proceed);
       });
   }
 
   get pendingBytes(): number {
-    return this.outlet.pendingBytes;
+    return this.connection.pendingBytes;
   }
 
   write(message: Uint8Array | string): void {
     if (!this.open) return;
     this.host.onWrite();
-    this.outlet.write(message);
+    this.connection.write(message);
   }
 
   end(): void {
     if (!this.open) return;
     this.host.onEnd();
-    this.outlet.end();
+    this.connection.end();
   }
 }
 

@@ -25,7 +25,7 @@ import {
 } from "../snapshot/snapshot-page.ts";
 import type { FrameValidator } from "../membership/frame-validator.ts";
 import type { StoredNode } from "../storage/storage.ts";
-import { PeerSizes } from "../room/store-size.ts";
+import { PeerSizes } from "../capacity/store-size.ts";
 import type { CallAnswer, CallFailure } from "./transport.ts";
 
 /** The outcome of a call with a page of a snapshot. */
@@ -157,13 +157,13 @@ export class PeerCalls {
       const { status, headers, by } = response;
       this.shortBodyReaders.responded(to, headers);
       // Releases without rules send no such header. Neither does a refusal, which says nothing about rules.
-      if (by !== to) this.doubtRules(to);
+      if (by !== to) this.resetRules(to);
       else if (status === 200) this.rules.set(to, Number(headers.get(internalHeader.rules) ?? 0));
       if (by !== to) this.sizes.failed(to, Date.now());
       else if (status === 200) this.sizes.heard(to, headers.get(internalHeader.store));
       return response;
     } catch (error) {
-      this.doubtRules(to);
+      this.resetRules(to);
       this.shortBodyReaders.forget(to);
       this.sizes.failed(to, Date.now());
       throw error;
@@ -171,7 +171,7 @@ export class PeerCalls {
   }
 
   /** The peer may have restarted with an earlier release. */
-  private doubtRules(peer: NodeId): void {
+  private resetRules(peer: NodeId): void {
     if (this.rules.has(peer)) this.rules.set(peer, 0);
   }
 

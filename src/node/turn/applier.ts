@@ -66,7 +66,7 @@ export type MachineHints = Omit<
 >;
 
 /** Gets the state machine at the requested entry, or null if the state has passed that entry. */
-type Look = (machine: StateMachine | null) => void;
+type Inspect = (machine: StateMachine | null) => void;
 
 export class Applier {
   /** The last entry that the state includes. The core also counts the commands that wait as applied. */
@@ -95,8 +95,8 @@ export class Applier {
     readonly entries: readonly Entry[];
     readonly results: readonly Uint8Array[] | null;
   } | null = null;
-  /** See `lookAt`. */
-  private waitingLook: { readonly index: number; readonly look: Look } | null = null;
+  /** See `inspectAt`. */
+  private inspection: { readonly index: number; readonly inspect: Inspect } | null = null;
 
   constructor(host: ApplierHost, driver: ApplierDriver) {
     this.host = host;
@@ -258,10 +258,10 @@ export class Applier {
   }
 
   /**
-   * Calls `look` when the state is that after an entry, even in the middle of a batch. Replaces an earlier request.
+   * Calls `inspect` when the state is that after an entry, even in the middle of a batch. Replaces an earlier request.
    */
-  lookAt(index: number, look: Look): void {
-    this.waitingLook = { index, look };
+  inspectAt(index: number, inspect: Inspect): void {
+    this.inspection = { index, inspect };
     this.reached(this.stateIndex);
   }
 
@@ -269,13 +269,13 @@ export class Applier {
   replace(machine: StateMachine, index: number): void {
     this.instance = machine;
     this.stateIndex = index;
-    this.waitingLook = null;
+    this.inspection = null;
   }
 
   /** Applies committed commands to the state machine. Must run in the transaction that also saves the applied index. */
   apply(committed: readonly Entry[]): Results {
     this.predicted = null;
-    const count = committed.findIndex(({ index }) => index === this.waitingLook?.index) + 1;
+    const count = committed.findIndex(({ index }) => index === this.inspection?.index) + 1;
     if (count > 0 && count < committed.length) {
       return new Map([...this.apply(committed.slice(0, count)), ...this.apply(committed.slice(count))]);
     }
@@ -286,10 +286,10 @@ export class Applier {
 
   private reached(index: number): void {
     this.stateIndex = index;
-    const waiting = this.waitingLook;
+    const waiting = this.inspection;
     if (waiting === null || waiting.index > index) return;
-    this.waitingLook = null;
-    waiting.look(waiting.index === index ? this.instance : null);
+    this.inspection = null;
+    waiting.inspect(waiting.index === index ? this.instance : null);
   }
 
   private commandsIn(entries: readonly Entry[]): readonly CommittedCommand[] {
@@ -403,8 +403,8 @@ export class Applier {
 export function onlySendsMessages(ready: Ready): boolean {
   const { hardState, snapshot, configuration, quiescent } = ready;
   const changesNothing = hardState === null && snapshot === null && configuration === null && quiescent === null;
-  const looks = ready.reads.length > 0 || ready.messages.some(({ type }) => type === "installSnapshot");
-  return changesNothing && ready.entries.length === 0 && ready.committed.length === 0 && !looks;
+  const readsState = ready.reads.length > 0 || ready.messages.some(({ type }) => type === "installSnapshot");
+  return changesNothing && ready.entries.length === 0 && ready.committed.length === 0 && !readsState;
 }
 
 /** Whether a turn at most stores entries and sends messages, apart from the entries that it applies. */

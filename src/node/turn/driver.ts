@@ -19,7 +19,7 @@ import { Proposals } from "./proposals.ts";
 import { notLeader, type Refused } from "../refusals.ts";
 import { decodeNote, emptyNote, type Skip } from "../replica/note.ts";
 import { Replica } from "../replica/replica.ts";
-import { Headroom } from "../room/headroom.ts";
+import { Headroom } from "../capacity/headroom.ts";
 import { ReadRequests, ReadSteps } from "./reads.ts";
 import type { PageAnswer, SnapshotPage } from "../snapshot/snapshot-page.ts";
 import { Snapshots } from "../snapshot/snapshots.ts";
@@ -219,14 +219,14 @@ export class Driver {
   }
 
   /** Serves a subscriber, from the present state on. Returns a function that ends this. Call `mayServe` first. */
-  subscribe(request: Uint8Array, outlet: Connection, nowMs: number): () => void {
+  subscribe(request: Uint8Array, connection: Connection, nowMs: number): () => void {
     this.guard(() => {
       this.applier.applyDeferred(nowMs);
       // A new subscriber must not be notified of what was applied before.
       this.publish();
     });
     assert(this.mayServe() === null, "this node cannot serve subscribers");
-    const leave = this.subscriptions.open(request, outlet);
+    const leave = this.subscriptions.open(request, connection);
     this.arm();
     return leave;
   }

@@ -4,7 +4,7 @@ import type { CallOutcome } from "../../protocol/calls.ts";
 import type { Proposal } from "../../raft/core.ts";
 import type { ConfigurationChange } from "../../raft/entry.ts";
 import { changeRefused, notLeader, notProposed, overloaded, type Refused } from "../refusals.ts";
-import type { ProposalGate } from "../room/room-keeper.ts";
+import type { ProposalGate } from "../capacity/capacity-keeper.ts";
 import { tooManyRequests } from "./admission.ts";
 import type { MachineHints } from "./applier.ts";
 import { type Preparation, proposeEntries } from "./preparation.ts";
@@ -264,7 +264,7 @@ export class Proposals {
   private checkRoom(queued: QueuedProposal, nowMs: number): boolean {
     const { command, proposedAtMs, expiresAtMs } = queued;
     const mayWait = nowMs - proposedAtMs < Math.min(maxRoomWaitMs, (expiresAtMs - proposedAtMs) / 2);
-    const verdict = this.room?.judge(command, mayWait) ?? 0;
+    const verdict = this.room?.check(command, mayWait) ?? 0;
     if (verdict === "later") this.isHeldUp = true;
     else queued.room = verdict;
     return verdict !== "later";

@@ -5,7 +5,7 @@
 
 import type { StateMachine } from "../../state-machine.ts";
 import type { Raft } from "../../raft/raft.ts";
-import type { ProposalGate } from "../room/room-keeper.ts";
+import type { ProposalGate } from "../capacity/capacity-keeper.ts";
 import { type Preparation, proposeEntries } from "./preparation.ts";
 
 /**

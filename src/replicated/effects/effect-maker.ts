@@ -4,7 +4,7 @@ import { ApiError } from "../../cluster/errors.ts";
 import { groupTarget } from "../../cluster/target.ts";
 import { effectHosts, groupEnvironment } from "../deployment.ts";
 import type { FetchAnswer, FetchEffect, ObjectEffect, QueueEffect, ServiceEffect } from "./effect.ts";
-import { hostRefusal } from "./effect-hosts.ts";
+import { hostRefusal } from "./allowed-hosts.ts";
 import type { Attempt, DueEffect } from "./effects.ts";
 import { write } from "../object-calls.ts";
 import { groupOf } from "../object-names.ts";
@@ -98,7 +98,7 @@ function isTemporary(status: number, tries: number): boolean {
 }
 
 function tooLong(): RangeError {
-  return new RangeError(`The answer has more than ${maxAnswerBytes} bytes.`);
+  return new RangeError(`The response has more than ${maxAnswerBytes} bytes.`);
 }
 
 async function readText({ body }: Response): Promise<string | null> {

@@ -15,12 +15,12 @@ export interface EffectHost {
 }
 
 /** The platform allows an object few calls at the same time, and Raft needs some of them. */
-const mostTargets = 4;
-const mostReports = 20;
-const mostReportedBytes = 1_200_000;
+const maxTargets = 4;
+const maxReports = 20;
+const maxReportedBytes = 1_200_000;
 /** While so many results wait for the log, no further effects begin. */
-const mostUnreported = 100;
-const mostUnreportedBytes = 8_000_000;
+const maxUnreported = 100;
+const maxUnreportedBytes = 8_000_000;
 
 export class EffectRunner {
   private readonly host: EffectHost;
@@ -42,7 +42,7 @@ export class EffectRunner {
     this.queue = queue;
     if (queue === null || !this.host.leads()) return;
     for (const target of queue.targets()) {
-      if (this.busy.size >= mostTargets) return;
+      if (this.busy.size >= maxTargets) return;
       if (!this.busy.has(target)) this.proceed(target);
     }
   }
@@ -103,15 +103,15 @@ export class EffectRunner {
 
   private get isFull(): boolean {
     const { unreported } = this;
-    if (unreported.length >= mostUnreported) return true;
-    return unreported.reduce((bytes, { value }) => bytes + value.length, 0) >= mostUnreportedBytes;
+    if (unreported.length >= maxUnreported) return true;
+    return unreported.reduce((bytes, { value }) => bytes + value.length, 0) >= maxUnreportedBytes;
   }
 
   private takeBatch(): readonly Attempt[] {
     let bytes = 0;
     const end = this.unreported.findIndex(({ value }, position) => {
       bytes += value.length;
-      return position === mostReports || (position > 0 && bytes > mostReportedBytes);
+      return position === maxReports || (position > 0 && bytes > maxReportedBytes);
     });
     return this.unreported.splice(0, end === -1 ? this.unreported.length : end);
   }

@@ -1,6 +1,6 @@
 /** The effects that a method can ask for outside of its object. */
 
-import { hostRefusal } from "./effect-hosts.ts";
+import { hostRefusal } from "./allowed-hosts.ts";
 
 export interface EffectOptions {
   /** The method of this object that receives the `EffectResult`, once. */

@@ -42,11 +42,11 @@ export interface EffectQueue {
 /** After this long without a result, the group wakes, and its leader looks whether the effect is under way. */
 export const patienceMs = 60_000;
 const firstPauseMs = 1000;
-const longestPauseMs = 600_000;
+const maxPauseMs = 600_000;
 const defaultWithinMs = 3_600_000;
-export const longestWithinMs = 7 * 86_400_000;
+export const maxWithinMs = 7 * 86_400_000;
 /** More than this wait only for a target that does not answer. */
-const mostPerTarget = 10_000;
+const maxPerTarget = 10_000;
 /** So many targets are handled in one command of the timer. */
 const targetsPerCommand = 20;
 /** So many targets the leader sees at once. */
@@ -83,8 +83,8 @@ export class Effects implements Part, EffectQueue {
   add(given: Effect, command: CommandContext): string {
     const { then: method = null, withinMs = defaultWithinMs, ...effect } = given;
     const target = targetOf(effect, command.hosts);
-    if (!(withinMs >= 0 && withinMs <= longestWithinMs)) {
-      throw new RangeError(`withinMs must be from 0 to ${longestWithinMs}.`);
+    if (!(withinMs >= 0 && withinMs <= maxWithinMs)) {
+      throw new RangeError(`withinMs must be from 0 to ${maxWithinMs}.`);
     }
     const encoded = encodeValue(effect, "The effect contains");
     if (encoded.length > maxEffectBytes) throw new RangeError(`The effect has more than ${maxEffectBytes} bytes.`);
@@ -173,8 +173,8 @@ export class Effects implements Part, EffectQueue {
     const select = "SELECT effects FROM replicated_targets WHERE target = ?";
     const [row] = this.sql.exec<{ effects: number }>(select, target).toArray();
     // Before anything is written, because the method may catch the error.
-    if ((row?.effects ?? 0) >= mostPerTarget) {
-      throw new RangeError(`${mostPerTarget} effects already wait for an answer of: ${target}`);
+    if ((row?.effects ?? 0) >= maxPerTarget) {
+      throw new RangeError(`${maxPerTarget} effects are already waiting for a response from ${target}`);
     }
     const insert =
       "INSERT INTO replicated_targets VALUES (?, 1, 1, 0, ?) ON CONFLICT DO UPDATE SET effects = effects + 1";
@@ -197,7 +197,7 @@ export class Effects implements Part, EffectQueue {
     const [row] = this.sql
       .exec<{ tries: number }>("SELECT tries FROM replicated_targets WHERE target = ?", target)
       .toArray();
-    const pauseMs = Math.min(firstPauseMs * 2 ** Math.min((row?.tries ?? 1) - 1, 20), longestPauseMs);
+    const pauseMs = Math.min(firstPauseMs * 2 ** Math.min((row?.tries ?? 1) - 1, 20), maxPauseMs);
     const update = "UPDATE replicated_targets SET due_ms = ?, is_paused = 1 WHERE target = ?";
     // The last try comes when the time ends.
     const leftMs = Math.max(0, first.endsMs - command.timeMs);
@@ -205,7 +205,7 @@ export class Effects implements Part, EffectQueue {
   }
 
   private giveUp(first: DueEffect, reason: string, command: CommandContext): void {
-    const error = new Error(`The effect was given up: ${reason}.`);
+    const error = new Error(`The effect was abandoned: ${reason}.`);
     this.end(first, { id: first.id, ok: false, error, givenUp: true }, command);
   }
 

@@ -3,10 +3,10 @@
 import { ApiError } from "../../cluster/errors.ts";
 import { groupTarget, type Target } from "../../cluster/target.ts";
 import type { Env } from "../../env.ts";
-import { Attendant } from "./attendant.ts";
+import { PresenceReporter } from "./presence-reporter.ts";
 import { encodePartCommand, encodeTimer, encodeWrite, type WriteCall } from "../call-codec.ts";
 import { partNumbers } from "../class-machine.ts";
-import { ClientCalls } from "./client-calls.ts";
+import { ClientCalls } from "./client-messages.ts";
 import { clientOf } from "../object-calls.ts";
 import { encodeAttendance } from "./presence.ts";
 import type { Clients } from "../replicated-class.ts";
@@ -23,7 +23,7 @@ export function liveClients(env: Env, object: string): Clients {
       return null;
     }
   };
-  const attendant = new Attendant({
+  const reporter = new PresenceReporter({
     node,
     report: (attendance) => propose(encodePartCommand(partNumbers.presence, encodeAttendance(attendance))),
     schedule: (work, afterMs) => void setTimeout(work, afterMs),
@@ -31,7 +31,7 @@ export function liveClients(env: Env, object: string): Clients {
   });
   return {
     updateTables: async (done) => done(await propose(encodeTimer())),
-    changed: (live, hasEnded) => attendant.changed(live, hasEnded),
+    changed: (live, hasEnded) => reporter.changed(live, hasEnded),
     receive: (live, viewer, message) => calls.receive(live, viewer, message),
   };
 }

@@ -46,7 +46,7 @@ export class Messages {
   send(topic: string, message: unknown, time: SendingTime): void {
     checkTopic(topic);
     const body = JSON.stringify(message) as string | undefined;
-    if (body === undefined) throw new TypeError("send() takes a topic, and a message that JSON can have.");
+    if (body === undefined) throw new TypeError("send() takes a topic, and a message that can be serialized as JSON.");
     if (body.length > maxMessageLength) {
       throw new RangeError(`A message can have at most ${maxMessageLength} characters of JSON.`);
     }
@@ -124,5 +124,5 @@ export class Messages {
 
 export function checkTopic(topic: unknown): void {
   if (typeof topic === "string" && topic !== "" && topic.length <= maxTopicLength) return;
-  throw new TypeError(`A topic is a text with 1 to ${maxTopicLength} characters.`);
+  throw new TypeError(`A topic must be a string of 1 to ${maxTopicLength} characters.`);
 }

@@ -20,7 +20,7 @@ import type { WatchedSchema, WatchedTable } from "./watched-schema.ts";
 /** Only the end of its rows or an error closes a cursor. One with more unread rows than these is made to fail. */
 const manyUnreadRows = 10_000;
 /** One that reads no table any more can't fail, and may have no end. */
-const mostUnreadRows = 1_000_000;
+const maxUnreadRows = 1_000_000;
 
 export interface SqlHost {
   /** Not recorded. */
@@ -154,7 +154,7 @@ export class ClassSql implements Sql {
       const cursor = open();
       // SQLite has the last word on what a statement does. It makes all changes before the first row.
       if (tokens[0]?.key !== "select" && cursor.rowsWritten > 0) {
-        this.spoiled ??= `This statement was taken for a read, and has written: ${text.slice(0, 100)}`;
+        this.spoiled ??= `This statement was classified as a read, but it wrote: ${text.slice(0, 100)}`;
       }
       return bindings === null ? new ReadCursor(cursor) : this.keep(cursor);
     }
@@ -168,7 +168,7 @@ export class ClassSql implements Sql {
         // Libraries make sure of their tables once in each instance.
         if (createsExisting(statement, capture.watch())) return new ReadCursor(open("SELECT 1 WHERE 0"));
         throw new Error(
-          "Tables can be changed in onCreate() and onMigrate() only, so that all nodes have the same ones.",
+          "Tables can only be changed in onCreate() and onMigrate(), so that all nodes have the same ones.",
         );
       }
       refuseVaryingRows(statement, () => capture.watch());
@@ -230,7 +230,7 @@ export class ClassSql implements Sql {
     if (long.length === 0) return;
     // When SQLite undoes a definition, it aborts all statements that read tables.
     this.runner.undone(() => this.sql.exec("CREATE VIEW raft_watch_abort AS SELECT 1"));
-    for (const cursor of long) skipRows(cursor, mostUnreadRows);
+    for (const cursor of long) skipRows(cursor, maxUnreadRows);
   }
 
   private refuseSearchSettings({ tokens }: Statement): void {

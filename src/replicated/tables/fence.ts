@@ -52,7 +52,7 @@ function refuseChanges({ tokens }: Statement): void {
       throw new Error("ROLLBACK would undo other calls, too. Use ABORT, or throw an error to undo this call.");
     }
     if (kind === "other" || !beforeNames.has(before) || !isOwnName(value)) continue;
-    throw new Error(`The name ${value} belongs to the node of this object. A class can change its own tables only.`);
+    throw new Error(`The name ${value} belongs to the node of this object. A class can only change its own tables.`);
   }
 }
 

@@ -54,7 +54,7 @@ export class RowCapture {
   /** Whether the class has had a virtual table, if only in a transaction that was undone. */
   hasHadSearches = false;
   /** How many records have statements that fail if they read the clock. The leader must repeat such a record before it proposes it. */
-  doubtfulRecords = 0;
+  ambiguousRecords = 0;
   readonly lastWrite: LastWrite;
   private readonly sql: Sql;
   private readonly recorder: Recorder;
@@ -181,7 +181,7 @@ export class RowCapture {
         ? (instead ?? statements(true))
         : [...statementsOf(edits, schema, indexes), ...this.sequences(open, edits)];
     if (changes === null) throw tooManyRows();
-    if (edits === null && instead === null) this.doubtfulRecords += 1;
+    if (edits === null && instead === null) this.ambiguousRecords += 1;
     for (const change of changes) this.recorder.add(change);
     sql.exec(`DELETE FROM ${notesTable}`);
     this.open = null;

@@ -22,16 +22,16 @@ const kinds = new Map<string, Statement["kind"]>([
 
 /** The texts of a class are few, unless it writes values into them. */
 const known = new Map<string, readonly Statement[]>();
-const mostKnown = 1000;
-const longestKnown = 2000;
+const maxKnownStatements = 1000;
+const maxKnownLength = 2000;
 
 /** Returns one statement at least. */
 export function readStatements(text: string): readonly Statement[] {
   const before = known.get(text);
   if (before !== undefined) return before;
   const found = divide(text);
-  if (known.size >= mostKnown) known.clear();
-  if (text.length <= longestKnown) known.set(text, found);
+  if (known.size >= maxKnownStatements) known.clear();
+  if (text.length <= maxKnownLength) known.set(text, found);
   return found;
 }
 

@@ -14,7 +14,7 @@ import { optionOf, refuseShadowNames, type WatchedSchema, type WatchedTable } fr
 
 /** All objects of a class have the same definitions, so an isolate rehearses them once. */
 const rehearsed = new Set<string>();
-const mostRehearsed = 100;
+const maxRehearsed = 100;
 /** Of larger tables only the first rows are copied. */
 const rehearsedBytes = 1_000_000;
 
@@ -35,7 +35,7 @@ export function requireCopies(sql: Sql, capture: RowCapture, runner: Runner): vo
     if (isStorageFailure(error)) throw error;
     throw new Error(`The tables can't be copied to other nodes: ${String(error)}`, { cause: error });
   }
-  if (rehearsed.size >= mostRehearsed) rehearsed.clear();
+  if (rehearsed.size >= maxRehearsed) rehearsed.clear();
   rehearsed.add(definitions);
 }
 
@@ -99,7 +99,7 @@ function requireGeneratedValues(sql: Sql, { name }: WatchedTable): void {
       if (isStorageFailure(error)) throw error;
       throw new Error(
         `The column ${column.name} can't be computed for every row of ${name}, so the rows can't be copied to other nodes. ` +
-          `Mend them in the migration, or let the expression take them. ${String(error)}`,
+          `Fix those rows in the migration, or change the expression to accept them. ${String(error)}`,
         { cause: error },
       );
     }

@@ -21,7 +21,7 @@ const format = 1;
 const digestBytes = 32;
 /** An isolate has 128 MB, and holds an export up to three times. */
 const maxExportBytes = 32_000_000;
-const mostRounds = 10;
+const maxRounds = 10;
 
 /** Reads all rows, and then again those that have changed, until one read has seen them all at one moment. */
 export async function exportObject(target: Target): Promise<Uint8Array> {
@@ -29,7 +29,7 @@ export async function exportObject(target: Target): Promise<Uint8Array> {
   await propose(target, encodeTimer());
   let pages = new Map<string | null, Page>();
   let [ranges, version]: [readonly ExportRange[], number] = [[], -1];
-  for (let round = 0; round < mostRounds; round += 1) {
+  for (let round = 0; round < maxRounds; round += 1) {
     const answers = await readAll(target, ranges, version);
     const found = answers.flatMap((answer) => answer.read);
     const before = pages;

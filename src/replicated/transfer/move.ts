@@ -12,7 +12,7 @@ const movedKey = "durable-raft:moved";
 /** Is set with it, until the replicated object knows of the move. */
 const untoldKey = "durable-raft:moved-untold";
 /** So many times the tables are compared while calls go on. Then few changes are left. */
-const mostUpdates = 5;
+const maxUpdates = 5;
 const fewPages = 5;
 const timeoutMs = 25_000;
 /** The copies of the objects in this isolate. */
@@ -54,7 +54,7 @@ async function move<Class extends Replicated>(
 async function copyTables(ctx: DurableObjectState, target: Target, name: string): Promise<void> {
   const source = String(ctx.id);
   const copy = new TableCopy(ctx.storage.sql, Date.now(), (page) => sendPages(target, [{ ...page, source }]));
-  for (let updates = 0; updates < mostUpdates; updates += 1) {
+  for (let updates = 0; updates < maxUpdates; updates += 1) {
     if ((await copy.update()) <= fewPages) break;
   }
   await ctx.blockConcurrencyWhile(async () => {

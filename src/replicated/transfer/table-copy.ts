@@ -20,7 +20,7 @@ interface Range {
 /** Other calls come in between after this much was read. */
 const breakAfterBytes = 2_000_000;
 /** A table whose unique values collide so often in one update does not fit the replicated one. */
-const mostRestarts = 5;
+const maxRestarts = 5;
 
 export class TableCopy {
   private readonly sql: Sql;
@@ -88,7 +88,7 @@ export class TableCopy {
     } catch (error) {
       const hasRowids = table.hasHiddenKey && String(error).includes(`has no column ${table.key[0]}.`);
       if (hasRowids) return byPrimaryKey(this.sql, table, error);
-      if (restarts === mostRestarts || !String(error).includes("UNIQUE constraint failed")) throw error;
+      if (restarts === maxRestarts || !String(error).includes("UNIQUE constraint failed")) throw error;
       // A row has a unique value that an old row of a later range still has there.
       await this.send({ ...pageOf(table, null, null, []), copy: this.copy });
       return table;

@@ -89,7 +89,7 @@ interface Range {
 
 /** A call ends when it has recorded or deleted so much. The next slice or page must still fit into its record. */
 const fullRecordBytes = 3_000_000;
-const mostDeletedBytes = 20_000_000;
+const maxDeletedBytes = 20_000_000;
 
 /**
  * Every node has this table, because snapshots hold all of them. `copy` is negative from the first change of a restore to its last.
@@ -117,7 +117,7 @@ export function importPages(host: ImportHost, pages: readonly ImportStep[], now:
   let deletedBytes = 0;
   const goesOn = (bytes: number): boolean => {
     deletedBytes += bytes;
-    return deletedBytes < mostDeletedBytes && host.recorder.bytes - recordedBytes < fullRecordBytes;
+    return deletedBytes < maxDeletedBytes && host.recorder.bytes - recordedBytes < fullRecordBytes;
   };
   for (const [at, page] of pages.entries()) {
     if ("moved" in page) {

@@ -3,8 +3,8 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { CommandStream } from "../../../src/node/streams/command-stream.ts";
 import { Pacer } from "../../../src/node/streams/pacer.ts";
-import { SocketOutlet } from "../../../src/node/streams/socket-outlet.ts";
-import { SocketRoom } from "../../../src/node/streams/socket-room.ts";
+import { SocketConnection } from "../../../src/node/streams/socket-connection.ts";
+import { SocketDrain } from "../../../src/node/streams/socket-drain.ts";
 
 const endsAtMs = 1_800_000_000_000;
 
@@ -21,21 +21,21 @@ test("a watch over a WebSocket ends in place of its first message after that tim
   };
   const clock = { nowMs: () => 0, schedule: () => undefined };
   const onGone = vi.fn<() => void>();
-  const host = { credit: { bytes: 0 }, room: new SocketRoom(clock, new Pacer(clock)), onGone, endsAtMs };
-  const outlet = new SocketOutlet(socket, () => null, host);
-  outlet.write("one");
+  const host = { credit: { bytes: 0 }, room: new SocketDrain(clock, new Pacer(clock)), onGone, endsAtMs };
+  const connection = new SocketConnection(socket, () => null, host);
+  connection.write("one");
   expect(vi.getTimerCount()).toBe(0);
   vi.setSystemTime(endsAtMs);
   expect(closed).toEqual([]);
-  outlet.write("two");
-  outlet.write("three");
+  connection.write("two");
+  connection.write("three");
   await Promise.resolve();
   expect([sent, closed, onGone.mock.calls.length]).toEqual([["one"], [1012], 1]);
 });
 
 test("a stream of commands takes no message after that time, and says that the client may continue", async () => {
   const closed: unknown[] = [];
-  const outlet = {
+  const connection = {
     pendingBytes: 0,
     write: () => undefined,
     onRoom: (proceed: () => void) => proceed(),
@@ -45,7 +45,7 @@ test("a stream of commands takes no message after that time, and says that the c
   const read = vi.fn<() => never>();
   const kept = { name: "", term: 1, answered: 3 };
   const stream = new CommandStream(kept, {
-    outlet,
+    connection,
     reader: { endsAtMs, read },
     running: () => null,
     onClosed: vi.fn(),

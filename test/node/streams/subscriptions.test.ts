@@ -47,17 +47,17 @@ function apply(...numbers: readonly number[]): void {
   subscriptions.published(machine);
 }
 
-function open(request: Partial<NumbersRequest> = {}): { outlet: TestOutlet; leave: () => void } {
-  const outlet = new TestOutlet();
-  return { outlet, leave: subscriptions.open(numbersRequest(request), outlet) };
+function open(request: Partial<NumbersRequest> = {}): { connection: TestOutlet; leave: () => void } {
+  const connection = new TestOutlet();
+  return { connection, leave: subscriptions.open(numbersRequest(request), connection) };
 }
 
 test("the state machine publishes changes also if the last subscriber leaves before its turn", () => {
   const later: (() => void)[] = [];
   let published = 0;
   Object.assign(machine, { publish: () => (published += 1) });
-  const outlet = Object.assign(new TestOutlet(), { pacer: { add: (work: () => void) => later.push(work) } });
-  const leave = subscriptions.open(numbersRequest({}), outlet);
+  const connection = Object.assign(new TestOutlet(), { pacer: { add: (work: () => void) => later.push(work) } });
+  const leave = subscriptions.open(numbersRequest({}), connection);
   apply(5);
   leave();
   for (const work of later) work();
@@ -67,17 +67,17 @@ test("the state machine publishes changes also if the last subscriber leaves bef
 describe("a subscriber", () => {
   test("hears all there is and all that follows, until it leaves", () => {
     apply(5);
-    const { outlet, leave } = open({ from: 1, opening: true });
+    const { connection, leave } = open({ from: 1, opening: true });
     apply(7, 9);
     leave();
     leave();
     apply(11);
-    expect(outlet.heard).toEqual(["opened 1", "1=5", "2=7", "3=9"]);
+    expect(connection.heard).toEqual(["opened 1", "1=5", "2=7", "3=9"]);
     expect(subscriptions.count).toBe(0);
   });
 
   test("goes on with the state machine that takes the place of another, and hears nothing of the old one", () => {
-    const { outlet } = open({ from: 1, opening: true });
+    const { connection } = open({ from: 1, opening: true });
     const other = open();
     apply(5);
     const old = machine;
@@ -90,8 +90,8 @@ describe("a subscriber", () => {
     old.apply([{ command: new TextEncoder().encode("99"), index: 1, term: 1, timeMs: 1 }]);
     old.publish();
     apply(8);
-    expect(outlet.heard).toEqual(["opened 0", "1=5", "2=6", "3=7", "4=8"]);
-    expect(other.outlet.heard).toEqual(["1=5", "2=6", "3=7", "4=8"]);
+    expect(connection.heard).toEqual(["opened 0", "1=5", "2=6", "3=7", "4=8"]);
+    expect(other.connection.heard).toEqual(["1=5", "2=6", "3=7", "4=8"]);
     expect(subscriptions.count).toBe(2);
   });
 
@@ -102,20 +102,20 @@ describe("a subscriber", () => {
     expect(subscriptions.count).toBe(1);
     apply(6, 7);
     expect(subscriptions.count).toBe(0);
-    expect(begun.outlet.heard).toEqual(["1=5", "complete", "end"]);
-    expect(later.outlet.heard).toEqual(["2=6", "complete", "end"]);
+    expect(begun.connection.heard).toEqual(["1=5", "complete", "end"]);
+    expect(later.connection.heard).toEqual(["2=6", "complete", "end"]);
     later.leave();
     subscriptions.breakOff();
-    expect(later.outlet.heard.at(-1)).toBe("end");
+    expect(later.connection.heard.at(-1)).toBe("end");
   });
 
   test("whose request makes the state machine throw is not added", () => {
-    const outlet = new TestOutlet();
-    expect(() => subscriptions.open(new TextEncoder().encode("{"), outlet)).toThrow(SyntaxError);
+    const connection = new TestOutlet();
+    expect(() => subscriptions.open(new TextEncoder().encode("{"), connection)).toThrow(SyntaxError);
     expect(subscriptions.count).toBe(0);
     apply(5);
     subscriptions.tick(1000);
-    expect([outlet.heard, outlet.kept]).toEqual([[], []]);
+    expect([connection.heard, connection.kept]).toEqual([[], []]);
   });
 
   test("is notified when the node no longer serves it, and its subscription is closed", () => {
@@ -130,62 +130,62 @@ describe("a subscriber", () => {
       },
     };
     subscriptions = new Subscriptions(watched);
-    const { outlet, leave } = open();
+    const { connection, leave } = open();
     subscriptions.breakOff();
     leave();
-    expect([outlet.heard, closed, subscriptions.count]).toEqual([["hello", "broken off"], ["closed"], 0]);
+    expect([connection.heard, closed, subscriptions.count]).toEqual([["hello", "broken off"], ["closed"], 0]);
   });
 });
 
 describe("how a subscriber goes on is kept", () => {
   test("as soon as it was told something, and when it begins", () => {
-    const { outlet } = open({ from: 1 });
-    expect(outlet.kept).toEqual([1]);
+    const { connection } = open({ from: 1 });
+    expect(connection.kept).toEqual([1]);
     apply(5, 6);
-    expect(outlet.kept).toEqual([1, 3]);
+    expect(connection.kept).toEqual([1, 3]);
   });
 
   test("also of one that was told nothing, though not each time that others were", () => {
-    const { outlet } = open({ from: 1 });
+    const { connection } = open({ from: 1 });
     // Waits for a position that the state machine reaches late.
     const waiting = open({ from: 100 });
     subscriptions.tick(1000, true);
     for (let number = 0; number < 5; number += 1) apply(number);
-    expect(waiting.outlet.kept).toEqual([100]);
+    expect(waiting.connection.kept).toEqual([100]);
     subscriptions.tick(1500, true);
-    expect(waiting.outlet.kept).toEqual([100]);
+    expect(waiting.connection.kept).toEqual([100]);
     subscriptions.tick(2000, true);
     subscriptions.tick(4000, true);
-    expect(waiting.outlet.kept).toEqual([100, 100]);
-    expect(outlet.kept.at(-1)).toBe(6);
+    expect(waiting.connection.kept).toEqual([100, 100]);
+    expect(connection.kept.at(-1)).toBe(6);
   });
 
   test("not of one that has ended", () => {
-    const { outlet } = open({ from: 1, to: 1 });
+    const { connection } = open({ from: 1, to: 1 });
     apply(5);
     subscriptions.tick(10_000, true);
-    expect(outlet.kept).toEqual([1]);
+    expect(connection.kept).toEqual([1]);
   });
 });
 
 test("subscriptions with a tick are called once a second", () => {
   const [telling, silent] = [open({ ticks: true }), open()];
   for (const nowMs of [1000, 1500, 2100, 2900, 3100]) subscriptions.tick(nowMs, true);
-  expect(telling.outlet.heard).toEqual(["at 1000", "at 2100", "at 3100"]);
-  expect(silent.outlet.heard).toEqual([]);
+  expect(telling.connection.heard).toEqual(["at 1000", "at 2100", "at 3100"]);
+  expect(silent.connection.heard).toEqual([]);
 });
 
 test("a node without contact to its group for a long time disconnects its subscribers", () => {
   subscriptions.tick(0, false);
   subscriptions.tick(20_000, false);
-  const { outlet } = open();
+  const { connection } = open();
   subscriptions.tick(50_000, true);
   subscriptions.tick(51_000, false);
   subscriptions.tick(59_999, false);
   subscriptions.tick(60_000, true);
   subscriptions.tick(61_000, false);
   subscriptions.tick(70_999, false);
-  expect(outlet.heard).toEqual([]);
+  expect(connection.heard).toEqual([]);
   subscriptions.tick(71_000, false);
-  expect([outlet.heard, subscriptions.count]).toEqual([["broken off"], 0]);
+  expect([connection.heard, subscriptions.count]).toEqual([["broken off"], 0]);
 });

@@ -116,7 +116,7 @@ test("an effect that fails for an hour is given up, its method learns it, and th
   expect(due(one, "queue Q").id).toBe(id);
   one.nowMs = endsMs;
   one.apply(report(attempt(due(one, "queue Q"), "failed", "busy")));
-  expect(eventsOf(one)).toEqual(["The effect was given up: busy."]);
+  expect(eventsOf(one)).toEqual(["The effect was abandoned: busy."]);
   expect(due(one, "queue Q").effect).toEqual({ queue: "Q", message: "b" });
 });
 
@@ -132,7 +132,7 @@ test("without any report the group wakes each minute, and gives the effect up in
   one.apply(report(), { timeMs: minuteMs });
   one.apply(one.machine.timerCommand(), { timeMs: 2 * minuteMs });
   expect(one.machine.nextTimerMs()).toBeNull();
-  expect(one.failures).toEqual([`${id}: The effect was given up: there was no answer.`]);
+  expect(one.failures).toEqual([`${id}: The effect was abandoned: there was no answer.`]);
 });
 
 test("an effect that was refused leaves nothing behind, even if its method goes on", () => {

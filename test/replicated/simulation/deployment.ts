@@ -1,7 +1,7 @@
 /** A deployment with two replicated objects of the generated class, whose nodes run in virtual time. */
 
 import type { KeyValueNode } from "../../../src/kv-node.ts";
-import { setbacks } from "../../../src/node/room/setbacks.ts";
+import { crashes } from "../../../src/node/capacity/crash-history.ts";
 import { internalOrigin } from "../../../src/protocol/calls.ts";
 import { type Replicas, replicas } from "../../../src/replicated/replicas.ts";
 import { Random } from "../../sim/random.ts";
@@ -88,7 +88,7 @@ export class Deployment {
       return { actor: new Actor(name), env: { ...env, RAFT_NODE: env["GENERATED"] }, objects };
     });
     // Earlier runs have used the same memory.
-    setbacks.forget();
+    crashes.forget();
   }
 
   close(): void {

@@ -58,7 +58,7 @@ export class WatchConnection {
     this.node.connections.add(this);
     const hasBegun = instance.enter((driver) => {
       if (instance.mayServe() !== null) this.lost();
-      else this.leave = driver.subscribe(request, this.outletOf(instance), instance.nowMs);
+      else this.leave = driver.subscribe(request, this.connectionOf(instance), instance.nowMs);
     });
     if (!hasBegun) this.lost();
     else if (this.kind !== "socket") this.look(instance);
@@ -96,7 +96,7 @@ export class WatchConnection {
     });
   }
 
-  private outletOf(instance: Instance): Connection {
+  private connectionOf(instance: Instance): Connection {
     const pendingBytes = (): number => this.pendingBytes;
     return {
       get pendingBytes() {

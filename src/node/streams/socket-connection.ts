@@ -1,11 +1,11 @@
 /** A subscriber's connection over a WebSocket, which stays open while its node is hibernating. */
 
 import type { Pacer } from "./pacer.ts";
-import type { SocketRoom } from "./socket-room.ts";
+import type { SocketDrain } from "./socket-drain.ts";
 import type { Connection } from "./subscriptions.ts";
 
-/** The part of a `WebSocket`, accepted for hibernation, that the outlet uses. */
-export interface OutletSocket {
+/** The part of a `WebSocket`, accepted for hibernation, that the connection uses. */
+export interface HibernatableSocket {
   send(message: Uint8Array | string): void;
   close(code: number, reason: string): void;
   serializeAttachment(attachment: unknown): void;
@@ -40,7 +40,7 @@ interface Kept {
 }
 
 /** Returns the request that resumes a socket's stream after hibernation, or null. */
-export function requestKept(socket: OutletSocket): Uint8Array | null {
+export function requestKept(socket: HibernatableSocket): Uint8Array | null {
   return keptBy(socket)?.request ?? null;
 }
 
@@ -48,7 +48,7 @@ export interface SocketHost {
   /** The credit of this node's clients that never send `ping`. */
   readonly credit: SocketCredit;
   /** Notices when there is room for more. */
-  readonly room: SocketRoom;
+  readonly room: SocketDrain;
   /** When the connection ends in place of the next message, in milliseconds since 1970. Missing: never. */
   readonly endsAtMs?: number | undefined;
   /** Called when the connection has failed. */
@@ -82,9 +82,9 @@ const encoder = new TextEncoder();
  * take as long as the client's idle interval. So a ping long after the last write counts for everything. If that is wrong,
  * the client has one more window of unread data, and no further one before it reads: its next `pong` is behind the first.
  */
-export class SocketOutlet implements Connection {
+export class SocketConnection implements Connection {
   readonly pacer: Pacer;
-  private readonly socket: OutletSocket;
+  private readonly socket: HibernatableSocket;
   private readonly lastPing: () => number | null;
   private readonly host: SocketHost;
   /** Bytes sent since the last ping but one. */
@@ -99,7 +99,7 @@ export class SocketOutlet implements Connection {
   private receiver: ((message: string | ArrayBuffer) => Promise<void>) | null = null;
 
   /** @param lastPing returns when the platform last answered a ping */
-  constructor(socket: OutletSocket, lastPing: () => number | null, host: SocketHost) {
+  constructor(socket: HibernatableSocket, lastPing: () => number | null, host: SocketHost) {
     const kept = keptBy(socket);
     this.socket = socket;
     this.lastPing = lastPing;
@@ -230,6 +230,6 @@ function bytesOf(message: Uint8Array | string): number {
   return measuredBytes;
 }
 
-function keptBy(socket: OutletSocket): Kept | null {
+function keptBy(socket: HibernatableSocket): Kept | null {
   return socket.deserializeAttachment() as Kept | null;
 }

@@ -1,7 +1,7 @@
 /** Tests connections over streamed responses. */
 
 import { beforeEach, expect, test, vi } from "vitest";
-import { keepAliveMs, StreamOutlet } from "../../../src/node/streams/stream-outlet.ts";
+import { keepAliveMs, StreamConnection } from "../../../src/node/streams/stream-connection.ts";
 import { Pacer } from "../../../src/node/streams/pacer.ts";
 import { PartsReader } from "../../../src/bytes/parts.ts";
 import { patience } from "../../support/patience.ts";
@@ -12,14 +12,14 @@ const pacer = new Pacer({
 });
 
 let reader: ReadableStreamDefaultReader<Uint8Array>;
-let outlet: StreamOutlet;
+let connection: StreamConnection;
 let ends: number;
 
 beforeEach(() => {
   const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
   reader = readable.getReader();
   ends = 0;
-  outlet = new StreamOutlet(writable.getWriter(), 0, () => void (ends += 1), pacer);
+  connection = new StreamConnection(writable.getWriter(), 0, () => void (ends += 1), pacer);
 });
 
 /** Returns the messages in each chunk of a stream, and whether the stream was complete. */
@@ -34,38 +34,38 @@ async function readAll(): Promise<{ chunks: string[][]; complete: boolean }> {
 }
 
 test("a chunk has all messages that were waiting, texts and bytes alike, and the end is marked", async () => {
-  outlet.write("one");
-  outlet.write(new TextEncoder().encode("two"));
-  outlet.write("three");
-  outlet.end();
+  connection.write("one");
+  connection.write(new TextEncoder().encode("two"));
+  connection.write("three");
+  connection.end();
   expect(await readAll()).toEqual({ chunks: [["one"], ["two", "three"]], complete: true });
   await new Promise(setImmediate);
   expect(ends).toBe(1);
 });
 
 test("a stream that the node breaks off has no such mark", async () => {
-  outlet.write("one");
-  outlet.breakOff();
+  connection.write("one");
+  connection.breakOff();
   expect(await readAll()).toEqual({ chunks: [["one"]], complete: false });
 });
 
 test("what the reader has not taken is pending", async () => {
-  outlet.write("x".repeat(96));
-  outlet.write("x".repeat(196));
-  expect(outlet.pendingBytes).toBe(300);
+  connection.write("x".repeat(96));
+  connection.write("x".repeat(196));
+  expect(connection.pendingBytes).toBe(300);
   await reader.read();
   await new Promise(setImmediate);
-  expect(outlet.pendingBytes).toBeLessThanOrEqual(200);
+  expect(connection.pendingBytes).toBeLessThanOrEqual(200);
   await reader.read();
   await new Promise(setImmediate);
-  expect(outlet.pendingBytes).toBe(0);
+  expect(connection.pendingBytes).toBe(0);
 });
 
 test("streams with the same messages share their chunks", async () => {
   const other = new TransformStream<Uint8Array, Uint8Array>();
-  const second = new StreamOutlet(other.writable.getWriter(), 0, () => undefined, pacer);
+  const second = new StreamConnection(other.writable.getWriter(), 0, () => undefined, pacer);
   const [first, next, last] = [new Uint8Array([1]), new Uint8Array([2]), new Uint8Array([3])];
-  for (const message of [first, next, last]) for (const to of [outlet, second]) to.write(message);
+  for (const message of [first, next, last]) for (const to of [connection, second]) to.write(message);
   const otherReader = other.readable.getReader();
   for (const size of [5, 10]) {
     const [one, same] = [(await reader.read()).value, (await otherReader.read()).value];
@@ -76,8 +76,8 @@ test("streams with the same messages share their chunks", async () => {
 
 test("a subscriber continues when its reader has taken what waits", async () => {
   let continued = 0;
-  outlet.write("x".repeat(300_000));
-  outlet.onRoom(() => void (continued += 1));
+  connection.write("x".repeat(300_000));
+  connection.onRoom(() => void (continued += 1));
   await new Promise((resolve) => setTimeout(resolve, 5));
   expect(continued).toBe(0);
   await reader.read();
@@ -88,22 +88,22 @@ test("a disconnected reader is reported once, and later writes are harmless", as
   await reader.cancel();
   await new Promise(setImmediate);
   expect(ends).toBe(1);
-  outlet.write("one");
-  outlet.end();
+  connection.write("one");
+  connection.end();
   await new Promise(setImmediate);
   expect(ends).toBe(1);
 });
 
 test("a stream that has been silent for long says that it is there, and no message", async () => {
   const seconds = (count: number): void => {
-    for (let second = 0; second < count; second += 1) outlet.tick((nowMs += 1000));
+    for (let second = 0; second < count; second += 1) connection.tick((nowMs += 1000));
   };
   let nowMs = 0;
   seconds(keepAliveMs / 1000 - 1);
-  outlet.write("one");
+  connection.write("one");
   seconds(keepAliveMs / 1000);
-  outlet.write("");
+  connection.write("");
   seconds(2 * (keepAliveMs / 1000) + 2);
-  outlet.breakOff();
+  connection.breakOff();
   expect((await readAll()).chunks).toEqual([["one"], ["", ""]]);
 });

@@ -1,6 +1,6 @@
 /** When a node says that its storage gets short of room. */
 
-import { StoreGauge } from "../../../src/node/room/store-size.ts";
+import { StoreGauge } from "../../../src/node/capacity/store-size.ts";
 
 import { expect, test } from "vitest";
 

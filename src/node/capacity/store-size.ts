@@ -153,7 +153,7 @@ interface Sample {
 const everyMs = 10_000;
 const maxSamples = 360;
 /** A shorter time says nothing about the next hours. */
-const leastMs = 60_000;
+const minMs = 60_000;
 
 /** Estimates when a storage will be full, from its growth within the last hour. */
 export class FillForecast {
@@ -171,7 +171,7 @@ export class FillForecast {
   fullInMs(bytes: number, fullBytes: number, nowMs: number): number | null {
     const first = this.samples.find(({ atMs }) => nowMs - atMs <= everyMs * maxSamples);
     if (bytes >= fullBytes) return 0;
-    if (first === undefined || nowMs - first.atMs < leastMs || bytes <= first.bytes) return null;
+    if (first === undefined || nowMs - first.atMs < minMs || bytes <= first.bytes) return null;
     return Math.round(((fullBytes - bytes) * (nowMs - first.atMs)) / (bytes - first.bytes));
   }
 }

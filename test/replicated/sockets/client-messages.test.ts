@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import type { WriteCall } from "../../../src/replicated/call-codec.ts";
-import { ClientCalls } from "../../../src/replicated/sockets/client-calls.ts";
+import { ClientCalls } from "../../../src/replicated/sockets/client-messages.ts";
 import { type Live, Viewer } from "../../../src/replicated/sockets/live.ts";
 
 const request = { id: "a", key: "k", data: "null", topics: [], isPresent: false, state: null, after: null };

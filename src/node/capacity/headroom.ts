@@ -20,7 +20,7 @@ const backlogShare = 1 / 32;
 const copiesInCut = 2;
 
 /**
- * The leader counts what commands add to the state and to its own log (`RoomKeeper`). It can't count what only one node
+ * The leader counts what commands add to the state and to its own log (`CapacityKeeper`). It can't count what only one node
  * stores: a snapshot in transfer, or the log of a follower that catches up. A write that fails ends the instance, so each node
  * looks before it writes. Nothing here changes the state or an outcome.
  */
@@ -67,10 +67,10 @@ export class Headroom {
     if (last === undefined || log.term(append.prevLogIndex) !== append.prevLogTerm) return [append];
     if (log.isSuspended) return this.storesWhileSuspended(append) ? [append] : [];
     if (!log.hasWork) this.backlogBytes = 0;
-    const mostBytes = backlogShare * (this.host.storeLimit?.() ?? Number.POSITIVE_INFINITY);
+    const maxBytes = backlogShare * (this.host.storeLimit?.() ?? Number.POSITIVE_INFINITY);
     const count = entries.findIndex((entry) => {
       if (entry.index <= log.lastIndex) return false;
-      if (this.backlogBytes >= mostBytes) return true;
+      if (this.backlogBytes >= maxBytes) return true;
       if (entry.index <= commitIndex) this.backlogBytes += entryBytes(entry);
       return false;
     });

@@ -1,6 +1,6 @@
 /** When a storage will be full at its present rate. */
 
-import { FillForecast } from "../../../src/node/room/store-size.ts";
+import { FillForecast } from "../../../src/node/capacity/store-size.ts";
 
 import { expect, test } from "vitest";
 

@@ -7,7 +7,7 @@ import type { NodeStorage, StoredNode } from "../storage/storage.ts";
 import type { StoreSize } from "./store-size.ts";
 
 /** Why instances of a node have ended themselves, one after the other. */
-export interface Setback {
+export interface Crash {
   /** How many in a row. */
   readonly count: number;
   /** When the last one did. */
@@ -28,7 +28,7 @@ interface Cap {
 
 const firstPauseMs = 1000;
 const maxPauseMs = 300_000;
-/** After this long without another one, a setback counts as the first. */
+/** After this long without another one, a crash counts as the first. */
 const calmMs = 60_000;
 /** A larger plan may have raised the platform's limit in the meantime. */
 const capHoldsMs = 3_600_000;
@@ -39,14 +39,14 @@ const maxRemembered = 10_000;
  * takes no new one anyway. The platform starts the next instance in the same isolate. A new isolate begins anew: it
  * makes one attempt before it knows better.
  */
-export class Setbacks {
-  private readonly setbacks = new BoundedMap<string, Setback>(maxRemembered);
+export class CrashHistory {
+  private readonly crashes = new BoundedMap<string, Crash>(maxRemembered);
   private readonly caps = new BoundedMap<string, Cap>(maxRemembered);
 
   /** Called when an instance of an object ends itself. */
-  record(object: string, reason: string, nowMs: number, entry: Setback["entry"] | null = null): void {
+  record(object: string, reason: string, nowMs: number, entry: Crash["entry"] | null = null): void {
     const before = this.of(object, nowMs);
-    this.setbacks.set(object, {
+    this.crashes.set(object, {
       count: (before?.count ?? 0) + 1,
       atMs: nowMs,
       reason,
@@ -56,18 +56,18 @@ export class Setbacks {
     if (isStorageFull(reason)) this.caps.set(object, { bytes: null, atMs: nowMs });
   }
 
-  /** Null for an object without a recent setback. */
-  of(object: string, nowMs: number): Setback | null {
-    let setback = this.setbacks.get(object);
-    if (setback === undefined) return null;
-    if (setback.atMs > nowMs) {
+  /** Null for an object without a recent crash. */
+  of(object: string, nowMs: number): Crash | null {
+    let crash = this.crashes.get(object);
+    if (crash === undefined) return null;
+    if (crash.atMs > nowMs) {
       // The clock was set back. The pause begins anew, instead of lasting until the clock has caught up.
-      setback = { ...setback, atMs: nowMs };
-      this.setbacks.set(object, setback);
+      crash = { ...crash, atMs: nowMs };
+      this.crashes.set(object, crash);
     }
-    const isRecent = nowMs - setback.atMs < pauseMsAfter(setback) + calmMs;
-    if (!isRecent) this.setbacks.delete(object);
-    return isRecent ? setback : null;
+    const isRecent = nowMs - crash.atMs < pauseMsAfter(crash) + calmMs;
+    if (!isRecent) this.crashes.delete(object);
+    return isRecent ? crash : null;
   }
 
   /** Called when an instance starts, with the size of its storage. Learns how much fits if it was full. */
@@ -86,21 +86,21 @@ export class Setbacks {
   }
 
   forgetObject(object: string): void {
-    this.setbacks.delete(object);
+    this.crashes.delete(object);
     this.caps.delete(object);
   }
 
   forget(): void {
-    this.setbacks.clear();
+    this.crashes.clear();
     this.caps.clear();
   }
 }
 
 /** The memory of this isolate. */
-export const setbacks = new Setbacks();
+export const crashes = new CrashHistory();
 
-/** How long the next instance waits before it takes part again. A single setback may have been a coincidence. */
-export function pauseMsAfter({ count }: Setback): number {
+/** How long the next instance waits before it takes part again. A single crash may have been a coincidence. */
+export function pauseMsAfter({ count }: Crash): number {
   return count < 2 ? 0 : Math.min(maxPauseMs, firstPauseMs * 2 ** (count - 2));
 }
 
@@ -119,8 +119,8 @@ export function storeSizeOf(
   sql: { readonly databaseSize: number },
   configuredLimit: () => number,
 ): () => StoreSize {
-  setbacks.measured(object, sql.databaseSize);
-  return () => ({ bytes: sql.databaseSize, limit: setbacks.limitOf(object, configuredLimit(), Date.now()) });
+  crashes.measured(object, sql.databaseSize);
+  return () => ({ bytes: sql.databaseSize, limit: crashes.limitOf(object, configuredLimit(), Date.now()) });
 }
 
 /** After its storage was full, a node starts with a shorter log. After a second time it keeps nothing of it. */
@@ -128,7 +128,7 @@ export function withRoom(
   stored: StoredNode,
   storage: NodeStorage,
   snapshots: SnapshotStore,
-  { count }: Setback,
+  { count }: Crash,
 ): StoredNode {
   return { ...stored, log: makeRoom(storage, snapshots, stored.log, count > 1 ? 0 : 1 / 4) };
 }

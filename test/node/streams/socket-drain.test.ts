@@ -2,7 +2,7 @@
 
 import { beforeEach, expect, test } from "vitest";
 import { Pacer, type PacerClock } from "../../../src/node/streams/pacer.ts";
-import { SocketRoom } from "../../../src/node/streams/socket-room.ts";
+import { SocketDrain } from "../../../src/node/streams/socket-drain.ts";
 
 /** Timers in virtual time. */
 class TestClock implements PacerClock {
@@ -31,11 +31,11 @@ class TestClock implements PacerClock {
 }
 
 let clock: TestClock;
-let room: SocketRoom;
+let room: SocketDrain;
 
 beforeEach(() => {
   clock = new TestClock();
-  room = new SocketRoom(clock, new Pacer(clock));
+  room = new SocketDrain(clock, new Pacer(clock));
 });
 
 test("a socket that has to wait for the readers of others is looked at from time to time, not all the time", () => {

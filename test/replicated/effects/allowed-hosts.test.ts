@@ -1,7 +1,7 @@
 /** Tests which URLs effects may call. */
 
 import { expect, test } from "vitest";
-import { hostRefusal } from "../../../src/replicated/effects/effect-hosts.ts";
+import { hostRefusal } from "../../../src/replicated/effects/allowed-hosts.ts";
 
 test.each([
   ["https://api.example.com/charges?x=1", ["api.example.com"]],

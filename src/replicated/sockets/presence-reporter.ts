@@ -3,7 +3,7 @@
 import type { LiveRequest } from "./live-request.ts";
 import type { Attendance, Presence, PresentConnections } from "./presence.ts";
 
-export interface AttendantHost {
+export interface PresenceReporterHost {
   readonly node: string;
   /** Replicates it, and returns the entry of the log. Null if that may have failed. */
   report(attendance: Attendance): Promise<number | null>;
@@ -30,8 +30,8 @@ const applyMs = 50;
 const goneAfterMs = 1000;
 const joiningPerCommand = 100;
 
-export class Attendant {
-  private readonly host: AttendantHost;
+export class PresenceReporter {
+  private readonly host: PresenceReporterHost;
   private attended: Attended | null = null;
   /** The connections that this instance has reported. */
   private reported = new Set<string>();
@@ -40,7 +40,7 @@ export class Attendant {
   private isReporting = false;
   private nextMs = Number.POSITIVE_INFINITY;
 
-  constructor(host: AttendantHost) {
+  constructor(host: PresenceReporterHost) {
     this.host = host;
   }
 

@@ -10,17 +10,17 @@ interface Socket {
 const roomBytes = 512 * 1024;
 
 /** A client that reads sends a ping for each pong, which takes a round trip. */
-const firstLookMs = 5;
-const maxLookMs = 1000;
+const firstPollMs = 5;
+const maxPollMs = 1000;
 
 /** The platform answers pings without waking the node, so their times must be looked up. */
-export class SocketRoom {
+export class SocketDrain {
   readonly pacer: Pacer;
   private readonly clock: PacerClock;
   private readonly waiting = new Map<Socket, () => void>();
-  private lookMs = firstLookMs;
-  /** When the next look is due. Infinite if none is. */
-  private nextLookMs = Number.POSITIVE_INFINITY;
+  private pollMs = firstPollMs;
+  /** When the next poll is due. Infinite if none is. */
+  private nextPollMs = Number.POSITIVE_INFINITY;
 
   constructor(clock: PacerClock, pacer: Pacer) {
     this.clock = clock;
@@ -35,31 +35,31 @@ export class SocketRoom {
       return;
     }
     this.waiting.set(socket, proceed);
-    // Others may have waited for so long that the next look is far away.
-    this.lookIn(firstLookMs);
+    // Others may have waited for so long that the next poll is far away.
+    this.pollIn(firstPollMs);
   }
 
   leave(socket: Socket): void {
     this.waiting.delete(socket);
   }
 
-  private lookIn(afterMs: number): void {
+  private pollIn(afterMs: number): void {
     const atMs = this.clock.nowMs() + afterMs;
-    if (atMs >= this.nextLookMs) return;
-    this.nextLookMs = atMs;
+    if (atMs >= this.nextPollMs) return;
+    this.nextPollMs = atMs;
     this.clock.schedule(() => {
-      if (this.nextLookMs === atMs) this.look();
+      if (this.nextPollMs === atMs) this.poll();
     }, afterMs);
   }
 
-  private look(): void {
-    this.nextLookMs = Number.POSITIVE_INFINITY;
+  private poll(): void {
+    this.nextPollMs = Number.POSITIVE_INFINITY;
     const ready = [...this.waiting].filter(([{ pendingBytes }]) => pendingBytes <= roomBytes);
     for (const [socket, proceed] of ready) {
       this.waiting.delete(socket);
       this.pacer.add(proceed);
     }
-    this.lookMs = ready.length > 0 ? firstLookMs : Math.min(2 * this.lookMs, maxLookMs);
-    if (this.waiting.size > 0) this.lookIn(this.lookMs);
+    this.pollMs = ready.length > 0 ? firstPollMs : Math.min(2 * this.pollMs, maxPollMs);
+    if (this.waiting.size > 0) this.pollIn(this.pollMs);
   }
 }

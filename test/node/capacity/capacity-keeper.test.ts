@@ -1,8 +1,8 @@
 /** Which commands a leader refuses when storages fill up, and when it asks the state machine for room. */
 
 import { beforeEach, expect, test } from "vitest";
-import { RoomKeeper, type Verdict } from "../../../src/node/room/room-keeper.ts";
-import type { StoreSize } from "../../../src/node/room/store-size.ts";
+import { CapacityKeeper, type Verdict } from "../../../src/node/capacity/capacity-keeper.ts";
+import type { StoreSize } from "../../../src/node/capacity/store-size.ts";
 import type { Entry } from "../../../src/raft/entry.ts";
 import type { StateMachine } from "../../../src/state-machine.ts";
 
@@ -18,7 +18,7 @@ let proposed: Uint8Array[];
 let machine: Partial<StateMachine>;
 let log: { term: number; appliedIndex: number; lastIndex: number };
 let unapplied: Entry[];
-let keeper: RoomKeeper;
+let keeper: CapacityKeeper;
 
 beforeEach(() => {
   own = { bytes: 0, limit: 100_000 };
@@ -31,7 +31,7 @@ beforeEach(() => {
   log = { term: 1, appliedIndex: 0, lastIndex: 0 };
   unapplied = [];
   machine = { grows: (command) => command === put, spaceCommand: () => compact };
-  keeper = new RoomKeeper({
+  keeper = new CapacityKeeper({
     id: "n1",
     nowMs: () => nowMs,
     ownSize: () => own,
@@ -53,13 +53,13 @@ beforeEach(() => {
 /** Judges the commands of a batch, and proposes those that fit. */
 function judgeAll(commands: readonly Uint8Array[], mayWait = false): Verdict[] {
   keeper.begin();
-  const verdicts = commands.map((command) => keeper.judge(command, mayWait));
+  const verdicts = commands.map((command) => keeper.check(command, mayWait));
   for (const verdict of verdicts) if (typeof verdict === "number") keeper.proposed((log.lastIndex += 1), verdict);
   return verdicts;
 }
 
 /** Judges a command when all earlier ones are applied. */
-function judge(command: Uint8Array, mayWait = false): Verdict | undefined {
+function check(command: Uint8Array, mayWait = false): Verdict | undefined {
   log.appliedIndex = log.lastIndex;
   return judgeAll([command], mayWait)[0];
 }
@@ -68,46 +68,46 @@ const full = { code: "store_full", ambiguous: false };
 
 test("the fullest member counts, and only growth is refused", () => {
   peers = { n2: { bytes: 100, limit: 100_000 }, n3: { bytes: 900, limit: 1000 } };
-  expect([judge(put), judge(remove)]).toMatchObject([full, 22]);
+  expect([check(put), check(remove)]).toMatchObject([full, 22]);
   expect(asked).toEqual(["n3"]);
   peers = { n2: { bytes: 100, limit: 100_000 }, n3: { bytes: 500, limit: 1000 } };
-  expect(judge(put)).toBe(20);
+  expect(check(put)).toBe(20);
 });
 
 test("entries on their way to a slow member count, too", () => {
   peers = { n2: { bytes: 800, limit: 1000 } };
-  expect(judge(put)).toBe(20);
+  expect(check(put)).toBe(20);
   sent = { n2: 50 };
-  expect(judge(put)).toMatchObject(full);
+  expect(check(put)).toMatchObject(full);
 });
 
 test("what the state machine is still going to write counts, too", () => {
   own = { bytes: 80_000, limit: 100_000 };
   machine = { deferredBytes: () => 13_000 };
-  expect(judge(put)).toMatchObject(full);
+  expect(check(put)).toMatchObject(full);
 });
 
 test("from 95% on, the state machine may refuse what adds only a little, unless it is urgent", () => {
   machine = { grows: (_, isNearlyFull) => isNearlyFull === true, isUrgent: (command) => command === remove };
   own = { bytes: 94_000, limit: 100_000 };
-  expect(judge(put)).toBe(20);
+  expect(check(put)).toBe(20);
   own = { bytes: 96_000, limit: 100_000 };
-  expect([judge(put), judge(remove)]).toMatchObject([full, 22]);
+  expect([check(put), check(remove)]).toMatchObject([full, 22]);
   own = { bytes: 99_000, limit: 100_000 };
-  expect(judge(remove)).toMatchObject(full);
+  expect(check(remove)).toMatchObject(full);
 });
 
 test("a deletion that is refused gets no advice to delete keys", () => {
   machine = { grows: (command, isNearlyFull) => command === put || isNearlyFull === true };
   own = { bytes: 96_000, limit: 100_000 };
-  expect(judge(put)).toMatchObject({ message: expect.stringContaining("Delete keys") as string });
-  expect(judge(remove)).toMatchObject({ message: expect.stringMatching(/repeat it after a moment\.$/) as string });
+  expect(check(put)).toMatchObject({ message: expect.stringContaining("Delete keys") as string });
+  expect(check(remove)).toMatchObject({ message: expect.stringMatching(/repeat it after a moment\.$/) as string });
 });
 
 test("a state machine that does not say what enlarges it gets no command when a store is full", () => {
   machine = {};
   own = { bytes: 95_000, limit: 100_000 };
-  expect(judge(remove)).toMatchObject(full);
+  expect(check(remove)).toMatchObject(full);
 });
 
 test("a command counts with the most that it can add, and waits for the earlier ones if that does not fit", () => {
@@ -124,7 +124,7 @@ test("a command is planned only when every earlier entry is applied, and urgent 
   machine.isUrgent = (command) => command === remove;
   expect(judgeAll([remove, put, remove])).toEqual([11, "later", "later"]);
   expect(judgeAll([put])).toEqual(["later"]);
-  expect(judge(put)).toBe(10);
+  expect(check(put)).toBe(10);
 });
 
 test("a new leader counts the commands that it has inherited, or waits for them if they are many", () => {
@@ -135,37 +135,37 @@ test("a new leader counts the commands that it has inherited, or waits for them 
   machine = {};
   log = { term: 2, appliedIndex: 0, lastIndex: 2 };
   expect(judgeAll([put])).toEqual(["later"]);
-  expect(judge(put)).toBe(20);
+  expect(check(put)).toBe(20);
 });
 
 test("a command waits while the state machine makes room, as long as its caller has time", async () => {
   own = { bytes: 91_000, limit: 100_000 };
-  expect(judge(put, true)).toBe("later");
+  expect(check(put, true)).toBe("later");
   await Promise.resolve();
   expect(proposed).toEqual([compact]);
-  expect(judge(put, false)).toMatchObject(full);
+  expect(check(put, false)).toMatchObject(full);
   await Promise.resolve();
   machine = { spaceCommand: () => null };
   nowMs = 1000;
-  expect(judge(put, true)).toMatchObject(full);
+  expect(check(put, true)).toMatchObject(full);
 });
 
 test("the leader makes room for a large command that does not fit, although there is room for small ones", async () => {
   own = { bytes: 70_000, limit: 100_000 };
   machine = { grows: () => true, spaceCommand: () => compact };
-  expect(judge(new Uint8Array(15_000))).toMatchObject(full);
+  expect(check(new Uint8Array(15_000))).toMatchObject(full);
   await Promise.resolve();
   expect(proposed).toEqual([compact]);
   await Promise.resolve();
   nowMs = 250;
-  keeper.look();
+  keeper.reclaim();
   expect(proposed).toHaveLength(2);
   await Promise.resolve();
   nowMs = 6000;
-  keeper.look();
+  keeper.reclaim();
   expect(proposed).toHaveLength(2);
   // No compaction makes room for this one.
-  expect(judge(new Uint8Array(50_000))).toMatchObject(full);
+  expect(check(new Uint8Array(50_000))).toMatchObject(full);
   await Promise.resolve();
   expect(proposed).toHaveLength(2);
 });
@@ -180,7 +180,7 @@ test("from nine tenths on, the state machine may give up more", async () => {
   };
   for (const bytes of [85_000, 91_000]) {
     own = { bytes, limit: 100_000 };
-    keeper.look();
+    keeper.reclaim();
     await Promise.resolve();
     nowMs += 1000;
   }
@@ -189,20 +189,20 @@ test("from nine tenths on, the state machine may give up more", async () => {
 
 test("from four fifths on, the leader asks the state machine for room, one command at a time", async () => {
   own = { bytes: 79_000, limit: 100_000 };
-  keeper.look();
+  keeper.reclaim();
   expect(proposed).toEqual([]);
   own = { bytes: 81_000, limit: 100_000 };
-  keeper.look();
-  keeper.look();
+  keeper.reclaim();
+  keeper.reclaim();
   expect(proposed).toEqual([compact]);
   await Promise.resolve();
   nowMs = 1000;
-  keeper.look();
+  keeper.reclaim();
   expect(proposed).toEqual([compact, compact]);
   await Promise.resolve();
   nowMs = 2000;
   machine = { spaceCommand: () => null };
-  keeper.look();
+  keeper.reclaim();
   expect(proposed).toHaveLength(2);
 });
 

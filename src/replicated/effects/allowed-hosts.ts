@@ -11,14 +11,14 @@ const privateNames = /(?:^|\.)(?:internal|local|localhost|localdomain|lan|home|c
  */
 export function hostRefusal(address: string, allowed: readonly string[]): string | null {
   const url = URL.canParse(address) ? new URL(address) : null;
-  if (url === null) return `${address} is no URL. Write it in full, such as https://api.example.com/orders.`;
+  if (url === null) return `${address} is not a URL. Write it in full, such as https://api.example.com/orders.`;
   const name = url.hostname.replace(/\.$/, "");
   const isLoopback = loopback.has(name);
   if (url.protocol !== "https:" && !(url.protocol === "http:" && isLoopback)) {
     return `Effects call https URLs only, not ${url.protocol}//${url.host}.`;
   }
   if (url.username !== "" || url.password !== "") return "Put the credentials into secretHeaders, not into the URL.";
-  if (!isLoopback && isPrivate(name)) return `${name} is no public host name, so effects can't call it.`;
+  if (!isLoopback && isPrivate(name)) return `${name} is not a public host name, so effects can't call it.`;
   if (allowed.some((pattern) => matches(pattern, url, name))) return null;
   return `Effects may not call ${url.host}. To allow it, add it to RAFT_EFFECT_HOSTS in the [vars] of wrangler.toml.`;
 }

@@ -10,7 +10,7 @@ import { fullAt, hasMuchRoom, shortAt, type StoreSize } from "./store-size.ts";
 const fullLaterAt = 0.93;
 /** From this share on, only urgent commands may add even a little, until there is room again. */
 const nearlyFullAt = 0.95;
-/** From this share on, urgent commands are judged like all others. */
+/** From this share on, urgent commands are checked like all others. */
 const lastResortAt = 0.97;
 /** A command that makes room needs no more. It is proposed at any size, because a limit can be lowered below the size. */
 const small = { commandBytes: 8 * 1024, addedBytes: 256 * 1024 } as const;
@@ -22,17 +22,17 @@ const spareBytes = 16 * 1024;
 export type Verdict = number | "later" | Refused;
 
 export interface ProposalGate {
-  /** Called before a batch of commands is judged. */
+  /** Called before a batch of commands is checked. */
   begin(): void;
   /** @param mayWait whether its caller has the time to wait until the state machine has made room */
-  judge(command: Uint8Array, mayWait: boolean): Verdict;
-  /** Called when a judged command is in the log. */
+  check(command: Uint8Array, mayWait: boolean): Verdict;
+  /** Called when a checked command is in the log. */
   proposed(index: number, bytes: number): void;
   /** The argument of `StateMachine.timerCommand`. */
   whenFull(): LeaderView | undefined;
 }
 
-export interface RoomHost {
+export interface CapacityHost {
   nowMs(): number;
   /** The size of this node's storage, a moment ago. */
   ownSize(): StoreSize;
@@ -71,15 +71,15 @@ interface OpenCommand {
 
 /** After so many commands the leader measures its storage again. */
 const maxOpenCommands = 4096;
-/** While the state machine makes room, a command that waits for it is judged this often. */
-const judgeEveryMs = 25;
+/** While the state machine makes room, a command that waits for it is checked this often. */
+const checkEveryMs = 25;
 /** The log and the state each store a command. */
 const copies = 2;
 /** No page of a snapshot is stored above this share of the limit. */
 const stagingStopsAt = 0.97;
 /** Within this time a compaction frees pages on all nodes, and the leader learns of it. */
 const pauseMs = { short: 1000, full: 250, awaited: 60, far: 100 } as const;
-/** Below this share, the next look can wait a little. */
+/** Below this share, the next check can wait a little. */
 const farFromShortAt = shortAt / 2;
 /** How long the leader continues to make room after it has refused a command. */
 const refusalCountsMs = 5000;
@@ -91,8 +91,8 @@ const askEveryMs = 500;
  * measured its storage. A command that does not fit by that count waits for the others. Then it meets the present state, and
  * the state machine can tell what it really adds. All this happens before the log, so an estimate changes no outcome.
  */
-export class RoomKeeper implements ProposalGate {
-  private readonly host: RoomHost;
+export class CapacityKeeper implements ProposalGate {
+  private readonly host: CapacityHost;
   private term = 0;
   private open: OpenCommand[] = [];
   /** The bytes of the open commands, and of those that were accepted for this batch. */
@@ -104,17 +104,17 @@ export class RoomKeeper implements ProposalGate {
   /** Which further commands of this batch have to wait. */
   private waiting: "none" | "usual" | "all" = "none";
   private isEmptyBatch = true;
-  private nextJudgeMs = Number.NEGATIVE_INFINITY;
+  private nextCheckMs = Number.NEGATIVE_INFINITY;
   /** The command that makes room, until its outcome is known. */
   private spaceCommand: Uint8Array | null = null;
-  private nextLookMs = Number.NEGATIVE_INFINITY;
+  private nextReclaimMs = Number.NEGATIVE_INFINITY;
   /** Until then the sizes of peers may not show the effect of the last such command. */
   private freeingUntilMs = Number.NEGATIVE_INFINITY;
   private refusedMs = Number.NEGATIVE_INFINITY;
   private awaitedMs = Number.NEGATIVE_INFINITY;
   private readonly askedMs = new Map<NodeId, number>();
 
-  constructor(host: RoomHost) {
+  constructor(host: CapacityHost) {
     this.host = host;
   }
 
@@ -128,7 +128,7 @@ export class RoomKeeper implements ProposalGate {
     this.isEmptyBatch = true;
   }
 
-  judge(command: Uint8Array, mayWait: boolean): Verdict {
+  check(command: Uint8Array, mayWait: boolean): Verdict {
     // No command passes one that waits, because it could be a later attempt of it. Urgent ones must not wait for room.
     const isOwn = command === this.spaceCommand;
     if (this.waiting === "all" || (this.waiting === "usual" && !isOwn && !this.isUrgent(command))) return "later";
@@ -155,19 +155,19 @@ export class RoomKeeper implements ProposalGate {
    * Called often. A leader lets the state machine delete data while a member's storage is short of room, or was too small
    * for a command just now.
    */
-  look(): void {
+  reclaim(): void {
     const { host } = this;
     const nowMs = host.nowMs();
-    if (this.spaceCommand !== null || nowMs < this.nextLookMs || !host.leads()) return;
+    if (this.spaceCommand !== null || nowMs < this.nextReclaimMs || !host.leads()) return;
     const used = Math.max(...this.sizes().map(({ bytes, limit }) => bytes / limit));
     const fullest = nowMs - this.refusedMs < refusalCountsMs ? Math.max(used, fullAt) : used;
-    if (fullest < farFromShortAt) this.nextLookMs = nowMs + pauseMs.far;
+    if (fullest < farFromShortAt) this.nextReclaimMs = nowMs + pauseMs.far;
     if (fullest < shortAt) return;
     const command = host.machine().spaceCommand?.(fullest >= fullAt, host.view()) ?? null;
     if (command === null) return;
     this.spaceCommand = command;
     const isAwaited = nowMs - this.awaitedMs < pauseMs.full;
-    this.nextLookMs = nowMs + (isAwaited ? pauseMs.awaited : fullest < fullAt ? pauseMs.short : pauseMs.full);
+    this.nextReclaimMs = nowMs + (isAwaited ? pauseMs.awaited : fullest < fullAt ? pauseMs.short : pauseMs.full);
     void host.propose(command).finally(() => {
       this.spaceCommand = null;
       this.freeingUntilMs = host.nowMs() + pauseMs.full;
@@ -224,7 +224,7 @@ export class RoomKeeper implements ProposalGate {
     if (this.fullMember(most) === undefined) return most;
     const isUrgent = this.isUrgent(command);
     if (isUrgent && this.filledTo(lastResortAt, most) === undefined && !this.grows(command, false)) return most;
-    if (mayWait && !isUrgent && this.host.nowMs() < this.nextJudgeMs) return this.hold("usual");
+    if (mayWait && !isUrgent && this.host.nowMs() < this.nextCheckMs) return this.hold("usual");
     // Any earlier entry can change what the command does, also one that only deletes.
     if (!this.isEmptyBatch || appliedIndex < lastIndex) {
       return this.filledTo(nearlyFullAt, most) === undefined && !this.grows(command, false) ? most : this.hold("all");
@@ -237,7 +237,7 @@ export class RoomKeeper implements ProposalGate {
     return verdict;
   }
 
-  /** Judges the next command, which leaves a member full. */
+  /** Checks the next command, which leaves a member full. */
   private verdictWhenFull(command: Uint8Array, bytes: number, full: MemberSize, mayWait: boolean): Verdict {
     const { host } = this;
     const grows = this.grows(command, false);
@@ -249,7 +249,7 @@ export class RoomKeeper implements ProposalGate {
     if (bytes < fullAt * full.limit) {
       this.refusedMs = host.nowMs();
       // The command that makes room needs a turn of its own.
-      void Promise.resolve().then(() => this.look());
+      void Promise.resolve().then(() => this.reclaim());
       if (mayWait && this.isMakingRoom()) return this.awaitRoom();
     }
     const advice = grows || !fitsAtAll ? deleteKeys : repeatLater;
@@ -259,8 +259,8 @@ export class RoomKeeper implements ProposalGate {
   private awaitRoom(): Verdict {
     const nowMs = this.host.nowMs();
     this.awaitedMs = nowMs;
-    this.nextJudgeMs = nowMs + judgeEveryMs;
-    this.nextLookMs = Math.min(this.nextLookMs, nowMs + pauseMs.awaited);
+    this.nextCheckMs = nowMs + checkEveryMs;
+    this.nextReclaimMs = Math.min(this.nextReclaimMs, nowMs + pauseMs.awaited);
     return this.hold("usual");
   }
 

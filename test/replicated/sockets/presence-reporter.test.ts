@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { ByteReader } from "../../../src/bytes/records.ts";
-import { Attendant, type Attended } from "../../../src/replicated/sockets/attendant.ts";
+import { PresenceReporter, type Attended } from "../../../src/replicated/sockets/presence-reporter.ts";
 import type { LiveRequest } from "../../../src/replicated/sockets/live-request.ts";
 import { Messages } from "../../../src/replicated/sockets/messages.ts";
 import type { CommandContext } from "../../../src/replicated/parts.ts";
@@ -17,12 +17,12 @@ class TestNode implements Attended {
   isCutOff = false;
   private nowMs = 0;
   private timers: { readonly atMs: number; readonly work: () => void }[] = [];
-  private readonly attendant: Attendant;
+  private readonly reporter: PresenceReporter;
 
   constructor() {
     const sql = new NodeSql();
     this.presence = new PresentConnections(sql, new Messages(sql));
-    this.attendant = new Attendant({
+    this.reporter = new PresenceReporter({
       node: "n1",
       report: async (attendance) => {
         this.reports.push(attendance);
@@ -47,7 +47,7 @@ class TestNode implements Attended {
   connect(...ids: readonly string[]): void {
     const hasEnded = ids.length < this.connections.length;
     this.connections = ids.map((id) => ({ id, data: "null", topics: ["room"] }) as unknown as LiveRequest);
-    this.attendant.changed(this, hasEnded);
+    this.reporter.changed(this, hasEnded);
   }
 
   async pass(ms: number): Promise<void> {

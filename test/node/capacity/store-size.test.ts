@@ -1,7 +1,7 @@
 /** Tests what a leader knows about the storages of its peers. */
 
 import { expect, test } from "vitest";
-import { countsForMs, decodeStoreSize, encodeStoreSize, PeerSizes } from "../../../src/node/room/store-size.ts";
+import { countsForMs, decodeStoreSize, encodeStoreSize, PeerSizes } from "../../../src/node/capacity/store-size.ts";
 
 test("a size survives its header, and anything else counts as unknown", () => {
   expect(decodeStoreSize(encodeStoreSize({ bytes: 0, limit: 5 }))).toEqual({ bytes: 0, limit: 5 });

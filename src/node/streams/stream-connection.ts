@@ -12,7 +12,7 @@ const roomBytes = 256 * 1024;
 
 const emptyPart = encodeLengthPrefixed(new Uint8Array(0));
 
-export class StreamOutlet implements Connection {
+export class StreamConnection implements Connection {
   readonly pacer: Pacer;
   /** The number of bytes that the reader has not read yet. */
   pendingBytes = 0;

@@ -4,14 +4,14 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { Pacer } from "../../../src/node/streams/pacer.ts";
 import {
   maxKeptBytes,
-  type OutletSocket,
+  type HibernatableSocket,
   requestKept,
   type SocketCredit,
-  SocketOutlet,
-} from "../../../src/node/streams/socket-outlet.ts";
-import { SocketRoom } from "../../../src/node/streams/socket-room.ts";
+  SocketConnection,
+} from "../../../src/node/streams/socket-connection.ts";
+import { SocketDrain } from "../../../src/node/streams/socket-drain.ts";
 
-class TestSocket implements OutletSocket {
+class TestSocket implements HibernatableSocket {
   readonly sent: (Uint8Array | string)[] = [];
   readonly closed: number[] = [];
   attachment: unknown = null;
@@ -37,7 +37,7 @@ class TestSocket implements OutletSocket {
 }
 
 const clock = { nowMs: () => 0, schedule: () => undefined };
-const room = new SocketRoom(clock, new Pacer(clock));
+const room = new SocketDrain(clock, new Pacer(clock));
 
 let socket: TestSocket;
 let credit: SocketCredit;
@@ -52,40 +52,40 @@ beforeEach(() => {
   gone = 0;
 });
 
-function connect(): SocketOutlet {
-  return new SocketOutlet(socket, () => lastPingMs, { credit, room, onGone: () => void (gone += 1) });
+function connect(): SocketConnection {
+  return new SocketConnection(socket, () => lastPingMs, { credit, room, onGone: () => void (gone += 1) });
 }
 
 const request = Uint8Array.of(1, 2, 3);
 
 describe("pending", () => {
   test("is all that was sent, as long as there was no ping, in bytes", () => {
-    const outlet = connect();
-    outlet.write("äöü");
-    outlet.write(new Uint8Array(10));
-    expect(outlet.pendingBytes).toBe(16);
+    const connection = connect();
+    connection.write("äöü");
+    connection.write(new Uint8Array(10));
+    expect(connection.pendingBytes).toBe(16);
     expect(socket.sent).toEqual(["äöü", new Uint8Array(10)]);
   });
 
   test("is what was sent since the last ping but one: to that one the client has had its answer", () => {
-    const outlet = connect();
-    const send = (bytes: number): void => outlet.write(new Uint8Array(bytes));
+    const connection = connect();
+    const send = (bytes: number): void => connection.write(new Uint8Array(bytes));
     send(1);
     lastPingMs = 100;
     // The answer to this ping follows the sent messages, but they may not have arrived yet.
-    expect(outlet.pendingBytes).toBe(1);
+    expect(connection.pendingBytes).toBe(1);
     send(20);
-    expect(outlet.pendingBytes).toBe(21);
+    expect(connection.pendingBytes).toBe(21);
     lastPingMs = 200;
-    expect(outlet.pendingBytes).toBe(20);
+    expect(connection.pendingBytes).toBe(20);
     send(300);
     lastPingMs = 300;
-    expect(outlet.pendingBytes).toBe(300);
+    expect(connection.pendingBytes).toBe(300);
     lastPingMs = 400;
-    expect(outlet.pendingBytes).toBe(0);
+    expect(connection.pendingBytes).toBe(0);
   });
 
-  test("is known by another outlet of the same socket, when the node was out of memory", () => {
+  test("is known by another connection of the same socket, when the node was out of memory", () => {
     const before = connect();
     before.write(new Uint8Array(10));
     lastPingMs = 100;
@@ -99,7 +99,7 @@ describe("pending", () => {
 });
 
 describe("the credit of a client that never sends a ping", () => {
-  const send = (outlet: SocketOutlet, bytes: number): void => outlet.write(new Uint8Array(bytes));
+  const send = (connection: SocketConnection, bytes: number): void => connection.write(new Uint8Array(bytes));
 
   test("is shared by all sockets of the node, and returns when one closes", () => {
     credit.bytes = 100;
@@ -114,26 +114,26 @@ describe("the credit of a client that never sends a ping", () => {
 
   test("ends with its second ping, which proves that it reads", () => {
     credit.bytes = 100;
-    const outlet = connect();
-    send(outlet, 70);
+    const connection = connect();
+    send(connection, 70);
     lastPingMs = 100;
-    expect([outlet.pendingBytes, credit.bytes]).toEqual([0, 30]);
-    send(outlet, 20);
-    expect(outlet.pendingBytes).toBe(20);
+    expect([connection.pendingBytes, credit.bytes]).toEqual([0, 30]);
+    send(connection, 20);
+    expect(connection.pendingBytes).toBe(20);
     lastPingMs = 200;
-    expect([outlet.pendingBytes, credit.bytes]).toEqual([20, 100]);
+    expect([connection.pendingBytes, credit.bytes]).toEqual([20, 100]);
   });
 });
 
 describe("how a stream goes on", () => {
   test("is kept with the socket, until it is closed", () => {
-    const outlet = connect();
+    const connection = connect();
     expect(requestKept(socket)).toBeNull();
-    outlet.keep(request);
+    connection.keep(request);
     expect(requestKept(socket)).toEqual(request);
-    outlet.end();
+    connection.end();
     expect([requestKept(socket), socket.closed]).toEqual([null, [1000]]);
-    outlet.keep(request);
+    connection.keep(request);
     expect(requestKept(socket)).toBeNull();
   });
 
@@ -143,10 +143,10 @@ describe("how a stream goes on", () => {
   });
 
   test("must not be too long to be kept", async () => {
-    const outlet = connect();
-    outlet.keep(new Uint8Array(maxKeptBytes));
+    const connection = connect();
+    connection.keep(new Uint8Array(maxKeptBytes));
     expect(socket.closed).toEqual([]);
-    outlet.keep(new Uint8Array(maxKeptBytes + 1));
+    connection.keep(new Uint8Array(maxKeptBytes + 1));
     // The failure does not interrupt the current write.
     expect([socket.closed, gone]).toEqual([[1009], 0]);
     await Promise.resolve();
@@ -156,44 +156,44 @@ describe("how a stream goes on", () => {
 
 describe("a socket", () => {
   test("is closed once, with the code that says why", () => {
-    const outlet = connect();
-    outlet.breakOff();
-    outlet.end();
-    outlet.write("late");
+    const connection = connect();
+    connection.breakOff();
+    connection.end();
+    connection.write("late");
     expect([socket.closed, socket.sent]).toEqual([[1012], []]);
   });
 
   test("that has failed is reported, but not in the middle of a write", async () => {
-    const outlet = connect();
+    const connection = connect();
     socket.broken = true;
-    outlet.write("one");
-    outlet.write("two");
+    connection.write("one");
+    connection.write("two");
     expect(gone).toBe(0);
     await Promise.resolve();
     expect(gone).toBe(1);
-    outlet.breakOff();
+    connection.breakOff();
   });
 });
 
 describe("pings that the node has not seen", () => {
-  function sendToPingingClient(): SocketOutlet {
+  function sendToPingingClient(): SocketConnection {
     lastPingMs = Date.now();
-    const outlet = connect();
-    outlet.write(new Uint8Array(3_000_000));
-    outlet.keep(request);
-    return outlet;
+    const connection = connect();
+    connection.write(new Uint8Array(3_000_000));
+    connection.keep(request);
+    return connection;
   }
 
   test("do not stall a client after a pause, also after hibernation", () => {
-    const outlet = sendToPingingClient();
+    const connection = sendToPingingClient();
     lastPingMs = Date.now() + 30_000;
-    expect([outlet.pendingBytes, connect().pendingBytes]).toEqual([0, 0]);
+    expect([connection.pendingBytes, connect().pendingBytes]).toEqual([0, 0]);
   });
 
   test("are not assumed for a ping that crosses the data", () => {
     const beforeMs = Date.now();
-    const outlet = sendToPingingClient();
+    const connection = sendToPingingClient();
     lastPingMs = beforeMs - 1;
-    expect(outlet.pendingBytes).toBe(3_000_000);
+    expect(connection.pendingBytes).toBe(3_000_000);
   });
 });

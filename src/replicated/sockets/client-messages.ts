@@ -49,7 +49,7 @@ export class ClientCalls {
   receive(live: Live, viewer: Viewer, message: string | ArrayBuffer): Promise<void> {
     const read = typeof message === "string" && message.length <= maxMessageLength ? readMessage(message) : undefined;
     if (read === undefined) {
-      live.refuse(viewer, `A message is JSON with at most ${maxMessageLength} characters.`);
+      live.refuse(viewer, `A message must be JSON of at most ${maxMessageLength} characters.`);
       return Promise.resolve();
     }
     const inbox = this.inboxes.get(viewer) ?? { waiting: [], done: null, hasFailed: false };
@@ -62,7 +62,7 @@ export class ClientCalls {
       return Promise.resolve();
     }
     if (inbox.waiting.push(read) > maxOpenMessages) {
-      live.refuse(viewer, `More than ${maxOpenMessages} messages wait for an answer.`);
+      live.refuse(viewer, `More than ${maxOpenMessages} messages are waiting for a response.`);
       return Promise.resolve();
     }
     const { key } = viewer.request;

@@ -1,0 +1,37 @@
+/** Pauses between the instances of a node that fails repeatedly, and the learned limit of a full storage. */
+
+import { expect, test } from "vitest";
+import { pauseMsAfter, CrashHistory } from "../../../src/node/capacity/crash-history.ts";
+
+test("pauses grow with each failure in a row, up to five minutes, and begin anew after a calm time", () => {
+  const crashes = new CrashHistory();
+  const pauses: number[] = [];
+  let nowMs = 0;
+  for (let count = 0; count < 12; count += 1) {
+    crashes.record("g/n1", "Error: the state machine failed", nowMs);
+    pauses.push(pauseMsAfter(crashes.of("g/n1", nowMs)!));
+    nowMs += pauses.at(-1)!;
+  }
+  expect(pauses.slice(0, 5)).toEqual([0, 1000, 2000, 4000, 8000]);
+  expect(pauses.at(-1)).toBe(300_000);
+  expect(crashes.of("g/n2", nowMs)).toBeNull();
+  expect(crashes.of("g/n1", nowMs + 59_000)).not.toBeNull();
+  expect(crashes.of("g/n1", nowMs + 61_000)).toBeNull();
+});
+
+test("a clock that is set back does not prolong a pause by that time", () => {
+  const crashes = new CrashHistory();
+  crashes.record("g/n1", "Error: the state machine failed", 3_600_000);
+  expect(crashes.of("g/n1", 1000)?.atMs).toBe(1000);
+  expect(crashes.of("g/n1", 2000)?.atMs).toBe(1000);
+});
+
+test("a storage that was full has the size at which it was full as its limit, for an hour", () => {
+  const crashes = new CrashHistory();
+  expect(crashes.limitOf("g/n1", 10_000, 0)).toBe(10_000);
+  crashes.record("g/n1", "Error: database or disk is full: SQLITE_FULL", 0);
+  crashes.measured("g/n1", 6000);
+  crashes.measured("g/n1", 3000);
+  expect(crashes.limitOf("g/n1", 10_000, 1)).toBe(6000);
+  expect(crashes.limitOf("g/n1", 10_000, 3_600_000)).toBe(10_000);
+});
