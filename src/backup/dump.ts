@@ -20,27 +20,27 @@ export interface DumpedEntry extends Entry {
   readonly source?: ExportSource;
 }
 
-/** What the first line of an export says about its keys. */
+/** The source of the keys, from the first line of an export. */
 export interface ExportSource {
   readonly group: string | undefined;
 }
 
-/** What a client may send, at the start of a line. */
+/** The formats that a client may send, by the start of a line. */
 const startOfLine = /^\{\s*"(?:export|end|key|key_encoding|value|encoding|content_type|metadata|ttl_ms|lease)"\s*:/;
-/** What `wrangler kv bulk get` prints has several lines, and its keys can have any of these names. */
+/** The output of `wrangler kv bulk get` has several lines, and its keys can have any of these names. */
 const startOfBulk = /^\{[ \t\r]*\n/;
 /** The start of an entry or of an export that was indented. */
 const indentedLine =
   /^\{\s*\n\s*(?:"export"\s*:\s*\{\s*"format"|"key"\s*:\s*"(?:[^"\\]|\\.)*",\s*"(?:key_encoding|value|deleted)"\s*:|"value"\s*:\s*"(?:[^"\\]|\\.)*",\s*"key"\s*:)/;
 /** A key of etcd, as in the snapshots of this store's etcd API or from `jq -c '.kvs[]'`. An export has the value second. */
 const startOfEtcdLine = /^\{ *"key": *"[^"]*", *"create_revision":/;
-/** How much of a dump shows its format. */
+/** The number of characters from which the format of a dump is detected. */
 const enoughLength = 1024;
-/** How many characters are read together. */
+/** The number of characters that are read together. */
 const pieceLength = 16 * 1024;
-/** So many keys without a value at the start of a dump of etcd show that it has none. */
+/** If a dump of etcd begins with this many keys without a value, it has no values. */
 const maxHeldKeys = 10_000;
-/** So many names at the start of a dump are remembered, to find those that it repeats. */
+/** The number of names at the start of a dump that are checked for repetitions. */
 const maxNames = 1000;
 const maxLosses = 10;
 const noValues = "The keys of the dump have no values, as with etcdctl's --keys-only.";
@@ -58,13 +58,13 @@ export class DumpReader {
   /** The number of entries so far. */
   keys = 0;
   /** The number of the last line or value that was read. */
-  place = 0;
+  lastNumber = 0;
   /** The revision of an export of all keys of a group. Null for other dumps. */
   revision: number | null = null;
   /** The first signs of loss, if they are accepted. */
   readonly losses: string[] = [];
   private readonly acceptsLoss: boolean;
-  /** How many keys the source had, if the dump says it. */
+  /** The number of keys in the source, if the dump states it. */
   private count = 0;
   /** The keys of etcd before the first one with a value. Null after that one. */
   private held: DumpedEntry[] | null = [];
@@ -92,12 +92,12 @@ export class DumpReader {
     return this.format === "export" && this.section === null && !this.hasUncheckedLines;
   }
 
-  /** What the last line of an export with the same keys has as `content`, if the dump has them in order. */
+  /** The `content` in the last line of an export with the same keys, if the dump has them in order. */
   get contentChecksum(): string {
     return this.content.text;
   }
 
-  /** Throws an `ApiError` that names the place and the cause for an invalid, altered or cut dump. */
+  /** Throws an `ApiError` that names the position and the cause for an invalid, altered or truncated dump. */
   async *entries(): AsyncGenerator<readonly DumpedEntry[], void> {
     let divider: TextDivider | null = null;
     let [start, blankLines] = ["", 0];
@@ -133,7 +133,7 @@ export class DumpReader {
     }
     if (indentedLine.test(start)) {
       const advice = "Write each entry on one line, as `jq -c` does.";
-      throw new ApiError("invalid_body", `The first entry has several lines. ${advice}`);
+      throw new ApiError("invalid_body", `The first entry spans several lines. ${advice}`);
     }
     if (startOfLine.test(start) && !startOfBulk.test(start)) {
       this.format = "lines";
@@ -150,7 +150,7 @@ export class DumpReader {
     const isOfLines = this.format === "lines" || this.format === "export";
     return parts.flatMap((part) => {
       const entry = isOfLines ? this.readLine(part) : this.readValue(part);
-      this.place = part.number;
+      this.lastNumber = part.number;
       if (entry === null) return [];
       this.keys += 1;
       this.content.add(entry);
@@ -188,7 +188,9 @@ export class DumpReader {
     if (loss !== undefined) this.lose(loss, dialect === "etcd");
     if (name !== undefined) this.checkName(name);
     if (this.space !== undefined && space !== this.space) {
-      this.lose(`Value ${part.number} is of another namespace or partition, whose keys would replace those before.`);
+      this.lose(
+        `Value ${part.number} belongs to another namespace or partition, whose keys would replace earlier ones.`,
+      );
     }
     this.space = space;
     this.count += count;
@@ -210,39 +212,37 @@ export class DumpReader {
   }
 
   private readLine({ number, text }: TextPart): Entry | null {
-    const place = `Line ${number}`;
-    const json = parseLine(text, place);
+    const path = `Line ${number}`;
+    const json = parseLine(text, path);
     const [name = ""] = isObject(json) ? Object.keys(json) : [];
     const frame = isObject(json) ? json[name] : undefined;
     if (isObject(frame) && name === "export") {
       if (this.section !== null) {
-        this.lose(`${place} begins an export, but the one before it was cut: it has no last line with "end".`);
+        this.lose(`${path} begins an export, but the previous one is truncated: it has no last line with "end".`);
         this.hasUncheckedLines = true;
       }
-      this.section = new Section(new Fields(frame, place, headerFields));
+      this.section = new Section(new Fields(frame, path, headerFields));
       this.content = new ContentChecksum(this.section.prefixBytes);
       this.format = "export";
       this.revision = this.section.wholeRevision;
       this.unframedKeys = 0;
     } else if (isObject(frame) && name === "end") {
       if (this.section === null && Number(frame["keys"]) > this.unframedKeys) {
-        this.lose(
-          `${place} ends an export of ${String(frame["keys"])} keys, but only ${this.unframedKeys} are before it.`,
-        );
+        this.lose(`${path} ends an export of ${String(frame["keys"])} keys, but only ${this.unframedKeys} precede it.`);
       }
       this.hasUncheckedLines ||= this.section === null;
-      this.section?.finish(new Fields(frame, place, endFields), this.content);
+      this.section?.finish(new Fields(frame, path, endFields), this.content);
       this.unframedKeys = 0;
       this.section = null;
       return null;
     } else if (isObject(frame) && name === "error") {
       const cause = String(frame["message"]);
-      throw new ApiError("invalid_body", `${place}: the export was not completed. ${cause}`);
+      throw new ApiError("invalid_body", `${path}: the export was not completed. ${cause}`);
     }
     this.section?.add(text);
     if (name === "export") return null;
-    const entry = readEntry(json, place);
-    this.section?.check(entry, place);
+    const entry = readEntry(json, path);
+    this.section?.check(entry, path);
     this.unframedKeys += 1;
     this.hasUncheckedLines ||= this.section === null;
     return entry;
@@ -253,12 +253,12 @@ export class DumpReader {
     if (this.section === null) return;
     throw new ApiError(
       "invalid_body",
-      `The export was cut: line ${this.place} must be followed by more, up to a last line with "end".`,
+      `The export is truncated: line ${this.lastNumber} must be followed by more, up to a last line with "end".`,
     );
   }
 }
 
-/** Lets other requests of this isolate come between the pieces, because much of a dump may have arrived already. */
+/** Yields to other requests of this isolate between the pieces, because much of a dump may have arrived already. */
 async function* piecesOf(chunks: AsyncIterable<string>): AsyncGenerator<string, void> {
   const yields = new YieldPoints();
   for await (const chunk of chunks) {
@@ -270,13 +270,13 @@ async function* piecesOf(chunks: AsyncIterable<string>): AsyncGenerator<string, 
   }
 }
 
-function parseLine(text: string, place: string): unknown {
+function parseLine(text: string, path: string): unknown {
   try {
-    return parseJsonText(text, place);
+    return parseJsonText(text, path);
   } catch (error) {
     if (!/\}\s*\{/.test(text)) throw error;
-    const advice = "Write one on each line, and send them with curl's --data-binary, because -d removes line ends.";
-    throw new ApiError("invalid_body", `${place} has several entries. ${advice}`);
+    const advice = "Write one on each line, and send them with curl's --data-binary, because -d removes line breaks.";
+    throw new ApiError("invalid_body", `${path} has several entries. ${advice}`);
   }
 }
 
@@ -309,18 +309,19 @@ class Section {
     this.checksum.add(encoder.encode(`${line}\n`));
   }
 
-  check({ key }: Entry, place: string): void {
+  check({ key }: Entry, path: string): void {
     this.keys += 1;
     if (this.prefix.every((byte, at) => byte === key[at])) return;
-    throw new ApiError("invalid_body", `${place}.key must have the prefix in the first line.`);
+    throw new ApiError("invalid_body", `${path}.key must have the prefix in the first line.`);
   }
 
   finish(end: Fields, content: ContentChecksum): void {
     const keys = end.number("keys");
-    if (keys !== this.keys) end.refuse("keys", `is ${keys}, but the export has ${this.keys}: lines are missing or new`);
+    if (keys !== this.keys)
+      end.refuse("keys", `is ${keys}, but the export has ${this.keys}: lines were removed or added`);
     if (end.text("checksum") !== hexOf(this.checksum)) {
-      end.refuse("checksum", "does not match the lines before: the export was altered");
+      end.refuse("checksum", "does not match the preceding lines: the export was altered");
     }
-    if (end.text("content") !== content.text) end.refuse("content", "does not match the keys before");
+    if (end.text("content") !== content.text) end.refuse("content", "does not match the preceding keys");
   }
 }

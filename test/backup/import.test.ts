@@ -78,12 +78,12 @@ describe("an import", () => {
     const { client, text } = await exported();
     const lines = text.trimEnd().split("\n");
     const cases = [
-      [lines.slice(0, -1), 'The export was cut: line 253 must be followed by more, up to a last line with "end".'],
-      [lines.toSpliced(7, 1), "Line 253.keys is 252, but the export has 251: lines are missing or new."],
+      [lines.slice(0, -1), 'The export is truncated: line 253 must be followed by more, up to a last line with "end".'],
+      [lines.toSpliced(7, 1), "Line 253.keys is 252, but the export has 251: lines were removed or added."],
       [lines.with(7, lines[7]?.replace("value", "VALUE") ?? ""), "Line 8 has an unknown field VALUE"],
       [
         lines.with(7, lines[7]?.replace("value 6", "value 7") ?? ""),
-        "Line 254.checksum does not match the lines before",
+        "Line 254.checksum does not match the preceding lines",
       ],
       [lines.with(7, lines[7]?.slice(0, 20) ?? ""), "Line 8 must be JSON. Column 21: the text ends within a string."],
       [

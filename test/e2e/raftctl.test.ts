@@ -377,7 +377,7 @@ test("a backup is complete, or is no backup", async () => {
   writeFileSync(cut, `${header}\n${first}\n`);
   const refused = await run(["--group", "cut", "restore", cut]);
   expect(refused).toMatchObject({ code: 1, output: "" });
-  expect(refused.errors).toContain("The export was cut");
+  expect(refused.errors).toContain("The export is truncated");
   expect((await run(["--group", "cut", "list"])).output).toBe("");
 });
 

@@ -77,7 +77,7 @@ function parseLine(line: string, number: number): unknown {
     return parseJsonText(line, `Line ${number}`);
   } catch (error) {
     if (/\}\s*\{/.test(line)) {
-      const advice = "Write one on each line, and send them with curl's --data-binary, because -d removes line ends";
+      const advice = "Write one on each line, and send them with curl's --data-binary, because -d removes line breaks";
       throw new ApiError("invalid_body", `Line ${number} has several operations. ${advice}.`);
     }
     if (!(error instanceof ApiError) || line.trimEnd().endsWith("}")) throw error;
