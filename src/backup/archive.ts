@@ -9,7 +9,7 @@ import type { GroupSetup } from "./succession.ts";
 
 /**
  * A copy of all keys at one revision, in parts that are exports of their own. Each part is written at once, and says in its
- * metadata where the next one begins, so that an interrupted copy goes on after its last part.
+ * metadata where the next one begins, so that an interrupted copy resumes after its last part.
  */
 export interface Backup {
   /** The time at which it began, such as `20261224T180000Z`. */
@@ -18,7 +18,7 @@ export interface Backup {
   readonly timeMs: number;
   /** Of its group. Null for a backup of an earlier release. */
   readonly epoch: number | null;
-  /** The cluster time of its revision, which tells it from that of another group. 0 for none. Null if it is unknown. */
+  /** The cluster time of its revision, which distinguishes it from that of another group. 0 for none. Null if it is unknown. */
   readonly stampMs: number | null;
   /** Whether the backup before it is of another history, such as that of a lost deployment. */
   readonly beginsHistory: boolean;
@@ -31,7 +31,7 @@ export interface Backup {
   readonly parts: readonly string[];
   /** The last key so far. Null if the copy is complete. */
   readonly after: Uint8Array | null;
-  /** What was recorded after the copy, in its order and without gaps. */
+  /** The changes that were recorded after the copy, in order and without gaps. */
   readonly changes: readonly Changes[];
 }
 
@@ -40,17 +40,17 @@ export interface Changes {
   readonly name: string;
   readonly since: number;
   readonly revision: number;
-  /** When they were recorded. */
+  /** The time at which they were recorded. */
   readonly timeMs: number;
   /** The number of keys in the group after them. Null if it is unknown. */
   readonly keys: number | null;
   /** See `Backup.stampMs`. */
   readonly stampMs: number | null;
-  /** How many keys they concern. 0 if it is unknown. */
+  /** The number of keys that they change. 0 if it is unknown. */
   readonly changedKeys: number;
 }
 
-/** What the metadata of a part says about the copy up to its end. */
+/** The state of the copy at the end of a part, from the metadata of that part. */
 export type Progress = Pick<
   Backup,
   "revision" | "timeMs" | "stampMs" | "epoch" | "beginsHistory" | "keys" | "content" | "after"
@@ -60,7 +60,7 @@ export type Progress = Pick<
 export interface Moment {
   readonly backup: Backup;
   readonly revision: number;
-  /** Keys get what was left of their lifetimes at this time. */
+  /** Keys get their remaining lifetimes at this time. */
   readonly timeMs: number;
 }
 
@@ -75,24 +75,24 @@ export interface Restored {
   readonly id: string;
   readonly revision: number;
   readonly timeMs: number;
-  /** When it began, and the revision of its target then. */
+  /** Its start time, and the revision of its target at that time. */
   readonly startMs: number;
   readonly targetRevision: number;
   /** False if the revisions of its target could not be raised. */
   readonly isRaised: boolean;
-  /** How many objects are written. */
+  /** The number of objects that are written. */
   readonly parts: number;
   readonly counts?: ImportCounts;
 }
 
 const partDigits = 6;
-/** As many as 2^53 has, so that names have the order of revisions. */
+/** The number of digits of 2^53, so that names have the order of revisions. */
 const revisionDigits = 16;
 
 export class Archive {
   /** Of the group. A group that takes the name of a deleted one has a higher one. */
   readonly epoch: number;
-  /** Whether it shows the backups of the groups before, in place of the group's own. */
+  /** Whether it shows the backups of deleted groups with this name instead of the group's own. */
   readonly isFormer: boolean;
   /** Of the last of the groups before. */
   private readonly formerEpoch: number;
@@ -143,7 +143,7 @@ export class Archive {
     return name.slice(this.folder.length).split("/", 1)[0] ?? "";
   }
 
-  /** An id that sorts like the time, and behind all others. */
+  /** An id that sorts like the time, and after all others. */
   async newId(timeMs: number): Promise<string> {
     const [newest] = await this.listAll();
     const newestMs = Date.parse(newest?.id.replace(/^(.{4})(..)(..)T(..)(..)/, "$1-$2-$3T$4:$5:") ?? "") || 0;
@@ -163,8 +163,8 @@ export class Archive {
       const known = backups.get(id);
       const bytes = (known?.bytes ?? 0) + size;
       const recorded = readChanges(key, customMetadata);
-      // Without the first part there is no copy, and behind a gap no state is known. The object that fills a gap
-      // reaches beyond those behind it.
+      // Without the first part there is no copy, and after a gap no state is known. The object that fills a gap
+      // reaches beyond the later ones.
       const reached = known === undefined ? -1 : lastOf(known).revision;
       if (known !== undefined && recorded !== null && recorded.since <= reached && reached < recorded.revision) {
         backups.set(id, { ...known, bytes, changes: [...known.changes, recorded] });
@@ -209,7 +209,7 @@ export class Archive {
     if (text !== JSON.stringify(await this.setup(id))) await this.bucket.put(`${this.folder}${id}/settings.json`, text);
   }
 
-  /** How far a restore came. Null for a new one. */
+  /** The progress of a restore. Null for a new one. */
   async restored(name: string): Promise<Restored | null> {
     const found = await this.bucket.get(`${this.folder}restores/${name}.json`);
     return found === null ? null : await found.json<Restored>();
@@ -219,7 +219,7 @@ export class Archive {
     await this.bucket.put(`${this.folder}restores/${name}.json`, JSON.stringify(restored));
   }
 
-  /** Deletes what is known of restores from before a time. */
+  /** Deletes the records of restores that began before a time. */
   async forgetRestores(beforeMs: number): Promise<void> {
     const names: string[] = [];
     for await (const { key, uploaded } of this.objects(`${this.folder}restores/`)) {
@@ -270,7 +270,7 @@ export class Archive {
   }
 }
 
-/** R2 deletes as many at once. */
+/** The maximum number of objects that R2 deletes in one call. */
 const maxDeleted = 1000;
 
 /** An epoch is the second at which the group was created. */
@@ -279,7 +279,7 @@ function epochOfBackup(epoch: number | null, timeMs: number): number {
 }
 
 function lost(name: string): ApiError {
-  return new ApiError("not_found", `The backup has lost its object ${name}.`);
+  return new ApiError("not_found", `The object ${name} of the backup is missing.`);
 }
 
 function writeStamp(stampMs: number | null): Record<string, string> {
@@ -297,7 +297,7 @@ function writeProgress(progress: Progress): Record<string, string> {
   return { ...numbers, content, ...known, ...writeStamp(stampMs), ...(beginsHistory && { begins: "true" }) };
 }
 
-/** Null for an object that is no part of a copy. */
+/** Null for an object that is not part of a copy. */
 function readProgress(metadata: Record<string, string>): Progress | null {
   const { revision, time, stamp, epoch, begins, keys, content, after } = metadata;
   if (revision === undefined || content === undefined) return null;

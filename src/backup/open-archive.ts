@@ -53,7 +53,7 @@ async function readLastGroup(
       isDeleted: deleted !== null,
     };
   } catch (error) {
-    // Backups must go on while the directory has no leader.
+    // Backups must continue while the directory has no leader.
     const status = error instanceof ApiError ? await readMemberStatus(cluster, target) : null;
     if (status === null) throw error;
     return { epoch: epochOf(status.groupId) };

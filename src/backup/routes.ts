@@ -1,12 +1,12 @@
 /** `GET /export` and `POST /import`: all keys of a group as lines of JSON. */
 
 import { textChunks } from "../api/body/body-stream.ts";
-import { type GroupRequest, groupRequest } from "../api/group-request.ts";
+import type { GroupRequest } from "../api/group-request.ts";
 import { idempotencyOf } from "../api/headers.ts";
 import type { Parameters } from "../api/parameters.ts";
 import { parseTtlMs } from "../api/parse.ts";
 import { headersWith, jsonResponse, uncached } from "../api/respond.ts";
-import { resource, streamResource } from "../api/routes/resource.ts";
+import { inGroup, resource, streamResource } from "../api/routes/resource.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { StoreClient } from "../cluster/store/store.ts";
 import type { Target } from "../cluster/target.ts";
@@ -25,10 +25,7 @@ const notText =
 /** How long the nodes of a page may be unreachable before an export ends. */
 const pageTimeoutMs = 30_000;
 
-export const backupRoutes = [
-  streamResource("/export", (call) => exportKeys(groupRequest(call))),
-  resource("/import", { POST: importKeys }),
-];
+export const backupRoutes = [streamResource("/export", inGroup(exportKeys)), resource("/import", { POST: importKeys })];
 
 async function exportKeys({ cluster, request, target, parameters }: GroupRequest): Promise<Response> {
   const prefix = parameters.bound("prefix") ?? new Uint8Array(0);

@@ -3,7 +3,7 @@
 import { groupRequest, pathKeyOf, type RouteCall } from "../group-request.ts";
 import { getKey, getKeys, listKeys } from "./kv-read.ts";
 import { deleteKey, deleteKeys, incrementKey, putKey, revertKey } from "./kv-write.ts";
-import { describedParameters, plainResource, resource } from "./resource.ts";
+import { describedParameters, inGroup, plainResource, resource } from "./resource.ts";
 
 const incrementParameters = describedParameters("POST", "/kv/*/increment");
 
@@ -12,7 +12,7 @@ export const kvRoutes = [
   resource("/kv", { GET: listKeys, DELETE: deleteKeys }),
   plainResource("/kv/*", {
     GET: (call) => getKey(pathKeyOf(call.c), groupRequest(call)),
-    PUT: (call) => putKey(groupRequest(call)),
+    PUT: inGroup(putKey),
     DELETE: (call) => deleteKey(pathKeyOf(call.c), groupRequest(call)),
     POST: postKey,
   }),

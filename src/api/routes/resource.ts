@@ -20,11 +20,14 @@ export function routesOf(cluster: ClusterClient, all: readonly Resource[]): Hono
   return routes;
 }
 
-/** A path of a group. The group, the caller's role and the names of the parameters are checked before a handler runs. */
+/** Checks the group, the caller's role and the names of the parameters before the handler runs. */
+export function inGroup(handle: Handler<GroupRequest>): Handler<RouteCall> {
+  return (call) => handle(groupRequest(call));
+}
+
+/** A path of a group. */
 export function resource(path: string, handlers: Handlers<GroupRequest>): Resource {
-  const checked = Object.entries(handlers).map(([method, handle]) => {
-    return [method, (call: RouteCall) => handle(groupRequest(call))] as const;
-  });
+  const checked = Object.entries(handlers).map(([method, handle]) => [method, inGroup(handle)] as const);
   return plainResource(path, Object.fromEntries(checked));
 }
 

@@ -2,10 +2,10 @@
 
 import { ApiError } from "../../cluster/errors.ts";
 import { isHeaderText, maxIdempotencyKeyLength } from "../../kv/limits.ts";
-import { type GroupRequest, groupRequest } from "../group-request.ts";
-import { streamResource } from "./resource.ts";
+import type { GroupRequest } from "../group-request.ts";
+import { inGroup, streamResource } from "./resource.ts";
 
-export const streamRoutes = [streamResource("/stream", (call) => openStream(groupRequest(call)))];
+export const streamRoutes = [streamResource("/stream", inGroup(openStream))];
 
 async function openStream({ cluster, headers, target, parameters }: GroupRequest): Promise<Response> {
   const session = parameters.text("session");
