@@ -19,7 +19,7 @@ class Line extends EventTarget {
   isCut = false;
   private lastPingMs: number | null = null;
   private readonly due: string[] = [];
-  private readonly outlet: SocketConnection;
+  private readonly connection: SocketConnection;
 
   constructor() {
     super();
@@ -32,7 +32,7 @@ class Line extends EventTarget {
       deserializeAttachment: () => null,
     };
     const host = { credit: { bytes: 0 }, room: new SocketDrain(clock, new Pacer(clock)), onGone() {} };
-    this.outlet = new SocketConnection(end, () => this.lastPingMs, host);
+    this.connection = new SocketConnection(end, () => this.lastPingMs, host);
     setTimeout(() => {
       this.dispatchEvent(new Event("open"));
       this.publish([JSON.stringify({ type: "created", revision: 1 })]);
@@ -51,8 +51,8 @@ class Line extends EventTarget {
 
   publish(messages: readonly string[]): void {
     this.due.push(...messages);
-    while (this.due.length > 0 && this.outlet.pendingBytes <= windowBytes) this.outlet.write(this.due.shift() ?? "");
-    if (this.due.length > 0) this.outlet.onRoom(() => this.publish([]));
+    while (this.due.length > 0 && this.connection.pendingBytes <= windowBytes) this.connection.write(this.due.shift() ?? "");
+    if (this.due.length > 0) this.connection.onRoom(() => this.publish([]));
   }
 
   private deliver(data: string): void {

@@ -261,8 +261,8 @@ export class FakeGroup {
   private subscribe({ node, body, signal }: Call): Response {
     const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
     let leave: (() => void) | null = null;
-    const outlet = new StreamConnection(writable.getWriter(), this.timeMs, () => leave?.(), pacer);
-    leave = this.node(node).subscriptions.open(body, outlet);
+    const connection = new StreamConnection(writable.getWriter(), this.timeMs, () => leave?.(), pacer);
+    leave = this.node(node).subscriptions.open(body, connection);
     signal.addEventListener("abort", () => leave?.());
     return this.respond(node, readable);
   }

@@ -99,7 +99,7 @@ function lead30Seconds(fromMs: number, isHearing: boolean): void {
   }
 }
 
-function outlet(name: string): Connection {
+function connection(name: string): Connection {
   return {
     pendingBytes: 0,
     write: (message) => void journal.push(`${name}: ${String(message)}`),
@@ -109,7 +109,7 @@ function outlet(name: string): Connection {
 }
 
 function subscribe(name: string, request: Partial<NumbersRequest> = {}): () => void {
-  return driver.subscribe(numbersRequest(request), outlet(name), nowMs);
+  return driver.subscribe(numbersRequest(request), connection(name), nowMs);
 }
 
 const commands = (...texts: readonly string[]): Uint8Array[] => texts.map((text) => new TextEncoder().encode(text));
@@ -201,7 +201,7 @@ describe("subscribers", () => {
       });
       return subscribing(request, sink);
     };
-    driver.subscribe(numbersRequest({ from: 1 }), { ...outlet("a"), ...later }, nowMs);
+    driver.subscribe(numbersRequest({ from: 1 }), { ...connection("a"), ...later }, nowMs);
     driver.turn(nowMs);
     machine.publish = () => {
       throw new Error("not published");
@@ -243,7 +243,7 @@ describe("subscribers", () => {
     driver = start(new NumberMachine(disk.sql));
     driver.receive([{ ...heartbeat(1, 500), quiesce: true }], "n2", nowMs);
     expect(deadlineMs).toBe(Number.POSITIVE_INFINITY);
-    driver.subscribe(numbersRequest({}), { ...outlet("a"), keep: () => undefined }, nowMs);
+    driver.subscribe(numbersRequest({}), { ...connection("a"), keep: () => undefined }, nowMs);
     journal = [];
     let timeMs = nowMs;
     while (journal.every((line) => !line.startsWith("a")) && timeMs < nowMs + 200_000) {

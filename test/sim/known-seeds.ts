@@ -19,7 +19,6 @@ export const knownSeeds: Readonly<Record<string, number>> = {
   "a command returns before it is committed": 3,
   "a timeout is reported as a certain failure": 11,
   "a repeated command is applied again": 3,
-  "an append announces a commit that is not durable on the leader": 190,
   "a lost append is not retried": 30,
   "an alarm that fires early is not set again": 10,
   "a leader of an earlier term does not learn of the later term": 78,

@@ -274,6 +274,8 @@ export const mutants: readonly Mutant[] = [
     name: "an append announces a commit that is not durable on the leader",
     hazard: 35,
     withinSeeds: 300,
+    // The only voter commits an entry in the turn that stores it, and its learners apply it.
+    adjust: (settings) => ({ ...withManyLeaders(settings), voters: nodeIds(1), learners: nodeIds(3).slice(1) }),
     install: () => patchGetter(RaftLog.prototype, "savedIndex", Number.POSITIVE_INFINITY),
   },
   {
