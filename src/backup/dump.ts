@@ -317,8 +317,9 @@ class Section {
 
   finish(end: Fields, content: ContentChecksum): void {
     const keys = end.number("keys");
-    if (keys !== this.keys)
+    if (keys !== this.keys) {
       end.refuse("keys", `is ${keys}, but the export has ${this.keys}: lines were removed or added`);
+    }
     if (end.text("checksum") !== hexOf(this.checksum)) {
       end.refuse("checksum", "does not match the preceding lines: the export was altered");
     }

@@ -102,8 +102,9 @@ const isDots = /^(?:\.|%2e){1,2}$/i;
 /** Decodes the name in a segment of the path. Most clients resolve dots, and so does Cloudflare (URL Standard). */
 export function nameOf(segment: string): string {
   const bytes = decodePercent(segment);
-  if (isDots.test(segment))
+  if (isDots.test(segment)) {
     throw new ApiError("invalid_name", 'A URL cannot contain the names "." and "..": choose another.');
+  }
   // Invalid UTF-8 becomes U+FFFD, which `checkedName` refuses.
   return checkedName(bytes === undefined ? "" : decoder.decode(bytes));
 }
