@@ -71,6 +71,8 @@ export interface StoreSettings {
   readonly maxTtlMs: number;
   /** The probability that a client compacts the history. */
   readonly compactionRate: number;
+  /** The probability that a command fills a folder with many keys, or deletes it. Missing: none does. */
+  readonly folderRate?: number;
   /** The probability that a command has an origin. Drawn for each world if it is missing. */
   readonly originRate?: number;
 }

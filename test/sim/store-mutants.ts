@@ -305,7 +305,7 @@ function withSmallIndexes(settings: Settings): Settings {
 function withLargeDeletions(settings: Settings): Settings {
   const small = withSmallIndexes(settings);
   const index = { maxRecentKeys: 3, mergedKeys: 2, maxRecentRows: 6, eraRows: 4, deletedRows: 1 };
-  return withStore(small, { options: { ...small.store?.options, index } });
+  return withStore(small, { folderRate: 0.3, options: { ...small.store?.options, index } });
 }
 
 function withCompactions(settings: Settings): Settings {

@@ -16,8 +16,16 @@ import { parseJson } from "../../protocol/json.ts";
 import { responseParts } from "../../protocol/short-body.ts";
 import type { Ended } from "../membership/administration.ts";
 import { readChangeRequest, readTransferRequest } from "../membership/administrative-requests.ts";
-import { answerMemory } from "./answer-memory.ts";
-import { answer, type AnsweredBy, answerJson, answerParts, AnswerStream, badRequest, refuse } from "./answers.ts";
+import {
+  answer,
+  type AnsweredBy,
+  answerJson,
+  answerMemory,
+  answerParts,
+  AnswerStream,
+  badRequest,
+  refuse,
+} from "./answers.ts";
 import type { Freshness } from "./client-requests.ts";
 import type { Node } from "../node.ts";
 import { notLeader, refusal } from "../refusals.ts";

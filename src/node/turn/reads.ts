@@ -4,7 +4,7 @@ import type { CallOutcome, Consistency, ReadBounds } from "../../protocol/calls.
 import type { Raft } from "../../raft/raft.ts";
 import type { Ready } from "../../raft/ready.ts";
 import type { StateMachine } from "../../state-machine.ts";
-import { largeAnswerBytes } from "../calls/answer-memory.ts";
+import { largeAnswerBytes } from "../calls/answers.ts";
 import { failedRead, lostResult, notLeader, type Refused, slowRead, tooManyReads } from "../refusals.ts";
 import { tooManyRequests } from "./admission.ts";
 import type { Applier } from "./applier.ts";

@@ -1,7 +1,7 @@
 /** Tests the limit on unsent answers, which all nodes of an isolate share. */
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { AnswerMemory, largeAnswerBytes, maxUnsentBytes } from "../../../src/node/calls/answer-memory.ts";
+import { AnswerMemory, largeAnswerBytes, maxUnsentBytes } from "../../../src/node/calls/answers.ts";
 import { patience } from "../../support/patience.ts";
 
 beforeEach(() => void vi.stubGlobal("IdentityTransformStream", TransformStream));

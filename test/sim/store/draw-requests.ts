@@ -47,6 +47,8 @@ export class RequestDrawer {
   command(name: string): Drawn<CommandBody> {
     const { random } = this;
     if (random.chance(this.settings.compactionRate)) return unchecked(this.compaction());
+    const { folderRate } = this.settings;
+    if (folderRate !== undefined && random.chance(folderRate)) return unchecked(this.folderCommand(name));
     if (random.chance(0.4)) return this.plainWrite(name);
     if (random.chance(0.45)) return unchecked(this.leaseCommand());
     return unchecked(this.transaction(name, 0));
@@ -184,6 +186,11 @@ export class RequestDrawer {
     if (pick < 7) return { kind: "leaseKeepAlive", ids: [this.leaseId(), this.leaseId()] };
     if (pick < 8) return { kind: "leaseRevoke", id: this.leaseId() };
     return { kind: "sessionOpen", ttlMs: this.ttlMs() };
+  }
+
+  private folderCommand(name: string): CommandBody {
+    if (this.random.chance(0.5)) return txn([remove("b/", "b0")]);
+    return txn(Array.from({ length: 16 }, (_, at) => put(`b/${at}`, name)));
   }
 
   private compaction(): CommandBody {
