@@ -1,6 +1,6 @@
 /**
- * `npm test`: runs all tests and the smoke run, and prints one total. `npm test -- words` runs only matching test
- * files, and `--long` runs each test at full length.
+ * `npm test`: runs the quick tests and the smoke run, and prints one total. `npm test -- words` runs the matching test files, and
+ * `--long` runs all files, each at full length.
  */
 
 import { mkdtempSync, rmSync } from "node:fs";
@@ -14,13 +14,23 @@ import { countTests } from "./lib/vitest-report.ts";
 /** Messages of workerd about objects that tests reset on purpose, and vitest's note about its report. */
 const noise = /^(?:uncaught exception; exception = workerd\/|stack: .*\bworkerd@|JSON report written to )/;
 
-/** These need the processor, so they run one after the other. */
-const busyRuns = [
-  ["--project=unit", "--project=simulated", `--maxWorkers=${availableParallelism()}`],
-  ["--project=e2e"],
+const slowUnitTests = [
+  "sim/mutation",
+  "sim/lease",
+  "replicated/tables/row-capture",
+  "model/",
+  "node/capacity/hard-cap",
 ];
-/** These mostly wait, so they run beside the others. */
-const waitingRun = ["--project=workerd"];
+
+/** What a short run takes from each project: the files with these words in their paths, or all but some. */
+const quick = {
+  unit: slowUnitTests.map((word) => `--exclude=test/${word}*`),
+  simulated: ["system/system.test", "released/deletion", "released/copy"],
+  workerd: ["cluster", "output-gate", "frames", "new-group", "replicated", "examples", "watch", "locks"].map(
+    (name) => `workerd/${name}.test`,
+  ),
+  e2e: ["e2e/restart.test", "e2e/public-surface.test"],
+};
 
 /** What failed, repeated at the end because the output is long. */
 const failures: string[] = [];
@@ -33,10 +43,22 @@ console.log(formatTally(total));
 process.exitCode = total.failed === 0 ? 0 : 1;
 
 async function runAll(): Promise<Tally> {
-  const waiting = runTests(waitingRun);
+  const isLong = process.env["DURABLE_RAFT_TESTS"] === "long";
+  const cores = `--maxWorkers=${availableParallelism()}`;
+  const optionsOf = (project: keyof typeof quick): string[] => [
+    `--project=${project}`,
+    ...(isLong ? [] : quick[project]),
+  ];
+  // The tests in workerd mostly wait, so they run beside the others, which need the processor.
+  const waiting = runTests(optionsOf("workerd"));
+  const busyRuns = isLong
+    ? [["--project=unit", "--project=simulated", cores], optionsOf("e2e")]
+    : [[...optionsOf("unit"), cores], optionsOf("simulated"), optionsOf("e2e")];
   const tallies: Tally[] = [];
   for (const options of busyRuns) tallies.push(await runTests(options));
-  return addTallies(...tallies, await waiting, await runSmoke());
+  const all = addTallies(...tallies, await waiting, await runSmoke());
+  if (!isLong) console.log("The slow files were left out. npm test -- --long runs all of them, as CI does.");
+  return all;
 }
 
 async function runTests(options: readonly string[]): Promise<Tally> {
