@@ -210,6 +210,8 @@ export class ReadSteps {
       else if (this.fresh.length > 0) this.beginNext(nowMs);
       else this.continueNext(nowMs);
     }
+    // Reads make way when they end, and also when they time out.
+    this.running.push(...this.waiting.splice(0, maxRunning - this.running.length));
     this.ensureProgress();
   };
 
@@ -252,11 +254,6 @@ export class ReadSteps {
       ended = this.step(next, nowMs);
     }
     if (!ended) this.running.push(next);
-    while (this.running.length < maxRunning) {
-      const first = this.waiting.shift();
-      if (first === undefined) return;
-      this.running.push(first);
-    }
   }
 
   private begin(read: Read, nowMs: number): void {

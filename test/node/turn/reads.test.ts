@@ -163,6 +163,14 @@ describe("many long reads", () => {
     expect(trace.slice(5, 13).join("")).toBe("abcdabcd");
   });
 
+  test("continue when all that came before them have timed out together", () => {
+    for (const name of ["a", "b", "c", "d"]) read(`${name} 1000`, 50);
+    read("e 3");
+    proceed(1);
+    proceed(10, 50);
+    expect(answers.slice(4)).toEqual(["e: one@7"]);
+  });
+
   test("let short reads pass", () => {
     for (let count = 0; count < 20; count += 1) read("long 100");
     read("short");
