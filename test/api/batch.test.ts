@@ -186,6 +186,20 @@ describe("a batch", () => {
     ]);
   });
 
+  test.each([
+    ["first", []],
+    ["after a read", ['{"get":{"key":"a"}}']],
+  ])("has no result for a read after a write with an unknown outcome that comes %s", async (_, before) => {
+    const client = new TestClient();
+    client.group.faults.set("n1", on(internalPath.proposeAll, faults.losing));
+    const answers = await lines(await post(client, [...before, put("a"), '{"get":{"key":"a"}}'].join("\n")));
+    expect(answers).toMatchObject([
+      ...before.map(() => ({ get: { count: 0 } })),
+      { error: { code: "unavailable", ambiguous: true } },
+      { error: { code: "unavailable", ambiguous: false } },
+    ]);
+  });
+
   test("refuses conditions", async () => {
     const response = await post(new TestClient(), put("a"), { "if-none-match": "*" });
     expect(await failure(response)).toMatchObject({ status: 400, code: "invalid_header" });

@@ -246,6 +246,8 @@ class Batch {
   /** The revision after the last command before a read, or after its own one. 0 for the present revision. */
   private revisionBefore(at: number): number | ApiError {
     for (let before = at; before >= 0; before -= 1) {
+      const found = this.results.get(before);
+      if (found instanceof ApiError && found.ambiguous && !this.lineAt(before).isRead) return unorderedRead(found.code);
       const result = this.resultAt(before);
       if (result !== undefined) return result.revision;
     }
@@ -284,9 +286,9 @@ class Batch {
 /** Refusals that do not come from an earlier request. */
 const refusalsOfKeys: ReadonlySet<string> = new Set(["idempotency_key_reused", "too_many_keys", "malformed"]);
 
-/** The error for a read that could see a later write of its own sequence. */
+/** The error for a read that could miss an earlier write of its own sequence, or see a later one. */
 export function unorderedRead(code: ErrorCode): ApiError {
-  return new ApiError(code, "This read must not see a later write, and the revision of that write is unknown.");
+  return new ApiError(code, "This read must keep its place among the writes, and the revision of one is unknown.");
 }
 
 function isCompacted(answer: Pick<LineResult, "result"> | ApiError | undefined): boolean {
