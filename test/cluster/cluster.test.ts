@@ -454,6 +454,13 @@ describe("a stale read", () => {
     expect((await elapse(client.get("/v1/kv/a?consistency=stale"))).value.status).toBe(200);
   });
 
+  test("does not deny that a node is a member while no known member responds", async () => {
+    const client = await settledClient();
+    client.group.fail(faults.throwing);
+    const { value } = await elapse(client.get("/v1/kv/a?consistency=stale&node=n4"));
+    expect(await failure(value)).toEqual({ status: 503, code: "unavailable", ambiguous: false });
+  });
+
   test.each(["consistency=stale&node=n9", "node=", "consistency=eventual", "consistency="])(
     "is refused with %s",
     async (query) => {

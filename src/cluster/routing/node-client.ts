@@ -73,10 +73,14 @@ export class NodeClient {
     const known = find();
     if (known !== undefined) return known;
     if (isIdentifier(id)) {
-      await this.callEach(this.members(target), statusCall(target, Math.min(target.timeoutMs, firstDiscoveryMs)));
+      const call = statusCall(target, Math.min(target.timeoutMs, firstDiscoveryMs));
+      const asked = await this.callEach(this.members(target), call);
+      const joined = find();
+      if (joined !== undefined) return joined;
+      if (asked.every(({ attempt }) => attempt.kind === "unreachable" || attempt.kind === "overloaded")) {
+        throw new ApiError("unavailable", `No node responded that could tell whether ${id} is a member of this group.`);
+      }
     }
-    const joined = find();
-    if (joined !== undefined) return joined;
     const ids = this.members(target).map((member) => member.id);
     throw new ApiError("invalid_parameter", `node must be a member of this group: ${ids.join(", ")}.`);
   }
