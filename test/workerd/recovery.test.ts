@@ -105,6 +105,23 @@ describe("a recovery", () => {
     expect(refusalOf(other)).toMatchObject({ code: "not_confirmed" });
   });
 
+  test("refuses earlier bookmarks for both kinds of watches", async () => {
+    const group = new TestGroup();
+    const client = new ApiClient(group);
+    const written = await client.fetch("PUT", "kv/key", { body: "1" });
+    await written.arrayBuffer();
+    const { id } = await group.leader();
+    separate(group);
+    for (const lost of group.ids) if (lost !== id) faults.silent.add(group.object(lost));
+    expect((await client.call("POST", "cluster/recover?timeout=2s", confirmed(id))).status).toBe(200);
+    const bookmark = { "x-raft-bookmark": written.headers.get("x-raft-bookmark")! };
+    for (const headers of [bookmark, { ...bookmark, upgrade: "websocket" }]) {
+      const response = await client.fetch("GET", "watch", { headers });
+      expect(response.status).toBe(409);
+      expect(await response.json()).toMatchObject({ error: { code: "bookmark_lost" } });
+    }
+  });
+
   test("is announced by later members to a former majority that was only isolated", async () => {
     const group = new TestGroup();
     // The next notice is sent when the previous one has timed out.

@@ -336,7 +336,7 @@ export const watchDescription: ResourceDescription = {
         },
         headers: { "Last-Event-ID": { description: "The id of the last event received. The watch resumes after it." } },
         answers: { 101: { description: "A WebSocket." }, 200: events },
-        errors: ["invalid_header", "compacted", "future_index"],
+        errors: ["invalid_header", "compacted", "future_index", "bookmark_lost"],
       },
     },
   },

@@ -14,6 +14,7 @@ import { type Parameters, refuseParameter } from "../parameters.ts";
 import { parseDurationMs } from "../parse.ts";
 import { readOptionsOf } from "../read.ts";
 import { ApiError } from "../../cluster/errors.ts";
+import { type Position, readPosition } from "../../cluster/routing/node-call.ts";
 import { openSocketWatch, openWatch, type StoreWatch, type WatchOptions } from "../../cluster/watch/store-watch.ts";
 import { parsePoint, seenBefore, type SeenMessage, type WatchPoint } from "../../cluster/watch/watch-cursor.ts";
 import { maxKeyBytes } from "../../kv/limits.ts";
@@ -106,15 +107,24 @@ export const watchRoutes = [streamResource("/watch", (call) => streamFailures(ca
 /** Responds when the watch has started: it reports every later change. */
 async function watch({ cluster, headers, target, parameters }: GroupRequest): Promise<Response> {
   const options = watchOptionsOf(parameters, headers);
-  if (headers.get("upgrade")?.toLowerCase() === "websocket") return await openSocketWatch(cluster, target, options);
+  const bookmark = bookmarkOf(headers);
+  const check = (position: Position, close: () => void): void => {
+    if (bookmark === undefined) return;
+    if (position.generation > bookmark.generation) close();
+    checkGeneration(bookmark, position);
+  };
+  if (headers.get("upgrade")?.toLowerCase() === "websocket") {
+    const response = await openSocketWatch(cluster, target, options);
+    check(readPosition(response.headers), () => {
+      response.webSocket?.accept();
+      response.webSocket?.close(1000);
+    });
+    return response;
+  }
   const end = new AbortController();
   const reportsCompaction = isEventSource(headers);
   const opened = await openWatch(cluster, target, { ...options, reportsCompaction, signal: end.signal });
-  const bookmark = bookmarkOf(headers);
-  if (bookmark !== undefined) {
-    if (opened.position.generation > bookmark.generation) end.abort();
-    checkGeneration(bookmark, opened.position);
-  }
+  check(opened.position, () => end.abort());
   return eventStreamResponse(eventsOf(opened), end, opened.position);
 }
 
