@@ -178,7 +178,7 @@ test("rights that are seldom meant get a warning, and prefixes can be removed", 
   const deployment = new Deployment();
   const make = async (rights: object): Promise<Reply["body"]> =>
     (await deployment.call("POST /v1/tokens", { name: "a", role: "writer", ...rights })).body;
-  expect((await make({ quotas: { keys: 1 } }))["warning"]).toMatch(/each group/);
+  expect((await make({ quotas: { keys: 1 } }))["warning"]).toMatch(/per group/);
   expect(await make({ quotas: { keys: 1 }, groups: ["default"] })).not.toHaveProperty("warning");
   const { id, warning } = await make({ prefixes: ["shop/*"] });
   expect(warning).toMatch(/not a pattern/);
