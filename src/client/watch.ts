@@ -93,8 +93,9 @@ export class RaftWatch implements AsyncIterable<WatchMessage> {
     const socket = await openSocket(server, { path: "/watch", query: { ...query, ...from } }, end.signal, withinMs);
     const feed = socket === undefined ? this.eventFeed(id) : socketFeed(socket, start ?? { revision: 0, changes: 0 });
     for await (const message of this.revision === 0 ? feed : reportingCompaction(feed)) {
-      if (message.type === "created")
+      if (message.type === "created") {
         this.id ??= String(query["from"] === undefined ? message.revision : Number(query["from"]) - 1);
+      }
       if (message.type === "changes") this.id = message.changes.at(-1)?.id ?? this.id;
       if (message.type === "progress") this.id = message.id;
       yield message;

@@ -249,8 +249,9 @@ export class ClassMachine implements StateMachine {
   private readJson(method: string): string {
     const { object, state } = this;
     if (!object.isRead(method)) throw new TypeError(`${method}() is not among the class's reads.`);
-    if (state.version === 0)
+    if (state.version === 0) {
       throw state.failure ?? new Error("onCreate() failed. Call any method of the object to see the error.");
+    }
     const encoded = this.read(method, []);
     if (encoded === null) throw new TypeError(`${method}() is async, so it can't be the state of a connection.`);
     const result = decodeResult(encoded);

@@ -51,7 +51,9 @@ class Line extends EventTarget {
 
   publish(messages: readonly string[]): void {
     this.due.push(...messages);
-    while (this.due.length > 0 && this.connection.pendingBytes <= windowBytes) this.connection.write(this.due.shift() ?? "");
+    while (this.due.length > 0 && this.connection.pendingBytes <= windowBytes) {
+      this.connection.write(this.due.shift() ?? "");
+    }
     if (this.due.length > 0) this.connection.onRoom(() => this.publish([]));
   }
 

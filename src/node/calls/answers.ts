@@ -176,13 +176,13 @@ export class AnswerMemory {
    * Returns the body of a response. A large one is a stream, which shows when the caller has taken it. Like a whole body,
    * it waits for the output gate.
    */
-  bodyOf(answer: Uint8Array, object: string): BodyInit {
-    if (answer.length < largeAnswerBytes) return answer as Uint8Array<ArrayBuffer>;
+  bodyOf(bytes: Uint8Array, object: string): BodyInit {
+    if (bytes.length < largeAnswerBytes) return bytes as Uint8Array<ArrayBuffer>;
     const { readable, writable } = new IdentityTransformStream();
-    const release = this.hold(answer.length, object);
+    const release = this.hold(bytes.length, object);
     const writer = writable.getWriter();
     writer
-      .write(answer)
+      .write(bytes)
       .then(() => writer.close())
       .then(release, release);
     return readable;

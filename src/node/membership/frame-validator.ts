@@ -3,7 +3,7 @@
 import { maxElectionMs } from "../../env.ts";
 import type { MemberStatus } from "../../protocol/calls.ts";
 import { epochOf } from "../../protocol/membership.ts";
-import { type Configuration, isMember, members } from "../../raft/configuration.ts";
+import { type Configuration, isMember, members as memberIds } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import { type AppendEntries, isFromLeader, type Message } from "../../raft/message.ts";
 import { attributesOf } from "./attributes.ts";
@@ -47,12 +47,12 @@ export class PeerIdentities {
 
   /** The members whose storage is unknown. Any node with the name of one could be mistaken for it. */
   unknown(self: NodeId): readonly NodeId[] {
-    return members(this.configuration()).filter((id) => id !== self && this.of(id) === null);
+    return memberIds(this.configuration()).filter((id) => id !== self && this.of(id) === null);
   }
 
   /** The known storages of all members, for a node that joins. */
   known(): Record<NodeId, string> {
-    const ids = members(this.configuration());
+    const ids = memberIds(this.configuration());
     return Object.fromEntries(
       ids.flatMap((id) => {
         const storageId = this.of(id);

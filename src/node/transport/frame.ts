@@ -146,8 +146,9 @@ function readMessage(reader: ByteReader, from: NodeId, to: NodeId): Message {
       const round = reader.u53();
       const entries = readEntries(reader);
       const first = entries[0];
-      if (first !== undefined && first.index !== prevLogIndex + 1)
+      if (first !== undefined && first.index !== prevLogIndex + 1) {
         throw new MalformedError("entries are not consecutive");
+      }
       return { type: "appendEntries", from, to, term, prevLogIndex, prevLogTerm, entries, commitIndex, round };
     }
     case tag.appendReply: {
