@@ -6,6 +6,7 @@ import { CommanderError } from "commander";
 import { RaftError } from "../client/index.ts";
 import { CliError, exitCode, exitCodeOf, PartlyDone, sentenceOf } from "./exit.ts";
 import { createProgram } from "./program.ts";
+import { stdout } from "./terminal/stdout.ts";
 import { visible } from "./terminal/visible.ts";
 import { prepareWords } from "./words.ts";
 
@@ -31,7 +32,7 @@ import { prepareWords } from "./words.ts";
  */
 
 // `raftctl list | head` ends the pipe before the output does.
-process.stdout.on("error", (error: NodeJS.ErrnoException) => {
+stdout.on("error", (error: NodeJS.ErrnoException) => {
   if (error.code === "EPIPE") process.exit(exitCode.done);
   report(new CliError(`The output cannot be written: ${error.message}`, exitCode.output));
   process.exit();

@@ -206,6 +206,10 @@ export class RaftStore implements Store {
     return (await written).revision;
   }
 
+  async putBack({ keyBytes, modRevision }: Entry): Promise<void> {
+    await this.revert(keyBytes, modRevision, { ifAbsent: true });
+  }
+
   async copy(verb: "copy" | "move", from: CopySource, to: Uint8Array, options: CopyOptions): Promise<CopyResult> {
     return await this.client[verb](from, to, { ...options, signal: this.absent });
   }

@@ -133,6 +133,8 @@ export interface Store {
   history(key: Uint8Array): Promise<readonly PastChange[]>;
   /** Restores a key to its state at a revision, at which it must exist. Returns the revision of that write. */
   revert(key: Uint8Array, revision: number, conditions: Conditions): Promise<number>;
+  /** Creates a deleted key again with its lifetime, unless the name is taken. */
+  putBack(entry: Entry): Promise<void>;
   copy(verb: "copy" | "move", from: CopySource, to: Uint8Array, options: CopyOptions): Promise<CopyResult>;
   compact(revision: number): Promise<void>;
   grantLease(ttlMs: number, id?: string): Promise<LeaseState>;

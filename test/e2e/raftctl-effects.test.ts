@@ -183,6 +183,32 @@ test("an exit code tells a failed compare on request, and output that is lost", 
   });
 });
 
+describe.skipIf(process.platform !== "linux")("an output that fills up", () => {
+  const value = "v".repeat(9000);
+  const limited = (command: string) => raftctl.run(`ulimit -f 4; raftctl ${command} > filled`);
+  beforeAll(() => raft.put("fill", value, { ttlMs: 600_000, metadata: { a: 1 } }));
+
+  test.each(["get fill", "backup - --prefix fill"])("within the last write fails %s", async (command) => {
+    expect((await limited(command)).code).toBe(7);
+  });
+
+  test("makes take put its key back", async () => {
+    expect(await limited("take fill")).toMatchObject({ code: 7, errors: expect.stringMatching(/put back/) as string });
+    expect(await raft.get("fill")).toMatchObject({ metadata: { a: 1 }, lease: expect.any(String) as string });
+    expect(await raft.getText("fill")).toBe(value);
+  });
+
+  test("makes take with etcd's API put its key back on its lease, or say where the value is", async () => {
+    const { id: lease } = await raft.grantLease(600_000);
+    await raft.put("fill/leased", value, { lease });
+    expect((await limited("--etcd take fill/leased")).code).toBe(7);
+    expect(await raft.get("fill/leased")).toMatchObject({ lease, valueBytes: value.length });
+    // The lease of a `ttl` ends with its key.
+    const { revision } = await raft.put("fill/own", value, { ttlMs: 600_000 });
+    expect((await limited("--etcd take fill/own")).errors).toContain(`its value at revision ${revision}`);
+  });
+});
+
 describe.skipIf(process.platform !== "linux")("paths", () => {
   beforeAll(() => raft.put("p/1", "one"));
 

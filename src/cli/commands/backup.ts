@@ -119,6 +119,9 @@ async function reportRestore(result: ImportResult, flags: RestoreFlags, target: 
     output.note(`No backup has the state at ${flags.time}. This is the last one before it.`, "yellow");
   }
   if (result.revoked !== undefined) output.note(`Skipped ${plural(result.revoked, "revoked token")}.`, "yellow");
+  if (target.connection.group === "_system" && created > 0) {
+    output.note("Tokens that were revoked after the backup can be valid again. Check `raftctl token list`.", "yellow");
+  }
   if (result.remembered === true) {
     output.note("An earlier attempt already wrote some keys. They were not written again.");
   }

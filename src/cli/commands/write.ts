@@ -1,7 +1,7 @@
 /** `put`, `incr`, `take` and `del`: change keys. */
 
 import { type Command, Option } from "commander";
-import { type Json, type PutOptions, RaftError, type Span } from "../../client/index.ts";
+import { type Entry, type Json, type PutOptions, RaftError, type Span } from "../../client/index.ts";
 import { textOf, toBytes, toKey } from "../bytes.ts";
 import {
   contextOf,
@@ -20,6 +20,7 @@ import { canAsk, confirm, readPath } from "../input.ts";
 import type { Store } from "../store.ts";
 import { plural } from "../terminal/format.ts";
 import { showElapsed } from "../terminal/progress.ts";
+import { surviveOutputErrors } from "../terminal/stdout.ts";
 import { entryJson } from "./entry-json.ts";
 import { noSuchKey, printEntry, printValue } from "./print-entry.ts";
 
@@ -133,8 +134,14 @@ export function addWriteCommands(program: Command): void {
         const { results } = await store.txn({ success: [{ delete: { key, previous: true } }] });
         const [entry] = results[0]?.previous ?? [];
         if (entry === undefined) throw noSuchKey(key);
-        if (!context.output.isJson) await printValue(entry, context);
-        await reportChange(context, entryJson(entry));
+        surviveOutputErrors();
+        try {
+          if (!context.output.isJson) await printValue(entry, context);
+          await reportChange(context, entryJson(entry));
+        } catch (error) {
+          const outcome = await putBack(entry, store);
+          throw new CliError(`The output cannot be written: ${sentenceOf(error)}`, exitCode.output, outcome);
+        }
       });
     });
 
@@ -167,6 +174,17 @@ export function addWriteCommands(program: Command): void {
         if (!output.isJson) for (const entry of entries) await printEntry(entry, context);
       });
     });
+}
+
+/** Undoes a `take` whose value has reached nobody. Returns the outcome for the user. */
+async function putBack(entry: Entry, store: Store): Promise<string> {
+  try {
+    await store.putBack(entry);
+    return "The key was put back.";
+  } catch (error) {
+    const advice = `\`raftctl log\` shows its value at revision ${entry.modRevision}.`;
+    return `The key was deleted, and putting it back failed: ${sentenceOf(error)}\n${advice}`;
+  }
 }
 
 /** Users of `rm` and Redis expect a list of keys. Scripts rely on the range, so they get only a warning. */

@@ -202,6 +202,10 @@ export class EtcdStore implements Store {
     return (await this.put(key, value, { ...conditions, ...lease })).revision;
   }
 
+  async putBack({ keyBytes, value, lease }: Entry): Promise<void> {
+    await this.put(keyBytes, value ?? new Uint8Array(0), { ifAbsent: true, ...(lease !== null && { lease }) });
+  }
+
   copy(): Promise<never> {
     return Promise.reject(new RaftError("unsupported", "etcd can't copy or move keys."));
   }

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { CliError, exitCode } from "../exit.ts";
+import { stdout } from "../terminal/stdout.ts";
 
 type Chunks = AsyncIterable<Uint8Array | string>;
 
@@ -39,7 +40,7 @@ function statOf(path: string): fs.Stats | undefined {
  */
 export async function writePath(path: string, chunks: Chunks, mode = 0o666): Promise<void> {
   try {
-    if (isStandard(path, "output")) await pipeline(chunks, process.stdout, { end: false });
+    if (isStandard(path, "output")) await pipeline(chunks, stdout, { end: false });
     else await writeNamed(path, chunks, mode);
   } catch (error) {
     const { syscall, message } = error as NodeJS.ErrnoException;
