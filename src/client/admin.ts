@@ -1,7 +1,7 @@
 /** Administers tokens, groups, members and backups over the HTTP API. */
 
 import type * as types from "./admin-types.ts";
-import { checkArguments, checked } from "./arguments.ts";
+import { checkArguments, checked, invalid } from "./arguments.ts";
 import type { RaftClient } from "./client.ts";
 import { endedError, errorOf, RaftError } from "./errors.ts";
 import { parseEvents } from "./events.ts";
@@ -295,8 +295,23 @@ export class RaftAdmin {
 /** All other options become parameters, and the server refuses those that it does not know. */
 function requestOf(method: string, options: object): types.RequestOptions {
   const { signal, timeoutMs, idempotencyKey, ...query } = checked(options) as types.ImportOptions;
+  for (const [name, value] of Object.entries(query)) checkParameter(name, value);
   const headers = idempotencyKey === undefined ? {} : { "idempotency-key": idempotencyKey };
   return { method, query, headers, signal, timeoutMs };
+}
+
+/** The options that are true or false. */
+const flags =
+  /^(?:accept_loss|allow_empty|deleted|disconnect|dry_run|exact|force|former|if_absent|recreate|status|summary)$/;
+
+/** A query omits null and false, and without its `only` or `dry_run` a restore changes more than it was asked to. */
+function checkParameter(name: string, value: unknown): void {
+  if (value === undefined || (value === null && name === "cursor")) return;
+  if (flags.test(name)) {
+    if (typeof value !== "boolean") throw invalid(`\`${name}\` must be true or false.`);
+  } else if (value !== true && typeof value !== "number" && (typeof value !== "string" || /\p{Cs}/u.test(value))) {
+    throw invalid(`\`${name}\` is unknown, or must be valid text or a number.`);
+  }
 }
 
 /** Encodes a name for a path. URLs resolve `.` and `..`, which would call another route. */

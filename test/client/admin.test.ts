@@ -46,3 +46,17 @@ test("a call ends after its time limit, and a backup only by its signal", async 
   expect(await status).toMatchObject({ code: "unreachable", ambiguous: false });
   expect(await backup).toMatchObject({ code: "aborted", ambiguous: true });
 });
+
+test.each([
+  { only: null },
+  { only: false },
+  { time: null },
+  { dry_run: null },
+  { prefix: Uint8Array.of(97) },
+  { only: "\uD800" },
+])("a restore with %j is refused, because a query cannot express it", async (options: object) => {
+  const fetch = vi.fn<Fetch>();
+  const restore = adminWith(fetch).restore({ into: "a", exact: true, ...options });
+  await expect(restore).rejects.toMatchObject({ code: "invalid_parameter", ambiguous: false });
+  expect(fetch).not.toHaveBeenCalled();
+});
