@@ -1,6 +1,7 @@
 /** Secondary storage for Better Auth: its sessions, verifications and rate limits. */
 
 import { checked } from "../client/arguments.ts";
+import { textOf } from "../client/bytes.ts";
 import type { DeleteResult, IncrementOptions, IncrementResult, PutOptions } from "../client/index.ts";
 
 /** The methods that the storage calls. The client has them, and so has the binding `Raft`. */
@@ -43,7 +44,6 @@ async function keyOf(prefix: string, name: string): Promise<string> {
 /** @param prefix begins all keys in the store */
 export function raftStorage(raft: AuthStore, options: { readonly prefix?: string } = {}): AuthStorage {
   const { prefix = "auth/" } = checked(options, ["prefix"]);
-  const decoder = new TextDecoder();
   const ttlMsOf = (seconds: number): number => Math.max(1, Math.ceil(seconds * 1000));
   return {
     get: async (key) => await raft.getText(await keyOf(prefix, key)),
@@ -53,7 +53,7 @@ export function raftStorage(raft: AuthStore, options: { readonly prefix?: string
     delete: async (name) => void (await raft.delete(await keyOf(prefix, name), { previous: false })),
     getAndDelete: async (name) => {
       const { previous } = await raft.delete(await keyOf(prefix, name), { previous: true });
-      return previous[0]?.value ? decoder.decode(previous[0].value) : null;
+      return previous[0]?.value ? textOf(previous[0].value) : null;
     },
     increment: async (key, ttl) => {
       return Number((await raft.increment(await keyOf(prefix, key), 1, { ttlMs: ttlMsOf(ttl) })).value);

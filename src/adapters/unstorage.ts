@@ -1,6 +1,7 @@
 /** A driver for unstorage, the storage layer of Nitro and Nuxt. */
 
 import { checked, invalid } from "../client/arguments.ts";
+import { textOf } from "../client/bytes.ts";
 import {
   connect,
   type ConnectOptions,
@@ -96,8 +97,7 @@ export function raftDriver(options: RaftDriverOptions = {}): RaftDriver {
     );
   }
   const watches = new Set<AbortController>();
-  const decoder = new TextDecoder();
-  const textOf = (entry: Entry | null | undefined) => (entry?.value ? decoder.decode(entry.value) : null);
+  const itemOf = (entry: Entry | null | undefined) => (entry?.value ? textOf(entry.value) : null);
   const put: RaftDriver["setItemRaw"] = async (key, value, { ttl = defaultTtl, ifAbsent = false } = {}) => {
     await raft.put(base + key, value, { ifAbsent, ...namespace.mark, ...lifetimeOf(ttl) });
   };
@@ -112,7 +112,7 @@ export function raftDriver(options: RaftDriverOptions = {}): RaftDriver {
         raft,
         items.map(({ key }) => base + key),
       );
-      return items.map(({ key }, index) => ({ key, value: textOf(entries[index]) }));
+      return items.map(({ key }, index) => ({ key, value: itemOf(entries[index]) }));
     },
     getItemRaw: async (key) => (await raft.get(base + key))?.value ?? null,
     getMeta: (key) => readMeta(raft, base + key),

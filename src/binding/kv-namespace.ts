@@ -30,7 +30,7 @@ import { type BindingProps, openStore } from "./session.ts";
 
 const nothing = new Uint8Array(0);
 const encoder = new TextEncoder();
-const decoder = new TextDecoder();
+const decoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
 
 /** The `props` of such a binding. */
 export interface KvNamespaceProps extends BindingProps {

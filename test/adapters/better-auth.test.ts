@@ -28,3 +28,8 @@ test("the longest valid name keeps its key, and a hash does not lead to the valu
   const { entries } = await raft.list({ prefix: "auth/sha256:" });
   expect(await Promise.all(entries.map(({ key }) => storage.get(key.slice("auth/".length))))).toEqual([null]);
 });
+
+test("getAndDelete keeps a byte order mark, as get does", async () => {
+  await storage.set("marked", "\uFEFFx");
+  expect(await storage.getAndDelete("marked")).toBe("\uFEFFx");
+});

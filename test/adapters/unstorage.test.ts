@@ -120,3 +120,9 @@ test("a watch goes on after its callback has thrown", async () => {
   driver.dispose();
   logged.mockRestore();
 });
+
+test("getItems keeps a byte order mark, as getItem does", async () => {
+  const driver = driverOf({ base: "app:" });
+  await driver.setItem("a", "\uFEFFx");
+  expect(await driver.getItems([{ key: "a" }])).toEqual([{ key: "a", value: "\uFEFFx" }]);
+});

@@ -108,6 +108,8 @@ const steps: readonly Step[] = [
   ["get a name beyond ASCII", (kv) => kv.get("ü/ 💥?#%2f")],
   ["list names beyond ASCII", (kv) => kv.list({ prefix: "ü" })],
   ["half a character", (kv) => kv.put("\ud800x", "x")],
+  ["put a name with a byte order mark", (kv) => kv.put("\ufeffid", "x")],
+  ["list a name with a byte order mark", (kv) => kv.list({ prefix: "\ufeffi" })],
   ["put a byte order mark", (kv) => kv.put("bom", "\ufeffx")],
   ["get a byte order mark", async (kv) => (await kv.get("bom"))?.length],
 ];

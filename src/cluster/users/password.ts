@@ -25,7 +25,7 @@ const saltBytes = 16;
 const secretBits = 256;
 const form = /^du_([\w-]*)_([0-9a-f]{64})$/;
 const encoder = new TextEncoder();
-const decoder = new TextDecoder();
+const decoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
 
 export async function hashPassword(password: string): Promise<StoredPassword> {
   const salt = encodeHex(crypto.getRandomValues(new Uint8Array(saltBytes)));
