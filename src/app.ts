@@ -97,7 +97,7 @@ export function createApp(): Hono<ApiEnvironment> {
     );
   });
   app.onError((error, c) => {
-    return respondTo(error instanceof ApiError ? error : internalError(c.req.method), c, cluster);
+    return respondTo(error instanceof ApiError ? error : internalError(error, c.req.method), c, cluster);
   });
   return app;
 }

@@ -67,7 +67,7 @@ export async function* outcomeEvents(event: string, work: () => Promise<unknown>
     yield [{ event, data: await work() }];
   } catch (error) {
     // The response has begun, so this error does not pass the app's handler.
-    throw writes.qualify(error instanceof ApiError ? error : internalError("POST"));
+    throw writes.qualify(error instanceof ApiError ? error : internalError(error, "POST"));
   }
 }
 
@@ -141,7 +141,7 @@ function streamOf(events: EventBatches, end: AbortController, keepAliveMs: numbe
 
 /** The last event of a stream that failed. A client that reconnects gets the events that it missed. */
 function failure(error: unknown): { readonly done: false; readonly value: readonly ServerSentEvent[] } {
-  const { code, message, ambiguous, facts } = error instanceof ApiError ? error : internalError("GET");
+  const { code, message, ambiguous, facts } = error instanceof ApiError ? error : internalError(error, "GET");
   return { done: false, value: [{ event: failed, data: { code, message, ambiguous, ...facts } }] };
 }
 

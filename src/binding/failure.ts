@@ -47,7 +47,7 @@ export async function withPublicErrors<Value>(
     return await work(writes);
   } catch (error) {
     if (error instanceof KvError) throw error.cause;
-    throw toError(error instanceof ApiError ? writes.qualify(error) : internalError("POST"));
+    throw toError(error instanceof ApiError ? writes.qualify(error) : internalError(error, "POST"));
   }
 }
 

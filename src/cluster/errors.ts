@@ -4,6 +4,7 @@ import { maxReadOperations } from "../kv/codec.ts";
 import type { MembershipRefusalCode } from "../protocol/membership.ts";
 import { maxLeases, maxOperations, maxReadKeys, maxResponseBytes, maxSessions, maxTxnDepth } from "../kv/limits.ts";
 import type { StoreRefusal } from "../kv/model.ts";
+import { logAccess } from "./access/log.ts";
 import type { Position } from "./routing/node-call.ts";
 
 type StoreRefusalCode = Exclude<StoreRefusal["reason"], "malformed">;
@@ -193,11 +194,20 @@ export function errorJson({ code, message, ambiguous, facts }: ApiError): object
   return { code, message, ambiguous, ...facts };
 }
 
-/** The public error for a bug in this code. After one, the outcome of a write is unknown. */
-export function internalError(method: string): ApiError {
+/** Logs a bug in this code, and returns its public error. After one, the outcome of a write is unknown. */
+export function internalError(cause: unknown, method: string): ApiError {
+  logBug(cause);
   return new ApiError("internal", "Internal error: the server could not complete the request.", {
     ambiguous: method !== "GET" && method !== "HEAD",
   });
+}
+
+/** Clients get no details of a bug, so the log is its only trace. */
+export function logBug(error: unknown): void {
+  // The client has left.
+  if (error instanceof Error && error.name === "AbortError") return;
+  const stack = error instanceof Error ? (error.stack ?? null) : null;
+  logAccess({ event: "internal_error", reason: String(error), stack });
 }
 
 /** Whether a node refused a membership change for a reason that the API returns as it is. */

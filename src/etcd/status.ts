@@ -1,6 +1,6 @@
 /** The errors of etcd's API: gRPC codes, HTTP statuses and texts. */
 
-import { ApiError, type ErrorCode } from "../cluster/errors.ts";
+import { ApiError, type ErrorCode, logBug } from "../cluster/errors.ts";
 
 /** gRPC codes by name, with the HTTP status that etcd's gateway returns for each. */
 const codes = {
@@ -125,8 +125,10 @@ const uncertain: ReadonlySet<ErrorCode> = new Set(["timeout", "unavailable", "tr
 
 export function statusOf(error: unknown): StatusError {
   if (error instanceof StatusError) return error;
-  // A bug in this code. Its message is not for clients.
-  if (!(error instanceof ApiError)) return new StatusError("unknown", "etcdserver: internal error");
+  if (!(error instanceof ApiError)) {
+    logBug(error);
+    return new StatusError("unknown", "etcdserver: internal error");
+  }
   const text = error.ambiguous && !uncertain.has(error.code) ? inDoubt : etcdTexts[error.code];
   if (text !== undefined) return new StatusError(...text);
   return new StatusError(ownTextCodes[error.code] ?? "unknown", `etcdserver: ${error.message}`);

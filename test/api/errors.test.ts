@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 import { Hono } from "hono";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { createApp } from "../../src/app.ts";
 import type { Env } from "../../src/env.ts";
 import { type ErrorBody, failure, TestClient } from "./client.ts";
@@ -198,7 +198,9 @@ describe("anything at all", () => {
   });
 });
 
-test("an internal error hides its details", async () => {
+test("an internal error has its details in the log alone", async () => {
+  const log = vi.spyOn(console, "log").mockImplementation(() => {});
+  onTestFinished(() => log.mockRestore());
   const broken = new Proxy({} as Env, {
     get: () => {
       throw new Error("private particulars");
@@ -210,4 +212,7 @@ test("an internal error hides its details", async () => {
     expect(await response.clone().text()).not.toContain("private");
     expect(await failure(response)).toEqual({ status: 500, code: "internal", ambiguous: method === "PUT" });
   }
+  await createApp().fetch(new Request("http://localhost/v3/kv/range", { method: "POST", body: "{}" }), broken);
+  const logged = { event: "internal_error", reason: "Error: private particulars" };
+  expect(log.mock.calls.map(([line]) => JSON.parse(String(line)) as unknown)).toMatchObject([logged, logged, logged]);
 });

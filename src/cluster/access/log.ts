@@ -1,4 +1,4 @@
-/** The log of refusals and of administration: one JSON object a line, without secrets and keys. */
+/** The log of refusals, administration and bugs: one JSON object a line, without secrets and keys. */
 
 export interface AccessLine {
   readonly event:
@@ -10,7 +10,8 @@ export interface AccessLine {
     | "token_deleted"
     | "users_changed"
     | "claim_ignored"
-    | "administered";
+    | "administered"
+    | "internal_error";
   readonly [field: string]: string | number | null;
 }
 
