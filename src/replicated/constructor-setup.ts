@@ -5,6 +5,8 @@ import type { Scope } from "./replicated-class.ts";
 import { readStatements } from "./tables/statement.ts";
 
 export class ConstructorSetup {
+  /** Whether the constructor, or code that it has started, was refused the storage and may have given up without a word. */
+  isUnfinished = false;
   private readonly statements: string[] = [];
   private readonly callbacks: (() => unknown)[] = [];
 
@@ -19,8 +21,11 @@ export class ConstructorSetup {
       const keys = tokens.slice(0, 6).map(({ key }) => key);
       return (keys[0] === "create" && keys.includes("exists")) || (keys[0] === "alter" && keys.includes("add"));
     });
-    if (canWait) this.statements.push(...statements.map((statement) => statement.text));
-    return canWait;
+    if (!canWait) return false;
+    this.statements.push(...statements.map((statement) => statement.text));
+    // It has tried whether a column exists, and has gone on.
+    this.isUnfinished = false;
+    return true;
   }
 
   /** Takes the argument of `blockConcurrencyWhile`. */
@@ -64,11 +69,16 @@ function contentOf(value: unknown): readonly unknown[] {
   for (const one of content) {
     if (seen.has(one) || !isContainer(one)) continue;
     seen.add(one);
-    for (const pair of one instanceof Map || one instanceof Set ? one.entries() : Object.entries(one)) {
+    for (const pair of one instanceof Map || one instanceof Set ? one.entries() : valuesOf(one)) {
       content.push(...pair);
     }
   }
   return content;
+}
+
+/** A getter holds nothing: `databaseSize` of a kept `ctx.storage` grows with the tables. */
+function valuesOf(holder: object): readonly (readonly unknown[])[] {
+  return Object.keys(holder).map((name) => [name, Object.getOwnPropertyDescriptor(holder, name)?.value as unknown]);
 }
 
 function isContainer(value: unknown): value is object {

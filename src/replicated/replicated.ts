@@ -67,6 +67,8 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   readonly #sql: Pick<SqlStorage, "exec" | "databaseSize">;
   /** Whether the constructor of the class has returned. */
   #isBuilt = false;
+  /** Whether code that the constructor has started can still be at work. */
+  #isStarting = true;
   /** Whether code of the class has run on this instance, and whether the storage was erased since. */
   #past: "none" | "used" | "erased" = "none";
   readonly #restart: () => Promise<void>;
@@ -95,9 +97,11 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     );
     // The constructor of the class can keep bindings where no call finds them.
     const restoreBindings = replaceBindings(env as object, {});
-    void Promise.resolve().then(() => {
+    void Promise.resolve().then(async () => {
       restoreBindings();
       this.#isBuilt = true;
+      await quiet();
+      this.#isStarting = false;
     });
     this.#node = new ClassObject(ctx, this.#nodeEnv, own, (sql) => {
       const select = "SELECT 1 FROM pragma_table_info('replicated_state')";
@@ -284,6 +288,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       return this.#storage.sql.exec("SELECT 1 WHERE 0");
     }
     if (this.#access === null && readStatements(statement).every(({ kind }) => kind === "read")) {
+      this.#setup.isUnfinished ||= !this.#isBuilt;
       // A constructor may try whether a column exists.
       if (!this.#isBuilt) throw this.#usedTooEarly();
       // Tests and inspections read the copy of one node.
@@ -294,6 +299,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
 
   /** Returns the scope of the present call. Without one the caller throws, and nothing may be there to catch that. */
   #reach(): Scope | null {
+    this.#setup.isUnfinished ||= this.#isStarting && this.#access === null;
     if (this.#access !== null) this.#access.used();
     else if (this.#strays.watchers > 0) this.#strays.count += 1;
     else if (this.#isBuilt) {
@@ -376,6 +382,9 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       },
       migration: (from) => ({
         run: () => {
+          // An object that began without its tables would not get them from corrected code.
+          const isAllSetup = from === 0 && !this.#defines("onCreate") && !this.#setup.awaits;
+          if (isAllSetup && this.#setup.isUnfinished) throw this.#usedTooEarly();
           this.#setup.runStatements(this.#present().sql);
           return from === 0 ? this.onCreate() : this.onMigrate(from);
         },

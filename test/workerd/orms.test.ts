@@ -90,11 +90,13 @@ test("a method that is in the way of the node is named by the first call", async
 
 test("a constructor can add columns, and what else it would lose is named by the first call", async () => {
   const objects = replicas(Reflect.get(env, "PORTED") as DurableObjectNamespace<Ported>, brisk);
-  const names = ["alters", "seeds", "loads", "fills"];
+  const names = ["alters", "seeds", "loads", "fills", "starts", "asks"];
   expect(await Promise.all(names.map((name) => objects.get(name).add().catch(String)))).toEqual([
     { a: 1, b: 5 },
     expect.stringContaining("The constructor of Ported runs on every node"),
     expect.stringContaining("sets the field cache"),
     expect.stringContaining("sets the field settings"),
+    expect.stringContaining("The constructor of Ported runs on every node"),
+    expect.stringContaining("The constructor of Ported runs on every node"),
   ]);
 });

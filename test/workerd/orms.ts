@@ -35,11 +35,13 @@ const migrations = {
 
 export class WithDrizzle extends Replicated {
   static override readonly version = migrations.journal.entries.length;
+  readonly storage: DurableObjectStorage;
   readonly db: DrizzleSqliteDODatabase;
 
   constructor(ctx: DurableObjectState, env: unknown) {
     super(ctx, env);
-    this.db = drizzle(ctx.storage, { logger: false });
+    this.storage = ctx.storage;
+    this.db = drizzle(this.storage, { logger: false });
     void ctx.blockConcurrencyWhile(async () => {
       await migrate(this.db, migrations);
     });
@@ -147,6 +149,11 @@ export class Ported extends Replicated {
     const { all } = this.settings;
     if (habit === "loads") void ctx.blockConcurrencyWhile(() => Promise.resolve(this.load()));
     if (habit === "fills") void ctx.blockConcurrencyWhile(() => Promise.resolve(all.push(1)));
+    const migrateLater = async (): Promise<unknown> => {
+      if (habit === "starts") await Promise.resolve();
+      return this.sql.exec(habit === "starts" ? "CREATE TABLE u (a)" : "SELECT * FROM t");
+    };
+    if (habit === "starts" || habit === "asks") migrateLater().catch(() => undefined);
   }
 
   add(): unknown {
