@@ -23,7 +23,7 @@ import { type Clients, type Code, type ReplicatedClass, type Scope, tableVersion
 import { alarmMethod } from "./schedules.ts";
 import { stubOf } from "./stub.ts";
 import { readStatements } from "./tables/statement.ts";
-import { quiet } from "./steps.ts";
+import { inTurns, quiet } from "./steps.ts";
 import { thrownText } from "./thrown-text.ts";
 
 /** What the static members of a subclass say. */
@@ -257,9 +257,9 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
         `Leave out ${name}() in ${this.constructor.name}, because the node needs it. Use ${taken[name]}.`,
       );
     }
+    const blockInCall = inTurns();
     const block = <Result>(callback: () => Promise<Result>): Promise<Result | undefined> => {
-      // A call runs alone anyway.
-      if (this.#access !== null) return callback();
+      if (this.#access !== null) return blockInCall(callback);
       if (this.#isBuilt || this.#defines("onCreate")) return own.blockConcurrencyWhile(callback);
       this.#setup.addCallback(callback);
       return Promise.resolve(undefined);
