@@ -14,7 +14,7 @@ import type {
   Subscription,
 } from "../state-machine.ts";
 import { decodeCall, decodeCommand, decodeResult, encodeResult, encodeTimer } from "./call-codec.ts";
-import { ClassState } from "./class-state.ts";
+import { ClassState, hasEarlierRelease } from "./class-state.ts";
 import { CommandRunner } from "./command-runner.ts";
 import type { DeferredCall } from "./deferred-calls.ts";
 import { Effects } from "./effects/effects.ts";
@@ -34,7 +34,7 @@ import { Methods } from "./methods.ts";
 import type { Part } from "./parts.ts";
 import { Pieces } from "./pieces.ts";
 import { PresentConnections } from "./sockets/presence.ts";
-import { Recorder } from "./tables/recorder.ts";
+import { changeOf, Recorder } from "./tables/recorder.ts";
 import type { Parts, ReplicatedClass } from "./replicated-class.ts";
 import { RowCapture } from "./tables/row-capture.ts";
 import { Schedules } from "./schedules.ts";
@@ -379,7 +379,7 @@ export class ClassMachine implements StateMachine {
       case "migration":
         this.partsDueMs = null;
         this.shapes = null;
-        this.object.attempt(() => this.state.migrate(record, committed.timeMs));
+        this.repeat(committed, () => this.state.migrate(record, committed.timeMs));
         return nothing;
       case "piece": {
         const whole = this.pieces.add(record);
@@ -387,8 +387,9 @@ export class ClassMachine implements StateMachine {
       }
       case "command":
         // SQLite defers the checks of foreign keys only within a transaction, which the platform may not have begun yet.
-        if (this.capture.watch().hasForeignKeys) this.object.attempt(() => this.capture.repeat(record.changes));
-        else this.capture.repeat(record.changes);
+        if (this.capture.watch().hasForeignKeys || hasEarlierRelease(committed.rules ?? this.rules)) {
+          this.repeat(committed, () => this.capture.repeat(record.changes));
+        } else this.capture.repeat(record.changes);
         if (record.changes.some(({ statement }) => namesPart.test(statement))) this.partsDueMs = null;
         // Some tables of the library are created when they are first needed.
         if (record.changes.some(({ statement }) => defines.test(statement))) this.shapes = null;
@@ -398,12 +399,26 @@ export class ClassMachine implements StateMachine {
     }
   }
 
+  /** A leader of 75fb1e0 expects the tables that the constructor creates, which it did on each node and past the log. */
+  private repeat({ rules = this.rules }: CommittedCommand, changes: () => void): void {
+    try {
+      this.runner.attempt(changes);
+    } catch (error) {
+      if (!hasEarlierRelease(rules) || !String(error).includes("no such table")) throw error;
+      const statements = this.object.setupStatements?.() ?? [];
+      this.capture.repeatMigration(statements.filter(creates).map((statement) => changeOf(statement)));
+      this.shapes = null;
+      this.state.checkRowids();
+      this.runner.attempt(changes);
+    }
+  }
+
   /** Returns the function that takes back what is in memory, for a transaction that is undone. */
   private save(): () => void {
-    const { timeMs, version } = this.state;
+    const { timeMs, version, hasOwnRowids } = this.state;
     const restore = this.capture.save();
     return () => {
-      Object.assign(this.state, { timeMs, version });
+      Object.assign(this.state, { timeMs, version, hasOwnRowids });
       restore();
     };
   }
@@ -422,6 +437,10 @@ function recordIn(command: Uint8Array): LogRecord | undefined {
     if (error instanceof MalformedError) return undefined;
     throw error;
   }
+}
+
+function creates(statement: string): boolean {
+  return /^create/i.test(statement);
 }
 
 function unknownCall(): Error {

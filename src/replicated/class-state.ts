@@ -4,12 +4,14 @@ import type { NextEntry, Sql } from "../state-machine.ts";
 import type { MigrationRecord } from "./log-record.ts";
 import { isHalfRestored } from "./marks.ts";
 import type { Methods, MethodsHost } from "./methods.ts";
+import { hasCommonRowids, markRowids, shareRowids } from "./tables/common-rowids.ts";
 import { type Change, maxChangeBytes } from "./tables/recorder.ts";
 import { isStorageFailure } from "./replicated-class.ts";
 import type { Moment } from "./same-world.ts";
 import type { Statement } from "./tables/statement.ts";
 import { MustAwait, type Steps, undone } from "./steps.ts";
 import { requireContent, requireCopies, requirePortable, withoutRowids } from "./tables/table-rules.ts";
+import { readWatchedSchema } from "./tables/watched-schema.ts";
 import { thrownText } from "./thrown-text.ts";
 
 /** Each entry of the log names the version in one byte. */
@@ -33,6 +35,8 @@ export class ClassState {
   timeMs = 0;
   /** The version of the tables. 0: the object has none yet, and gets them with its first command. */
   version = 0;
+  /** Whether other nodes may have other rowids. Then no call may write until a migration has shared those of the leader. */
+  hasOwnRowids = false;
   /** When the leader tries the next migration. Infinite if there is none. */
   nextMigrationMs: number;
   /** Why this node's class can't bring the tables to its version. */
@@ -60,6 +64,7 @@ export class ClassState {
     const [row] = sql.exec<{ version: number; time_ms: number }>(select).toArray();
     if (row === undefined) sql.exec("INSERT INTO replicated_state VALUES (1, 0, 0)");
     else [this.version, this.timeMs] = [row.version, row.time_ms];
+    this.checkRowids();
     this.nextMigrationMs = this.isOld ? 0 : Number.POSITIVE_INFINITY;
   }
 
@@ -83,7 +88,7 @@ export class ClassState {
 
   /** The error of each call; null if calls can run. In a deploy they run on the old tables until all nodes can have the new ones. */
   get refusal(): Error | null {
-    return this.hasFailedInDeploy && this.version > 0 ? null : this.failure;
+    return this.hasFailedInDeploy && this.version > 0 && !this.hasOwnRowids ? null : this.failure;
   }
 
   /**
@@ -97,14 +102,15 @@ export class ClassState {
     const { object, capture } = this.host;
     const isInDeploy = hasEarlierRelease(rules);
     const common = isInDeploy || rules === maxVersion ? rules : rules - rulesBefore;
-    const to = this.version === 0 ? object.version : Math.min(common, object.version);
+    const to = this.version === 0 ? object.version : Math.max(this.version, Math.min(common, object.version));
     if (this.hasFailedInDeploy && !isInDeploy) [this.failure, this.hasFailedInDeploy] = [null, false];
-    if (to <= this.version || this.failure !== null || isHalfRestored(this.sql)) return null;
+    if ((to === this.version && !this.hasOwnRowids) || this.failure !== null || isHalfRestored(this.sql)) return null;
     let record = this.prepared?.version === to ? this.prepared : null;
     if (record === null) record = yield* this.prepare(to, isInDeploy, clusterMs);
     else capture.repeatMigration(record.changes);
     if (record === null) return null;
     this.version = to;
+    this.hasOwnRowids = false;
     this.write();
     this.prepared = record;
     return record;
@@ -114,6 +120,7 @@ export class ClassState {
   migrate({ version, changes }: MigrationRecord, clusterMs: number): void {
     this.host.capture.repeatMigration(changes);
     this.version = version;
+    this.checkRowids();
     this.failure = null;
     this.postponeMigration(clusterMs);
     this.changed();
@@ -140,8 +147,13 @@ export class ClassState {
     this.sql.exec("UPDATE replicated_state SET version = ?, time_ms = ?", this.version, this.timeMs);
   }
 
+  /** Call it when the class may have got tables from a node of an earlier release. */
+  checkRowids(): void {
+    this.hasOwnRowids = this.version > 0 && !hasCommonRowids(this.sql, () => readWatchedSchema(this.sql));
+  }
+
   private get isOld(): boolean {
-    return this.version > 0 && this.version < this.host.object.version;
+    return this.hasOwnRowids || (this.version > 0 && this.version < this.host.object.version);
   }
 
   /** Runs the code of the class, undoes it, and repeats its record as the other nodes will. */
@@ -175,12 +187,14 @@ export class ClassState {
     const rewrite = isInDeploy ? (statement: Statement): Statement => withoutRowids(statement, sql, runner) : undefined;
     const changes = recorder.begin();
     try {
+      if (this.hasOwnRowids) shareRowids(recorder.watch(sql), this.host.capture.watch());
       for (let { from } = progress; from < to; from += 1) {
         progress.from = from;
         yield* this.methods.changeTables(object.migration(from), { ...this.now(), clusterMs }, rewrite);
         if (recorder.bytes > maxChangeBytes) throw new RangeError(`It wrote more than ${maxChangeBytes} bytes.`);
       }
       requireContent(this.host.capture.watch());
+      markRowids(recorder.watch(sql), this.host.capture.watch());
       return changes;
     } finally {
       recorder.end();

@@ -7,7 +7,7 @@ import { readStatements } from "./tables/statement.ts";
 export class ConstructorSetup {
   /** Whether the constructor, or code that it has started, was refused the storage and may have given up without a word. */
   isUnfinished = false;
-  private readonly statements: string[] = [];
+  readonly statements: string[] = [];
   private readonly callbacks: (() => unknown)[] = [];
 
   get awaits(): boolean {

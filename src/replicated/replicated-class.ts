@@ -52,6 +52,8 @@ export interface ReplicatedClass extends Transactions {
   makesRoom(name: string): boolean;
   /** The code that brings the tables from this version to the next one, and creates them from 0. */
   migration(from: number): Code;
+  /** The definitions that its constructor runs. */
+  readonly setupStatements?: () => readonly string[];
   /** A mistake in the class that every call reports; null if none is known. */
   mistake(): Error | null;
   /** Gives the code access to what is in `scope`. Returns the function that ends it. */

@@ -393,6 +393,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
           hasAsyncCode(this.constructor, Replicated) ||
           this.#mayReturn(from === 0 ? "onCreate" : "onMigrate"),
       }),
+      setupStatements: () => this.#setup.statements,
       mistake: () => this.#mistake,
       enter: (scope) => {
         this.#access = scope;

@@ -99,6 +99,55 @@ test.each([0, 1, 2])("nodes of both releases lead, follow and send snapshots, fr
   }
 });
 
+/** In 75fb1e0 each node ran this statement by itself. */
+function cartOn(base: typeof Replicated) {
+  return class extends base {
+    constructor(ctx: DurableObjectState, env: unknown) {
+      super(ctx, env);
+      ctx.storage.sql.exec("CREATE TABLE IF NOT EXISTS items (sku TEXT PRIMARY KEY, count INTEGER)");
+    }
+
+    protected override onCreate(): void {}
+
+    add(sku: number): unknown {
+      this.sql.exec("INSERT INTO items VALUES (?, 1) ON CONFLICT DO UPDATE SET count = count + 1", `sku ${sku}`);
+      return this.sql.exec("SELECT group_concat(count) AS counts FROM items").one()["counts"];
+    }
+  };
+}
+
+test.each(nodes)(
+  "the tables of an earlier release's constructor get common rowids after a snapshot to %s",
+  async (away) => {
+    deployment.firstClass = cartOn(former.Replicated);
+    await use((stub) => stub.add(99));
+    change(away, { isDown: true });
+    for (let sku = 40; sku > 10; sku -= 1) await use((stub) => stub.add(sku));
+    deployment.heal();
+    await use((stub) => stub.add(10));
+    await pass(3000);
+    expect(new Set(nodes.map((id) => String(rowsOf(`a/${id}`)))).size).toBe(2);
+    for (const id of nodes) change(id, { nodeClass: cartOn(Replicated) });
+    await use((stub) => stub.add(99));
+    await pass(200);
+    for (const id of nodes) {
+      expect(rowsOf(`a/${id}`)).toEqual(rowsOf("a/n1"));
+      const changed = deployment.object(`a/${id}`).sql.exec("SELECT sku FROM items WHERE count = 2");
+      expect(changed.toArray()).toEqual([{ sku: "sku 99" }]);
+    }
+  },
+);
+
+test("a node follows a leader of an earlier release whose constructor has created the tables", async () => {
+  deployment.firstClass = cartOn(former.Replicated);
+  change("n3", { nodeClass: cartOn(Replicated) });
+  await use((stub) => stub.add(2), "a", former.replicas);
+  await pass(3000);
+  expect(rowsOf("a/n3")).toEqual(rowsOf("a/n1"));
+  for (const id of nodes) change(id, { nodeClass: cartOn(Replicated) });
+  expect(await use((stub) => stub.add(2))).toBe("2");
+});
+
 test("an object that has slept through a deploy migrates with its first call, although a node is away", async () => {
   deployment.firstClass = ledgerOn(former.Replicated);
   await use((stub) => stub.add(1));

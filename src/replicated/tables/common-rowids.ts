@@ -1,0 +1,69 @@
+/**
+ * Gives all nodes the same rowids. In 75fb1e0 a constructor could create tables past the log. Those kept their rowids, which its
+ * snapshots did not carry, and by which changed rows are found now.
+ */
+
+import { listed, quoted } from "../../node/snapshot/table-shape.ts";
+import type { Sql } from "../../state-machine.ts";
+import { readMark, writeMark } from "../marks.ts";
+import type { WatchedSchema } from "./watched-schema.ts";
+
+/** Says that the rowids of all tables have come through the log. */
+const mark = "rowids";
+const rowidsPerStatement = 50_000;
+/** The log can't take the rowids of more rows. Further ones are numbered in the order of their primary keys. */
+const mostRowids = 500_000;
+
+interface KeyedTable {
+  readonly name: string;
+  readonly rowid: string;
+  /** Its primary key, and then all columns, because a key can be null. */
+  readonly order: readonly string[];
+}
+
+export function hasCommonRowids(sql: Sql, schema: () => WatchedSchema): boolean {
+  return readMark(sql, mark) !== undefined || keyedTables(sql, schema()).length === 0;
+}
+
+/**
+ * Call it after each migration.
+ *
+ * @param sql is recorded
+ */
+export function markRowids(sql: Sql, schema: WatchedSchema): void {
+  if (!hasCommonRowids(sql, () => schema)) writeMark(sql, mark, 1);
+}
+
+/**
+ * Runs statements that give each row its rowid of this node, whichever it has on another.
+ *
+ * @param sql is recorded
+ */
+export function shareRowids(sql: Sql, schema: WatchedSchema): void {
+  let left = mostRowids;
+  for (const { name, rowid, order } of keyedTables(sql, schema)) {
+    const [table, sorted] = [quoted(name), `ORDER BY ${listed(order)}`];
+    const select = `SELECT ${rowid} AS id FROM ${table} ${sorted} LIMIT ?`;
+    const rowids = Array.from(sql.exec<{ id: number }>(select, left + 1), ({ id }) => id);
+    const places = `SELECT ${rowid} AS id, row_number() OVER (${sorted}) AS place FROM ${table}`;
+    sql.exec(`UPDATE ${table} AS t SET ${rowid} = -p.place FROM (${places}) AS p WHERE t.${rowid} = p.id`);
+    if (rowids.length > left) {
+      sql.exec(`UPDATE ${table} SET ${rowid} = -${rowid}`);
+      continue;
+    }
+    left -= rowids.length;
+    for (let at = 0; at < rowids.length; at += rowidsPerStatement) {
+      const update = `UPDATE ${table} AS t SET ${rowid} = j.value FROM json_each(?) AS j WHERE t.${rowid} = -j.key - ?`;
+      sql.exec(update, JSON.stringify(rowids.slice(at, at + rowidsPerStatement)), at + 1);
+    }
+  }
+}
+
+/** The tables with a primary key beside their rowid. 75fb1e0 sent no snapshot of a table without one. */
+function keyedTables(sql: Sql, { tables }: WatchedSchema): readonly KeyedTable[] {
+  const select = "SELECT name, pk FROM pragma_table_info(?) ORDER BY pk = 0, pk, cid";
+  return tables.flatMap(({ name, key: [rowid = ""], hasHiddenKey }) => {
+    const columns = hasHiddenKey ? sql.exec<{ name: string; pk: number }>(select, name).toArray() : [];
+    return columns.some(({ pk }) => pk > 0) ? { name, rowid, order: columns.map((column) => column.name) } : [];
+  });
+}
