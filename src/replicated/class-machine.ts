@@ -3,7 +3,7 @@
 import { equalBytes } from "../bytes/compare.ts";
 import { MalformedError } from "../bytes/records.ts";
 import { machineTables } from "../node/snapshot/definitions.ts";
-import { digestShapes, readShapes, type Shape } from "../sql/digest-tables.ts";
+import { digestShapes, readExactShape, readShapes, type Shape } from "../sql/digest-tables.ts";
 import type {
   CommittedCommand,
   DigestPart,
@@ -193,7 +193,7 @@ export class ClassMachine implements StateMachine {
   }
 
   digest(from: string, work: number): DigestPart {
-    this.shapes ??= readShapes(this.sql, this.tables);
+    this.shapes ??= this.readShapes();
     return digestShapes(this.sql, this.shapes, from, work);
   }
 
@@ -244,6 +244,16 @@ export class ClassMachine implements StateMachine {
   /** Why no code of the class can run. Schedules and the alarm then wait for a deploy that mends it. */
   private get refusal(): Error | null {
     return this.object.mistake() ?? this.state.refusal;
+  }
+
+  /** Snapshots of 75fb1e0 have changed the types and rowids of a class, which can tell. The library can't in its own tables. */
+  private readShapes(): readonly Shape[] {
+    const { tables } = this.capture.watch();
+    return this.tables.toSorted().flatMap((name) => {
+      const own = tables.find((table) => table.name === name);
+      if (own === undefined) return readShapes(this.sql, [name]);
+      return readExactShape(this.sql, name, own.hasHiddenKey ? own.key[0] : undefined) ?? [];
+    });
   }
 
   private readJson(method: string): string {

@@ -21,12 +21,17 @@ export interface Shape {
   readonly table: string;
   readonly key: readonly string[];
   readonly columns: readonly string[];
+  /** Computes a number from what else must be equal in a row. */
+  readonly details?: string;
 }
 
 /** So many bytes take as long as a short row. */
 const bytesPerRow = 512;
+/** Of a table, and of the result of a statement (Durable Objects docs, "Limits"). */
+const maxColumns = 100;
 /** A position travels in a header, so it has only so many characters or bytes of a key. */
 const maxKeyLength = 128;
+const selectColumns = "SELECT name, pk FROM pragma_table_xinfo(?) WHERE hidden = 0 ORDER BY pk, name";
 
 /**
  * Implements `StateMachine.digest` for tables whose rows are equal on all nodes. Its version follows from their columns, so
@@ -68,6 +73,7 @@ export function digestShapes(
     const read = readRows(sql, shape, position, maxWork - work);
     hash.add(table);
     for (const row of read.rows) for (const column of shape.columns) hash.add(row[column] ?? null);
+    for (const detail of read.details) hash.add(detail);
     addRelated(hash, table, read.rows);
     work += read.work;
     const last = read.rows.at(-1);
@@ -83,32 +89,54 @@ export function digestShapes(
 
 /** In the order of their names. A table without a primary key has no order that all nodes share, and is left out. */
 export function readShapes(sql: Sql, tables: readonly string[]): readonly Shape[] {
-  const statement = "SELECT name, pk FROM pragma_table_xinfo(?) WHERE hidden = 0 ORDER BY pk, name";
   const shapes = tables.toSorted().map((table) => {
-    const found = sql.exec<{ name: string; pk: number }>(statement, table).toArray();
+    const found = sql.exec<{ name: string; pk: number }>(selectColumns, table).toArray();
     const key = found.filter(({ pk }) => pk > 0).map(({ name }) => name);
     return { table, key, columns: found.map(({ name }) => name) };
   });
   return shapes.filter(({ key }) => key.length > 0);
 }
 
+/**
+ * The same for a table whose nodes also agree on which numbers are integers, and on the rowids, which can then be its key.
+ *
+ * @param rowid its name, if it is not a column
+ */
+export function readExactShape(sql: Sql, table: string, rowid: string | undefined): Shape | undefined {
+  const found = sql.exec<{ name: string; pk: number }>(selectColumns, table).toArray();
+  const key = found.filter(({ pk }) => pk > 0).map(({ name }) => name);
+  const columns = found.map(({ name }) => name);
+  const types = columns.map((column, at) => `(typeof(${quoted(column)}) = 'integer') * ${(at + 1) ** 3}`);
+  const details = joined(rowid === undefined ? types : [...types, `${quoted(rowid)} % 1000000007`], "+");
+  if (key.length > 0) return { table, key, columns, details };
+  if (rowid === undefined) return undefined;
+  return { table, key: [rowid], columns: [rowid, ...columns].slice(0, maxColumns), details };
+}
+
 /** Reads at least one row. The sizes come first, because a cursor that is not read to its end keeps the table locked. */
 function readRows(
   sql: Sql,
-  { table, key, columns }: Shape,
+  { table, key, columns, details }: Shape,
   { key: values, skipped }: Position,
   maxWork: number,
-): { readonly rows: readonly SqlRow[]; readonly work: number; readonly isLast: boolean } {
+): {
+  readonly rows: readonly SqlRow[];
+  readonly details: readonly number[];
+  readonly work: number;
+  readonly isLast: boolean;
+} {
   const begins = values.length === 0 ? "1" : compared(key, skipped === 0 ? ">" : ">=", values);
   const source = `FROM ${quoted(table)} WHERE ${begins} ORDER BY ${listed(key)} LIMIT ? OFFSET ?`;
   const limit = Math.ceil(maxWork);
-  const measure = `SELECT json_group_array(size) AS sizes FROM (SELECT ${joined(columns.map(sizeOf), "+")} AS size ${source})`;
-  const [measured] = sql.exec<{ sizes: string }>(measure, ...values, limit, skipped).toArray();
+  const measure = `SELECT json_group_array(size) AS sizes, json_group_array(detail) AS details
+    FROM (SELECT ${joined(columns.map(sizeOf), "+")} AS size, ${details ?? 0} AS detail ${source})`;
+  const [measured] = sql.exec<{ sizes: string; details: string }>(measure, ...values, limit, skipped).toArray();
   const sizes = JSON.parse(measured?.sizes ?? "[]") as readonly number[];
   let [count, work] = [0, 0];
   for (; count < sizes.length && work < maxWork; count += 1) work += 1 + (sizes[count] ?? 0) / bytesPerRow;
   const rows = count === 0 ? [] : sql.exec(`SELECT ${listed(columns)} ${source}`, ...values, count, skipped).toArray();
-  return { rows, work, isLast: count === sizes.length && count < limit };
+  const found = details === undefined ? [] : (JSON.parse(measured?.details ?? "[]") as readonly number[]);
+  return { rows, details: found.slice(0, count), work, isLast: count === sizes.length && count < limit };
 }
 
 /** A number has no size here: a snapshot may turn 1 into 1.0, and all nodes must end a part at the same row. */

@@ -4,7 +4,6 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { callIdBytes, decodeResult, encodeWrite } from "../../src/replicated/call-codec.ts";
 import { StorageFailure } from "../../src/replicated/replicated-class.ts";
-import { digestTables } from "../../src/sql/digest-tables.ts";
 import { NodeSql } from "../support/node-sql.ts";
 import { ClassNode, TestClass, write } from "./class-node.ts";
 
@@ -350,7 +349,9 @@ test("digests follow the tables that migrations change and that calls create", (
   }
   const [leader, other] = [new ClassNode(new Keeping()), new ClassNode(new Keeping())];
   const expectFresh = (): void =>
-    expect(other.machine.digest("", 100)).toEqual(digestTables(other.sql, other.machine.tables, "", 100));
+    expect(other.machine.digest("", 100)).toEqual(
+      new ClassNode(new Keeping(), { sql: other.sql }).machine.digest("", 100),
+    );
   expectFresh();
   leader.apply(write("keep"), {}, [other]);
   expectFresh();

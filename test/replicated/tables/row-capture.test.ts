@@ -266,6 +266,20 @@ test("beside nodes of an earlier release a class gets only tables that those can
   expect(counting.apply(write("run"))).toMatchObject({ kind: "returned" });
 });
 
+test.each([
+  "UPDATE keyed SET v = 7.0",
+  "UPDATE keyed SET rowid = 5",
+  "UPDATE loose SET v = 8",
+  "UPDATE loose SET rowid = 5",
+])("a digest shows that a node differs by %s", (change) => {
+  const tables = ["CREATE TABLE keyed (k TEXT PRIMARY KEY, v)", "CREATE TABLE loose (v)"];
+  const rows = ["INSERT INTO keyed VALUES ('a', 7)", "INSERT INTO loose VALUES (7)"];
+  const { machine, sql } = new ClassNode(new Any([...tables, ...rows]));
+  const before = machine.digest("", 100);
+  sql.exec(change);
+  expect(machine.digest("", 100).value).not.toBe(before.value);
+});
+
 test("a digest comes to its end in a table whose keys no number can tell apart", () => {
   const fill =
     "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 300) INSERT INTO t SELECT (1 << 62) + i FROM n";
