@@ -111,7 +111,7 @@ function cartOn(base: typeof Replicated) {
 
     add(sku: number): unknown {
       this.sql.exec("INSERT INTO items VALUES (?, 1) ON CONFLICT DO UPDATE SET count = count + 1", `sku ${sku}`);
-      return this.sql.exec("SELECT group_concat(count) AS counts FROM items").one()["counts"];
+      return this.sql.exec("SELECT group_concat(count) AS counts FROM items").toArray()[0]?.["counts"];
     }
   };
 }
