@@ -151,13 +151,13 @@ export class Runner {
  * Returns `blockConcurrencyWhile` for use within a call. Callbacks that are passed at the same moment follow each other. One that
  * comes later may be part of another, and must not wait for it.
  */
-export function inTurns(): <Result>(callback: () => Promise<Result>) => Promise<Result> {
+export function inTurns(): <Result>(work: () => Promise<Result>) => Promise<Result> {
   let last: Promise<unknown> | null = null;
-  return (callback) => {
+  return (work) => {
     const before = last;
     last = null;
     void Promise.resolve().then(() => (last = null));
-    const result = before === null ? callback() : before.then(callback, callback);
+    const result = before === null ? work() : before.then(work, work);
     last = Promise.resolve(result);
     return result;
   };
