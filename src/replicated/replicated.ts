@@ -383,8 +383,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       migration: (from) => ({
         run: () => {
           // An object that began without its tables would not get them from corrected code.
-          const isAllSetup = from === 0 && !this.#defines("onCreate") && !this.#setup.awaits;
-          if (isAllSetup && this.#setup.isUnfinished) throw this.#usedTooEarly();
+          if (from === 0 && this.#setup.isUnfinished && !this.#defines("onCreate")) throw this.#usedTooEarly();
           this.#setup.runStatements(this.#present().sql);
           return from === 0 ? this.onCreate() : this.onMigrate(from);
         },
