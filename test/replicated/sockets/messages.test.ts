@@ -62,7 +62,7 @@ test("a message that was sent before a forced recovery, and stored after it, fol
 test("a message must be one that JSON can have, of limited size, with a topic", () => {
   const messages = filled([]);
   const time = { timeMs: 0 };
-  expect(() => messages.send("topic", undefined, time)).toThrow("that JSON can have");
+  expect(() => messages.send("topic", undefined, time)).toThrow("serialized as JSON");
   expect(() => messages.send("topic", "x".repeat(70_000), time)).toThrow("at most");
   expect(() => messages.send("", 1, time)).toThrow("A topic is");
   expect(messages.last).toBe(0);
