@@ -1,18 +1,15 @@
-/**
- * Gives all nodes the same rowids. In 75fb1e0 a constructor could create tables past the log. Those kept their rowids, which its
- * snapshots did not carry, and by which changed rows are found now.
- */
+/** Gives all nodes the same rowids in the tables that a constructor has created past the log, as it could in 75fb1e0. */
 
 import { listed, quoted } from "../../node/snapshot/table-shape.ts";
 import type { Sql } from "../../state-machine.ts";
 import { readMark, writeMark } from "../marks.ts";
 import type { WatchedSchema } from "./watched-schema.ts";
 
-/** Says that the rowids of all tables have come through the log. */
+/** Says that all rowids have come through the log. Changed rows are found by them, and snapshots of 75fb1e0 did not carry them. */
 const mark = "rowids";
 const rowidsPerStatement = 50_000;
-/** The log can't take the rowids of more rows. Further ones are numbered in the order of their primary keys. */
-const mostRowids = 500_000;
+/** The log can't take the rowids of more rows. A table beyond them is numbered in the order of its primary key. */
+const maxRowids = 500_000;
 
 interface KeyedTable {
   readonly name: string;
@@ -40,7 +37,7 @@ export function markRowids(sql: Sql, schema: WatchedSchema): void {
  * @param sql is recorded
  */
 export function shareRowids(sql: Sql, schema: WatchedSchema): void {
-  let left = mostRowids;
+  let left = maxRowids;
   for (const { name, rowid, order } of keyedTables(sql, schema)) {
     const [table, sorted] = [quoted(name), `ORDER BY ${listed(order)}`];
     const select = `SELECT ${rowid} AS id FROM ${table} ${sorted} LIMIT ?`;
