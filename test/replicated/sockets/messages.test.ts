@@ -64,6 +64,6 @@ test("a message must be one that JSON can have, of limited size, with a topic", 
   const time = { timeMs: 0 };
   expect(() => messages.send("topic", undefined, time)).toThrow("serialized as JSON");
   expect(() => messages.send("topic", "x".repeat(70_000), time)).toThrow("at most");
-  expect(() => messages.send("", 1, time)).toThrow("A topic is");
+  expect(() => messages.send("", 1, time)).toThrow("A topic must be");
   expect(messages.last).toBe(0);
 });
