@@ -5,7 +5,7 @@ import type { GroupRequest } from "../api/group-request.ts";
 import { jsonResponse } from "../api/respond.ts";
 import { type Resource, resource } from "../api/routes/resource.ts";
 import type { GroupRegistrar } from "../cluster/groups/registrar.ts";
-import { type Backup, lastOf } from "./archive.ts";
+import { type Backup, isWhole, lastOf } from "./archive.ts";
 import { permittedArchive } from "./open-archive.ts";
 import { readBackupPlan } from "./plan.ts";
 import { restoreGroup } from "./restore-route.ts";
@@ -33,9 +33,9 @@ async function makeBackup({ cluster, request, target }: GroupRequest): Promise<R
 }
 
 function backupJson(backup: Backup): object {
-  const { id, revision, timeMs, keys, content, bytes, after } = backup;
+  const { id, revision, timeMs, keys, content, bytes } = backup;
   const last = lastOf(backup);
   const until = { until: new Date(last.timeMs).toISOString(), until_revision: last.revision, until_keys: last.keys };
   const time = new Date(timeMs).toISOString();
-  return { id, time, revision, ...until, keys, content, bytes, complete: after === null };
+  return { id, time, revision, ...until, keys, content, bytes, complete: isWhole(backup) };
 }

@@ -69,6 +69,21 @@ export function lastOf(backup: Backup): Pick<Changes, "revision" | "timeMs" | "k
   return backup.changes.at(-1) ?? backup;
 }
 
+/** Whether the copy was finished, and the bucket still has all of its parts. */
+export function isWhole(backup: Backup): boolean {
+  return backup.after === null && missingPart(backup) === null;
+}
+
+/** The number of the first part that the bucket has lost. */
+function missingPart({ parts }: Backup): number | null {
+  const at = parts.findIndex((name, position) => !name.endsWith(partFile(position + 1)));
+  return at < 0 ? null : at + 1;
+}
+
+function partFile(number: number): string {
+  return `/keys-${String(number).padStart(partDigits, "0")}.ndjson.gz`;
+}
+
 /** A restore that may have been interrupted. */
 export interface Restored {
   /** The backup and the moment that it restores. */
@@ -151,9 +166,9 @@ export class Archive {
   }
 
   /** Throws an `ApiError` if a part of the copy is missing. */
-  requireParts({ id, parts }: Backup): void {
-    const missing = parts.findIndex((name, at) => name !== this.partName(id, at + 1));
-    if (missing >= 0) throw lost(this.partName(id, missing + 1));
+  requireParts(backup: Backup): void {
+    const missing = missingPart(backup);
+    if (missing !== null) throw lost(this.partName(backup.id, missing));
   }
 
   private async listAll(): Promise<readonly Backup[]> {
@@ -236,7 +251,7 @@ export class Archive {
   }
 
   private partName(id: string, number: number): string {
-    return `${this.folder}${id}/keys-${String(number).padStart(partDigits, "0")}.ndjson.gz`;
+    return `${this.folder}${id}${partFile(number)}`;
   }
 
   /** An object with keys never changes, so two calls can't mix their states in one backup. */

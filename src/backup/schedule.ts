@@ -9,7 +9,7 @@ import { groupTarget, systemTarget, type Target } from "../cluster/target.ts";
 import { type Env, systemGroup } from "../env.ts";
 import { encodeQuery } from "../kv/query-codec.ts";
 import type { MemberSpecification } from "../protocol/calls.ts";
-import { Archive, type Backup, lastOf } from "./archive.ts";
+import { Archive, type Backup, isWhole, lastOf } from "./archive.ts";
 import { completeCopy, newCopy } from "./copy.ts";
 import { readEpoch } from "./open-archive.ts";
 import { type BackupPlan, readBackupPlan } from "./plan.ts";
@@ -69,7 +69,7 @@ async function plannedGroups(cluster: ClusterClient, env: Env, names: readonly s
 /** Whether nothing has changed since the last backup. Does not wake an idle group. */
 async function isStored(cluster: ClusterClient, target: Target, archive: Archive): Promise<boolean> {
   const [newest] = await archive.list();
-  if (newest?.after !== null) return false;
+  if (newest === undefined || !isWhole(newest)) return false;
   const last = lastOf(newest);
   const isAt = async (member: MemberSpecification): Promise<boolean> => {
     const ask: Ask = (query) =>
@@ -91,7 +91,7 @@ async function awaitsRestore(cluster: ClusterClient, target: Target, archive: Ar
 
 /**
  * Returns a backup with the present state. Completes an interrupted copy, records what has changed since the newest copy,
- * and makes a new copy if one is due. Deletes backups that are no longer needed.
+ * and makes a new copy if one is due or has lost a part. Deletes backups that are no longer needed.
  */
 export async function backUp(
   cluster: ClusterClient,
@@ -104,7 +104,12 @@ export async function backUp(
   // The changes end at the revision of the next copy, so no state is between the two.
   const isRecorded = copied !== undefined && (await recordChanges(cluster, target, archive, copied, present));
   const changedKeys = copied?.changes.reduce((sum, changes) => sum + changes.changedKeys, 0) ?? 0;
-  if (!isRecorded || present.timeMs - copied.timeMs >= copyEveryDays * dayMs || changedKeys > maxChangedKeys) {
+  if (
+    !isRecorded ||
+    !isWhole(copied) ||
+    present.timeMs - copied.timeMs >= copyEveryDays * dayMs ||
+    changedKeys > maxChangedKeys
+  ) {
     const begins = copied !== undefined && !isRecorded && !(await hasState(askLeader(cluster, target), lastOf(copied)));
     await completeCopy(cluster, target, archive, await newCopy(archive, present, begins), present);
   }
@@ -141,7 +146,7 @@ async function newestCopy(
 /** The newest backup from before the time stays, because moments after the time need it. */
 function expired(backups: readonly Backup[], beforeMs: number): readonly Backup[] {
   const complete = backups.filter(({ after }) => after === null);
-  const oldest = complete.findIndex(({ timeMs }) => timeMs <= beforeMs);
+  const oldest = complete.findIndex((backup) => backup.timeMs <= beforeMs && isWhole(backup));
   const kept = new Set(oldest < 0 ? complete : complete.slice(0, oldest + 1));
   const [newest] = backups;
   return backups.filter((backup) => backup !== newest && !kept.has(backup));

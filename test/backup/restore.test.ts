@@ -323,6 +323,20 @@ test("former takes the backup of a group that is deleted and has no successor", 
   expect(await client.pairs("copy")).toEqual(["a=1"]);
 });
 
+test("a copy that has lost a part counts as incomplete, and the next backup makes a new one", async () => {
+  const { client, bucket } = await backedUp();
+  const [only] = (await bucket.list({ prefix: "default/", include: ["customMetadata"] })).objects.filter(({ key }) =>
+    key.includes("keys-"),
+  );
+  // The last of two parts, without the first.
+  const bytes = await (await bucket.get(only!.key))!.arrayBuffer();
+  await bucket.put(only!.key.replace("000001", "000002"), bytes, { customMetadata: only!.customMetadata! });
+  await bucket.delete([only!.key]);
+  expect(await (await client.get("/v1/backups")).json()).toMatchObject({ backups: [{ complete: false }] });
+  expect(await client.post("/v1/backups")).toMatchObject({ complete: true });
+  expect(await client.post("/v1/restore?into=copy")).toMatchObject({ verified: true });
+});
+
 test("a lost object of changes is refused, until the next backup replaces it", async () => {
   const { client, bucket } = await backedUp();
   for (const value of ["1", "2", "3"]) {
