@@ -289,6 +289,15 @@ describe.skipIf(process.platform !== "linux").concurrent("work under a lock", ()
     expect(runs()).toBe(false);
   });
 
+  test.skipIf(spawnSync("prlimit").status !== 0)("includes such a daemon under a nested lock", async () => {
+    const daemon = `sh -c 'trap "" TERM; setsid env -i ./worker n >/dev/null 2>&1 &'`;
+    const { result } = raftctl.start(`exec raftctl lock outer --ttl 3s -- raftctl lock inner -- ${daemon}`);
+    const runs = await workerOf("n");
+    await raft.revokeLease((await raft.lockHolder("outer"))?.lease ?? "");
+    expect((await result).code).toBe(125);
+    expect(runs()).toBe(false);
+  });
+
   test("ends if raftctl is killed after its guard", async () => {
     const { child } = raftctl.start("exec raftctl lock f --ttl 6s -- ./worker f");
     const runs = await workerOf("f");

@@ -6,6 +6,8 @@ import { listProcesses, type Process, startOf } from "./processes.ts";
 
 /** Has the ids of all works that a process belongs to, because locks can be nested. */
 export const workVariable = "RAFT_LOCK_WORK";
+/** Has the id of the work that a guard watches. */
+export const guardVariable = "RAFT_LOCK_GUARD";
 const pollMs = 25;
 /** Marks are far above any real limit, and fit into 31 bits. */
 const firstMark = 2 ** 30;
@@ -16,6 +18,8 @@ const firstMark = 2 ** 30;
  */
 export class Work {
   readonly mark: string;
+  /** With those of nested locks, whose marks replace this one. */
+  private readonly marks: Set<string>;
   private readonly id: string;
   private readonly owner: number;
   private readonly since: number;
@@ -33,7 +37,8 @@ export class Work {
    */
   constructor(id: string, owner: number) {
     this.id = id;
-    this.mark = String(firstMark + (Number.parseInt(id.slice(0, 8), 16) % firstMark));
+    this.mark = markOf(id);
+    this.marks = new Set([this.mark]);
     this.owner = owner;
     this.since = startOf(owner);
   }
@@ -56,6 +61,7 @@ export class Work {
       for (const { pid, parent, start } of all) if (parent === member) found.set(pid, start);
     }
     this.known = found;
+    if (this.learnMarks(all.filter(({ pid }) => found.has(pid)))) return this.scan();
     // The id of a session is free for others when its last process has ended.
     const hasSession = all.some(({ session }) => session === this.session);
     if (!hasSession && !this.hadSession) this.session = undefined;
@@ -83,12 +89,28 @@ export class Work {
     while (this.signal("SIGKILL")) await sleep(pollMs);
   }
 
+  /** The guard of a nested lock is a part of this work, and names its own. Returns whether a mark is new. */
+  private learnMarks(members: readonly Process[]): boolean {
+    const { size } = this.marks;
+    for (const { environment } of members) {
+      const id = guardedId.exec(environment())?.[1];
+      if (id !== undefined) this.marks.add(markOf(id));
+    }
+    return this.marks.size > size;
+  }
+
   private hasSign({ pid, session, start, environment, mark }: Process): boolean {
     // The owner has the mark while it starts the command.
     if (pid === this.owner) return false;
     if (pid === this.first || session === this.session || this.known.get(pid) === start) return true;
-    return environment().includes(this.id) || mark() === this.mark;
+    return environment().includes(this.id) || this.marks.has(mark());
   }
+}
+
+const guardedId = new RegExp(`(?:^|\\0)${guardVariable}=([\\da-f]{8})`);
+
+function markOf(id: string): string {
+  return String(firstMark + (Number.parseInt(id.slice(0, 8), 16) % firstMark));
 }
 
 /** False if the process has ended, or belongs to another user. */
