@@ -1,4 +1,4 @@
-/** What a command brings with it for the methods and the parts that it runs. */
+/** The context of a command, for the methods and the parts that it runs. */
 
 import { type Circumstances, decodeResult } from "./call-codec.ts";
 import { hasEarlierRelease } from "./class-state.ts";

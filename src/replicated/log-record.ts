@@ -1,4 +1,4 @@
-/** What the log stores of the commands of a replicated object: what they have changed, to be repeated on every node. */
+/** The log's record of a replicated object's command: its changes, which every node repeats. */
 
 import { ByteReader, ByteWriter, MalformedError } from "../bytes/records.ts";
 import type { Change } from "./tables/recorder.ts";

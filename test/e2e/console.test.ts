@@ -220,7 +220,7 @@ describe.skipIf(browserPath === undefined)("the console", () => {
       await put("contested", `before ${action}`);
       await page.getByText(`before ${action}`, { exact: true }).waitFor();
       await click(action);
-      await page.getByText("Somebody has changed this key meanwhile").waitFor();
+      await page.getByText("This key has changed in the meantime").waitFor();
       expect(await get("contested")).toBe(`before ${action}`);
       await click("Cancel");
     };

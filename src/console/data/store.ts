@@ -151,7 +151,7 @@ export async function overSeen(write: Promise<void>): Promise<void> {
     await write;
   } catch (error) {
     if (!(error instanceof RaftError && error.code === "precondition_failed")) throw error;
-    throw new Error("Somebody has changed this key meanwhile. Cancel, and look at it again.", { cause: error });
+    throw new Error("This key has changed in the meantime. Cancel, and open it again.", { cause: error });
   }
 }
 

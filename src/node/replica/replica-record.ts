@@ -1,4 +1,4 @@
-/** What a node stores about the comparison of its state with those of its peers. */
+/** The stored record of the comparisons of a node's state with those of its peers. */
 
 import type { Skip } from "./note.ts";
 

@@ -1,4 +1,4 @@
-/** What the Worker asks a node for, and what the node remembers of a connection while it hibernates. */
+/** The request for a live connection, which the node also keeps while it hibernates. */
 
 export interface LiveRequest {
   /** Names the connection to others. */

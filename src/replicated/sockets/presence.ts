@@ -1,4 +1,4 @@
-/** Who is connected to an object, on which of its nodes. */
+/** Tracks the clients that are connected to each node of an object. */
 
 import { type ByteReader, ByteWriter } from "../../bytes/records.ts";
 import type { Sql } from "../../state-machine.ts";

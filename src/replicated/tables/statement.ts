@@ -2,6 +2,7 @@
 
 import { isOwnName } from "../../node/snapshot/own-names.ts";
 import { type Token, tokensOf } from "../../sql/tokens.ts";
+import { BoundedMap } from "../../support/bounded-map.ts";
 
 export interface Statement {
   readonly text: string;
@@ -21,8 +22,7 @@ const kinds = new Map<string, Statement["kind"]>([
 ]);
 
 /** The texts of a class are few, unless it writes values into them. */
-const known = new Map<string, readonly Statement[]>();
-const maxKnownStatements = 1000;
+const known = new BoundedMap<string, readonly Statement[]>(1000);
 const maxKnownLength = 2000;
 
 /** Returns one statement at least. */
@@ -30,7 +30,6 @@ export function readStatements(text: string): readonly Statement[] {
   const before = known.get(text);
   if (before !== undefined) return before;
   const found = divide(text);
-  if (known.size >= maxKnownStatements) known.clear();
   if (text.length <= maxKnownLength) known.set(text, found);
   return found;
 }

@@ -6,6 +6,7 @@ import { listed, quoted, type SchemaEntry } from "../../node/snapshot/table-shap
 import { simpleConfiguration } from "../../raft/configuration.ts";
 import { folded, tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
+import { BoundedMap } from "../../support/bounded-map.ts";
 import { isStorageFailure } from "../replicated-class.ts";
 import type { RowCapture } from "./row-capture.ts";
 import type { Statement } from "./statement.ts";
@@ -13,8 +14,7 @@ import type { Runner } from "../steps.ts";
 import { optionOf, refuseShadowNames, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
 
 /** All objects of a class have the same definitions, so an isolate rehearses them once. */
-const rehearsed = new Set<string>();
-const maxRehearsed = 100;
+const rehearsed = new BoundedMap<string, true>(100);
 /** Of larger tables only the first rows are copied. */
 const rehearsedBytes = 1_000_000;
 
@@ -35,8 +35,7 @@ export function requireCopies(sql: Sql, capture: RowCapture, runner: Runner): vo
     if (isStorageFailure(error)) throw error;
     throw new Error(`The tables can't be copied to other nodes: ${String(error)}`, { cause: error });
   }
-  if (rehearsed.size >= maxRehearsed) rehearsed.clear();
-  rehearsed.add(definitions);
+  rehearsed.set(definitions, true);
 }
 
 /** Sends a real snapshot from this node to itself. */
