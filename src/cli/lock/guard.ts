@@ -6,7 +6,7 @@ import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { elapsedMs, now, killGraceMs, type Term, tickMs, untilKillMs, untilLossMs } from "./term.ts";
-import { guardVariable, Work } from "./work.ts";
+import { guardVariable, markOf, Work } from "./work.ts";
 
 /** A line on the standard input of the guard. The input ends when raftctl does. */
 export interface Report {
@@ -60,7 +60,7 @@ function spawnGuard(id: string): GuardProcess {
   const words = [...process.execArgv, process.argv[1] ?? "", guardCommand, id, String(process.pid)];
   const child = spawn(process.execPath, words, {
     stdio: ["pipe", "pipe", "ignore"],
-    env: { ...process.env, [guardVariable]: id },
+    env: { ...process.env, [guardVariable]: markOf(id) },
     detached: true,
     windowsHide: true,
   });

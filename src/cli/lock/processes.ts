@@ -37,7 +37,7 @@ export function startOf(pid: number): number {
  * environment. Without `prlimit` of util-linux, the processes get no mark.
  */
 export function withMark<Result>(mark: string, start: () => Result): Result {
-  const before = markOf("self");
+  const before = markIn("self");
   const set = (limit: string): void => {
     if (before !== "") spawnSync("prlimit", ["--pid", String(process.pid), `--locks=${limit}:`], { stdio: "ignore" });
   };
@@ -49,7 +49,7 @@ export function withMark<Result>(mark: string, start: () => Result): Result {
   }
 }
 
-function markOf(name: string): string {
+function markIn(name: string): string {
   return /^Max file locks +(\S+)/m.exec(read(`/proc/${name}/limits`))?.[1] ?? "";
 }
 
@@ -63,7 +63,7 @@ function fromProc(since: number): Process[] | undefined {
     if (state === "X" || (state === "Z" && fields[threadsField] === "1")) return [];
     const isOlder = Number(start) < since;
     const environment = (): string => (isOlder ? "" : read(`/proc/${name}/environ`));
-    const mark = (): string => (isOlder ? "" : markOf(name));
+    const mark = (): string => (isOlder ? "" : markIn(name));
     return [{ pid: Number(name), parent: Number(parent), session: Number(session), start, environment, mark }];
   });
 }

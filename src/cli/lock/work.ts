@@ -6,7 +6,7 @@ import { listProcesses, type Process, startOf } from "./processes.ts";
 
 /** Has the ids of all works that a process belongs to, because locks can be nested. */
 export const workVariable = "RAFT_LOCK_WORK";
-/** Has the id of the work that a guard watches. */
+/** Has the mark of the work that a guard watches. With its id, the guard would count as a part of that work. */
 export const guardVariable = "RAFT_LOCK_GUARD";
 const pollMs = 25;
 /** Marks are far above any real limit, and fit into 31 bits. */
@@ -93,8 +93,8 @@ export class Work {
   private learnMarks(members: readonly Process[]): boolean {
     const { size } = this.marks;
     for (const { environment } of members) {
-      const id = guardedId.exec(environment())?.[1];
-      if (id !== undefined) this.marks.add(markOf(id));
+      const mark = guardedMark.exec(environment())?.[1];
+      if (mark !== undefined) this.marks.add(mark);
     }
     return this.marks.size > size;
   }
@@ -107,9 +107,9 @@ export class Work {
   }
 }
 
-const guardedId = new RegExp(`(?:^|\\0)${guardVariable}=([\\da-f]{8})`);
+const guardedMark = new RegExp(`(?:^|\\0)${guardVariable}=(\\d+)`);
 
-function markOf(id: string): string {
+export function markOf(id: string): string {
   return String(firstMark + (Number.parseInt(id.slice(0, 8), 16) % firstMark));
 }
 
