@@ -115,7 +115,10 @@ export class SystemRestore {
       .map((entry) => {
         const { key, value } = entry;
         const record = value !== null && latin1FromBytes(key).startsWith(tokenPrefix) ? decodeRecord(value) : undefined;
-        const lost = record?.groups.filter((group) => this.wasDeletedSince(group)) ?? [];
+        // A deletion that was unfinished at the backup had not taken the name from its tokens, and would spare restored ones.
+        const isLost = (group: string): boolean =>
+          Boolean(this.saved.get(group)?.deleted) || this.wasDeletedSince(group);
+        const lost = record?.groups.filter(isLost) ?? [];
         if (record === undefined || lost.length === 0) return entry;
         return { ...entry, value: encodeJson(lost.reduce(withoutGroup, record)) };
       });

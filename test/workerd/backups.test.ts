@@ -279,6 +279,17 @@ describe("a restore of the system group", () => {
     expect((await call("PUT", "groups/never-had/kv/order", "paid")).status).toBe(201);
   });
 
+  test("takes the name of a group from its tokens if the backup calls it deleted", async () => {
+    const request = JSON.stringify({ name: "former", role: "writer", groups: ["half-deleted", "other"] });
+    const { id } = (await (await call("POST", "../../tokens", request)).json()) as { id: string };
+    const lines = [
+      { key: "groups/deleted/half-deleted", value: '{"epoch":0}' },
+      { key: `tokens/${id}`, value: await (await call("GET", `kv/tokens/${id}`)).text() },
+    ];
+    expect((await call("POST", "import", lines.map((line) => JSON.stringify(line)).join("\n"))).status).toBe(200);
+    expect(await (await call("GET", `kv/tokens/${id}`)).json()).toMatchObject({ groups: ["other"] });
+  });
+
   test("may be followed by recreate=true, which keeps a group that the directory calls deleted", async () => {
     await remove("living");
     await recreate("living");
