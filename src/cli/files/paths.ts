@@ -64,8 +64,22 @@ async function writeNamed(path: string, chunks: Chunks, mode: number): Promise<v
     const options = { flags: "wx", mode: present === undefined ? mode : privateMode, flush: true };
     await pipeline(chunks, fs.createWriteStream(draft, options));
     if (isBeside && replaces(draft, target, present)) return;
-    await pipeline(fs.createReadStream(draft), fs.createWriteStream(target, { flush: true }));
+    overwrite(target, draft);
   });
+}
+
+/** Synchronous, so that no signal handler can end the process while the file has neither its old content nor the new one. */
+function overwrite(target: string, draft: string): void {
+  const [from, to] = [fs.openSync(draft, "r"), fs.openSync(target, "w")];
+  try {
+    const buffer = new Uint8Array(1024 * 1024);
+    for (let read = fs.readSync(from, buffer); read > 0; read = fs.readSync(from, buffer)) {
+      fs.writeFileSync(to, buffer.subarray(0, read));
+    }
+    fs.fsyncSync(to);
+  } finally {
+    for (const descriptor of [from, to]) fs.closeSync(descriptor);
+  }
 }
 
 /** Returns the status of the path. Throws if `cp` would not write there. */

@@ -28,7 +28,9 @@ export function readTable(text: string, choices: FileChoices): FileRecord[] {
   const { rows, error } = parseTable(body, reading.separator, skippedLines);
   if (error !== undefined) throw error;
   const columns = choices.header === false ? { ...reading.columns, names: numbersOf(rows) } : reading.columns;
-  const records = rows.slice(reading.first).filter(({ cells }) => cells.some((cell) => cell.trim() !== ""));
+  // An export can have a key that is only white space.
+  const isFull = (cell: string): boolean => (columns.isExport ? cell : cell.trim()) !== "";
+  const records = rows.slice(reading.first).filter(({ cells }) => cells.some(isFull));
   const data = choices.header === false ? records : records.filter((row) => !isSkippedHeader(row, columns, choices));
   const found = data.flatMap((row) => recordOf(row, columns, choices));
   if (!columns.isExport) warnOfNotes(found, choices);
