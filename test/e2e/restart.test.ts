@@ -4,8 +4,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { readDeployment } from "../../scripts/lib/deployment.ts";
 import { type LocalCluster, startLocalCluster } from "../../scripts/lib/local-cluster.ts";
 import { Leaderships } from "../smoke/leaderships.ts";
+
+const { laptop } = readDeployment().variables["RAFT_TIMINGS"] as { laptop: object };
 
 let statePath: string;
 let cluster: LocalCluster;
@@ -16,6 +19,8 @@ beforeAll(async () => {
   cluster = await startLocalCluster({
     statePath,
     entry: "test/support/worker.ts",
+    // A group that has become idle before the crash has no alarms, and rightly elects no leader.
+    variables: { RAFT_TIMINGS: { laptop: { ...laptop, idleAfterMs: 600_000 } } },
     onLog: (line) => leaderships.see(line),
   });
   await cluster.untilReady(30_000);

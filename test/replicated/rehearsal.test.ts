@@ -61,7 +61,7 @@ test.each(["field", "variable", "memory"])("%s() differs, is named, and has no e
   const one = node();
   const result = one.apply(write(method));
   expect(result).toMatchObject({
-    error: { message: expect.stringContaining(`${method}() does not do the same`) as string },
+    error: { message: expect.stringContaining(`${method}() is not deterministic`) as string },
   });
   expect(notesOf(one)).toEqual([]);
 });

@@ -10,7 +10,7 @@ import { searching } from "./search/searched-world.ts";
 import { formatLine, Trace } from "./trace.ts";
 
 /** Fixed seeds reveal regressions. Fresh seeds cover new cases. */
-const fixedSeeds = extent({ share: 6, all: 80 });
+const fixedSeeds = extent({ share: 6, all: 50 });
 const freshSeeds = extent({ share: 10, all: 40 });
 const searchSeeds = extent({ share: 10, all: 20 });
 

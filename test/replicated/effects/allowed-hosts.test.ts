@@ -35,5 +35,5 @@ const longAddresses = ["[fd00::1]", "[::ffff:10.0.0.1]", "[fe80::1]"];
 const names = ["intranet", "db.internal", "db.internal.", "printer.local", "a.localhost"];
 test.each([...addresses, ...longAddresses, ...names])("%s stays out, whatever the deployment lists", (name) => {
   const { host } = new URL(`https://${name}/`);
-  expect(hostRefusal(`https://${name}/`, [name, host])).toContain("no public host name");
+  expect(hostRefusal(`https://${name}/`, [name, host])).toContain("not a public host name");
 });
