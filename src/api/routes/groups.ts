@@ -85,15 +85,16 @@ async function putGroup(
   const { nodes, changeSettings } = await readGroup(request);
   // The body may have taken long.
   await authorized(target, async (access) => administered({ ...target, access }));
+  // The deletion may have ended early, or an earlier release may have made it.
+  const removal = again ? await removeFromTokens(cluster, tokens, target) : null;
   if (again) {
-    // The deletion may have ended early, or an earlier release may have made it.
-    const removal = await removeFromTokens(cluster, tokens, target);
     await authorized(target, () => Promise.resolve());
     if (removal !== null) await outwaitFormerAccess(cluster, target, removal.lastKey);
   }
   const deadline = new Deadline(target.timeoutMs);
   const timed = (): Target => ({ ...target, timeoutMs: deadline.timeoutMs });
-  if (target.group !== systemGroup) await createGroup(cluster, target, again);
+  // After a deletion that has come meanwhile, tokens still name the group. This call gets 410, and its repetition removes them.
+  if (target.group !== systemGroup) await createGroup(cluster, target, removal !== null);
   const { status } = await cluster.leaderStatus(timed());
   const before = status.settings ?? {};
   const settings = changeSettings(before);
