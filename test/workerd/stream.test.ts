@@ -1,11 +1,12 @@
 /** Tests streams of commands to real nodes: order, sessions, hibernation, and leaders that change. */
 
-import { evictDurableObject, reset } from "cloudflare:test";
+import { evictDurableObject, reset, runInDurableObject } from "cloudflare:test";
 import { afterEach, describe, expect, test } from "vitest";
 import { maxOpenCommands } from "../../src/protocol/stream.ts";
 import { type ClientSocket, writeAll } from "../support/stream-writer.ts";
 import { ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";
+import type { KeyValueNode } from "./faulty-node.ts";
 import { brisk, calm, eventually, TestGroup } from "./test-group.ts";
 import { TestSocket } from "./test-socket.ts";
 
@@ -131,12 +132,22 @@ describe("a stream ends", () => {
   });
 
   test("with 1008 when it has too many unanswered commands, after it has answered the others", async () => {
-    const { client } = await group();
+    const { group: nodes, client } = await group({ ...calm, electionMinMs: 3000, electionMaxMs: 4000 });
+    const leader = await nodes.leader();
     const socket = await openStream(client);
     const lines = (count: number): string =>
       Array.from({ length: count }, () => '{"increment":{"key":"n"}}').join("\n");
+    // Nothing is committed until the leader has seen both messages. Otherwise it could answer the first before the second arrives.
+    for (const id of nodes.followers(leader)) faults.silent.add(nodes.object(id));
     socket.send(lines(maxOpenCommands));
     socket.send(lines(1));
+    await eventually("the second message", () =>
+      runInDurableObject(nodes.stub(leader.id), (instance) => {
+        const [stream] = (instance as KeyValueNode)["commands"]["streams"].values();
+        return stream?.["end"] ?? null;
+      }),
+    );
+    faults.silent.clear();
     expect(await socket.end()).toBe(1008);
     expect(socket.messages.flatMap(linesOf)).toHaveLength(maxOpenCommands);
     expect(await client.call("GET", "kv/n?format=json")).toMatchObject({ body: { value: String(maxOpenCommands) } });
