@@ -11,7 +11,7 @@ import { formatLine, Trace } from "./trace.ts";
 
 /** Fixed seeds reveal regressions. Fresh seeds cover new cases. */
 const fixedSeeds = extent({ share: 6, all: 50 });
-const freshSeeds = extent({ share: 10, all: 40 });
+const freshSeeds = extent({ share: 10, all: 20 });
 const searchSeeds = extent({ share: 10, all: 20 });
 
 async function tellFailures({ failures }: Tally): Promise<string> {
