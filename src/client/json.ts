@@ -24,7 +24,7 @@ export function jsonText(value: unknown, replacer?: typeof checkOpaque): string 
 /** A replacer for the caller's own values. `JSON.stringify` writes `{}` for a promise, a map, a set and their like. */
 export function checkOpaque(name: string, value: unknown): unknown {
   if (isObject(value) && Symbol.toStringTag in value && Object.keys(value).length === 0) {
-    // Nothing of the whole value would be stored. A field may be a cache that nobody wants to store.
+    // Nothing of the whole value would be stored. A field may be a cache that need not be stored.
     if (name === "") throw new TypeError("unknown JSON");
     warn("A promise, map or set is stored as {}.");
   }

@@ -4,7 +4,7 @@ import type { ComponentChildren, TargetedInputEvent, VNode } from "preact";
 import { useEffect, useId, useRef, useState } from "preact/hooks";
 import { sentenceOf } from "./session.ts";
 
-/** Shows an error, or nothing if there is none. */
+/** Shows the error, if any. */
 export function Problem({
   error,
   retry,

@@ -1,4 +1,4 @@
-/** Records who sent a request and what it did, for its route, its error and the audit log. */
+/** Records the caller of a request and its actions, for its route, its error and the audit log. */
 
 import { type Access, hasGroup } from "../../cluster/access/access.ts";
 import { authorOf, logAccess } from "../../cluster/access/log.ts";

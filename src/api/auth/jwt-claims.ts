@@ -1,4 +1,4 @@
-/** Reads the claims of a JSON Web Token: who holds it, and whether it has the claim and value of a rule. */
+/** Reads the claims of a JSON Web Token: its holder's name, and whether it matches a rule. */
 
 import { digestOf } from "../../cluster/tokens/secret.ts";
 import { isObject } from "../../protocol/json.ts";

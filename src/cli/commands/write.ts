@@ -176,7 +176,7 @@ export function addWriteCommands(program: Command): void {
     });
 }
 
-/** Undoes a `take` whose value has reached nobody. Returns the outcome for the user. */
+/** Undoes a `take` whose value could not be delivered. Returns the outcome for the user. */
 async function putBack(entry: Entry, store: Store): Promise<string> {
   try {
     await store.putBack(entry);

@@ -162,7 +162,7 @@ export class LeaderSearch {
   }
 
   /**
-   * Asks all nodes for the leader, and returns the first one named. If there is none, or only the one that has just failed,
+   * Asks all nodes for the leader, and returns the first one named. If no node names one, or only the one that has just failed,
    * it requests an election, because the nodes of a quiescent group do not notice a failure.
    *
    * This costs a write only time. If the write went to a random node instead, its outcome would be unknown if that node were
@@ -365,7 +365,7 @@ export function askForLeader(
       if (attempt.kind === "refusal" && attempt.refusal.code === "deleted") deletions += 1;
       overloaded ||= attempt.kind === "overloaded";
       const leader = nodes.knownLeader(target);
-      // If a majority of the voters knows no leader, there is none, or it will be known in a moment. Learners do not count:
+      // If a majority of the voters knows no leader, no node leads, or one was only just elected. Learners do not count:
       // only a voter can start an election.
       const isKnownToNone = answered.filter(isVoter).length * 2 > voters;
       const isUseful = leader?.id !== suspect || answered.some((other) => isVoter(other) && other.id !== suspect);
@@ -373,7 +373,7 @@ export function askForLeader(
       const isOver = isKnownToNone || isGone || answered.length + failures === asked;
       if (failures === asked || isGone) nodes.view(target).forgetMembers();
       if (!isOver && !(leader !== undefined && isUseful)) return;
-      // A new group of the same name begins on the nodes in wrangler.toml, so only they know that there is none.
+      // A new group of the same name begins on the nodes in wrangler.toml, so only they can rule it out.
       const isDeleted = isGone && leader === undefined && members === target.members;
       const failure = answered.length > 0 ? "no_leader" : "unavailable";
       resolve({ leader, failure: isDeleted ? "group_deleted" : failure, overloaded, answered });

@@ -11,7 +11,7 @@ export const maxStatusMs = 1000;
 
 export interface MemberReport {
   readonly member: MemberSpecification;
-  /** The node's status, or the reason why there is none. */
+  /** The node's status, or the reason why it is missing. */
   readonly report: GroupStatus | { readonly reason: string };
 }
 
