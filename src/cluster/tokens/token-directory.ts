@@ -50,7 +50,7 @@ const readRecord: ReadRecord<Known> = async (cluster, target, id) => {
 };
 
 function wrongToken(): ApiError {
-  return new ApiError("unauthorized", "This token is invalid, revoked or expired.");
+  return new ApiError("unauthorized", "This token is wrong, revoked or expired.");
 }
 
 function refused(id: string, { name }: TokenRecord, reason: string): ApiError {
