@@ -2,34 +2,17 @@
 
 import { describe, expect, test } from "vitest";
 import { createApp } from "../../src/app.ts";
-import { resources } from "../../src/api/openapi/document.ts";
-import {
-  type Method,
-  type OperationDescription,
-  queryOf,
-  type ResourceDescription,
-} from "../../src/api/openapi/schema.ts";
+import { operations, resources } from "../../src/api/openapi/document.ts";
+import { queryOf } from "../../src/api/openapi/schema.ts";
 import { type ErrorBody, TestClient } from "./client.ts";
-
-interface Described {
-  readonly method: string;
-  /** As a client would call it. */
-  readonly path: string;
-  readonly operation: OperationDescription;
-  readonly resource: ResourceDescription;
-}
 
 const groups = ["/v1", "/v1/groups/g1"];
 const bases = { root: [""], group: groups, both: ["", ...groups] } as const;
 
-const described: readonly Described[] = resources.flatMap((resource) =>
-  Object.entries(resource.paths).flatMap(([path, methods]) =>
-    (Object.entries(methods) as [Method, OperationDescription][]).flatMap(([method, operation]) =>
-      bases[resource.scope ?? "group"].map((base) => {
-        return { method: method.toUpperCase(), path: base + path.replaceAll(/\{\w+\}/g, "x1"), operation, resource };
-      }),
-    ),
-  ),
+const described = operations.flatMap((operation) =>
+  bases[operation.resource.scope ?? "group"].map((base) => {
+    return { method: operation.method, path: base + operation.path.replaceAll(/\{\w+\}/g, "x1"), operation };
+  }),
 );
 
 /** etcd's API is described by etcd, and `ALL` says which methods an address has, or which callers may use it. */
@@ -103,18 +86,14 @@ describe("the document", () => {
   });
 
   test("has unique operation ids, paths and schemas", () => {
-    const ids = resources.flatMap(({ paths }) => Object.values(paths).flatMap((path) => Object.values(path)));
-    expect(new Set(ids.map(({ id }) => id)).size).toBe(ids.length);
-    const addresses = resources.flatMap(({ paths }) => Object.keys(paths));
-    expect(new Set(addresses).size).toBe(addresses.length);
+    expect(new Set(operations.map(({ id }) => id)).size).toBe(operations.length);
+    expect(new Set(operations.map(nameOf)).size).toBe(operations.length);
     const schemas = resources.flatMap(({ schemas: named = {} }) => Object.keys(named));
     expect(new Set(schemas).size).toBe(schemas.length);
   });
 
   test("describes every path of a resource", async () => {
     const { paths } = await load();
-    expect(Object.keys(paths).toSorted()).toEqual(
-      [...new Set(resources.flatMap((resource) => Object.keys(resource.paths)))].toSorted(),
-    );
+    expect(Object.keys(paths).toSorted()).toEqual([...new Set(operations.map(({ path }) => path))].toSorted());
   });
 });

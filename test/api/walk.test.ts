@@ -2,7 +2,7 @@
 
 import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import { resources } from "../../src/api/openapi/document.ts";
+import { operations } from "../../src/api/openapi/document.ts";
 import { type Env, systemGroup } from "../../src/env.ts";
 import { methods } from "../../src/etcd/methods.ts";
 import { internalPath } from "../../src/protocol/calls.ts";
@@ -173,19 +173,15 @@ const places: Readonly<Record<string, string>> = {
   group: "default",
 };
 
-const routes: readonly Route[] = resources.flatMap(({ scope, paths }) =>
-  Object.entries(paths).flatMap(([template, described]) =>
-    Object.entries(described).flatMap(([method, { id }]): Route[] => {
-      const sample = samples[id];
-      if (sample === undefined) throw new Error(`${id} needs a sample: who may use it?`);
-      const path = template.replaceAll(/\{(\w+)\}/g, (_, name: string) => places[name] ?? "x");
-      const full = path + (sample.query === undefined ? "" : `?${sample.query}`);
-      const bases = scope === "root" ? [""] : ["/v1", "/v1/groups/default"];
-      const isOfGroup = scope !== "root";
-      return bases.map((base) => ({ ...sample, method: method.toUpperCase(), path: base + full, isOfGroup }));
-    }),
-  ),
-);
+const routes: readonly Route[] = operations.flatMap(({ id, method, path: template, resource: { scope } }): Route[] => {
+  const sample = samples[id];
+  if (sample === undefined) throw new Error(`${id} needs a sample: who may use it?`);
+  const path = template.replaceAll(/\{(\w+)\}/g, (_, name: string) => places[name] ?? "x");
+  const full = path + (sample.query === undefined ? "" : `?${sample.query}`);
+  const bases = scope === "root" ? [""] : ["/v1", "/v1/groups/default"];
+  const isOfGroup = scope !== "root";
+  return bases.map((base) => ({ ...sample, method, path: base + full, isOfGroup }));
+});
 
 const etcdRoutes: readonly Route[] = [...methods.keys()].flatMap((name) => {
   const sample = etcdSamples[name];

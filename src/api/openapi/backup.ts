@@ -2,17 +2,18 @@
 
 import {
   answer,
-  idempotencyErrors,
+  described,
+  flag,
   idempotencyHeaders,
   listOf,
   nullable,
   objectOf,
+  ok,
   oneOf,
   optional,
   type ResourceDescription,
-  type Schema,
-  schemaOf,
   text,
+  textThat,
   truth,
   whole,
 } from "./schema.ts";
@@ -33,12 +34,10 @@ const backup = {
 };
 const counts = { created: whole, replaced: whole, skipped: whole, expired: whole };
 
-const errors = ["invalid_body", "invalid_header", "store_full", "too_many_leases", ...idempotencyErrors] as const;
+const ifAbsent = flag("`true`: leaves existing keys as they are.");
+const former = flag("`true`: the backups of deleted groups that had this name.");
 
-const ifAbsent = { description: "`true`: leaves existing keys as they are.", schema: truth };
-const former = { description: "`true`: the backups of deleted groups that had this name.", schema: truth };
-
-const schemas: Readonly<Record<string, Schema>> = {
+const schemas = {
   Backup: objectOf(backup),
   Restored: objectOf({
     backup: text,
@@ -68,77 +67,69 @@ export const backupDescription: ResourceDescription = {
   name: "backups",
   description: "Exports, imports, and backups in the bucket of the deployment.",
   schemas,
-  paths: {
-    "/export": {
-      get: {
-        id: "exportKeys",
-        summary: "Returns all keys at one revision, as one JSON object per line.",
-        description: "The last line has `end` if the export is complete, and otherwise `error`.",
-        query: {
-          prefix: { description: "Only keys with this prefix." },
-          revision: { description: "The keys at this revision. Default: the latest.", schema: whole },
-          summary: { description: "`true`: only the first and the last line.", schema: truth },
-        },
-        answers: { 200: { description: "The keys.", content: lines("One JSON object per line.") } },
-        errors: ["compacted", "future_revision"],
+  operations: {
+    "GET /export": {
+      id: "exportKeys",
+      summary: "Returns all keys at one revision, as one JSON object per line.",
+      description: "The last line has `end` if the export is complete, and otherwise `error`.",
+      query: {
+        prefix: textThat("Only keys with this prefix."),
+        revision: described(whole, "The keys at this revision. Default: the latest."),
+        summary: flag("`true`: only the first and the last line."),
       },
+      answers: { 200: { description: "The keys.", content: lines("One JSON object per line.") } },
+      errors: ["compacted", "future_revision"],
     },
-    "/import": {
-      post: {
-        id: "importKeys",
-        summary: "Writes the keys of an export, or of a dump of Workers KV, Consul or etcd.",
-        description: "With an `Idempotency-Key`, a repeated request continues where the earlier one stopped.",
-        query: {
-          prefix: { description: "The prefix of the new keys, in place of the one that the export selected." },
-          if_absent: ifAbsent,
-          dry_run: { description: "`true`: checks everything and writes nothing.", schema: truth },
-          lease_ttl: { description: "Time to live of leases whose dump does not say it, as in etcd's." },
-          accept_loss: { description: "`true`: imports a dump that shows signs of loss.", schema: truth },
-        },
-        headers: idempotencyHeaders,
-        body: { required: true, content: lines("An export or a dump.") },
-        answers: { 200: answer("What became of the keys.", "Import") },
-        errors: ["session_expired", ...errors, "too_large", "unsupported_encoding"],
+    "POST /import": {
+      id: "importKeys",
+      summary: "Writes the keys of an export, or of a dump of Workers KV, Consul or etcd.",
+      description: "With an `Idempotency-Key`, a repeated request continues where the earlier one stopped.",
+      query: {
+        prefix: textThat("The prefix of the new keys, in place of the one that the export selected."),
+        if_absent: ifAbsent,
+        dry_run: flag("`true`: checks everything and writes nothing."),
+        lease_ttl: textThat("Time to live of leases whose dump does not say it, as in etcd's."),
+        accept_loss: flag("`true`: imports a dump that shows signs of loss."),
       },
+      headers: idempotencyHeaders,
+      body: { required: true, content: lines("An export or a dump.") },
+      answers: ok("What became of the keys.", "Import"),
+      errors: ["store_full", "too_many_leases"],
     },
-    "/backups": {
-      get: {
-        id: "listBackups",
-        summary: "Lists the backups of the group, the newest first.",
-        query: { former },
-        answers: { 200: answer("The backups.", objectOf({ backups: listOf(schemaOf("Backup")) })) },
-      },
-      post: {
-        id: "makeBackup",
-        summary: "Backs up what has changed in the group, and all keys if that is due.",
-        answers: { 201: answer("The backup is complete.", "Backup") },
-      },
+    "GET /backups": {
+      id: "listBackups",
+      summary: "Lists the backups of the group, the newest first.",
+      query: { former },
+      answers: ok("The backups.", objectOf({ backups: listOf("Backup") })),
     },
-    "/restore": {
-      post: {
-        id: "restore",
-        summary: "Writes a backup of the group to a group, and compares the two.",
-        description: "With an `Idempotency-Key`, a repeated request continues where the earlier one stopped.",
-        query: {
-          into: { description: "The group to write to, best a new one.", required: true },
-          time: { description: "Restores the state at this time, in RFC 3339." },
-          revision: { description: "Restores the state at this revision.", schema: whole },
-          only: { description: "Only keys with this prefix." },
-          prefix: { description: "The prefix of the new keys, in place of `only`." },
-          exact: { description: "`true`: deletes the keys below the prefix that the state lacks.", schema: truth },
-          allow_empty: { description: "`true`: lets `exact` delete keys if the state has none.", schema: truth },
-          lease_ttl: { description: "Time to live of leases whose backup does not say it." },
-          former,
-          if_absent: ifAbsent,
-          dry_run: { description: "`true`: checks the backup and writes nothing.", schema: truth },
-        },
-        headers: {
-          ...idempotencyHeaders,
-          Accept: { description: "`text/event-stream` returns a stream that ends with `restored` or `failure`." },
-        },
-        answers: { 200: answer("What became of the keys.", "Restored") },
-        errors: ["not_found", "not_confirmed", ...errors],
+    "POST /backups": {
+      id: "makeBackup",
+      summary: "Backs up what has changed in the group, and all keys if that is due.",
+      answers: { 201: answer("The backup is complete.", "Backup") },
+    },
+    "POST /restore": {
+      id: "restore",
+      summary: "Writes a backup of the group to a group, and compares the two.",
+      description: "With an `Idempotency-Key`, a repeated request continues where the earlier one stopped.",
+      query: {
+        into: { ...textThat("The group to write to, best a new one."), required: true },
+        time: textThat("Restores the state at this time, in RFC 3339."),
+        revision: described(whole, "Restores the state at this revision."),
+        only: textThat("Only keys with this prefix."),
+        prefix: textThat("The prefix of the new keys, in place of `only`."),
+        exact: flag("`true`: deletes the keys below the prefix that the state lacks."),
+        allow_empty: flag("`true`: lets `exact` delete keys if the state has none."),
+        lease_ttl: textThat("Time to live of leases whose backup does not say it."),
+        former,
+        if_absent: ifAbsent,
+        dry_run: flag("`true`: checks the backup and writes nothing."),
       },
+      headers: {
+        ...idempotencyHeaders,
+        Accept: textThat("`text/event-stream` returns a stream that ends with `restored` or `failure`."),
+      },
+      answers: ok("What became of the keys.", "Restored"),
+      errors: ["not_found", "not_confirmed", "invalid_body", "store_full", "too_many_leases"],
     },
   },
 };

@@ -1,34 +1,34 @@
-/** Describes the administration of groups, their members and their nodes for the OpenAPI document. */
+/** Describes the administration of groups, their members and their nodes, and the probes, for the OpenAPI document. */
 
-import type { ErrorCode } from "../../cluster/errors.ts";
 import {
   answer,
   consistencyParameter,
+  described,
   either,
-  json,
+  flag,
+  jsonBody,
   listOf,
   nullable,
   objectOf,
+  ok,
   oneOf,
   type OperationDescription,
   optional,
-  type ParameterDescriptions,
   type ResourceDescription,
-  type Schema,
-  schemaOf,
   text,
+  textThat,
   truth,
   whole,
 } from "./schema.ts";
 
-const forceParameter: ParameterDescriptions = {
-  force: { description: "`true` overrides refusals that are only warnings.", schema: truth },
+const forceParameter = {
+  force: flag("`true` overrides refusals that are only warnings."),
 };
 
 const role = oneOf("voter", "learner");
 const newMember = { id: text, "role?": role, "location_hint?": text };
 
-const clusterSchemas: Readonly<Record<string, Schema>> = {
+const clusterSchemas = {
   Cluster: objectOf({
     group: text,
     quiescent: truth,
@@ -37,12 +37,12 @@ const clusterSchemas: Readonly<Record<string, Schema>> = {
     commit_index: nullable(whole),
     joint: truth,
     group_id: nullable(text),
-    nodes: listOf(schemaOf("Node")),
+    nodes: listOf("Node"),
   }),
-  Node: {
-    ...objectOf({ id: text, member: role, location_hint: nullable(text), reachable: truth }),
-    description: "Reachable nodes have more fields: see docs/api.md.",
-  },
+  Node: described(
+    objectOf({ id: text, member: role, location_hint: nullable(text), reachable: truth }),
+    "Reachable nodes have more fields: see docs/api.md.",
+  ),
   Leadership: objectOf({ group: text, leader: text, term: whole }),
   SkippedEntry: objectOf({ group: text, entry: whole, "through?": whole, nodes: listOf(text) }),
   Recovery: objectOf({
@@ -59,58 +59,50 @@ export const clusterDescription: ResourceDescription = {
   name: "cluster",
   description: "The nodes of a group and their leader.",
   schemas: clusterSchemas,
-  paths: {
-    "/cluster": {
-      get: {
-        id: "describeCluster",
-        summary: "Shows the status of every node.",
-        answers: { 200: answer("Includes nodes that are unreachable.", "Cluster") },
-      },
+  operations: {
+    "GET /cluster": {
+      id: "describeCluster",
+      summary: "Shows the status of every node.",
+      answers: ok("Includes nodes that are unreachable.", "Cluster"),
     },
-    "/cluster/transfer": {
-      post: {
-        id: "transferLeadership",
-        summary: "Transfers leadership to another voter.",
-        body: {
-          required: false,
-          content: json({ ...objectOf({ "to?": text }), description: "`to` defaults to the most up-to-date voter." }),
-        },
-        answers: { 200: answer("The new leader.", "Leadership") },
-        errors: ["invalid_body", "unknown_node", "not_a_voter", "change_pending", "transferring", "transfer_failed"],
+    "POST /cluster/transfer": {
+      id: "transferLeadership",
+      summary: "Transfers leadership to another voter.",
+      body: {
+        ...jsonBody(described(objectOf({ "to?": text }), "`to` defaults to the most up-to-date voter.")),
+        required: false,
       },
+      answers: ok("The new leader.", "Leadership"),
+      errors: ["unknown_node", "not_a_voter", "change_pending", "transferring", "transfer_failed"],
     },
-    "/cluster/skip": {
-      post: {
-        id: "skipEntry",
-        summary:
-          "Skips an entry of the log at which the nodes fail. Its command has no effect, and with `onward` neither have those after it.",
-        query: forceParameter,
-        body: { required: true, content: json(objectOf({ entry: whole, "onward?": truth })) },
-        answers: { 200: answer("All nodes skip the entry.", "SkippedEntry") },
-        errors: ["invalid_body", "not_skippable", "node_unreachable"],
-      },
+    "POST /cluster/skip": {
+      id: "skipEntry",
+      summary:
+        "Skips an entry of the log at which the nodes fail. Its command has no effect, and with `onward` neither have those after it.",
+      query: forceParameter,
+      body: jsonBody(objectOf({ entry: whole, "onward?": truth })),
+      answers: ok("All nodes skip the entry.", "SkippedEntry"),
+      errors: ["not_skippable", "node_unreachable"],
     },
-    "/cluster/recover": {
-      post: {
-        id: "recoverCluster",
-        summary: "Restarts a group from one survivor after the permanent loss of the majority.",
-        query: forceParameter,
-        body: { required: true, content: json(objectOf({ node: text, confirm: text })) },
-        answers: { 200: answer("The group now has one node.", "Recovery") },
-        errors: ["invalid_body", "not_confirmed", "group_alive", "newer_survivor", "node_unreachable"],
-      },
+    "POST /cluster/recover": {
+      id: "recoverCluster",
+      summary: "Restarts a group from one survivor after the permanent loss of the majority.",
+      query: forceParameter,
+      body: jsonBody(objectOf({ node: text, confirm: text })),
+      answers: ok("The group now has one node.", "Recovery"),
+      errors: ["not_confirmed", "group_alive", "newer_survivor", "node_unreachable"],
     },
   },
 };
 
-const memberSchemas: Readonly<Record<string, Schema>> = {
+const memberSchemas = {
   Members: objectOf({
     group: text,
     leader: nullable(text),
     term: whole,
     index: whole,
     joint: truth,
-    members: listOf(schemaOf("Member")),
+    members: listOf("Member"),
   }),
   Member: objectOf({
     id: text,
@@ -122,7 +114,7 @@ const memberSchemas: Readonly<Record<string, Schema>> = {
   }),
   NewMember: objectOf({ ...newMember, "promote?": truth }),
   MemberChange: either(
-    objectOf({ add: schemaOf("NewMember") }),
+    objectOf({ add: "NewMember" }),
     ...["remove", "promote", "demote"].map((action) => objectOf({ [action]: text })),
   ),
 };
@@ -133,7 +125,7 @@ const changeErrors = [
   ...(["node_in_use", "node_unreachable", "transfer_failed"] as const),
 ];
 
-const changeAnswers = { 200: answer("The members after the change.", "Members") };
+const changeAnswers = ok("The members after the change.", "Members");
 
 const oneMember = (id: string, summary: string): OperationDescription => ({
   id,
@@ -147,36 +139,31 @@ export const membersDescription: ResourceDescription = {
   name: "members",
   description: "The members of a group.",
   schemas: memberSchemas,
-  paths: {
-    "/cluster/members": {
-      get: {
-        id: "listMembers",
-        summary: "Lists the members of a group.",
-        query: consistencyParameter,
-        answers: { 200: answer("The members.", "Members") },
-      },
-      post: {
-        id: "changeMembers",
-        summary: "Adds a node, or applies several changes at once.",
-        query: forceParameter,
-        body: {
-          required: true,
-          content: json(either(schemaOf("NewMember"), objectOf({ changes: listOf(schemaOf("MemberChange")) }))),
-        },
-        answers: changeAnswers,
-        errors: ["invalid_body", "too_large", ...changeErrors],
-      },
+  operations: {
+    "GET /cluster/members": {
+      id: "listMembers",
+      summary: "Lists the members of a group.",
+      query: consistencyParameter,
+      answers: ok("The members.", "Members"),
     },
-    "/cluster/members/{id}": { delete: oneMember("removeMember", "Removes a node.") },
-    "/cluster/members/{id}/promote": { post: oneMember("promoteMember", "Makes a learner a voter.") },
-    "/cluster/members/{id}/demote": { post: oneMember("demoteMember", "Makes a voter a learner.") },
+    "POST /cluster/members": {
+      id: "changeMembers",
+      summary: "Adds a node, or applies several changes at once.",
+      query: forceParameter,
+      body: jsonBody(either("NewMember", objectOf({ changes: listOf("MemberChange") }))),
+      answers: changeAnswers,
+      errors: changeErrors,
+    },
+    "DELETE /cluster/members/{id}": oneMember("removeMember", "Removes a node."),
+    "POST /cluster/members/{id}/promote": oneMember("promoteMember", "Makes a learner a voter."),
+    "POST /cluster/members/{id}/demote": oneMember("demoteMember", "Makes a voter a learner."),
   },
 };
 
 const state = { state: oneOf("active", "idle", "unreachable"), leader: nullable(text), bytes: nullable(whole) };
 const settings = { keep_revisions: nullable(whole), keep_seconds: nullable(whole), max_bytes: nullable(whole) };
 
-const groupSchemas: Readonly<Record<string, Schema>> = {
+const groupSchemas = {
   Groups: objectOf({
     groups: listOf(objectOf({ group: text, ...optional(state) })),
     cursor: nullable(text),
@@ -187,10 +174,10 @@ const groupSchemas: Readonly<Record<string, Schema>> = {
     ...settings,
     nodes: listOf(objectOf({ id: text, role, location_hint: nullable(text) })),
   }),
-  GroupChange: {
-    ...objectOf(optional({ nodes: listOf(objectOf(newMember)), ...settings })),
-    description: "A missing field changes nothing, and null resets a setting to the deployment's.",
-  },
+  GroupChange: described(
+    objectOf(optional({ nodes: listOf(objectOf(newMember)), ...settings })),
+    "A missing field changes nothing, and null resets a setting to the deployment's.",
+  ),
   GroupDeletion: objectOf({
     group: text,
     state: oneOf("deleted", "deleting"),
@@ -200,67 +187,97 @@ const groupSchemas: Readonly<Record<string, Schema>> = {
 };
 
 /** Errors of requests to the directory, which is a group itself. */
-const directoryErrors: readonly ErrorCode[] = [
-  "invalid_parameter",
-  "overloaded",
-  "no_leader",
-  "timeout",
-  "unavailable",
-  "misconfigured",
-];
+const directoryErrors = ["overloaded", "no_leader", "timeout", "unavailable", "misconfigured"] as const;
 
 export const groupsDescription: ResourceDescription = {
   name: "groups",
   description: "The groups of a deployment.",
   scope: "root",
   schemas: groupSchemas,
-  paths: {
-    "/v1/groups": {
-      get: {
-        id: "listGroups",
-        summary: "Lists the groups in the order of their names.",
-        query: {
-          limit: { description: "1 to 1,000, or to 100 with `status`. Default: 100.", schema: whole },
-          cursor: { description: "The `cursor` of the previous page." },
-          status: { description: "`true` adds the state and the size of each group.", schema: truth },
-          deleted: { description: "`true` lists the deleted groups instead.", schema: truth },
-        },
-        answers: { 200: answer("A page of groups.", "Groups") },
-        errors: directoryErrors,
+  operations: {
+    "GET /v1/groups": {
+      id: "listGroups",
+      summary: "Lists the groups in the order of their names.",
+      query: {
+        limit: described(whole, "1 to 1,000, or to 100 with `status`. Default: 100."),
+        cursor: textThat("The `cursor` of the previous page."),
+        status: flag("`true` adds the state and the size of each group."),
+        deleted: flag("`true` lists the deleted groups instead."),
       },
+      answers: ok("A page of groups.", "Groups"),
+      errors: directoryErrors,
     },
-    "/v1/groups/{group}": {
-      get: {
-        id: "describeGroup",
-        summary: "Shows the nodes, the settings, the state and the size of a group.",
-        answers: { 200: answer("The group.", "Group") },
-        errors: [...directoryErrors, "invalid_group", "not_found", "group_deleted"],
+    "GET /v1/groups/{group}": {
+      id: "describeGroup",
+      summary: "Shows the nodes, the settings, the state and the size of a group.",
+      answers: ok("The group.", "Group"),
+      errors: [...directoryErrors, "not_found", "group_deleted"],
+    },
+    "PUT /v1/groups/{group}": {
+      id: "putGroup",
+      summary: "Creates a group, or changes its nodes and settings.",
+      query: { recreate: flag("`true` creates a new group in place of a deleted one.") },
+      body: { ...jsonBody("GroupChange"), required: false },
+      answers: ok("The group.", "Group"),
+      errors: [
+        ...directoryErrors,
+        ...(["group_deleted", "too_many_members", "two_voters"] as const),
+        ...(["quorum_at_risk", "node_in_use", "node_unreachable", "transfer_failed"] as const),
+      ],
+    },
+    "DELETE /v1/groups/{group}": {
+      id: "deleteGroup",
+      summary: "Deletes a group with all its data.",
+      query: { confirm: { ...textThat("The name of the group."), required: true } },
+      answers: {
+        200: answer("All data is deleted.", "GroupDeletion"),
+        202: answer("The `remaining` nodes did not respond. Repeat the request to delete their data.", "GroupDeletion"),
       },
-      put: {
-        id: "putGroup",
-        summary: "Creates a group, or changes its nodes and settings.",
-        query: { recreate: { description: "`true` creates a new group in place of a deleted one.", schema: truth } },
-        body: { required: false, content: json(schemaOf("GroupChange")) },
-        answers: { 200: answer("The group.", "Group") },
-        errors: [
-          ...directoryErrors,
-          ...(["invalid_group", "invalid_body", "group_deleted", "too_many_members", "two_voters"] as const),
-          ...(["quorum_at_risk", "node_in_use", "node_unreachable", "transfer_failed"] as const),
-        ],
-      },
-      delete: {
-        id: "deleteGroup",
-        summary: "Deletes a group with all its data.",
-        query: { confirm: { description: "The name of the group.", required: true } },
-        answers: {
-          200: answer("All data is deleted.", "GroupDeletion"),
-          202: answer(
-            "The `remaining` nodes did not respond. Repeat the request to delete their data.",
-            "GroupDeletion",
-          ),
-        },
-        errors: [...directoryErrors, "invalid_group", "not_confirmed"],
-      },
+      errors: [...directoryErrors, "not_confirmed"],
+    },
+  },
+};
+
+export const probesDescription: ResourceDescription = {
+  name: "probes",
+  description: "For load balancers and Prometheus.",
+  scope: "both",
+  operations: {
+    "GET /readyz": {
+      id: "isReady",
+      summary: "Checks that a leader serves linearizable reads.",
+      answers: ok("The group is ready.", objectOf({ status: { const: "ready" }, group: text, leader: text })),
+    },
+    "GET /metrics": {
+      id: "metrics",
+      summary: "Metrics of all nodes for Prometheus.",
+      answers: { 200: { description: "Prometheus' text format.", content: { "text/plain": { schema: text } } } },
+    },
+  },
+};
+
+export const workerDescription: ResourceDescription = {
+  name: "worker",
+  description: "Paths that the Worker serves without a group.",
+  scope: "root",
+  operations: {
+    "GET /healthz": {
+      id: "isAlive",
+      summary: "Checks that the Worker runs. Needs no token.",
+      query: null,
+      answers: ok("The Worker runs.", objectOf({ status: { const: "ok" } })),
+    },
+    "GET /": {
+      id: "signposts",
+      summary: "An index of the API.",
+      query: null,
+      answers: ok("Paths by purpose.", { type: "object" }),
+    },
+    "GET /openapi.json": {
+      id: "describeApi",
+      summary: "This document.",
+      query: null,
+      answers: ok("OpenAPI 3.1.", { type: "object" }),
     },
   },
 };

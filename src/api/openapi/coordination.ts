@@ -3,67 +3,61 @@
 import type { ErrorCode } from "../../cluster/errors.ts";
 import {
   answer,
-  type Answer,
+  type Answers,
   binaryBody,
   capacityErrors,
+  described,
   encoding,
   events,
-  idempotencyErrors,
+  flag,
   idempotencyHeaders,
+  keyHeader,
   lastEventId,
   listOf,
   nullable,
   objectOf,
+  ok,
   oneOf,
-  type OperationDescription,
-  type ParameterDescriptions,
   type ResourceDescription,
-  type Schema,
-  schemaOf,
   text,
   textThat,
   truth,
   whole,
 } from "./schema.ts";
 
-const duration: Schema = { type: "string", pattern: "^\\d+(ms|s|m|h|d)$" };
+const duration = { type: "string", pattern: "^\\d+(ms|s|m|h|d)$" };
 
-const ttlParameter = { description: "Time to live without renewal, at least `1s`.", schema: duration };
+const ttlParameter = described(duration, "Time to live without renewal, at least `1s`.");
 
-const acquireParameters: ParameterDescriptions = {
-  ttl: { ...ttlParameter, description: "Time to live of the place without renewal. Default: `60s`." },
-  lease: { description: "An existing lease for the place, instead of `ttl`. The place ends with it.", schema: text },
-  wait: {
-    description: "Maximum time to wait, up to `60s`, or `60m` on a stream. Default: `0s`.",
-    schema: duration,
-  },
+const acquireParameters = {
+  ttl: described(ttlParameter, "Time to live of the place without renewal. Default: `60s`."),
+  lease: textThat("An existing lease for the place, instead of `ttl`. The place ends with it."),
+  wait: described(duration, "Maximum time to wait, up to `60s`, or `60m` on a stream. Default: `0s`."),
 };
 
-const acquireHeaders: ParameterDescriptions = {
-  Accept: { description: "`text/event-stream` returns a stream that ends with one event, `held` or `failure`." },
+const acquireHeaders = {
+  Accept: textThat("`text/event-stream` returns a stream that ends with one event, `held` or `failure`."),
 };
 
-const waiterParameters: ParameterDescriptions = {
-  token: { description: "The token of the place.", schema: whole },
-  lease: { description: "The lease of the place, instead of `token`.", schema: text },
+const waiterParameters = {
+  token: described(whole, "The token of the place."),
+  lease: textThat("The lease of the place, instead of `token`."),
 };
 
 const waiter = {
-  token: { ...whole, description: "The fencing token. Later places have greater tokens." },
+  token: described(whole, "The fencing token. Later places have greater tokens."),
   lease: text,
   key: textThat("The key that represents the place."),
   "key_encoding?": oneOf("base64"),
 };
 
-const waiterSchemas: Readonly<Record<string, Schema>> = {
+const waiterSchemas = {
   Place: objectOf(waiter),
   ValuedPlace: objectOf({ ...waiter, value: text, encoding, revision: whole }),
   Taken: objectOf({ name: text, ...waiter, "ttl_ms?": whole }),
   Renewed: objectOf({ name: text, ...waiter, ttl_ms: whole, "held?": truth, "leads?": truth, ahead: whole }),
   GivenUp: objectOf({ name: text, ...waiter, "released?": truth, "resigned?": truth, revision: whole }),
 };
-
-const valueErrors = ["invalid_body", "too_large"] as const;
 
 /** What the operations of locks and of elections have in common. */
 const acquiring = (done: string, refusal: ErrorCode) =>
@@ -72,22 +66,14 @@ const acquiring = (done: string, refusal: ErrorCode) =>
     headers: acquireHeaders,
     body: binaryBody,
     answers: { 201: answer(done, "Taken") },
-    errors: ["invalid_name", ...valueErrors, refusal, "lease_not_found", "too_many_leases", ...capacityErrors],
+    errors: [refusal, "lease_not_found", "too_many_leases", ...capacityErrors],
   }) as const;
 
-const ofWaiter = (id: string, summary: string, done: Answer, ...errors: readonly ErrorCode[]): OperationDescription => {
-  return { id, summary, query: waiterParameters, answers: { 200: done }, errors: ["invalid_name", ...errors] };
-};
-const [renewed, givenUp] = [answer("Renewed.", "Renewed"), answer("Deleted.", "GivenUp")];
+const ofWaiter = (id: string, summary: string, answers: Answers, ...errors: readonly ErrorCode[]) =>
+  ({ id, summary, query: waiterParameters, answers, errors }) as const;
+const [renewed, givenUp] = [ok("Renewed.", "Renewed"), ok("Deleted.", "GivenUp")];
 
 const leaseId = textThat("A whole number of 64 bits in decimal digits.", { pattern: "^-?[1-9][0-9]{0,18}$" });
-
-const oneLease = (id: string, summary: string, schema: string, description: string): OperationDescription => ({
-  id,
-  summary,
-  answers: { 200: answer(description, schema) },
-  errors: ["lease_not_found"],
-});
 
 export const leasesDescription: ResourceDescription = {
   name: "leases",
@@ -104,37 +90,40 @@ export const leasesDescription: ResourceDescription = {
     }),
     LeaseRevoked: objectOf({ id: leaseId, revision: whole }),
   },
-  paths: {
-    "/leases": {
-      get: {
-        id: "listLeases",
-        summary: "Lists all leases.",
-        answers: { 200: answer("The ids of the leases.", "Leases") },
-      },
-      post: {
-        id: "grantLease",
-        summary: "Grants a lease.",
-        query: {
-          ttl: { ...ttlParameter, required: true },
-          id: { description: "An unused id. Default: a random id.", schema: leaseId },
-        },
-        headers: idempotencyHeaders,
-        answers: { 201: answer("Granted.", "Lease") },
-        errors: ["invalid_header", "lease_exists", "too_many_leases", ...capacityErrors, ...idempotencyErrors],
-      },
+  operations: {
+    "GET /leases": {
+      id: "listLeases",
+      summary: "Lists all leases.",
+      answers: ok("The ids of the leases.", "Leases"),
     },
-    "/leases/{lease}": {
-      get: {
-        ...oneLease("showLease", "Shows a lease and its remaining time.", "LeaseStatus", "The lease."),
-        query: { keys: { description: "`true` adds the lease's keys.", schema: truth } },
+    "POST /leases": {
+      id: "grantLease",
+      summary: "Grants a lease.",
+      query: {
+        ttl: { ...ttlParameter, required: true },
+        id: described(leaseId, "An unused id. Default: a random id."),
       },
-      delete: {
-        ...oneLease("revokeLease", "Revokes a lease and deletes its keys.", "LeaseRevoked", "Revoked."),
-        headers: idempotencyHeaders,
-        errors: ["lease_not_found", "invalid_header", ...idempotencyErrors],
-      },
+      headers: keyHeader,
+      answers: { 201: answer("Granted.", "Lease") },
+      errors: ["lease_exists", "too_many_leases", ...capacityErrors],
     },
-    "/leases/{lease}/keepalive": { post: oneLease("keepLeaseAlive", "Renews a lease.", "Lease", "Renewed.") },
+    "GET /leases/{lease}": {
+      id: "showLease",
+      summary: "Shows a lease and its remaining time.",
+      answers: ok("The lease.", "LeaseStatus"),
+      query: { keys: flag("`true` adds the lease's keys.") },
+    },
+    "DELETE /leases/{lease}": {
+      id: "revokeLease",
+      summary: "Revokes a lease and deletes its keys.",
+      headers: idempotencyHeaders,
+      answers: ok("Revoked.", "LeaseRevoked"),
+    },
+    "POST /leases/{lease}/keepalive": {
+      id: "keepLeaseAlive",
+      summary: "Renews a lease.",
+      answers: ok("Renewed.", "Lease"),
+    },
   },
 };
 
@@ -146,37 +135,32 @@ export const locksDescription: ResourceDescription = {
     Lock: objectOf({
       name: text,
       held: truth,
-      holder: nullable(schemaOf("ValuedPlace")),
+      holder: nullable("ValuedPlace"),
       waiting: whole,
-      queue: listOf(schemaOf("Place")),
+      queue: listOf("Place"),
       revision: whole,
     }),
   },
-  paths: {
-    "/locks/{name}": {
-      get: {
-        id: "showLock",
-        summary: "Shows the holder of a lock and the queue.",
-        answers: { 200: answer("The lock.", "Lock") },
-        errors: ["invalid_name"],
-      },
-      post: {
-        id: "takeLock",
-        summary: "Acquires a lock or waits for it.",
-        description: "The optional body is the holder's value, which other clients can read.",
-        ...acquiring("The lock is acquired.", "lock_held"),
-      },
-      delete: ofWaiter("releaseLock", "Releases a lock or leaves its queue.", givenUp, "lock_not_held"),
+  operations: {
+    "GET /locks/{name}": {
+      id: "showLock",
+      summary: "Shows the holder of a lock and the queue.",
+      answers: ok("The lock.", "Lock"),
     },
-    "/locks/{name}/renew": {
-      post: ofWaiter(
-        "renewLock",
-        "Renews a lock or a place in its queue.",
-        renewed,
-        "lease_not_found",
-        "lock_not_held",
-      ),
+    "POST /locks/{name}": {
+      id: "takeLock",
+      summary: "Acquires a lock or waits for it.",
+      description: "The optional body is the holder's value, which other clients can read.",
+      ...acquiring("The lock is acquired.", "lock_held"),
     },
+    "DELETE /locks/{name}": ofWaiter("releaseLock", "Releases a lock or leaves its queue.", givenUp, "lock_not_held"),
+    "POST /locks/{name}/renew": ofWaiter(
+      "renewLock",
+      "Renews a lock or a place in its queue.",
+      renewed,
+      "lease_not_found",
+      "lock_not_held",
+    ),
   },
 };
 
@@ -184,52 +168,40 @@ export const electionsDescription: ResourceDescription = {
   name: "elections",
   description: "Elections of a leader among candidates.",
   schemas: {
-    Election: objectOf({ name: text, leader: nullable(schemaOf("ValuedPlace")), candidates: whole, revision: whole }),
+    Election: objectOf({ name: text, leader: nullable("ValuedPlace"), candidates: whole, revision: whole }),
   },
-  paths: {
-    "/elections/{name}": {
-      get: {
-        id: "showElection",
-        summary: "Shows the leader of an election.",
-        answers: { 200: answer("The election.", "Election") },
-        errors: ["invalid_name"],
-      },
+  operations: {
+    "GET /elections/{name}": {
+      id: "showElection",
+      summary: "Shows the leader of an election.",
+      answers: ok("The election.", "Election"),
     },
-    "/elections/{name}/observe": {
-      get: {
-        id: "observeElection",
-        summary: "Streams changes of the leader.",
-        description: "Events: `leader` and `vacant`. If the stream fails, its last event is `failure`.",
-        query: { lastEventId },
-        headers: { "Last-Event-ID": { description: "The id of the last event received. It is not sent again." } },
-        answers: { 200: events },
-        errors: ["invalid_name"],
-      },
+    "GET /elections/{name}/observe": {
+      id: "observeElection",
+      summary: "Streams changes of the leader.",
+      description: "Events: `leader` and `vacant`. If the stream fails, its last event is `failure`.",
+      query: { lastEventId },
+      headers: { "Last-Event-ID": textThat("The id of the last event received. It is not sent again.") },
+      answers: { 200: events },
     },
-    "/elections/{name}/campaign": {
-      post: {
-        id: "campaign",
-        summary: "Adds a candidate, which leads at once or waits in the queue.",
-        description: "The body is the leader's value, which other clients can read.",
-        ...acquiring("The candidate is now the leader.", "not_elected"),
-      },
+    "POST /elections/{name}/campaign": {
+      id: "campaign",
+      summary: "Adds a candidate, which leads at once or waits in the queue.",
+      description: "The body is the leader's value, which other clients can read.",
+      ...acquiring("The candidate is now the leader.", "not_elected"),
     },
-    "/elections/{name}/proclaim": {
-      post: {
-        ...ofWaiter("proclaim", "Changes the leader's value.", answer("The leader.", "ValuedPlace")),
-        headers: idempotencyHeaders,
-        body: binaryBody,
-        errors: [
-          "invalid_name",
-          "invalid_header",
-          ...valueErrors,
-          "not_elected",
-          ...capacityErrors,
-          ...idempotencyErrors,
-        ],
-      },
+    "POST /elections/{name}/proclaim": {
+      ...ofWaiter(
+        "proclaim",
+        "Changes the leader's value.",
+        ok("The leader.", "ValuedPlace"),
+        "not_elected",
+        ...capacityErrors,
+      ),
+      headers: keyHeader,
+      body: binaryBody,
     },
-    "/elections/{name}/renew": { post: ofWaiter("renewCandidacy", "Renews a candidacy.", renewed, "not_elected") },
-    "/elections/{name}/resign": { post: ofWaiter("resign", "Resigns as leader or candidate.", givenUp, "not_elected") },
+    "POST /elections/{name}/renew": ofWaiter("renewCandidacy", "Renews a candidacy.", renewed, "not_elected"),
+    "POST /elections/{name}/resign": ofWaiter("resign", "Resigns as leader or candidate.", givenUp, "not_elected"),
   },
 };

@@ -1,18 +1,22 @@
 /** Builds the OpenAPI document from the descriptions of the resources. */
 
 import { backupDescription } from "./backup.ts";
-import { clusterDescription, groupsDescription, membersDescription } from "./cluster.ts";
+import {
+  clusterDescription,
+  groupsDescription,
+  membersDescription,
+  probesDescription,
+  workerDescription,
+} from "./cluster.ts";
 import { electionsDescription, leasesDescription, locksDescription } from "./coordination.ts";
 import { copyDescription, kvDescription, watchDescription } from "./kv.ts";
-import { probesDescription, workerDescription } from "./probes.ts";
 import {
   answer,
+  described,
   objectOf,
-  type OperationDescription,
-  type ParameterDescriptions,
+  type ParameterSchemas,
   queryOf,
   type ResourceDescription,
-  type Schema,
   text,
   truth,
 } from "./schema.ts";
@@ -39,22 +43,34 @@ export const resources: readonly ResourceDescription[] = [
   usageDescription,
 ];
 
-/** Errors of all paths. */
+/** Errors of all paths, and of those below a group. */
 const rootErrors = ["unauthorized", "no_token_configured", "forbidden", "quota_exceeded", "internal"] as const;
 const groupErrors: readonly ErrorCode[] = [
-  ...rootErrors,
   ...(["invalid_group", "invalid_parameter", "group_deleted", "group_not_found", "overloaded"] as const),
   ...(["no_leader", "timeout", "unavailable", "misconfigured"] as const),
 ];
 
-/** Requests that change data refuse unsupported conditions. */
-const conditionErrors: readonly ErrorCode[] = ["invalid_header"];
+/** The errors that an operation has because of its body, a variable of its path, a parameter or a header. */
+const inputErrors: Readonly<Record<string, readonly ErrorCode[]>> = {
+  body: ["invalid_body", "too_large", "unsupported_encoding"],
+  "{group}": ["invalid_group"],
+  "{key}": ["invalid_key"],
+  "{name}": ["invalid_name"],
+  "{lease}": ["lease_not_found"],
+  "{session}": ["not_found"],
+  "{token}": ["not_found"],
+  timeout: ["invalid_parameter"],
+  min_index: ["invalid_header", "future_index", "bookmark_lost"],
+  "If-Match": ["precondition_failed"],
+  "Idempotency-Key": ["idempotency_key_reused", "result_forgotten", "too_many_keys"],
+  "Idempotency-Session": ["session_expired"],
+};
 
 const errorSchema = objectOf({
-  error: {
-    ...objectOf({ code: text, message: text, ambiguous: truth }),
-    description: "A code for programs, a message for people, and whether a write may still take effect.",
-  },
+  error: described(
+    objectOf({ code: text, message: text, ambiguous: truth }),
+    "A code for programs, a message for people, and whether a write may still take effect.",
+  ),
 });
 
 /** The position of the node that served the request. */
@@ -82,6 +98,16 @@ const info = {
   license: { name: "MIT", identifier: "MIT" },
 };
 
+/** Every operation of the API. */
+export const operations = resources.flatMap((resource) =>
+  Object.entries(resource.operations).map(([route, operation]) => {
+    const [method = "", path = ""] = route.split(" ");
+    return { ...operation, method, path, resource };
+  }),
+);
+
+type Described = (typeof operations)[number];
+
 const rootServer = { url: "/", description: "The group `default`, or no group." };
 const groupServers = [
   { url: "/v1", description: "The group `default`." },
@@ -91,6 +117,7 @@ const groupServers = [
 /** The servers of paths that are not only below a group. */
 const serversOf = { root: [rootServer], both: [rootServer, ...groupServers] } as const;
 
+/** Fields that are undefined are missing in its JSON. */
 export function describeApi(): object {
   return {
     openapi: "3.1.0",
@@ -98,74 +125,63 @@ export function describeApi(): object {
     servers: groupServers,
     security: [{ token: [] }],
     tags: resources.map(({ name, description }) => ({ name, description })),
-    paths: Object.fromEntries(resources.flatMap(pathsOf)),
+    paths: mapValues(
+      Object.groupBy(operations, ({ path }) => path),
+      pathOf,
+    ),
     components: {
       securitySchemes: { token: { type: "http", scheme: "bearer" } },
-      headers: headersOf(positionHeaders),
+      headers: mapValues(positionHeaders, (description) => ({ description, schema: text })),
       schemas: Object.assign({ Error: errorSchema }, ...resources.map(({ schemas }) => schemas ?? {})) as object,
     },
   };
 }
 
-function pathsOf(resource: ResourceDescription): (readonly [string, object])[] {
-  return Object.entries(resource.paths).map(([path, methods]) => {
-    const operations = Object.entries(methods).map(([method, operation]) => {
-      return [method, operationOf(method, operation, resource)];
-    });
-    const servers = resource.scope && serversOf[resource.scope];
-    const common = { ...(servers !== undefined && { servers }), parameters: parametersIn(path) };
-    return [path, { ...common, ...(Object.fromEntries(operations) as object) }];
+function pathOf(all: readonly Described[] = [], path: string): object {
+  const scope = all[0]?.resource.scope;
+  const parameters = Array.from(path.matchAll(/\{(\w+)\}/g), ([, name = ""]) => {
+    return { name, in: "path", required: true, description: pathParameters[name], schema: text };
   });
+  const methods = all.map((one) => [one.method.toLowerCase(), operationOf(one)] as const);
+  return { servers: scope && serversOf[scope], parameters, ...Object.fromEntries(methods) };
 }
 
-function parametersIn(path: string): readonly object[] {
-  return Array.from(path.matchAll(/\{(\w+)\}/g), ([, name = ""]) => {
-    const description = pathParameters[name];
-    return { name, in: "path", required: true, ...(description !== undefined && { description }), schema: text };
-  });
-}
-
-function operationOf(method: string, operation: OperationDescription, { name, scope }: ResourceDescription): object {
-  const { id, summary, description, headers, body, answers } = operation;
-  const errors = [
-    ...(scope === "root" ? rootErrors : groupErrors),
-    ...(method === "get" ? [] : conditionErrors),
-    ...(operation.errors ?? []),
-  ];
+function operationOf(operation: Described): object {
+  const { id, summary, description, headers, body, answers, resource } = operation;
+  const references = mapValues(positionHeaders, (_, name) => ({ $ref: `#/components/headers/${name}` }));
   return {
     operationId: id,
     summary,
-    ...(description !== undefined && { description }),
-    tags: [name],
+    description,
+    tags: [resource.name],
     parameters: [...parametersOf("query", queryOf(operation)), ...parametersOf("header", headers)],
-    ...(body !== undefined && { requestBody: body }),
-    responses: { ...answersOf(answers), ...errorsOf(errors) },
+    requestBody: body,
+    responses: { ...mapValues(answers, (one) => ({ ...one, headers: references })), ...errorsOf(operation) },
   };
 }
 
-function parametersOf(location: "query" | "header", descriptions: ParameterDescriptions = {}): readonly object[] {
-  return Object.entries(descriptions).map(([name, { description, schema = text, required = false }]) => {
+function parametersOf(location: "query" | "header", descriptions: ParameterSchemas = {}): readonly object[] {
+  return Object.entries(descriptions).map(([name, { description, required = false, ...schema }]) => {
     return { name, in: location, description, required, schema };
   });
 }
 
-function answersOf(answers: OperationDescription["answers"]): object {
-  const headers = Object.fromEntries(
-    Object.keys(positionHeaders).map((name) => [name, { $ref: `#/components/headers/${name}` }]),
-  );
-  return Object.fromEntries(Object.entries(answers).map(([status, one]) => [status, { ...one, headers }]));
-}
-
 /** One response per status, with all its codes. */
-function errorsOf(codes: readonly ErrorCode[]): object {
-  const byStatus = Map.groupBy(new Set(codes), statusOfCode);
-  return Object.fromEntries(
-    Array.from(byStatus, ([status, found]) => [status, answer(`\`${found.join("`, `")}\``, "Error")]),
-  );
+function errorsOf(operation: Described): object {
+  const { method, path, body, errors = [], resource } = operation;
+  const headers = operation.hasLineErrors === true ? {} : operation.headers;
+  const inputs = [...path.split("/"), ...Object.keys({ ...queryOf(operation), ...headers, ...(body && { body }) })];
+  const codes = new Set<ErrorCode>([
+    ...rootErrors,
+    ...(resource.scope === "root" ? [] : groupErrors),
+    // Requests that change data refuse unsupported conditions.
+    ...(method === "GET" ? [] : (["invalid_header"] as const)),
+    ...inputs.flatMap((input) => inputErrors[input] ?? []),
+    ...errors,
+  ]);
+  return mapValues(Object.groupBy(codes, statusOfCode), (found = []) => answer(`\`${found.join("`, `")}\``, "Error"));
 }
 
-function headersOf(descriptions: Readonly<Record<string, string>>): Readonly<Record<string, Schema>> {
-  return Object.fromEntries(
-    Object.entries(descriptions).map(([name, description]) => [name, { description, schema: text }]),
-  );
+function mapValues<Value>(record: Readonly<Record<string, Value>>, convert: (value: Value, name: string) => object) {
+  return Object.fromEntries(Object.entries(record).map(([name, value]) => [name, convert(value, name)]));
 }

@@ -2,23 +2,25 @@
 
 import type { ErrorCode } from "../../cluster/errors.ts";
 
-export type Method = "get" | "put" | "post" | "patch" | "delete";
-
 /** A JSON schema of OpenAPI 3.1. */
 export type Schema = Readonly<Record<string, unknown>>;
 
+/** A string is the name of a schema. */
+type Named = Schema | string;
+
 /** By name. */
-export type ParameterDescriptions = Readonly<
-  Record<string, { readonly description: string; readonly schema?: Schema; readonly required?: boolean }>
->;
+export type Schemas = Readonly<Record<string, Named>>;
+
+/** By name. Each has a `description`, and `required` if it is. */
+export type ParameterSchemas = Readonly<Record<string, Schema>>;
 
 /** By media type. */
 type ContentDescription = Readonly<Record<string, { readonly schema: Schema; readonly example?: unknown }>>;
 
-export interface Answer {
-  readonly description: string;
-  readonly content?: ContentDescription;
-}
+type Body = { readonly required: boolean; readonly content: ContentDescription };
+type Answer = { readonly description: string; readonly content?: ContentDescription };
+/** Successful responses by status. */
+export type Answers = Readonly<Record<number, Answer>>;
 
 export interface OperationDescription {
   /** Unique. Generated clients use it as the name of the function. */
@@ -26,13 +28,14 @@ export interface OperationDescription {
   readonly summary: string;
   readonly description?: string;
   /** The query parameters besides `timeout`. Null if there is no `timeout` either. The route refuses all others. */
-  readonly query?: ParameterDescriptions | null;
-  readonly headers?: ParameterDescriptions;
-  readonly body?: { readonly required: boolean; readonly content: ContentDescription };
-  /** Successful responses by status. */
-  readonly answers: Readonly<Record<number, Answer>>;
-  /** Errors besides those of all paths in the same scope. */
+  readonly query?: ParameterSchemas | null;
+  readonly headers?: ParameterSchemas;
+  readonly body?: Body;
+  readonly answers: Answers;
+  /** Errors besides those that follow from its scope and its inputs. */
   readonly errors?: readonly ErrorCode[];
+  /** Whether the errors of its idempotency key are lines of a successful response. */
+  readonly hasLineErrors?: true;
 }
 
 /** The paths of one resource. */
@@ -41,29 +44,29 @@ export interface ResourceDescription {
   readonly description: string;
   /** Missing: below `/v1` and `/v1/groups/{group}`. `root`: below `/`. `both`: below all three. */
   readonly scope?: "root" | "both";
-  readonly paths: Readonly<Record<string, Readonly<Partial<Record<Method, OperationDescription>>>>>;
-  /** Schemas by name, for `schemaOf`. */
-  readonly schemas?: Readonly<Record<string, Schema>>;
+  /** By method and path, such as `GET /kv/{key}`. */
+  readonly operations: Readonly<Record<string, OperationDescription>>;
+  readonly schemas?: Schemas;
 }
 
-/** A reference to a named schema. */
-export function schemaOf(name: string): Schema {
-  return { $ref: `#/components/schemas/${name}` };
+/** Turns a name into a reference. */
+export function schemaOf(schema: Named): Schema {
+  return typeof schema === "string" ? { $ref: `#/components/schemas/${schema}` } : schema;
 }
 
-export function listOf(items: Schema): Schema {
-  return { type: "array", items };
+export function listOf(items: Named): Schema {
+  return { type: "array", items: schemaOf(items) };
 }
 
 /** A field is optional if its name ends with `?`. */
-export function objectOf(fields: Readonly<Record<string, Schema>>): Schema {
-  const properties = Object.fromEntries(Object.entries(fields).map(([name, field]) => [name.replace("?", ""), field]));
+export function objectOf(fields: Schemas): Schema {
+  const properties = Object.entries(fields).map(([name, field]) => [name.replace("?", ""), schemaOf(field)] as const);
   const required = Object.keys(fields).filter((name) => !name.endsWith("?"));
-  return { type: "object", properties, ...(required.length > 0 && { required }) };
+  return { type: "object", properties: Object.fromEntries(properties), ...(required.length > 0 && { required }) };
 }
 
 /** Makes all of these fields optional. */
-export function optional(fields: Readonly<Record<string, Schema>>): Readonly<Record<string, Schema>> {
+export function optional(fields: Schemas): Schemas {
   return Object.fromEntries(Object.entries(fields).map(([name, field]) => [name.replace(/\??$/, "?"), field]));
 }
 
@@ -73,72 +76,75 @@ export const whole: Schema = { type: "integer", minimum: 0 };
 export const encoding = oneOf("utf8", "base64");
 export const revisions = { create_revision: whole, mod_revision: whole, version: whole };
 
-export function textThat(description: string, more: Schema = {}): Schema {
-  return { type: "string", description, ...more };
+export function described(schema: Schema, description: string): Schema {
+  return { ...schema, description };
 }
+
+export const textThat = (description: string, more?: Schema): Schema => described({ ...text, ...more }, description);
+export const flag = (description: string): Schema => described(truth, description);
 
 export function oneOf(...values: readonly string[]): Schema {
   return { enum: values };
 }
 
-export function either(...schemas: readonly Schema[]): Schema {
-  return { anyOf: schemas };
+export function either(...schemas: readonly Named[]): Schema {
+  return { anyOf: schemas.map(schemaOf) };
 }
 
-export function nullable(schema: Schema): Schema {
+export function nullable(schema: Named): Schema {
   return either(schema, { type: "null" });
 }
 
-export function json(schema: Schema, example?: unknown): ContentDescription {
-  return { "application/json": example === undefined ? { schema } : { schema, example } };
+export function json(schema: Named, example?: unknown): ContentDescription {
+  return { "application/json": { schema: schemaOf(schema), example } };
 }
 
-/** A response in JSON. A string is the name of a schema. */
-export function answer(description: string, schema: Schema | string): Answer {
-  return { description, content: json(typeof schema === "string" ? schemaOf(schema) : schema) };
-}
+export const jsonBody = (schema: Named, example?: unknown): Body => ({
+  required: true,
+  content: json(schema, example),
+});
+
+/** A response in JSON. */
+export const answer = (description: string, schema: Named): Answer => ({ description, content: json(schema) });
+export const ok = (description: string, schema: Named): Answers => ({ 200: answer(description, schema) });
 
 export const binaryBody = { required: false, content: { "*/*": { schema: { type: "string", format: "binary" } } } };
 export const events = { description: "Server-sent events.", content: { "text/event-stream": { schema: text } } };
-export const lastEventId = { description: "The same as the header `Last-Event-ID`, for pages that cannot set it." };
+export const lastEventId = textThat("The same as the header `Last-Event-ID`, for pages that cannot set it.");
 
 const duration = { type: "string", pattern: "^\\d+(ms|s|m)$" } as const;
 
-const timeout = { description: "Time limit of the request, from `1ms` to `60s`. Default: `10s`.", schema: duration };
+const timeout = described(duration, "Time limit of the request, from `1ms` to `60s`. Default: `10s`.");
 
 /** All query parameters of an operation. */
-export function queryOf({ query }: OperationDescription): ParameterDescriptions {
+export function queryOf({ query }: OperationDescription): ParameterSchemas {
   return query === null ? {} : { timeout, ...query };
 }
 
-export const consistencyParameter: ParameterDescriptions = {
-  consistency: {
-    description: "Default: `linearizable`. `stale` returns the state of one node, which may be behind.",
-    schema: oneOf("linearizable", "stale"),
-  },
+export const consistencyParameter = {
+  consistency: described(
+    oneOf("linearizable", "stale"),
+    "Default: `linearizable`. `stale` returns the state of one node, which may be behind.",
+  ),
 };
 
-export const readDescriptions: ParameterDescriptions = {
+export const readDescriptions = {
   ...consistencyParameter,
-  max_staleness: { description: "The maximum age of the state. Requires `stale`.", schema: duration },
-  node: { description: "The node that serves the request.", schema: text },
-  min_index: {
-    description: "The `X-Raft-Index` of an earlier response. The result is at least as new.",
-    schema: whole,
-  },
+  max_staleness: described(duration, "The maximum age of the state. Requires `stale`."),
+  node: textThat("The node that serves the request."),
+  min_index: described(whole, "The `X-Raft-Index` of an earlier response. The result is at least as new."),
 };
 
-export const idempotencyHeaders: ParameterDescriptions = {
-  "Idempotency-Key": { description: "The request takes effect at most once under this key, even if it is retried." },
-  "Idempotency-Session": { description: "The session of the idempotency key." },
+/** For requests that can't belong to a session. */
+export const keyHeader = {
+  "Idempotency-Key": textThat("The request takes effect at most once under this key, even if it is retried."),
+};
+export const idempotencyHeaders = {
+  ...keyHeader,
+  "Idempotency-Session": textThat("The session of the idempotency key."),
 };
 
 /** Errors of writes that need space. */
 export const capacityErrors = ["store_full", "quota_exceeded"] as const;
 
 export const numberErrors = ["not_a_number", "number_overflow", "number_below_min", "number_above_max"] as const;
-
-/** Errors of requests with an `Idempotency-Key`. */
-export const idempotencyErrors = ["idempotency_key_reused", "result_forgotten", "too_many_keys"] as const;
-/** The same where the key may belong to a session. */
-export const repeatErrors = [...idempotencyErrors, "session_expired"] as const;

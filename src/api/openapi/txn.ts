@@ -3,21 +3,21 @@
 import {
   answer,
   capacityErrors,
+  described,
   either,
   encoding,
   idempotencyHeaders,
-  json,
+  jsonBody,
   listOf,
   numberErrors,
   objectOf,
+  ok,
   oneOf,
-  type OperationDescription,
   optional,
-  repeatErrors,
   type ResourceDescription,
   revisions,
-  type Schema,
   schemaOf,
+  type Schemas,
   text,
   textThat,
   truth,
@@ -27,7 +27,7 @@ import {
 const keyName = { key: text, "key_encoding?": encoding };
 /** One key, a prefix, a range, or all. */
 const span = { ...keyName, prefix: text, start: text, end: text, all: truth };
-const options = (fields: Readonly<Record<string, Schema>>): Schema => objectOf(optional(fields));
+const options = (fields: Schemas) => objectOf(optional(fields));
 const int64 = either({ type: "integer" }, textThat("Decimal digits."));
 const time = either(text, whole);
 
@@ -57,8 +57,8 @@ function txnFields<Field>(...fields: readonly Field[]): Record<string, Field> {
   return Object.fromEntries(fields.map((field, at) => [names[at] ?? "", field]));
 }
 
-const schemas: Readonly<Record<string, Schema>> = {
-  Txn: options(txnFields(listOf(schemaOf("Compare")), listOf(schemaOf("Operation")), listOf(schemaOf("Operation")))),
+const schemas = {
+  Txn: options(txnFields(listOf("Compare"), listOf("Operation"), listOf("Operation"))),
   Compare: {
     ...options({
       ...span,
@@ -75,124 +75,103 @@ const schemas: Readonly<Record<string, Schema>> = {
     objectOf({ get }),
     objectOf({ delete: options({ ...span, previous: truth }) }),
     objectOf({ increment: objectOf({ ...keyName, ...optional({ by: int64, ttl: time, min: int64, max: int64 }) }) }),
-    objectOf({ txn: schemaOf("Txn") }),
+    objectOf({ txn: "Txn" }),
   ),
   OperationResult: either(
     objectOf({
-      put: objectOf({ ...keyName, created: truth, ...revisions, "lease?": text, "previous?": schemaOf("Item") }),
+      put: objectOf({ ...keyName, created: truth, ...revisions, "lease?": text, "previous?": "Item" }),
     }),
-    objectOf({ get: objectOf({ items: listOf(schemaOf("Item")), count: whole, more: truth }) }),
-    objectOf({ delete: objectOf({ deleted: whole, "previous?": listOf(schemaOf("Item")) }) }),
+    objectOf({ get: objectOf({ items: listOf("Item"), count: whole, more: truth }) }),
+    objectOf({ delete: objectOf({ deleted: whole, "previous?": listOf("Item") }) }),
     objectOf({ increment: objectOf({ ...keyName, value: text, created: truth, ...revisions }) }),
-    objectOf({ txn: objectOf({ succeeded: truth, results: listOf(schemaOf("OperationResult")) }) }),
+    objectOf({ txn: objectOf({ succeeded: truth, results: listOf("OperationResult") }) }),
   ),
-  TxnResult: objectOf({ succeeded: truth, results: listOf(schemaOf("OperationResult")), revision: whole }),
-  LineResult: either({ allOf: [schemaOf("OperationResult"), objectOf({ revision: whole })] }, schemaOf("Error")),
+  TxnResult: objectOf({ succeeded: truth, results: listOf("OperationResult"), revision: whole }),
+  LineResult: either({ allOf: [schemaOf("OperationResult"), objectOf({ revision: whole })] }, "Error"),
   Compaction: objectOf({ compact_revision: whole, revision: whole }),
   Session: objectOf({ id: text, ttl_ms: whole }),
 };
 
-const ndjson = (schema: Schema) => ({
-  "application/x-ndjson": { schema: { ...schema, description: "One JSON object per line." } },
+const ndjson = (name: string) => ({
+  "application/x-ndjson": { schema: described(schemaOf(name), "One JSON object per line.") },
 });
-
-const transact: OperationDescription = {
-  id: "transact",
-  summary: "Runs one of two lists of operations atomically, depending on compares.",
-  headers: idempotencyHeaders,
-  body: {
-    required: true,
-    content: json(
-      schemaOf("Txn"),
-      txnFields(
-        [{ key: "owner", exists: false }],
-        [{ put: { key: "owner", value: "me" } }],
-        [{ get: { key: "owner" } }],
-      ),
-    ),
-  },
-  answers: { 200: answer("`succeeded` is true if the operations of `then` ran.", "TxnResult") },
-  errors: [
-    ...(["invalid_body", "invalid_header", "too_large", "too_many_operations", "duplicate_key"] as const),
-    ...(["answer_too_large", "compacted", "future_revision", "lease_not_found", "key_not_found"] as const),
-    ...numberErrors,
-    ...capacityErrors,
-    ...repeatErrors,
-  ],
-};
-
-const writeAll: OperationDescription = {
-  id: "writeAll",
-  summary: "Runs many independent writes in one request.",
-  description: "An invalid line fails the whole request before any write.",
-  headers: idempotencyHeaders,
-  body: { required: true, content: ndjson(schemaOf("Operation")) },
-  answers: { 200: { description: "One result per line, in the same order.", content: ndjson(schemaOf("LineResult")) } },
-  errors: ["invalid_body", "invalid_header", "too_large", "too_many_operations"],
-};
-
-const compact: OperationDescription = {
-  id: "compact",
-  summary: "Deletes the history before a revision.",
-  headers: idempotencyHeaders,
-  body: { required: true, content: json(objectOf({ revision: { ...whole, minimum: 1 } })) },
-  answers: { 200: answer("Compacted.", "Compaction") },
-  errors: ["invalid_body", "invalid_header", "compacted", "future_revision", ...repeatErrors],
-};
-
-const openSession: OperationDescription = {
-  id: "openSession",
-  summary: "Opens a session for idempotency keys.",
-  headers: idempotencyHeaders,
-  body: { required: false, content: json(options({ ttl: time })) },
-  answers: { 201: answer("The session's id, for `Idempotency-Session`.", "Session") },
-  errors: ["invalid_body", "invalid_header", "too_many_sessions", ...repeatErrors],
-};
-
-const listSessions: OperationDescription = {
-  id: "listSessions",
-  summary: "Lists the caller's sessions, or all for an admin.",
-  answers: {
-    200: answer(
-      "An id ends with the name of its owner.",
-      objectOf({ sessions: listOf(objectOf({ id: text, ttl_ms: whole, remaining_ms: whole })) }),
-    ),
-  },
-};
-
-const closeSession: OperationDescription = {
-  id: "closeSession",
-  summary: "Closes a session.",
-  answers: { 200: answer("It is closed.", objectOf({ id: text, closed: truth })) },
-  errors: ["not_found"],
-};
 
 export const txnDescription: ResourceDescription = {
   name: "transactions",
   description: "Transactions, batches, compaction and sessions.",
   schemas,
-  paths: {
-    "/txn": { post: transact },
-    "/batch": { post: writeAll },
-    "/compact": { post: compact },
-    "/sessions": { get: listSessions, post: openSession },
-    "/sessions/{session}": { delete: closeSession },
+  operations: {
+    "POST /txn": {
+      id: "transact",
+      summary: "Runs one of two lists of operations atomically, depending on compares.",
+      headers: idempotencyHeaders,
+      body: jsonBody(
+        "Txn",
+        txnFields(
+          [{ key: "owner", exists: false }],
+          [{ put: { key: "owner", value: "me" } }],
+          [{ get: { key: "owner" } }],
+        ),
+      ),
+      answers: ok("`succeeded` is true if the operations of `then` ran.", "TxnResult"),
+      errors: [
+        ...(["too_many_operations", "duplicate_key", "answer_too_large", "compacted", "future_revision"] as const),
+        ...(["lease_not_found", "key_not_found", ...numberErrors, ...capacityErrors] as const),
+      ],
+    },
+    "POST /batch": {
+      id: "writeAll",
+      summary: "Runs many independent writes in one request.",
+      description: "An invalid line fails the whole request before any write.",
+      headers: idempotencyHeaders,
+      body: { required: true, content: ndjson("Operation") },
+      answers: { 200: { description: "One result per line, in the same order.", content: ndjson("LineResult") } },
+      errors: ["too_many_operations"],
+      hasLineErrors: true,
+    },
+    "POST /compact": {
+      id: "compact",
+      summary: "Deletes the history before a revision.",
+      headers: idempotencyHeaders,
+      body: jsonBody(objectOf({ revision: { ...whole, minimum: 1 } })),
+      answers: ok("Compacted.", "Compaction"),
+      errors: ["compacted", "future_revision"],
+    },
+    "GET /sessions": {
+      id: "listSessions",
+      summary: "Lists the caller's sessions, or all for an admin.",
+      answers: ok(
+        "An id ends with the name of its owner.",
+        objectOf({ sessions: listOf(objectOf({ id: text, ttl_ms: whole, remaining_ms: whole })) }),
+      ),
+    },
+    "POST /sessions": {
+      id: "openSession",
+      summary: "Opens a session for idempotency keys.",
+      headers: idempotencyHeaders,
+      body: { ...jsonBody(options({ ttl: time })), required: false },
+      answers: { 201: answer("The session's id, for `Idempotency-Session`.", "Session") },
+      errors: ["too_many_sessions"],
+    },
+    "DELETE /sessions/{session}": {
+      id: "closeSession",
+      summary: "Closes a session.",
+      answers: ok("It is closed.", objectOf({ id: text, closed: truth })),
+    },
   },
 };
 
 export const streamDescription: ResourceDescription = {
   name: "stream",
   description: "Streams of commands.",
-  paths: {
-    "/stream": {
-      get: {
-        id: "openStream",
-        summary: "Opens a WebSocket on which the leader takes many commands.",
-        description: "Requires `Upgrade: websocket`. docs/stream.md describes the messages.",
-        query: { session: { description: "A session. The ids of writes are then its idempotency keys." } },
-        answers: { 101: { description: "A WebSocket." } },
-        errors: ["invalid_header"],
-      },
+  operations: {
+    "GET /stream": {
+      id: "openStream",
+      summary: "Opens a WebSocket on which the leader takes many commands.",
+      description: "Requires `Upgrade: websocket`. docs/stream.md describes the messages.",
+      query: { session: textThat("A session. The ids of writes are then its idempotency keys.") },
+      answers: { 101: { description: "A WebSocket." } },
+      errors: ["invalid_header"],
     },
   },
 };

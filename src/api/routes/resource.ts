@@ -4,7 +4,7 @@ import { Hono } from "hono";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { type ApiEnvironment, type GroupRequest, groupRequest, type RouteCall } from "../group-request.ts";
-import { resources } from "../openapi/document.ts";
+import { operations } from "../openapi/document.ts";
 import { queryOf } from "../openapi/schema.ts";
 
 type Handler<Call> = (call: Call) => Response | Promise<Response>;
@@ -60,18 +60,11 @@ function refuseMethod(allow: string): never {
 }
 
 /** hono writes a variable part of a path as `:name` or `*`, and OpenAPI as `{name}`. */
-const nameOf = (method: string, path: string): string =>
-  `${method.toUpperCase()} ${path.replaceAll(/:\w+|\{\w+\}/g, "*")}`;
-
-const operations = new Map(
-  resources
-    .flatMap(({ paths }) => Object.entries(paths))
-    .flatMap(([path, methods]) => Object.entries(methods).map(([method, one]) => [nameOf(method, path), one] as const)),
-);
+const shapeOf = (path: string): string => path.replaceAll(/:\w+|\{\w+\}/g, "*");
 
 /** A route accepts exactly the query parameters that the OpenAPI document describes. */
 export function describedParameters(method: string, path: string): readonly string[] {
-  const operation = operations.get(nameOf(method, path));
+  const operation = operations.find((one) => one.method === method && shapeOf(one.path) === shapeOf(path));
   if (operation === undefined) throw new Error(`${method} ${path} has no description in src/api/openapi`);
   return Object.keys(queryOf(operation));
 }
