@@ -7,7 +7,7 @@ import { ClassSql } from "./tables/class-sql.ts";
 import type { DeferredCall } from "./deferred-calls.ts";
 import { countOrphans, refuseNewOrphans } from "./tables/orphans.ts";
 import type { Clock, CommandContext } from "./parts.ts";
-import { maxChangeBytes, type Recorder } from "./tables/recorder.ts";
+import { maxChangeBytes, type Recorder, WroteTooMuch } from "./tables/recorder.ts";
 import { differenceOf, type Run } from "./rehearsal.ts";
 import { type Code, type Parts, type ReplicatedClass, type Scope, StorageFailure } from "./replicated-class.ts";
 import type { RowCapture } from "./tables/row-capture.ts";
@@ -172,9 +172,12 @@ export class Methods {
     if (code === undefined) throw new TypeError(`There is no method ${method}() that can be called from elsewhere.`);
     if (method !== importMethod && isHalfRestored(this.host.sql)) throw halfRestored();
     const { bytes } = recorder;
-    const value = yield* this.invoke(code, invocation, command === undefined ? "nothing" : "rows");
-    if (recorder.bytes - bytes > maxChangeBytes) {
-      throw new RangeError(`${method}() wrote more than ${maxChangeBytes} bytes. Divide its work into several calls.`);
+    let value: unknown;
+    try {
+      value = yield* this.invoke(code, invocation, command === undefined ? "nothing" : "rows");
+      if (recorder.bytes - bytes > maxChangeBytes) throw new WroteTooMuch();
+    } catch (error) {
+      throw error instanceof WroteTooMuch ? new WroteTooMuch(`${method}()`) : error;
     }
     const result = encodeResult(
       { kind: "returned", value: invocation.hasCaller === false ? undefined : value },

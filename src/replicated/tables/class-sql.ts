@@ -10,7 +10,7 @@ import { withinFence } from "./fence.ts";
 import { countOrphans, noOrphans, type Orphans } from "./orphans.ts";
 import { ReadCursor } from "./read-cursor.ts";
 import { hasActions, mayHaveFailedInAction, readsSearch, withViews } from "./reach.ts";
-import { type Change, changeOf } from "./recorder.ts";
+import { bytesPerChange, type Change, changeOf } from "./recorder.ts";
 import { failureOf, isStorageFailure, type Scope, StorageFailure } from "../replicated-class.ts";
 import type { RowCapture } from "./row-capture.ts";
 import { mayVary, readStatements, replaces, type Statement, tableAfter } from "./statement.ts";
@@ -21,6 +21,9 @@ import type { WatchedSchema, WatchedTable } from "./watched-schema.ts";
 const manyUnreadRows = 10_000;
 /** One that reads no table any more can't fail, and may have no end. */
 const maxUnreadRows = 1_000_000;
+
+/** Two runs of a method are compared by so much of their statements, and then by their rows. */
+const maxKeptBytes = 256 * 1024;
 
 export interface SqlHost {
   /** Not recorded. */
@@ -38,8 +41,9 @@ export class ClassSql implements Sql {
   hasUndoneError = false;
   /** The rows that violate deferred foreign keys when the code has returned. Its caller compares them with those before. */
   orphans = noOrphans;
-  /** The statements that were to change rows. */
+  /** The first statements that were to change rows. */
   readonly writes: Change[] = [];
+  private writtenBytes = 0;
   /** What the code has called on bindings. */
   readonly deferred: DeferredCall[] = [];
   private readonly statements = new Set<Statement>();
@@ -181,7 +185,8 @@ export class ClassSql implements Sql {
     this.refuseSearchSettings(statement);
     this.pragmas.allowWrite(statement, capture.watch());
     const change = changeOf(text, values);
-    this.writes.push(change);
+    if (this.writtenBytes < maxKeptBytes) this.writes.push(change);
+    this.writtenBytes += change.bindings.length + bytesPerChange;
     try {
       const [cursor, notes] = capture.write(statement, change, () => new ReadCursor(open()));
       cursor.rowsWritten -= notes;

@@ -27,6 +27,15 @@ export const maxChangeBytes = 8_000_000;
 /** The keys of the changed rows are in memory at once. */
 export const maxChangedRows = 400_000;
 
+/** What a statement adds to the log beside its bindings. */
+export const bytesPerChange = 12;
+
+export class WroteTooMuch extends RangeError {
+  constructor(writer = "The code") {
+    super(`${writer} wrote more than ${maxChangeBytes} bytes. Divide its work into several calls.`);
+  }
+}
+
 export function tooManyRows(): RangeError {
   return new RangeError(
     `The changed rows have more than ${maxChangeBytes} bytes or ${maxChangedRows} changes, and the statements could do something ` +
@@ -81,7 +90,7 @@ export class Recorder {
     const { statement, bindings, failure } = change;
     const hasNewText = !this.texts.has(statement);
     this.texts.add(statement);
-    const bytes = bindings.length + 12 + (hasNewText ? statement.length : 0);
+    const bytes = bindings.length + bytesPerChange + (hasNewText ? statement.length : 0);
     this.bytes += bytes;
     this.changes?.push({ statement, bindings, failure, bytes, hasNewText });
   }

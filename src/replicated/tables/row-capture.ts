@@ -13,6 +13,7 @@ import { createFence } from "./fence.ts";
 import { LastWrite } from "./last-write.ts";
 import { mayCascadeInOtherOrder, readsSearch, replacedUnseen, withTriggers } from "./reach.ts";
 import {
+  bytesPerChange,
   type Change,
   changeOf,
   maxChangeBytes,
@@ -20,6 +21,7 @@ import {
   type Recorder,
   repeat,
   tooManyRows,
+  WroteTooMuch,
 } from "./recorder.ts";
 import { statementsOf, type TableEdits, withoutChecks, withoutTriggers } from "./row-edits.ts";
 import { mayVary, readStatements, type Statement, variesBesideDates, withoutClock } from "./statement.ts";
@@ -38,6 +40,8 @@ interface Open {
   readonly sequences: ReadonlyMap<string, string | null>;
   readonly notes: number;
   readonly last: Written | null;
+  /** The size of these statements in the log. Beyond `maxChangeBytes` they are not kept, because only rows could fit. */
+  readonly bytes: number;
 }
 
 /** Beyond so many notes, statements go to the log in place of their rows, if they do the same on every node. */
@@ -115,6 +119,7 @@ export class RowCapture {
    */
   write<Result>(statement: Statement, change: Change, run: () => Result): readonly [Result, number] {
     const open = this.open ?? this.begin();
+    if (open.bytes > maxChangeBytes && open.notes > maxChangedRows) throw new WroteTooMuch();
     const schema = this.watch();
     const listedTables = replacedUnseen(statement, schema);
     for (const table of listedTables) this.listKeys(table);
@@ -125,8 +130,10 @@ export class RowCapture {
       for (const table of listedTables) this.noteMissing(table);
       const notes = listedTables.length === 0 ? own : this.lastNote();
       const isRelevant = succeeded || notes > open.notes;
-      const last = isRelevant ? { statement, change: succeeded ? change : null, before: open.last } : open.last;
-      this.open = { sequences: open.sequences, notes, last };
+      const bytes = open.bytes + (succeeded ? change.bindings.length + bytesPerChange : 0);
+      const isKept = succeeded && bytes <= maxChangeBytes;
+      const written = isKept ? { statement, change, before: open.last } : { statement, change: null, before: null };
+      this.open = { sequences: open.sequences, notes, last: isRelevant ? written : open.last, bytes };
       return own - open.notes;
     };
     let result: Result;
@@ -180,7 +187,7 @@ export class RowCapture {
       edits === null
         ? (instead ?? statements(true))
         : [...statementsOf(edits, schema, indexes), ...this.sequences(open, edits)];
-    if (changes === null) throw tooManyRows();
+    if (changes === null) throw open.bytes > maxChangeBytes ? new WroteTooMuch() : tooManyRows();
     if (edits === null && instead === null) this.ambiguousRecords += 1;
     for (const change of changes) this.recorder.add(change);
     sql.exec(`DELETE FROM ${notesTable}`);
@@ -227,7 +234,7 @@ export class RowCapture {
     const { counting } = this.watch();
     this.lastWrite.hold();
     this.sql.exec(`INSERT INTO ${notesTable} (rowid) VALUES (1)`);
-    return { sequences: readSequences(this.sql, counting), notes: 1, last: null };
+    return { sequences: readSequences(this.sql, counting), notes: 1, last: null, bytes: 0 };
   }
 
   private lastNote(): number {
