@@ -172,10 +172,11 @@ const mayHaveExpiry = /expires_at|\\u/;
  */
 export function readLine(value: unknown, text: string, path: string): (nowMs: number) => TxnOperation {
   const build = (nowMs: number): TxnOperation => single(new OperationReader(nowMs).operation(value, path));
-  if (mayHaveExpiry.test(text)) return build;
-  const txn = build(0);
-  return () => txn;
+  return mayHaveExpiry.test(text) ? build : always(build(0));
 }
+
+/** A closure in `readLine` would keep the parsed JSON in memory. */
+const always = (txn: TxnOperation) => (): TxnOperation => txn;
 
 /** Reads the operations of one command. Moments of expiry become durations from `nowMs` on. */
 export class OperationReader {

@@ -17,7 +17,14 @@ import { decodeResult } from "../kv/result-codec.ts";
 import { exactRules } from "../kv/rules.ts";
 import type { CallOutcome } from "../protocol/calls.ts";
 import { isObject } from "../protocol/json.ts";
-import type { MessageReader, StreamedAnswers, StreamedCommands, StreamNode } from "../protocol/stream.ts";
+import {
+  maxOpenCommands,
+  type MessageReader,
+  type StreamedAnswers,
+  type StreamedCommands,
+  type StreamNode,
+} from "../protocol/stream.ts";
+import { linesOf } from "./body/body-text.ts";
 import { parseJsonText } from "./body/json-fields.ts";
 import { lineJson } from "./operation-results.ts";
 import { readLine } from "./operations.ts";
@@ -88,13 +95,12 @@ export class StreamReader implements MessageReader {
     this.order.endRepetitions();
   }
 
-  read(text: string): StreamedCommands {
-    const lines: Line[] = [];
+  read(text: string): StreamedCommands | null {
     const nowMs = Date.now();
-    for (const [at, line] of text.split("\n").entries()) {
-      if (line.trim() !== "") lines.push(readCommand(line, `Line ${at + 1}`, this.isRepeatable, nowMs));
-    }
-    return new MessageCommands(lines, this);
+    const lines = linesOf(text, maxOpenCommands)?.map(({ line, number }) =>
+      readCommand(line, `Line ${number}`, this.isRepeatable, nowMs),
+    );
+    return lines === undefined ? null : new MessageCommands(lines, this);
   }
 
   /**

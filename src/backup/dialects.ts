@@ -2,6 +2,7 @@
 
 import { Fields, parseJsonText } from "../api/body/json-fields.ts";
 import { decodeBase64 } from "../bytes/base64.ts";
+import { stringEnd } from "../bytes/repeated-name.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { isObject } from "../protocol/json.ts";
 import { checkedEntry, checkedTtlMs, dumpedMetadata, type Entry, type Lifetime } from "./entry.ts";
@@ -31,7 +32,7 @@ export const listsOfKeys = /^"kvs"\s*:\s*$/;
 /** @param known the dialect of the values before. The first value of a dump shows it */
 export function readDialect({ number, text }: TextPart, known: Dialect | null, nowMs: number): Dialectal {
   const path = `Value ${number}`;
-  if (text.startsWith('"') && /^"(?:[^"\\]|\\.)*"\s*:/.test(text)) return readMember(text, path, known, nowMs);
+  if (text.startsWith('"') && /^\s*:/.test(text.slice(stringEnd(text, 0)))) return readMember(text, path, known, nowMs);
   const json = parseJsonText(text, path);
   if (!isObject(json)) throw new ApiError("invalid_body", `${path} must be an object with a key and its value.`);
   const dialect = known ?? dialectOf(json, path);

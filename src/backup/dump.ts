@@ -8,7 +8,7 @@ import { YieldPoints, pause } from "../support/time.ts";
 import { type Dialect, listsOfKeys, readDialect } from "./dialects.ts";
 import { ContentChecksum, type Entry, hexOf, readEntry } from "./entry.ts";
 import { archiveFormat, exportFormat } from "./export.ts";
-import { Lines, type TextDivider, type TextPart, Values } from "./text-parts.ts";
+import { Lines, maxPartLength, type TextDivider, type TextPart, Values } from "./text-parts.ts";
 
 /** `lines` are those of an export without its first line. */
 export type DumpFormat = "export" | "lines" | Dialect;
@@ -31,7 +31,7 @@ const startOfLine = /^\{\s*"(?:export|end|key|key_encoding|value|encoding|conten
 const startOfBulk = /^\{[ \t\r]*\n/;
 /** The start of an entry or of an export that was indented. */
 const indentedLine =
-  /^\{\s*\n\s*(?:"export"\s*:\s*\{\s*"format"|"key"\s*:\s*"(?:[^"\\]|\\.)*",\s*"(?:key_encoding|value|deleted)"\s*:|"value"\s*:\s*"(?:[^"\\]|\\.)*",\s*"key"\s*:)/;
+  /^\{[^\S\n]*\n\s*(?:"export"\s*:\s*\{\s*"format"|"key"\s*:\s*"(?:[^"\\]|\\.)*",\s*"(?:key_encoding|value|deleted)"\s*:|"value"\s*:\s*"(?:[^"\\]|\\.)*",\s*"key"\s*:)/;
 /** A key of etcd, as in the snapshots of this store's etcd API or from `jq -c '.kvs[]'`. An export has the value second. */
 const startOfEtcdLine = /^\{ *"key": *"[^"]*", *"create_revision":/;
 /** The number of characters from which the format of a dump is detected. */
@@ -261,9 +261,13 @@ export class DumpReader {
 /** Yields to other requests of this isolate between the pieces, because much of a dump may have arrived already. */
 async function* piecesOf(chunks: AsyncIterable<string>): AsyncGenerator<string, void> {
   const yields = new YieldPoints();
+  let blanks = 0;
   for await (const chunk of chunks) {
     for (let at = 0; at < chunk.length; at += pieceLength) {
       const piece = chunk.slice(at, at + pieceLength);
+      blanks = piece.trim() === "" ? blanks + piece.length : 0;
+      if (blanks > maxPartLength)
+        throw new ApiError("too_large", `The dump has more than ${maxPartLength} blanks in a row.`);
       yield piece;
       if (yields.areDueAfter(piece.length)) await pause(0);
     }

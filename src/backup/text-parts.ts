@@ -10,7 +10,7 @@ export interface TextPart {
 }
 
 /** A value of 1 MiB whose bytes are all escaped as six characters, with its key and metadata. */
-const maxPartLength = 8 * 1024 * 1024;
+export const maxPartLength = 8 * 1024 * 1024;
 
 function checkLength(length: number, what: string): void {
   if (length > maxPartLength) throw new ApiError("too_large", `${what} is longer than ${maxPartLength} characters.`);
@@ -19,6 +19,8 @@ function checkLength(length: number, what: string): void {
 export interface TextDivider {
   /** The parts that the text completes. */
   take(text: string): TextPart[];
+  /** The characters of the part that is not complete yet. */
+  readonly openLength: number;
   /** The last part, if it has no end of its own. Throws an `ApiError` if the text ends within one. */
   end(): TextPart[];
 }
@@ -39,18 +41,27 @@ export class Lines implements TextDivider {
     lines[0] = this.rest + (lines[0] ?? "");
     this.rest = lines.pop() ?? "";
     checkLength(this.rest.length, `Line ${this.number + lines.length + 1}`);
-    return lines.flatMap((line) => this.part(line));
+    const parts: TextPart[] = [];
+    for (const line of lines) this.add(line, parts);
+    return parts;
+  }
+
+  get openLength(): number {
+    return this.rest.length;
   }
 
   end(): TextPart[] {
-    return this.part(this.rest);
+    const parts: TextPart[] = [];
+    this.add(this.rest, parts);
+    return parts;
   }
 
-  private part(line: string): TextPart[] {
+  private add(line: string, parts: TextPart[]): void {
     this.number += 1;
+    if (line.trim() === "") return;
     // Each of several joined files may have a mark.
     const text = line.replace(/^\uFEFF/, "").replace(/\r$/, "");
-    return text.trim() === "" ? [] : [{ number: this.number, text }];
+    parts.push({ number: this.number, text });
   }
 }
 
@@ -76,7 +87,7 @@ export class Values extends JsonSplitter implements TextDivider {
 
   take(text: string): TextPart[] {
     this.scan(text);
-    checkLength(this.openText.length, `Value ${this.number + 1}`);
+    checkLength(this.openLength, `Value ${this.number + 1}`);
     return this.found.splice(0);
   }
 
@@ -100,8 +111,7 @@ export class Values extends JsonSplitter implements TextDivider {
   }
 
   private isAtList(): boolean {
-    const name = this.openText;
-    return this.isOpen && name.length <= maxNameLength && this.lists.test(name);
+    return this.isOpen && this.openLength <= maxNameLength && this.lists.test(this.openText);
   }
 
   private close(): void {

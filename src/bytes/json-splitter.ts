@@ -51,6 +51,11 @@ export abstract class JsonSplitter {
     return this.start !== -1;
   }
 
+  /** The length of the value that is not complete yet. */
+  get openLength(): number {
+    return this.isOpen ? this.begun.length + Math.min(this.at, this.piece.length) - this.start : 0;
+  }
+
   /** The open value before the current character. */
   protected get openText(): string {
     return this.isOpen ? this.begun + this.piece.slice(this.start, this.at) : "";

@@ -28,11 +28,12 @@ export function repeatedName(text: string): string | undefined {
   return undefined;
 }
 
-/** The position after the string that begins at `start`. */
-function stringEnd(text: string, start: number): number {
-  for (let at = text.indexOf('"', start + 1); ; at = text.indexOf('"', at + 1)) {
+/** The position after the string that begins at `start`, or the length of a text that ends within it. */
+export function stringEnd(text: string, start: number): number {
+  for (let at = text.indexOf('"', start + 1); at !== -1; at = text.indexOf('"', at + 1)) {
     let backslashes = 0;
     while (text[at - 1 - backslashes] === "\\") backslashes += 1;
     if (backslashes % 2 === 0) return at + 1;
   }
+  return text.length;
 }

@@ -64,7 +64,7 @@ export class DocumentReader extends JsonSplitter {
   take(chunk: Uint8Array | string): string[] {
     this.scan(typeof chunk === "string" ? chunk : this.decoder.decode(chunk, { stream: true }));
     // Each character has at least one byte.
-    this.checkSize(this.openText.length);
+    this.checkSize(this.openLength);
     return this.documents.splice(0);
   }
 

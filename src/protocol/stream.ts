@@ -91,7 +91,8 @@ export interface MessageReader {
   readonly isRepeatable?: boolean;
   /** Called if an earlier reader has answered messages of the same connection, before its node left memory. */
   resumed?(): void;
-  read(text: string): StreamedCommands;
+  /** Null for a message with more than `maxOpenCommands`, which need not be parsed. */
+  read(text: string): StreamedCommands | null;
 }
 
 /** The commands of one message. */

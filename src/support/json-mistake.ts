@@ -1,9 +1,9 @@
 /** Finds the first mistake in a text that is not JSON, for the message to its author. */
 
 const space = /[ \t\r\n]*/y;
-const string = /"(?:[ !#-[\]-\u{10ffff}]|\\(?:["\\/bfnrt]|u[\dA-Fa-f]{4}))*"/uy;
-/** A string up to its first mistake. */
-const stringStart = /"(?:[ !#-[\]-\u{10ffff}]|\\(?:["\\/bfnrt]|u[\dA-Fa-f]{4}))*/uy;
+/** A pattern with alternatives for a whole string would need a stack as long as the string. */
+const plainCharacters = /[ !#-[\]-\uffff]*/y;
+const escape = /\\(?:["\\/bfnrt]|u[\dA-Fa-f]{4})/y;
 const scalar = /(?:-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?|true|false|null)(?![\w.+-])/y;
 const word = /[^\s,:[\]{}"]{1,24}/y;
 /** Such as the spaces of web pages, and byte order marks within a text. */
@@ -15,9 +15,21 @@ type Expected = "value" | "first value" | "name" | "first name" | "colon" | "com
 /** A sentence with the position and the cause. */
 export function jsonMistake(text: string): string {
   const { at, cause } = new JsonScanner(text).mistake();
-  const lines = text.slice(0, at).split(/\r\n|\r|\n/);
-  const column = `column ${(lines.at(-1) ?? "").length + 1}`;
-  return `${/[\r\n]/.test(text.trim()) ? `Line ${lines.length}, ${column}` : `C${column.slice(1)}`}: ${cause}.`;
+  const { line, start } = lineAt(text, at);
+  const column = `column ${at - start + 1}`;
+  return `${/[\r\n]/.test(text.trim()) ? `Line ${line}, ${column}` : `C${column.slice(1)}`}: ${cause}.`;
+}
+
+/** The number of the line at an offset, from 1 on, and the offset of its start. Lines may end as on any system. */
+export function lineAt(text: string, offset: number): { readonly line: number; readonly start: number } {
+  let [line, start] = [1, 0];
+  for (let at = 0; at < offset; at += 1) {
+    const code = text.charCodeAt(at);
+    if (code !== 0x0a && code !== 0x0d) continue;
+    if (code === 0x0d || text.charCodeAt(at - 1) !== 0x0d) line += 1;
+    start = at + 1;
+  }
+  return { line, start };
 }
 
 /** Returns the offset of the first mistake, or the length of a text that ends early. */
@@ -64,7 +76,7 @@ class JsonScanner {
         return next === "," ? this.pass(this.open.at(-1) === "{" ? "name" : "value") : "a comma is missing";
       case "name":
       case "first name":
-        return this.take(string) ? this.expect("colon") : this.causeInText("a name needs double quotes");
+        return next === '"' ? this.string("colon") : (wrongQuote(next) ?? "a name needs double quotes");
       case "value":
       case "first value":
         return this.value(next);
@@ -76,26 +88,27 @@ class JsonScanner {
       this.open.push(next);
       return this.pass(next === "{" ? "first name" : "first value");
     }
-    if (this.take(string) || this.take(scalar)) return this.expect("comma");
-    return this.causeInText(`${this.shown()} is not a JSON value`);
+    if (next === '"') return this.string("comma");
+    return this.take(scalar) ? this.expect("comma") : (wrongQuote(next) ?? `${this.shown()} is not a JSON value`);
   }
 
   private close(next: "}" | "]"): string | undefined {
     if (this.open.at(-1) !== (next === "}" ? "{" : "[")) return `${next} has no matching opening bracket`;
     if (this.expected === "colon") return "a colon and a value must follow the name";
-    const follows = this.text.slice(0, this.at).trimEnd().at(-1);
     if (this.expected === "name" || this.expected === "value") {
+      const follows = this.text.slice(0, this.at).trimEnd().at(-1);
       return follows === "," ? `JSON does not allow a comma before ${next}` : "a value is missing";
     }
     this.open.pop();
     return this.pass("comma");
   }
 
-  /** The cause where a string should be. */
-  private causeInText(other: string): string {
-    const next = this.text.charAt(this.at);
-    if (otherQuotes.includes(next)) return `JSON needs straight double quotes ("), not ${next}`;
-    if (!this.take(stringStart)) return other;
+  /** Reads a string, up to its first mistake. */
+  private string(then: Expected): string | undefined {
+    this.at += 1;
+    do this.take(plainCharacters);
+    while (this.take(escape));
+    if (this.text.charAt(this.at) === '"') return this.pass(then);
     if (this.at === this.text.length) return "the text ends within a string";
     return this.text.charAt(this.at) === "\\"
       ? "a backslash in a string must be written as \\\\"
@@ -113,9 +126,8 @@ class JsonScanner {
   /** Moves behind the pattern. Returns false if it is not here. */
   private take(pattern: RegExp): boolean {
     pattern.lastIndex = this.at;
-    const found = pattern.exec(this.text);
-    if (found === null) return false;
-    this.at += found[0].length;
+    if (!pattern.test(this.text)) return false;
+    this.at = pattern.lastIndex;
     return true;
   }
 
@@ -128,6 +140,10 @@ class JsonScanner {
     this.expected = expected;
     return undefined;
   }
+}
+
+function wrongQuote(next: string): string | undefined {
+  return otherQuotes.includes(next) ? `JSON needs straight double quotes ("), not ${next}` : undefined;
 }
 
 function codePoint(character: string): string {

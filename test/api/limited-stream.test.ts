@@ -44,7 +44,7 @@ class Leader implements StreamNode {
 
   /** The errors, or the results without their revisions. */
   async answer(reader: StreamReader, ...lines: readonly object[]): Promise<readonly unknown[]> {
-    const commands = reader.read(lines.map((line) => JSON.stringify(line)).join("\n"));
+    const commands = reader.read(lines.map((line) => JSON.stringify(line)).join("\n"))!;
     await commands.start(this);
     const answers = (await commands.answer()).text.split("\n").map((text) => JSON.parse(text) as Answer);
     return answers.map(({ error, increment }) => error?.code ?? increment?.value ?? "done");

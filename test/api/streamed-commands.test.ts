@@ -40,7 +40,7 @@ test("a message of a WebSocket stays short, however long the JSON of its results
   const get = '{"get":{"key":"a"}}';
   const commands = new StreamReader("").read(
     `${get}\n${get}\n${get}\n{"txn":{"then":[{"put":{"key":"b","value":"1"}},${get}]}}`,
-  );
+  )!;
   await commands.start(node);
   const { text, count } = await commands.answer();
   const errors = text.split("\n").map((line) => (JSON.parse(line) as { error?: { ambiguous: boolean } }).error);
@@ -61,7 +61,7 @@ test.for(["expires_at", "expires\\u005fat"])("a repeated write with %s has the s
       all.map(() => done(encodeResult(found(Uint8Array.of(49))))),
     );
     const line = `{"id":1,"put":{"key":"k","value":"1","${name}":"2030-01-01T00:00:00Z"}}`;
-    await new StreamReader("1-1").read(line).start({ ...idleNode, propose });
+    await new StreamReader("1-1").read(line)!.start({ ...idleNode, propose });
     return decodeCommand(propose.mock.calls[0]?.[0][0] ?? new Uint8Array(0))?.idempotency?.fingerprint;
   };
   onTestFinished(() => void vi.useRealTimers());

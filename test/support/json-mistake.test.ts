@@ -38,3 +38,7 @@ test("a text with one character changed is never called valid, and a valid text 
     }),
   );
 });
+
+test("a mistake behind a string of millions of characters is found", () => {
+  expect(jsonMistake(`["${"x\\n".repeat(2_000_000)}"}`)).toBe("Column 6000004: } has no matching opening bracket.");
+});

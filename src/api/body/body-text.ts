@@ -2,6 +2,7 @@
 
 import { type BodyLimit, readBody, readStream } from "./body.ts";
 import { ApiError } from "../../cluster/errors.ts";
+import { lineAt } from "../../support/json-mistake.ts";
 
 export type Compression = "gzip" | "deflate" | "deflate-raw";
 
@@ -28,6 +29,35 @@ export async function readText(request: Request, limit: BodyLimit): Promise<stri
   if (compression === undefined) return decodeText(bytes, contentType);
   const plain = new Blob([bytes]).stream().pipeThrough(new DecompressionStream(compression));
   return decodeText(await readStream(plain, limit, brokenCompression), contentType);
+}
+
+export interface NumberedLine {
+  /** From 1 on. */
+  readonly number: number;
+  readonly line: string;
+}
+
+const notBlank = /\S/g;
+
+/** The lines that are not blank. Undefined if there are more than `maxLines`, which is known before the rest is divided. */
+export function linesOf(text: string, maxLines: number, lineEnd: "\n" | "\r" = "\n"): NumberedLine[] | undefined {
+  const lines: NumberedLine[] = [];
+  const endCode = lineEnd.charCodeAt(0);
+  for (let [start, number] = [0, 1]; ;) {
+    notBlank.lastIndex = start;
+    if (!notBlank.test(text)) return lines;
+    if (lines.length === maxLines) return undefined;
+    const first = notBlank.lastIndex - 1;
+    for (let at = start; at < first; at += 1) {
+      if (text.charCodeAt(at) !== endCode) continue;
+      number += 1;
+      start = at + 1;
+    }
+    const end = text.indexOf(lineEnd, first);
+    lines.push({ number, line: end === -1 ? text.slice(start) : text.slice(start, end) });
+    if (end === -1) return lines;
+    start = end;
+  }
 }
 
 /** The first bytes show gzip, and whether the body is compressed at all, whatever `Content-Encoding` says. */
@@ -86,7 +116,7 @@ function decodeAs(encoding: string, bytes: Uint8Array): string | undefined {
 
 function mistakeIn(bytes: Uint8Array, unicode: Unicode): string {
   if (unicode !== "utf-8") return "The body must be UTF-8. It looks like UTF-16, but has invalid characters.";
-  const before = new TextDecoder().decode(bytes).split("\uFFFD", 1)[0] ?? "";
-  const line = before.split(/\r\n|\r|\n/).length;
+  const text = new TextDecoder().decode(bytes);
+  const { line } = lineAt(text, text.indexOf("\uFFFD"));
   return `The body must be UTF-8, but line ${line} is not. Save it as UTF-8, or name its charset in Content-Type.`;
 }

@@ -2,6 +2,7 @@
 
 import { decodeBase64 } from "../../bytes/base64.ts";
 import { parseExactJson } from "../../bytes/exact-json.ts";
+import { jsonExcess } from "../../bytes/json-limits.ts";
 import { repeatedName } from "../../bytes/repeated-name.ts";
 import { encodeText } from "../../bytes/records.ts";
 import { jsonMistake } from "../../support/json-mistake.ts";
@@ -183,10 +184,12 @@ function isNumeric(value: unknown): value is number | bigint {
 }
 
 /**
- * Returns integers beyond 2^53 as bigints. Refuses what is not JSON, and an object that has a name twice, because
- * `JSON.parse` silently drops the first of the two.
+ * Returns integers beyond 2^53 as bigints. Refuses what is not JSON, what exceeds the limits of its shape, and an object that
+ * has a name twice, because `JSON.parse` silently drops the first of the two.
  */
 export function parseStrictJson(text: string, refuse: (mistake: string) => never): unknown {
+  const excess = jsonExcess(text);
+  if (excess !== undefined) return refuse(excess);
   let value: unknown;
   try {
     value = parseExactJson(text);

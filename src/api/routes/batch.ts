@@ -4,7 +4,7 @@ import { maxBatchBytes, maxBatchCommands } from "../../protocol/batch.ts";
 import { maxIdempotencyKeyLength } from "../../kv/limits.ts";
 import { mapYielding } from "../../support/time.ts";
 import type { GroupRequest } from "../group-request.ts";
-import { readText } from "../body/body-text.ts";
+import { linesOf, type NumberedLine, readText } from "../body/body-text.ts";
 import { type BatchLine, runBatch } from "../../cluster/store/batch.ts";
 import { nameOfWrite } from "../../cluster/store/idempotency.ts";
 import type { StoreOutcome } from "../../cluster/store/store.ts";
@@ -52,12 +52,8 @@ type Line = Omit<BatchLine, "idempotencyKey">;
 /** Skips empty lines. Lines may end as on any system. */
 async function readLines(request: Request): Promise<readonly Line[]> {
   const text = await readText(request, { maxBytes: maxBodyBytes, message: limits });
-  // Each of several joined files may have a mark.
-  const lines = text
-    .split(text.includes("\n") ? "\n" : "\r")
-    .map((line, at) => ({ number: at + 1, line: line.replace(/^\uFEFF/, "") }));
-  const given = lines.filter(({ line }) => line.trim() !== "");
-  if (given.length > maxBatchCommands) throw new ApiError("too_large", limits);
+  const given = linesOf(text, maxBatchCommands, text.includes("\n") ? "\n" : "\r");
+  if (given === undefined) throw new ApiError("too_large", limits);
   if (given.length === 0) throw new ApiError("invalid_body", "The body must have one or more lines of JSON.");
   if (given[0]?.line.trimStart().startsWith("[") === true) {
     throw new ApiError("invalid_body", "The body must have one operation per line, not a list.");
@@ -65,7 +61,9 @@ async function readLines(request: Request): Promise<readonly Line[]> {
   return await mapYielding(given, checkedLine, ({ length }) => length);
 }
 
-function checkedLine({ line, number }: { readonly line: string; readonly number: number }): Line {
+function checkedLine({ line: given, number }: NumberedLine): Line {
+  // Each of several joined files may have a mark.
+  const line = given.replace(/^\uFEFF/, "");
   const build = readLine(parseLine(line, number), line, `Line ${number}`);
   // Throws for a line that is invalid at any time.
   build(0);

@@ -163,7 +163,11 @@ export class CommandStream implements StreamNode {
     if (text.length > maxMessageLength) return this.finish("too_large");
     const commands = this.host.reader.read(text);
     const { open } = this;
-    if (open.commands + commands.count > maxOpenCommands || open.length + text.length > maxOpenLength) {
+    if (
+      commands === null ||
+      open.commands + commands.count > maxOpenCommands ||
+      open.length + text.length > maxOpenLength
+    ) {
       return this.finish("too_many_commands");
     }
     if (commands.count === 0) return;

@@ -3,7 +3,7 @@
 import { deflateRawSync, deflateSync, gzipSync } from "node:zlib";
 import { describe, expect, test } from "vitest";
 import { type ErrorBody, TestClient } from "../client.ts";
-import { decodeText } from "../../../src/api/body/body-text.ts";
+import { decodeText, linesOf } from "../../../src/api/body/body-text.ts";
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
@@ -145,4 +145,14 @@ test("an Asian character set that is declared is not taken for UTF-8", () => {
   // "联通" in GBK is also valid UTF-8.
   const bytes = Uint8Array.of(0x22, 0xc1, 0xaa, 0xcd, 0xa8, 0x22);
   expect(decodeText(bytes, "application/json; charset=gbk")).toBe('"联通"');
+});
+
+test("lines are counted before they are divided, and blank ones keep their numbers", () => {
+  const expected = [
+    { number: 2, line: " a\r" },
+    { number: 5, line: "b" },
+  ];
+  expect(linesOf("\n a\r\n \n\nb\n\n", 2)).toEqual(expected);
+  expect(linesOf("a\n\nb\nc", 2)).toBeUndefined();
+  expect(linesOf("a\r\rb", 2, "\r")?.map(({ number }) => number)).toEqual([1, 3]);
 });

@@ -1,0 +1,22 @@
+/** Tests the limits of the shape of JSON, at their edges. */
+
+import { expect, test } from "vitest";
+import { jsonExcess, maxJsonDepth, maxJsonDigits, maxJsonMembers, maxJsonValues } from "../../src/bytes/json-limits.ts";
+
+const members = (count: number): string => `{${Array.from({ length: count }, (_, at) => `"k${at}":{"a":1}`).join()}}`;
+
+test.each([
+  ["levels", maxJsonDepth, (count: number) => "[".repeat(count) + "]".repeat(count)],
+  ["values", maxJsonValues, (count: number) => `[${"0,".repeat(count - 2)}0]`],
+  ["members", maxJsonMembers, members],
+  ["digits", maxJsonDigits, (count: number) => `[${"9".repeat(count)}]`],
+])("JSON may have as many %s as its limit, and no more", (name, limit, textOf) => {
+  expect(jsonExcess(textOf(limit))).toBeUndefined();
+  expect(jsonExcess(textOf(limit + 1))).toContain(`more than ${limit} ${name}`);
+});
+
+test("nothing within a string counts, even if it does not end", () => {
+  const signs = '\\"[{:,9'.repeat(maxJsonValues);
+  expect(jsonExcess(`["${signs}\\\\","${"9".repeat(maxJsonDigits + 1)}`)).toBeUndefined();
+  expect(jsonExcess(`["\\\\"${"[".repeat(maxJsonDepth)}`)).toContain("levels");
+});
