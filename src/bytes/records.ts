@@ -180,6 +180,16 @@ export class MalformedError extends Error {
   override readonly name = "MalformedError";
 }
 
+/** Undefined if `decode` throws a `MalformedError`. */
+export function unlessMalformed<Value>(decode: () => Value): Value | undefined {
+  try {
+    return decode();
+  } catch (error) {
+    if (error instanceof MalformedError) return undefined;
+    throw error;
+  }
+}
+
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** Every method throws a `MalformedError` when the bytes end too early or hold a value out of range. */
@@ -285,4 +295,14 @@ export class ByteReader {
     this.offset = at + length;
     return at;
   }
+}
+
+export function concatenate(chunks: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
+  const whole = new Uint8Array(chunks.reduce((length, chunk) => length + chunk.length, 0));
+  let offset = 0;
+  for (const chunk of chunks) {
+    whole.set(chunk, offset);
+    offset += chunk.length;
+  }
+  return whole;
 }

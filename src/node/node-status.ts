@@ -1,8 +1,7 @@
 /** Describes a node for operators: its role, log, timing, members, storage and, at the leader, its peers. */
 
-import type { FailedEntry, NodeStatus, SkippedEntries, StoreStatus } from "../protocol/calls.ts";
+import type { FailedEntry, NodeStatus, StoreStatus } from "../protocol/calls.ts";
 import { isJoint } from "../raft/configuration.ts";
-import type { Raft } from "../raft/raft.ts";
 import type { Driver } from "./turn/driver.ts";
 import type { GroupMembership } from "./membership/group-membership.ts";
 import { generationOf } from "./membership/identity.ts";
@@ -34,6 +33,7 @@ export function nodeStatus(node: DescribedNode, nowMs: number): NodeStatus {
   const { group, groupId, storageId } = node.stored.identity;
   const { firstIndex, lastIndex, lastTerm, commitIndex, appliedIndex } = raft.log;
   const { heartbeatMs, electionMinMs, electionMaxMs } = raft.timing;
+  const { leaseReads, maxClockDriftMs } = raft.options;
   return {
     id: raft.id,
     group,
@@ -43,7 +43,7 @@ export function nodeStatus(node: DescribedNode, nowMs: number): NodeStatus {
     log: { firstIndex, lastIndex, lastTerm, commitIndex, appliedIndex },
     quiescent: raft.quiescent,
     timing: { heartbeatMs, electionMinMs, electionMaxMs },
-    ...leaseStatus(raft, nowMs),
+    ...(leaseReads && { lease: { maxClockDriftMs, remainingMs: Math.ceil(raft.leadership?.leaseMs(nowMs) ?? 0) } }),
     lastContactMs: passedMs(raft.lastContactMs, nowMs),
     members: membership.members,
     joint: isJoint(raft.configuration),
@@ -58,17 +58,11 @@ export function nodeStatus(node: DescribedNode, nowMs: number): NodeStatus {
       paused: { reason: pause.reason, entry: pause.entry, remainingMs: Math.max(0, pause.endsAtMs - nowMs) },
     }),
     ...(failed !== null && { failed }),
-    ...(skips.length > 0 && { skipped: skips.map(entriesOf) }),
+    ...(skips.length > 0 && { skipped: skips.map(({ isDecided: _, ...entries }) => entries) }),
     ...(divergence !== null && { divergence }),
     ...(isEmptied && { isEmptied }),
     ...peerStatus(node, nowMs),
   };
-}
-
-function leaseStatus({ options, leadership }: Raft, nowMs: number): Pick<NodeStatus, "lease"> {
-  if (!options.leaseReads) return {};
-  const remainingMs = Math.ceil(leadership?.leaseMs(nowMs) ?? 0);
-  return { lease: { maxClockDriftMs: options.maxClockDriftMs, remainingMs } };
 }
 
 /** Only the leader knows how far its peers are. */
@@ -77,6 +71,10 @@ function peerStatus({ driver }: DescribedNode, nowMs: number): Pick<NodeStatus, 
   const { leadership } = raft;
   if (leadership === null) return {};
   const { firstIndex, lastIndex } = raft.log;
+  const problemOf = (id: string): { readonly problem?: string } => {
+    const problem = driver.snapshots.refusal(id);
+    return problem === null ? {} : { problem };
+  };
   const peers = [...leadership.peers].map(([id, { matchIndex, state, lastContactMs, roundTrips }]) => ({
     id,
     matchIndex,
@@ -85,17 +83,9 @@ function peerStatus({ driver }: DescribedNode, nowMs: number): Pick<NodeStatus, 
     lastContactMs: passedMs(lastContactMs, nowMs),
     roundTripMs: roundTrips.p99Ms,
     // The next entry for the peer is no longer in the log, or the peer waits to be rebuilt.
-    ...((matchIndex + 1 < firstIndex || driver.snapshots.isDivergent(id)) && problemOf(driver.snapshots.refusal(id))),
+    ...((matchIndex + 1 < firstIndex || driver.snapshots.isDivergent(id)) && problemOf(id)),
   }));
   return { peers };
-}
-
-function entriesOf({ index, term, lastIndex }: SkippedEntries): SkippedEntries {
-  return { index, term, ...(lastIndex !== undefined && { lastIndex }) };
-}
-
-function problemOf(problem: string | null): { readonly problem?: string } {
-  return problem === null ? {} : { problem };
 }
 
 function passedMs(sinceMs: number | null, nowMs: number): number | null {

@@ -26,10 +26,9 @@ export const slowRead = refusal("slow_read", "The read was not finished in time.
 export const tooManyReads = refusal("overloaded", "this node has too many long reads");
 
 /** The state machine has thrown this error during a read. */
-export function failedRead(error: unknown): Refused {
-  const reason = error instanceof Error ? error.message : String(error);
-  return refusal("read_failed", reason);
-}
+export const failedRead = (error: unknown): Refused => refusal("read_failed", messageOf(error));
+
+export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
 
 export const futureIndex = refusal("future_index", "the group has not reached the requested index");
 
@@ -38,21 +37,12 @@ export const lostResult = refusal("timeout", "the command was applied, but its r
 export const behindTimeout = refusal("timeout", "this node did not apply the requested index in time");
 
 /** Explains why a membership change was not proposed. */
-export function changeRefused(reason: ProposalRefusal): Refused {
-  switch (reason) {
-    case "not_leader":
-      return notLeader;
-    case "overloaded":
-      return overloaded;
-    case "transferring":
-      return refusal("transferring", "A leadership transfer is in progress.");
-    case "change_pending":
-      return refusal("change_pending", "An earlier membership change is not in force yet.");
-    case "joint_configuration":
-      return refusal("joint_change", "An earlier change of several members is still in progress.");
-    case "no_voters":
-      return refusal("no_voters", "The change would leave the group without voters.");
-    case "not_joint":
-      return refusal("invalid_change", "The request changes nothing.");
-  }
-}
+export const changeRefusals: Readonly<Record<ProposalRefusal, Refused>> = {
+  not_leader: notLeader,
+  overloaded,
+  transferring: refusal("transferring", "A leadership transfer is in progress."),
+  change_pending: refusal("change_pending", "An earlier membership change is not in force yet."),
+  joint_configuration: refusal("joint_change", "An earlier change of several members is still in progress."),
+  no_voters: refusal("no_voters", "The change would leave the group without voters."),
+  not_joint: refusal("invalid_change", "The request changes nothing."),
+};

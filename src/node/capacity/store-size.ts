@@ -97,7 +97,8 @@ export class StoreGauge {
   private readonly measure: () => StoreSize;
   private readonly onLevel: (level: Level, size: StoreSize) => void;
   private readonly forecast = new FillForecast();
-  private level: Level = "ok";
+  /** The index in `levels`. */
+  private level = 0;
   private latest: StoreSize = { bytes: 0, limit: 1 };
   private measuredAtMs = Number.NEGATIVE_INFINITY;
 
@@ -120,11 +121,10 @@ export class StoreGauge {
     this.measuredAtMs = nowMs;
     this.forecast.observe(size.bytes, nowMs);
     const share = size.bytes / size.limit;
-    const [highest, lowest] = [levelAt(share), levelAt(share + slack)];
-    const next = levels.indexOf(highest) > levels.indexOf(this.level) ? highest : lowerOf(this.level, lowest);
+    const next = Math.min(Math.max(this.level, levelAt(share)), levelAt(share + slack));
     if (next !== this.level) {
       this.level = next;
-      this.onLevel(next, size);
+      this.onLevel(levels[next] ?? "full", size);
     }
     return size;
   }
@@ -136,13 +136,8 @@ export class StoreGauge {
   }
 }
 
-function levelAt(share: number): Level {
-  if (share >= fullAt) return "full";
-  return share >= shortAt ? "short" : "ok";
-}
-
-function lowerOf(one: Level, other: Level): Level {
-  return levels.indexOf(one) < levels.indexOf(other) ? one : other;
+function levelAt(share: number): number {
+  return [shortAt, fullAt].filter((threshold) => share >= threshold).length;
 }
 
 interface Sample {

@@ -8,18 +8,11 @@ import type {
   TransferAnswer,
 } from "../../protocol/membership.ts";
 import { type Configuration, isJoint, isVoter } from "../../raft/configuration.ts";
-import type { MemberChange, NodeId } from "../../raft/entry.ts";
+import type { NodeId } from "../../raft/entry.ts";
 import type { Leader } from "../../raft/leader.ts";
-import { notLeader, refusal, type Refused } from "../refusals.ts";
-import { type MemberAttributes, encodeAttributes, settingsChange } from "./attributes.ts";
-import {
-  type ChangePlan,
-  type GroupView,
-  isRefusal,
-  type Newcomer,
-  planChange,
-  type PlanRefusal,
-} from "./change-plan.ts";
+import { messageOf, notLeader, refusal, type Refused } from "../refusals.ts";
+import { encodeAttributes, settingsChange } from "./attributes.ts";
+import { type ChangePlan, type Newcomer, planChange } from "./change-plan.ts";
 import type { Driver } from "../turn/driver.ts";
 
 /** The environment of the leader. */
@@ -38,6 +31,8 @@ export type FailedJoin = Pick<Refused, "code" | "message">;
 
 /** The outcome of a request. */
 export type Ended<Body = Configuration> = { readonly done: true; readonly body: Body } | Refused;
+
+type Joined = Map<NodeId, { readonly attributes: string }>;
 
 /** How many entries a learner may be behind when it becomes a voter. */
 const caughtUpWithin = 1000;
@@ -71,7 +66,7 @@ export class Administration {
     // The group may have changed in the meantime.
     const still = this.plan(request);
     if ("done" in still) return still;
-    const changes = still.changes.map((change) => withAttributes(change, joined.get(change.id)));
+    const changes = still.changes.map((change) => ({ ...change, ...joined.get(change.id) }));
     const outcome = await driver.proposals.change({ changes, transition: "auto" }, untilMs, this.host.nowMs());
     if (!outcome.done) return outcome;
     const left = (): true | undefined => (isJoint(driver.raft.configuration) ? undefined : true);
@@ -101,7 +96,6 @@ export class Administration {
     const target = to ?? this.bestSuccessor(raft.configuration.voters);
     if (target === null) return refusal("transfer_failed", "The leader has no contact with any other voter.");
     const leader = await this.handOver(target);
-    this.host.transferEnded(target, leader === target);
     if (leader === target) return { done: true, body: { leader, term: raft.term } };
     const where = leader === null ? "an election is under way" : `${leader} leads`;
     return refusal("transfer_failed", `${target} did not take over within an election timeout: ${where}.`);
@@ -113,14 +107,16 @@ export class Administration {
     const { raft } = driver;
     const nowMs = this.host.nowMs();
     const { term } = raft;
-    if (driver.transfer(target, nowMs) !== "started") return raft.leader;
+    const isStarted = driver.transfer(target, nowMs) === "started";
     const ended = (): NodeId | undefined => {
       if (raft.term === term && raft.leadership?.transferee === target) return undefined;
       return raft.leader ?? undefined;
     };
     // The core aborts the transfer after this time. Then a normal election follows.
     const untilMs = nowMs + raft.timing.electionMaxMs;
-    return (await driver.waitUntil(ended, untilMs, nowMs)) ?? raft.leader;
+    const leader = (isStarted ? await driver.waitUntil(ended, untilMs, nowMs) : undefined) ?? raft.leader;
+    this.host.transferEnded(target, leader === target);
+    return leader;
   }
 
   /**
@@ -130,9 +126,7 @@ export class Administration {
   private async transferBeforeRemoval({ voters }: ChangePlan, force: boolean): Promise<boolean> {
     const target = this.bestSuccessor(voters);
     if (target === null) return force;
-    const leader = await this.handOver(target);
-    this.host.transferEnded(target, leader === target);
-    return leader === this.host.driver.raft.id && force;
+    return (await this.handOver(target)) === this.host.driver.raft.id && force;
   }
 
   /**
@@ -177,27 +171,14 @@ export class Administration {
   }
 
   private plan(request: ChangeRequest): ChangePlan | Refused {
-    const view = this.view();
-    if (view === null) return notLeader;
-    const plan = planChange(request, view);
-    return isRefusal(plan) ? refusedBy(plan) : plan;
-  }
-
-  private view(): GroupView | null {
-    const { raft } = this.host.driver;
-    const { leadership, configuration, log } = raft;
-    if (leadership === null) return null;
-    return {
-      self: raft.id,
-      configuration,
-      inContact: (id) => this.hears(leadership, id),
-      caughtUp: (id) => {
-        const peer = leadership.peers.get(id);
-        return (
-          peer?.state === "replicate" && log.lastIndex - peer.matchIndex <= caughtUpWithin && this.hears(leadership, id)
-        );
-      },
+    const { id: self, leadership, configuration, log } = this.host.driver.raft;
+    if (leadership === null) return notLeader;
+    const inContact = (id: NodeId): boolean => this.hears(leadership, id);
+    const caughtUp = (id: NodeId): boolean => {
+      const peer = leadership.peers.get(id);
+      return peer?.state === "replicate" && log.lastIndex - peer.matchIndex <= caughtUpWithin && inContact(id);
     };
+    return planChange(request, { self, configuration, inContact, caughtUp });
   }
 
   private hears(leadership: Leader, id: NodeId): boolean {
@@ -213,22 +194,20 @@ export class Administration {
     return candidates.toSorted((one, other) => matchIndex(other) - matchIndex(one))[0] ?? null;
   }
 
-  private async joinAll(
-    newcomers: readonly Newcomer[],
-    force: boolean,
-  ): Promise<ReadonlyMap<NodeId, MemberAttributes> | Refused> {
+  /** Returns the attributes of each newcomer. */
+  private async joinAll(newcomers: readonly Newcomer[], force: boolean): Promise<Joined | Refused> {
     const request = this.host.joinRequest(force);
-    const joined = new Map<NodeId, MemberAttributes>();
-    const ask = async (newcomer: Newcomer): Promise<FailedJoin | null> => {
+    const joined: Joined = new Map();
+    const ask = async (newcomer: Newcomer): Promise<Refused | null> => {
       const { id, ...hint } = newcomer;
-      const answer = await this.host.join(newcomer, request).catch((error: unknown) => unreachable(id, error));
-      if ("code" in answer) return answer;
-      joined.set(id, { storageId: answer.storageId, ...hint });
+      const answer = await this.host.join(newcomer, request).catch((error: unknown) => {
+        return refusal("node_unreachable", `${id} does not respond: ${messageOf(error)}`);
+      });
+      if ("code" in answer) return refusal(answer.code, answer.message);
+      joined.set(id, { attributes: encodeAttributes({ storageId: answer.storageId, ...hint }) });
       return null;
     };
-    const failed = (await Promise.all(newcomers.map(ask))).find((answer) => answer !== null);
-    if (failed !== undefined) return refusal(failed.code, failed.message);
-    return joined;
+    return (await Promise.all(newcomers.map(ask))).find((failed) => failed !== null) ?? joined;
   }
 }
 
@@ -238,24 +217,9 @@ const notCompleted = refusal(
   true,
 );
 
-const notEstablished: Refused = {
-  done: false,
-  code: "timeout",
-  message:
-    "the change is in force, but a majority of the new voters may not know that yet; " +
+const notEstablished = refusal(
+  "timeout",
+  "the change is in force, but a majority of the new voters may not know that yet; " +
     "voters that do not know it still count votes by the old members",
-  ambiguous: true,
-};
-
-function withAttributes(change: MemberChange, attributes: MemberAttributes | undefined): MemberChange {
-  return attributes === undefined ? change : { ...change, attributes: encodeAttributes(attributes) };
-}
-
-function refusedBy({ code, message }: PlanRefusal): Refused {
-  return refusal(code, message);
-}
-
-function unreachable(id: NodeId, error: unknown): FailedJoin {
-  const reason = error instanceof Error ? error.message : String(error);
-  return { code: "node_unreachable", message: `${id} does not respond: ${reason}` };
-}
+  true,
+);

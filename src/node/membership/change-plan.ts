@@ -1,17 +1,12 @@
 /** Plans a requested membership change, and refuses invalid or risky ones. */
 
 import { isIdentifier } from "../../env.ts";
-import {
-  type ChangeRequest,
-  maxLearners,
-  maxVoters,
-  type MembershipRefusalCode,
-  type RequestedChange,
-} from "../../protocol/membership.ts";
+import { type ChangeRequest, maxLearners, maxVoters, type RequestedChange } from "../../protocol/membership.ts";
 import { changeConfiguration, leaveJoint } from "../../raft/configuration-change.ts";
 import { type Configuration, isJoint, isMember } from "../../raft/configuration.ts";
 import type { MemberChange, NodeId } from "../../raft/entry.ts";
 import { majority } from "../../raft/quorum.ts";
+import { refusal, type Refused } from "../refusals.ts";
 
 /** The group as the leader sees it. */
 export interface GroupView {
@@ -36,13 +31,8 @@ export interface ChangePlan {
   readonly voters: readonly NodeId[];
 }
 
-export interface PlanRefusal {
-  readonly code: MembershipRefusalCode;
-  readonly message: string;
-}
-
 /** Returns the plan, or a refusal with its reason. The refusal says if `force` overrides it. */
-export function planChange({ changes, force }: ChangeRequest, view: GroupView): ChangePlan | PlanRefusal {
+export function planChange({ changes, force }: ChangeRequest, view: GroupView): ChangePlan | Refused {
   const mistake = requestError(changes) ?? changes.map((change) => changeError(change, force, view)).find(Boolean);
   if (mistake !== undefined) return mistake;
   const memberChanges = changes.map(memberChangeOf);
@@ -54,17 +44,17 @@ export function planChange({ changes, force }: ChangeRequest, view: GroupView): 
       : refusal("joint_change", "An earlier change of several members is still in progress. Try again.");
   }
   const after = completed(outcome.configuration);
-  const newcomers = changes.flatMap((change) => (change.action === "add" ? [newcomerOf(change)] : []));
+  const newcomers = changes.flatMap((change) => {
+    if (change.action !== "add") return [];
+    const { id, locationHint } = change;
+    return [locationHint === undefined ? { id } : { id, locationHint }];
+  });
   const unwise = sizeError(after) ?? (force ? undefined : availabilityError(before, after, newcomers, view));
   return unwise ?? { changes: memberChanges, newcomers, voters: after.voters };
 }
 
-export function isRefusal(plan: ChangePlan | PlanRefusal): plan is PlanRefusal {
-  return "code" in plan;
-}
-
 /** Checks a request without regard to the group. */
-function requestError(changes: readonly RequestedChange[]): PlanRefusal | undefined {
+function requestError(changes: readonly RequestedChange[]): Refused | undefined {
   if (changes.length === 0) return refusal("invalid_change", "The request changes nothing.");
   const ids = changes.map(({ id }) => id);
   if (!ids.every(isIdentifier)) {
@@ -81,7 +71,7 @@ function requestError(changes: readonly RequestedChange[]): PlanRefusal | undefi
 }
 
 /** Checks one change against the group's configuration. */
-function changeError(change: RequestedChange, force: boolean, view: GroupView): PlanRefusal | undefined {
+function changeError(change: RequestedChange, force: boolean, view: GroupView): Refused | undefined {
   const { configuration } = view;
   const { id, action } = change;
   const belongs = isMember(configuration, id);
@@ -99,22 +89,11 @@ function changeError(change: RequestedChange, force: boolean, view: GroupView): 
 
 function memberChangeOf(change: RequestedChange): MemberChange {
   const { id } = change;
-  switch (change.action) {
-    case "add":
-      if (change.promote) return { type: "addPromotable", id };
-      return { type: change.role === "voter" ? "addVoter" : "addLearner", id };
-    case "remove":
-      return { type: "remove", id };
-    case "promote":
-      return { type: "addVoter", id };
-    case "demote":
-      return { type: "addLearner", id };
-  }
+  if (change.action !== "add") return { type: changeTypes[change.action], id };
+  return { type: change.promote ? "addPromotable" : change.role === "voter" ? "addVoter" : "addLearner", id };
 }
 
-function newcomerOf({ id, locationHint }: Extract<RequestedChange, { action: "add" }>): Newcomer {
-  return locationHint === undefined ? { id } : { id, locationHint };
-}
+const changeTypes = { remove: "remove", promote: "addVoter", demote: "addLearner" } as const;
 
 /** Returns the configuration that a joint one ends in. */
 function completed(entered: Configuration): Configuration {
@@ -123,7 +102,7 @@ function completed(entered: Configuration): Configuration {
   return left.changed ? left.configuration : entered;
 }
 
-function sizeError({ voters, learners, promoting }: Configuration): PlanRefusal | undefined {
+function sizeError({ voters, learners, promoting }: Configuration): Refused | undefined {
   if (voters.length + promoting.length > maxVoters) {
     return refusal("too_many_members", `A group can have at most ${maxVoters} voters.`);
   }
@@ -136,7 +115,7 @@ function availabilityError(
   after: Configuration,
   newcomers: readonly Newcomer[],
   view: GroupView,
-): PlanRefusal | undefined {
+): Refused | undefined {
   if (becomesPair(before, after)) {
     return refusal(
       "two_voters",
@@ -159,8 +138,4 @@ function becomesPair(before: Configuration, after: Configuration): boolean {
   const grown = ({ voters, promoting }: Configuration): number => voters.length + promoting.length;
   if (after.voters.length === 2 && before.voters.join() !== after.voters.join()) return true;
   return grown(after) === 2 && grown(before) !== 2;
-}
-
-function refusal(code: MembershipRefusalCode, message: string): PlanRefusal {
-  return { code, message };
 }

@@ -4,6 +4,7 @@ import { type Env, readMembers } from "../../env.ts";
 import { internalPath, type NodeStatus, type Refusal, refusalStatus } from "../../protocol/calls.ts";
 import { parseJson } from "../../protocol/json.ts";
 import type { NodeId } from "../../raft/entry.ts";
+import { messageOf } from "../refusals.ts";
 import { callObject } from "../transport/peer-calls.ts";
 import { firstConfiguration } from "./identity.ts";
 import { recordMembers } from "./member-record.ts";
@@ -17,27 +18,18 @@ export async function findExistingGroup(env: Env, group: string, node: NodeId): 
   const { voters, learners } = firstConfiguration(readMembers(env));
   if (voters.length > 1 || voters[0] !== node) return null;
   try {
-    return await findHolder(env, group, node, learners);
+    // The first group of a name has the epoch 0, and this one has no other id yet.
+    const recorded = await recordMembers(env, { group, groupId: "" }, learners);
+    const asked = recorded.filter((id) => id !== node).map((id) => askStatus(env, group, id));
+    const answers = await Promise.allSettled(asked);
+    const holder = answers.find((answer) => answer.status === "fulfilled" && holdsLog(answer.value));
+    if (holder?.status === "fulfilled") return holder.value;
+    // Rejects if any call has failed.
+    await Promise.all(asked);
+    return null;
   } catch (error) {
-    return `This node cannot tell whether the group already exists: ${error instanceof Error ? error.message : String(error)}.`;
+    return `This node cannot tell whether the group already exists: ${messageOf(error)}.`;
   }
-}
-
-async function findHolder(
-  env: Env,
-  group: string,
-  node: NodeId,
-  learners: readonly NodeId[],
-): Promise<NodeStatus | null> {
-  // The first group of a name has the epoch 0, and this one has no other id yet.
-  const recorded = await recordMembers(env, { group, groupId: "" }, learners);
-  const asked = recorded.filter((id) => id !== node).map((id) => askStatus(env, group, id));
-  const answers = await Promise.allSettled(asked);
-  const holder = answers.find((answer) => answer.status === "fulfilled" && holdsLog(answer.value));
-  if (holder?.status === "fulfilled") return holder.value;
-  // Rejects if any call has failed.
-  await Promise.all(asked);
-  return null;
 }
 
 function holdsLog(status: NodeStatus | null): boolean {
@@ -45,18 +37,13 @@ function holdsLog(status: NodeStatus | null): boolean {
 }
 
 /** Returns null for an object without a node. */
-async function askStatus(env: Env, group: string, id: NodeId): Promise<NodeStatus | null> {
-  const { status, by, body } = await callObject(
-    env.RAFT_NODE,
-    { group, node: id },
-    internalPath.status,
-    statusTimeoutMs,
-  );
+async function askStatus(env: Env, group: string, node: NodeId): Promise<NodeStatus | null> {
+  const { status, by, body } = await callObject(env.RAFT_NODE, { group, node }, internalPath.status, statusTimeoutMs);
   if (status === refusalStatus) {
     if ((parseJson(body) as Partial<Refusal> | null | undefined)?.code === "deleted") throw new Error("it was deleted");
     return null;
   }
-  if (by !== id) throw new Error(`${id} does not respond`);
+  if (by !== node) throw new Error(`${node} does not respond`);
   // Only nodes set that header.
   return parseJson(body) as NodeStatus;
 }

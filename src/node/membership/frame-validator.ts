@@ -52,13 +52,8 @@ export class PeerIdentities {
 
   /** The known storages of all members, for a node that joins. */
   known(): Record<NodeId, string> {
-    const ids = memberIds(this.configuration());
-    return Object.fromEntries(
-      ids.flatMap((id) => {
-        const storageId = this.of(id);
-        return storageId === null ? [] : [[id, storageId]];
-      }),
-    );
+    const all = memberIds(this.configuration()).map((id) => [id, this.of(id)] as const);
+    return Object.fromEntries(all.filter((pair): pair is [NodeId, string] => pair[1] !== null));
   }
 
   /**

@@ -2,9 +2,8 @@
 
 import { numbersPerMs, recoveryConfirmation, type RecoverAnswer } from "../../protocol/membership.ts";
 import { type Configuration, members, simpleConfiguration, wholeGroup } from "../../raft/configuration.ts";
-import type { Entry } from "../../raft/entry.ts";
 import type { StateMachine } from "../../state-machine.ts";
-import { type EntryId, isAmong } from "../turn/applier.ts";
+import { commandOf, type EntryId, isAmong } from "../turn/applier.ts";
 import type { SnapshotStore } from "../snapshot/snapshot-store.ts";
 import type { SqlNodeStorage } from "../storage/sql-storage.ts";
 import type { Identity } from "../storage/storage.ts";
@@ -136,10 +135,6 @@ function applyUncommitted(
     }
     first += entries.length;
   }
-}
-
-function commandOf({ index, term, timeMs, data, rules = 0 }: Entry): Parameters<StateMachine["apply"]>[0][number] {
-  return { index, term, timeMs, command: data, rules };
 }
 
 /** Whether the request confirms the recovery of this node. */

@@ -2,48 +2,34 @@
 
 export type Labels = Readonly<Record<string, string>>;
 
+/** Returns the lines of the samples of one metric. */
 interface Family {
-  readonly name: string;
-  readonly help: string;
-  readonly type: "counter" | "gauge" | "histogram";
-  lines(base: Labels): string[];
+  lines(name: string, base: Labels): string[];
 }
 
 /** A set of metrics; all its samples carry the same base labels. */
 export class MetricsRegistry {
-  private readonly families: Family[] = [];
+  private readonly families: ((base: Labels) => string[])[] = [];
 
   counter(name: string, help: string): Counter {
-    return this.add(new Counter(name, help));
+    return this.add("counter", name, help, new Counter());
   }
 
   histogram(name: string, help: string, bounds: readonly number[]): Histogram {
-    return this.add(new Histogram(name, help, bounds));
+    return this.add("histogram", name, help, new Histogram(bounds));
   }
 
   /** Adds a value that is read when the metrics are requested. */
   observed(type: "counter" | "gauge", name: string, help: string, read: () => readonly Sample[]): void {
-    this.add({
-      name,
-      help,
-      type,
-      lines: (base) => read().map(({ labels, value }) => line(name, { ...base, ...labels }, value)),
-    });
+    this.add(type, name, help, { lines: (_, base) => read().map((sample) => line(name, base, sample)) });
   }
 
   text(base: Labels): string {
-    return this.families
-      .flatMap((family) => [
-        `# HELP ${family.name} ${family.help}`,
-        `# TYPE ${family.name} ${family.type}`,
-        ...family.lines(base),
-      ])
-      .join("\n")
-      .concat("\n");
+    return `${this.families.flatMap((lines) => lines(base)).join("\n")}\n`;
   }
 
-  private add<F extends Family>(family: F): F {
-    this.families.push(family);
+  private add<F extends Family>(type: string, name: string, help: string, family: F): F {
+    this.families.push((base) => [`# HELP ${name} ${help}`, `# TYPE ${name} ${type}`, ...family.lines(name, base)]);
     return family;
   }
 }
@@ -54,15 +40,7 @@ export interface Sample {
 }
 
 export class Counter implements Family {
-  readonly type = "counter";
-  readonly name: string;
-  readonly help: string;
   private readonly values = new Map<string, { readonly labels: Labels; value: number }>();
-
-  constructor(name: string, help: string) {
-    this.name = name;
-    this.help = help;
-  }
 
   add(labels: Labels = {}, amount = 1): void {
     const key = JSON.stringify(labels);
@@ -71,52 +49,44 @@ export class Counter implements Family {
     else known.value += amount;
   }
 
-  lines(base: Labels): string[] {
-    return [...this.values.values()].map(({ labels, value }) => line(this.name, { ...base, ...labels }, value));
+  lines(name: string, base: Labels): string[] {
+    return [...this.values.values()].map((sample) => line(name, base, sample));
   }
 }
 
 export class Histogram implements Family {
-  readonly type = "histogram";
-  readonly name: string;
-  readonly help: string;
   private readonly bounds: readonly number[];
-  private readonly counts: number[];
-  private count = 0;
+  /** The last one is that of the values beyond all bounds. */
+  private readonly counts: number[] = [];
   private sum = 0;
 
   /** @param bounds the upper bounds of the buckets, in increasing order */
-  constructor(name: string, help: string, bounds: readonly number[]) {
-    this.name = name;
-    this.help = help;
+  constructor(bounds: readonly number[]) {
     this.bounds = bounds;
-    this.counts = bounds.map(() => 0);
   }
 
   observe(value: number): void {
-    this.count += 1;
     this.sum += value;
-    const bucket = this.bounds.findIndex((bound) => value <= bound);
-    if (bucket >= 0) this.counts[bucket] = (this.counts[bucket] ?? 0) + 1;
+    const bucket = this.bounds.findLastIndex((bound) => bound < value) + 1;
+    this.counts[bucket] = (this.counts[bucket] ?? 0) + 1;
   }
 
-  lines(base: Labels): string[] {
+  lines(name: string, base: Labels): string[] {
     let cumulative = 0;
-    const buckets = this.bounds.map((bound, position) => {
-      cumulative += this.counts[position] ?? 0;
-      return line(`${this.name}_bucket`, { ...base, le: String(bound) }, cumulative);
+    const buckets = [...this.bounds, "+Inf"].map((bound, at) => {
+      cumulative += this.counts[at] ?? 0;
+      return line(`${name}_bucket`, base, { labels: { le: String(bound) }, value: cumulative });
     });
     return [
       ...buckets,
-      line(`${this.name}_bucket`, { ...base, le: "+Inf" }, this.count),
-      line(`${this.name}_sum`, base, this.sum),
-      line(`${this.name}_count`, base, this.count),
+      line(`${name}_sum`, base, { value: this.sum }),
+      line(`${name}_count`, base, { value: cumulative }),
     ];
   }
 }
 
-function line(name: string, labels: Labels, value: number): string {
-  const pairs = Object.entries(labels).map(([label, text]) => `${label}="${escape(text)}"`);
+function line(name: string, base: Labels, { labels, value }: Sample): string {
+  const pairs = Object.entries({ ...base, ...labels }).map(([label, text]) => `${label}="${escape(text)}"`);
   return `${name}{${pairs.join(",")}} ${value}`;
 }
 

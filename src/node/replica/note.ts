@@ -1,6 +1,8 @@
 /** The header in which peers compare their states and pass on skipped entries, which earlier releases ignore. */
 
+import { encodeText } from "../../bytes/records.ts";
 import type { SkippedEntries } from "../../protocol/calls.ts";
+import { parseJson } from "../../protocol/json.ts";
 
 /** The digest of one part of a state. */
 export interface Digest {
@@ -57,7 +59,7 @@ export function encodeNote(note: Note): string {
 /** Leaves out what is invalid, or from a later release. */
 export function decodeNote(text: string): Note {
   if (text === emptyNote) return {};
-  const { check, report, isDivergent, skips } = fieldsOf(parse(text));
+  const { check, report, isDivergent, skips } = fieldsOf(parseJson(encodeText(text)));
   return {
     ...(isCheck(check) && { check }),
     ...(isReport(report) && { report }),
@@ -97,12 +99,4 @@ function isText(value: unknown): boolean {
 
 function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
   return typeof value === "object" && value !== null ? (value as Record<string, unknown>) : {};
-}
-
-function parse(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return null;
-  }
 }

@@ -4,10 +4,6 @@
 const nodeTables = ["cut", "log", "member_epochs", "members", "membership", "peers", "recovery", "staging", "state"];
 /** A node derives these tables, views and triggers from those of its state machine. */
 const derived = ["cursor", "cut", "staged", "watch"];
-const local = new RegExp(
-  `^(?:raft_(?:${nodeTables.join("|")})$|raft_(?:${derived.join("|")})_|snapshot_definitions$|_cf_|__cf_|__miniflare_)`,
-  "i",
-);
 /** The tables and indexes in which a replicated object keeps what its methods ask for. */
 const parts = [
   "attendance",
@@ -27,7 +23,12 @@ const parts = [
   "targets_due",
   "values",
 ];
-const ofParts = new RegExp(`^replicated_(?:${parts.join("|")})$`, "i");
+
+const localNames = [...nodeTables.map((name) => `raft_${name}`), "snapshot_definitions"];
+const partNames = parts.map((name) => `replicated_${name}`);
+const prefixes = [...derived.map((name) => `raft_${name}_`), "_cf_", "__cf_", "__miniflare_"];
+const local = new RegExp(`^(?:(?:${localNames.join("|")})$|${prefixes.join("|")})`, "i");
+const ofParts = new RegExp(`^(?:${partNames.join("|")})$`, "i");
 
 /** The triggers with which a replicated object notes and repeats changes begin with this. */
 export const triggerPrefix = "raft_watch_on_";
@@ -44,12 +45,7 @@ export function isOwnName(name: string): boolean {
 
 /** The same in SQL. */
 export function isOwnNameIn(column: string): string {
-  const names = [
-    ...nodeTables.map((name) => `raft_${name}`),
-    ...parts.map((name) => `replicated_${name}`),
-    "snapshot_definitions",
-  ];
-  const prefixes = [...derived.map((name) => `raft_${name}_`), "_cf_", "__cf_", "__miniflare_"];
+  const names = [...localNames, ...partNames];
   const patterns = prefixes.map((prefix) => `${column} GLOB '${prefix}*'`);
   return `(${column} IN (${names.map((name) => `'${name}'`).join(", ")}) OR ${patterns.join(" OR ")})`;
 }

@@ -58,11 +58,11 @@ export class SnapshotReceiver {
     if (this.staging?.cutId !== cutId) {
       // The first pages are missing. The answer says so: `sequence` is 0.
       if (sequence !== 0) return this.answer("staged", cutId);
-      if (this.staging !== null) this.discard();
+      this.discard();
       const refusal = this.host.stagingRefusal(message.from);
       if (refusal !== null && !this.host.giveUpState(message, nowMs)) return this.answer("refused", cutId, refusal);
       this.host.transaction(() => this.host.snapshots.beginStaging(cutId, message.snapshot, tables));
-      this.reload();
+      this.staging = this.host.snapshots.staging();
     }
     if (this.staging?.complete === true) return this.answer("installed", cutId);
     // The page arrived twice, or out of order.
@@ -77,11 +77,6 @@ export class SnapshotReceiver {
   discardUnneeded(minIndex: number, nowMs: number): void {
     if (this.staging === null) return;
     if (this.staging.snapshot.index < minIndex || nowMs - this.receivedMs >= this.idleMs) this.discard();
-  }
-
-  /** Deletes the staged pages, which the sender then has to send again. */
-  end(): void {
-    if (this.staging !== null) this.discard();
   }
 
   /** Called when the staged snapshot was installed. */
@@ -114,17 +109,15 @@ export class SnapshotReceiver {
       this.discard();
       return this.answer("corrupt", cutId, error.message);
     }
-    this.reload();
+    this.staging = this.host.snapshots.staging();
     return this.answer(page.done ? "installed" : "staged", cutId);
   }
 
-  private discard(): void {
+  /** Deletes the staged pages, which the sender then has to send again. */
+  discard(): void {
+    if (this.staging === null) return;
     this.host.transaction(() => this.host.snapshots.discardStaging());
     this.staging = null;
-  }
-
-  private reload(): void {
-    this.staging = this.host.snapshots.staging();
   }
 
   private answer(result: PartResult, cutId: string, detail = ""): Taken {

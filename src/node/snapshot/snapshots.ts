@@ -172,7 +172,7 @@ export class Snapshots {
 
   /** Deletes the received part of a snapshot, because its room is needed. */
   endReceiving(): void {
-    this.receiver.end();
+    this.receiver.discard();
   }
 
   /** Handles the receiver's answer to a page; null if the receiver could not be reached. */

@@ -63,14 +63,8 @@ export class SqlSnapshots implements SnapshotStore {
     sql.exec(`CREATE TABLE IF NOT EXISTS raft_staging (${columns}, complete INTEGER NOT NULL)`);
     const row = this.cutRow();
     // The transfer of an earlier release begins anew.
-    if (
-      row !== null &&
-      !tablesOf(row)
-        .slice(row.position)
-        .every((table) => this.tableCut(table).fits)
-    ) {
-      this.closeCut();
-    }
+    const unsent = row === null ? [] : tablesOf(row).slice(row.position);
+    if (!unsent.every((table) => this.tableCut(table).fits)) this.closeCut();
   }
 
   cut(): OutgoingSnapshot | null {
@@ -83,14 +77,8 @@ export class SqlSnapshots implements SnapshotStore {
     this.closeCut();
     this.opened = undefined;
     for (const table of tables) this.tableCut(table).open();
-    this.sql.exec(
-      "INSERT INTO raft_cut VALUES (0, ?, ?, ?, 0, ?, ?, 0)",
-      id,
-      JSON.stringify(snapshot),
-      JSON.stringify(tables),
-      0,
-      peer,
-    );
+    const described = [JSON.stringify(snapshot), JSON.stringify(tables)];
+    this.sql.exec("INSERT INTO raft_cut VALUES (0, ?, ?, ?, 0, 0, ?, 0)", id, ...described, peer);
   }
 
   openBareCut(id: string, peer: string, snapshot: Snapshot, all: readonly string[]): void {
@@ -163,12 +151,8 @@ export class SqlSnapshots implements SnapshotStore {
       this.stagings.create(table);
       this.stagings.takeIndexes(table);
     }
-    this.sql.exec(
-      "INSERT INTO raft_staging VALUES (0, ?, ?, ?, 0, 0, 0)",
-      cutId,
-      JSON.stringify(snapshot),
-      JSON.stringify(tables),
-    );
+    const described = [JSON.stringify(snapshot), JSON.stringify(tables)];
+    this.sql.exec("INSERT INTO raft_staging VALUES (0, ?, ?, ?, 0, 0, 0)", cutId, ...described);
   }
 
   stage({ bytes, done }: Page, checksum: number): void {

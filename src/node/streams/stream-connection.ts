@@ -1,6 +1,7 @@
 /** A subscriber's connection over a streamed response, which sends all waiting messages in one chunk. */
 
 import { encodeLengthPrefixed, endOfParts } from "../../bytes/parts.ts";
+import { concatenate } from "../../bytes/records.ts";
 import type { Pacer } from "./pacer.ts";
 import type { Connection } from "./subscriptions.ts";
 
@@ -120,12 +121,7 @@ export function joinParts(parts: readonly Uint8Array[]): Uint8Array {
   const [only] = parts;
   if (only !== undefined && parts.length === 1) return only;
   if (parts.length === joined.length && parts.every((part, at) => part === joined[at])) return joinedChunk;
-  const chunk = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0));
-  let at = 0;
-  for (const part of parts) {
-    chunk.set(part, at);
-    at += part.length;
-  }
+  const chunk = concatenate(parts);
   if (chunk.length <= maxSharedBytes) [joined, joinedChunk] = [parts, chunk];
   return chunk;
 }

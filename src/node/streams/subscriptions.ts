@@ -100,7 +100,8 @@ export class Subscriptions {
 
   /** Whether subscribers have messages that are sent as time passes. */
   get hasPendingMessages(): boolean {
-    return hasPendingMessages(this.machine);
+    // oxlint-disable-next-line typescript/no-deprecated -- released programs have it
+    return this.machine.hasPendingMessages?.() ?? this.machine.owesMessages?.() === true;
   }
 
   /** Returns why no further subscriber can be served, or null if one can. */
@@ -210,11 +211,7 @@ class Subscriber {
   }
 
   begin(machine: StateMachine, request: Uint8Array): void {
-    const sink = new SubscriptionSink(this.connection, {
-      onWrite: () => this.host.onWrite(),
-      onEnd: () => this.forget(),
-      proceed: (work) => this.host.proceed(work),
-    });
+    const sink = new SubscriptionSink(this.connection, this.host, () => this.forget());
     this.sink = sink;
     const subscription = machine.subscribe?.(request, sink) ?? null;
     // It may have ended as soon as it began.
@@ -260,23 +257,19 @@ class Subscriber {
   }
 }
 
-interface SinkHost {
-  onWrite(): void;
-  onEnd(): void;
-  proceed(work: () => void): void;
-}
-
 /** The output of one state machine to a subscriber. It is closed when another machine takes over. */
 class SubscriptionSink implements Sink {
   open = true;
   readonly onRoom?: (proceed: () => void) => void;
   readonly onMessage?: (receive: (message: string | ArrayBuffer) => Promise<void>) => void;
   private readonly connection: Connection;
-  private readonly host: SinkHost;
+  private readonly host: SubscriberHost;
+  private readonly onEnd: () => void;
 
-  constructor(connection: Connection, host: SinkHost) {
+  constructor(connection: Connection, host: SubscriberHost, onEnd: () => void) {
     this.connection = connection;
     this.host = host;
+    this.onEnd = onEnd;
     if (connection.onMessage !== undefined) this.onMessage = (receive) => connection.onMessage?.(receive);
     if (connection.onRoom === undefined) return;
     this.onRoom = (proceed) =>
@@ -297,7 +290,7 @@ class SubscriptionSink implements Sink {
 
   end(): void {
     if (!this.open) return;
-    this.host.onEnd();
+    this.onEnd();
     this.connection.end();
   }
 }
@@ -308,9 +301,3 @@ const tooManySubscriptions = refusal(
   "overloaded",
   `This node already serves ${maxSubscriptions} subscribers, which is the limit.`,
 );
-
-function hasPendingMessages(machine: StateMachine): boolean {
-  if (machine.hasPendingMessages !== undefined) return machine.hasPendingMessages();
-  // oxlint-disable-next-line typescript/no-deprecated -- released programs have it
-  return machine.owesMessages?.() === true;
-}

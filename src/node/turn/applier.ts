@@ -420,7 +420,7 @@ export function isAmong({ index, term }: EntryId, skips: readonly SkippedEntries
   );
 }
 
-function commandOf({ index, term, timeMs, data, rules = 0 }: Entry): CommittedCommand {
+export function commandOf({ index, term, timeMs, data, rules = 0 }: Entry): CommittedCommand {
   return { index, term, timeMs, command: data, rules };
 }
 

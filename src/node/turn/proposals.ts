@@ -3,7 +3,7 @@
 import type { CallOutcome } from "../../protocol/calls.ts";
 import type { Proposal } from "../../raft/core.ts";
 import type { ConfigurationChange } from "../../raft/entry.ts";
-import { changeRefused, notLeader, notProposed, overloaded, type Refused } from "../refusals.ts";
+import { changeRefusals, notLeader, notProposed, overloaded, type Refused } from "../refusals.ts";
 import type { ProposalGate } from "../capacity/capacity-keeper.ts";
 import { tooManyRequests } from "./admission.ts";
 import type { MachineHints } from "./applier.ts";
@@ -143,7 +143,7 @@ export class Proposals {
     return new Promise((settle) => {
       driver.turn(nowMs, () => {
         const proposal = propose();
-        if (!proposal.accepted) return settle(changeRefused(proposal.reason));
+        if (!proposal.accepted) return settle(changeRefusals[proposal.reason]);
         driver.waiters.addProposal(proposal.index, { term: proposal.term, proposedAtMs: nowMs, expiresAtMs, settle });
       });
     });

@@ -1,7 +1,7 @@
 /** Tests planned membership changes: refusals, their reasons, and `force`. */
 
 import { describe, expect, test } from "vitest";
-import { type GroupView, isRefusal, planChange } from "../../../src/node/membership/change-plan.ts";
+import { type GroupView, planChange } from "../../../src/node/membership/change-plan.ts";
 import { maxLearners, maxVoters, type RequestedChange } from "../../../src/protocol/membership.ts";
 import { type Configuration, simpleConfiguration } from "../../../src/raft/configuration.ts";
 
@@ -29,7 +29,7 @@ const demote = (id: string): RequestedChange => ({ action: "demote", id });
 /** Returns the code of the refusal, or the new voters. */
 function outcome(view: GroupView, changes: readonly RequestedChange[], force = false): string {
   const plan = planChange({ changes, force }, view);
-  return isRefusal(plan) ? plan.code : plan.voters.join(" ");
+  return "code" in plan ? plan.code : plan.voters.join(" ");
 }
 
 describe("a change that can't be made is refused, forced or not", () => {
