@@ -1,6 +1,6 @@
 /** Responses with server-sent events (HTML Standard, section 9.2). */
 
-import { ApiError, internalError, statusOfCode } from "../cluster/errors.ts";
+import { ApiError, errorJson, internalError, statusOfCode } from "../cluster/errors.ts";
 import type { Position } from "../cluster/routing/node-call.ts";
 import type { SentWrites } from "../cluster/routing/sent-writes.ts";
 import { type GroupRequest, groupRequest, type RouteCall } from "./group-request.ts";
@@ -141,8 +141,8 @@ function streamOf(events: EventBatches, end: AbortController, keepAliveMs: numbe
 
 /** The last event of a stream that failed. A client that reconnects gets the events that it missed. */
 function failure(error: unknown): { readonly done: false; readonly value: readonly ServerSentEvent[] } {
-  const { code, message, ambiguous, facts } = error instanceof ApiError ? error : internalError(error, "GET");
-  return { done: false, value: [{ event: failed, data: { code, message, ambiguous, ...facts } }] };
+  const data = errorJson(error instanceof ApiError ? error : internalError(error, "GET"));
+  return { done: false, value: [{ event: failed, data }] };
 }
 
 function encodeEvents(events: readonly ServerSentEvent[]): Uint8Array {

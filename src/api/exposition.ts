@@ -22,22 +22,13 @@ export function mergeExpositions(texts: readonly string[]): string {
 }
 
 function addLine(families: Map<string, Family>, line: string): void {
-  const [, kind, name] = comment.exec(line) ?? [];
-  if (kind !== undefined && name !== undefined) {
-    const { comments } = family(families, name);
-    if (!comments.has(kind)) comments.set(kind, line);
-    return;
-  }
+  const [, kind = "", described] = comment.exec(line) ?? [];
   const [sample] = sampleName.exec(line) ?? [];
-  if (sample === undefined) return;
-  const base = sample.replace(suffix, "");
-  family(families, families.has(base) ? base : sample).samples.push(line);
-}
-
-function family(families: Map<string, Family>, name: string): Family {
-  const known = families.get(name);
-  if (known !== undefined) return known;
-  const added: Family = { comments: new Map(), samples: [] };
-  families.set(name, added);
-  return added;
+  const base = sample?.replace(suffix, "") ?? "";
+  const name = described ?? (families.has(base) ? base : sample);
+  if (name === undefined) return;
+  const family: Family = families.get(name) ?? { comments: new Map(), samples: [] };
+  families.set(name, family);
+  if (described === undefined) family.samples.push(line);
+  else if (!family.comments.has(kind)) family.comments.set(kind, line);
 }

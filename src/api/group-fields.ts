@@ -27,20 +27,18 @@ export async function readGroup(request: Request): Promise<GroupFields> {
   const nodes = readMembers(fields, "nodes");
   const keepRevisions = positive(fields, "keep_revisions", 1);
   const keepSeconds = positive(fields, "keep_seconds", 1);
-  const maxBytes = positive(fields, "max_bytes", minStoreBytes);
-  return {
-    nodes,
-    changeSettings: (before) => {
-      const keepMs = typeof keepSeconds === "number" ? 1000 * keepSeconds : keepSeconds;
-      // One of the two replaces the other.
-      const kept = keepRevisions ?? keepMs ?? null;
-      return {
-        ...setting("keepRevisions", keepRevisions, kept === null ? before.keepRevisions : undefined),
-        ...setting("keepMs", keepMs, kept === null ? before.keepMs : undefined),
-        ...setting("maxBytes", maxBytes, before.maxBytes),
-      };
-    },
+  const keepMs = typeof keepSeconds === "number" ? 1000 * keepSeconds : keepSeconds;
+  const given = { keepRevisions, keepMs, maxBytes: positive(fields, "max_bytes", minStoreBytes) };
+  const changeSettings = (before: GroupSettings): GroupSettings => {
+    // One way to limit the history replaces the other.
+    const kept: Partial<typeof given> =
+      (keepRevisions ?? keepMs ?? null) === null ? before : { maxBytes: before.maxBytes };
+    const settings = Object.entries(given).map(([name, value]) => {
+      return [name, value === undefined ? kept[name as keyof typeof given] : value] as const;
+    });
+    return Object.fromEntries(settings.filter(([, value]) => typeof value === "number"));
   };
+  return { nodes, changeSettings };
 }
 
 /** Undefined for a missing field, and null for null. */
@@ -49,13 +47,4 @@ function positive(fields: Fields, name: string, min: number): number | null | un
   if (!fields.has(name)) return undefined;
   const value = fields.number(name);
   return value >= min ? value : fields.refuse(name, `must be an integer of at least ${min}`);
-}
-
-function setting<Name extends keyof GroupSettings>(
-  name: Name,
-  given: number | null | undefined,
-  before: number | undefined,
-): Pick<GroupSettings, Name> | undefined {
-  const value = given === undefined ? before : given;
-  return value === null || value === undefined ? undefined : ({ [name]: value } as Pick<GroupSettings, Name>);
 }

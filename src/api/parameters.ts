@@ -30,7 +30,10 @@ export class Parameters {
       if (part === "") continue;
       const equals = part.indexOf("=");
       const name = equals === -1 ? part : part.slice(0, equals);
-      if (!known.includes(name)) throw unknownParameter(name, known);
+      if (!known.includes(name)) {
+        const message = `Unknown parameter ${name.slice(0, maxShownLength)}. This path takes ${known.join(", ")}.`;
+        throw new ApiError("invalid_parameter", message);
+      }
       if (this.values.has(name)) refuseParameter(name, "is given twice");
       this.values.set(name, equals === -1 ? "" : part.slice(equals + 1));
       if (part === `${name}=`) this.blank.add(name);
@@ -114,11 +117,4 @@ export class Parameters {
 /** For paths without parameters. */
 export function refuseParameters(url: string): void {
   if (/\?[^#]/.test(url)) throw new ApiError("invalid_parameter", "This path takes no parameters.");
-}
-
-function unknownParameter(name: string, known: readonly string[]): ApiError {
-  return new ApiError(
-    "invalid_parameter",
-    `Unknown parameter ${name.slice(0, maxShownLength)}. This path takes ${known.join(", ")}.`,
-  );
 }

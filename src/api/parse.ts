@@ -148,20 +148,10 @@ export function lifetimeOf(words: LifetimeWords, nowMs: number, refuse: Refuse):
   const [name, other] = lifetimeNames.filter((given) => words[given] !== undefined && words[given] !== false);
   if (name !== undefined && other !== undefined) refuse(name, "can't be combined with", [other]);
   const { ttl = "", expires_at: expiresAt = "", lease = "" } = words;
-  switch (name) {
-    case "ttl":
-      return { ttlMs: ttlMsOf(ttl, refuse), lease: noLease, ignoreLease: false };
-    case "expires_at":
-      return { ttlMs: remainingMs(expiresAt, nowMs, refuse), lease: noLease, ignoreLease: false };
-    case "lease":
-      return {
-        ttlMs: 0,
-        lease: parseLease(lease) ?? refuse("lease", "must be a lease id"),
-        ignoreLease: false,
-      };
-    default:
-      return { ttlMs: 0, lease: noLease, ignoreLease: words.keep_lease };
-  }
+  const none = { ttlMs: 0, lease: noLease, ignoreLease: words.keep_lease };
+  if (name === "ttl") return { ...none, ttlMs: ttlMsOf(ttl, refuse) };
+  if (name === "expires_at") return { ...none, ttlMs: remainingMs(expiresAt, nowMs, refuse) };
+  return name === "lease" ? { ...none, lease: parseLease(lease) ?? refuse("lease", "must be a lease id") } : none;
 }
 
 /** Accepts 1 ms to etcd's maximum. */

@@ -3,9 +3,9 @@
 import { authorized, requireRole, requireWholeDeployment } from "../cluster/access/access.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
-import { readMemberStatus } from "../cluster/groups/description.ts";
 import { GroupDirectory } from "../cluster/groups/directory.ts";
 import { permitWhole } from "../cluster/access/guard.ts";
+import { readMemberStatus } from "../cluster/routing/node-status.ts";
 import { defaultGroup, type Target } from "../cluster/target.ts";
 import { systemGroup } from "../env.ts";
 import { epochOf } from "../protocol/membership.ts";

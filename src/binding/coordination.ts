@@ -1,7 +1,13 @@
 /** Leases, locks and elections for other Workers. */
 
 import { acquire, type PlaceLease, renew } from "../cluster/coordination/acquire.ts";
-import { checkedName, type QueuePlace, storedName, WaitQueue } from "../cluster/coordination/wait-queue.ts";
+import {
+  checkedName,
+  type PlaceId,
+  type QueuePlace,
+  storedName,
+  WaitQueue,
+} from "../cluster/coordination/wait-queue.ts";
 import { ApiError, storeRefusal } from "../cluster/errors.ts";
 import { Fields } from "../api/body/json-fields.ts";
 import { parseLeaseId } from "../cluster/store/lease-id.ts";
@@ -61,7 +67,7 @@ export async function hold(
   if (waitMs > maxWaitMs) fields.refuse("wait_ms", `must be at most ${maxWaitMs}`);
   const value = fields.has("value") ? valueFrom(fields.value("value")) : nothing;
   const request = { value, lease: placeLeaseIn(fields), waitMs, background };
-  const acquired = await acquire(store, placesOf(store, kind, name), request);
+  const acquired = await acquire(placesOf(store, kind, name), request);
   if (!acquired.held) return { held: false, ahead: acquired.ahead };
   const { token, lease, key } = acquired.place;
   return { held: true, token, lease, key: textFromUtf8(key) };
@@ -69,7 +75,7 @@ export async function hold(
 
 /** Returns the new time to live. */
 export async function renewPlace(store: StoreClient, kind: PlaceKind, name: string, named: PlaceName): Promise<number> {
-  const renewed = await renew(store, placesOf(store, kind, name), placeIn(named));
+  const renewed = await renew(placesOf(store, kind, name), placeIn(named));
   if (renewed === undefined) throw placeNotFound(kind);
   return renewed.ttlMs;
 }
@@ -108,7 +114,7 @@ function placeNotFound(kind: PlaceKind): ApiError {
     : new ApiError("not_elected", "This token or lease does not lead the election.");
 }
 
-function placeIn(named: PlaceName): { readonly token: number } | { readonly lease: LeaseId } {
+function placeIn(named: PlaceName): PlaceId {
   const fields = argumentFields(named, ["token", "lease"]);
   const lease = leaseIn(fields, "lease");
   if (lease !== undefined && !fields.has("token")) return { lease };

@@ -174,9 +174,7 @@ export class Raft extends WorkerEntrypoint<Env, BindingProps> {
 
   /** Reports the leader of an election, and each change. */
   observe(name: string): Promise<RaftObserver> {
-    return this.#call((store) =>
-      Promise.resolve(new RaftObserver(store, coordination.placesOf(store, "elections", name))),
-    );
+    return this.#call((store) => Promise.resolve(new RaftObserver(coordination.placesOf(store, "elections", name))));
   }
 
   // RPC reaches every method that only TypeScript calls private.

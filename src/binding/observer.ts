@@ -3,7 +3,6 @@
 import { RpcTarget } from "cloudflare:workers";
 import { type Observed, observe } from "../cluster/coordination/observe.ts";
 import type { WaitQueue } from "../cluster/coordination/wait-queue.ts";
-import type { StoreClient } from "../cluster/store/store.ts";
 import { holderOf } from "./coordination.ts";
 import { withPublicErrors } from "./failure.ts";
 import type { Holder } from "./types.ts";
@@ -19,9 +18,9 @@ export class RaftObserver extends RpcTarget {
   private readonly end = new AbortController();
   private readonly observed: AsyncGenerator<Observed, void>;
 
-  constructor(store: StoreClient, places: WaitQueue) {
+  constructor(places: WaitQueue) {
     super();
-    this.observed = observe(store, places, this.end.signal);
+    this.observed = observe(places, this.end.signal);
   }
 
   /**

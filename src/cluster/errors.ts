@@ -123,6 +123,18 @@ interface ErrorDetails {
   readonly facts?: Readonly<Record<string, unknown>>;
 }
 
+/** The words that differ between HTTP and a binding, whose callers write no URLs and no headers. */
+export interface Terms {
+  readonly idempotencyKey: string;
+  readonly isHttp: boolean;
+}
+
+export type Sentence = string | ((terms: Terms) => string);
+
+export function spell(sentence: Sentence, terms: Terms = { idempotencyKey: "Idempotency-Key", isHttp: true }): string {
+  return typeof sentence === "string" ? sentence : sentence(terms);
+}
+
 /** A failure that is returned to the client. Its message is public. */
 export class ApiError extends Error {
   override readonly name = "ApiError";
@@ -132,15 +144,21 @@ export class ApiError extends Error {
   readonly headers: Readonly<Record<string, string>>;
   readonly position: Position | undefined;
   readonly facts: Readonly<Record<string, unknown>>;
+  readonly #sentence: Sentence;
 
-  constructor(code: ErrorCode, message: string, details: ErrorDetails = {}) {
-    super(message);
+  constructor(code: ErrorCode, message: Sentence, details: ErrorDetails = {}) {
+    super(spell(message));
+    this.#sentence = message;
     this.code = code;
     this.ambiguous = details.ambiguous ?? false;
     this.isConclusive = details.isConclusive ?? false;
     this.headers = details.headers ?? {};
     this.position = details.position;
     this.facts = details.facts ?? {};
+  }
+
+  messageIn(terms: Terms): string {
+    return spell(this.#sentence, terms);
   }
 }
 
@@ -155,6 +173,14 @@ export function ignoring(...codes: readonly ErrorCode[]): (error: unknown) => un
   };
 }
 
+/** For `catch`: returns an error with one of these codes, or with any code if none is given, and throws any other. */
+export function returning(...codes: readonly ErrorCode[]): (error: unknown) => ApiError {
+  return (error) => {
+    if (error instanceof ApiError && (codes.length === 0 || codes.includes(error.code))) return error;
+    throw error;
+  };
+}
+
 export function groupDeleted(): ApiError {
   return new ApiError("group_deleted", "This group was deleted.");
 }
@@ -162,9 +188,10 @@ export function groupDeleted(): ApiError {
 /** Marks an error as ambiguous. `SentWrites` does this for all writes of the same request. */
 export function inDoubt(error: ApiError): ApiError {
   if (error.ambiguous) return error;
-  const { code, message, headers, position, facts } = error;
+  const { code, headers, position, facts } = error;
   const details = { ambiguous: true, headers, facts, position };
-  return new ApiError(code, `${message} The request may have taken effect, fully or in part.`, details);
+  const doubt = "The request may have taken effect, fully or in part.";
+  return new ApiError(code, (terms) => `${error.messageIn(terms)} ${doubt}`, details);
 }
 
 /** Refusals that do not exclude that an earlier attempt, such as one of the client, took effect. */
@@ -215,7 +242,7 @@ export function isMembershipRefusal(code: string): code is MembershipRefusalCode
   return Object.hasOwn(membershipStatus, code);
 }
 
-function refusalSentence(refusal: StoreRefusal, revision?: number): string {
+function refusalSentence(refusal: StoreRefusal, revision?: number): Sentence {
   if (refusal.reason === "future_revision" && revision !== undefined) {
     return `${sentences.future_revision} The store is at revision ${revision}.`;
   }
@@ -245,13 +272,14 @@ const sentences = {
   number_overflow: "The sum does not fit into a 64-bit integer.",
   number_below_min: "The sum would be less than min.",
   number_above_max: "The sum would be greater than max.",
-  idempotency_key_reused: "Another request has used this Idempotency-Key. Choose a new key for each request.",
+  idempotency_key_reused: (terms) =>
+    `Another request has used this ${terms.idempotencyKey}. Choose a new key for each request.`,
   session_expired: "The session has expired or never existed. An earlier attempt may have taken effect.",
   too_many_sessions: `The store has reached its limit of ${maxSessions} sessions. Reuse sessions, or open them with a shorter ttl.`,
-  result_forgotten:
-    "An earlier attempt with this Idempotency-Key took effect. Its result is no longer stored: read the current state.",
-  too_many_keys: "Too many writes with an Idempotency-Key within two minutes. Try again later.",
-} as const satisfies Record<Exclude<StoreRefusal["reason"], "compacted" | "quota_exceeded">, string>;
+  result_forgotten: (terms) =>
+    `An earlier attempt with this ${terms.idempotencyKey} took effect. Its result is no longer stored: read the current state.`,
+  too_many_keys: (terms) => `Too many writes with an ${terms.idempotencyKey} within two minutes. Try again later.`,
+} as const satisfies Record<Exclude<StoreRefusal["reason"], "compacted" | "quota_exceeded">, Sentence>;
 
 /** Ends a node's reason with a period. The first letter stays as it is: it may belong to a node's id. */
 export function sentenceOf(reason: string): string {
@@ -261,9 +289,6 @@ export function sentenceOf(reason: string): string {
 /** A response without a known meaning: the nodes run another version than this Worker. */
 export function notUnderstood(details: Pick<ErrorDetails, "position" | "ambiguous"> = {}): ApiError {
   const advice = details.ambiguous === true ? " The request may have taken effect." : "";
-  return new ApiError(
-    "unavailable",
-    `The nodes run another version, and this Worker cannot read their response.${advice}`,
-    details,
-  );
+  const message = `The nodes run another version, and this Worker cannot read their response.${advice}`;
+  return new ApiError("unavailable", message, details);
 }

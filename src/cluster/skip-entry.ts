@@ -70,7 +70,10 @@ export async function skipEntry(
     if (!force && !isMajority(asked.willing, voters)) throw new ApiError("node_unreachable", noMajority);
     // A member with a larger disk may have led, and have acknowledged all these commands.
     const silent = members.filter((id) => !asked.willing.includes(id));
-    if (onward && !force && silent.length > 0) throw mayHaveApplied(silent);
+    if (onward && !force && silent.length > 0) {
+      const risk = `${silent.join(", ")} did not respond, and may have applied and acknowledged these entries.`;
+      throw new ApiError("node_unreachable", `${risk} Repeat the request, or use force=true to give up such writes.`);
+    }
   }
   const marked = await step("mark");
   if (isMajority(marked.willing, voters)) {
@@ -113,28 +116,20 @@ async function membersOf(cluster: ClusterClient, target: Target): Promise<Member
 }
 
 function entriesFrom(index: number, statuses: readonly NodeStatus[], onward: boolean): SkippedEntries {
-  const { term } = failureAt(index, statuses);
-  if (!onward) return { index, term };
+  const failures = statuses.flatMap(({ failed }) => failed ?? []);
+  const failure = failures.find((one) => one.index === index);
+  if (failure === undefined) {
+    const others = [...new Set(failures.map((one) => one.index))];
+    const advice = others.length === 0 ? "" : ` Nodes have failed at entry ${others.join(" and ")}.`;
+    throw new ApiError("not_skippable", `No node has failed at entry ${index}.${advice}`);
+  }
+  if (!onward) return { index, term: failure.term };
   const logs = statuses.map(({ log }) => log);
   return {
     index,
     term: Math.max(...logs.map(({ lastTerm }) => lastTerm)),
     lastIndex: Math.max(...logs.map(({ lastIndex }) => lastIndex)),
   };
-}
-
-function failureAt(entry: number, statuses: readonly NodeStatus[]): { readonly term: number } {
-  const failures = statuses.flatMap(({ failed }) => failed ?? []);
-  const failure = failures.find(({ index }) => index === entry);
-  if (failure !== undefined) return failure;
-  const others = [...new Set(failures.map(({ index }) => index))];
-  const advice = others.length === 0 ? "" : ` Nodes have failed at entry ${others.join(" and ")}.`;
-  throw new ApiError("not_skippable", `No node has failed at entry ${entry}.${advice}`);
-}
-
-function mayHaveApplied(silent: readonly string[]): ApiError {
-  const risk = `${silent.join(", ")} did not respond, and may have applied and acknowledged these entries.`;
-  return new ApiError("node_unreachable", `${risk} Repeat the request, or use force=true to give up such writes.`);
 }
 
 function wasApplied(entry: number, { applied }: Answers): ApiError {

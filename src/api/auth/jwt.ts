@@ -1,7 +1,7 @@
 /** Authorizes callers by JSON Web Tokens of an identity provider, such as Cloudflare Access. */
 
 import type { JWTPayload } from "jose";
-import { type Access, accessTo, forbidden, type Grant } from "../../cluster/access/access.ts";
+import { type Access, accessTo, forbidden, noRights } from "../../cluster/access/access.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { logAccess } from "../../cluster/access/log.ts";
 import { maxAuthorLength } from "../../kv/limits.ts";
@@ -65,16 +65,14 @@ async function createIssuer({ rules, ...provider }: JwtSettings): Promise<Issuer
 async function accessOf(claims: JWTPayload, rules: readonly Rule[]): Promise<Access> {
   const rule = rules.find(({ claim, value }) => claim === undefined || matches(claims, claim, value));
   const { name, subject } = await holderOf(claims);
-  const grant: Omit<Grant, "prefixes"> = {
-    ...(rule?.rights ?? nothing),
+  const rights = rule?.rights ?? noRights;
+  const access = accessTo({
+    ...rights,
+    prefixes: rights.prefixes.map((prefix) => encoder.encode(prefix)),
     // The store has the author in UTF-8, and leases and sessions belong to that name.
     name: name.slice(0, maxAuthorLength).toWellFormed(),
     expiresAtMs: Math.min(Math.floor((claims.exp ?? 0) * 1000), lastDateMs),
     scope: `${claims.iss ?? ""} ${subject}`,
-  };
-  const access = accessTo({
-    ...grant,
-    prefixes: (rule?.rights.prefixes ?? []).map((prefix) => encoder.encode(prefix)),
   });
   const read = new Set(rules.slice(0, rule && rules.indexOf(rule)).flatMap(({ claim }) => claim ?? []));
   for (const claim of unverifiedIn(claims).filter((one) => read.has(one))) {
@@ -86,8 +84,6 @@ async function accessOf(claims: JWTPayload, rules: readonly Rule[]): Promise<Acc
   );
   throw forbidden(access, `use this deployment: no rule of RAFT_JWT matches you (${states.join(", ")})`);
 }
-
-const nothing = { role: "reader", groups: [], quotas: { keys: 0, bytes: 0, requestsPerSecond: 0 } } as const;
 
 function readSettings(given: object): JwtSettings {
   const fields = given as Readonly<Record<string, unknown>>;

@@ -1,6 +1,6 @@
 /** Reads and shows the rights of a token in JSON. */
 
-import type { Quotas } from "../../cluster/access/access.ts";
+import { noQuotas, type Quotas } from "../../cluster/access/access.ts";
 import { roles } from "../../cluster/access/access.ts";
 import type { StoredToken } from "../../cluster/tokens/token-store.ts";
 import type { TokenRecord } from "../../cluster/tokens/record.ts";
@@ -16,7 +16,6 @@ const quotaFields = ["keys", "bytes", "requests_per_second"] as const;
 /** With the prefixes of locks and elections, they travel with each write. */
 export const maxPrefixes = 16;
 const maxGroups = 100;
-export const noQuotas: Quotas = { keys: 0, bytes: 0, requestsPerSecond: 0 };
 export const unlimited = { groups: ["*"], prefixes: [], expiresAtMs: null, quotas: noQuotas } as const;
 const encoder = new TextEncoder();
 
@@ -129,12 +128,10 @@ export function tokenJson({ id, record }: StoredToken): Record<string, unknown> 
 export function warningOf({ groups, prefixes, quotas }: Rights): { readonly warning?: string } {
   const starred = prefixes.find((prefix) => prefix.includes("*"));
   const isUnbounded = (quotas.keys > 0 || quotas.bytes > 0) && groups.some((group) => group.endsWith("*"));
-  const warnings = [
-    ...(starred === undefined ? [] : [`The * in the prefix ${starred} is a literal character, not a pattern.`]),
-    ...(isUnbounded
-      ? ["Quotas apply per group, and this token may use any number of groups. List them in groups."]
-      : []),
-  ];
+  const warnings: string[] = [];
+  if (starred !== undefined) warnings.push(`The * in the prefix ${starred} is a literal character, not a pattern.`);
+  if (isUnbounded)
+    warnings.push("Quotas apply per group, and this token may use any number of groups. List them in groups.");
   return warnings.length === 0 ? {} : { warning: warnings.join(" ") };
 }
 

@@ -2,7 +2,7 @@
 
 import { equalBytes } from "../../bytes/compare.ts";
 import { copyPage } from "../../cluster/copy/copy-page.ts";
-import { type Copy, existingChoices } from "../../cluster/copy/request.ts";
+import { type Copy, existingChoices } from "../../cluster/copy/plan.ts";
 import { tallyOf } from "../../cluster/copy/transaction.ts";
 import { decodeCursor, encodeCursor } from "../cursor.ts";
 import type { GroupRequest } from "../group-request.ts";

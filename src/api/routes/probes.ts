@@ -63,8 +63,7 @@ async function scrape({ c, cluster, target }: GroupRequest): Promise<Response> {
 
 /** These have names of their own, so that sums over the metrics of the group stay what they are. */
 async function systemMetrics(cluster: ClusterClient, { env, timeoutMs, keepAlive }: Target): Promise<string> {
-  const { nodes, newest } = await reportGroup(cluster, systemTarget(env, timeoutMs, keepAlive));
-  const statuses = nodes.flatMap(({ report }) => ("status" in report ? [report.status] : []));
+  const { nodes, statuses, newest } = await reportGroup(cluster, systemTarget(env, timeoutMs, keepAlive));
   const working = nodes.map(({ member, report }) => {
     const isUp = "status" in report && newest !== undefined && isWorking(report.status, newest.status);
     return `{node="${member.id}"} ${Number(isUp)}`;

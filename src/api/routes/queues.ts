@@ -8,11 +8,16 @@ import {
   renew,
 } from "../../cluster/coordination/acquire.ts";
 import { observe, type Observed } from "../../cluster/coordination/observe.ts";
-import { checkedName, type QueuePlace, storedName, WaitQueue } from "../../cluster/coordination/wait-queue.ts";
+import {
+  checkedName,
+  type PlaceId,
+  type QueuePlace,
+  storedName,
+  WaitQueue,
+} from "../../cluster/coordination/wait-queue.ts";
 import { ApiError, inDoubt } from "../../cluster/errors.ts";
 import type { StoreOutcome } from "../../cluster/store/store.ts";
 import { keyJson, valueJson } from "../../kv/item-json.ts";
-import type { LeaseId } from "../../kv/model.ts";
 import { writesOf } from "../auth/caller.ts";
 import { readBody, refuseCompression } from "../body/body.ts";
 import {
@@ -59,7 +64,7 @@ function waitMsOf(parameters: Parameters, maxWaitMs: number): number {
 }
 
 /** Selects a waiter by its token or by its lease. */
-function placeNamed(parameters: Parameters): { readonly token: number } | { readonly lease: LeaseId } {
+function placeNamed(parameters: Parameters): PlaceId {
   const [lease, token] = [leaseIdOf(parameters), parseCount(parameters.text("token") ?? "") ?? 0];
   if (lease !== undefined && !parameters.has("token")) return { lease };
   if (lease === undefined && token > 0) return { token };
@@ -116,8 +121,8 @@ const maxStreamWaitMs = 60 * 60 * 1000;
 const keepAliveMs = 2000;
 
 /** Renews the lease of a waiter. */
-async function renewPlace({ kind, name, store, places, parameters }: QueueRequest): Promise<Response> {
-  const renewed = await renew(store, places, placeNamed(parameters));
+async function renewPlace({ kind, name, places, parameters }: QueueRequest): Promise<Response> {
+  const renewed = await renew(places, placeNamed(parameters));
   if (renewed === undefined) throw missingPlace(kind);
   const { place, ttlMs, ahead, position } = renewed;
   const body = { name, ...placeJson(place), ttl_ms: ttlMs, [kind.heldField]: ahead === 0, ahead };
@@ -152,7 +157,7 @@ type NotAcquired = Acquired & { readonly held: false };
  * wait is over. With `Accept: text/event-stream` it returns a stream of one event, `held` or `failure`: comments before it
  * keep the connection open and reveal that the client has disconnected.
  */
-async function takePlace({ c, headers, kind, name, store, places, parameters }: QueueRequest): Promise<Response> {
+async function takePlace({ c, headers, kind, name, places, parameters }: QueueRequest): Promise<Response> {
   refuseCompression(headers);
   const value = await readBody(c.req.raw);
   refuseIdempotency(headers, "grant a lease and send lease=, so that a retry finds the same waiter");
@@ -166,7 +171,7 @@ async function takePlace({ c, headers, kind, name, store, places, parameters }: 
     background: (work) => keepAliveOf(c)?.(work),
   };
   const acquiring = async (): Promise<{ readonly body: unknown; readonly position: Acquired["position"] }> => {
-    const acquired = await acquire(store, places, request);
+    const acquired = await acquire(places, request);
     if (!acquired.held) throw placeBehind(kind, acquired);
     const { place, revision, position } = acquired;
     const ttl = typeof request.lease === "object" ? { ttl_ms: request.lease.ttlMs } : {};
@@ -267,7 +272,7 @@ async function showElection({ name, places }: QueueRequest): Promise<Response> {
 async function observeElection({ cluster, headers, store, places, parameters }: QueueRequest): Promise<Response> {
   const ended = new AbortController();
   const lastId = lastEventIdOf(headers, parameters);
-  const events = await begun(eventsOf(observe(store, places, ended.signal), lastId));
+  const events = await begun(eventsOf(observe(places, ended.signal), lastId));
   return eventStreamResponse(events, ended, cluster.lastPosition(store.target.group));
 }
 

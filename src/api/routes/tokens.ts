@@ -1,6 +1,6 @@
 /** `/tokens`, `/token`, `/users` and `/usage`: the callers of a deployment, their rights and their quotas. */
 
-import { type Access, requireWholeDeployment, spaceOf } from "../../cluster/access/access.ts";
+import { type Access, noQuotas, requireWholeDeployment, spaceOf } from "../../cluster/access/access.ts";
 import { authorOf, logAccess } from "../../cluster/access/log.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import { defaultGroup, groupTarget, systemTargetFor, type Target } from "../../cluster/target.ts";
@@ -21,7 +21,6 @@ import { read } from "../read.ts";
 import { jsonResponse } from "../respond.ts";
 import {
   changeRights,
-  noQuotas,
   quotasJson,
   readRights,
   rightsJson,
@@ -153,15 +152,8 @@ function administer(handle: (request: Administration) => Promise<Response>): (ca
     const access = callerOf(c.req.raw);
     requireWholeDeployment(access);
     const parameters = new Parameters(c.req.raw.url, known);
-    const caller = groupTarget(
-      c.env,
-      defaultGroup,
-      timeoutMsOf(parameters),
-      keepAliveOf(c),
-      access,
-      writesOf(c.req.raw),
-    );
-    const system = administeredSystem(caller);
+    const [timeoutMs, writes] = [timeoutMsOf(parameters), writesOf(c.req.raw)];
+    const system = administeredSystem(groupTarget(c.env, defaultGroup, timeoutMs, keepAliveOf(c), access, writes));
     const disconnects = parameters.firmFlag("disconnect");
     const disconnect = async (groups: readonly string[]): Promise<object> =>
       disconnects ? { unreached: await disconnectToken(cluster, system, idOf(c), groups) } : {};

@@ -12,7 +12,7 @@ import {
   latin1FromBytes,
 } from "../../kv/store/key-text.ts";
 import { callerHeader } from "../../protocol/stream.ts";
-import { ApiError, groupDeleted } from "../errors.ts";
+import { ApiError, groupDeleted, type Sentence, spell } from "../errors.ts";
 import { logAccess } from "./log.ts";
 import { isTokenId } from "../tokens/secret.ts";
 
@@ -26,6 +26,8 @@ export interface Quotas {
   readonly bytes: number;
   readonly requestsPerSecond: number;
 }
+
+export const noQuotas: Quotas = { keys: 0, bytes: 0, requestsPerSecond: 0 };
 
 /** The rights that a token, a claim, or the props of a binding grant. */
 export interface Grant {
@@ -103,7 +105,7 @@ export function requireGroup(access: Access, group: string): void {
 }
 
 /** @param what completes "You may not …" */
-export function requireRole(access: Access | undefined, minRole: Role, what: string): void {
+export function requireRole(access: Access | undefined, minRole: Role, what: Sentence): void {
   if (access !== undefined && roles.indexOf(access.role) < roles.indexOf(minRole)) throw forbidden(access, what);
 }
 
@@ -115,9 +117,10 @@ export function requireWholeDeployment(access: Access | undefined): void {
 }
 
 /** @param what completes "You may not …" */
-export function forbidden({ name, scope }: Access, what: string): ApiError {
-  logAccess({ event: "forbidden", name, token: scope, reason: `may not ${what}` });
-  return new ApiError("forbidden", `You may not ${what}. GET /v1/token shows what you may do.`);
+export function forbidden({ name, scope }: Access, what: Sentence): ApiError {
+  logAccess({ event: "forbidden", name, token: scope, reason: `may not ${spell(what)}` });
+  const advice = " GET /v1/token shows what you may do.";
+  return new ApiError("forbidden", (terms) => `You may not ${spell(what, terms)}.${terms.isHttp ? advice : ""}`);
 }
 
 /** Whether all keys of a span are in the ranges. */
@@ -154,16 +157,10 @@ export function accessTo(grant: Grant): Access {
   return { ...grant, reads: ranges, writes: ranges, origin: { author: name, quota } };
 }
 
+export const noRights = { role: "reader", groups: [], prefixes: [], quotas: noQuotas } as const;
+
 /** For a caller that has not authenticated. */
-export const noAccess: Access = accessTo({
-  name: "",
-  role: "reader",
-  groups: [],
-  prefixes: [],
-  expiresAtMs: null,
-  quotas: { keys: 0, bytes: 0, requestsPerSecond: 0 },
-  scope: "",
-});
+export const noAccess = accessTo({ ...noRights, name: "", expiresAtMs: null, scope: "" });
 
 /** The beginnings of all keys that a caller may use. Empty for all keys. */
 export function spaceOf({ prefixes }: Pick<Grant, "prefixes">): readonly Uint8Array[] {

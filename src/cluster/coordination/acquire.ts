@@ -5,7 +5,7 @@ import type { LeaseId } from "../../kv/model.ts";
 import { type ApiError, hasCode, storeRefusal } from "../errors.ts";
 import type { Position } from "../routing/node-call.ts";
 import type { Repetition, StoreClient } from "../store/store.ts";
-import type { Contender, EnterResult, QueuePlace, WaitQueue } from "./wait-queue.ts";
+import type { EnterResult, PlaceId, QueuePlace, WaitQueue } from "./wait-queue.ts";
 import { hexOfLease } from "../store/lease-id.ts";
 import { untilFirst } from "./turn.ts";
 
@@ -45,32 +45,28 @@ const timeIsOver = new Error("the wait has timed out");
  * Throws `lease_not_found` if the lease is unknown or expires while waiting, and an `ApiError` if the store does not respond.
  * If the client has disconnected, the place is left at once instead of when its lease expires.
  */
-export function acquire(store: StoreClient, places: WaitQueue, request: AcquireRequest): Promise<Acquired> {
-  const acquiring = acquireOrLeave(store, places, request);
+export function acquire(places: WaitQueue, request: AcquireRequest): Promise<Acquired> {
+  const acquiring = tryOrWait(places, request).then((acquired) => {
+    const isAbandoned = request.signal?.aborted === true && typeof request.lease === "object";
+    if (acquired.held && isAbandoned) request.background(places.leave(acquired.place).catch(() => undefined));
+    return acquired;
+  });
   // The platform ends the work of a client that has disconnected, even before it could leave the place.
   request.background(acquiring.catch(() => undefined));
   return acquiring;
 }
 
-async function acquireOrLeave(store: StoreClient, places: WaitQueue, request: AcquireRequest): Promise<Acquired> {
-  const acquired = await tryOrWait(store, places, request);
-  const isAbandoned = request.signal?.aborted === true && typeof request.lease === "object";
-  if (acquired.held && isAbandoned) request.background(places.leave(acquired.place).catch(() => undefined));
-  return acquired;
-}
-
-async function tryOrWait(store: StoreClient, places: WaitQueue, request: AcquireRequest): Promise<Acquired> {
+async function tryOrWait(places: WaitQueue, request: AcquireRequest): Promise<Acquired> {
+  const { value, lease, waitMs } = request;
   for (;;) {
-    const [contender, repetition] = [contenderOf(places, request), repetitionOf(request)];
-    const entering =
-      request.waitMs === 0 ? places.enterAlone(contender, repetition) : places.enter(contender, repetition);
-    const entered = await entering;
+    const key = places.keyOf(typeof lease === "object" ? crypto.randomUUID() : hexOfLease(lease));
+    const entered = await places.enter({ key, value, lease }, waitMs === 0, repetitionOf(request));
     const { place, count, position } = entered;
     if (place === undefined) {
-      await checkLease(store, request.lease);
+      await checkLease(places.store, lease);
       return { held: false, place, ahead: count, position };
     }
-    const acquired = await settle(store, places, { ...entered, place }, request);
+    const acquired = await settle(places, { ...entered, place }, request);
     if (acquired !== undefined) return acquired;
   }
 }
@@ -78,18 +74,13 @@ async function tryOrWait(store: StoreClient, places: WaitQueue, request: Acquire
 /** Others are ahead. With a lease that has ended, the client would try again for ever. */
 async function checkLease(store: StoreClient, id: PlaceLease): Promise<void> {
   if (typeof id === "object") return;
-  const query = { kind: "lease", id, withKeys: false } as const;
   // Without an answer, the others are still the reason.
-  const isGone = await store.query("lease", query).then(
-    ({ lease }) => lease === null,
-    () => false,
-  );
-  if (isGone) throw leaseEnded();
+  const found = await store.query("lease", { kind: "lease", id, withKeys: false }).catch(() => undefined);
+  if (found?.lease === null) throw leaseEnded();
 }
 
 /** Returns the outcome for an existing place. Undefined if the place is gone, so that it can be taken again. */
 async function settle(
-  store: StoreClient,
   places: WaitQueue,
   { place, count, isNew, revision, position }: EnterResult & { readonly place: QueuePlace },
   request: AcquireRequest,
@@ -99,13 +90,7 @@ async function settle(
   if (request.waitMs === 0) return await checkFirst(places, place);
   // An earlier place may be the first one by now, however many others there are.
   const ahead = isNew ? count - 1 : 1;
-  return await awaitTurn(store, places, { held: false, place, ahead, position }, request);
-}
-
-function contenderOf(places: WaitQueue, { value, lease }: AcquireRequest): Contender {
-  const isOwn = typeof lease === "object";
-  const key = places.keyOf(isOwn ? crypto.randomUUID() : hexOfLease(lease));
-  return { key, value, lease, metadata: "" };
+  return await awaitTurn(places, { held: false, place, ahead, position }, request);
 }
 
 /**
@@ -131,12 +116,11 @@ async function checkFirst(places: WaitQueue, place: QueuePlace): Promise<Acquire
 }
 
 async function awaitTurn(
-  store: StoreClient,
   places: WaitQueue,
   entered: Acquired & { readonly held: false; readonly place: QueuePlace },
   request: AcquireRequest,
 ): Promise<Acquired> {
-  const { place, ahead } = entered;
+  const [{ store }, { place, ahead }] = [places, entered];
   const isOwn = typeof request.lease === "object";
   const over = new AbortController();
   const timer = setTimeout(() => over.abort(timeIsOver), request.waitMs);
@@ -149,7 +133,9 @@ async function awaitTurn(
     throw error;
   };
   try {
-    const acquired = await turnOf(store, places, place, ahead, AbortSignal.any(signals), request.waitMs).catch(
+    const patient = places.withTimeout(Math.max(store.target.timeoutMs, request.waitMs));
+    const acquired = await untilFirst(patient, place, ahead, AbortSignal.any(signals)).then(
+      (turn): Acquired | undefined => turn && { held: true, place, revision: turn.revision, position: turn.position },
       async (error: unknown) => {
         if (error !== timeIsOver && request.signal?.aborted !== true) throw error;
         // The place may have become first just before the deadline.
@@ -165,20 +151,6 @@ async function awaitTurn(
     stopRenewing();
     if (!isKept) request.background(places.leave(place).catch(() => undefined));
   }
-}
-
-/** Waits until a place is first. Undefined if the place is gone. Throws the signal's reason. */
-async function turnOf(
-  store: StoreClient,
-  places: WaitQueue,
-  place: QueuePlace,
-  ahead: number,
-  signal: AbortSignal,
-  waitMs: number,
-): Promise<Acquired | undefined> {
-  const patient = store.withTimeout(Math.max(store.target.timeoutMs, waitMs));
-  const turn = await untilFirst(patient, places.through(patient), place, ahead, signal);
-  return turn && { held: true, place, revision: turn.revision, position: turn.position };
 }
 
 /** Renews a place's own lease while it waits. A client that uses an existing lease renews that itself. */
@@ -212,15 +184,11 @@ export interface Renewed {
 }
 
 /** Renews the lease of a place, and returns its rank. Undefined if the place is gone. */
-export async function renew(
-  store: StoreClient,
-  places: WaitQueue,
-  by: { readonly token: number } | { readonly lease: LeaseId },
-): Promise<Renewed | undefined> {
+export async function renew(places: WaitQueue, by: PlaceId): Promise<Renewed | undefined> {
   // The lease may have other keys, and a refused request must not extend their life.
   const found = await places.find(by);
   if (found === undefined) return undefined;
-  const [ttlMs] = (await store.keepAlive([found.lease])).ttlsMs;
+  const [ttlMs] = (await places.store.keepAlive([found.lease])).ttlsMs;
   if (ttlMs === undefined || ttlMs === null) return undefined;
   // If the place exists after the renewal, it existed throughout.
   const { place, ahead, position } = await places.rank(found.token);

@@ -19,11 +19,7 @@ const pauseMs = 100;
  * Yields the current first place, and then every value that it proclaims. First places that are replaced at once may be
  * skipped. Ends with the signal.
  */
-export async function* observe(
-  store: StoreClient,
-  places: WaitQueue,
-  signal: AbortSignal,
-): AsyncGenerator<Observed, void> {
+export async function* observe(places: WaitQueue, signal: AbortSignal): AsyncGenerator<Observed, void> {
   let told: QueuePlace | undefined | null = null;
   while (!signal.aborted) {
     const { places: found, revision, position } = await places.first();
@@ -31,7 +27,7 @@ export async function* observe(
     if (told === null || told?.modRevision !== first?.modRevision) yield { first, revision, position };
     told = first;
     const span = first === undefined ? places.span : { key: first.key, rangeEnd: null };
-    for await (const { type, item } of eventsFrom(store, span, revision + 1, signal)) {
+    for await (const { type, item } of eventsFrom(places.store, span, revision + 1, signal)) {
       if (first === undefined || type === "delete") break;
       told = placeOf(item);
       yield { first: told, revision: item.modRevision, position };

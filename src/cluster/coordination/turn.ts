@@ -22,9 +22,8 @@ const maxFirstPauseMs = 3000;
  *   clients begin to wait at once, their watches begin one after the other, and the nodes serve others in between.
  */
 export async function untilFirst(
-  store: StoreClient,
   places: WaitQueue,
-  { token }: Pick<QueuePlace, "token">,
+  { token }: QueuePlace,
   ahead: number,
   signal: AbortSignal,
 ): Promise<Rank | undefined> {
@@ -34,7 +33,7 @@ export async function untilFirst(
     const rank = await unlessAborted(places.rank(token), signal);
     if (rank.place === undefined) return undefined;
     if (rank.before === undefined) return rank;
-    await untilDeleted(store, rank.before.key, rank.revision + 1, signal);
+    await untilDeleted(places.store, rank.before.key, rank.revision + 1, signal);
   }
 }
 

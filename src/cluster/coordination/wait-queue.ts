@@ -1,17 +1,9 @@
 /** The queue behind a lock or an election: one key a place, under a common prefix, in the order of creation. */
 
+import { concatenate } from "../../bytes/records.ts";
 import { ApiError, inDoubt } from "../errors.ts";
-import { encodeQuery, isUnknownQuery } from "../../kv/query-codec.ts";
-import type {
-  Compare,
-  Item,
-  KeySpan,
-  LeaseId,
-  Operation,
-  RangeOperation,
-  RangeResult,
-  TxnOperation,
-} from "../../kv/model.ts";
+import { isUnknownQuery } from "../../kv/query-codec.ts";
+import type { Item, KeySpan, LeaseId, Operation, RangeOperation, TxnOperation } from "../../kv/model.ts";
 import { deleteOperation, keyHas, oneKey, putOperation, rangeOperation, single } from "../../kv/operations.ts";
 import type { Position } from "../routing/node-call.ts";
 import { type Found, foundIn, type StoreOutcome, type Repetition, type StoreClient } from "../store/store.ts";
@@ -30,11 +22,13 @@ export interface QueuePlace {
   readonly metadata: string;
 }
 
+/** Selects a place by its token, or the first one with a lease. */
+export type PlaceId = { readonly token: number } | { readonly lease: LeaseId };
+
 /** A request for a place. A repeated request with the same key finds the same place. */
 export interface Contender {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
-  readonly metadata: string;
   /** An existing lease, or the TTL of a new one. */
   readonly lease: LeaseId | { readonly ttlMs: number };
 }
@@ -72,18 +66,13 @@ export interface QueueRank extends QueueMoment {
   readonly count: number;
 }
 
-/** The outcome of leaving the queue. */
-export interface LeaveResult extends QueueMoment {
-  readonly existed: boolean;
-}
-
 const oldestFirst = { sortTarget: "create", sortOrder: "ascend" } as const;
 const newestFirst = { sortTarget: "create", sortOrder: "descend" } as const;
 const nothing = new Uint8Array(0);
 const encoder = new TextEncoder();
 
 export class WaitQueue {
-  private readonly store: StoreClient;
+  readonly store: StoreClient;
   private readonly name: Uint8Array;
   private readonly prefix: Uint8Array;
   /** All places. */
@@ -98,9 +87,9 @@ export class WaitQueue {
     this.span = { key: this.prefix, rangeEnd: joined(name, "0") };
   }
 
-  /** The same queue through another client. */
-  through(store: StoreClient): WaitQueue {
-    return new WaitQueue(store, this.name);
+  /** The same queue with another timeout. */
+  withTimeout(timeoutMs: number): WaitQueue {
+    return new WaitQueue(this.store.withTimeout(timeoutMs), this.name);
   }
 
   /** The key of a place. */
@@ -108,14 +97,18 @@ export class WaitQueue {
     return joined(this.prefix, ending);
   }
 
-  /** Takes the last place. */
-  enter(contender: Contender, repetition: Repetition): Promise<EnterResult> {
-    return this.take(contender, oneKey(contender.key), repetition);
-  }
-
-  /** Takes a place if the queue is empty. */
-  enterAlone(contender: Contender, repetition: Repetition): Promise<EnterResult> {
-    return this.take(contender, this.span, repetition);
+  /**
+   * Takes the last place, or with `alone` only a place in an empty queue, and counts the places in the same transaction. It does
+   * not look for the first place: every node would compare all places for each client that begins to wait.
+   */
+  async enter({ key, value, lease }: Contender, alone: boolean, repetition: Repetition): Promise<EnterResult> {
+    const put = putOperation({ key, value, ...(typeof lease === "object" ? lease : { lease }) });
+    const reads = [rangeOperation(oneKey(key)), rangeOperation({ ...this.span, countOnly: true })];
+    const compares = [{ ...keyHas(key, "create", 0), ...(alone && this.span) }];
+    const entering = { kind: "txn", compares, success: [put, ...reads], failure: reads } as const;
+    const { txn, revision, position } = await this.store.txn(entering, repetition);
+    const [own, all] = txn.results.filter((result) => result.kind === "range");
+    return { place: own?.items.map(placeOf)[0], count: all?.count ?? 0, isNew: txn.succeeded, revision, position };
   }
 
   /** The first place, if there is one. */
@@ -130,8 +123,7 @@ export class WaitQueue {
 
   /** Reads a place and those before it in one read, because the queue could change between two. */
   async rank(token: number): Promise<Rank> {
-    const query = { kind: "rank", ...this.span, createRevision: token } as const;
-    const { body, position } = await this.store.cluster.query(this.store.target, encodeQuery(query));
+    const { body, position } = await this.store.ask({ kind: "rank", ...this.span, createRevision: token });
     // Nodes of an earlier version do not know this query.
     const isKnown = !isUnknownQuery(body);
     const { range, revision } = isKnown ? foundIn("range", { body, position }) : await this.until(token);
@@ -152,18 +144,14 @@ export class WaitQueue {
   }
 
   /** The place with this token, or the first with this lease; without its value. */
-  async find(by: { readonly token: number } | { readonly lease: LeaseId }): Promise<QueuePlace | undefined> {
+  async find(by: PlaceId): Promise<QueuePlace | undefined> {
     const bounds = "token" in by ? { minCreateRevision: by.token, maxCreateRevision: by.token } : {};
     const { places } = await this.read(rangeOperation({ ...this.span, ...oldestFirst, ...bounds, keysOnly: true }));
     return places.find(({ lease }) => "token" in by || lease === by.lease);
   }
 
   /** Changes the value of a place. If the place is gone, the transaction has not `succeeded`. */
-  change(
-    place: Pick<QueuePlace, "key" | "token" | "metadata">,
-    value: Uint8Array,
-    repetition: Repetition,
-  ): Promise<StoreOutcome<"txn">> {
+  change(place: QueuePlace, value: Uint8Array, repetition: Repetition): Promise<StoreOutcome<"txn">> {
     return this.store.txn(changeOf(place, value), repetition);
   }
 
@@ -187,27 +175,11 @@ export class WaitQueue {
   }
 
   /** Deletes a place. A lease of its own ends with it. */
-  async leave(place: Pick<QueuePlace, "key" | "token">): Promise<LeaveResult> {
+  async leave(place: Pick<QueuePlace, "key" | "token">): Promise<QueueMoment & { readonly existed: boolean }> {
     // Tokens are unique, so a retry is harmless. An earlier attempt may have deleted the place.
     const deletion = ifExists(place, deleteOperation(oneKey(place.key)));
     const { txn, ambiguous, revision, position } = await this.store.txn(deletion, { harmless: true });
     return { existed: txn.succeeded || ambiguous, revision, position };
-  }
-
-  /**
-   * Puts the key if no key of the span `absent` exists, and counts the places in the same transaction. It does not look
-   * for the first place: every node would compare all places for each client that begins to wait.
-   */
-  private async take(contender: Contender, absent: KeySpan, repetition: Repetition): Promise<EnterResult> {
-    const reads = [rangeOperation(oneKey(contender.key)), rangeOperation({ ...this.span, countOnly: true })];
-    const compares: Compare[] = [{ ...absent, target: "create", result: "equal", operand: 0 }];
-    const answer = await this.store.txn(
-      { kind: "txn", compares, success: [putOf(contender), ...reads], failure: reads },
-      repetition,
-    );
-    const [own, all] = answer.txn.results.filter((result) => result.kind === "range");
-    const { revision, position } = answer;
-    return { place: firstOf(own), count: all?.count ?? 0, isNew: answer.txn.succeeded, revision, position };
   }
 
   private async read(operation: RangeOperation): Promise<QueueRank> {
@@ -216,20 +188,12 @@ export class WaitQueue {
   }
 }
 
-function changeOf(
-  { key, token, metadata }: Pick<QueuePlace, "key" | "token" | "metadata">,
-  value: Uint8Array,
-): TxnOperation {
+function changeOf({ key, token, metadata }: QueuePlace, value: Uint8Array): TxnOperation {
   return ifExists({ key, token }, putOperation({ key, value, metadata, ignoreLease: true }));
 }
 
 function ifExists({ key, token }: Pick<QueuePlace, "key" | "token">, operation: Operation): TxnOperation {
   return { ...single(operation), compares: [keyHas(key, "create", token)] };
-}
-
-function firstOf(range: RangeResult | undefined): QueuePlace | undefined {
-  const item = range?.items[0];
-  return item === undefined ? undefined : placeOf(item);
 }
 
 /** The place that a key is. */
@@ -238,17 +202,8 @@ export function placeOf(item: Item): QueuePlace {
   return { key, token, lease, modRevision, value: item.value ?? nothing, metadata };
 }
 
-function putOf({ key, value, metadata, lease }: Contender): Operation {
-  const life = typeof lease === "object" ? { ttlMs: lease.ttlMs } : { lease };
-  return putOperation({ key, value, metadata, ...life });
-}
-
 function joined(first: Uint8Array, text: string): Uint8Array {
-  const second = encoder.encode(text);
-  const whole = new Uint8Array(first.length + second.length);
-  whole.set(first);
-  whole.set(second, first.length);
-  return whole;
+  return concatenate([first, encoder.encode(text)]);
 }
 
 const maxNameBytes = 256;
@@ -258,10 +213,9 @@ export function checkedName(name: unknown): string {
   const isText = typeof name === "string" && name.isWellFormed() && !name.includes("\uFFFD");
   const length = isText ? encoder.encode(name).length : 0;
   if (isText && length >= 1 && length <= maxNameBytes) return name;
-  throw new ApiError(
-    "invalid_name",
-    `A name must have 1 to ${maxNameBytes} bytes of UTF-8. In a URL, percent-encode it, with a slash as %2F.`,
-  );
+  const rule = `A name must have 1 to ${maxNameBytes} bytes of UTF-8.`;
+  const advice = "In a URL, percent-encode it, with a slash as %2F.";
+  throw new ApiError("invalid_name", ({ isHttp }) => (isHttp ? `${rule} ${advice}` : rule));
 }
 
 /**

@@ -1,16 +1,16 @@
 /** Copies or moves one page of keys at one revision, or has no effect. */
 
 import { encodeCommand } from "../../kv/command-codec.ts";
+import { maxGetKeys } from "../../kv/limits.ts";
 import type { TxnOperation } from "../../kv/model.ts";
-import { deleteOperation, putOperation, rangeOperation } from "../../kv/operations.ts";
+import { deleteOperation, keyHas, putOperation, rangeOperation, single } from "../../kv/operations.ts";
 import { Deadline } from "../../support/time.ts";
-import { ApiError, hasCode, ignoring } from "../errors.ts";
+import { ApiError, ignoring, returning } from "../errors.ts";
 import { permitReads } from "../access/guard.ts";
-import { emptyTxn, fingerprintOf, type IdempotencyKey, nameOfWrite } from "../store/idempotency.ts";
-import { outcomeOf, type StoreClient, type StoreOutcome } from "../store/store.ts";
-import { planPage, type TimedStore } from "./plan.ts";
-import { applyRenewals } from "./renewals.ts";
-import { type Copy, spanOf } from "./request.ts";
+import { emptyTxn, fingerprintOf, type IdempotencyKey } from "../store/idempotency.ts";
+import { leftMsAt, readLeases, readTimeMs } from "../store/past-lifetimes.ts";
+import type { StoreClient, StoreOutcome } from "../store/store.ts";
+import { type Copy, type Plan, planPage, spanOf, type TimedStore } from "./plan.ts";
 import { transactionOf } from "./transaction.ts";
 
 /** With their deletions, these are as many rows as a timer command writes. */
@@ -35,14 +35,15 @@ export async function copyPage(
   for (let attempt = 0; attempt < maxAttempts; attempt += 1) {
     // Fewer keys are less likely to change meanwhile.
     const limit = Math.max(1, maxCopiedKeys >> attempt);
-    const plan = await planPage(timed, copy, limit).catch((error: unknown) => {
-      if (error instanceof ApiError && hasCode(error, ...ofState)) return error;
-      throw error;
-    });
+    const plan = await planPage(timed, copy, limit).catch(returning(...ofState));
     if (plan instanceof ApiError) {
       return await timed().recall("txn", request, { idempotencyKey: attempt === 0 ? idempotencyKey : once }, plan);
     }
-    const outcome = await propose(timed(), transactionOf(copy, plan), request, once).catch(ignoring(...outdated));
+    const idempotency = { ...once, fingerprint: await fingerprintOf(request) };
+    const command = encodeCommand({ body: transactionOf(copy, plan), idempotency });
+    const outcome = await timed()
+      .proposeOnce("txn", command, once)
+      .catch(ignoring(...outdated));
     if (outcome === undefined) continue;
     if (copy.moves) await applyRenewals(store, plan, outcome.revision);
     return outcome;
@@ -65,12 +66,30 @@ function describe(copy: Copy): TxnOperation {
   return { ...emptyTxn, success: [rangeOperation({ ...sources, revision }), ...changes, options] };
 }
 
-async function propose(
-  { cluster, target }: StoreClient,
-  body: TxnOperation,
-  request: TxnOperation,
-  once: IdempotencyKey,
-): Promise<StoreOutcome<"txn">> {
-  const command = encodeCommand({ body, idempotency: { ...once, fingerprint: await fingerprintOf(request) } });
-  return outcomeOf("txn", await cluster.propose(target, command, true, await nameOfWrite(once)));
+/**
+ * Gives moved keys the renewals that their leases got between the plan and the move.
+ *
+ * A renewal has no revision, so no compare of the move sees it. But the history has each lease as it was when the move ended it.
+ *
+ * @param revision of the move
+ */
+async function applyRenewals(store: StoreClient, plan: Plan, revision: number): Promise<void> {
+  const steps = plan.steps.flatMap((step) => (step.kind === "put" && step.expiresAtMs !== undefined ? [step] : []));
+  if (steps.length === 0) return;
+  const sources = steps.map(({ source }) => source);
+  // A full store gives up its history at once. The move has taken effect all the same.
+  const leases = await readLeases(store.ask, sources, plan.revision).catch(ignoring("compacted"));
+  const renewed = steps.flatMap(({ put, expiresAtMs = 0 }, at) => {
+    const terms = leases?.[at] ?? null;
+    return terms !== null && terms.expiresAtMs > expiresAtMs ? [{ key: put.key, terms }] : [];
+  });
+  if (renewed.length === 0) return;
+  const nowMs = await readTimeMs(store.ask, 0);
+  const puts = renewed.map(({ key, terms }): TxnOperation => {
+    const put = putOperation({ key, value: new Uint8Array(0), ignoreValue: true, ttlMs: leftMsAt(terms, nowMs) });
+    return { ...single(put), compares: [keyHas(key, "mod", revision)] };
+  });
+  for (let from = 0; from < puts.length; from += maxGetKeys) {
+    await store.txn({ ...emptyTxn, success: puts.slice(from, from + maxGetKeys) }, { harmless: true });
+  }
 }

@@ -1,15 +1,31 @@
 /** Reads a page of keys, and decides what a copy or a move does with each. */
 
 import { equalBytes } from "../../bytes/compare.ts";
+import { concatenate } from "../../bytes/records.ts";
 import { keyJson } from "../../kv/item-json.ts";
 import { maxGetKeys, maxKeyBytes, maxPageItems } from "../../kv/limits.ts";
-import { type Item, type LeaseId, noLease, type PutOperation } from "../../kv/model.ts";
-import { listQuery, oneKey, putOperation, rangeOperation } from "../../kv/operations.ts";
-import { encodeQuery } from "../../kv/query-codec.ts";
+import { type Item, type KeySpan, type LeaseId, noLease, type PutOperation } from "../../kv/model.ts";
+import { keysWithPrefix, listQuery, oneKey, putOperation, rangeOperation } from "../../kv/operations.ts";
 import { ApiError } from "../errors.ts";
 import { type Ask, leftMsAt, mayJoin, readLeases, readTimeMs } from "../store/past-lifetimes.ts";
 import type { StoreClient } from "../store/store.ts";
-import type { Copy } from "./request.ts";
+
+/** The ways to handle a new name that is taken. */
+export const existingChoices = ["refuse", "skip", "replace"] as const;
+
+export interface Copy {
+  readonly from: Uint8Array;
+  readonly to: Uint8Array;
+  /** Whether `from` and `to` are the beginnings of keys. */
+  readonly isPrefix: boolean;
+  /** Whether each source is deleted with the put of its copy. */
+  readonly moves: boolean;
+  /** The revision at which the sources are read. 0 for the present one. */
+  readonly revision: number;
+  readonly existing: (typeof existingChoices)[number];
+  /** The last source of the previous page. */
+  readonly after: Uint8Array | null;
+}
 
 export type Step = { readonly source: Item } & (
   | { readonly kind: "put"; readonly put: PutOperation; readonly expiresAtMs?: number }
@@ -85,24 +101,18 @@ async function readSources(
 
 function newName({ from, to, isPrefix, revision }: Copy, key: Uint8Array): Uint8Array {
   const name = withPrefix(key, from, to);
-  const facts = keyJson(key);
-  if (name.length > maxKeyBytes) {
-    const sentence = `The new name of ${JSON.stringify(facts.key)} would be longer than ${maxKeyBytes} bytes.`;
-    throw new ApiError("invalid_key", sentence, { facts: { ...facts } });
-  }
+  const refuse = (reason: string): never => {
+    const facts = { ...keyJson(key) };
+    throw new ApiError("invalid_key", `The new name of ${JSON.stringify(facts.key)} would ${reason}.`, { facts });
+  };
+  if (name.length > maxKeyBytes) refuse(`be longer than ${maxKeyBytes} bytes`);
   // A later page or a repetition would take the copy for a source.
-  if (isPrefix && revision === 0 && equalBytes(name.subarray(0, from.length), from)) {
-    const sentence = `The new name of ${JSON.stringify(facts.key)} would have the old prefix. Go through a temporary prefix.`;
-    throw new ApiError("invalid_key", sentence, { facts: { ...facts } });
-  }
-  return name;
+  const isSource = isPrefix && revision === 0 && equalBytes(name.subarray(0, from.length), from);
+  return isSource ? refuse("have the old prefix. Go through a temporary prefix") : name;
 }
 
 function withPrefix(key: Uint8Array, from: Uint8Array, to: Uint8Array): Uint8Array {
-  const name = new Uint8Array(to.length + key.length - from.length);
-  name.set(to);
-  name.set(key.subarray(from.length), to.length);
-  return name;
+  return concatenate([to, key.subarray(from.length)]);
 }
 
 /** In the order of the items. Null for a lease that has ended and that the store has not kept. */
@@ -113,7 +123,7 @@ async function readLifetimes(
   revision: number,
 ): Promise<(Lifetime | null)[]> {
   if (items.every(({ lease }) => lease === noLease)) return items.map(() => ({}));
-  const ask: Ask = (query) => store().cluster.query(store().target, encodeQuery(query));
+  const ask: Ask = (query) => store().ask(query);
   const [leases, timeMs] = await Promise.all([readLeases(ask, items, revision), readTimeMs(ask, copy.revision)]);
   const joins = new Map<LeaseId, Promise<boolean>>();
   const lifetimeOf = async (item: Item, at: number): Promise<Lifetime | null> => {
@@ -178,4 +188,8 @@ function isCopyOf(source: Item, other: Item | null): boolean {
   if (other === null || (source.lease === noLease) !== (other.lease === noLease)) return false;
   const hasDetails = source.contentType === other.contentType && source.metadata === other.metadata;
   return hasDetails && equalBytes(source.value ?? none, other.value ?? none);
+}
+
+export function spanOf({ isPrefix }: Copy, name: Uint8Array): KeySpan {
+  return isPrefix ? keysWithPrefix(name) : oneKey(name);
 }

@@ -3,8 +3,7 @@
 import type { Compare, Operation, TxnOperation, TxnResult } from "../../kv/model.ts";
 import { deleteOperation, keyHas, oneKey, rangeOperation, single } from "../../kv/operations.ts";
 import { emptyTxn } from "../store/idempotency.ts";
-import type { Plan, Step } from "./plan.ts";
-import type { Copy } from "./request.ts";
+import type { Copy, Plan, Step } from "./plan.ts";
 
 export interface Tally {
   readonly copied: number;

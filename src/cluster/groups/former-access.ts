@@ -1,6 +1,5 @@
 /** Keeps the tokens and users of a deleted group from its successor, although isolates remember them for a while. */
 
-import { encodeQuery } from "../../kv/query-codec.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { readTimeMs } from "../store/past-lifetimes.ts";
 import { pause } from "../../support/time.ts";
@@ -27,6 +26,6 @@ export async function outwaitFormerAccess(
   const timesMs = (await Promise.all(lastChanges)).flat();
   if (timesMs.length === 0) return;
   // The cluster time is never faster than a clock, so the wait is never too short.
-  const nowMs = await readTimeMs((query) => cluster.query(store.target, encodeQuery(query)), 0);
+  const nowMs = await readTimeMs(store.ask, 0);
   await pause(Math.max(0, Math.min(maxRecordAgeMs, Math.max(...timesMs) + maxRecordAgeMs - nowMs)));
 }

@@ -4,7 +4,7 @@ import { internalPath, type MemberSpecification, type NodeStatus } from "../../p
 import type { ClusterClient } from "../cluster-client.ts";
 import { groupDeleted } from "../errors.ts";
 import { type CallResult, type GroupStatus, type NodeCall, readStatus, statusIn } from "./node-call.ts";
-import type { Target } from "../target.ts";
+import { type Target, within } from "../target.ts";
 
 /** Limits how long one silent node delays the report on the others. */
 export const maxStatusMs = 1000;
@@ -37,18 +37,10 @@ export async function reportGroup(cluster: ClusterClient, target: Target): Promi
 }
 
 function reportOf(attempt: CallResult): MemberReport["report"] {
-  switch (attempt.kind) {
-    case "answer": {
-      const status = readStatus(attempt.body);
-      return status === undefined ? { reason: "not_understood" } : { status, position: attempt.position };
-    }
-    case "refusal":
-      return { reason: attempt.refusal.code };
-    case "unreachable":
-      return { reason: attempt.reason };
-    case "overloaded":
-      return { reason: attempt.kind };
-  }
+  if (attempt.kind === "refusal") return { reason: attempt.refusal.code };
+  if (attempt.kind !== "answer") return { reason: attempt.kind === "unreachable" ? attempt.reason : attempt.kind };
+  const status = readStatus(attempt.body);
+  return status === undefined ? { reason: "not_understood" } : { status, position: attempt.position };
 }
 
 /**
@@ -105,4 +97,17 @@ export function idsOf(members: readonly MemberSpecification[], role: MemberSpeci
 /** Whether the nodes include a majority of the voters. */
 export function isMajority(nodes: readonly string[], voters: readonly string[]): boolean {
   return voters.filter((id) => nodes.includes(id)).length * 2 > voters.length;
+}
+
+/** Returns the status of the first member that responds, or null. It wakes that node, but not its idle group. */
+export async function readMemberStatus(cluster: ClusterClient, target: Target): Promise<NodeStatus | null> {
+  const asked = new Set<string>();
+  for (;;) {
+    // A former member names the present ones.
+    const next = cluster.members(target).find(({ id }) => !asked.has(id));
+    if (next === undefined) return null;
+    asked.add(next.id);
+    const status = await askStatus(cluster, within(target, maxStatusMs), next.id);
+    if (status?.standing === "member") return status;
+  }
 }

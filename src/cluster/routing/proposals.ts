@@ -1,7 +1,7 @@
 /** Sends commands in rounds: again after a change of leader, and in an earlier format while some nodes run an earlier release. */
 
 import { encodeParts } from "../../bytes/parts.ts";
-import { MalformedError } from "../../bytes/records.ts";
+import { unlessMalformed } from "../../bytes/records.ts";
 import { decodeCommand, withOrigin } from "../../kv/command-codec.ts";
 import type { Origin } from "../../kv/model.ts";
 import { isMalformed } from "../../kv/result-codec.ts";
@@ -78,11 +78,8 @@ export function sendBatch(
     const limits = `${maxBatchCommands} commands with ${maxBatchBytes} bytes in total`;
     throw new ApiError("too_large", `A batch can have up to ${limits}.`);
   }
-  return sendInRounds(
-    commands,
-    timeoutMs,
-    new BatchRounds({ path: internalPath.proposeAll, ...repetition }, ask, view),
-  );
+  const rounds = new BatchRounds({ path: internalPath.proposeAll, ...repetition }, ask, view);
+  return sendInRounds(commands, timeoutMs, rounds);
 }
 
 class BatchRounds implements Rounds {
@@ -126,10 +123,10 @@ class BatchRounds implements Rounds {
 
   private take(round: Round, { body, position, ambiguous }: NodeAnswer): CommandAnswer[] {
     this.position = position;
-    const outcomes = readOutcomes(body, round.size);
+    const outcomes = unlessMalformed(() => decodeOutcomes(body));
     const answers = [...round].map(([index, command], at) => {
       if (ambiguous) this.ambiguous.add(index);
-      const outcome = outcomes?.[at];
+      const outcome = outcomes?.length === round.size ? outcomes[at] : undefined;
       if (outcome === undefined) return notUnderstood({ position, ambiguous: true });
       const answer = this.answerOf(index, outcome, position);
       if (answer === undefined) this.open.set(index, command);
@@ -157,17 +154,6 @@ class BatchRounds implements Rounds {
   private error(index: number, reason?: FinalError): ApiError {
     const { code, message } = reason ?? { code: this.failure, message: failureMessages[this.failure] };
     return leaderError(this.call, code, message, { ambiguous: this.ambiguous.has(index), position: this.position });
-  }
-}
-
-/** Undefined if the body is malformed, or its number of outcomes is not `count`. */
-function readOutcomes(body: Uint8Array, count: number): CallOutcome[] | undefined {
-  try {
-    const outcomes = decodeOutcomes(body);
-    return outcomes.length === count ? outcomes : undefined;
-  } catch (error) {
-    if (error instanceof MalformedError) return undefined;
-    throw error;
   }
 }
 

@@ -9,12 +9,11 @@ import {
   type TxnOperation,
 } from "../../kv/model.ts";
 import { conditional, oneKey, putOperation, rangeOperation, single } from "../../kv/operations.ts";
-import { encodeQuery } from "../../kv/query-codec.ts";
 import { decodeResult } from "../../kv/result-codec.ts";
 import { Deadline } from "../../support/time.ts";
-import { ApiError, inDoubt } from "../errors.ts";
+import { ApiError, ignoring, inDoubt, returning } from "../errors.ts";
 import { type IdempotencyKey, keyOfRead, nameOfWrite } from "./idempotency.ts";
-import { type Ask, leftMsAt, mayJoin, readLeases, readTimeMs } from "./past-lifetimes.ts";
+import { leftMsAt, mayJoin, readLeases, readTimeMs } from "./past-lifetimes.ts";
 import {
   comparesOf,
   encodeWrite,
@@ -40,10 +39,7 @@ export async function revertKeyTo(
   const deadline = new Deadline(store.target.timeoutMs);
   const timed = (): StoreClient => store.withTimeout(deadline.timeoutMs);
   const read = rangeOperation({ ...oneKey(key), revision });
-  const found = await store.range(read).catch((error: unknown) => {
-    if (error instanceof ApiError && error.code === "compacted") return error;
-    throw error;
-  });
+  const found = await store.range(read).catch(returning("compacted"));
   if (found instanceof ApiError) {
     const remembered = idempotencyKey === null ? undefined : await readOnce(timed(), read, idempotencyKey);
     if (remembered === undefined) throw found;
@@ -58,7 +54,8 @@ export async function revertKeyTo(
     throw new ApiError("key_not_found", `The key did not exist at revision ${revision}.`, { position });
   }
   if (idempotencyKey !== null) await readOnce(timed(), read, idempotencyKey);
-  const lifetime = await lifetimeAt(timed(), item, revision);
+  // After a compaction, the result of an earlier attempt must still be found.
+  const lifetime = (await lifetimeAt(timed(), item, revision).catch(ignoring("compacted"))) ?? null;
   // The fingerprint is that of the command for the time 0. It leaves out the lifetime, which may differ between attempts.
   const build = (nowMs: number): TxnOperation =>
     conditional(restore(item, nowMs === 0 ? null : lifetime), compares, key);
@@ -70,17 +67,10 @@ type PastLifetime = Partial<Pick<PutOperation, "lease" | "ttlMs">>;
 /** The lease that the item shared if it still exists, or else what was left of its lifetime. Null if that is unknown. */
 async function lifetimeAt(store: StoreClient, item: Item, revision: number): Promise<PastLifetime | null> {
   if (item.lease === noLease) return {};
-  const ask: Ask = (query) => store.cluster.query(store.target, encodeQuery(query));
-  try {
-    const [terms = null] = await readLeases(ask, [item], revision);
-    if (terms === null) return null;
-    if (!terms.isOwn && (await mayJoin(store, item))) return { lease: item.lease };
-    return { ttlMs: leftMsAt(terms, await readTimeMs(ask, revision)) };
-  } catch (error) {
-    // An earlier attempt may have taken effect, and its result must still be found.
-    if (error instanceof ApiError && error.code === "compacted") return null;
-    throw error;
-  }
+  const [terms = null] = await readLeases(store.ask, [item], revision);
+  if (terms === null) return null;
+  if (!terms.isOwn && (await mayJoin(store, item))) return { lease: item.lease };
+  return { ttlMs: leftMsAt(terms, await readTimeMs(store.ask, revision)) };
 }
 
 /**

@@ -18,7 +18,7 @@ import type {
   RangeOperation,
   TxnOperation,
 } from "../../kv/model.ts";
-import { conditional, oneKey, onlyReads, returnsMany } from "../../kv/operations.ts";
+import { conditional, keyHas, onlyReads, returnsMany } from "../../kv/operations.ts";
 import { decodeResult } from "../../kv/result-codec.ts";
 import type { Consistency, ReadBounds } from "../../protocol/calls.ts";
 import { Deadline } from "../../support/time.ts";
@@ -37,17 +37,17 @@ import {
 import { drawLeaseId } from "./lease-id.ts";
 import type { Target } from "../target.ts";
 
+type ResultKind = CommandResult["status"];
+type AnswerKind = QueryAnswer["status"];
+
 /** The result of a command, with the position of the node that returned it. */
-export type StoreOutcome<Status extends CommandResult["status"]> = Extract<
-  CommandResult,
-  { readonly status: Status }
-> & {
+export type StoreOutcome<Status extends ResultKind> = Extract<CommandResult, { readonly status: Status }> & {
   readonly position: Position;
   /** True if an earlier attempt may also have taken effect, before or after this one. */
   readonly ambiguous: boolean;
 };
 /** The result of a query, with the position of the node that returned it. */
-export type Found<Status extends QueryAnswer["status"]> = Extract<QueryAnswer, { readonly status: Status }> & {
+export type Found<Status extends AnswerKind> = Extract<QueryAnswer, { readonly status: Status }> & {
   readonly position: Position;
 };
 
@@ -153,8 +153,11 @@ export class StoreClient {
     return this.query("range", operation);
   }
 
+  /** A linearizable read whose answer is not decoded, for a query that nodes of an earlier release may not know. */
+  readonly ask = (query: Query): Promise<NodeAnswer> => this.cluster.query(this.target, encodeQuery(query));
+
   /** Replicates a command, and returns its result if that has the expected status. */
-  async command<Status extends CommandResult["status"]>(
+  async command<Status extends ResultKind>(
     status: Status,
     command: CommandBody | BuildCommand,
     repetition: Repetition = {},
@@ -164,7 +167,7 @@ export class StoreClient {
     const body = buildAt(build, nowMs);
     if (body instanceof ApiError) return await this.recall(status, build(0), repetition, body);
     if (body.kind === "txn" && onlyReads(body)) return await this.read(status, body, repetition);
-    return outcomeOf(status, await this.propose(command, repetition, nowMs));
+    return await this.propose(status, command, repetition, nowMs);
   }
 
   /**
@@ -173,7 +176,7 @@ export class StoreClient {
    *
    * @param command with points in time that count from 1970
    */
-  async recall<Status extends CommandResult["status"]>(
+  async recall<Status extends ResultKind>(
     status: Status,
     command: CommandBody,
     repetition: Repetition,
@@ -190,7 +193,7 @@ export class StoreClient {
   }
 
   /** Reads with the given consistency, linearizable by default. */
-  async query<Status extends QueryAnswer["status"]>(
+  async query<Status extends AnswerKind>(
     status: Status,
     query: Query,
     options: ReadOptions = {},
@@ -203,38 +206,43 @@ export class StoreClient {
   }
 
   /** A transaction that only reads needs no entry in the log. */
-  private async read<Status extends CommandResult["status"]>(
+  private async read<Status extends ResultKind>(
     status: Status,
     txn: TxnOperation,
     repetition: Repetition,
   ): Promise<StoreOutcome<Status>> {
     const once = keyOf(repetition);
     const deadline = new Deadline(this.target.timeoutMs);
-    if (once !== null) {
-      const check = await encodeKeyCheck(txn, once);
-      outcomeOf("txn", await this.cluster.propose(this.target, check, true, await nameOfWrite(once)));
-    }
-    const { timeoutMs } = deadline;
+    if (once !== null) await this.proposeOnce("txn", await encodeKeyCheck(txn, once), once);
     const reads = { kind: "reads", reads: [{ txn, revision: 0 }], maxAnswerBytes: maxResponseBytes } as const;
-    const { body, position } = await this.cluster.query({ ...this.target, timeoutMs }, encodeQuery(reads));
+    const { body, position } = await this.withTimeout(deadline.timeoutMs).ask(reads);
     const answer = decodeAnswer(body);
     // Nodes of an earlier version do not know this query.
     const isUnknown = answer?.status === "refused" && answer.refusal.reason === "malformed";
-    if (isUnknown) return outcomeOf(status, await this.propose(txn, repetition));
+    if (isUnknown) return await this.propose(status, txn, repetition);
     if (answer?.status !== "reads") throw notUnderstood({ position });
     return outcomeIn(status, answer.results[0], { position, ambiguous: false });
   }
 
-  private async propose(
+  private async propose<Status extends ResultKind>(
+    status: Status,
     command: CommandBody | BuildCommand,
     repetition: Repetition,
     nowMs?: number,
-  ): Promise<NodeAnswer> {
+  ): Promise<StoreOutcome<Status>> {
     const once = keyOf(repetition);
-    const harmless = repetition.harmless === true;
     const bytes = await encodeWrite(command, once, {}, nowMs);
-    if (once === null) return await this.cluster.propose(this.target, bytes, harmless);
-    return await this.cluster.propose(this.target, bytes, true, await nameOfWrite(once));
+    if (once !== null) return await this.proposeOnce(status, bytes, once);
+    return outcomeOf(status, await this.cluster.propose(this.target, bytes, repetition.harmless === true));
+  }
+
+  /** Replicates an encoded command that has this idempotency key. */
+  async proposeOnce<Status extends ResultKind>(
+    status: Status,
+    command: Uint8Array,
+    once: IdempotencyKey,
+  ): Promise<StoreOutcome<Status>> {
+    return outcomeOf(status, await this.cluster.propose(this.target, command, true, await nameOfWrite(once)));
   }
 }
 
@@ -275,11 +283,10 @@ async function askNodes(
 
 export function comparesOf(key: Uint8Array, expected: ExpectedKey): readonly Compare[] {
   if (expected === null) return [];
-  const exists: Compare = { ...oneKey(key), target: "create", result: "greater", operand: 0 };
-  if (typeof expected === "string") return [expected === "present" ? exists : { ...exists, result: "equal" }];
-  const matches: Compare = { ...oneKey(key), target: "mod", result: "equal", operand: expected };
+  const exists: Compare = { ...keyHas(key, "create", 0), result: "greater" };
+  if (typeof expected === "string") return [expected === "present" ? exists : keyHas(key, "create", 0)];
   // A missing key compares as revision 0, but no key was ever put at that revision.
-  return expected === 0 ? [matches, exists] : [matches];
+  return [keyHas(key, "mod", expected), ...(expected === 0 ? [exists] : [])];
 }
 
 /** The result of the operation in a `conditional`. Throws if the key was not in the expected state. */
@@ -296,7 +303,7 @@ function keyOf({ idempotencyKey = null }: Repetition): IdempotencyKey | null {
 }
 
 /** Decodes the result of a command. Throws if the store refused the command, or the result has another status. */
-export function outcomeOf<Status extends CommandResult["status"]>(
+export function outcomeOf<Status extends ResultKind>(
   status: Status,
   { body, ...facts }: NodeAnswer,
 ): StoreOutcome<Status> {
@@ -304,7 +311,7 @@ export function outcomeOf<Status extends CommandResult["status"]>(
 }
 
 /** The same for a decoded result. Undefined if it was invalid. */
-export function outcomeIn<Status extends CommandResult["status"]>(
+export function outcomeIn<Status extends ResultKind>(
   status: Status,
   result: CommandResult | undefined,
   { position, ambiguous }: Omit<NodeAnswer, "body">,
@@ -316,7 +323,7 @@ export function outcomeIn<Status extends CommandResult["status"]>(
 }
 
 /** Decodes the result of a query. Throws if the store refused the query, or the result has another status. */
-export function foundIn<Status extends QueryAnswer["status"]>(
+export function foundIn<Status extends AnswerKind>(
   status: Status,
   { body, position }: Pick<NodeAnswer, "body" | "position">,
 ): Found<Status> {

@@ -15,9 +15,18 @@ export interface ChunkReader {
 
 export function chunkReader(body: ReadableStream<Uint8Array>): ChunkReader {
   const reader = bufferedReader(body);
-  if (reader !== null) return new BufferedChunks(reader);
-  const plain = body.getReader();
-  return { read: async () => (await plain.read()).value, cancel: () => plain.cancel() };
+  if (reader === null) {
+    const plain = body.getReader();
+    return { read: async () => (await plain.read()).value, cancel: () => plain.cancel() };
+  }
+  let buffer = new ArrayBuffer(minBytes);
+  const read = async (): Promise<Uint8Array | undefined> => {
+    const { done, value } = await reader.read(new Uint8Array(buffer));
+    if (done) return undefined;
+    buffer = nextBuffer(value);
+    return value;
+  };
+  return { read, cancel: () => reader.cancel() };
 }
 
 /** Null for a stream that was created without support for buffers. */
@@ -29,29 +38,9 @@ function bufferedReader(body: ReadableStream<Uint8Array>): ReadableStreamBYOBRea
   }
 }
 
-class BufferedChunks implements ChunkReader {
-  private readonly reader: ReadableStreamBYOBReader;
-  private buffer = new ArrayBuffer(minBytes);
-
-  constructor(reader: ReadableStreamBYOBReader) {
-    this.reader = reader;
-  }
-
-  async read(): Promise<Uint8Array | undefined> {
-    const { done, value } = await this.reader.read(new Uint8Array(this.buffer));
-    if (done) return undefined;
-    this.buffer = this.nextBuffer(value);
-    return value;
-  }
-
-  cancel(): Promise<void> {
-    return this.reader.cancel();
-  }
-
-  /** Thousands of silent streams share the memory of one Worker, so only a busy one has a large buffer. */
-  private nextBuffer({ buffer, length }: Uint8Array<ArrayBuffer>): ArrayBuffer {
-    const size = buffer.byteLength;
-    if (length === size && size < maxBytes) return new ArrayBuffer(4 * size);
-    return length < minBytes && size > minBytes ? new ArrayBuffer(minBytes) : buffer;
-  }
+/** Thousands of silent streams share the memory of one Worker, so only a busy one has a large buffer. */
+function nextBuffer({ buffer, length }: Uint8Array<ArrayBuffer>): ArrayBuffer {
+  const size = buffer.byteLength;
+  if (length === size && size < maxBytes) return new ArrayBuffer(4 * size);
+  return length < minBytes && size > minBytes ? new ArrayBuffer(minBytes) : buffer;
 }

@@ -58,8 +58,7 @@ export class ResumingStream implements MessageStream {
   private stream: NodeStream;
   private readonly options: SubscribeOptions;
   private readonly reopen: OpenStream;
-  private readonly stopped: Promise<void>;
-  private stop: () => void = () => undefined;
+  private readonly stopped = Promise.withResolvers<void>();
   private over = false;
   private openedMs = Date.now();
   /** Since when no node has served the stream for at least `minLifeMs` or with a message. Null while one does. */
@@ -71,13 +70,6 @@ export class ResumingStream implements MessageStream {
     this.stream = first.opened;
     this.options = options;
     this.reopen = reopen;
-    this.stopped = new Promise((resolve) => {
-      this.stop = () => {
-        this.over = true;
-        this.stream.cancel();
-        resolve();
-      };
-    });
     const { signal } = options;
     if (signal?.aborted === true) this.stop();
     signal?.addEventListener("abort", () => this.stop(), { once: true });
@@ -91,7 +83,7 @@ export class ResumingStream implements MessageStream {
         return { done: false, value: message };
       }
       if (message === "ended") this.over = true;
-      else await Promise.race([this.resume(), this.stopped]);
+      else await Promise.race([this.resume(), this.stopped.promise]);
     }
     return ended;
   }
@@ -109,6 +101,12 @@ export class ResumingStream implements MessageStream {
     return this;
   }
 
+  private stop(): void {
+    this.over = true;
+    this.stream.cancel();
+    this.stopped.resolve();
+  }
+
   /** Opens the next node's stream, unless the caller has stopped. Throws if no node opens one in time. */
   private async resume(): Promise<void> {
     if (this.over) return;
@@ -122,14 +120,11 @@ export class ResumingStream implements MessageStream {
     const timeoutMs = this.brokenSinceMs + maxBreakMs - Date.now();
     const { position } = this;
     if (timeoutMs <= 0) throw new ApiError("unavailable", "No node is available to serve this stream.", { position });
-    this.replace(await this.reopen(this.options.resume(), timeoutMs, position.node));
-  }
-
-  private replace({ opened, position }: Opened<NodeStream>): void {
-    this.stream = opened;
-    this.position = position;
+    const next = await this.reopen(this.options.resume(), timeoutMs, position.node);
+    this.stream = next.opened;
+    this.position = next.position;
     this.openedMs = Date.now();
     // The caller may have stopped while this stream opened.
-    if (this.over) opened.cancel();
+    if (this.over) next.opened.cancel();
   }
 }

@@ -40,14 +40,7 @@ export function decodeRecord(bytes: Uint8Array): TokenRecord | undefined {
 /** The rights of the holder of a token. */
 export function accessOf(id: string, record: TokenRecord): Access {
   const { name, role, groups, prefixes, expiresAtMs, quotas } = record;
-  const access = accessTo({
-    name,
-    role,
-    groups,
-    prefixes: prefixes.map((prefix) => encoder.encode(prefix)),
-    expiresAtMs,
-    quotas,
-    scope: id,
-  });
+  const keys = prefixes.map((prefix) => encoder.encode(prefix));
+  const access = accessTo({ name, role, groups, prefixes: keys, expiresAtMs, quotas, scope: id });
   return { ...access, deletedGroups: record.deletedGroups ?? [] };
 }

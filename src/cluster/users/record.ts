@@ -1,6 +1,6 @@
 /** The users and roles that a group has for etcd's API, as the system group stores them. */
 
-import type { Access } from "../access/access.ts";
+import { type Access, noQuotas } from "../access/access.ts";
 import { coversRange } from "../access/access.ts";
 import { endOfKeys, type KeyRange, type KeyText, successor } from "../../kv/store/key-text.ts";
 import { isObject, parseJson } from "../../protocol/json.ts";
@@ -69,7 +69,7 @@ export function accessOfUser(group: string, { name, roles }: User, { roles: know
     groups: [group],
     prefixes: [],
     expiresAtMs: null,
-    quotas: { keys: 0, bytes: 0, requestsPerSecond: 0 },
+    quotas: noQuotas,
     scope: scopeOfUser(group, name),
     reads: rangesFor("WRITE"),
     writes: rangesFor("READ"),

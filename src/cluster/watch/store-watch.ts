@@ -1,13 +1,13 @@
 /** A watch on the store that continues at another node if its node fails. */
 
-import type { KeySpan, WatchRequest } from "../../kv/model.ts";
-import { encodeWatchRequest } from "../../kv/watch-codec.ts";
+import { equalBytes } from "../../bytes/compare.ts";
+import type { KeySpan, WatchMessage, WatchRequest } from "../../kv/model.ts";
+import { decodeWatchMessage, encodeWatchRequest } from "../../kv/watch-codec.ts";
 import type { ClusterClient, MessageStream } from "../cluster-client.ts";
 import { ApiError, notUnderstood, storeRefusal } from "../errors.ts";
 import type { Position } from "../routing/node-call.ts";
 import type { ReadOptions } from "../store/store.ts";
 import type { Target } from "../target.ts";
-import { decodeSharedMessage } from "./shared-messages.ts";
 import { idOf, type SeenMessage, WatchCursor, type WatchPoint } from "./watch-cursor.ts";
 
 /** The read options apply to the state at the start of the watch. */
@@ -37,14 +37,8 @@ export async function openWatch(cluster: ClusterClient, target: Target, options:
   const { node, consistency, bounds, signal } = options;
   const cursor = new WatchCursor(options.from ?? present);
   const request = (): Uint8Array => encodeWatchRequest(requestOf(options, cursor.restart(), "binary"));
-  const stream = await cluster.subscribe(target, {
-    request: request(),
-    resume: request,
-    node,
-    consistency,
-    bounds,
-    signal,
-  });
+  const reading = { node, consistency, bounds, signal };
+  const stream = await cluster.subscribe(target, { request: request(), resume: request, ...reading });
   const watch = new StoreWatch(stream, cursor);
   const first = await watch.next();
   if (first?.type === "created") {
@@ -169,4 +163,22 @@ export class StoreWatch {
 function requestOf(options: WatchOptions, startRevision: number, format: WatchRequest["format"]): WatchRequest {
   const { key, rangeEnd, withPrevious = false, noPut = false, noDelete = false, progressMs = 0 } = options;
   return { format, key, rangeEnd, startRevision, withPrevious, noPut, noDelete, progressMs, fragment: true };
+}
+
+/** Larger messages are parts of the history, which each watch reads for itself. */
+const maxSharedBytes = 32 * 1024;
+/** Watches of different keys alternate. */
+const maxKept = 16;
+
+/** The latest messages, which all watches of this Worker share. */
+const kept: { readonly bytes: Uint8Array; readonly message: WatchMessage | undefined }[] = [];
+
+/** Watches that receive the same bytes get the same object. Undefined if they are invalid. */
+function decodeSharedMessage(bytes: Uint8Array): WatchMessage | undefined {
+  if (bytes.length > maxSharedBytes) return decodeWatchMessage(bytes);
+  const known = kept.find((decoded) => equalBytes(decoded.bytes, bytes));
+  if (known !== undefined) return known.message;
+  const message = decodeWatchMessage(bytes);
+  if (kept.push({ bytes, message }) > maxKept) kept.shift();
+  return message;
 }

@@ -69,7 +69,7 @@ export async function observeLeaders(
   send: Send<LeaderResponse>,
 ): Promise<void> {
   const places = new WaitQueue(call.store, name);
-  for await (const { first, revision, position } of observe(call.store, places, call.signal)) {
+  for await (const { first, revision, position } of observe(places, call.signal)) {
     if (first === undefined) continue;
     const item = await itemOf(call, places, first, revision);
     if (item !== undefined) await send({ header: header(call, { revision, position }), kv: keyValueOf(item) });

@@ -44,7 +44,7 @@ export async function takeTurn(
   const { store, signal, background } = call;
   const placeLease = lease === 0n ? { ttlMs: ownTtlMs } : toLease(lease);
   const request = { value, lease: placeLease, waitMs: forEverMs, signal, background };
-  const acquired = await acquire(store, new WaitQueue(store, name), request).catch(leaseUnknown);
+  const acquired = await acquire(new WaitQueue(store, name), request).catch(leaseUnknown);
   if (acquired.held) return acquired;
   throw new StatusError("unknown", "context canceled");
 }
