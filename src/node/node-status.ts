@@ -1,6 +1,6 @@
 /** Describes a node for operators: its role, log, timing, members, storage and, at the leader, its peers. */
 
-import type { FailedEntry, NodeStatus, StoreStatus } from "../protocol/calls.ts";
+import type { FailedEntry, NodeStatus, SkippedEntries, StoreStatus } from "../protocol/calls.ts";
 import { isJoint } from "../raft/configuration.ts";
 import type { Driver } from "./turn/driver.ts";
 import type { GroupMembership } from "./membership/group-membership.ts";
@@ -58,7 +58,7 @@ export function nodeStatus(node: DescribedNode, nowMs: number): NodeStatus {
       paused: { reason: pause.reason, entry: pause.entry, remainingMs: Math.max(0, pause.endsAtMs - nowMs) },
     }),
     ...(failed !== null && { failed }),
-    ...(skips.length > 0 && { skipped: skips.map(({ isDecided: _, ...entries }) => entries) }),
+    ...(skips.length > 0 && { skipped: skips.map(entriesOf) }),
     ...(divergence !== null && { divergence }),
     ...(isEmptied && { isEmptied }),
     ...peerStatus(node, nowMs),
@@ -86,6 +86,10 @@ function peerStatus({ driver }: DescribedNode, nowMs: number): Pick<NodeStatus, 
     ...((matchIndex + 1 < firstIndex || driver.snapshots.isDivergent(id)) && problemOf(id)),
   }));
   return { peers };
+}
+
+function entriesOf({ index, term, lastIndex }: SkippedEntries): SkippedEntries {
+  return { index, term, ...(lastIndex !== undefined && { lastIndex }) };
 }
 
 function passedMs(sinceMs: number | null, nowMs: number): number | null {

@@ -1,7 +1,6 @@
 /** Reads and shows the rights of a token in JSON. */
 
-import { noQuotas, type Quotas } from "../../cluster/access/access.ts";
-import { roles } from "../../cluster/access/access.ts";
+import { noQuotas, type Quotas, roles } from "../../cluster/access/access.ts";
 import type { StoredToken } from "../../cluster/tokens/token-store.ts";
 import type { TokenRecord } from "../../cluster/tokens/record.ts";
 import { isIdentifier } from "../../env.ts";
@@ -130,8 +129,9 @@ export function warningOf({ groups, prefixes, quotas }: Rights): { readonly warn
   const isUnbounded = (quotas.keys > 0 || quotas.bytes > 0) && groups.some((group) => group.endsWith("*"));
   const warnings: string[] = [];
   if (starred !== undefined) warnings.push(`The * in the prefix ${starred} is a literal character, not a pattern.`);
-  if (isUnbounded)
+  if (isUnbounded) {
     warnings.push("Quotas apply per group, and this token may use any number of groups. List them in groups.");
+  }
   return warnings.length === 0 ? {} : { warning: warnings.join(" ") };
 }
 

@@ -11,7 +11,7 @@ import {
   flag,
   idempotencyHeaders,
   json,
-  jsonBody,
+  jsonData,
   lastEventId,
   listOf,
   nullable,
@@ -211,7 +211,7 @@ export const kvDescription: ResourceDescription = {
       summary: "Reads several keys at one revision.",
       query: readDescriptions,
       headers: bookmarkHeaders,
-      body: jsonBody(objectOf({ keys: { ...listOf("KeyName"), minItems: 1, maxItems: 100 }, "keys_only?": truth })),
+      body: jsonData(objectOf({ keys: { ...listOf("KeyName"), minItems: 1, maxItems: 100 }, "keys_only?": truth })),
       answers: ok("One item per key in the same order, or null for a missing key.", "Found"),
       errors: ["answer_too_large"],
     },
@@ -235,7 +235,7 @@ function copying(id: string, summary: string, more: Schemas): OperationDescripti
       "Each key keeps its value, content type, metadata and lifetime. A request takes a page of up to 250 keys, all at " +
       "one revision or none. Repeat it with the `cursor` of the response until that is null.",
     headers: idempotencyHeaders,
-    body: jsonBody(objectOf({ ...copyFields, ...optional(more) }), { prefix: "drafts/", to: "pages/" }),
+    body: jsonData(objectOf({ ...copyFields, ...optional(more) }), { prefix: "drafts/", to: "pages/" }),
     answers: ok("What this page has done.", "Copied"),
     errors: ["invalid_key", "key_not_found", "precondition_failed", ...revisionErrors, "store_full"],
   };

@@ -99,7 +99,7 @@ export function json(schema: Named, example?: unknown): ContentDescription {
   return { "application/json": { schema: schemaOf(schema), example } };
 }
 
-export const jsonBody = (schema: Named, example?: unknown): Body => ({
+export const jsonData = (schema: Named, example?: unknown): Body => ({
   required: true,
   content: json(schema, example),
 });

@@ -5,7 +5,7 @@ import {
   described,
   either,
   flag,
-  jsonBody,
+  jsonData,
   listOf,
   nullable,
   objectOf,
@@ -80,7 +80,7 @@ export const tokensDescription: ResourceDescription = {
     "POST /v1/tokens": {
       id: "createToken",
       summary: "Creates a token.",
-      body: jsonBody(objectOf({ ...identity, ...optional(wanted) }), example),
+      body: jsonData(objectOf({ ...identity, ...optional(wanted) }), example),
       answers: { 201: answer("The token.", "NewToken") },
     },
     "GET /v1/tokens/{token}": {
@@ -92,7 +92,7 @@ export const tokensDescription: ResourceDescription = {
       id: "changeToken",
       summary: "Changes what a token may do. What the body leaves out stays as it is.",
       query: changeParameters,
-      body: jsonBody(objectOf(optional({ ...identity, ...wanted })), example),
+      body: jsonData(objectOf(optional({ ...identity, ...wanted })), example),
       answers: ok("The token.", "Token"),
     },
     "DELETE /v1/tokens/{token}": {
@@ -111,7 +111,7 @@ export const tokensDescription: ResourceDescription = {
       id: "rotateToken",
       summary: "Gives a token another secret. The earlier ones work until the overlap is over.",
       query: changeParameters,
-      body: { ...jsonBody(objectOf({ "overlap?": text }), { overlap: "1h" }), required: false },
+      body: { ...jsonData(objectOf({ "overlap?": text }), { overlap: "1h" }), required: false },
       answers: ok("The token.", "NewToken"),
     },
   },

@@ -7,7 +7,7 @@ import {
   either,
   encoding,
   idempotencyHeaders,
-  jsonBody,
+  jsonData,
   listOf,
   numberErrors,
   objectOf,
@@ -105,7 +105,7 @@ export const txnDescription: ResourceDescription = {
       id: "transact",
       summary: "Runs one of two lists of operations atomically, depending on compares.",
       headers: idempotencyHeaders,
-      body: jsonBody(
+      body: jsonData(
         "Txn",
         txnFields(
           [{ key: "owner", exists: false }],
@@ -133,7 +133,7 @@ export const txnDescription: ResourceDescription = {
       id: "compact",
       summary: "Deletes the history before a revision.",
       headers: idempotencyHeaders,
-      body: jsonBody(objectOf({ revision: { ...whole, minimum: 1 } })),
+      body: jsonData(objectOf({ revision: { ...whole, minimum: 1 } })),
       answers: ok("Compacted.", "Compaction"),
       errors: ["compacted", "future_revision"],
     },
@@ -149,7 +149,7 @@ export const txnDescription: ResourceDescription = {
       id: "openSession",
       summary: "Opens a session for idempotency keys.",
       headers: idempotencyHeaders,
-      body: { ...jsonBody(options({ ttl: time })), required: false },
+      body: { ...jsonData(options({ ttl: time })), required: false },
       answers: { 201: answer("The session's id, for `Idempotency-Session`.", "Session") },
       errors: ["too_many_sessions"],
     },

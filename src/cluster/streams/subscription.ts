@@ -120,11 +120,14 @@ export class ResumingStream implements MessageStream {
     const timeoutMs = this.brokenSinceMs + maxBreakMs - Date.now();
     const { position } = this;
     if (timeoutMs <= 0) throw new ApiError("unavailable", "No node is available to serve this stream.", { position });
-    const next = await this.reopen(this.options.resume(), timeoutMs, position.node);
-    this.stream = next.opened;
-    this.position = next.position;
+    this.replace(await this.reopen(this.options.resume(), timeoutMs, position.node));
+  }
+
+  private replace({ opened, position }: Opened<NodeStream>): void {
+    this.stream = opened;
+    this.position = position;
     this.openedMs = Date.now();
     // The caller may have stopped while this stream opened.
-    if (this.over) next.opened.cancel();
+    if (this.over) opened.cancel();
   }
 }

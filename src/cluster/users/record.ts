@@ -1,7 +1,6 @@
 /** The users and roles that a group has for etcd's API, as the system group stores them. */
 
-import { type Access, noQuotas } from "../access/access.ts";
-import { coversRange } from "../access/access.ts";
+import { type Access, coversRange, noQuotas } from "../access/access.ts";
 import { endOfKeys, type KeyRange, type KeyText, successor } from "../../kv/store/key-text.ts";
 import { isObject, parseJson } from "../../protocol/json.ts";
 import type { StoredPassword } from "./password.ts";
