@@ -92,7 +92,13 @@ export class TxnWork {
     const ranges = [...partsOf(this.txn)].filter(isRange);
     const most = maxReadKeys * countedPerKey;
     if ((ranges.length * meta.sizeBytes) / minRowBytes <= most) return;
-    for (const range of ranges) yield index.countKnown(keyRange(range), most + 1) / countedPerKey;
+    const counts = new Map<string, number>();
+    for (const range of ranges.map(keyRange)) {
+      const name = JSON.stringify(range);
+      const count = counts.get(name) ?? index.countKnown(range, most + 1);
+      counts.set(name, count);
+      yield count / countedPerKey;
+    }
   }
 
   /** Stored values that are compared or copied. */
