@@ -39,23 +39,27 @@ export class PastLeases {
   }
 
   /** The same for a row that a pending deletion has replaced. */
-  ofUnwritten({ lease }: KeyState): LeaseTerms | null {
+  ofUnwritten({ lease }: Pick<KeyState, "lease">): LeaseTerms | null {
     return this.stored(pendingPosition, lease) ?? termsOf(this.leases.stored(lease));
   }
 
   /** Call it before a row is replaced, while its lease exists. */
   keep(state: KeyState): void {
-    if (this.isKeeping && state.lease !== noLease) this.insert(state.position, state.lease, this.of(state, false));
+    if (this.isKeeping && state.lease !== noLease) this.insert([state.position], state.lease, this.of(state, false));
   }
 
-  /** The same when a pending deletion writes the row that replaces it. */
-  keepUnwritten(state: KeyState): void {
-    if (this.isKeeping && state.lease !== noLease) this.insert(state.position, state.lease, this.ofUnwritten(state));
+  /** The same before a pending deletion writes the rows that replace these. */
+  keepUnwritten(states: readonly KeyState[]): void {
+    if (!this.isKeeping) return;
+    for (const [lease, sharing] of Map.groupBy(states, (state) => state.lease)) {
+      const positions = sharing.map(({ position }) => position);
+      if (lease !== noLease) this.insert(positions, lease, this.ofUnwritten({ lease }));
+    }
   }
 
   /** Keeps a lease that ends during pending deletions, until `releaseEnded`. */
   keepEnded(lease: Lease): void {
-    if (this.isKeeping) this.insert(pendingPosition, lease.id, termsOf(lease));
+    if (this.isKeeping) this.insert([pendingPosition], lease.id, termsOf(lease));
   }
 
   /** Call it when no deletion is pending. */
@@ -71,11 +75,11 @@ export class PastLeases {
     this.setHasRows(this.findsRows());
   }
 
-  private insert(position: number, lease: LeaseId, terms: LeaseTerms | null): void {
+  private insert(positions: readonly number[], lease: LeaseId, terms: LeaseTerms | null): void {
     if (terms === null) return;
     const statement = `INSERT OR REPLACE INTO kv_past_leases (position, lease, ttl_ms, expires_at_ms, is_own)
-      VALUES (?, ?, ?, ?, ?)`;
-    this.sql.exec(statement, position, lease, terms.ttlMs, terms.expiresAtMs, Number(terms.isOwn));
+      SELECT value, ?, ?, ?, ? FROM json_each(?)`;
+    this.sql.exec(statement, lease, terms.ttlMs, terms.expiresAtMs, Number(terms.isOwn), JSON.stringify(positions));
     this.setHasRows(true);
   }
 

@@ -253,10 +253,10 @@ export class LargeDeletions {
 
   private write({ revision, timeMs }: PendingDeletion, rows: readonly UnwrittenRow[]): void {
     const deleted = { createRevision: 0, version: 0, lease: noLease, ...noContent };
+    this.pastLeases.keepUnwritten(rows.map(({ before }) => before));
     for (const { position, before } of rows) {
       const key = bytesFromLatin1(before.key);
       const jump = jumpTarget(position, before, this.eraRows);
-      this.pastLeases.keepUnwritten(before);
       this.leases.release(before.lease, before.key);
       this.history.append({ ...deleted, position, revision, timeMs, previous: before.position, jump, key });
       this.meta.sizeBytes += rowFrameBytes + key.length;
