@@ -125,6 +125,10 @@ function readRows(
   readonly work: number;
   readonly isLast: boolean;
 } {
+  // Most tables of a small state are empty, and the statement that measures takes long to compile.
+  if (sql.exec(`SELECT 1 FROM ${quoted(table)} LIMIT 1`).toArray().length === 0) {
+    return { rows: [], details: [], work: 0, isLast: true };
+  }
   const begins = values.length === 0 ? "1" : compared(key, skipped === 0 ? ">" : ">=", values);
   const source = `FROM ${quoted(table)} WHERE ${begins} ORDER BY ${listed(key)} LIMIT ? OFFSET ?`;
   const limit = Math.ceil(maxWork);

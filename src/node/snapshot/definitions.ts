@@ -15,7 +15,10 @@ export interface Definition {
 
 /** The ordinary tables of the state machine: all but those of the node. */
 export function machineTables(sql: Sql): readonly string[] {
-  const select = "SELECT name FROM pragma_table_list WHERE schema = 'main' AND type = 'table' ORDER BY name";
+  // Only the pragma knows which tables belong to a virtual one, but it compiles all views.
+  const select = `SELECT name FROM sqlite_schema WHERE type = 'table' AND rootpage > 0
+    AND (NOT EXISTS (SELECT 1 FROM sqlite_schema WHERE type = 'table' AND rootpage = 0)
+      OR name IN (SELECT name FROM pragma_table_list WHERE schema = 'main' AND type = 'table')) ORDER BY name`;
   const names = sql.exec<{ name: string }>(select).toArray();
   return names.map(({ name }) => name).filter((name) => !isLocalName(name) && !name.startsWith("sqlite_"));
 }
