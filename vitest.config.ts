@@ -2,11 +2,19 @@
 
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { cloudflareTest } from "@cloudflare/vitest-plugin";
 import { defineConfig } from "vitest/config";
 
 /** Tests of whole deployments, for which all globals of Node.js are replaced. */
 const simulated = ["test/released/**/*.test.ts", "test/replicated/simulation/**/*.test.ts", "test/system/**/*.test.ts"];
+
+/** Node.js loads the modules itself. Vite's runner calls a getter for each use of an import, which slows simulators down. */
+const native = {
+  environment: "node",
+  experimental: { viteModuleRunner: false, nodeLoader: false },
+  execArgv: ["--import", pathToFileURL(join(import.meta.dirname, "test/support/workerd-modules.ts")).href],
+};
 
 export default defineConfig({
   test: {
@@ -23,7 +31,7 @@ export default defineConfig({
           include: ["test/**/*.test.ts"],
           exclude: ["test/workerd/**", "test/e2e/**", ...simulated],
           setupFiles: ["test/support/seed-properties.ts"],
-          environment: "node",
+          ...native,
           // A bound for what hangs, not for what is slow on a busy machine.
           testTimeout: 30_000,
         },
@@ -34,7 +42,7 @@ export default defineConfig({
           // Requests that tests of other files have left waiting would draw from the chance of a run.
           isolate: true,
           include: simulated,
-          environment: "node",
+          ...native,
           testTimeout: 30_000,
         },
       },
@@ -90,7 +98,7 @@ export default defineConfig({
           // Miniflare and Wrangler take seconds to load.
           isolate: false,
           include: ["test/e2e/**/*.test.ts"],
-          environment: "node",
+          ...native,
           testTimeout: 60_000,
           hookTimeout: 60_000,
         },

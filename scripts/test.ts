@@ -37,6 +37,8 @@ const failures: string[] = [];
 
 const words = process.argv.slice(2).filter((word) => word !== "--long");
 if (words.length < process.argv.length - 2) process.env["DURABLE_RAFT_TESTS"] = "long";
+// The tests start hundreds of processes, which load the same modules.
+process.env["NODE_COMPILE_CACHE"] ??= resolve(projectPath, "node_modules/.cache/compiled");
 const total = words.length > 0 ? await runTests(words) : await runAll();
 for (const failure of failures) console.log(`✗ ${failure}`);
 console.log(formatTally(total));

@@ -5,8 +5,6 @@ import { extent } from "../support/extent.ts";
 import { emptyTally, fuzz } from "./campaign.ts";
 import { targets } from "./targets.ts";
 
-vi.mock("cloudflare:workers", async () => await import("./durable-object.ts"));
-
 /** Each run has new inputs. A failure prints the seed that repeats it. */
 const seed = Math.floor(Math.random() * 2 ** 31);
 const inputs: Readonly<Record<string, { readonly share: number; readonly all: number }>> = {

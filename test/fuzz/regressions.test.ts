@@ -13,7 +13,6 @@ import { frameOf } from "./frame-sketch.ts";
 import { SingleNode } from "./single-node.ts";
 import { snapshot } from "./snapshot-source.ts";
 
-vi.mock("cloudflare:workers", async () => await import("./durable-object.ts"));
 vi.spyOn(console, "log").mockImplementation(() => undefined);
 
 const ends = { from: "n2", to: "n1" };

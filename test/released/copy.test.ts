@@ -1,11 +1,9 @@
 /** Moves keys during a deploy, while the nodes run the earlier release. */
 
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import { startDeploy } from "./deploy.ts";
 import { loadRelease } from "./nodes.ts";
-
-vi.mock("cloudflare:workers", async () => await import("../fuzz/durable-object.ts"));
 
 test("a key whose kind of lease the nodes can't tell is moved only after the deploy, and stays on its lease", async () => {
   const { KeyValueNode: released } = await loadRelease("75fb1e0");

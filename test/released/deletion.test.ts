@@ -1,11 +1,9 @@
 /** Deletes a group during a deploy, while nodes of the first release can't do it. */
 
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import { ids, startDeploy } from "./deploy.ts";
 import { loadRelease } from "./nodes.ts";
-
-vi.mock("cloudflare:workers", async () => await import("../fuzz/durable-object.ts"));
 
 test("a group of released nodes is deleted when they have been replaced, and stays deleted with them", async () => {
   const { KeyValueNode: released } = await loadRelease("1d6e049");

@@ -1,6 +1,6 @@
 /** Brings back groups whose disks 75fb1e0 has overfilled, in the ways that the manual describes. */
 
-import { afterEach, expect, test, vi } from "vitest";
+import { afterEach, expect, test } from "vitest";
 import { createApp } from "../../src/app.ts";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import { recoveryConfirmation } from "../../src/protocol/membership.ts";
@@ -9,8 +9,6 @@ import { NodeSql } from "../support/node-sql.ts";
 import type { Reply } from "../system/record.ts";
 import { ids, SmallGroup } from "../system/small-group.ts";
 import { loadRelease, type Release } from "./nodes.ts";
-
-vi.mock("cloudflare:workers", async () => await import("../fuzz/durable-object.ts"));
 
 const diskBytes = 1_500_000;
 const document = "x".repeat(100_000);

@@ -4,4 +4,6 @@ export {
   DurableObject,
   DurableObject as RpcTarget,
   DurableObject as WorkerEntrypoint,
+  env,
+  waitUntil,
 } from "../fuzz/durable-object.ts";

@@ -1,11 +1,9 @@
 /** Probes a deployment during a deploy from the first release, which has no system group. */
 
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import { startDeploy } from "./deploy.ts";
 import { loadRelease } from "./nodes.ts";
-
-vi.mock("cloudflare:workers", async () => await import("../fuzz/durable-object.ts"));
 
 test("it is ready while its nodes refuse the system group, and after they are replaced", async () => {
   const { KeyValueNode: released } = await loadRelease("1d6e049");

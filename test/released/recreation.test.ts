@@ -1,6 +1,6 @@
 /** Creates a deleted group again during a deploy, and after a Worker of the former release has begun that. */
 
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, test } from "vitest";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import { internalPath } from "../../src/protocol/calls.ts";
 import { drawSettings } from "../system/settings.ts";
@@ -8,8 +8,6 @@ import { SimulatedSystem } from "../system/simulated-system.ts";
 import { begin } from "../system/steps/step-kind.ts";
 import { TraceHash } from "../system/trace-hash.ts";
 import { loadRelease, type Release } from "./nodes.ts";
-
-vi.mock("cloudflare:workers", async () => await import("../fuzz/durable-object.ts"));
 
 const ids = ["n1", "n2", "n3"];
 /** The positions of the isolates. */

@@ -1,10 +1,8 @@
 /** Deploys in which nodes of a release and of today form one group, node by node and back, in virtual time. */
 
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { loadRelease, releases } from "./nodes.ts";
 import { upgrade } from "./upgrade-run.ts";
-
-vi.mock("cloudflare:workers", async () => await import("../fuzz/durable-object.ts"));
 
 /** A bound for what hangs, not for what is slow on a busy machine. */
 const timeout = 240_000;

@@ -1,13 +1,11 @@
 /** Tests that nodes which have missed a deletion or a move neither replace their group nor hide it. */
 
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, test } from "vitest";
 import { recoveryConfirmation } from "../../src/protocol/membership.ts";
 import { drawSettings } from "./settings.ts";
 import { SimulatedSystem } from "./simulated-system.ts";
 import { begin } from "./steps/step-kind.ts";
 import { TraceHash } from "./trace-hash.ts";
-
-vi.mock("cloudflare:workers", async () => await import("../fuzz/durable-object.ts"));
 
 const ids = ["n1", "n2", "n3"];
 let system: SimulatedSystem;

@@ -1,13 +1,11 @@
 /** etcd's users of a deleted group, which isolates remember for a while. */
 
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { maxRecordAgeMs } from "../../src/cluster/access/record-cache.ts";
 import { drawSettings } from "./settings.ts";
 import { SimulatedSystem } from "./simulated-system.ts";
 import { begin } from "./steps/step-kind.ts";
 import { TraceHash } from "./trace-hash.ts";
-
-vi.mock("cloudflare:workers", async () => await import("../fuzz/durable-object.ts"));
 
 test.each([
   { hasUsers: true, laterMs: 0, waits: true },

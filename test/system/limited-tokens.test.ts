@@ -1,13 +1,11 @@
 /** Tests that all isolates and faces of the product together keep a token to its rate. */
 
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { Random } from "../sim/random.ts";
 import { drawSettings } from "./settings.ts";
 import { SimulatedSystem } from "./simulated-system.ts";
 import { begin } from "./steps/step-kind.ts";
 import { TraceHash } from "./trace-hash.ts";
-
-vi.mock("cloudflare:workers", async () => await import("../fuzz/durable-object.ts"));
 
 const requests = [
   ["PUT", "kv/a", "1"],

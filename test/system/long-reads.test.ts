@@ -1,14 +1,12 @@
 /** Tests the whole product with reads that pause after each key. */
 
-import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import { KeyValueMachine } from "../../src/kv/machine.ts";
 import type { Sql } from "../../src/state-machine.ts";
 import { patchMethod } from "../sim/patch.ts";
 import { parsePlot } from "./plot.ts";
 import { run } from "./run.ts";
-
-vi.mock("cloudflare:workers", async () => await import("../fuzz/durable-object.ts"));
 
 let undo = (): void => undefined;
 let pauses = 0;

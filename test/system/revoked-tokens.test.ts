@@ -1,6 +1,6 @@
 /** Tests in virtual time, with faults, that no isolate serves a revoked token or etcd user for longer than promised. */
 
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { maxRecordAgeMs, RecordCache } from "../../src/cluster/access/record-cache.ts";
 import type { Access } from "../../src/cluster/access/access.ts";
 import { UserDirectory } from "../../src/cluster/users/user-directory.ts";
@@ -13,8 +13,6 @@ import { drawSettings } from "./settings.ts";
 import { SimulatedSystem } from "./simulated-system.ts";
 import { begin } from "./steps/step-kind.ts";
 import { TraceHash } from "./trace-hash.ts";
-
-vi.mock("cloudflare:workers", async () => await import("../fuzz/durable-object.ts"));
 
 const timeout = 180_000;
 const nodes = ["n1", "n2", "n3"] as const;

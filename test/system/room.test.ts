@@ -5,8 +5,6 @@ import { SqlSnapshots } from "../../src/node/snapshot/sql-snapshots.ts";
 import { recoveryConfirmation } from "../../src/protocol/membership.ts";
 import { ids, SmallGroup } from "./small-group.ts";
 
-vi.mock("cloudflare:workers", async () => await import("../fuzz/durable-object.ts"));
-
 let group: SmallGroup;
 
 afterEach(() => group.system.close());

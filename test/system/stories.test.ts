@@ -1,13 +1,11 @@
 /** Stories in which a fault, a full store or a pause meets a request at one particular moment. */
 
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, test } from "vitest";
 import type { Sent } from "./client.ts";
 import { drawSettings } from "./settings.ts";
 import { SimulatedSystem } from "./simulated-system.ts";
 import { begin } from "./steps/step-kind.ts";
 import { TraceHash } from "./trace-hash.ts";
-
-vi.mock("cloudflare:workers", async () => await import("../fuzz/durable-object.ts"));
 
 const ids = ["n1", "n2", "n3"];
 let system: SimulatedSystem;

@@ -1,13 +1,11 @@
 /** Tests the whole product in virtual time: runs are reproducible, no promise is broken, and mutants are found. */
 
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { extent } from "../support/extent.ts";
 import { sampleMutants } from "../support/mutant-runner.ts";
 import { allMutants } from "./all-mutants.ts";
 import { run } from "./run.ts";
 import { findInSystem } from "./search.ts";
-
-vi.mock("cloudflare:workers", async () => await import("../fuzz/durable-object.ts"));
 
 /** Long enough for a busy machine, because an interrupted run would leave virtual time installed for other tests. */
 const timeout = 180_000;

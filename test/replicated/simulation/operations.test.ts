@@ -1,6 +1,6 @@
 /** Tests deploys from the former release, and the operations on a whole object, in virtual time. */
 
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, test } from "vitest";
 import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
 import { type Replica, replicas } from "../../../src/replicated/replicas.ts";
 import { Replicated } from "../../../src/replicated/replicated.ts";
@@ -10,8 +10,6 @@ import { Actor } from "../../system/timeline.ts";
 import { TraceHash } from "../../system/trace-hash.ts";
 import { exactRows } from "../copies.ts";
 import { Deployment, nodes } from "./deployment.ts";
-
-vi.mock("cloudflare:workers", async () => await import("../../fuzz/durable-object.ts"));
 
 const former = await loadReplicated();
 

@@ -1,12 +1,10 @@
 /** Tests generated replicated objects through faults, against a model in one thread. */
 
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { extent } from "../../support/extent.ts";
 import { findMutant } from "../../support/mutant-runner.ts";
 import { mutants } from "./mutants.ts";
 import { run } from "./run.ts";
-
-vi.mock("cloudflare:workers", async () => await import("../../fuzz/durable-object.ts"));
 
 /** Long enough for a busy machine, because an interrupted run would leave virtual time installed for other tests. */
 const timeout = 180_000;

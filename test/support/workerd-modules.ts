@@ -1,0 +1,5 @@
+/** Lets the tests in Node.js import the product, which imports `cloudflare:workers`. */
+
+import { provideWorkerdModules } from "../fuzz/workerd-modules.ts";
+
+provideWorkerdModules();
