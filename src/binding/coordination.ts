@@ -1,13 +1,7 @@
 /** Leases, locks and elections for other Workers. */
 
-import { acquire, type PlaceLease, renew } from "../cluster/coordination/acquire.ts";
-import {
-  checkedName,
-  type PlaceId,
-  type QueuePlace,
-  storedName,
-  WaitQueue,
-} from "../cluster/coordination/wait-queue.ts";
+import { acquire, type WaiterLease, renew } from "../cluster/coordination/acquire.ts";
+import { checkedName, type WaiterId, type Waiter, storedName, WaitQueue } from "../cluster/coordination/wait-queue.ts";
 import { ApiError, storeRefusal } from "../cluster/errors.ts";
 import { Fields } from "../api/body/json-fields.ts";
 import { parseLeaseId } from "../cluster/store/lease-id.ts";
@@ -20,7 +14,7 @@ import type { Bytes, Held, Holder, HoldOptions, PlaceName } from "./types.ts";
 import { valueFrom } from "./bytes.ts";
 import { argumentFields, callerWording } from "./rest-names.ts";
 
-export type PlaceKind = "locks" | "elections";
+export type QueueKind = "locks" | "elections";
 
 const defaultTtlMs = 60_000;
 const minTtlMs = 1000;
@@ -51,13 +45,13 @@ export async function revokeLease(store: StoreClient, lease: string): Promise<vo
   await store.revokeLease(leaseOf(lease));
 }
 
-export function placesOf(store: StoreClient, kind: PlaceKind, name: string): WaitQueue {
+export function queueOf(store: StoreClient, kind: QueueKind, name: string): WaitQueue {
   return new WaitQueue(store, storedName(kind, checkedName(name)));
 }
 
 export async function hold(
   store: StoreClient,
-  kind: PlaceKind,
+  kind: QueueKind,
   name: string,
   options: HoldOptions,
   background: (work: Promise<unknown>) => void,
@@ -66,55 +60,60 @@ export async function hold(
   const waitMs = fields.number("wait_ms");
   if (waitMs > maxWaitMs) fields.refuse("wait_ms", `must be at most ${maxWaitMs}`);
   const value = fields.has("value") ? valueFrom(fields.value("value")) : nothing;
-  const request = { value, lease: placeLeaseIn(fields), waitMs, background };
-  const acquired = await acquire(placesOf(store, kind, name), request);
+  const request = { value, lease: waiterLeaseIn(fields), waitMs, background };
+  const acquired = await acquire(queueOf(store, kind, name), request);
   if (!acquired.held) return { held: false, ahead: acquired.ahead };
-  const { token, lease, key } = acquired.place;
+  const { token, lease, key } = acquired.waiter;
   return { held: true, token, lease, key: textFromUtf8(key) };
 }
 
 /** Returns the new time to live. */
-export async function renewPlace(store: StoreClient, kind: PlaceKind, name: string, named: PlaceName): Promise<number> {
-  const renewed = await renew(placesOf(store, kind, name), placeIn(named));
-  if (renewed === undefined) throw placeNotFound(kind);
+export async function renewWaiter(
+  store: StoreClient,
+  kind: QueueKind,
+  name: string,
+  named: PlaceName,
+): Promise<number> {
+  const renewed = await renew(queueOf(store, kind, name), waiterIn(named));
+  if (renewed === undefined) throw waiterNotFound(kind);
   return renewed.ttlMs;
 }
 
-export async function leavePlace(
+export async function leaveQueue(
   store: StoreClient,
-  kind: PlaceKind,
+  kind: QueueKind,
   name: string,
   named: PlaceName,
 ): Promise<boolean> {
-  const places = placesOf(store, kind, name);
-  const place = await places.find(placeIn(named));
-  return place !== undefined && (await places.leave(place)).existed;
+  const queue = queueOf(store, kind, name);
+  const waiter = await queue.find(waiterIn(named));
+  return waiter !== undefined && (await queue.leave(waiter)).existed;
 }
 
 export async function proclaim(store: StoreClient, name: string, named: PlaceName, value: Bytes): Promise<void> {
   const bytes = valueFrom(value);
-  const places = placesOf(store, "elections", name);
-  const place = await places.find(placeIn(named));
-  const leads = place !== undefined && (await places.rank(place.token)).ahead === 0;
-  if (!leads || !(await places.change(place, bytes, {})).txn.succeeded) throw placeNotFound("elections");
+  const queue = queueOf(store, "elections", name);
+  const waiter = await queue.find(waiterIn(named));
+  const leads = waiter !== undefined && (await queue.rank(waiter.token)).ahead === 0;
+  if (!leads || !(await queue.change(waiter, bytes, {})).txn.succeeded) throw waiterNotFound("elections");
 }
 
-export async function holder(store: StoreClient, kind: PlaceKind, name: string): Promise<Holder | null> {
-  const [first] = (await placesOf(store, kind, name).first()).places;
+export async function holder(store: StoreClient, kind: QueueKind, name: string): Promise<Holder | null> {
+  const [first] = (await queueOf(store, kind, name).first()).waiters;
   return first === undefined ? null : holderOf(first);
 }
 
-export function holderOf({ token, lease, key, value }: QueuePlace): Holder {
+export function holderOf({ token, lease, key, value }: Waiter): Holder {
   return { token, lease, key: textFromUtf8(key), value: value.slice() };
 }
 
-function placeNotFound(kind: PlaceKind): ApiError {
+function waiterNotFound(kind: QueueKind): ApiError {
   return kind === "locks"
     ? new ApiError("lock_not_held", "This token or lease does not hold the lock.")
     : new ApiError("not_elected", "This token or lease does not lead the election.");
 }
 
-function placeIn(named: PlaceName): PlaceId {
+function waiterIn(named: PlaceName): WaiterId {
   const fields = argumentFields(named, ["token", "lease"]);
   const lease = leaseIn(fields, "lease");
   if (lease !== undefined && !fields.has("token")) return { lease };
@@ -123,7 +122,7 @@ function placeIn(named: PlaceName): PlaceId {
   return fields.refuse("token", "or lease is required, but not both");
 }
 
-function placeLeaseIn(fields: Fields): PlaceLease {
+function waiterLeaseIn(fields: Fields): WaiterLease {
   const [lease, ttlMs] = [leaseIn(fields, "lease"), ttlIn(fields)];
   if (lease === undefined) return { ttlMs: ttlMs ?? defaultTtlMs };
   return ttlMs === undefined ? lease : fields.refuse("lease", "cannot be combined with ttlMs");

@@ -133,13 +133,13 @@ export class Raft extends WorkerEntrypoint<Env, BindingProps> {
   }
 
   /** Returns the new time to live in milliseconds. Throws `lock_not_held` if the lock is not held. */
-  renewLock(name: string, place: types.PlaceName): Promise<number> {
-    return this.#call((store) => coordination.renewPlace(store, "locks", name, place));
+  renewLock(name: string, waiter: types.PlaceName): Promise<number> {
+    return this.#call((store) => coordination.renewWaiter(store, "locks", name, waiter));
   }
 
   /** Returns false if the lock was no longer held. */
-  unlock(name: string, place: types.PlaceName): Promise<boolean> {
-    return this.#call((store) => coordination.leavePlace(store, "locks", name, place));
+  unlock(name: string, waiter: types.PlaceName): Promise<boolean> {
+    return this.#call((store) => coordination.leaveQueue(store, "locks", name, waiter));
   }
 
   /** Null if the lock is free. */
@@ -153,18 +153,18 @@ export class Raft extends WorkerEntrypoint<Env, BindingProps> {
   }
 
   /** Changes the leader's value. Throws `not_elected` if this candidate does not lead. */
-  proclaim(name: string, place: types.PlaceName, value: types.Bytes): Promise<void> {
-    return this.#call((store) => coordination.proclaim(store, name, place, value));
+  proclaim(name: string, waiter: types.PlaceName, value: types.Bytes): Promise<void> {
+    return this.#call((store) => coordination.proclaim(store, name, waiter, value));
   }
 
   /** Returns the new time to live in milliseconds. Throws `not_elected` if the candidacy has ended. */
-  renewCandidacy(name: string, place: types.PlaceName): Promise<number> {
-    return this.#call((store) => coordination.renewPlace(store, "elections", name, place));
+  renewCandidacy(name: string, waiter: types.PlaceName): Promise<number> {
+    return this.#call((store) => coordination.renewWaiter(store, "elections", name, waiter));
   }
 
   /** Returns false if the candidacy had already ended. */
-  resign(name: string, place: types.PlaceName): Promise<boolean> {
-    return this.#call((store) => coordination.leavePlace(store, "elections", name, place));
+  resign(name: string, waiter: types.PlaceName): Promise<boolean> {
+    return this.#call((store) => coordination.leaveQueue(store, "elections", name, waiter));
   }
 
   /** Null if there is no leader. */
@@ -174,7 +174,7 @@ export class Raft extends WorkerEntrypoint<Env, BindingProps> {
 
   /** Reports the leader of an election, and each change. */
   observe(name: string): Promise<RaftObserver> {
-    return this.#call((store) => Promise.resolve(new RaftObserver(coordination.placesOf(store, "elections", name))));
+    return this.#call((store) => Promise.resolve(new RaftObserver(coordination.queueOf(store, "elections", name))));
   }
 
   // RPC reaches every method that only TypeScript calls private.

@@ -18,9 +18,9 @@ export class RaftObserver extends RpcTarget {
   private readonly end = new AbortController();
   private readonly observed: AsyncGenerator<Observed, void>;
 
-  constructor(places: WaitQueue) {
+  constructor(queue: WaitQueue) {
     super();
-    this.observed = observe(places, this.end.signal);
+    this.observed = observe(queue, this.end.signal);
   }
 
   /**

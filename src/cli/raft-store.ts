@@ -155,8 +155,8 @@ export class RaftStore implements Store {
       const pollMs = Math.floor(Math.max(0, Math.min(maxPollMs, endMs - performance.now())));
       const options = { lease, value, waitMs: pollMs, signal };
       try {
-        const place = await (kind === "lock" ? this.client.lock(name, options) : this.client.campaign(name, options));
-        if (place.held) return { token: place.token, keys: [place.key] };
+        const waiter = await (kind === "lock" ? this.client.lock(name, options) : this.client.campaign(name, options));
+        if (waiter.held) return { token: waiter.token, keys: [waiter.key] };
       } catch (error) {
         // The lease keeps the position in the queue during an outage.
         if (!(error instanceof RaftError) || !isTransient(error) || performance.now() >= endMs) throw error;

@@ -14,7 +14,7 @@ import {
   type KeptPlace,
   type PlaceOptions,
   withLease,
-  withPlace,
+  whileHeld,
 } from "./kept-lease.ts";
 import { timeoutOf } from "./limit.ts";
 import { type Leadership, RaftObserver } from "./observer.ts";
@@ -277,13 +277,13 @@ export class RaftClient {
   }
 
   /** Returns the new time to live in milliseconds. Throws `lock_not_held` if the lock is not held. */
-  renewLock(name: string, place: types.PlaceName, options: CallOptions = {}): Promise<number> {
-    return coordination.renewPlace(this.api, "locks", name, place, options);
+  renewLock(name: string, waiter: types.PlaceName, options: CallOptions = {}): Promise<number> {
+    return coordination.renewWaiter(this.api, "locks", name, waiter, options);
   }
 
   /** Returns false if the lock was no longer held. */
-  unlock(name: string, place: types.PlaceName, options: CallOptions = {}): Promise<boolean> {
-    return coordination.leavePlace(this.api, "locks", name, place, options);
+  unlock(name: string, waiter: types.PlaceName, options: CallOptions = {}): Promise<boolean> {
+    return coordination.leaveQueue(this.api, "locks", name, waiter, options);
   }
 
   /** Null if the lock is free. */
@@ -300,7 +300,7 @@ export class RaftClient {
     work: (held: KeptPlace) => Promise<Result>,
     options: PlaceOptions = {},
   ): Promise<Result> {
-    return withPlace(this.api, "locks", name, options, work);
+    return whileHeld(this.api, "locks", name, options, work);
   }
 
   /** Enters an election, and waits up to `waitMs` to become its leader. */
@@ -309,18 +309,18 @@ export class RaftClient {
   }
 
   /** Changes the leader's value. Throws `not_elected` if this candidate does not lead. */
-  proclaim(name: string, place: types.PlaceName, value: types.Bytes, options: CallOptions = {}): Promise<void> {
-    return coordination.proclaim(this.api, name, place, value, options);
+  proclaim(name: string, waiter: types.PlaceName, value: types.Bytes, options: CallOptions = {}): Promise<void> {
+    return coordination.proclaim(this.api, name, waiter, value, options);
   }
 
   /** Returns the new time to live in milliseconds. Throws `not_elected` if the candidacy has ended. */
-  renewCandidacy(name: string, place: types.PlaceName, options: CallOptions = {}): Promise<number> {
-    return coordination.renewPlace(this.api, "elections", name, place, options);
+  renewCandidacy(name: string, waiter: types.PlaceName, options: CallOptions = {}): Promise<number> {
+    return coordination.renewWaiter(this.api, "elections", name, waiter, options);
   }
 
   /** Returns false if the candidacy had already ended. */
-  resign(name: string, place: types.PlaceName, options: CallOptions = {}): Promise<boolean> {
-    return coordination.leavePlace(this.api, "elections", name, place, options);
+  resign(name: string, waiter: types.PlaceName, options: CallOptions = {}): Promise<boolean> {
+    return coordination.leaveQueue(this.api, "elections", name, waiter, options);
   }
 
   /** Null if there is no leader. */
@@ -339,7 +339,7 @@ export class RaftClient {
     work: (held: KeptPlace) => Promise<Result>,
     options: PlaceOptions = {},
   ): Promise<Result> {
-    return withPlace(this.api, "elections", name, options, work);
+    return whileHeld(this.api, "elections", name, options, work);
   }
 }
 

@@ -9,7 +9,7 @@ import { type CallOptions, jsonWith, lineError, unexpected } from "./http.ts";
 import { entryOf, type JsonObject, valueOf } from "./json.ts";
 import type { Bytes, Held, Holder, HoldOptions, PlaceName } from "./types.ts";
 
-export type PlaceKind = "locks" | "elections";
+export type QueueKind = "locks" | "elections";
 
 /** The paths and error codes that differ between locks and elections. */
 export const words = {
@@ -67,7 +67,7 @@ function leasePath(lease: string): string {
   return `/leases/${encodeURIComponent(lease)}`;
 }
 
-export async function hold(api: Api, kind: PlaceKind, name: string, given: HoldOptions & CallOptions): Promise<Held> {
+export async function hold(api: Api, kind: QueueKind, name: string, given: HoldOptions & CallOptions): Promise<Held> {
   const known = ["ttlMs", "lease", "waitMs", "value", ...callOptions];
   const { ttlMs, lease, waitMs = 0, value = "", ...options } = checked(given, known);
   const wanted = {
@@ -83,7 +83,7 @@ export async function hold(api: Api, kind: PlaceKind, name: string, given: HoldO
   } as const;
   try {
     return await api.call(wanted, options, (text) => {
-      const { token, lease: held, key } = holderOf(waitMs > 0 ? heldIn(text) : jsonWith<PlaceJson>(text));
+      const { token, lease: held, key } = holderOf(waitMs > 0 ? heldIn(text) : jsonWith<WaiterJson>(text));
       return { held: true, token, lease: held, key };
     });
   } catch (error) {
@@ -93,36 +93,36 @@ export async function hold(api: Api, kind: PlaceKind, name: string, given: HoldO
 }
 
 /** The stream has comments during the wait, and one event at its end. */
-function heldIn(text: string): PlaceJson {
+function heldIn(text: string): WaiterJson {
   const [event] = parseEvents(text);
-  if (event?.event === "held") return event.data as PlaceJson;
+  if (event?.event === "held") return event.data as WaiterJson;
   if (event !== undefined) throw lineError(event.data as JsonObject, false);
   if (!/^(:|retry:|event:|$)/.test(text)) throw unexpected(true);
   throw new RaftError("unreachable", "The connection ended.", { ambiguous: true });
 }
 
 /** Returns the new time to live. */
-export async function renewPlace(
+export async function renewWaiter(
   api: Api,
-  kind: PlaceKind,
+  kind: QueueKind,
   name: string,
-  place: PlaceName,
+  waiter: PlaceName,
   options: CallOptions,
 ): Promise<number> {
-  const wanted = { method: "POST", path: `${pathOf(kind, name)}/renew`, query: placeQuery(place) } as const;
+  const wanted = { method: "POST", path: `${pathOf(kind, name)}/renew`, query: waiterQuery(waiter) } as const;
   return await api.call(wanted, checked(options, callOptions), ttlIn);
 }
 
 /** Returns false if the place no longer existed. */
-export async function leavePlace(
+export async function leaveQueue(
   api: Api,
-  kind: PlaceKind,
+  kind: QueueKind,
   name: string,
-  place: PlaceName,
+  waiter: PlaceName,
   options: CallOptions,
 ): Promise<boolean> {
   const { method, end } = words[kind].leave;
-  const wanted = { method, path: `${pathOf(kind, name)}${end}`, query: placeQuery(place) };
+  const wanted = { method, path: `${pathOf(kind, name)}${end}`, query: waiterQuery(waiter) };
   try {
     await api.call(wanted, checked(options, callOptions), (text) => jsonWith(text, "token", "revision"));
     return true;
@@ -135,27 +135,27 @@ export async function leavePlace(
 export async function proclaim(
   api: Api,
   name: string,
-  place: PlaceName,
+  waiter: PlaceName,
   value: Bytes,
   options: CallOptions,
 ): Promise<void> {
   checkArguments({ value });
   const path = `${pathOf("elections", name)}/proclaim`;
-  const wanted = { method: "POST", path, query: placeQuery(place), body: bytesOf(value) } as const;
+  const wanted = { method: "POST", path, query: waiterQuery(waiter), body: bytesOf(value) } as const;
   await api.call(wanted, checked(options, callOptions), (text) => jsonWith(text, "token", "lease"));
 }
 
 /** Null if there is none. */
-export async function holder(api: Api, kind: PlaceKind, name: string, options: CallOptions): Promise<Holder | null> {
+export async function holder(api: Api, kind: QueueKind, name: string, options: CallOptions): Promise<Holder | null> {
   const wanted = { method: "GET", path: pathOf(kind, name), writes: false } as const;
   const field = words[kind].first;
   return await api.call(wanted, checked(options, callOptions), (text) => {
-    const first = jsonWith(text, field, "revision")[field] as PlaceJson | null;
+    const first = jsonWith(text, field, "revision")[field] as WaiterJson | null;
     return first === null ? null : holderOf(first);
   });
 }
 
-export interface PlaceJson {
+export interface WaiterJson {
   readonly token: number;
   readonly lease: string;
   readonly key: string;
@@ -164,21 +164,21 @@ export interface PlaceJson {
   readonly encoding?: string;
 }
 
-export function holderOf(place: PlaceJson): Holder {
-  const { token, lease } = place;
+export function holderOf(waiter: WaiterJson): Holder {
+  const { token, lease } = waiter;
   if (typeof token !== "number") throw new TypeError("unknown place");
-  return { token, lease, key: entryOf(place).key, value: valueOf(place) ?? new Uint8Array(0) };
+  return { token, lease, key: entryOf(waiter).key, value: valueOf(waiter) ?? new Uint8Array(0) };
 }
 
-export function pathOf(kind: PlaceKind, name: string | number): string {
+export function pathOf(kind: QueueKind, name: string | number): string {
   checkArguments({ name });
   // A URL would resolve these to another path.
   if (/^\.{0,2}$/.test(String(name))) throw new RaftError("invalid_name", "A name must not be empty, . or ..");
   return `/${kind}/${percent(String(name))}`;
 }
 
-function placeQuery(place: PlaceName): Record<string, string> {
-  const { token, lease } = Object(place) as Partial<PlaceJson>;
+function waiterQuery(waiter: PlaceName): Record<string, string> {
+  const { token, lease } = Object(waiter) as Partial<WaiterJson>;
   if (token !== undefined) return { token: String(token) };
   if (lease !== undefined) return { lease };
   throw invalid("Name the place with { token } or { lease }.");

@@ -2,7 +2,16 @@
 
 import type { Api } from "./api.ts";
 import { checkArguments, checked } from "./arguments.ts";
-import { grantLease, hold, holder, keepAlive, type PlaceKind, renewPlace, revokeLease, words } from "./coordination.ts";
+import {
+  grantLease,
+  hold,
+  holder,
+  keepAlive,
+  type QueueKind,
+  renewWaiter,
+  revokeLease,
+  words,
+} from "./coordination.ts";
 import { isAccessLost, isTransient, RaftError } from "./errors.ts";
 import { Limit, pause } from "./limit.ts";
 import type { Bytes, Held, HoldOptions } from "./types.ts";
@@ -84,9 +93,9 @@ async function keeping<Result>(
 }
 
 /** Waits for the lock or the leadership, and gives it up after the work. */
-export async function withPlace<Result>(
+export async function whileHeld<Result>(
   api: Api,
-  kind: PlaceKind,
+  kind: QueueKind,
   name: string,
   given: PlaceOptions,
   work: (held: KeptPlace) => Promise<Result>,
@@ -98,13 +107,13 @@ export async function withPlace<Result>(
     const { lease, signal } = keeper;
     for (;;) {
       const pollMs = Math.max(0, Math.min(maxPollMs, endMs - Date.now()));
-      const place = await take(api, kind, name, { lease, value, waitMs: Math.floor(pollMs), signal });
-      if (place?.held === true) {
-        keeper.begin({ kind, name, token: place.token, key: place.key });
-        return await work({ lease, signal, token: place.token, key: place.key });
+      const waiter = await take(api, kind, name, { lease, value, waitMs: Math.floor(pollMs), signal });
+      if (waiter?.held === true) {
+        keeper.begin({ kind, name, token: waiter.token, key: waiter.key });
+        return await work({ lease, signal, token: waiter.token, key: waiter.key });
       }
       if (Date.now() < endMs) continue;
-      const ahead = place?.ahead ?? null;
+      const ahead = waiter?.ahead ?? null;
       throw new RaftError(words[kind].behind, "Another client was first.", { facts: { ahead } });
     }
   });
@@ -113,7 +122,7 @@ export async function withPlace<Result>(
 /** Returns undefined during an outage. The lease keeps the position in the queue meanwhile. */
 async function take(
   api: Api,
-  kind: PlaceKind,
+  kind: QueueKind,
   name: string,
   options: HoldOptions & { readonly signal: AbortSignal },
 ): Promise<Held | undefined> {
@@ -133,8 +142,8 @@ interface Kept {
   readonly lost: string;
 }
 
-interface Place {
-  readonly kind: PlaceKind;
+interface Waiter {
+  readonly kind: QueueKind;
   readonly name: string;
   readonly token: number;
   readonly key: string;
@@ -142,7 +151,7 @@ interface Place {
 
 class Keeper {
   /** Set once the lock or leadership is held. Another client can release it without revoking the lease. */
-  #place: Place | undefined;
+  #waiter: Waiter | undefined;
   #isWorking = false;
   readonly #api: Api;
   readonly #kept: Kept;
@@ -183,11 +192,11 @@ class Keeper {
   }
 
   /** Call it before the work. Throws if the lease is lost. */
-  begin(place?: Place): void {
-    this.#place = place;
+  begin(waiter?: Waiter): void {
+    this.#waiter = waiter;
     this.#check();
     this.#isWorking = true;
-    if (place !== undefined) void this.#watch(place);
+    if (waiter !== undefined) void this.#watch(waiter);
   }
 
   /** Throws if the lease is lost. */
@@ -201,13 +210,13 @@ class Keeper {
     this.#readClock();
     this.#stopped.abort();
     this.#end.release();
-    const [api, place, lease] = [this.#api, this.#place, this.lease];
-    if (place !== undefined && this.#lost === undefined) {
-      const first = await holder(api, place.kind, place.name, { timeoutMs: confirmMs }).catch((error: unknown) => {
+    const [api, waiter, lease] = [this.#api, this.#waiter, this.lease];
+    if (waiter !== undefined && this.#lost === undefined) {
+      const first = await holder(api, waiter.kind, waiter.name, { timeoutMs: confirmMs }).catch((error: unknown) => {
         // Without a response, the clock has decided.
         if (isAccessLost(error)) this.#loseIfEarly(error);
       });
-      if (first !== undefined && first?.token !== place.token) this.#loseIfEarly();
+      if (first !== undefined && first?.token !== waiter.token) this.#loseIfEarly();
     }
     // Without a response the lease ends by itself.
     await revokeLease(api, lease, this.#lost === undefined ? {} : { timeoutMs: confirmMs }).catch((error: unknown) => {
@@ -243,7 +252,7 @@ class Keeper {
   }
 
   /** A renewal notices a release only after a part of the lifetime. It still does if this watch fails. */
-  async #watch({ key }: Place): Promise<void> {
+  async #watch({ key }: Waiter): Promise<void> {
     const { signal } = this.#stopped;
     await pause(unwatchedMs, signal);
     while (this.#isKept) {
@@ -267,10 +276,10 @@ class Keeper {
   }
 
   async #renew(sent: Clock): Promise<void> {
-    const [api, place, lease] = [this.#api, this.#place, this.lease];
+    const [api, waiter, lease] = [this.#api, this.#waiter, this.lease];
     const options = { timeoutMs: this.#kept.ttlMs * renewedShare, signal: this.#stopped.signal };
     try {
-      await (place ? renewPlace(api, place.kind, place.name, place, options) : keepAlive(api, lease, options));
+      await (waiter ? renewWaiter(api, waiter.kind, waiter.name, waiter, options) : keepAlive(api, lease, options));
       // A late response proves only that the lease was alive when the request was sent.
       if (sent.elapsedMs < this.#renewed.elapsedMs) this.#renewed = sent;
     } catch (error) {

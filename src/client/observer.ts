@@ -1,7 +1,7 @@
 /** Observes the leader of an election, through outages. */
 
 import { callOptions, checked } from "./arguments.ts";
-import { holderOf, pathOf, type PlaceJson } from "./coordination.ts";
+import { holderOf, pathOf, type WaiterJson } from "./coordination.ts";
 import { errorOf } from "./errors.ts";
 import { type CallOptions, type Server, unexpected } from "./http.ts";
 import type { JsonObject } from "./json.ts";
@@ -33,7 +33,7 @@ export class RaftObserver implements AsyncIterable<Leadership> {
           if (event !== "leader" && event !== "vacant") throw unexpected(false);
           lastId = id;
           const { revision } = data as { readonly revision: number };
-          const leader = event === "leader" ? holderOf(data as PlaceJson) : null;
+          const leader = event === "leader" ? holderOf(data as WaiterJson) : null;
           // After a reconnection the server skips a known leader, but repeats a vacancy.
           if (leader !== null || !wasVacant) yield { leader, revision };
           wasVacant = leader === null;

@@ -30,6 +30,6 @@ function isRelease(body: CommandBody): boolean {
   if (body.kind !== "txn" || body.compares.length !== 1 || body.failure.length > 0) return false;
   const [compare] = body.compares;
   const [operation, ...others] = body.success;
-  const isOnePlace = compare?.target === "create" && compare.result === "equal" && compare.rangeEnd === null;
-  return isOnePlace && others.length === 0 && operation?.kind === "delete" && operation.rangeEnd === null;
+  const isOneWaiter = compare?.target === "create" && compare.result === "equal" && compare.rangeEnd === null;
+  return isOneWaiter && others.length === 0 && operation?.kind === "delete" && operation.rangeEnd === null;
 }

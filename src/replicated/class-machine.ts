@@ -363,21 +363,21 @@ export class ClassMachine implements StateMachine {
   }
 
   /** A command first creates or migrates the tables, so that it meets those that its code expects. */
-  private *prepareNext(command: Uint8Array, place: NextEntry, isLast: boolean): Steps<readonly Uint8Array[]> {
+  private *prepareNext(command: Uint8Array, next: NextEntry, isLast: boolean): Steps<readonly Uint8Array[]> {
     const { state } = this;
     const isTimer = decodeCommand(command)?.kind === "timer";
     const mistake = this.object.mistake();
-    const migration = mistake === null ? yield* state.advance(place) : null;
+    const migration = mistake === null ? yield* state.advance(next) : null;
     const error = mistake ?? state.refusal;
-    if (isTimer && (error !== null || place.timeMs >= state.nextMigrationMs)) {
+    if (isTimer && (error !== null || next.timeMs >= state.nextMigrationMs)) {
       return migration === null ? [encodeNoMigration()] : encodeRecord(migration);
     }
     if (error !== null) {
       const result = encodeResult({ kind: "threw", error }, "");
       return encodeRecord({ kind: "command", timeMs: state.timeMs, kept: null, result, changes: [] });
     }
-    const record = yield* this.commands.run(command, place, state.timeMs);
-    if (!isLast) this.finish(record, place.index);
+    const record = yield* this.commands.run(command, next, state.timeMs);
+    if (!isLast) this.finish(record, next.index);
     return [...(migration === null ? [] : encodeRecord(migration)), ...encodeRecord(record)];
   }
 

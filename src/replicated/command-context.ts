@@ -34,19 +34,19 @@ export class Context implements CommandContext {
   readonly hosts: readonly string[];
   private readonly host: ContextHost;
   private readonly circumstances: Circumstances;
-  private readonly place: NextEntry;
+  private readonly next: NextEntry;
   private numbers = 0;
   private runs = 0;
   /** The methods that parts have asked for in a command that may await. Parts can't wait for them. */
   private readonly postponed: Steps<void>[] = [];
 
   /** @param objectMs the object's time. The leaders' clocks differ, but time never goes back. */
-  constructor(host: ContextHost, circumstances: Circumstances, place: NextEntry, objectMs: number) {
+  constructor(host: ContextHost, circumstances: Circumstances, next: NextEntry, objectMs: number) {
     this.host = host;
     this.circumstances = circumstances;
-    this.place = place;
+    this.next = next;
     this.timeMs = Math.max(objectMs, circumstances.timeMs);
-    this.clusterMs = place.timeMs;
+    this.clusterMs = next.timeMs;
     this.hosts = circumstances.hosts;
   }
 
@@ -56,7 +56,7 @@ export class Context implements CommandContext {
   }
 
   get isInDeploy(): boolean {
-    return hasEarlierRelease(this.place.rules);
+    return hasEarlierRelease(this.next.rules);
   }
 
   get isFull(): boolean {
@@ -64,11 +64,11 @@ export class Context implements CommandContext {
   }
 
   get hasTime(): boolean {
-    return this.runs < this.place.most && this.postponed.length === 0;
+    return this.runs < this.next.most && this.postponed.length === 0;
   }
 
   copy(): Context {
-    const copy = new Context(this.host, this.circumstances, this.place, this.timeMs);
+    const copy = new Context(this.host, this.circumstances, this.next, this.timeMs);
     copy.numbers = this.numbers;
     copy.runs = this.runs;
     return copy;
@@ -79,7 +79,7 @@ export class Context implements CommandContext {
     if (this.numbers >= numbersPerEntry) {
       throw new RangeError(`One call can request at most ${numbersPerEntry - 1} schedules, effects and messages.`);
     }
-    const { index } = this.place;
+    const { index } = this.next;
     if (index * numbersPerEntry < firstCounted) return index * numbersPerEntry + this.numbers;
     // The index skips the numbers that lost nodes have handed out.
     const number = Math.max(firstCounted + index, (readMark(this.host.sql, "number") ?? 0) + 1);

@@ -37,7 +37,7 @@ export class CommandRunner {
   }
 
   /** @param objectMs the object's time, which never goes back */
-  *run(bytes: Uint8Array, place: NextEntry, objectMs: number): Steps<CommandRecord> {
+  *run(bytes: Uint8Array, next: NextEntry, objectMs: number): Steps<CommandRecord> {
     const command = decodeCommand(bytes);
     const unchanged = { kind: "command", timeMs: objectMs, kept: null, changes: [] } as const;
     if (command === undefined) return { ...unchanged, result: unknownCommand() };
@@ -45,13 +45,13 @@ export class CommandRunner {
       const { method, args } = command.call;
       return {
         ...unchanged,
-        result: yield* this.host.methods.read(method, args, this.contextAt(place, objectMs).moment),
+        result: yield* this.host.methods.read(method, args, this.contextAt(next, objectMs).moment),
       };
     }
     // A repeated call gets the result of the first one.
     const known = command.kind === "call" ? this.host.results.find(nameOfCall(command.call.id)) : undefined;
     if (known !== undefined) return { ...unchanged, result: known };
-    const context = this.contextAt(place, objectMs);
+    const context = this.contextAt(next, objectMs);
     let result: Uint8Array = encodeResult({ kind: "returned", value: undefined }, "");
     const changes = this.host.recorder.begin();
     try {
@@ -65,7 +65,7 @@ export class CommandRunner {
     return { kind: "command", timeMs: context.timeMs, result, kept, changes };
   }
 
-  private contextAt(place: NextEntry, objectMs: number): Context {
+  private contextAt(next: NextEntry, objectMs: number): Context {
     const { sql, object, methods, recorder, runner } = this.host;
     const host: ContextHost = {
       sql,
@@ -74,7 +74,7 @@ export class CommandRunner {
       run: (method, args, moment, context) => methods.run(method, args, moment, context, false),
       failed: (method, error) => object.failed(method, error),
     };
-    return new Context(host, object.circumstances(), place, objectMs);
+    return new Context(host, object.circumstances(), next, objectMs);
   }
 
   private *call({ method, args }: WriteCall, context: Context): Steps<Uint8Array> {

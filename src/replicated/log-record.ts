@@ -101,11 +101,11 @@ export function decodeRecord(bytes: Uint8Array): LogRecord {
 
 function writeChanges(writer: ByteWriter, changes: readonly Change[]): void {
   const statements = [...new Set(changes.map(({ statement }) => statement))];
-  const places = new Map(statements.map((statement, place) => [statement, place]));
+  const positions = new Map(statements.map((statement, position) => [statement, position]));
   writer.list(statements, (list, statement) => list.text(statement));
   writer.list(changes, (list, { statement, bindings, failure }) => {
     list
-      .u32(places.get(statement) ?? 0)
+      .u32(positions.get(statement) ?? 0)
       .bytes(bindings)
       .text(failure ?? "");
   });

@@ -73,7 +73,7 @@ export function readExact(
 }
 
 /** Returns the SQL for a value, and adds its parameter to `values`. */
-export function place(value: Exact, values: Value[]): string {
+export function placeholderOf(value: Exact, values: Value[]): string {
   // The plus removes the affinity of the cast, with which a comparison would convert the other side.
   if (typeof value === "bigint") {
     values.push(String(value));
@@ -94,7 +94,7 @@ export function insertExact(sql: Sql, target: RowTarget, rows: readonly (readonl
     const values: Value[] = [];
     const lists = rows.slice(at, at + most).map((row) => {
       const isRowid = (column: number): boolean => column === 0 && row.length > maxValues;
-      return `(${row.map((value, column) => (isRowid(column) ? String(value as bigint | number) : place(value, values))).join(", ")})`;
+      return `(${row.map((value, column) => (isRowid(column) ? String(value as bigint | number) : placeholderOf(value, values))).join(", ")})`;
     });
     sql.exec(`${insertion} INTO ${table} (${columns.join(", ")}) VALUES ${lists.join(", ")}`, ...values);
   }

@@ -4,14 +4,14 @@ import {
   acquire,
   type Acquired,
   type AcquireRequest,
-  type PlaceLease,
+  type WaiterLease,
   renew,
 } from "../../cluster/coordination/acquire.ts";
 import { observe, type Observed } from "../../cluster/coordination/observe.ts";
 import {
   checkedName,
-  type PlaceId,
-  type QueuePlace,
+  type WaiterId,
+  type Waiter,
   storedName,
   WaitQueue,
 } from "../../cluster/coordination/wait-queue.ts";
@@ -38,20 +38,20 @@ import { leaseIdOf, leaseTtlMsOf } from "./leases.ts";
 import { resource, streamResource } from "./resource.ts";
 
 /** Without the value. */
-function placeJson({ token, lease, key }: QueuePlace): Record<string, unknown> {
+function waiterJson({ token, lease, key }: Waiter): Record<string, unknown> {
   return { token, lease, ...keyJson(key) };
 }
 
 /** With the value, and the revision at which it was put. */
-function valuedPlaceJson(place: QueuePlace): Record<string, unknown> {
-  return { ...placeJson(place), ...valueJson(place.value), revision: place.modRevision };
+function valuedWaiterJson(waiter: Waiter): Record<string, unknown> {
+  return { ...waiterJson(waiter), ...valueJson(waiter.value), revision: waiter.modRevision };
 }
 
 /** The default of etcd's locks. */
 const defaultTtlMs = 60_000;
 
 /** The lease of a new waiter: an existing one, or a new one with a time to live. */
-function placeLeaseOf(parameters: Parameters): PlaceLease {
+function waiterLeaseOf(parameters: Parameters): WaiterLease {
   const [lease, ttlMs] = [leaseIdOf(parameters), leaseTtlMsOf(parameters)];
   if (lease === undefined) return { ttlMs: ttlMs ?? defaultTtlMs };
   if (ttlMs === undefined) return lease;
@@ -64,7 +64,7 @@ function waitMsOf(parameters: Parameters, maxWaitMs: number): number {
 }
 
 /** Selects a waiter by its token or by its lease. */
-function placeNamed(parameters: Parameters): PlaceId {
+function waiterNamed(parameters: Parameters): WaiterId {
   const [lease, token] = [leaseIdOf(parameters), parseCount(parameters.text("token") ?? "") ?? 0];
   if (lease !== undefined && !parameters.has("token")) return { lease };
   if (lease === undefined && token > 0) return { token };
@@ -87,7 +87,7 @@ interface QueueKind {
 interface QueueRequest extends GroupRequest {
   readonly kind: QueueKind;
   readonly name: string;
-  readonly places: WaitQueue;
+  readonly queue: WaitQueue;
 }
 
 /** Adapts a handler to a path that begins with `{kind.path}/{name}`. */
@@ -97,7 +97,7 @@ function inQueue(
 ): (request: GroupRequest) => Promise<Response> {
   return (request) => {
     const name = nameOf(request.rest.split("/")[1] ?? "");
-    return handle({ ...request, kind, name, places: new WaitQueue(request.store, storedName(kind.path, name)) });
+    return handle({ ...request, kind, name, queue: new WaitQueue(request.store, storedName(kind.path, name)) });
   };
 }
 
@@ -121,32 +121,32 @@ const maxStreamWaitMs = 60 * 60 * 1000;
 const keepAliveMs = 2000;
 
 /** Renews the lease of a waiter. */
-async function renewPlace({ kind, name, places, parameters }: QueueRequest): Promise<Response> {
-  const renewed = await renew(places, placeNamed(parameters));
-  if (renewed === undefined) throw missingPlace(kind);
-  const { place, ttlMs, ahead, position } = renewed;
-  const body = { name, ...placeJson(place), ttl_ms: ttlMs, [kind.heldField]: ahead === 0, ahead };
+async function renewWaiter({ kind, name, queue, parameters }: QueueRequest): Promise<Response> {
+  const renewed = await renew(queue, waiterNamed(parameters));
+  if (renewed === undefined) throw missingWaiter(kind);
+  const { waiter, ttlMs, ahead, position } = renewed;
+  const body = { name, ...waiterJson(waiter), ttl_ms: ttlMs, [kind.heldField]: ahead === 0, ahead };
   return jsonResponse(200, body, position);
 }
 
 /** Removes a waiter, whether or not it is first in the queue. */
-async function leavePlace({ kind, name, places, parameters }: QueueRequest): Promise<Response> {
-  const place = await places.find(placeNamed(parameters));
-  const left = place && (await places.leave(place));
-  if (place === undefined || left?.existed !== true) throw missingPlace(kind);
-  const body = { name, ...placeJson(place), [kind.leftField]: true, revision: left.revision };
+async function leaveQueue({ kind, name, queue, parameters }: QueueRequest): Promise<Response> {
+  const waiter = await queue.find(waiterNamed(parameters));
+  const left = waiter && (await queue.leave(waiter));
+  if (waiter === undefined || left?.existed !== true) throw missingWaiter(kind);
+  const body = { name, ...waiterJson(waiter), [kind.leftField]: true, revision: left.revision };
   return jsonResponse(200, body, left.position);
 }
 
-function missingPlace({ missing: [code, message] }: QueueKind): ApiError {
+function missingWaiter({ missing: [code, message] }: QueueKind): ApiError {
   return new ApiError(code, message);
 }
 
 /** The error for a waiter that is not first in the queue. */
-function placeBehind(kind: QueueKind, { place, ahead, position }: Omit<NotAcquired, "held">): ApiError {
+function waiterBehind(kind: QueueKind, { waiter, ahead, position }: Omit<NotAcquired, "held">): ApiError {
   const [code, sentence] = kind.behind;
   const message = ahead === 1 ? sentence : `${ahead} clients are ahead in the queue.`;
-  const kept = place === undefined ? {} : { place: placeJson(place) };
+  const kept = waiter === undefined ? {} : { place: waiterJson(waiter) };
   return new ApiError(code, message, { position, facts: { ahead, ...kept }, isConclusive: true });
 }
 
@@ -157,7 +157,7 @@ type NotAcquired = Acquired & { readonly held: false };
  * wait is over. With `Accept: text/event-stream` it returns a stream of one event, `held` or `failure`: comments before it
  * keep the connection open and reveal that the client has disconnected.
  */
-async function takePlace({ c, headers, kind, name, places, parameters }: QueueRequest): Promise<Response> {
+async function joinQueue({ c, headers, kind, name, queue, parameters }: QueueRequest): Promise<Response> {
   refuseCompression(headers);
   const value = await readBody(c.req.raw);
   refuseIdempotency(headers, "grant a lease and send lease=, so that a retry finds the same waiter");
@@ -165,17 +165,17 @@ async function takePlace({ c, headers, kind, name, places, parameters }: QueueRe
   const end = new AbortController();
   const request: AcquireRequest = {
     value,
-    lease: placeLeaseOf(parameters),
+    lease: waiterLeaseOf(parameters),
     waitMs: waitMsOf(parameters, isStream ? maxStreamWaitMs : maxSilentWaitMs),
     signal: AbortSignal.any([c.req.raw.signal, end.signal]),
     background: (work) => keepAliveOf(c)?.(work),
   };
   const acquiring = async (): Promise<{ readonly body: unknown; readonly position: Acquired["position"] }> => {
-    const acquired = await acquire(places, request);
-    if (!acquired.held) throw placeBehind(kind, acquired);
-    const { place, revision, position } = acquired;
+    const acquired = await acquire(queue, request);
+    if (!acquired.held) throw waiterBehind(kind, acquired);
+    const { waiter, revision, position } = acquired;
     const ttl = typeof request.lease === "object" ? { ttl_ms: request.lease.ttlMs } : {};
-    return { body: { name, ...placeJson(place), ...ttl, revision }, position };
+    return { body: { name, ...waiterJson(waiter), ...ttl, revision }, position };
   };
   if (!isStream) {
     const { body, position } = await acquiring();
@@ -199,22 +199,22 @@ const locks: QueueKind = {
 export const lockRoutes = [
   resource("/locks/:name", {
     GET: inQueue(locks, showLock),
-    POST: inQueue(locks, takePlace),
-    DELETE: inQueue(locks, leavePlace),
+    POST: inQueue(locks, joinQueue),
+    DELETE: inQueue(locks, leaveQueue),
   }),
-  resource("/locks/:name/renew", { POST: inQueue(locks, renewPlace) }),
+  resource("/locks/:name/renew", { POST: inQueue(locks, renewWaiter) }),
 ];
 
-async function showLock({ name, places }: QueueRequest): Promise<Response> {
-  const { places: listed, count, revision, position } = await places.list(maxShown + 1);
+async function showLock({ name, queue }: QueueRequest): Promise<Response> {
+  const { waiters: listed, count, revision, position } = await queue.list(maxShown + 1);
   const [first, ...waiting] = listed;
-  const holder = first && (await places.at(first.key, revision)).places[0];
+  const holder = first && (await queue.at(first.key, revision)).waiters[0];
   const body = {
     name,
     held: holder !== undefined,
-    holder: holder === undefined ? null : valuedPlaceJson(holder),
+    holder: holder === undefined ? null : valuedWaiterJson(holder),
     waiting: Math.max(0, count - 1),
-    queue: waiting.map(placeJson),
+    queue: waiting.map(waiterJson),
     revision,
   };
   return jsonResponse(200, body, position);
@@ -231,48 +231,48 @@ const elections: QueueKind = {
 export const electionRoutes = [
   resource("/elections/:name", { GET: inQueue(elections, showElection) }),
   streamResource("/elections/:name/observe", (call) => streamFailures(call, inQueue(elections, observeElection))),
-  resource("/elections/:name/campaign", { POST: inQueue(elections, takePlace) }),
+  resource("/elections/:name/campaign", { POST: inQueue(elections, joinQueue) }),
   resource("/elections/:name/proclaim", { POST: inQueue(elections, proclaim) }),
-  resource("/elections/:name/resign", { POST: inQueue(elections, leavePlace) }),
-  resource("/elections/:name/renew", { POST: inQueue(elections, renewPlace) }),
+  resource("/elections/:name/resign", { POST: inQueue(elections, leaveQueue) }),
+  resource("/elections/:name/renew", { POST: inQueue(elections, renewWaiter) }),
 ];
 
 /** Changes the leader's value. */
-async function proclaim({ request, headers, name, places, parameters }: QueueRequest): Promise<Response> {
+async function proclaim({ request, headers, name, queue, parameters }: QueueRequest): Promise<Response> {
   const idempotencyKey = idempotencyKeyOf(headers);
   refuseCompression(headers);
   const value = await readBody(request);
-  const named = placeNamed(parameters);
-  const respond = (place: QueuePlace, { txn, revision, position }: StoreOutcome<"txn">): Response => {
-    if (!txn.succeeded) throw missingPlace(elections);
-    return jsonResponse(200, { name, ...valuedPlaceJson({ ...place, value, modRevision: revision }) }, position);
+  const named = waiterNamed(parameters);
+  const respond = (waiter: Waiter, { txn, revision, position }: StoreOutcome<"txn">): Response => {
+    if (!txn.succeeded) throw missingWaiter(elections);
+    return jsonResponse(200, { name, ...valuedWaiterJson({ ...waiter, value, modRevision: revision }) }, position);
   };
-  const place = await places.find(named);
-  if (place === undefined) {
-    if (idempotencyKey === null) throw missingPlace(elections);
+  const waiter = await queue.find(named);
+  if (waiter === undefined) {
+    if (idempotencyKey === null) throw missingWaiter(elections);
     // An earlier request with the same key may have succeeded before the waiter was deleted. Only its token finds it again.
-    if (!("token" in named)) throw inDoubt(missingPlace(elections));
-    const earlier = await places.recallChange(named.token, value, { idempotencyKey }, missingPlace(elections));
-    return respond(earlier.place, earlier.answer);
+    if (!("token" in named)) throw inDoubt(missingWaiter(elections));
+    const earlier = await queue.recallChange(named.token, value, { idempotencyKey }, missingWaiter(elections));
+    return respond(earlier.waiter, earlier.answer);
   }
   // A leader stays first until it is deleted: no candidate can get ahead of it.
-  const { ahead, position } = await places.rank(place.token);
-  if (ahead > 0) throw placeBehind(elections, { place, ahead, position });
-  return respond(place, await places.change(place, value, { idempotencyKey }));
+  const { ahead, position } = await queue.rank(waiter.token);
+  if (ahead > 0) throw waiterBehind(elections, { waiter, ahead, position });
+  return respond(waiter, await queue.change(waiter, value, { idempotencyKey }));
 }
 
-async function showElection({ name, places }: QueueRequest): Promise<Response> {
-  const { places: found, count, revision, position } = await places.first();
+async function showElection({ name, queue }: QueueRequest): Promise<Response> {
+  const { waiters: found, count, revision, position } = await queue.first();
   const [first] = found;
-  const leader = first === undefined ? null : valuedPlaceJson(first);
+  const leader = first === undefined ? null : valuedWaiterJson(first);
   return jsonResponse(200, { name, leader, candidates: count, revision }, position);
 }
 
 /** Sends `leader` at once and after each change, or `vacant` if there is no leader. */
-async function observeElection({ cluster, headers, store, places, parameters }: QueueRequest): Promise<Response> {
+async function observeElection({ cluster, headers, store, queue, parameters }: QueueRequest): Promise<Response> {
   const ended = new AbortController();
   const lastId = lastEventIdOf(headers, parameters);
-  const events = await begun(eventsOf(observe(places, ended.signal), lastId));
+  const events = await begun(eventsOf(observe(queue, ended.signal), lastId));
   return eventStreamResponse(events, ended, cluster.lastPosition(store.target.group));
 }
 
@@ -281,6 +281,6 @@ async function* eventsOf(observed: AsyncGenerator<Observed, void>, lastId: strin
   for await (const { first, revision } of observed) {
     if (first === undefined) yield [{ event: "vacant", id: String(revision), data: { revision } }];
     else if (String(first.modRevision) === lastId) yield [];
-    else yield [{ event: "leader", id: String(first.modRevision), data: valuedPlaceJson(first) }];
+    else yield [{ event: "leader", id: String(first.modRevision), data: valuedWaiterJson(first) }];
   }
 }

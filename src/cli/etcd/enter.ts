@@ -5,7 +5,7 @@ import { behind, type Candidacy, type Store, type Won } from "../store.ts";
 import type { EtcdGateway } from "./gateway.ts";
 import { decode, encode } from "./messages.ts";
 
-interface PlaceResponse {
+interface HeldResponse {
   /** The key of a lock. */
   readonly key?: string;
   readonly leader?: { readonly key?: string };
@@ -27,7 +27,7 @@ export async function enter(store: Store, gateway: EtcdGateway, candidacy: Candi
   const keys: Uint8Array[] = [];
   for (const queue of queues) {
     const wanted = { name: encode(queue), lease, ...(kind !== "lock" && { value: encode(value) }) };
-    const reply = await gateway.wait<PlaceResponse>(path, wanted, AbortSignal.any([signal, ...limit]));
+    const reply = await gateway.wait<HeldResponse>(path, wanted, AbortSignal.any([signal, ...limit]));
     if (reply === undefined) throw behind(kind);
     keys.push(decode(reply.leader?.key ?? reply.key));
   }

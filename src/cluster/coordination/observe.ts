@@ -1,35 +1,35 @@
-/** Reports the first place of a queue, and each change of it or its value. */
+/** Reports the first waiter of a queue, and each change of it or its value. */
 
 import type { KeySpan, WatchEvent } from "../../kv/model.ts";
 import { pause } from "../../support/time.ts";
 import { hasCode } from "../errors.ts";
 import type { StoreClient } from "../store/store.ts";
 import { openWatch } from "../watch/store-watch.ts";
-import { placeOf, type QueueMoment, type QueuePlace, type WaitQueue } from "./wait-queue.ts";
+import { waiterOf, type QueueMoment, type Waiter, type WaitQueue } from "./wait-queue.ts";
 
 export interface Observed extends QueueMoment {
   /** Undefined if the queue is empty. */
-  readonly first: QueuePlace | undefined;
+  readonly first: Waiter | undefined;
 }
 
 /** The pause after a watch has ended. */
 const pauseMs = 100;
 
 /**
- * Yields the current first place, and then every value that it proclaims. First places that are replaced at once may be
+ * Yields the current first waiter, and then every value that it proclaims. First waiters that are replaced at once may be
  * skipped. Ends with the signal.
  */
-export async function* observe(places: WaitQueue, signal: AbortSignal): AsyncGenerator<Observed, void> {
-  let told: QueuePlace | undefined | null = null;
+export async function* observe(queue: WaitQueue, signal: AbortSignal): AsyncGenerator<Observed, void> {
+  let told: Waiter | undefined | null = null;
   while (!signal.aborted) {
-    const { places: found, revision, position } = await places.first();
+    const { waiters: found, revision, position } = await queue.first();
     const [first] = found;
     if (told === null || told?.modRevision !== first?.modRevision) yield { first, revision, position };
     told = first;
-    const span = first === undefined ? places.span : { key: first.key, rangeEnd: null };
-    for await (const { type, item } of eventsFrom(places.store, span, revision + 1, signal)) {
+    const span = first === undefined ? queue.span : { key: first.key, rangeEnd: null };
+    for await (const { type, item } of eventsFrom(queue.store, span, revision + 1, signal)) {
       if (first === undefined || type === "delete") break;
-      told = placeOf(item);
+      told = waiterOf(item);
       yield { first: told, revision: item.modRevision, position };
     }
   }

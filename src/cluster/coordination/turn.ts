@@ -1,39 +1,39 @@
-/** Waits until a place is the first one in its queue. */
+/** Waits until a waiter is the first one in its queue. */
 
 import { pause } from "../../support/time.ts";
 import { ignoring } from "../errors.ts";
 import type { StoreClient } from "../store/store.ts";
 import { openWatch } from "../watch/store-watch.ts";
-import type { QueuePlace, Rank, WaitQueue } from "./wait-queue.ts";
+import type { Waiter, Rank, WaitQueue } from "./wait-queue.ts";
 
 /** The pause after a watch has ended without an event. */
 const pauseMs = 100;
-/** Each earlier place takes at least this long to be left, and the next client to notice. */
+/** Each earlier waiter takes at least this long to leave, and the next client to notice. */
 const minTurnMs = 3;
-/** For the case that all earlier places are left at once. */
+/** For the case that all earlier waiters leave at once. */
 const maxFirstPauseMs = 3000;
 
 /**
- * Returns its rank when the place was first. Undefined if the place is gone, for example with its lease. Each place watches
- * only the one before it, so a place that leaves wakes only one client. Throws the signal's reason, and an `ApiError` if the
+ * Returns its rank when the waiter was first. Undefined if the waiter is gone, for example with its lease. Each waiter watches
+ * only the one before it, so a waiter that leaves wakes only one client. Throws the signal's reason, and an `ApiError` if the
  * store does not respond.
  *
- * @param ahead how many places were earlier. With many, there is time before the watch has to begin. So when very many
+ * @param ahead how many waiters were earlier. With many, there is time before the watch has to begin. So when very many
  *   clients begin to wait at once, their watches begin one after the other, and the nodes serve others in between.
  */
 export async function untilFirst(
-  places: WaitQueue,
-  { token }: QueuePlace,
+  queue: WaitQueue,
+  { token }: Waiter,
   ahead: number,
   signal: AbortSignal,
 ): Promise<Rank | undefined> {
   await unlessAborted(pause(Math.min((ahead - 1) * minTurnMs, maxFirstPauseMs)), signal);
   for (;;) {
     signal.throwIfAborted();
-    const rank = await unlessAborted(places.rank(token), signal);
-    if (rank.place === undefined) return undefined;
+    const rank = await unlessAborted(queue.rank(token), signal);
+    if (rank.waiter === undefined) return undefined;
     if (rank.before === undefined) return rank;
-    await untilDeleted(places.store, rank.before.key, rank.revision + 1, signal);
+    await untilDeleted(queue.store, rank.before.key, rank.revision + 1, signal);
   }
 }
 

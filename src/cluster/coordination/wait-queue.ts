@@ -1,4 +1,4 @@
-/** The queue behind a lock or an election: one key a place, under a common prefix, in the order of creation. */
+/** The queue behind a lock or an election: one key for each waiter, under a common prefix, in the order of creation. */
 
 import { concatenate } from "../../bytes/records.ts";
 import { ApiError, inDoubt } from "../errors.ts";
@@ -8,12 +8,12 @@ import { deleteOperation, keyHas, oneKey, putOperation, rangeOperation, single }
 import type { Position } from "../routing/node-call.ts";
 import { type Found, foundIn, type StoreOutcome, type Repetition, type StoreClient } from "../store/store.ts";
 
-/** A place in the queue. The place with the lowest token is first: it holds the lock, or leads. */
-export interface QueuePlace {
+/** A waiter in the queue. The waiter with the lowest token is first: it holds the lock, or leads. */
+export interface Waiter {
   readonly key: Uint8Array;
-  /** The fencing token: the store's revision when the place was taken. Later places have greater ones. */
+  /** The fencing token: the store's revision when the waiter was added. Later waiters have greater ones. */
   readonly token: number;
-  /** The place is deleted with its lease. */
+  /** The waiter is deleted with its lease. */
   readonly lease: LeaseId;
   /** The store's revision when its value last changed. Equal to the token if it never did. */
   readonly modRevision: number;
@@ -22,10 +22,10 @@ export interface QueuePlace {
   readonly metadata: string;
 }
 
-/** Selects a place by its token, or the first one with a lease. */
-export type PlaceId = { readonly token: number } | { readonly lease: LeaseId };
+/** Selects a waiter by its token, or the first one with a lease. */
+export type WaiterId = { readonly token: number } | { readonly lease: LeaseId };
 
-/** A request for a place. A repeated request with the same key finds the same place. */
+/** A request to join the queue. A repeated request with the same key finds the same waiter. */
 export interface Contender {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
@@ -39,30 +39,30 @@ export interface QueueMoment {
   readonly position: Position;
 }
 
-/** The state of the queue after a request for a place. */
+/** The state of the queue after a request to join it. */
 export interface EnterResult extends QueueMoment {
-  /** Undefined if none was taken. */
-  readonly place: QueuePlace | undefined;
-  /** How many places there are, including this one. */
+  /** Undefined if none was added. */
+  readonly waiter: Waiter | undefined;
+  /** How many waiters there are, including this one. */
   readonly count: number;
-  /** Whether the place was taken now, and so is the last one. */
+  /** Whether the waiter was added now, and so is the last one. */
   readonly isNew: boolean;
 }
 
-/** The rank of a place in the queue. */
+/** The rank of a waiter in the queue. */
 export interface Rank extends QueueMoment {
-  /** Without its value. Undefined if the place is gone. */
-  readonly place: QueuePlace | undefined;
-  /** The last earlier place, without its value. */
-  readonly before: QueuePlace | undefined;
-  /** The number of earlier places. */
+  /** Without its value. Undefined if the waiter is gone. */
+  readonly waiter: Waiter | undefined;
+  /** The last earlier waiter, without its value. */
+  readonly before: Waiter | undefined;
+  /** The number of earlier waiters. */
   readonly ahead: number;
 }
 
-/** The places that one read has found. */
+/** The waiters that one read has found. */
 export interface QueueRank extends QueueMoment {
-  readonly places: readonly QueuePlace[];
-  /** The number of matching places, including those beyond the limit. */
+  readonly waiters: readonly Waiter[];
+  /** The number of matching waiters, including those beyond the limit. */
   readonly count: number;
 }
 
@@ -75,10 +75,10 @@ export class WaitQueue {
   readonly store: StoreClient;
   private readonly name: Uint8Array;
   private readonly prefix: Uint8Array;
-  /** All places. */
+  /** All waiters. */
   readonly span: KeySpan;
 
-  /** @param name the name as in etcd's locks and elections; the keys of places start with it and a slash */
+  /** @param name the name as in etcd's locks and elections; the keys of waiters start with it and a slash */
   constructor(store: StoreClient, name: Uint8Array) {
     this.store = store;
     this.name = name;
@@ -92,14 +92,14 @@ export class WaitQueue {
     return new WaitQueue(this.store.withTimeout(timeoutMs), this.name);
   }
 
-  /** The key of a place. */
+  /** The key of a waiter. */
   keyOf(ending: string): Uint8Array {
     return joined(this.prefix, ending);
   }
 
   /**
-   * Takes the last place, or with `alone` only a place in an empty queue, and counts the places in the same transaction. It does
-   * not look for the first place: every node would compare all places for each client that begins to wait.
+   * Adds a waiter at the end, with `alone` only to an empty queue, and counts the waiters in the same transaction. It does
+   * not look for the first waiter: every node would compare all waiters for each client that begins to wait.
    */
   async enter({ key, value, lease }: Contender, alone: boolean, repetition: Repetition): Promise<EnterResult> {
     const put = putOperation({ key, value, ...(typeof lease === "object" ? lease : { lease }) });
@@ -108,96 +108,96 @@ export class WaitQueue {
     const entering = { kind: "txn", compares, success: [put, ...reads], failure: reads } as const;
     const { txn, revision, position } = await this.store.txn(entering, repetition);
     const [own, all] = txn.results.filter((result) => result.kind === "range");
-    return { place: own?.items.map(placeOf)[0], count: all?.count ?? 0, isNew: txn.succeeded, revision, position };
+    return { waiter: own?.items.map(waiterOf)[0], count: all?.count ?? 0, isNew: txn.succeeded, revision, position };
   }
 
-  /** The first place, if there is one. */
+  /** The first waiter, if there is one. */
   first(): Promise<QueueRank> {
     return this.read(rangeOperation({ ...this.span, ...oldestFirst, limit: 1 }));
   }
 
-  /** The first places in their order, without values. */
+  /** The first waiters in their order, without values. */
   list(limit: number): Promise<QueueRank> {
     return this.read(rangeOperation({ ...this.span, limit, ...oldestFirst, keysOnly: true }));
   }
 
-  /** Reads a place and those before it in one read, because the queue could change between two. */
+  /** Reads a waiter and those before it in one read, because the queue could change between two. */
   async rank(token: number): Promise<Rank> {
     const { body, position } = await this.store.ask({ kind: "rank", ...this.span, createRevision: token });
     // Nodes of an earlier version do not know this query.
     const isKnown = !isUnknownQuery(body);
     const { range, revision } = isKnown ? foundIn("range", { body, position }) : await this.until(token);
-    const [newest, ...others] = range.items.map(placeOf);
-    const place = newest?.token === token ? newest : undefined;
-    const ahead = isKnown ? range.count : range.items.length - (place === undefined ? 0 : 1);
-    return { place, before: place === undefined ? newest : others[0], ahead, revision, position };
+    const [newest, ...others] = range.items.map(waiterOf);
+    const waiter = newest?.token === token ? newest : undefined;
+    const ahead = isKnown ? range.count : range.items.length - (waiter === undefined ? 0 : 1);
+    return { waiter, before: waiter === undefined ? newest : others[0], ahead, revision, position };
   }
 
-  /** All places up to this one, the newest first. */
+  /** All waiters up to this one, the newest first. */
   private until(token: number): Promise<Found<"range">> {
     return this.store.range(rangeOperation({ ...this.span, ...newestFirst, maxCreateRevision: token, keysOnly: true }));
   }
 
-  /** The place of a key at a revision, 0 for the latest. */
+  /** The waiter of a key at a revision, 0 for the latest. */
   at(key: Uint8Array, revision = 0): Promise<QueueRank> {
     return this.read(rangeOperation({ ...oneKey(key), revision }));
   }
 
-  /** The place with this token, or the first with this lease; without its value. */
-  async find(by: PlaceId): Promise<QueuePlace | undefined> {
+  /** The waiter with this token, or the first with this lease; without its value. */
+  async find(by: WaiterId): Promise<Waiter | undefined> {
     const bounds = "token" in by ? { minCreateRevision: by.token, maxCreateRevision: by.token } : {};
-    const { places } = await this.read(rangeOperation({ ...this.span, ...oldestFirst, ...bounds, keysOnly: true }));
-    return places.find(({ lease }) => "token" in by || lease === by.lease);
+    const { waiters } = await this.read(rangeOperation({ ...this.span, ...oldestFirst, ...bounds, keysOnly: true }));
+    return waiters.find(({ lease }) => "token" in by || lease === by.lease);
   }
 
-  /** Changes the value of a place. If the place is gone, the transaction has not `succeeded`. */
-  change(place: QueuePlace, value: Uint8Array, repetition: Repetition): Promise<StoreOutcome<"txn">> {
-    return this.store.txn(changeOf(place, value), repetition);
+  /** Changes the value of a waiter. If the waiter is gone, the transaction has not `succeeded`. */
+  change(waiter: Waiter, value: Uint8Array, repetition: Repetition): Promise<StoreOutcome<"txn">> {
+    return this.store.txn(changeOf(waiter, value), repetition);
   }
 
-  /** Returns a place that is gone, and the result of an earlier `change` with the same idempotency key. Otherwise throws `reason`. */
+  /** Returns a waiter that is gone, and the result of an earlier `change` with the same idempotency key. Otherwise throws `reason`. */
   async recallChange(
     token: number,
     value: Uint8Array,
     repetition: Repetition,
     reason: ApiError,
-  ): Promise<{ readonly place: QueuePlace; readonly answer: StoreOutcome<"txn"> }> {
+  ): Promise<{ readonly waiter: Waiter; readonly answer: StoreOutcome<"txn"> }> {
     const taken = rangeOperation({ ...this.span, revision: token, minCreateRevision: token, keysOnly: true });
-    const { places } = await this.read(taken).catch((error: unknown) => {
+    const { waiters } = await this.read(taken).catch((error: unknown) => {
       if (!(error instanceof ApiError)) throw error;
-      // Without the place there is no fingerprint to ask for.
+      // Without the waiter there is no fingerprint to ask for.
       if (error.code === "compacted") throw inDoubt(reason);
       throw error.code === "future_revision" ? reason : error;
     });
-    const [place] = places;
-    if (place === undefined) throw reason;
-    return { place, answer: await this.store.recall("txn", changeOf(place, value), repetition, reason) };
+    const [waiter] = waiters;
+    if (waiter === undefined) throw reason;
+    return { waiter, answer: await this.store.recall("txn", changeOf(waiter, value), repetition, reason) };
   }
 
-  /** Deletes a place. A lease of its own ends with it. */
-  async leave(place: Pick<QueuePlace, "key" | "token">): Promise<QueueMoment & { readonly existed: boolean }> {
-    // Tokens are unique, so a retry is harmless. An earlier attempt may have deleted the place.
-    const deletion = ifExists(place, deleteOperation(oneKey(place.key)));
+  /** Deletes a waiter. A lease of its own ends with it. */
+  async leave(waiter: Pick<Waiter, "key" | "token">): Promise<QueueMoment & { readonly existed: boolean }> {
+    // Tokens are unique, so a retry is harmless. An earlier attempt may have deleted the waiter.
+    const deletion = ifExists(waiter, deleteOperation(oneKey(waiter.key)));
     const { txn, ambiguous, revision, position } = await this.store.txn(deletion, { harmless: true });
     return { existed: txn.succeeded || ambiguous, revision, position };
   }
 
   private async read(operation: RangeOperation): Promise<QueueRank> {
     const { range, revision, position } = await this.store.range(operation);
-    return { places: range.items.map(placeOf), count: range.count, revision, position };
+    return { waiters: range.items.map(waiterOf), count: range.count, revision, position };
   }
 }
 
-function changeOf({ key, token, metadata }: QueuePlace, value: Uint8Array): TxnOperation {
+function changeOf({ key, token, metadata }: Waiter, value: Uint8Array): TxnOperation {
   return ifExists({ key, token }, putOperation({ key, value, metadata, ignoreLease: true }));
 }
 
-function ifExists({ key, token }: Pick<QueuePlace, "key" | "token">, operation: Operation): TxnOperation {
+function ifExists({ key, token }: Pick<Waiter, "key" | "token">, operation: Operation): TxnOperation {
   return { ...single(operation), compares: [keyHas(key, "create", token)] };
 }
 
-/** The place that a key is. */
-export function placeOf(item: Item): QueuePlace {
+/** The waiter that a key represents. */
+export function waiterOf(item: Item): Waiter {
   const { key, createRevision: token, lease, modRevision, metadata } = item;
   return { key, token, lease, modRevision, value: item.value ?? nothing, metadata };
 }
@@ -219,7 +219,7 @@ export function checkedName(name: unknown): string {
 }
 
 /**
- * The name in etcd's API, which shares its locks and elections with the REST API. Slashes are encoded: otherwise the places of
+ * The name in etcd's API, which shares its locks and elections with the REST API. Slashes are encoded: otherwise the waiters of
  * `a/b` would belong to `a` as well.
  */
 export function storedName(kind: "locks" | "elections", name: string): Uint8Array {

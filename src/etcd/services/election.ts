@@ -3,7 +3,7 @@
 import type { Item } from "../../kv/model.ts";
 import { rangeOperation } from "../../kv/operations.ts";
 import { observe } from "../../cluster/coordination/observe.ts";
-import { type QueuePlace, type QueueRank, WaitQueue } from "../../cluster/coordination/wait-queue.ts";
+import { type Waiter, type QueueRank, WaitQueue } from "../../cluster/coordination/wait-queue.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import type { Found } from "../../cluster/store/store.ts";
 import { type Call, header } from "../call.ts";
@@ -33,8 +33,8 @@ export async function campaign(
   call: Call,
   request: Received<typeof campaignRequest>,
 ): Promise<Sent<typeof campaignResponse>> {
-  const { place, ...acquired } = await takeTurn(call, request, request.value);
-  const { key, token, lease } = place;
+  const { waiter, ...acquired } = await takeTurn(call, request, request.value);
+  const { key, token, lease } = waiter;
   return { header: header(call, acquired), leader: { name: request.name, key, rev: token, lease } };
 }
 
@@ -43,16 +43,16 @@ export async function proclaim(
   call: Call,
   { leader, value }: Received<typeof proclaimRequest>,
 ): Promise<HeaderResponse> {
-  const { places, place } = await findPlace(call, requireLeaderKey(leader));
-  const changed = place && (await places.change(place, value, { idempotencyKey: `value ${crypto.randomUUID()}` }));
+  const { queue, waiter } = await findWaiter(call, requireLeaderKey(leader));
+  const changed = waiter && (await queue.change(waiter, value, { idempotencyKey: `value ${crypto.randomUUID()}` }));
   if (changed?.txn.succeeded !== true) throw new StatusError("unknown", "election: not leader");
   return { header: header(call, changed) };
 }
 
 /** Also succeeds if the leader's key is already gone. */
 export async function resign(call: Call, { leader }: Received<typeof resignRequest>): Promise<HeaderResponse> {
-  const { places, place, standing } = await findPlace(call, requireLeaderKey(leader));
-  return { header: header(call, place === undefined ? standing : await places.leave(place)) };
+  const { queue, waiter, standing } = await findWaiter(call, requireLeaderKey(leader));
+  return { header: header(call, waiter === undefined ? standing : await queue.leave(waiter)) };
 }
 
 export async function currentLeader(call: Call, { name }: Received<typeof leaderRequest>): Promise<LeaderResponse> {
@@ -68,22 +68,22 @@ export async function observeLeaders(
   { name }: Received<typeof leaderRequest>,
   send: Send<LeaderResponse>,
 ): Promise<void> {
-  const places = new WaitQueue(call.store, name);
-  for await (const { first, revision, position } of observe(places, call.signal)) {
+  const queue = new WaitQueue(call.store, name);
+  for await (const { first, revision, position } of observe(queue, call.signal)) {
     if (first === undefined) continue;
-    const item = await itemOf(call, places, first, revision);
+    const item = await itemOf(call, queue, first, revision);
     if (item !== undefined) await send({ header: header(call, { revision, position }), kv: keyValueOf(item) });
   }
 }
 
 /** The leader's key as it was at `revision`. Undefined if that was compacted and the key has changed: a later event reports it. */
-async function itemOf(call: Call, places: WaitQueue, place: QueuePlace, revision: number): Promise<Item | undefined> {
-  const found = await findLeader(call, places, revision).catch(async (error: unknown) => {
+async function itemOf(call: Call, queue: WaitQueue, waiter: Waiter, revision: number): Promise<Item | undefined> {
+  const found = await findLeader(call, queue, revision).catch(async (error: unknown) => {
     if (!(error instanceof ApiError) || error.code !== "compacted") throw error;
-    return await findLeader(call, places, 0);
+    return await findLeader(call, queue, 0);
   });
   return found.range.items.find(
-    ({ createRevision, modRevision }) => createRevision === place.token && modRevision === place.modRevision,
+    ({ createRevision, modRevision }) => createRevision === waiter.token && modRevision === waiter.modRevision,
   );
 }
 
@@ -92,13 +92,13 @@ function findLeader(call: Call, { span }: WaitQueue, revision: number): Promise<
   return call.store.range(rangeOperation({ ...span, limit: 1, revision, sortTarget: "create", sortOrder: "ascend" }));
 }
 
-async function findPlace(
+async function findWaiter(
   call: Call,
   { name, key, rev }: LeaderKey,
-): Promise<{ readonly places: WaitQueue; readonly place: QueuePlace | undefined; readonly standing: QueueRank }> {
-  const places = new WaitQueue(call.store, name);
-  const standing = await places.at(key);
-  return { places, standing, place: standing.places.find(({ token }) => BigInt(token) === rev) };
+): Promise<{ readonly queue: WaitQueue; readonly waiter: Waiter | undefined; readonly standing: QueueRank }> {
+  const queue = new WaitQueue(call.store, name);
+  const standing = await queue.at(key);
+  return { queue, standing, waiter: standing.waiters.find(({ token }) => BigInt(token) === rev) };
 }
 
 function requireLeaderKey(leaderKey: LeaderKey | null): LeaderKey {

@@ -17,8 +17,8 @@ const forEverMs = 2 ** 31 - 1;
 
 /** Resolves when the caller holds the lock. The response contains its key. */
 export async function lock(call: Call, request: Received<typeof lockRequest>): Promise<Sent<typeof lockResponse>> {
-  const { place, ...acquired } = await takeTurn(call, request, new Uint8Array(0));
-  return { header: header(call, acquired), key: place.key };
+  const { waiter, ...acquired } = await takeTurn(call, request, new Uint8Array(0));
+  return { header: header(call, acquired), key: waiter.key };
 }
 
 /** Also succeeds if the key is already gone. */
@@ -27,10 +27,10 @@ export async function unlock(
   { key }: Received<typeof unlockRequest>,
 ): Promise<{ readonly header: ResponseHeader }> {
   if (key.length === 0) throw new StatusError("unknown", "etcdserver: key is not provided");
-  const places = new WaitQueue(call.store, key);
-  const standing = await places.at(key);
-  const [place] = standing.places;
-  return { header: header(call, place === undefined ? standing : await places.leave(place)) };
+  const queue = new WaitQueue(call.store, key);
+  const standing = await queue.at(key);
+  const [waiter] = standing.waiters;
+  return { header: header(call, waiter === undefined ? standing : await queue.leave(waiter)) };
 }
 
 /** Waits until the caller is first in the queue for a name. */
@@ -42,8 +42,8 @@ export async function takeTurn(
   // The key consists of the name, a slash, and 16 digits of the lease or a UUID.
   if (name.length > maxKeyBytes - 40) throw invalidArgument("etcdserver: request is too large");
   const { store, signal, background } = call;
-  const placeLease = lease === 0n ? { ttlMs: ownTtlMs } : toLease(lease);
-  const request = { value, lease: placeLease, waitMs: forEverMs, signal, background };
+  const waiterLease = lease === 0n ? { ttlMs: ownTtlMs } : toLease(lease);
+  const request = { value, lease: waiterLease, waitMs: forEverMs, signal, background };
   const acquired = await acquire(new WaitQueue(store, name), request).catch(leaseUnknown);
   if (acquired.held) return acquired;
   throw new StatusError("unknown", "context canceled");

@@ -74,7 +74,7 @@ export class Deduplicator {
     const earlier = this.findEarlier(idempotency, timeMs, rules);
     if (earlier === "reused") return { reason: "idempotency_key_reused" };
     if (rules === firstRules) return earlier ?? null;
-    if (earlier === undefined) return this.table.hasRoom(timeMs) ? null : { reason: "too_many_keys" };
+    if (earlier === undefined) return this.table.hasCapacity(timeMs) ? null : { reason: "too_many_keys" };
     return earlier.length === 0 ? { reason: "result_forgotten" } : earlier;
   }
 

@@ -76,7 +76,7 @@ export class IdempotencyTable {
   }
 
   /** True unless the next command would replace one that may still be repeated. */
-  hasRoom(nowMs: number): boolean {
+  hasCapacity(nowMs: number): boolean {
     const { sql, meta, limits } = this;
     if (meta.remembered < limits.commands) return true;
     const statement = "SELECT time_ms FROM kv_remembered WHERE slot = ?";

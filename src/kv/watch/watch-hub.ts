@@ -181,7 +181,7 @@ export class WatchHub {
     const { progress } = watcher;
     if (progress.kind !== "behind") return;
     watcher.idleSinceMs = null;
-    if (this.isFull(watcher)) return this.awaitRoom(watcher);
+    if (this.isFull(watcher)) return this.awaitDrain(watcher);
     if (progress.position.revision < this.parts.meta.compactRevision) {
       this.cancel(watcher, "compacted", progress.position.revision);
       return;
@@ -192,10 +192,10 @@ export class WatchHub {
     budget.spend(lookUpRows, 0);
     if (position === null || position.position > this.published.lastPosition) return this.join(watcher);
     watcher.progress = { kind: "behind", position };
-    this.awaitRoom(watcher);
+    this.awaitDrain(watcher);
   }
 
-  private awaitRoom(watcher: Watcher): void {
+  private awaitDrain(watcher: Watcher): void {
     const { sink } = watcher;
     if (sink.onRoom === undefined) return;
     if (watcher.pendingBytes === 0) return this.ready.add(watcher);
@@ -252,7 +252,7 @@ export class WatchHub {
     watcher.fullSinceMs = null;
     watcher.idleSinceMs = null;
     this.behind.add(watcher);
-    this.awaitRoom(watcher);
+    this.awaitDrain(watcher);
   }
 
   private remove(watcher: Watcher): void {

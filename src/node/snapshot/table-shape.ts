@@ -1,7 +1,7 @@
 /** Reads a table's columns, keys and definition from SQLite's schema. */
 
 import { assert } from "../../raft/assert.ts";
-import { type Affinity, affinityOf, type Exact, joined, place, type ReadColumn } from "../../sql/exact.ts";
+import { type Affinity, affinityOf, type Exact, joined, placeholderOf, type ReadColumn } from "../../sql/exact.ts";
 import type { Value } from "../../sql/insert-rows.ts";
 import { folded, type Token, tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
@@ -108,8 +108,8 @@ export function compareKey(
   values: Value[],
   prefix = "",
 ): string {
-  const places = collations.map((collation, at) => place(other[at] ?? null, values) + collation);
-  return `(${listed(key, prefix)}) ${operator} (${places.join(", ")})`;
+  const placeholders = collations.map((collation, at) => placeholderOf(other[at] ?? null, values) + collation);
+  return `(${listed(key, prefix)}) ${operator} (${placeholders.join(", ")})`;
 }
 
 /** Quotes any name as an SQL identifier. */

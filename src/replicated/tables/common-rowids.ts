@@ -42,8 +42,8 @@ export function shareRowids(sql: Sql, schema: WatchedSchema): void {
     const [table, sorted] = [quoted(name), `ORDER BY ${listed(order)}`];
     const select = `SELECT ${rowid} AS id FROM ${table} ${sorted} LIMIT ?`;
     const rowids = Array.from(sql.exec<{ id: number }>(select, left + 1), ({ id }) => id);
-    const places = `SELECT ${rowid} AS id, row_number() OVER (${sorted}) AS place FROM ${table}`;
-    sql.exec(`UPDATE ${table} AS t SET ${rowid} = -p.place FROM (${places}) AS p WHERE t.${rowid} = p.id`);
+    const positions = `SELECT ${rowid} AS id, row_number() OVER (${sorted}) AS position FROM ${table}`;
+    sql.exec(`UPDATE ${table} AS t SET ${rowid} = -p.position FROM (${positions}) AS p WHERE t.${rowid} = p.id`);
     if (rowids.length > left) {
       sql.exec(`UPDATE ${table} SET ${rowid} = -${rowid}`);
       continue;

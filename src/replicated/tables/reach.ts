@@ -59,7 +59,8 @@ export function hasActions(parent: string, schema: WatchedSchema, event: "delete
     return tokens.some(({ key }, at) => {
       if (key !== event || !["cascade", "set"].includes(tokens[at + 1]?.key ?? "")) return false;
       return (
-        tokens[tokens.findLastIndex((token, place) => place < at && token.key === "references") + 1]?.value === parent
+        tokens[tokens.findLastIndex((token, position) => position < at && token.key === "references") + 1]?.value ===
+        parent
       );
     });
   });

@@ -49,6 +49,6 @@ export class ReadCursor<Row extends SqlRow> implements SqlStorageCursor<Row> {
   }
 
   private named(row: readonly SqlValue[]): Row {
-    return Object.fromEntries(this.columnNames.map((name, place) => [name, row[place] ?? null])) as Row;
+    return Object.fromEntries(this.columnNames.map((name, position) => [name, row[position] ?? null])) as Row;
   }
 }

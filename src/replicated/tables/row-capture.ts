@@ -243,10 +243,10 @@ export class RowCapture {
 
   /** Lists all keys of a table in front of the notes, where they do not count. */
   private listKeys({ name, number, key }: WatchedTable): void {
-    const place = `(SELECT min(min(rowid), 0) FROM ${notesTable}) - row_number() OVER ()`;
+    const position = `(SELECT min(min(rowid), 0) FROM ${notesTable}) - row_number() OVER ()`;
     this.lastWrite.hold();
     this.sql.exec(`INSERT INTO ${notesTable} (rowid, number, ${keyColumns(key)})
-      SELECT ${place}, ${number}, ${listed(key)} FROM ${quoted(name)}`);
+      SELECT ${position}, ${number}, ${listed(key)} FROM ${quoted(name)}`);
   }
 
   /** Notes the listed keys whose rows are gone. */
@@ -426,17 +426,19 @@ function repeatable(last: Written | null, schema: WatchedSchema, takesDates: boo
 
 function mayUseVaryingDefault({ tokens }: Statement, { tables }: WatchedSchema): boolean {
   return tables.some(({ name, definition, varyingDefaults }) => {
-    const at = tokens.findIndex(({ value }, place) => value === folded(name) && tokens[place - 1]?.key === "into");
+    const at = tokens.findIndex(
+      ({ value }, position) => value === folded(name) && tokens[position - 1]?.key === "into",
+    );
     if (varyingDefaults.length === 0 || !tokens.some(({ value }) => value === folded(name))) return false;
     // `REPLACE` puts the default in place of a null.
     if (tokens.some(({ key }) => key === "replace") || /\bREPLACE\b/i.test(definition)) return true;
-    if (at < 0) return tokens.some(({ key }, place) => key === "into" && tokens[place + 2]?.key === ".");
+    if (at < 0) return tokens.some(({ key }, position) => key === "into" && tokens[position + 2]?.key === ".");
     const from = at + (tokens[at + 1]?.key === "as" ? 3 : 1);
     if (["select", "values", "with"].includes(tokens[from]?.key ?? "")) return false;
     if (tokens[from]?.key !== "(") return true;
     const named = tokens.slice(
       from,
-      tokens.findIndex(({ key }, place) => place > at && key === ")"),
+      tokens.findIndex(({ key }, position) => position > at && key === ")"),
     );
     return !varyingDefaults.every((column) => named.some(({ value }) => value === folded(column)));
   });

@@ -1,7 +1,7 @@
 /** Turns changed rows into statements that store exactly these rows on every node, and nothing else. */
 
 import { compareKey, listed, quoted } from "../../node/snapshot/table-shape.ts";
-import { type Exact, insertExact, maxValues, place } from "../../sql/exact.ts";
+import { type Exact, insertExact, maxValues, placeholderOf } from "../../sql/exact.ts";
 import type { Value } from "../../sql/insert-rows.ts";
 import type { Sql } from "../../state-machine.ts";
 import { modeTable } from "./fence.ts";
@@ -47,7 +47,9 @@ export function statementsOf(edits: readonly TableEdits[], schema: WatchedSchema
   for (const { table, updated } of edits) {
     for (const { key, columns, values: row } of updated) {
       const values: Value[] = [];
-      const list = columns.map((column, at) => `${quoted(column)} = ${place(row[at] ?? null, values)}`).join(", ");
+      const list = columns
+        .map((column, at) => `${quoted(column)} = ${placeholderOf(row[at] ?? null, values)}`)
+        .join(", ");
       const isRow = compareKey(table, "=", key, values);
       sql.exec(`UPDATE ${quoted(table.name)} SET ${list} WHERE ${isRow}`, ...values);
     }
@@ -79,6 +81,6 @@ function deleteRows(sql: Sql, table: WatchedTable, keys: readonly Row[]): void {
   const condition =
     keys.length === 1
       ? compareKey(table, "=", keys[0] ?? [], values)
-      : `${listed(table.key)} IN (${keys.map(([key = null]) => place(key, values)).join(", ")})`;
+      : `${listed(table.key)} IN (${keys.map(([key = null]) => placeholderOf(key, values)).join(", ")})`;
   sql.exec(`DELETE FROM ${quoted(table.name)} WHERE ${condition}`, ...values);
 }

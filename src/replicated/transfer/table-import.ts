@@ -218,7 +218,7 @@ function requireSameValues(sql: Sql, page: TablePage, table: WatchedTable, colum
     );
   }
   const own = typesOf(sql, orderedBy(sql, table, page.key), page.columns);
-  const at = page.types?.findIndex((type, place) => type !== own[place]) ?? -1;
+  const at = page.types?.findIndex((type, position) => type !== own[position]) ?? -1;
   if (at < 0) return;
   throw new Error(
     `The column ${page.columns[at]} of ${table.name} is ${own[at]} in the replicated class, and ${page.types?.[at]} in the source. ` +
