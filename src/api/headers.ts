@@ -2,7 +2,7 @@
 
 import { decodeBase64Url, encodeBase64Url } from "../bytes/base64.ts";
 import { writeExactJson } from "../bytes/exact-json.ts";
-import { ByteReader, ByteWriter, MalformedError } from "../bytes/records.ts";
+import { ByteReader, ByteWriter, unlessMalformed } from "../bytes/records.ts";
 import type { Position } from "../cluster/routing/node-call.ts";
 import type { IdempotencyKey } from "../cluster/store/idempotency.ts";
 import type { ExpectedKey } from "../cluster/store/store.ts";
@@ -150,16 +150,13 @@ export function encodeBookmark({ generation, index }: Bookmark): string {
 export function decodeBookmark(text: string): Bookmark | undefined {
   const bytes = decodeBase64Url(text);
   if (bytes === undefined) return undefined;
-  try {
+  return unlessMalformed(() => {
     const reader = new ByteReader(bytes);
     if (reader.u8() !== bookmarkVersion) return undefined;
     const bookmark = { generation: reader.u32(), index: reader.u53() };
     reader.end();
     return bookmark;
-  } catch (error) {
-    if (error instanceof MalformedError) return undefined;
-    throw error;
-  }
+  });
 }
 
 /** A response's bookmark is never older than the request's, so clients can keep only the latest one. */
@@ -186,8 +183,8 @@ export function bookmarkOf(headers: Headers): Bookmark | undefined {
 }
 
 /** Refuses a bookmark from before a recovery by force, which may have lost the data that the client saw. */
-export function checkGeneration(bookmark: Bookmark, position: Position | undefined): void {
-  if (position === undefined || position.generation <= bookmark.generation) return;
+export function checkGeneration(bookmark: Bookmark | undefined, position: Position | undefined): void {
+  if (bookmark === undefined || position === undefined || position.generation <= bookmark.generation) return;
   throw new ApiError(
     "bookmark_lost",
     "This group was recovered by force after the bookmark was issued, so data seen then may be lost. Retry without it.",

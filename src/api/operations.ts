@@ -83,16 +83,9 @@ function readCompare(fields: Fields): Compare {
   const target = fields.choice("target", targetNames) ?? fields.refuse("target", "is required");
   const result = results[fields.choice("op", signs) ?? "="];
   if (!fields.has("to")) fields.refuse("to", "is required");
-  switch (target) {
-    case "value":
-      return { ...span, result, target, operand: readValue(fields, "to") };
-    case "lease":
-      return { ...span, result, target, operand: fields.int64("to") ?? "0" };
-    case "version":
-    case "create_revision":
-    case "mod_revision":
-      return { ...span, result, target: targets[target], operand: fields.number("to") };
-  }
+  if (target === "value") return { ...span, result, target, operand: readValue(fields, "to") };
+  if (target === "lease") return { ...span, result, target, operand: fields.int64("to") ?? "0" };
+  return { ...span, result, target: targets[target], operand: fields.number("to") };
 }
 
 const contentFields = ["value", "encoding", "content_type", "metadata"] as const;
