@@ -33,6 +33,18 @@ export interface Backup {
   readonly after: Uint8Array | null;
   /** The changes that were recorded after the copy, in order and without gaps. */
   readonly changes: readonly Changes[];
+  /** The renewals that were recorded after the copy, in order. */
+  readonly renewals: readonly Renewals[];
+}
+
+/** An object with the terms of the leases that were granted or renewed after one cluster time, at least up to another. */
+export interface Renewals {
+  readonly name: string;
+  readonly fromMs: number;
+  readonly toMs: number;
+  /** The state of the group for which they were recorded. */
+  readonly revision: number;
+  readonly timeMs: number;
 }
 
 /** An object with all changes after one revision and up to another. */
@@ -66,7 +78,9 @@ export interface Moment {
 
 /** The last state of a backup. */
 export function lastOf(backup: Backup): Pick<Changes, "revision" | "timeMs" | "keys" | "stampMs"> {
-  return backup.changes.at(-1) ?? backup;
+  const { revision, timeMs, keys, stampMs } = backup.changes.at(-1) ?? backup;
+  const renewed = backup.renewals.findLast((one) => one.revision === revision);
+  return { revision, timeMs: Math.max(timeMs, renewed?.timeMs ?? 0), keys, stampMs };
 }
 
 /** Whether the copy was finished, and the bucket still has all of its parts. */
@@ -184,9 +198,13 @@ export class Archive {
       if (known !== undefined && recorded !== null && recorded.since <= reached && reached < recorded.revision) {
         backups.set(id, { ...known, bytes, changes: [...known.changes, recorded] });
       }
+      const renewed = readRenewals(key, customMetadata);
+      if (known !== undefined && renewed !== null) {
+        backups.set(id, { ...known, bytes, renewals: [...known.renewals, renewed] });
+      }
       const progress = readProgress(customMetadata);
       if (progress === null) continue;
-      backups.set(id, { id, ...progress, parts: [...(known?.parts ?? []), key], bytes, changes: [] });
+      backups.set(id, { id, ...progress, parts: [...(known?.parts ?? []), key], bytes, changes: [], renewals: [] });
     }
     return [...backups.values()].toReversed();
   }
@@ -203,12 +221,28 @@ export class Archive {
     await this.putNew(name, bytes, writeChanges(changes));
   }
 
-  /** The keys in an object. Throws an `ApiError` if it is gone, and at its end if it is damaged. */
-  async *entries(name: string): AsyncGenerator<readonly DumpedEntry[], void> {
+  async putRenewals(id: string, bytes: Uint8Array, renewals: Omit<Renewals, "name">): Promise<void> {
+    const { fromMs, toMs, revision, timeMs } = renewals;
+    const name = `${this.folder}${id}/leases-${String(fromMs).padStart(revisionDigits, "0")}.ndjson.gz`;
+    await this.putNew(name, bytes, {
+      from: String(fromMs),
+      to: String(toMs),
+      at: String(revision),
+      time: String(timeMs),
+    });
+  }
+
+  /** Throws an `ApiError` if the object is gone. */
+  async body(name: string): Promise<ReadableStream<Uint8Array>> {
     const stream: ReadableStream<Uint8Array> | null = (await this.bucket.get(name))?.body ?? null;
     if (stream === null) throw lost(name);
+    return stream;
+  }
+
+  /** The keys in an object. Throws an `ApiError` if it is gone, and at its end if it is damaged. */
+  async *entries(name: string): AsyncGenerator<readonly DumpedEntry[], void> {
     const damaged = `The object ${name} is damaged.`;
-    const dump = new DumpReader(decodedChunks(stream, false, damaged), Date.now());
+    const dump = new DumpReader(decodedChunks(await this.body(name), false, damaged), Date.now());
     yield* dump.entries();
     if (!dump.isVerified) throw new ApiError("invalid_body", damaged);
   }
@@ -337,6 +371,12 @@ function writeChanges({
 }: Omit<Changes, "name">): Record<string, string> {
   const counts = { changed: String(changedKeys), ...(keys !== null && { keys: String(keys) }) };
   return { since: String(since), until: String(revision), time: String(timeMs), ...counts, ...writeStamp(stampMs) };
+}
+
+/** Null for an object without renewals. */
+function readRenewals(name: string, { from, to, at, time }: Record<string, string>): Renewals | null {
+  if (from === undefined) return null;
+  return { name, fromMs: Number(from), toMs: Number(to), revision: Number(at), timeMs: Number(time) };
 }
 
 /** Null for an object without changes. */

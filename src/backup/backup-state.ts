@@ -1,12 +1,10 @@
 /** The keys that a group had at a moment of its backup. */
 
-import { leftMsAt } from "../cluster/store/past-lifetimes.ts";
-import type { LeaseId } from "../kv/model.ts";
 import { type KeyText, latin1FromBytes } from "../kv/store/key-text.ts";
 import type { Archive, Moment } from "./archive.ts";
 import { type Expected, expectedOf } from "./comparison.ts";
 import type { DumpedEntry } from "./dump.ts";
-import type { Lifetime } from "./entry.ts";
+import { MomentLeases } from "./moment-leases.ts";
 import type { SystemRestore } from "./system-restore.ts";
 
 export interface Selection {
@@ -32,14 +30,14 @@ export class BackupState {
   private readonly moment: Moment;
   private readonly selection: Selection;
   private readonly only: KeyText;
-  /** The lifetime of each shared lease at its latest change. */
-  private readonly leases = new Map<LeaseId, Lifetime>();
+  private readonly leases: MomentLeases;
 
-  private constructor(archive: Archive, moment: Moment, selection: Selection) {
+  private constructor(archive: Archive, moment: Moment, selection: Selection, leases: MomentLeases) {
     const { backup, revision } = moment;
     this.archive = archive;
     this.moment = moment;
     this.selection = selection;
+    this.leases = leases;
     this.only = latin1FromBytes(selection.only);
     this.objects = [...backup.parts, ...backup.changes.filter(({ since }) => since < revision).map(({ name }) => name)];
   }
@@ -47,7 +45,8 @@ export class BackupState {
   /** Throws an `ApiError` if the backup has lost an object, or one with changes is damaged. */
   static async open(archive: Archive, moment: Moment, selection: Selection): Promise<BackupState> {
     archive.requireParts(moment.backup);
-    const state = new BackupState(archive, moment, selection);
+    const leases = await MomentLeases.read(archive, moment, latin1FromBytes(selection.only));
+    const state = new BackupState(archive, moment, selection, leases);
     for (const object of state.objects.slice(moment.backup.parts.length)) {
       for await (const entries of state.selected(object)) for (const entry of entries) state.addChange(entry);
     }
@@ -71,8 +70,8 @@ export class BackupState {
   }
 
   private addChange(entry: DumpedEntry): void {
-    const { key, lifetime, revision = 0 } = entry;
-    if (lifetime?.terms !== undefined && lifetime.lease !== null) this.leases.set(lifetime.lease, lifetime);
+    const { key, revision = 0 } = entry;
+    this.leases.add(entry);
     this.changed.set(latin1FromBytes(key), { ...expectedOf(this.dated(entry)), revision });
   }
 
@@ -90,10 +89,10 @@ export class BackupState {
     const { lifetime } = entry;
     const prefixBytes = this.only.length;
     if (lifetime === null) return { ...entry, prefixBytes };
-    const { terms } = (lifetime.lease === null ? undefined : this.leases.get(lifetime.lease)) ?? lifetime;
+    const { terms } = lifetime;
     // An earlier release has written 0 for each lease that had ended when it made the backup.
     const stated = lifetime.leftMs === 0 ? null : lifetime.leftMs;
-    const leftMs = terms === undefined ? (stated ?? this.selection.leaseTtlMs) : leftMsAt(terms, this.moment.timeMs);
+    const leftMs = terms === undefined ? (stated ?? this.selection.leaseTtlMs) : this.leases.leftMsOf(entry, terms);
     return { ...entry, prefixBytes, lifetime: { lease: lifetime.lease, leftMs } };
   }
 }

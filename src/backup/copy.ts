@@ -16,7 +16,7 @@ export async function newCopy(
   { revision, timeMs, stampMs }: Present,
   beginsHistory: boolean,
 ): Promise<Backup> {
-  const empty = { keys: 0, content: "0", after: null, bytes: 0, parts: [], changes: [] };
+  const empty = { keys: 0, content: "0", after: null, bytes: 0, parts: [], changes: [], renewals: [] };
   return { id: await archive.newId(timeMs), revision, timeMs, stampMs, epoch: archive.epoch, beginsHistory, ...empty };
 }
 

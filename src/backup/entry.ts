@@ -17,6 +17,8 @@ import {
 import { type Item, type LeaseId, type LeaseTerms, noLease, type Revisions } from "../kv/model.ts";
 import { Checksum } from "../kv/store/checksum.ts";
 
+export type Terms = Omit<LeaseTerms, "isOwn">;
+
 /** The remaining lifetime of a key. */
 export interface Lifetime {
   /** 0 if it has ended. Null if the dump does not say. */
@@ -24,7 +26,7 @@ export interface Lifetime {
   /** The lease that the key shares with others. Null for a lifetime of its own. */
   readonly lease: LeaseId | null;
   /** The terms that give the remaining lifetime at another time. Only an archive stores them. */
-  readonly terms?: Omit<LeaseTerms, "isOwn">;
+  readonly terms?: Terms;
 }
 
 /** A key of a backup. */
@@ -42,6 +44,8 @@ export interface Entry {
   readonly revision?: number;
   /** The time of that change. Only the changes in an archive have it. */
   readonly timeMs?: number;
+  /** The terms of the lease that the key had until that change. Only the changes in an archive have them. */
+  readonly replacedTerms?: Terms;
 }
 
 /** Whether the lifetime of a key is over, or unknown. */
@@ -109,11 +113,12 @@ export function entryLine(entry: Entry, revisions: Revisions, lagMs?: number): s
   return `${line.slice(0, -1)},${isNormal ? `"metadata":${metadata}` : `"metadata_text":${JSON.stringify(metadata)}`}}`;
 }
 
-function timesJson({ timeMs, lifetime }: Entry, lagMs: number): object {
+function timesJson({ timeMs, lifetime, replacedTerms: replaced }: Entry, lagMs: number): object {
   const terms = lifetime?.terms;
   return {
     ...(timeMs !== undefined && { time_ms: timeMs + lagMs }),
     ...(terms !== undefined && { granted_ms: terms.ttlMs, expires_at_ms: terms.expiresAtMs + lagMs }),
+    ...(replaced && { replaced_granted_ms: replaced.ttlMs, replaced_expires_at_ms: replaced.expiresAtMs + lagMs }),
   };
 }
 
@@ -121,6 +126,7 @@ const entryFields = [
   ...(["key", "key_encoding", "value", "encoding", "content_type", "metadata", "ttl_ms", "lease"] as const),
   ...(["deleted", "create_revision", "mod_revision", "version"] as const),
   ...(["metadata_text", "time_ms", "granted_ms", "expires_at_ms"] as const),
+  ...(["replaced_granted_ms", "replaced_expires_at_ms"] as const),
 ];
 
 /** Throws an `ApiError` that names the position and the cause. */
@@ -136,6 +142,7 @@ export function readEntry(json: unknown, path: string): Entry {
     lifetime: readLifetime(fields),
     ...(fields.has("mod_revision") && { revision: fields.number("mod_revision") }),
     ...(fields.has("time_ms") && { timeMs: fields.number("time_ms") }),
+    ...(fields.has("replaced_granted_ms") && { replacedTerms: readTerms(fields, "replaced_") }),
   });
 }
 
@@ -152,7 +159,11 @@ function readLifetime(fields: Fields): Lifetime | null {
   if (!fields.has("ttl_ms")) return lease === null ? null : { leftMs: null, lease };
   const leftMs = checkedTtlMs(fields, "ttl_ms", fields.number("ttl_ms"));
   if (!fields.has("granted_ms")) return { leftMs, lease };
-  return { leftMs, lease, terms: { ttlMs: fields.number("granted_ms"), expiresAtMs: fields.number("expires_at_ms") } };
+  return { leftMs, lease, terms: readTerms(fields, "") };
+}
+
+function readTerms(fields: Fields, start: "" | "replaced_"): Terms {
+  return { ttlMs: fields.number(`${start}granted_ms`), expiresAtMs: fields.number(`${start}expires_at_ms`) };
 }
 
 /** Refuses a lifetime that the store would refuse. */

@@ -10,6 +10,7 @@ import type { Backup } from "./archive.ts";
 
 export interface Present {
   readonly revision: number;
+  readonly compactRevision: number;
   readonly keys: number;
   /** See `Backup.stampMs`. */
   readonly stampMs: number | null;
@@ -23,12 +24,14 @@ export interface Present {
 }
 
 export async function readPresent(cluster: ClusterClient, target: Target): Promise<Present> {
-  const { revision, keys } = await new StoreClient(cluster, target).query("status", { kind: "status" });
+  const { revision, compactRevision, keys } = await new StoreClient(cluster, target).query("status", {
+    kind: "status",
+  });
   const timeMs = Date.now();
   const ask = askLeader(cluster, target);
   const clusterMs = await readTimeMs(ask, 0);
   const lagMs = Date.now() - clusterMs;
-  return { revision, keys, timeMs, lagMs, stampMs: await readStampMs(ask, revision) };
+  return { revision, compactRevision, keys, timeMs, lagMs, stampMs: await readStampMs(ask, revision) };
 }
 
 export function askLeader(cluster: ClusterClient, target: Target): Ask {

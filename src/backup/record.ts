@@ -2,12 +2,12 @@
 
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
-import { readLeases } from "../cluster/store/past-lifetimes.ts";
+import { readLeases, readPastLeases } from "../cluster/store/past-lifetimes.ts";
 import { foundIn } from "../cluster/store/store.ts";
 import type { Target } from "../cluster/target.ts";
 import { openWatch, type StoreWatch } from "../cluster/watch/store-watch.ts";
 import { maxPageItems } from "../kv/limits.ts";
-import type { Item } from "../kv/model.ts";
+import type { Item, LeaseTerms } from "../kv/model.ts";
 import { allKeys } from "../kv/operations.ts";
 import { isUnknownQuery } from "../kv/query-codec.ts";
 import { type KeyText, latin1FromBytes } from "../kv/store/key-text.ts";
@@ -16,12 +16,13 @@ import { CompressedExport } from "./compressed-export.ts";
 import { entryOf, lifetimeOf } from "./entry.ts";
 import { RevisionReader } from "./export.ts";
 import { askLeader, hasState, type Present } from "./present.ts";
+import { recordRenewals } from "./renewals.ts";
 
 /** The last revisions may have no events. Then only a progress message ends the changes. */
 const progressMs = 1000;
 
 /**
- * Stores all changes since the last recorded revision, up to the present one. Returns false if the history of the group
+ * Stores all changes and renewals since the last recorded revision, up to the present one. Returns false if the history of the group
  * does not have all of them, so that only a new copy helps.
  */
 export async function recordChanges(
@@ -33,7 +34,10 @@ export async function recordChanges(
 ): Promise<boolean> {
   const { revision: since } = lastOf(backup);
   if (!(await hasState(askLeader(cluster, target), lastOf(backup)))) return false;
-  if (present.revision <= since) return present.revision === since;
+  if (present.revision < since) return false;
+  // They come first, so that each recorded state has its renewals although the platform ends this call.
+  await recordRenewals(askLeader(cluster, target), archive, backup, present);
+  if (present.revision === since) return true;
   try {
     const reader = await RevisionReader.open(cluster, target, { prefix: allKeys.key, revision: present.revision });
     const watch = await openWatch(cluster, target, {
@@ -109,11 +113,23 @@ class Recorder {
 
   private async add(part: CompressedExport, items: readonly Item[]): Promise<void> {
     const leases = await readLeases(this.reader.ask, items);
+    const replaced = await this.replacedTerms(items);
     const { timeMs: nowMs, lagMs } = this.present;
     for (const [at, item] of items.entries()) {
       const timeMs = Math.min(await this.timeOf(item.modRevision), nowMs - lagMs);
-      await part.add({ ...entryOf(item, lifetimeOf(item, leases[at] ?? null, timeMs)), timeMs }, item);
+      const entry = entryOf(item, lifetimeOf(item, leases[at] ?? null, timeMs));
+      const replacedTerms = replaced.get(item) ?? null;
+      await part.add({ ...entry, timeMs, ...(replacedTerms && { replacedTerms }) }, item);
     }
+  }
+
+  /** The leases that the keys had just before their changes. These may have been renewed since they were recorded. */
+  private async replacedTerms(items: readonly Item[]): Promise<ReadonlyMap<Item, LeaseTerms | null>> {
+    const { compactRevision } = this.present;
+    const replacing = items.filter(({ version, modRevision }) => version !== 1 && modRevision > compactRevision);
+    const keys = replacing.map(({ key, modRevision }) => ({ key, revision: modRevision - 1 }));
+    const leases = await readPastLeases(this.reader.ask, keys);
+    return new Map(replacing.map((item, at) => [item, leases[at] ?? null]));
   }
 
   /** Endless if the nodes do not say it. */

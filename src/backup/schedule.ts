@@ -15,6 +15,7 @@ import { readEpoch } from "./open-archive.ts";
 import { type BackupPlan, readBackupPlan } from "./plan.ts";
 import { askLeader, hasState, type Present, readPresent } from "./present.ts";
 import { recordChanges } from "./record.ts";
+import { hasNewRenewals, renewalsIntactUntilMs } from "./renewals.ts";
 import { readSetup } from "./succession.ts";
 
 const dayMs = 24 * 60 * 60 * 1000;
@@ -66,15 +67,21 @@ async function plannedGroups(cluster: ClusterClient, env: Env, names: readonly s
   return [...all.slice(first), ...all.slice(0, first)];
 }
 
+/** Whether the bucket has lost an object that only a new copy can replace. */
+function hasLosses(backup: Backup): boolean {
+  return !isWhole(backup) || Number.isFinite(renewalsIntactUntilMs(backup));
+}
+
 /** Whether nothing has changed since the last backup. Does not wake an idle group. */
 async function isStored(cluster: ClusterClient, target: Target, archive: Archive): Promise<boolean> {
   const [newest] = await archive.list();
-  if (newest === undefined || !isWhole(newest)) return false;
+  if (newest === undefined || hasLosses(newest)) return false;
   const last = lastOf(newest);
   const isAt = async (member: MemberSpecification): Promise<boolean> => {
     const ask: Ask = (query) =>
       cluster.queryNodes(target, { query: encodeQuery(query), members: [member], consistency: "stale", once: true });
-    return foundIn("status", await ask({ kind: "status" })).revision === last.revision && (await hasState(ask, last));
+    const { revision } = foundIn("status", await ask({ kind: "status" }));
+    return revision === last.revision && (await hasState(ask, last)) && !(await hasNewRenewals(ask, newest));
   };
   const answers = await Promise.all(cluster.members(target).map((member) => isAt(member).catch(() => false)));
   return answers.every(Boolean);
@@ -106,7 +113,7 @@ export async function backUp(
   const changedKeys = copied?.changes.reduce((sum, changes) => sum + changes.changedKeys, 0) ?? 0;
   if (
     !isRecorded ||
-    !isWhole(copied) ||
+    hasLosses(copied) ||
     present.timeMs - copied.timeMs >= copyEveryDays * dayMs ||
     changedKeys > maxChangedKeys
   ) {

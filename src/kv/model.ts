@@ -243,6 +243,12 @@ export interface LeaseTerms {
   readonly isOwn: boolean;
 }
 
+export interface RenewedLease extends Omit<LeaseTerms, "isOwn"> {
+  readonly id: LeaseId;
+  /** The key for which a put has created it. Null for a granted lease. */
+  readonly ownKey: Uint8Array | null;
+}
+
 export interface KeyAtRevision {
   readonly key: Uint8Array;
   readonly revision: number;
@@ -389,6 +395,8 @@ export type Query = (
   | { readonly kind: "leaseOwner"; readonly id: LeaseId }
   /** Finds the revision of the store at which a lease was granted. Nodes of an earlier version refuse it. */
   | { readonly kind: "leaseGrant"; readonly id: LeaseId }
+  /** Finds the leases that were granted or renewed after a cluster time, in pages. Nodes of an earlier version refuse it. */
+  | { readonly kind: "renewals"; readonly sinceMs: number; readonly after: LeaseId | null }
   /** The sessions that an author has opened. Empty for all. Nodes of an earlier version refuse it. */
   | { readonly kind: "sessions"; readonly owner: string }
   /** Reads the revision, the counters and the size of the store. */
@@ -436,6 +444,14 @@ export type QueryAnswer =
   | { readonly status: "leaseOwner"; readonly revision: number; readonly owner: string }
   /** Null for an unknown lease, and for that of a single key. 0 if earlier rules have granted it. */
   | { readonly status: "leaseGrant"; readonly revision: number; readonly grantRevision: number | null }
+  /** A page before the last one may be empty. `appliedMs` is the time of the last command, and no later renewal is earlier. */
+  | {
+      readonly status: "renewals";
+      readonly revision: number;
+      readonly appliedMs: number;
+      readonly leases: readonly RenewedLease[];
+      readonly next: LeaseId | null;
+    }
   | { readonly status: "sessions"; readonly revision: number; readonly sessions: readonly SessionStatus[] }
   /** False also for an unknown lease. */
   | { readonly status: "leaseKeys"; readonly revision: number; readonly found: boolean }

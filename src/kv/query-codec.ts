@@ -29,12 +29,14 @@ import { maxGetKeys, maxKeyBytes, maxLeaseRanges, maxPageItems, maxQuotaPrefixes
 import type {
   CommandResult,
   Item,
+  LeaseId,
   LeaseStatus,
   LeaseTerms,
   ListQuery,
   Query,
   QueryAnswer,
   ReadsQuery,
+  RenewedLease,
 } from "./model.ts";
 import {
   decodeResult,
@@ -64,6 +66,7 @@ const kinds = [
   "leaseOwner",
   "sessions",
   "leaseGrant",
+  "renewals",
 ] as const satisfies readonly Query["kind"][];
 /** A flag in the byte of the kind. Nodes of an earlier version refuse such a query. */
 const hasUpdates = 128;
@@ -92,6 +95,9 @@ export function encodeQuery(query: Query): Uint8Array<ArrayBuffer> {
     case "leaseOwner":
     case "leaseGrant":
       writeLease(writer, query.id);
+      break;
+    case "renewals":
+      writeOptionalLease(writer.u53(query.sinceMs), query.after);
       break;
     case "sessions":
       writer.text(query.owner);
@@ -158,6 +164,8 @@ function readKind(reader: ByteReader, kind: Query["kind"]): Query {
     case "leaseOwner":
     case "leaseGrant":
       return { kind, id: readLease(reader) };
+    case "renewals":
+      return { kind, sinceMs: reader.u53(), after: readOptionalLease(reader) };
     case "sessions":
       return { kind, owner: reader.text() };
     case "hash":
@@ -258,6 +266,7 @@ const statuses = [
   "leaseOwner",
   "sessions",
   "leaseGrant",
+  "renewals",
 ] as const satisfies readonly QueryAnswer["status"][];
 /** The size of an answer without its items, at most. */
 const frameBytes = 64;
@@ -296,6 +305,9 @@ export function encodeAnswer(answer: QueryAnswer): Uint8Array<ArrayBuffer> {
       break;
     case "leaseOwner":
       writer.text(answer.owner);
+      break;
+    case "renewals":
+      writeOptionalLease(writer.u53(answer.appliedMs).list(answer.leases, writeRenewed), answer.next);
       break;
     case "sessions":
       writer.list(answer.sessions, (to, { id, ttlMs, remainingMs }) => to.text(id).u53(ttlMs).u53(remainingMs));
@@ -370,6 +382,14 @@ function readAnswer(reader: ByteReader): QueryAnswer {
     }
     case "leaseOwner":
       return { status, revision, owner: reader.text() };
+    case "renewals":
+      return {
+        status,
+        revision,
+        appliedMs: reader.u53(),
+        leases: reader.list(readRenewed),
+        next: readOptionalLease(reader),
+      };
     case "sessions": {
       const sessions = reader.list((from) => ({ id: from.text(), ttlMs: from.u53(), remainingMs: from.u53() }));
       return { status, revision, sessions };
@@ -402,6 +422,24 @@ function writeTerms(writer: ByteWriter, terms: LeaseTerms | null): void {
 
 function readTerms(reader: ByteReader): LeaseTerms | null {
   return reader.flag() ? { ttlMs: reader.u53(), expiresAtMs: reader.u53(), isOwn: reader.flag() } : null;
+}
+
+function writeRenewed(writer: ByteWriter, { id, ttlMs, expiresAtMs, ownKey }: RenewedLease): void {
+  writeOptionalBytes(writeLease(writer, id).u53(ttlMs).u53(expiresAtMs), ownKey);
+}
+
+function readRenewed(reader: ByteReader): RenewedLease {
+  const [id, ttlMs, expiresAtMs] = [readLease(reader), reader.u53(), reader.u53()];
+  return { id, ttlMs, expiresAtMs, ownKey: readOptionalBytes(reader, maxKeyBytes) };
+}
+
+function writeOptionalLease(writer: ByteWriter, id: LeaseId | null): void {
+  writer.flag(id !== null);
+  if (id !== null) writeLease(writer, id);
+}
+
+function readOptionalLease(reader: ByteReader): LeaseId | null {
+  return reader.flag() ? readLease(reader) : null;
 }
 
 function readEncodedResult(reader: ByteReader): CommandResult {

@@ -14,7 +14,12 @@ interface Lease {
   readonly id: string | null;
   readonly ttlMs: number;
   expiresAtMs: number;
-  isRenewed: boolean;
+  /** The times of its grant and its renewals. */
+  readonly startsMs: number[];
+}
+
+function newLease(id: string | null, ttlMs: number): Lease {
+  return { id, ttlMs, expiresAtMs: Date.now() + ttlMs, startsMs: [Date.now()] };
 }
 
 interface Stored {
@@ -57,7 +62,19 @@ class History {
   async step(): Promise<void> {
     const { random } = this;
     await this.wait(tickMs * random.pick([1, 1, 70, 900, 4000]));
-    const steps = ["put", "put", "put", "put", "remove", "grant", "renew", "revoke", "backUp"] as const;
+    const steps = [
+      "put",
+      "put",
+      "put",
+      "put",
+      "remove",
+      "grant",
+      "renew",
+      "renew",
+      "renew",
+      "revoke",
+      "backUp",
+    ] as const;
     await this[random.chance(0.02) ? "compact" : random.pick(steps)]();
     this.note();
   }
@@ -80,7 +97,7 @@ class History {
     const { random } = this;
     const [key, value] = [random.pick(names), String(this.states.length)];
     const ttlMs = random.pick([2000, 60_000, 30 * 86_400_000]);
-    const own = { id: null, ttlMs, expiresAtMs: Date.now() + ttlMs, isRenewed: false };
+    const own = newLease(null, ttlMs);
     const lease = random.pick([null, own, own, ...this.leases.values()]);
     const query = lease === null ? "" : lease.id === null ? `?ttl=${ttlMs}ms` : `?lease=${lease.id}`;
     const headers = { "content-type": `text/x-${value}`, "x-raft-metadata": value };
@@ -99,14 +116,17 @@ class History {
     const [id, ttlMs] = [this.random.pick(["7", "8"]), this.random.pick([50_000, 600_000])];
     if (this.leases.has(id)) return;
     await this.client.post(`/v1/leases?id=${id}&ttl=${ttlMs}ms`);
-    this.leases.set(id, { id, ttlMs, expiresAtMs: Date.now() + ttlMs, isRenewed: false });
+    this.leases.set(id, newLease(id, ttlMs));
   }
 
   async renew(): Promise<void> {
-    const lease = this.leases.get("7");
+    const key = this.random.pick(names);
+    const lease = this.keys.get(key)?.lease ?? this.leases.get("7");
     if (lease === undefined) return;
-    await this.client.post("/v1/leases/7/keepalive");
-    Object.assign(lease, { expiresAtMs: Date.now() + lease.ttlMs, isRenewed: true });
+    const id = lease.id ?? (await this.client.get(`/v1/kv/${key}`)).headers.get("x-raft-lease");
+    expect(await this.client.post(`/v1/leases/${id}/keepalive`)).not.toHaveProperty("error");
+    lease.expiresAtMs = Date.now() + lease.ttlMs;
+    lease.startsMs.push(Date.now());
   }
 
   async revoke(): Promise<void> {
@@ -155,9 +175,11 @@ function expectState(entries: readonly Json[], { keys }: State, timeMs: number, 
     expect(["ttl_ms" in entry, "lease" in entry]).toEqual([lease !== null, typeof lease?.id === "string"]);
     if (lease === null) continue;
     expect(entry["ttl_ms"]).toBeLessThanOrEqual(lease.ttlMs);
-    expect(entry["ttl_ms"]).toBeGreaterThanOrEqual(minMs);
-    // A renewal has no revision, so the model knows only the bounds.
-    if (!lease.isRenewed) assert.equal(entry["ttl_ms"], Math.max(minMs, lease.expiresAtMs - timeMs));
+    const startMs = lease.startsMs.findLast((one) => one <= timeMs)!;
+    const leftMs = Math.max(minMs, startMs + lease.ttlMs - timeMs);
+    // A later renewal hides the earlier ones.
+    if (startMs === lease.startsMs.at(-1)) assert.equal(entry["ttl_ms"], leftMs);
+    else expect(entry["ttl_ms"]).toBeGreaterThanOrEqual(leftMs);
   }
 }
 

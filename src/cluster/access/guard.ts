@@ -107,6 +107,7 @@ export async function permitQuery(access: Access, bytes: Uint8Array, lookup: Lea
       return query.owner === access.origin.author && query.owner !== "" ? undefined : permitAllSessions(access);
     case "leaseOwner":
     case "leases":
+    case "renewals":
     case "hash":
       return permitWhole(access);
     case "status":

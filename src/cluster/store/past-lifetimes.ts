@@ -1,6 +1,6 @@
 /** Finds out which lifetimes keys had at a revision. */
 
-import { type Item, type LeaseId, type LeaseTerms, noLease, type Query } from "../../kv/model.ts";
+import { type Item, type KeyAtRevision, type LeaseId, type LeaseTerms, noLease, type Query } from "../../kv/model.ts";
 import { encodeQuery, isUnknownQuery } from "../../kv/query-codec.ts";
 import type { NodeAnswer } from "../cluster-client.ts";
 import { hasCode } from "../errors.ts";
@@ -44,17 +44,23 @@ export async function readTimeMs(ask: Ask, revision: number): Promise<number> {
  */
 export async function readLeases(ask: Ask, items: readonly Item[], revision?: number): Promise<(FoundLease | null)[]> {
   const leased = items.filter(({ lease }) => lease !== noLease);
-  const found = new Map<Item, LeaseTerms | null>();
-  for (let from = 0; from < leased.length; from += queryKeys) {
-    const part = leased.slice(from, from + queryKeys);
-    const keys = part.map(({ key, modRevision }) => ({ key, revision: revision ?? modRevision }));
-    const answer = await ask({ kind: "pastLeases", keys });
-    const leases = isUnknownQuery(answer.body) ? [] : foundIn("pastLeases", answer).leases;
-    for (const [at, item] of part.entries()) found.set(item, leases[at] ?? null);
-  }
+  const keys = leased.map(({ key, modRevision }) => ({ key, revision: revision ?? modRevision }));
+  const past = await readPastLeases(ask, keys);
+  const found = new Map(leased.map((item, at) => [item, past[at] ?? null]));
   const open = new Set(leased.flatMap((item) => (found.get(item) === null ? [item.lease] : [])));
   const present = await readPresentLeases(ask, [...open]);
   return items.map((item) => found.get(item) ?? present.get(item.lease) ?? null);
+}
+
+/** The leases that the store has kept for keys at revisions, in their order. */
+export async function readPastLeases(ask: Ask, all: readonly KeyAtRevision[]): Promise<(LeaseTerms | null)[]> {
+  const found: (LeaseTerms | null)[] = [];
+  for (let from = 0; from < all.length; from += queryKeys) {
+    const keys = all.slice(from, from + queryKeys);
+    const answer = await ask({ kind: "pastLeases", keys });
+    found.push(...(isUnknownQuery(answer.body) ? keys.map(() => null) : foundIn("pastLeases", answer).leases));
+  }
+  return found;
 }
 
 /** Whether the granted lease of an item still exists, and the caller may add a key to it. */

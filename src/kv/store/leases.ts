@@ -1,7 +1,7 @@
 /** Stores leases and their keys. */
 
 import type { Sql, SqlRow } from "../../state-machine.ts";
-import { type LeaseId, noLease } from "../model.ts";
+import { type LeaseId, noLease, type RenewedLease } from "../model.ts";
 import type { KeyIndex } from "./key-index.ts";
 import {
   bytesFromLatin1,
@@ -40,6 +40,8 @@ const firstChosenId = 2 ** 52;
 const keySlice = 512;
 /** The same for ids. They are one text, which has 2 MB at most. */
 const idSlice = 4096;
+/** How many leases one page of renewals looks at, and how many it returns. With the longest keys that is 2 MB. */
+const renewalPage = { scanned: 16_384, returned: 1024 } as const;
 /** Returns the keys in one piece, because a row for each takes much longer. */
 const keysStatement = `SELECT json_group_array(length(key)) AS lengths, CAST(group_concat(key, '') AS BLOB) AS keys
   FROM (SELECT key FROM kv_lease_keys WHERE lease = ? AND key >= ? AND key < ? ORDER BY key LIMIT ?)`;
@@ -183,6 +185,18 @@ export class Leases {
       slice = next.length;
     }
     return ids;
+  }
+
+  /** The leases that were granted or renewed after a time, among the next ones after an id. */
+  renewedSince(sinceMs: number, after: LeaseId | null): { leases: RenewedLease[]; next: LeaseId | null } {
+    const { scanned, returned } = renewalPage;
+    const slice = `SELECT ${columns} FROM kv_leases WHERE id > ? ORDER BY id LIMIT ${scanned}`;
+    const renewed = `SELECT ${columns} FROM (${slice}) WHERE expires_at_ms - ttl_ms > ? ORDER BY id LIMIT ${returned}`;
+    const rows = this.sql.exec<LeaseRow>(renewed, after ?? "", sinceMs).toArray();
+    const end = `SELECT id FROM kv_leases WHERE id > ? ORDER BY id LIMIT 1 OFFSET ${scanned - 1}`;
+    const last = rows[returned - 1] ?? this.sql.exec<{ id: string }>(end, after ?? "").toArray()[0];
+    const leases = rows.map((row) => ({ ...leaseOf(row), ownKey: row.own_key && new Uint8Array(row.own_key) }));
+    return { leases, next: last?.id ?? null };
   }
 
   /** The time at which the first lease expires. Null if there are none. */

@@ -99,6 +99,10 @@ export class Queries {
         const isGranted = this.parts.leases.find(query.id)?.ownKey === null;
         return { status: "leaseGrant", grantRevision: isGranted ? this.parts.leaseOwners.revisionOf(query.id) : null };
       }
+      case "renewals": {
+        const { meta, leases } = this.parts;
+        return { status: "renewals", appliedMs: meta.timeMs, ...leases.renewedSince(query.sinceMs, query.after) };
+      }
       case "sessions":
         return { status: "sessions", sessions: this.sessions.list(query.owner, nowMs) };
       case "leaseKeys": {

@@ -222,6 +222,7 @@ export class ReferenceStore {
           return { status: "usage", revision, ...usageOf(this.state.items, query.prefixes) };
         case "status":
         case "pastLeases":
+        case "renewals":
         case "times":
         case "hash":
         case "leaseOwner":

@@ -1,0 +1,97 @@
+/** Records the renewals of leases, which have no revision and so are not among the changes of keys. */
+
+import { decodedChunks } from "../api/body/body-stream.ts";
+import { encodeBase64Url } from "../bytes/base64.ts";
+import { ApiError } from "../cluster/errors.ts";
+import type { Ask } from "../cluster/store/past-lifetimes.ts";
+import { type Found, foundIn } from "../cluster/store/store.ts";
+import type { LeaseId, RenewedLease } from "../kv/model.ts";
+import { isUnknownQuery } from "../kv/query-codec.ts";
+import { parseJson } from "../protocol/json.ts";
+import type { Archive, Backup } from "./archive.ts";
+import type { Terms } from "./entry.ts";
+import type { Present } from "./present.ts";
+
+const renewalsFormat = 1;
+
+/** A line of an object after the first one. `name` is that of `nameOfLease`. */
+type RenewalLine = readonly [name: string, ttlMs: number, expiresAtMs: number];
+
+/** An archive knows the lease of a single key only by that key. */
+export function nameOfLease(lease: LeaseId | null, key: Uint8Array): string {
+  return lease ?? `key ${encodeBase64Url(key)}`;
+}
+
+/** The cluster time up to which a backup has all renewals. Its copy has read the leases after its last revision. */
+function renewedUntilMs({ renewals, stampMs }: Backup): number {
+  return renewals.at(-1)?.toMs ?? stampMs ?? 0;
+}
+
+/** The time up to which the bucket has lost no object with renewals. Endless if it has lost none. */
+export function renewalsIntactUntilMs({ renewals, stampMs, timeMs }: Backup): number {
+  const gap = renewals.findIndex(({ fromMs }, at) => fromMs !== (renewals[at - 1]?.toMs ?? stampMs ?? 0));
+  return gap < 0 ? Number.POSITIVE_INFINITY : (renewals[gap - 1]?.timeMs ?? timeMs);
+}
+
+/** Nodes of an earlier release return no page. */
+async function* pagesSince(ask: Ask, sinceMs: number): AsyncGenerator<Found<"renewals">, void> {
+  let after: LeaseId | null = null;
+  do {
+    const answer = await ask({ kind: "renewals", sinceMs, after });
+    if (isUnknownQuery(answer.body)) return;
+    const page: Found<"renewals"> = foundIn("renewals", answer);
+    yield page;
+    after = page.next;
+  } while (after !== null);
+}
+
+export async function hasNewRenewals(ask: Ask, backup: Backup): Promise<boolean> {
+  for await (const { leases } of pagesSince(ask, renewedUntilMs(backup))) if (leases.length > 0) return true;
+  return false;
+}
+
+/** Stores the terms of the leases that were granted or renewed since the backup, if there are any. */
+export async function recordRenewals(ask: Ask, archive: Archive, backup: Backup, present: Present): Promise<void> {
+  const fromMs = renewedUntilMs(backup);
+  const lineOf = ({ id, ownKey, ttlMs, expiresAtMs }: RenewedLease): string => {
+    const name = ownKey === null ? id : nameOfLease(null, ownKey);
+    return `${JSON.stringify([name, ttlMs, expiresAtMs + present.lagMs] satisfies RenewalLine)}\n`;
+  };
+  const { readable, writable } = new CompressionStream("gzip");
+  const [writer, compressed] = [writable.getWriter(), new Response(readable).arrayBuffer()];
+  await writer.write(encoder.encode(`${JSON.stringify({ renewals: { format: renewalsFormat } })}\n`));
+  let [count, toMs] = [0, Number.POSITIVE_INFINITY];
+  for await (const { leases, appliedMs } of pagesSince(ask, fromMs)) {
+    // A lease of the first page may be renewed after it was read, even within the millisecond of the last command.
+    toMs = Math.min(toMs, Math.max(appliedMs - 1, fromMs + 1));
+    count += leases.length;
+    if (leases.length > 0) await writer.write(encoder.encode(leases.map(lineOf).join("")));
+  }
+  await writer.close();
+  const bytes = new Uint8Array(await compressed);
+  const { revision, timeMs } = present;
+  if (count > 0) await archive.putRenewals(backup.id, bytes, { fromMs, toMs, revision, timeMs });
+}
+
+const encoder = new TextEncoder();
+
+/** Yields the name and the terms of each lease. Throws an `ApiError` if the object is gone or damaged. */
+export async function* readRenewals(archive: Archive, name: string): AsyncGenerator<[string, Terms], void> {
+  const damaged = `The object ${name} is damaged.`;
+  let [rest, format] = ["", 0];
+  for await (const chunk of decodedChunks(await archive.body(name), false, damaged)) {
+    const lines = (rest + chunk).split("\n");
+    rest = lines.pop() ?? "";
+    for (const line of lines) {
+      const json = parseJson(encoder.encode(line));
+      if (format === renewalsFormat && Array.isArray(json)) {
+        const [lease, ttlMs, expiresAtMs] = json as unknown as RenewalLine;
+        yield [lease, { ttlMs, expiresAtMs }];
+        continue;
+      }
+      format = (json as { readonly renewals?: { readonly format?: number } } | null | undefined)?.renewals?.format ?? 0;
+      if (format !== renewalsFormat) throw new ApiError("invalid_body", damaged);
+    }
+  }
+  if (rest !== "" || format !== renewalsFormat) throw new ApiError("invalid_body", damaged);
+}
