@@ -39,7 +39,7 @@ export interface ImportOptions {
   readonly signal: AbortSignal;
   /** Called before each call to the leader that writes keys. */
   readonly prepare?: () => Promise<void>;
-  /** Called if the group or a quota is full. Returns whether it has deleted keys. */
+  /** Called if the group or a quota is full. Returns whether it has freed space. */
   readonly makeRoom?: () => Promise<boolean>;
   /** Called with the entries of each call to the leader, after they are written or found to be. */
   readonly settled?: (entries: readonly Entry[], areRemembered: boolean) => Promise<void>;

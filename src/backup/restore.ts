@@ -4,13 +4,14 @@ import { ApiError } from "../cluster/errors.ts";
 import type { Position } from "../cluster/routing/node-call.ts";
 import type { StoreClient } from "../cluster/store/store.ts";
 import { maxGetKeys } from "../kv/limits.ts";
-import type { Item, TxnOperation } from "../kv/model.ts";
+import type { Item, LeaseId, TxnOperation } from "../kv/model.ts";
 import { deleteOperation, oneKey, single } from "../kv/operations.ts";
-import { latin1FromBytes } from "../kv/store/key-text.ts";
+import { type KeyText, latin1FromBytes } from "../kv/store/key-text.ts";
 import { emptyTxn, type IdempotencyKey } from "../cluster/store/idempotency.ts";
 import type { Archive, Restored } from "./archive.ts";
 import type { BackupState, Selection } from "./backup-state.ts";
 import { Comparison, type Expected } from "./comparison.ts";
+import type { Entry } from "./entry.ts";
 import { pagesOf } from "./export.ts";
 import { type ImportCounts, Importer, requireClient } from "./import.ts";
 
@@ -63,7 +64,7 @@ export class Restore {
     this.importer = new Importer(store.cluster, store.target, {
       ...options,
       mayRepeat: options.name !== null,
-      ...(options.exact && { makeRoom: () => this.deleteEnlarged() }),
+      ...(options.exact && { makeRoom: () => this.shrinkGrown() }),
     });
   }
 
@@ -96,7 +97,7 @@ export class Restore {
     this.targetRevision = begun.targetRevision;
     Object.assign(importer.counts, begun.counts);
     // The keys that will be deleted may have filled the group.
-    if (options.exact) importer.counts.deleted += await this.deleteWhere(([expected]) => expected === null);
+    if (options.exact) importer.counts.deleted += await this.deleteExtra();
     await this.write(begun);
     const comparison = new Comparison(begun.startMs);
     let extra = 0;
@@ -134,7 +135,7 @@ export class Restore {
   /** Walks through the keys of the group and those of the copy, which are both in order. */
   private async *pairs(): AsyncGenerator<readonly Pair[], void> {
     const { state } = this;
-    const { only, prefix, system, signal } = this.options;
+    const { prefix, system, signal } = this.options;
     const unchanged = state.unchanged();
     let { value: next } = await unchanged.next();
     const seen = new Set<object>();
@@ -143,7 +144,7 @@ export class Restore {
       const pairs: Pair[] = [];
       for (const item of items) {
         if (system?.spares(item.key) === true) continue;
-        const key = latin1FromBytes(only) + latin1FromBytes(item.key.subarray(prefix.length));
+        const key = this.savedKey(item);
         for (; next !== undefined && next[0] < key; { value: next } = await unchanged.next()) yield [[next[1], null]];
         const changed = state.changed.get(key);
         if (next?.[0] === key) {
@@ -161,18 +162,44 @@ export class Restore {
     for (const changed of state.changed.values()) if (!seen.has(changed)) yield [[changed, null]];
   }
 
-  /** A full group refuses even a put that shortens a value. So the keys that have grown go first, and are then created again. */
-  private async deleteEnlarged(): Promise<boolean> {
-    const hasGrown = ([expected, item]: Pair): boolean =>
-      expected !== null && item !== null && item.valueBytes > expected.valueBytes && expected.leftMs !== 0;
-    return (await this.deleteWhere(hasGrown)) > 0;
+  /**
+   * A full group accepts puts that free more than they add. So the keys that have grown are written first. They are never
+   * deleted, because the group may have no room to create them again. Returns whether there were any.
+   */
+  private async shrinkGrown(): Promise<boolean> {
+    const { state, store, options } = this;
+    const grown = new Map<KeyText, LeaseId>();
+    for await (const pairs of this.pairs()) {
+      for (const [expected, item] of pairs) {
+        if (expected === null || item === null || item.modRevision > this.targetRevision) continue;
+        if (item.valueBytes > expected.valueBytes) grown.set(this.savedKey(item), item.lease);
+      }
+    }
+    // A full group grants no lease.
+    const isGrown = ({ key, value, lifetime }: Entry): boolean => {
+      const lease = grown.get(latin1FromBytes(key));
+      return value !== null && lease !== undefined && (lifetime?.lease ?? lease) === lease;
+    };
+    const once = { key: crypto.randomUUID(), session: "" };
+    const importer = new Importer(store.cluster, store.target, { ...options, once, mayRepeat: false });
+    for (const object of grown.size === 0 ? [] : state.objects) {
+      for await (const entries of state.entriesOf(object)) await importer.add(entries.filter(isGrown));
+    }
+    await importer.flush();
+    return importer.counts.replaced > 0;
   }
 
-  /** Returns how many keys it has deleted. */
-  private async deleteWhere(isUnwanted: (pair: Pair) => boolean): Promise<number> {
+  /** The name that a key of the group has in the state. */
+  private savedKey({ key }: Item): KeyText {
+    const { only, prefix } = this.options;
+    return latin1FromBytes(only) + latin1FromBytes(key.subarray(prefix.length));
+  }
+
+  /** Deletes the keys that the state does not have. Returns their number. */
+  private async deleteExtra(): Promise<number> {
     let deleted = 0;
     for await (const pairs of this.pairs()) {
-      const items = pairs.filter(isUnwanted).flatMap(([, item]) => item ?? []);
+      const items = pairs.flatMap(([expected, item]) => (expected === null ? item : []));
       const unwanted = items.filter(({ modRevision }) => modRevision <= this.targetRevision);
       if (unwanted.length === 0) continue;
       await this.check();

@@ -322,3 +322,15 @@ test.each([
   expect(await worker.call("POST", `restore?into=filled-${prefix}&exact=true`)).toMatchObject({ verified: true });
   expect(await worker.contentOf(`filled-${prefix}`)).toBe(content);
 });
+
+test("a rollback that a full group refuses leaves each key in one of its two states", async () => {
+  const worker = new BackupWorker("still-full");
+  await worker.call("PUT", "groups/still-full", JSON.stringify({ max_bytes: 3_000_000 }));
+  await worker.fetch("PUT", "kv/a/x", "old");
+  await worker.call("POST", "backups");
+  await worker.fetch("PUT", "kv/a/x", "newer");
+  for (let at = 0; at < 4; at += 1) await worker.fetch("PUT", `kv/b/${at}`, "x".repeat(300_000));
+  await worker.call("PUT", "groups/still-full", JSON.stringify({ max_bytes: 1_048_576 }));
+  expect((await worker.fetch("POST", "restore?into=still-full&only=a/&exact=true")).status).toBe(507);
+  expect(await (await worker.fetch("GET", "kv/a/x")).text()).toBe("newer");
+});

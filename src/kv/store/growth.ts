@@ -31,11 +31,13 @@ interface Forecast {
   readonly deletionBytes: number;
   /** At least what a compaction frees after its deletions. */
   readonly freedBytes: number;
+  /** The values that its puts replace. */
+  readonly replacedBytes: number;
   /** The row of its idempotency key and result. */
   readonly rememberedBytes: number;
 }
 
-const nothing: Forecast = { putBytes: 0, deletionBytes: 0, freedBytes: 0, rememberedBytes: 0 };
+const nothing: Forecast = { putBytes: 0, deletionBytes: 0, freedBytes: 0, replacedBytes: 0, rememberedBytes: 0 };
 
 /** A lease or a session, and its entry in an index. */
 const leaseBytes = 200;
@@ -114,7 +116,8 @@ export class Growth {
 
   /**
    * Whether a full store refuses a command: it puts a key, grants a lease, or has a large result to remember. A deletion
-   * adds a row as well, but compaction then frees more than that. A nearly full store accepts only commands that free space.
+   * adds a row as well, but compaction then frees more than that. So it does after a put that shortens a value enough. A nearly
+   * full store accepts only commands that free space.
    */
   grows(
     command: Command,
@@ -124,7 +127,11 @@ export class Growth {
     // A client may need a session to delete safely, but thousands would fill the last tenth of a small store.
     if (command.body.kind === "sessionOpen") return isNearlyFull;
     const forecast = this.forecast(command, maxResultBytes, undefined);
-    if (forecast.putBytes > 0) return openBytes + forecast.putBytes >= this.reclaimableBytes();
+    if (forecast.putBytes > 0) {
+      if (openBytes + forecast.putBytes < this.reclaimableBytes()) return false;
+      const shrinks = forecast.putBytes + forecast.deletionBytes + forecast.rememberedBytes < forecast.replacedBytes;
+      return !shrinks || (isNearlyFull && this.isCompactable());
+    }
     if (forecast.rememberedBytes > forecast.freedBytes + (isNearlyFull ? 0 : smallResultBytes)) return true;
     return isNearlyFull && forecast.deletionBytes > 0 && this.isCompactable();
   }
@@ -166,19 +173,20 @@ export class Growth {
   }
 
   private forecastWrites(effects: TxnPlan["effects"]): Forecast {
-    let { putBytes, deletionBytes, freedBytes } = nothing;
+    let { putBytes, deletionBytes, freedBytes, replacedBytes } = nothing;
     for (const effect of effects) {
       if (effect.kind === "put") {
         const { key, content, lease, before } = effect.put;
         const indexes = Number(!exists(before)) + Number(lease.id !== noLease);
         putBytes += bytesOfPut(key.length, content, indexes);
+        replacedBytes += exists(before) ? before.valueBytes : 0;
         continue;
       }
       const deletion = deletionOf(statesOf(this.parts.index, effect.operation), effect.deleted);
       deletionBytes += deletion.deletionBytes;
       freedBytes += deletion.freedBytes;
     }
-    return { ...nothing, putBytes, deletionBytes, freedBytes };
+    return { ...nothing, putBytes, deletionBytes, freedBytes, replacedBytes };
   }
 
   /** Whether the leader can compact more without another revision. */

@@ -101,6 +101,14 @@ test("puts and new leases enlarge the store, everything else does not", () => {
   expect(store.machine.grows(bytes("?"))).toBe(false);
 });
 
+test("a put that frees more than it adds does not enlarge the store", () => {
+  const store = new Store();
+  const sized = (length: number): Operation => putOperation({ key: bytes("a"), value: new Uint8Array(length) });
+  store.run(txn(sized(1000)));
+  expect([10, 998, 1000].map((length) => store.grows(txn(sized(length))))).toEqual([false, true, true]);
+  expect(store.grows(txn(sized(10), putOperation({ key: bytes("b"), value: new Uint8Array(1000) })))).toBe(true);
+});
+
 test("the branch counts that the present state selects, nested ones too", () => {
   const store = new Store();
   store.run(txn(put("a")));
