@@ -8,7 +8,7 @@ import { idempotencyOf } from "../api/headers.ts";
 import type { Parameters } from "../api/parameters.ts";
 import { parseMomentMs } from "../api/parse.ts";
 import { jsonResponse } from "../api/respond.ts";
-import { ApiError } from "../cluster/errors.ts";
+import { ApiError, groupDeleted } from "../cluster/errors.ts";
 import { directoryPrefix } from "../cluster/groups/directory.ts";
 import type { GroupRegistrar } from "../cluster/groups/registrar.ts";
 import { type IdempotencyKey, nameOfWrite } from "../cluster/store/idempotency.ts";
@@ -60,8 +60,9 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   const source = new StoreClient(cluster, { ...target, timeoutMs: Math.min(target.timeoutMs, sourceTimeoutMs) });
   const { dryRun } = chosen;
   const name = given === null || dryRun ? null : await nameOfRestore(store, archive, parameters, given);
-  // An earlier release has divided a restore into other commands, so they must have other keys.
-  const once = { key: `restore ${await nameOfWrite(given ?? { key: crypto.randomUUID(), session: "" })}` };
+  // With the keys of another restore, its commands would be refused after `exact` has deleted keys.
+  const once = { key: `restore ${name ?? crypto.randomUUID()}` };
+  if (into === target.group && !archive.isFormer) await requireOwnGroup(store, archive);
   const system = SystemRestore.of(store, chosen.prefix.join() !== chosen.only.join());
   const end = new AbortController();
   const signal = AbortSignal.any([request.signal, end.signal]);
@@ -114,6 +115,12 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
     undefined,
     disconnectCheckMs,
   );
+}
+
+/** From the first answer of a group on, the writes of a request can't reach a successor. This covers the time before. */
+async function requireOwnGroup(store: StoreClient, archive: Archive): Promise<void> {
+  await store.query("status", { kind: "status" });
+  if ((await readEpoch(store.cluster, store.target)) !== archive.epoch) throw groupDeleted();
 }
 
 function optionsOf(parameters: Parameters): Omit<RestoreOptions, "once" | "name" | "system" | "signal"> {
@@ -186,15 +193,16 @@ async function requireMoment(
     const present = isInPlace
       ? await readPresent(patient.cluster, patient.target)
       : await unlessLost(readPresent(source.cluster, source.target));
+    let isUnchanged = false;
     if (present !== null) {
       const isRecorded = await catchUp(patient, archive, newest, present);
       const { revision } = lastOf(newest);
       if (timeMs !== undefined) timeMs = Math.min(timeMs, present.timeMs);
-      if (isRecorded && present.revision === revision && timeMs !== undefined) {
-        return { backup: newest, revision, timeMs };
-      }
+      isUnchanged = isRecorded && present.revision === revision;
     }
     backups = await list();
+    const backup = isUnchanged ? backups.find(({ id }) => id === newest.id) : undefined;
+    if (backup !== undefined && timeMs !== undefined) return { backup, revision: lastOf(newest).revision, timeMs };
   }
   const moment = await findMoment(archive, backups, wanted);
   if (moment !== null) {

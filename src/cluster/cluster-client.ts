@@ -9,6 +9,7 @@ import {
   type ReadBounds,
 } from "../protocol/calls.ts";
 import { encodeJson } from "../protocol/json.ts";
+import { epochOf } from "../protocol/membership.ts";
 import { endsAtHeader, limitedMark } from "../protocol/stream.ts";
 import { Deadline } from "../support/time.ts";
 import { encodeLimitedStream } from "./access/access-codec.ts";
@@ -17,7 +18,7 @@ import { permitCommands, permitQuery, permitWatch, permitWhole, scopedName } fro
 import { LeaseLookup } from "./access/lease-lookup.ts";
 import { ApiError, notUnderstood, sentenceOf } from "./errors.ts";
 import { KnownGroups } from "./groups/known-groups.ts";
-import { askForLeader, Attempts, type LeaderCall, LeaderSearch } from "./routing/leader-search.ts";
+import { askForLeader, Attempts, isProposal, type LeaderCall, LeaderSearch } from "./routing/leader-search.ts";
 import {
   type CallResult,
   type GroupStatus,
@@ -38,7 +39,7 @@ import {
   sendLines,
   sendWithOrigin,
 } from "./routing/proposals.ts";
-import { handlingOf } from "./routing/refusals.ts";
+import { failureMessages, handlingOf } from "./routing/refusals.ts";
 import { AuthorizedStream } from "./streams/authorized-stream.ts";
 import { type Opened, type Opening, openNodeSocket, openNodeStream } from "./streams/node-stream.ts";
 import {
@@ -343,16 +344,34 @@ export class ClusterClient {
     send = (leader: MemberSpecification, attempt: NodeCall): Promise<CallResult> => this.nodes.call(leader, attempt),
   ): Promise<NodeAnswer> {
     const search = new LeaderSearch(this.nodes, target, call);
+    const generations = target.writes?.generations;
     search.refuseDuringOverload();
     for (;;) {
       const leader = this.nodes.knownLeader(target) ?? (await search.discover());
-      if (leader !== undefined) {
+      const known = isProposal(call.path) ? generations?.get(target.group) : undefined;
+      if (known !== undefined && known < (this.lastPosition(target.group)?.generation ?? 0)) {
+        await this.refuseSuccessor(target, search, known);
+      } else if (leader !== undefined) {
         const sent = send(leader, search.nextCall("linearizable"));
         const answer = search.takeResult(leader.id, await (target.writes?.track(call.path, sent) ?? sent));
-        if (answer !== undefined) return answer;
+        if (answer !== undefined) {
+          if (generations?.has(target.group) === false) generations.set(target.group, answer.position.generation);
+          return answer;
+        }
       }
       await search.next(this.nodes.view(target).leader !== null);
     }
+  }
+
+  /**
+   * Ends a request of several steps whose group was deleted and created again. After a recovery it continues. The epoch of a
+   * successor is above all generations of the deleted group.
+   */
+  private async refuseSuccessor(target: Target, search: LeaderSearch, generation: number): Promise<void> {
+    if (search.remainingMs <= 0) throw search.exhausted();
+    const { status, position } = await this.leaderStatus({ ...target, timeoutMs: search.remainingMs });
+    if (epochOf(status.groupId) > generation) throw search.error("group_deleted", failureMessages.group_deleted);
+    target.writes?.generations.set(target.group, position.generation);
   }
 
   private confirmLeader(target: Target, timeoutMs: number): Promise<NodeAnswer> {

@@ -2,8 +2,10 @@
 
 import { reset } from "cloudflare:test";
 import { env } from "cloudflare:workers";
-import { afterEach, expect, test } from "vitest";
+import { afterEach, expect, test, vi } from "vitest";
 import { createApp } from "../../src/app.ts";
+import { ClusterClient } from "../../src/cluster/cluster-client.ts";
+import { TokenStore } from "../../src/cluster/tokens/token-store.ts";
 import type { Env } from "../../src/env.ts";
 import { crashes } from "../../src/node/capacity/crash-history.ts";
 import { ApiClient } from "./api-client.ts";
@@ -11,6 +13,7 @@ import { faults } from "./faults.ts";
 import { TestGroup } from "./test-group.ts";
 
 afterEach(async () => {
+  vi.restoreAllMocks();
   faults.clear();
   await reset();
 });
@@ -58,6 +61,47 @@ test("an isolate that knew a moved group finds the new group of the same name", 
   expect(await read(client, "old")).toBe("200 1");
   expect([await remove(group), await administer(group, "PUT", "recreate=true&timeout=20s")]).toEqual([200, 200]);
   expect([await client.put("new", "1"), await read(client, "new")]).toEqual([201, "200 1"]);
+});
+
+test("a creation that a deletion overtakes is refused, because tokens still name the group", async () => {
+  const group = new TestGroup();
+  await new ApiClient(group).put("old", "1");
+  const removal = vi.spyOn(TokenStore.prototype, "removeGroup");
+  removal.mockImplementationOnce(async () => {
+    // As a deletion that has not reached all nodes, it leaves the tokens alone.
+    removal.mockResolvedValueOnce(null);
+    await remove(group);
+    return null;
+  });
+  expect(await administer(group, "PUT", "recreate=true")).toBe(410);
+});
+
+test.each<[string, "propose" | "proposeLines", (name: string, revision: unknown) => [string, string?]]>([
+  ["a restore", "proposeLines", (name) => [`restore?into=${name}`]],
+  [
+    "an import",
+    "proposeLines",
+    () => ["import", '{"export":{"format":1,"group":"a","revision":1}}\n{"key":"a","value":"1"}\n'],
+  ],
+  ["a copy", "propose", () => ["copy", '{"key":"a","to":"b"}']],
+  ["a revert", "propose", (_, revision) => [`kv/a?revert=${String(revision)}`]],
+])("%s does not go on in the successor of its group", async (_, method, requestOf) => {
+  const group = new TestGroup();
+  const client = new ApiClient(group);
+  const { revision } = (await client.call("PUT", "kv/a", "1")).body;
+  await client.call("POST", "backups");
+  await client.put("a", "2");
+  const write = ClusterClient.prototype[method] as (...call: unknown[]) => Promise<never>;
+  const spy = vi.spyOn(ClusterClient.prototype, method).mockImplementation(async function (
+    this: unknown,
+    ...call: unknown[]
+  ) {
+    spy.mockRestore();
+    expect([await remove(group), await administer(group, "PUT", "recreate=true")]).toEqual([200, 200]);
+    return await write.apply(this, call);
+  });
+  expect(await client.call("POST", ...requestOf(group.name, revision))).toMatchObject({ status: 410 });
+  expect((await client.call("GET", "kv")).body).toMatchObject({ items: [] });
 });
 
 test("the nodes of a new group do not inherit the pauses of the deleted one", async () => {

@@ -97,10 +97,10 @@ function successorOf(
 ): GroupEntry["present"] {
   // Times, so that nothing is used twice even if the directory was lost, or no node reported its numbers.
   const nowMs = Date.now();
-  const epoch = Math.max(lastEpoch + 1, Math.floor(nowMs / 1000));
+  const epoch = Math.max(lastEpoch + 1, generation + 1, Math.floor(nowMs / 1000));
   const reachedMs = Math.floor(lastIndex / numbersPerMs);
   const founding = {
-    generation: Math.max(generation + 1, epoch),
+    generation: epoch,
     startMs: nowMs > reachedMs ? nowMs : reachedMs + skippedMs,
     voters: idsOf(members, "voter"),
     learners: idsOf(members, "learner"),

@@ -228,8 +228,9 @@ export class LeaderSearch {
     const timeoutMs = this.attemptMs;
     if (timeoutMs <= 0) throw this.exhausted();
     const call = { ...nodeCall(this.target, path, body, timeoutMs, consistency), areLines, bounds };
-    // An attempt needs no number if late ones are harmless, or if it is the only one.
-    if (!repeatable || (path !== internalPath.propose && path !== internalPath.proposeAll)) return call;
+    // An attempt needs no number if late ones are harmless, or if it is the only one and continues no earlier step.
+    const isOnly = !repeatable && this.target.writes?.generations.has(this.target.group) !== true;
+    if (isOnly || !isProposal(path)) return call;
     const { term = 0, index = 0 } = this.view.position ?? {};
     // The node that refused last may have returned a later index than a node that served another request since.
     const seenIndex = Math.max(Number(index), Number(this.position?.index ?? 0));
@@ -382,6 +383,10 @@ export function askForLeader(
       void nodes.call(member, call).then((attempt) => heard(attempt, member));
     }
   });
+}
+
+export function isProposal(path: LeaderCall["path"]): boolean {
+  return path === internalPath.propose || path === internalPath.proposeAll;
 }
 
 /** A leader limits its reads and its writes separately. */

@@ -27,6 +27,8 @@ const readingPaths: ReadonlySet<Path> = new Set([
  * proves that it had no effect. So no step of a request has to know what the earlier ones did.
  */
 export class SentWrites {
+  /** For each group that has answered the request, its generation. Later writes must not reach a successor of that group. */
+  readonly generations = new Map<string, number>();
   private underWay = 0;
   private hadEffect = false;
   /** Most requests have one write and succeed, so the last result is decoded only on demand. */

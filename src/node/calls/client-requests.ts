@@ -30,6 +30,7 @@ export const maxCommandBytes = 1_800_000;
 
 const commandTooLarge = refusal("too_large", `A command can have at most ${maxCommandBytes} bytes.`);
 const leadsLaterTerm = refusal("superseded", "this node leads in a later term; it did not propose the command");
+const succeedsDeleted = refusal("superseded", "the attempt was meant for a deleted group of this name");
 
 /**
  * A write passes these gates in this order: the node's membership, the caller's rate, the order of its attempts, and its size.
@@ -62,6 +63,8 @@ export class ClientRequests {
     const { leadership, term } = driver.raft;
     if (leadership === null || term < attempt.term) return notLeader;
     if (term > attempt.term) return leadsLaterTerm;
+    // Terms begin anew in the successor of a deleted group, but indexes do not.
+    if (attempt.seenIndex < this.host.membership.startIndex) return succeedsDeleted;
     const taken = this.attempts.get(leadership) ?? new LateAttempts();
     this.attempts.set(leadership, taken);
     const { log } = driver.raft;
