@@ -33,6 +33,7 @@ import { txnRoutes } from "./api/routes/txn.ts";
 import { watchRoutes } from "./api/routes/watch.ts";
 
 export { finishDeletions } from "./cluster/groups/deletion.ts";
+export { registerUnlisted } from "./cluster/groups/registrar.ts";
 
 /** Create one app per isolate, because it remembers the leaders and positions of groups. */
 export function createApp(): Hono<ApiEnvironment> {
@@ -105,9 +106,9 @@ export function createApp(): Hono<ApiEnvironment> {
 const misplaced =
   "The API's paths begin with /v1/. To serve it below another path, use hono's mount(), which removes that path.";
 
-/** Whether a path is one of a named group, and not about the group as a whole. */
+/** Whether a path is one of a group, and not about the group as a whole. */
 function isOfGroup(path: string): boolean {
-  return path.startsWith("/v1/groups/") && splitPath(path).rest !== "";
+  return path.startsWith("/v1/") && splitPath(path).rest !== "";
 }
 
 /** Only keys have an ETag. */

@@ -11,6 +11,7 @@ export interface AccessLine {
     | "users_changed"
     | "claim_ignored"
     | "administered"
+    | "group_not_listed"
     | "internal_error";
   readonly [field: string]: string | number | null;
 }

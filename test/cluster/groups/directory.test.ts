@@ -3,7 +3,8 @@
 import { describe, expect, test, vi } from "vitest";
 import { ClusterClient } from "../../../src/cluster/cluster-client.ts";
 import { GroupDirectory } from "../../../src/cluster/groups/directory.ts";
-import { GroupRegistrar } from "../../../src/cluster/groups/registrar.ts";
+import { GroupRegistrar, registerUnlisted } from "../../../src/cluster/groups/registrar.ts";
+import { fakeBucket } from "../../backup/fake-bucket.ts";
 import { FakeNamespace } from "../fake-namespace.ts";
 import { TestWorker } from "../test-worker.ts";
 import { patience } from "../../support/patience.ts";
@@ -98,6 +99,25 @@ describe("the registrar", () => {
     use("first");
     later.mockRestore();
     await Promise.all(work);
+    expect(await world.pages(10)).toEqual([["default", "first", "second"]]);
+  });
+
+  test.each(["a request to another group", "a trigger"])("leaves a failed group to %s", async (later) => {
+    const world = new World();
+    const env = world.nodes.env({ RAFT_BACKUPS: fakeBucket() });
+    const registrar = new GroupRegistrar(world.cluster);
+    const work: Promise<unknown>[] = [];
+    const failing = vi.spyOn(GroupDirectory.prototype, "register").mockRejectedValue(new Error("no leader"));
+    for (const group of ["first", "second"]) {
+      registrar.used(group, env, (promise) => void work.push(promise));
+      await Promise.all(work);
+    }
+    failing.mockRestore();
+    const clock = vi.spyOn(Date, "now").mockReturnValue(Date.now() + 30_000);
+    if (later === "a trigger") work.push(registerUnlisted(env));
+    else registrar.used("default", env, (promise) => void work.push(promise));
+    await Promise.all(work);
+    clock.mockRestore();
     expect(await world.pages(10)).toEqual([["default", "first", "second"]]);
   });
 
