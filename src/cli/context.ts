@@ -103,6 +103,12 @@ export function spanOf(
   return end === undefined ? { key: toKey(key, notation) } : { start, end: toBytes(end, notation) };
 }
 
+/** A zero byte is the first key. For etcd it is also the end of all keys. */
+export function mayBeAllKeys({ all, start, end }: Span): boolean {
+  const isZero = (key: Span["start"]): boolean => key === "\0" || (key instanceof Uint8Array && key.join() === "0");
+  return all === true || (isZero(start) && (end === undefined || isZero(end)));
+}
+
 /**
  * Prints the result of a command that overwrites or deletes, and names the group. Scripts read the lines of standard
  * output, so the name is not among them.

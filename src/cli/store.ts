@@ -114,6 +114,9 @@ export interface ClusterStatus {
   readonly response: unknown;
 }
 
+/** Called with a sentence if a part of a key is lost. */
+export type Warn = (sentence: string) => void;
+
 export interface Store {
   /** Throws if no leader serves, or if the token is wrong. */
   check(): Promise<void>;
@@ -127,14 +130,14 @@ export interface Store {
   /** Makes writes in one request. Each of them can fail alone. */
   writeMany(operations: readonly Operation[]): Promise<readonly (OperationResult | RaftError)[]>;
   /** The keys with a prefix at one revision, with their lifetimes. */
-  copies(prefix: string, revision?: number): AsyncIterable<Copy>;
+  copies(prefix: string, revision: number | undefined, warn: Warn): AsyncIterable<Copy>;
   follow(span: Span, options: FollowOptions): AsyncIterable<Change>;
   /** The retained changes of a key, oldest first. */
   history(key: Uint8Array): Promise<readonly PastChange[]>;
   /** Restores a key to its state at a revision, at which it must exist. Returns the revision of that write. */
-  revert(key: Uint8Array, revision: number, conditions: Conditions): Promise<number>;
+  revert(key: Uint8Array, revision: number, conditions: Conditions, warn: Warn): Promise<number>;
   /** Creates a deleted key again with its lifetime, unless the name is taken. */
-  putBack(entry: Entry): Promise<void>;
+  putBack(entry: Entry, warn: Warn): Promise<void>;
   copy(verb: "copy" | "move", from: CopySource, to: Uint8Array, options: CopyOptions): Promise<CopyResult>;
   compact(revision: number): Promise<void>;
   grantLease(ttlMs: number, id?: string): Promise<LeaseState>;

@@ -114,6 +114,47 @@ describe("a restore from the bucket", () => {
   });
 });
 
+test.each(["dump", "<(cat dump)"])("a restore of %s that a signal ends says how to go on", async (path) => {
+  const asked = Promise.withResolvers<IncomingMessage>();
+  const server = createServer((request, response) => {
+    if (!request.url!.includes("dry_run")) asked.resolve(request);
+    else request.resume().on("end", () => response.setHeader("content-type", "application/json").end(checked));
+  });
+  const checked = JSON.stringify({ format: "lines", keys: 1, created: 1, replaced: 0, skipped: 0, expired: 0 });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void server.close());
+  writeFileSync(join(folder, "dump"), '{"key":"a","value":"1"}');
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const { child, result } = raftctl.start(`RAFT_URL=${url} exec raftctl restore ${path}`);
+  const { headers } = await asked.promise;
+  child.kill("SIGTERM");
+  expect((await result).errors).toContain(`--continue ${String(headers["idempotency-key"])}`);
+});
+
+test.concurrent.each([
+  ["del --hex 00 --from-key", ""],
+  ["--etcd del --hex 00 00 --range", ""],
+  ["txn", '{"then":[{"delete":{"all":true}}]}'],
+  ["txn", '{"else":[{"txn":{"then":[{"delete":{"start":"AA==","end":null,"key_encoding":"base64"}}]}}]}'],
+])("%s %s asks before it deletes all keys", async (command, input) => {
+  const { code, errors } = await raftctl.run(`raftctl --group spared ${command}`, input);
+  expect([code, errors]).toEqual([2, expect.stringContaining("all keys")]);
+});
+
+test("a revert with etcd's API joins the earlier lease, and says what is lost", async () => {
+  const { id: lease } = await raft.grantLease(600_000);
+  await Promise.all([raft.put("undone/shared", "1", { lease }), raft.put("undone/own", "1", { ttlMs: 600_000 })]);
+  await raft.deleteMany({ prefix: "undone/" });
+  const [shared, own] = await Promise.all(
+    ["shared", "own"].map((key) => raftctl.run(`raftctl --etcd revert undone/${key}`)),
+  );
+  expect(await raft.get("undone/shared")).toMatchObject({ lease });
+  expect([shared?.errors, own?.errors]).toEqual([
+    expect.stringContaining("metadata"),
+    expect.stringContaining("will not expire"),
+  ]);
+});
+
 test("an empty backup replaces a file with keys only on request", async () => {
   await raft.put("kept/1", "1");
   await raftctl.run("raftctl backup kept.ndjson --prefix kept/");
@@ -198,14 +239,15 @@ describe.skipIf(process.platform !== "linux")("an output that fills up", () => {
     expect(await raft.getText("fill")).toBe(value);
   });
 
-  test("makes take with etcd's API put its key back on its lease, or say where the value is", async () => {
+  test("makes take with etcd's API put its key back on its lease, or say that this has ended", async () => {
     const { id: lease } = await raft.grantLease(600_000);
     await raft.put("fill/leased", value, { lease });
     expect((await limited("--etcd take fill/leased")).code).toBe(7);
     expect(await raft.get("fill/leased")).toMatchObject({ lease, valueBytes: value.length });
     // The lease of a `ttl` ends with its key.
-    const { revision } = await raft.put("fill/own", value, { ttlMs: 600_000 });
-    expect((await limited("--etcd take fill/own")).errors).toContain(`its value at revision ${revision}`);
+    await raft.put("fill/own", value, { ttlMs: 600_000 });
+    expect((await limited("--etcd take fill/own")).errors).toContain("will not expire");
+    expect(await raft.getText("fill/own")).toBe(value);
   });
 });
 

@@ -181,14 +181,26 @@ function restoreFromBucket(flags: RestoreFlags, { connection, output }: Context)
     former,
     allow_empty: flags.allowEmpty,
   };
+  return interruptible(flags, output, (id, signal) => {
+    const mode = flags.dryRun === true ? { dry_run: true } : { idempotencyKey: id };
+    const request = connection.administer((admin) => admin.restore({ ...options, ...mode, signal }));
+    return showElapsed("restoring", request);
+  });
+}
+
+/** A signal ends the request, and the user is told how to resume it. */
+function interruptible(
+  { dryRun }: RestoreFlags,
+  output: Context["output"],
+  request: (id: string, signal: AbortSignal) => Promise<ImportResult>,
+): Send {
   const signal = untilInterrupted();
   return async (id) => {
-    const mode = flags.dryRun === true ? { dry_run: true } : { idempotencyKey: id };
     try {
-      const request = connection.administer((admin) => admin.restore({ ...options, ...mode, signal }));
-      return await showElapsed("restoring", request);
+      signal.throwIfAborted();
+      return await request(id, signal);
     } catch (error) {
-      if (signal.aborted && flags.dryRun !== true) output.note(incomplete(id), "red");
+      if (signal.aborted && dryRun !== true) output.note(incomplete(id), "red");
       signal.throwIfAborted();
       throw error;
     }
@@ -200,7 +212,9 @@ async function restoreFromFile(path: string, flags: RestoreFlags, context: Conte
   const options = { ...importOptionsOf(flags), accept_loss: flags.acceptLoss };
   const plan = await send(path, "checked", { ...options, dry_run: true }, context);
   if (flags.dryRun === true) return async () => plan;
-  return (id) => send(path, "restored", { ...options, idempotencyKey: id }, context);
+  return interruptible(flags, context.output, (id, signal) =>
+    send(path, "restored", { ...options, idempotencyKey: id, signal }, context),
+  );
 }
 
 function incomplete(id: string): string {

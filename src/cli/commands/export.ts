@@ -55,7 +55,7 @@ async function exportTo(
     const progress = new Progress("exported", total);
     async function* chunks(): AsyncGenerator<string, void> {
       yield writer.start;
-      for await (const copy of source.copies(prefix, revision)) {
+      for await (const copy of source.copies(prefix, revision, (sentence) => output.note(sentence, "yellow"))) {
         if (copy.isRounded === true) {
           const sentence = `The metadata of ${show(copy.keyBytes, "text")} has a number beyond 2^53.`;
           throw new CliError(sentence, exitCode.refused, "`raftctl backup` keeps its digits.");

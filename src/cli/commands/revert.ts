@@ -5,7 +5,7 @@ import type { Entry } from "../../client/index.ts";
 import { toKey } from "../bytes.ts";
 import { contextOf, parseCount, reportChange } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
-import type { Store } from "../store.ts";
+import type { Store, Warn } from "../store.ts";
 
 export function addRevertCommand(program: Command): void {
   const revert = program
@@ -15,10 +15,10 @@ export function addRevertCommand(program: Command): void {
     .argument("[revision]", "default: before its last change", parseCount)
     .action(async (name: string, revision: number | undefined) => {
       const context = contextOf(revert);
-      const { connection, notation } = context;
+      const { connection, output, notation } = context;
       const key = toKey(name, notation);
       await connection.run(async (store) => {
-        const written = await revertKey(store, key, revision);
+        const written = await revertKey(store, key, revision, (sentence) => output.note(sentence, "yellow"));
         await reportChange(
           context,
           written,
@@ -34,7 +34,7 @@ interface Reverted {
 }
 
 /** Writes only if no other client has changed the key meanwhile. */
-async function revertKey(store: Store, key: Uint8Array, wanted: number | undefined): Promise<Reverted> {
+async function revertKey(store: Store, key: Uint8Array, wanted: number | undefined, warn: Warn): Promise<Reverted> {
   const present = await only(store, key);
   const revision = wanted ?? (present?.modRevision ?? (await deletionOf(store, key))) - 1;
   const earlier = revision === 0 ? undefined : await only(store, key, revision);
@@ -46,7 +46,7 @@ async function revertKey(store: Store, key: Uint8Array, wanted: number | undefin
     );
   }
   const condition = present === undefined ? { ifAbsent: true } : { ifRevision: present.modRevision };
-  return { revision: await store.revert(key, revision, condition), from: earlier.modRevision };
+  return { revision: await store.revert(key, revision, condition, warn), from: earlier.modRevision };
 }
 
 /** Returns the revision at which a missing key was deleted. */

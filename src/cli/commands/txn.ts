@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { decoded, jsonWith } from "../../client/http.ts";
 import { type OperationResult, RaftError } from "../../client/index.ts";
 import { textOf } from "../bytes.ts";
-import { type Context, contextOf, reportChange, show } from "../context.ts";
+import { type Context, contextOf, mayBeAllKeys, reportChange, show } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { ask, confirm, readStdin } from "../input.ts";
 import { plural } from "../terminal/format.ts";
@@ -44,7 +44,7 @@ export function addTxnCommand(program: Command): void {
       const text = interactive === true && process.stdin.isTTY ? undefined : await readText();
       const succeeded =
         text?.trimStart().startsWith("{") === true
-          ? await runJson(text.trimStart(), context)
+          ? await runJson(text.trimStart(), yes, context)
           : await run(text === undefined ? await askForTxn() : parseTxn(text), yes, context);
       if (fail === true && !succeeded) process.exitCode = exitCode.unmet;
     });
@@ -56,11 +56,16 @@ async function readText(): Promise<string> {
   throw new CliError("The transaction is not UTF-8.", exitCode.usage, 'Write other bytes in quotes, such as "\\xff".');
 }
 
-async function runJson(body: string, { connection, output, notation }: Context): Promise<boolean> {
+async function runJson(
+  body: string,
+  isConfirmed: boolean,
+  { connection, output, notation }: Context,
+): Promise<boolean> {
   const { etcd, user } = connection.settings;
   if (etcd === true || user !== undefined || notation !== "text") {
     throw new CliError("txn with JSON does not use --etcd, --user, --hex or --base64.", exitCode.usage);
   }
+  if (deletesAllKeys(body)) await confirm(`This transaction can delete all keys of ${connection.name}.`, isConfirmed);
   const response = await connection.administer((admin) => admin.request("txn", { method: "POST", body }));
   const text = await response.text().catch((error: unknown) => {
     const sentence = `${connection.settings.url} did not send a complete response.`;
@@ -71,13 +76,41 @@ async function runJson(body: string, { connection, output, notation }: Context):
   return result.succeeded;
 }
 
+/** False for invalid JSON, which the server refuses with its position. */
+function deletesAllKeys(body: string): boolean {
+  try {
+    return hasDeletionOfAll(JSON.parse(body) as JsonTxn);
+  } catch {
+    return false;
+  }
+}
+
+/** The parts of a transaction that can delete. Its branches have several names. */
+type JsonTxn = Readonly<Record<string, readonly { readonly txn?: JsonTxn; readonly delete?: JsonSpan }[] | null>>;
+
+interface JsonSpan {
+  readonly all?: boolean | null;
+  readonly start?: string | null;
+  readonly end?: string | null;
+  readonly key_encoding?: string;
+}
+
+function hasDeletionOfAll(txn: JsonTxn): boolean {
+  const operations = Object.values(txn).flatMap((branch) => branch ?? []);
+  return operations.some(({ txn: nested, delete: span }) => {
+    if (!span) return nested ? hasDeletionOfAll(nested) : false;
+    const start = Buffer.from(span.start ?? "", span.key_encoding === "base64" ? "base64" : "utf8");
+    return span.all === true || (typeof span.end !== "string" && mayBeAllKeys({ start }));
+  });
+}
+
 async function run({ compares, success, failure }: TxnLines, isConfirmed: boolean, context: Context): Promise<boolean> {
   const { connection, output } = context;
   const all = [...success, ...failure];
   if (all.length === 0) {
     throw new CliError("The transaction has no operation.", exitCode.usage, "`raftctl txn --help` has an example.");
   }
-  if (all.some(({ operation }) => "delete" in operation && operation.delete.all === true)) {
+  if (all.some(({ operation }) => "delete" in operation && mayBeAllKeys(operation.delete))) {
     await confirm(`This transaction can delete all keys of ${connection.name}.`, isConfirmed);
   }
   if (!isConfirmed && all.some(({ isUnmarkedRange }) => isUnmarkedRange === true)) {

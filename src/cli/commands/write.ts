@@ -5,6 +5,7 @@ import { type Entry, type Json, type PutOptions, RaftError, type Span } from "..
 import { textOf, toBytes, toKey } from "../bytes.ts";
 import {
   contextOf,
+  mayBeAllKeys,
   type Context,
   parseCount,
   parseInteger,
@@ -162,7 +163,7 @@ export function addWriteCommands(program: Command): void {
       const context = contextOf(del);
       const { connection, output, notation } = context;
       const span = spanOf(key, end, flags, notation);
-      if (span.all === true) await confirm(`This deletes all keys of ${connection.name}.`, flags.yes);
+      if (mayBeAllKeys(span)) await confirm(`This deletes all keys of ${connection.name}.`, flags.yes);
       if (span.end !== undefined && flags.range !== true && flags.yes !== true) await confirmRange(span, context);
       await connection.run(async (store) => {
         const { previous = false } = flags;
@@ -179,8 +180,9 @@ export function addWriteCommands(program: Command): void {
 /** Undoes a `take` whose value could not be delivered. Returns the outcome for the user. */
 async function putBack(entry: Entry, store: Store): Promise<string> {
   try {
-    await store.putBack(entry);
-    return "The key was put back.";
+    const sentences = ["The key was put back."];
+    await store.putBack(entry, (sentence) => sentences.push(sentence));
+    return sentences.join("\n");
   } catch (error) {
     const advice = `\`raftctl log\` shows its value at revision ${entry.modRevision}.`;
     return `The key was deleted, and putting it back failed: ${sentenceOf(error)}\n${advice}`;

@@ -25,6 +25,7 @@ import type {
   Member,
   PastChange,
   Store,
+  Warn,
   Won,
 } from "../store.ts";
 import { compacted, watchedHistory } from "../watched-history.ts";
@@ -152,7 +153,8 @@ export class EtcdStore implements Store {
     return ttlMs === undefined ? operation : { put: { ...put, lease: (await this.grantLease(ttlMs)).id } };
   }
 
-  async *copies(prefix: string, revision?: number): AsyncGenerator<Copy, void> {
+  async *copies(prefix: string, revision: number | undefined, warn: Warn): AsyncGenerator<Copy, void> {
+    await this.warnOfDetails(warn);
     const lifetimes = new Map<string | null, number | null>([[null, null]]);
     for await (const entry of this.entries({ prefix }, { revision })) {
       const { lease } = entry;
@@ -194,16 +196,41 @@ export class EtcdStore implements Store {
     return await watchedHistory(this, key);
   }
 
-  /** etcd does not keep expired leases, so the key keeps its current one. */
-  async revert(key: Uint8Array, revision: number, conditions: Conditions): Promise<number> {
+  /** etcd does not keep expired leases. If the earlier one has ended, a key that exists keeps its current one. */
+  async revert(key: Uint8Array, revision: number, conditions: Conditions, warn: Warn): Promise<number> {
     const { results } = await this.txn({ success: [{ get: { key, revision } }] });
-    const value = results[0]?.entries[0]?.value ?? new Uint8Array(0);
-    const lease = conditions.ifRevision !== undefined && { keepLease: true };
-    return (await this.put(key, value, { ...conditions, ...lease })).revision;
+    const { value = null, lease = null } = results[0]?.entries[0] ?? {};
+    return await this.putAgain({ keyBytes: key, value, lease }, conditions, warn);
   }
 
-  async putBack({ keyBytes, value, lease }: Entry): Promise<void> {
-    await this.put(keyBytes, value ?? new Uint8Array(0), { ifAbsent: true, ...(lease !== null && { lease }) });
+  async putBack(entry: Entry, warn: Warn): Promise<void> {
+    await this.putAgain(entry, { ifAbsent: true }, warn);
+  }
+
+  /** Returns the revision of the write. */
+  private async putAgain(
+    { keyBytes, value, lease }: Pick<Entry, "keyBytes" | "value" | "lease">,
+    conditions: Conditions,
+    warn: Warn,
+  ): Promise<number> {
+    await this.warnOfDetails(warn);
+    const put = (options: PutOptions): Promise<PutResult> =>
+      this.put(keyBytes, value ?? new Uint8Array(0), { ...conditions, ...options });
+    try {
+      return (await put(lease === null ? {} : { lease })).revision;
+    } catch (error) {
+      if (lease === null || !(error instanceof RaftError) || error.code !== "not_found") throw error;
+    }
+    const written = await put(conditions.ifRevision === undefined ? {} : { keepLease: true });
+    const outcome = written.lease === null ? "it will not expire" : "it keeps its current one";
+    warn(`The earlier lease of the key has ended, so ${outcome}.`);
+    return written.revision;
+  }
+
+  private async warnOfDetails(warn: Warn): Promise<void> {
+    // The warning must not keep a key from being put back.
+    if (!(await this.gateway.isDurableRaft().catch(() => false))) return;
+    warn("etcd's API has no content types and metadata, so they are left out. To keep them, use a token instead.");
   }
 
   copy(): Promise<never> {

@@ -60,25 +60,46 @@ async function writeNamed(path: string, chunks: Chunks, mode: number): Promise<v
   const target = present === undefined || isShared ? path : fs.realpathSync(path);
   const isBeside =
     !isShared && (present === undefined || succeeds(() => fs.accessSync(dirname(target), fs.constants.W_OK)));
-  await withDraft(isBeside ? dirname(target) : tmpdir(), async (draft) => {
+  await withDraft(isBeside ? dirname(target) : tmpdir(), async (draft, keep) => {
     const options = { flags: "wx", mode: present === undefined ? mode : privateMode, flush: true };
     await pipeline(chunks, fs.createWriteStream(draft, options));
     if (isBeside && replaces(draft, target, present)) return;
-    overwrite(target, draft);
+    try {
+      overwrite(target, draft);
+    } catch (error) {
+      keep();
+      const advice = `The complete new content is in ${draft}.`;
+      throw new CliError(`${path} cannot be written: ${(error as Error).message}`, exitCode.output, advice);
+    }
   });
 }
 
 /** Synchronous, so that no signal handler can end the process while the file has neither its old content nor the new one. */
 function overwrite(target: string, draft: string): void {
-  const [from, to] = [fs.openSync(draft, "r"), fs.openSync(target, "w")];
+  const [from, to] = [fs.openSync(draft, "r"), fs.openSync(target, fs.constants.O_WRONLY)];
   try {
-    const buffer = new Uint8Array(1024 * 1024);
-    for (let read = fs.readSync(from, buffer); read > 0; read = fs.readSync(from, buffer)) {
-      fs.writeFileSync(to, buffer.subarray(0, read));
+    const [oldBytes, newBytes] = [fs.fstatSync(to).size, fs.fstatSync(from).size];
+    try {
+      // The part that needs more space comes first, so that a full disk leaves the old content.
+      copyBytes(from, to, oldBytes, newBytes);
+    } catch (error) {
+      fs.ftruncateSync(to, oldBytes);
+      throw error;
     }
+    copyBytes(from, to, 0, Math.min(oldBytes, newBytes));
+    fs.ftruncateSync(to, newBytes);
     fs.fsyncSync(to);
   } finally {
     for (const descriptor of [from, to]) fs.closeSync(descriptor);
+  }
+}
+
+function copyBytes(from: number, to: number, start: number, end: number): void {
+  const buffer = new Uint8Array(1024 * 1024);
+  for (let at = start; at < end;) {
+    const read = fs.readSync(from, buffer, 0, Math.min(buffer.length, end - at), at);
+    if (read === 0) throw new Error("the new content is incomplete");
+    at += fs.writeSync(to, buffer, 0, read, at);
   }
 }
 
@@ -141,20 +162,26 @@ export function readable(path: string): fs.Stats {
   return present;
 }
 
-/** Runs `action` with an unused name, whose file is deleted afterwards, also if a signal ends the process. */
-async function withDraft<Result>(folder: string, action: (draft: string) => Promise<Result>): Promise<Result> {
+/** Runs `action` with an unused name, whose file is deleted afterwards, also if a signal ends the process, unless it calls `keep`. */
+async function withDraft<Result>(
+  folder: string,
+  action: (draft: string, keep: () => void) => Promise<Result>,
+): Promise<Result> {
   const draft = join(folder, `.raftctl-${randomBytes(8).toString("hex")}.part`);
   const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
-  const remove = (): void => fs.rmSync(draft, { force: true });
+  let isKept = false;
+  const remove = (): void => {
+    if (!isKept) fs.rmSync(draft, { force: true });
+  };
   const exit = (signal: (typeof signals)[number]): void => {
     remove();
-    // An exit would wait for a read of a pipe, which may never return.
     for (const one of signals) process.off(one, exit);
-    process.kill(process.pid, signal);
+    // An exit would wait for a read of a pipe, which may never return. A command that handles the signal ends by itself.
+    if (process.listenerCount(signal) === 0) process.kill(process.pid, signal);
   };
   for (const signal of signals) process.on(signal, exit);
   try {
-    return await action(draft);
+    return await action(draft, () => (isKept = true));
   } finally {
     for (const signal of signals) process.off(signal, exit);
     remove();

@@ -5,6 +5,8 @@ import { describe, expect, test } from "vitest";
 import { refuseBinary } from "../../../src/cli/files/decode-text.ts";
 import { readRecords } from "../../../src/cli/files/read-file.ts";
 import type { FileChoices } from "../../../src/cli/files/record.ts";
+import { csvLine, safeCell } from "../../../src/cli/files/safe-cell.ts";
+import { exportHeader } from "../../../src/cli/files/table.ts";
 import { CliError } from "../../../src/cli/exit.ts";
 
 function read(file: string | Uint8Array, choices: FileChoices = {}): Record<string, string> {
@@ -112,4 +114,13 @@ describe("a refusal names the flag or the line", () => {
   ])("%s", (_, file, choices, message) => {
     expect(refusal(file, choices)).toMatch(message);
   });
+});
+
+test("an export keeps the keys that are only white space", () => {
+  const keys = [" ", "\t", "\n", "\u00A0", "\u2028"];
+  const lines = keys.map((key) => {
+    const { text, encoding } = safeCell(toBytes(key));
+    return csvLine([text, "", encoding, "", "", "", ""]);
+  });
+  expect(Object.keys(read(csvLine(exportHeader) + lines.join("")))).toEqual(keys);
 });
