@@ -76,19 +76,16 @@ test("a creation that a deletion overtakes is refused, because tokens still name
   expect(await administer(group, "PUT", "recreate=true")).toBe(410);
 });
 
-test.each<[string, "propose" | "proposeLines", (name: string, revision: unknown) => [string, string?]]>([
-  ["a restore", "proposeLines", (name) => [`restore?into=${name}`]],
-  [
-    "an import",
-    "proposeLines",
-    () => ["import", '{"export":{"format":1,"group":"a","revision":1}}\n{"key":"a","value":"1"}\n'],
-  ],
-  ["a copy", "propose", () => ["copy", '{"key":"a","to":"b"}']],
-  ["a revert", "propose", (_, revision) => [`kv/a?revert=${String(revision)}`]],
-])("%s does not go on in the successor of its group", async (_, method, requestOf) => {
+test.each([
+  ["a restore", "proposeLines", "restore?into=NAME", ""],
+  ["an import", "proposeLines", "import", "EXPORT"],
+  ["a copy", "propose", "copy", '{"key":"a","to":"b"}'],
+  ["a revert", "propose", "kv/a?revert=2", ""],
+] as const)("%s does not go on in the successor of its group", async (_, method, path, body) => {
   const group = new TestGroup();
   const client = new ApiClient(group);
-  const { revision } = (await client.call("PUT", "kv/a", "1")).body;
+  await client.put("a", "1");
+  const saved = new TextDecoder().decode(await (await client.fetch("GET", "export")).arrayBuffer());
   await client.call("POST", "backups");
   await client.put("a", "2");
   const write = ClusterClient.prototype[method] as (...call: unknown[]) => Promise<never>;
@@ -100,7 +97,12 @@ test.each<[string, "propose" | "proposeLines", (name: string, revision: unknown)
     expect([await remove(group), await administer(group, "PUT", "recreate=true")]).toEqual([200, 200]);
     return await write.apply(this, call);
   });
-  expect(await client.call("POST", ...requestOf(group.name, revision))).toMatchObject({ status: 410 });
+  const answer = await client.call(
+    "POST",
+    path.replace("NAME", group.name),
+    body === "EXPORT" ? saved : body || undefined,
+  );
+  expect(answer).toMatchObject({ status: 410 });
   expect((await client.call("GET", "kv")).body).toMatchObject({ items: [] });
 });
 
