@@ -124,7 +124,7 @@ class History {
     const lease = this.keys.get(key)?.lease ?? this.leases.get("7");
     if (lease === undefined) return;
     const id = lease.id ?? (await this.client.get(`/v1/kv/${key}`)).headers.get("x-raft-lease");
-    expect(await this.client.post(`/v1/leases/${id}/keepalive`)).not.toHaveProperty("error");
+    assert.notProperty(await this.client.post(`/v1/leases/${id}/keepalive`), "error");
     lease.expiresAtMs = Date.now() + lease.ttlMs;
     lease.startsMs.push(Date.now());
   }
@@ -179,7 +179,7 @@ function expectState(entries: readonly Json[], { keys }: State, timeMs: number, 
     const leftMs = Math.max(minMs, startMs + lease.ttlMs - timeMs);
     // A later renewal hides the earlier ones.
     if (startMs === lease.startsMs.at(-1)) assert.equal(entry["ttl_ms"], leftMs);
-    else expect(entry["ttl_ms"]).toBeGreaterThanOrEqual(leftMs);
+    else assert.isAtLeast(Number(entry["ttl_ms"]), leftMs);
   }
 }
 

@@ -1,6 +1,6 @@
 /** A backup records the renewals of leases, although they have no revision. */
 
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { afterEach, assert, beforeEach, expect, test, vi } from "vitest";
 import { askLeader } from "../../src/backup/present.ts";
 import { runBackups } from "../../src/backup/schedule.ts";
 import { ClusterClient } from "../../src/cluster/cluster-client.ts";
@@ -52,7 +52,7 @@ class Renewed {
 
   async restoredMs(query = ""): Promise<unknown> {
     const into = `copy-${(this.restores += 1)}`;
-    expect(await this.client.post(`/v1/restore?into=${into}${query}`)).toMatchObject({ verified: true });
+    assert.deepInclude(await this.client.post(`/v1/restore?into=${into}${query}`), { verified: true });
     return (await this.client.entries(into))[0]?.["ttl_ms"];
   }
 }

@@ -376,12 +376,12 @@ describe("the system group", () => {
 
 test("a rollback with the Idempotency-Key of another restore is a restore of its own", async () => {
   const client = new BackupClient(new FakeNamespace(["n1"]), { RAFT_BACKUPS: fakeBucket() });
-  const once = { "idempotency-key": "restore-1" };
+  const used = { "idempotency-key": "restore-1" };
   for (const key of ["a/1", "b/1"]) await client.put(`/v1/kv/${key}`, "old");
   await client.post("/v1/backups");
   for (const key of ["a/1", "b/1", "b/2"]) await client.put(`/v1/kv/${key}`, "new");
   for (const only of ["a/", "b/"]) {
-    expect(await client.post(`/v1/restore?into=default&exact=true&only=${only}`, once)).toMatchObject({
+    expect(await client.post(`/v1/restore?into=default&exact=true&only=${only}`, used)).toMatchObject({
       verified: true,
     });
   }

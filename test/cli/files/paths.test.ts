@@ -49,8 +49,8 @@ test("a full disk leaves the old content, and the error names a file with the ne
     .mockImplementationOnce(() => {
       throw Object.assign(new Error("no space left on device"), { syscall: "write" });
     });
-  const error = (await writePath(one, Readable.from([long])).catch((thrown: unknown) => thrown)) as CliError;
-  const [, draft = ""] = /is in (.*)\.$/.exec(error.hint) ?? [];
+  const { hint } = (await writePath(one, Readable.from([long])).catch((error: unknown) => error)) as CliError;
+  const [, draft = ""] = /is in (.*)\.$/.exec(hint) ?? [];
   onTestFinished(() => fs.rmSync(draft));
   expect([fs.readFileSync(two, "utf8"), fs.statSync(draft).size]).toEqual([short, long.length]);
 });
