@@ -22,19 +22,19 @@ if (options.help) {
   await run(options).catch((error: unknown) => fail(describe(error, options), 1));
 }
 
-async function run({ nodes, port, statePath, fresh, regions, demo }: StartOptions): Promise<void> {
+async function run({ nodes, port, statePath, fresh, regions, network, demo }: StartOptions): Promise<void> {
   claimStateFolder(statePath);
   if (fresh) forgetState(statePath);
-  const members = attempt(() => chooseMembers(statePath, nodes), 2);
+  const members = attempt(() => chooseMembers(statePath, nodes, regions || network), 2);
   const log = openLog(resolve(statePath, "nodes.log"));
   // Miniflare takes a second to load, and a wrong option does not need it.
   const { startLocalCluster } = await import("./lib/local-cluster.ts");
   const cluster = await startLocalCluster({
-    entry: "scripts/live/worker.ts",
+    entry: network ? "scripts/network/worker.ts" : "scripts/live/worker.ts",
     objects: { PLAIN_OBJECT: "PlainObject" },
     withConsole: true,
     // Between regions, the timing for one machine would depose healthy leaders.
-    ...(regions && { variables: { RAFT_PROFILE: "world", LIVE_REGIONS: true } }),
+    ...((regions || network) && { variables: { RAFT_PROFILE: "world", LIVE_REGIONS: !network } }),
     statePath,
     port,
     onLog: log.write,
@@ -43,6 +43,7 @@ async function run({ nodes, port, statePath, fresh, regions, demo }: StartOption
   storeMembers(statePath, cluster.members);
   await untilLed(cluster);
   await printWelcome(cluster, statePath, demo);
+  if (network) printNetworkHelp(cluster);
   listenForKeys(cluster);
   log.announceLeaders();
 }
@@ -121,6 +122,15 @@ async function printWelcome(cluster: LocalCluster, statePath: string, demo: bool
 `);
   const warning = warnOfEvenVoters(status);
   if (warning !== null) console.log(`  ${warning}\n`);
+}
+
+function printNetworkHelp({ url: { href: base } }: LocalCluster): void {
+  console.log(`  The rules of Cloudflare's network are in force. Requests enter in weur, unless they name a region:
+
+  curl ${base}v1/kv/greeting -H 'X-Network-Region: apac'
+  curl ${base}live/network
+  curl -X PUT ${base}live/network -d '{"regions": {"weur": "sick"}}'
+`);
 }
 
 /** The path as a user would type it here. */

@@ -13,7 +13,7 @@ export async function bundleWorker(entry: string): Promise<string> {
     format: "esm",
     target: "es2024",
     conditions: ["workerd", "worker", "browser"],
-    external: ["cloudflare:*"],
+    external: ["cloudflare:*", "node:async_hooks"],
     logLevel: "silent",
   });
   const output = result.outputFiles[0];

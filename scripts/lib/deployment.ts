@@ -38,7 +38,13 @@ export function readDeployment(): Deployment {
   return { name, compatibilityDate, compatibilityFlags, variables, members };
 }
 
-/** The voters `n1` to `n{count}`, without location hints. */
-export function generateMembers(count: number): MemberSpecification[] {
-  return Array.from({ length: count }, (_, position) => ({ id: `n${position + 1}`, role: "voter" }));
+/** The regions of wrangler.toml come first. */
+const spread = ["weur", "enam", "eeur", "wnam", "apac", "oc", "apac-ne", "sam", "me"];
+
+/** The voters `n1` to `n{count}`, with location hints if they are spread over the world. */
+export function generateMembers(count: number, isSpread = false): MemberSpecification[] {
+  return Array.from({ length: count }, (_, position) => {
+    const locationHint = isSpread ? spread[position] : undefined;
+    return { id: `n${position + 1}`, role: "voter", ...(locationHint !== undefined && { locationHint }) };
+  });
 }

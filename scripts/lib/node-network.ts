@@ -7,7 +7,9 @@ export interface PeerCall {
   readonly to: string;
   readonly url: string;
   readonly init: RequestInit;
-  send(): Promise<Response>;
+  readonly locationHint: string | undefined;
+  /** Delivers the call, as it was made or with another `init`. */
+  send(init?: RequestInit): Promise<Response>;
 }
 
 type Options = DurableObjectNamespaceGetDurableObjectOptions;
@@ -19,8 +21,10 @@ export function networkOver(
 ): Env["RAFT_NODE"] {
   const network = {
     getByName: (to: string, options?: Options) => ({
-      fetch: (url: string, init: RequestInit) =>
-        carry({ to, url, init, send: () => namespace.getByName(to, options).fetch(url, init) }),
+      fetch: (url: string, init: RequestInit) => {
+        const send = (sent = init): Promise<Response> => namespace.getByName(to, options).fetch(url, sent);
+        return carry({ to, url, init, locationHint: options?.locationHint, send });
+      },
     }),
   };
   return network as unknown as Env["RAFT_NODE"];

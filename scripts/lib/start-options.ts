@@ -14,6 +14,7 @@ export const startUsage = `Runs a cluster on this machine, inside workerd, on 12
               time can use it
   --fresh     forget the state; needed to change the number of nodes
   --regions   let messages take as long as between the regions of the nodes
+  --network   follow the rules of Cloudflare's network: its distances, commits, clock, limits and errors (docs/testing.md)
   --demo      print the address of a guided tour of two minutes
   --help      show this text`;
 
@@ -24,6 +25,7 @@ export interface StartOptions {
   readonly statePath: string;
   readonly fresh: boolean;
   readonly regions: boolean;
+  readonly network: boolean;
   readonly demo: boolean;
   readonly help: boolean;
 }
@@ -38,6 +40,7 @@ export function parseStartOptions(words: readonly string[]): StartOptions {
       state: { type: "string", default: resolve(projectPath, ".wrangler/state/local") },
       fresh: { type: "boolean", default: false },
       regions: { type: "boolean", default: false },
+      network: { type: "boolean", default: false },
       demo: { type: "boolean", default: false },
       help: { type: "boolean", short: "h", default: false },
     },
@@ -48,6 +51,7 @@ export function parseStartOptions(words: readonly string[]): StartOptions {
     statePath: resolve(values.state),
     fresh: values.fresh,
     regions: values.regions,
+    network: values.network,
     demo: values.demo,
     help: values.help,
   };

@@ -8,13 +8,16 @@ import { generateMembers } from "./deployment.ts";
 /**
  * Returns the stored members, or the requested number for a new cluster. Returns undefined to use wrangler.toml. Throws
  * an `Error` if the requested number differs from the stored one.
+ *
+ * @param isSpread whether the nodes of a new cluster get a region each
  */
 export function chooseMembers(
   statePath: string,
   nodes: number | undefined,
+  isSpread: boolean,
 ): readonly MemberSpecification[] | undefined {
   const stored = readStoredMembers(statePath);
-  if (stored === undefined) return nodes === undefined ? undefined : generateMembers(nodes);
+  if (stored === undefined) return nodes === undefined ? undefined : generateMembers(nodes, isSpread);
   if (nodes === undefined || nodes === stored.length) return stored;
   const count = stored.length === 1 ? "1 node" : `${stored.length} nodes`;
   throw new Error(`the stored cluster has ${count}: add --fresh to forget it and start ${nodes}`);

@@ -1,0 +1,84 @@
+/** Gives the code of each object, and of each request to the Worker, its own time and limits. */
+
+import { AsyncLocalStorage } from "node:async_hooks";
+import { realTime } from "./real-time.ts";
+import { limits } from "./rules.ts";
+import type { Site } from "./world.ts";
+
+/** An object, or one request to the Worker. */
+export interface Context {
+  /** Null for a request, which the faults of its region spare: the edge would route its client elsewhere. */
+  readonly object: string | null;
+  readonly site: Site;
+  readonly slots: CallSlots;
+  /** The length of the chain of requests that has led here. */
+  depth(): number;
+  /** Whether the platform has ended its work. Called once for each piece of work that is lost if so. */
+  dropsWork(): boolean;
+  nowMs(): number;
+  /** Returns the function that cancels the timer. */
+  setTimer(work: () => void, afterMs: number): () => void;
+}
+
+export const contexts = new AsyncLocalStorage<Context>();
+
+/** The calls of one context that wait for their headers. */
+export class CallSlots {
+  private taken = 0;
+  private readonly queue: (() => void)[] = [];
+
+  get areTaken(): boolean {
+    return this.taken >= limits.callsAtOnce.value;
+  }
+
+  /** Makes the call when a slot is free. */
+  async use<Result>(call: () => Promise<Result>): Promise<Result> {
+    if (this.areTaken) await new Promise<void>((resolve) => void this.queue.push(resolve));
+    else this.taken += 1;
+    try {
+      return await call();
+    } finally {
+      const next = this.queue.shift();
+      if (next === undefined) this.taken -= 1;
+      else next();
+    }
+  }
+}
+
+class TimerHandle {
+  cancel = (): void => {};
+}
+
+type Callback = (...args: unknown[]) => void;
+
+function startTimer(repeats: boolean, callback: Callback, afterMs = 0, ...args: unknown[]): TimerHandle {
+  const context = contexts.getStore();
+  const handle = new TimerHandle();
+  const fire = AsyncLocalStorage.bind(() => {
+    if (repeats) arm();
+    callback(...args);
+  });
+  const arm = (): void => {
+    handle.cancel = context?.setTimer(fire, afterMs) ?? setRealTimer(fire, afterMs);
+  };
+  arm();
+  return handle;
+}
+
+export function setRealTimer(work: () => void, afterMs: number): () => void {
+  const timer = realTime.setTimeout(work, afterMs);
+  return () => realTime.clearTimeout(timer);
+}
+
+function clearTimer(handle: unknown): void {
+  if (handle instanceof TimerHandle) handle.cancel();
+}
+
+Date.now = () => contexts.getStore()?.nowMs() ?? realTime.nowMs();
+performance.now = Date.now;
+Object.assign(globalThis, {
+  setTimeout: startTimer.bind(null, false),
+  setInterval: startTimer.bind(null, true),
+  clearTimeout: clearTimer,
+  clearInterval: clearTimer,
+});
