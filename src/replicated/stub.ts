@@ -52,7 +52,10 @@ export function stubOf(
   const targetOf = (name: string): Target => groupTarget(groupEnvironment(namespace, env), name, timeoutMs, keepAlive);
   const found = typeof group === "string" ? targetOf(group) : group.then(targetOf);
   const using = <Result>(work: (target: Target) => Promise<Result>): Promise<Result> =>
-    afterCall(() => (found instanceof Promise ? found.then(work) : work(found)));
+    afterCall(async () => {
+      const [target] = await Promise.all([found, passOutputGate()]);
+      return await work(target);
+    });
   const call = async (target: Target, method: string, args: readonly unknown[]): Promise<CallResult> => {
     if (!known.has(method)) {
       const result = await read(target, { method, args }, consistency);
@@ -79,6 +82,16 @@ export function stubOf(
         using(async (target) => valueOf(await unlessBroken(target, call(target, method, args))));
     },
   });
+}
+
+/**
+ * Waits until the earlier writes of the calling Durable Object are durable. Another request may carry its call in a bundle, and
+ * only that request's output gate would hold it. A stream passes the gate of its own context (seen in workerd, 2026-12). In a
+ * Worker there is no gate to wait for.
+ */
+async function passOutputGate(): Promise<void> {
+  const { readable, writable } = new IdentityTransformStream();
+  await Promise.all([writable.close(), readable.getReader().read()]);
 }
 
 function valueOf(result: CallResult): unknown {

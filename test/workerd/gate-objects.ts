@@ -1,6 +1,13 @@
 /** Two objects that show the output gate: one writes and sends in a given order, the other records the messages. */
 
-import { DurableObject } from "cloudflare:workers";
+import { DurableObject, env as workerEnv } from "cloudflare:workers";
+import { type Replica, replicas } from "../../src/replicated/replicas.ts";
+import type { Cart } from "./cart.ts";
+
+/** All callers of an isolate share the bundles of one binding. */
+export function cartOf(name: string): Replica<Cart> {
+  return replicas((workerEnv as unknown as GateEnv).CART).get(name);
+}
 
 /** Records the names of received messages. */
 export class Sink extends DurableObject {
@@ -23,18 +30,20 @@ export class Sink extends DurableObject {
 
 /**
  * The steps of a `Gate`. `write` writes like a node's turn. `spoil` writes successfully, but its commit fails because
- * of a deferred foreign key. `chunk` writes to the stream of the response, which has begun before the first step. `abort`
- * ends the object at once.
+ * of a deferred foreign key. `chunk` writes to the stream of the response, which has begun before the first step. `add`
+ * calls a replicated object. `abort` ends the object at once.
  */
 export type Step =
   | { readonly kind: "write"; readonly name: string }
   | { readonly kind: "spoil"; readonly name: string }
   | { readonly kind: "send"; readonly name: string }
   | { readonly kind: "chunk"; readonly name: string }
+  | { readonly kind: "add"; readonly cart: string; readonly name: string }
   | { readonly kind: "turns"; readonly count: number }
   | { readonly kind: "abort" };
 
 export interface GateEnv {
+  readonly CART: DurableObjectNamespace<Cart>;
   readonly GATE: DurableObjectNamespace<Gate>;
   readonly SINK: DurableObjectNamespace<Sink>;
 }
@@ -92,6 +101,11 @@ export class Gate extends DurableObject<GateEnv> {
         break;
       case "chunk":
         writer.write(new TextEncoder().encode(step.name)).catch(() => {});
+        break;
+      case "add":
+        cartOf(step.cart)
+          .add(step.name, 0)
+          .catch(() => {});
         break;
       case "abort":
         this.ctx.abort("aborted by the test");

@@ -11,7 +11,7 @@
 
 import { env } from "cloudflare:workers";
 import { expect, test } from "vitest";
-import type { GateEnv, Step } from "./gate-objects.ts";
+import { cartOf, type GateEnv, type Step } from "./gate-objects.ts";
 
 const { GATE, SINK } = env as unknown as GateEnv;
 
@@ -109,4 +109,21 @@ test("hazard-02 whenever an object is aborted, no message has arrived whose writ
   // Some aborts came early, and some late.
   expect([...ends]).toContain("written 0, arrived 0");
   expect([...ends]).toContain("written 1, arrived 1");
+});
+
+test("a call of a replicated object stays behind its caller's gate, also while other requests could carry it", async () => {
+  const cart = cartOf("gate");
+  const add = (name: string): Step => ({ kind: "add", cart: "gate", name });
+  await cart.add("other", 0);
+  const others = { goOn: true };
+  const busy = Array.from({ length: 8 }, async () => {
+    while (others.goOn) await cart.add("other", 0);
+  });
+  for (let round = 0; round < 5; round += 1) {
+    expect(await run([spoil("x"), add("lost")])).toMatchObject({ answers: ["reset"], written: [[]] });
+  }
+  others.goOn = false;
+  await Promise.all(busy);
+  await run([write("x"), add("kept"), turns(5)]);
+  await expect.poll(async () => [...(await cart.items()).keys()], { timeout: 20_000 }).toEqual(["kept", "other"]);
 });
