@@ -6,6 +6,7 @@ import { connect, type ConnectOptions, RaftAdmin, RaftError } from "../client/in
 import { EtcdStore } from "./etcd/etcd-store.ts";
 import { CliError, exitCode } from "./exit.ts";
 import { RaftStore } from "./raft-store.ts";
+import { fetchWithServiceToken, serviceTokenHeaders } from "./service-token.ts";
 import { defaultUrl, type Settings } from "./settings.ts";
 import type { Store } from "./store.ts";
 
@@ -20,6 +21,8 @@ export class Connection {
   readonly timeoutMs: number;
   /** Aborts if there is no server, because no retry would help. */
   private readonly absent = new AbortController();
+  /** The runtime's WebSocket would not carry it, so watches then use streams. */
+  private readonly hasServiceToken = serviceTokenHeaders() !== undefined;
   private hasResponded = false;
   private isForeign = false;
   private isOurs = false;
@@ -51,7 +54,7 @@ export class Connection {
     if (this.speaksEtcd) return await action(this.etcd());
     const store = new RaftStore({
       client: connect({ ...this.options, fetch: (input, init) => this.fetch(input, init) }),
-      watcher: connect(this.options),
+      watcher: connect({ ...this.options, ...(this.hasServiceToken && { fetch: fetchWithServiceToken }) }),
       admin: this.admin(),
       absent: this.absent.signal,
       probe: () => this.probe(),
@@ -114,7 +117,7 @@ export class Connection {
 
   private async fetch(input: string, init: RequestInit): Promise<Response> {
     try {
-      const response = await fetch(input, init);
+      const response = await fetchWithServiceToken(input, init);
       this.hasResponded = true;
       // After a response of durable-raft, such a page is a proxy's, and the action must not run again.
       this.isForeign = !this.isOurs && response.status === 404 && !isJson(response);
@@ -168,7 +171,9 @@ export class Connection {
 
   private async isEtcd(): Promise<boolean> {
     try {
-      const response = await fetch(`${this.settings.url}/version`, { signal: AbortSignal.timeout(this.timeoutMs) });
+      const response = await fetchWithServiceToken(`${this.settings.url}/version`, {
+        signal: AbortSignal.timeout(this.timeoutMs),
+      });
       return "etcdserver" in ((await response.json()) as object);
     } catch {
       return false;

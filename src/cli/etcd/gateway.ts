@@ -3,6 +3,7 @@
 import { RaftError } from "../../client/index.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { linesOf } from "../lines.ts";
+import { fetchWithServiceToken } from "../service-token.ts";
 
 export interface EtcdServer {
   readonly url: string;
@@ -87,7 +88,7 @@ export class EtcdGateway {
     const { url, group, timeoutMs } = this.server;
     if (group !== undefined) return true;
     try {
-      const response = await fetch(`${url}/healthz`, { signal: AbortSignal.timeout(timeoutMs) });
+      const response = await fetchWithServiceToken(`${url}/healthz`, { signal: AbortSignal.timeout(timeoutMs) });
       const text = await response.text();
       if (response.status >= 500) throw new Error(`The response has status ${response.status}.`);
       return response.ok && (parse(text) as Json | undefined)?.["status"] === "ok";
@@ -126,7 +127,7 @@ export class EtcdGateway {
     const { url, group } = this.server;
     const scope = group === undefined ? "" : `/v1/groups/${encodeURIComponent(group)}`;
     const init = { method: "POST", headers, body: JSON.stringify(body), signal };
-    const response = await fetch(`${url}${scope}/v3/${path}`, init).catch((error: unknown) => {
+    const response = await fetchWithServiceToken(`${url}${scope}/v3/${path}`, init).catch((error: unknown) => {
       throw this.unreachable(error, writes);
     });
     const isJson = response.headers.get("content-type")?.includes("json") === true;
