@@ -90,7 +90,8 @@ async function tryPackage(project: Project, source: string, { hono, wrangler, ty
     await project.run(`npm install --no-audit --no-fund --save-dev ${quoted(tools)}`);
   });
   if (!isInstalled) return;
-  const settings = readFileSync(join(project.folder, "node_modules/durable-raft/wrangler.toml"), "utf8");
+  const shipped = readFileSync(join(project.folder, "node_modules/durable-raft/wrangler.toml"), "utf8");
+  const settings = shipped.replace(/^\[assets\]\n(?:.+\n)+/m, "");
   const programs = [
     { name: "counter", text: counter?.text ?? "", settings: settings.replaceAll("KeyValueNode", "CounterNode") },
     { name: "store", text: store?.text ?? "", settings },

@@ -44,6 +44,8 @@ export function nodeEnvironment(id: DurableObjectId, env: object): Env {
   if (name === undefined) {
     throw new Error("A replicated object has a name, and no id. Call it with replicas(binding).get(name).");
   }
+  // Its peers and its effects would be objects outside of the jurisdiction.
+  if (id.jurisdiction !== undefined) throw new Error("A replicated object cannot be restricted to a jurisdiction.");
   const own = Object.values(env).find((binding) => {
     return isNamespace(binding) && binding.idFromName(name).equals(id);
   }) as DurableObjectNamespace | undefined;
