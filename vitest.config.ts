@@ -7,7 +7,12 @@ import { cloudflareTest } from "@cloudflare/vitest-plugin";
 import { defineConfig } from "vitest/config";
 
 /** Tests of whole deployments, for which all globals of Node.js are replaced. */
-const simulated = ["test/released/**/*.test.ts", "test/replicated/simulation/**/*.test.ts", "test/system/**/*.test.ts"];
+const simulated = [
+  "test/fuzz/fuzz.test.ts",
+  "test/released/**/*.test.ts",
+  "test/replicated/simulation/**/*.test.ts",
+  "test/system/**/*.test.ts",
+];
 
 /** Node.js loads the modules itself. Vite's runner calls a getter for each use of an import, which slows simulators down. */
 const native = {

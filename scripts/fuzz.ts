@@ -24,6 +24,8 @@ interface Request {
 }
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
+/** The simulation replaces the other clocks. */
+const realMs = (): number => 1000 * process.uptime();
 const request = readRequest();
 if (request === null) print(usage);
 else {
@@ -74,7 +76,7 @@ async function run(chosen: readonly FuzzTarget[], asked: Request): Promise<boole
   const weights = chosen.reduce((sum, { weight }) => sum + weight, 0);
   const stop = { isAsked: false };
   process.once("SIGINT", () => (stop.isAsked = true));
-  const startedAtMs = performance.now();
+  const startedAtMs = realMs();
   let [total, failed] = [0, 0];
   for (const target of chosen) {
     const share = target.weight / weights;
@@ -85,7 +87,7 @@ async function run(chosen: readonly FuzzTarget[], asked: Request): Promise<boole
     failed += 1;
     print(tellFailure(failure));
   }
-  const seconds = Math.round((performance.now() - startedAtMs) / 1000);
+  const seconds = Math.round((realMs() - startedAtMs) / 1000);
   print(`\n${total} inputs in ${seconds} s`);
   print(failed === 0 ? "all promises held" : `broken promises at ${failed} of ${chosen.length} targets`);
   return failed === 0;
@@ -99,11 +101,11 @@ async function fuzzTarget(
 ) {
   const { emptyTally, fuzz } = await import("../test/fuzz/campaign.ts");
   const tally = emptyTally();
-  const beginMs = performance.now();
+  const beginMs = realMs();
   const untilMs = beginMs + minutes * 60_000;
   let progressAtMs = beginMs + progressEveryMs;
   const goesOn = (soFar: Tally): boolean => {
-    const nowMs = performance.now();
+    const nowMs = realMs();
     if (nowMs >= progressAtMs) {
       progressAtMs = nowMs + progressEveryMs;
       print(summarize(target, soFar, nowMs - beginMs));
@@ -111,7 +113,7 @@ async function fuzzTarget(
     return nowMs < untilMs && !stop.isAsked;
   };
   const failure = await fuzz(target, { inputs, seed, goesOn, ...(path === undefined ? {} : { path }) }, tally);
-  print(`${summarize(target, tally, performance.now() - beginMs)}  ${failure === null ? "done" : "BROKEN"}`);
+  print(`${summarize(target, tally, realMs() - beginMs)}  ${failure === null ? "done" : "BROKEN"}`);
   return { tally, failure };
 }
 

@@ -63,8 +63,7 @@ class HttpSession implements FuzzSession<Sketch> {
     const request = requestOf(sketch, this.api.timeout);
     if (request === null) return "unsent";
     this.taken += 1;
-    const outcome = this.api.checkAnswer(await this.ask(request));
-    this.group.assertWhole();
+    const outcome = this.api.checkAnswer(await this.group.run(this.taken, () => this.ask(request)));
     if (this.taken % checkEvery === 0) await this.check();
     return outcome;
   }
@@ -98,7 +97,7 @@ class HttpSession implements FuzzSession<Sketch> {
   /** Returns status 0 if the client disconnected before the response. */
   private async answered(request: Request, left: AbortSignal): Promise<Pick<Answer, "status" | "headers" | "body">> {
     const gone = new Promise<null>((resolve) => left.addEventListener("abort", () => resolve(null)));
-    const response = await Promise.race([this.group.fetch(request, this.taken), gone]);
+    const response = await Promise.race([this.group.fetch(request), gone]);
     if (response === null) return { status: 0, headers: new Headers(), body: "" };
     const { status, headers } = response;
     return { status, headers, body: await Promise.race([firstOf(response), gone.then(() => "")]) };

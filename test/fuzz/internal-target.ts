@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 import { maxBatchCommands } from "../../src/protocol/batch.ts";
-import { internalHeader, internalOrigin, internalPath, refusalStatus } from "../../src/protocol/calls.ts";
+import { internalHeader, internalPath, refusalStatus } from "../../src/protocol/calls.ts";
 import { readBody, requestParts } from "../../src/protocol/short-body.ts";
 import { encodeCommand } from "../../src/kv/command-codec.ts";
 import { encodeQuery } from "../../src/kv/query-codec.ts";
@@ -84,7 +84,7 @@ const calls: fc.Arbitrary<Call> = fc.oneof(
 
 const oddHeaders = ["", "0", "-1", "NaN", "1e400", "9".repeat(40), "stale", "linearizable", "default", "n2", "@@", "ä"];
 const inputs = fc.record({
-  to: fc.constantFrom("leader", "leader", "default/n2", "default/n3"),
+  to: fc.constantFrom("leader", "leader", "n2", "n3"),
   call: calls,
   isInHeader: fc.boolean(),
   headers: fc.oneof(
@@ -99,10 +99,9 @@ const inputs = fc.record({
 });
 type Input = typeof inputs extends fc.Arbitrary<infer Value> ? Value : never;
 
-const patienceMs = 400;
 const checkEvery = 250;
 /** An object outside the group, as one is before it joins. */
-const newcomer = "default/n9";
+const newcomer = "n9";
 
 export const internalTarget: FuzzTarget = {
   name: "internal",
@@ -122,21 +121,22 @@ class InternalSession implements FuzzSession<Input> {
 
   async take({ to, call: { path, body }, isInHeader, headers }: Input): Promise<Outcome> {
     this.taken += 1;
-    const name = path === internalPath.join ? newcomer : to === "leader" ? this.group.leader : to;
-    const [group = "", node = ""] = name.split("/");
+    const node = path === internalPath.join ? newcomer : to === "leader" ? this.group.leader : to;
     const leaving = new AbortController();
-    const timer = setTimeout(() => leaving.abort(), patienceMs);
     try {
       const parts = requestParts(Uint8Array.from(body), isInHeader);
-      const request = new Request(`${internalOrigin}${path}`, { ...parts, signal: leaving.signal });
-      const named = { [internalHeader.group]: group, [internalHeader.node]: node, [internalHeader.timeoutMs]: "200" };
-      for (const [header, value] of [...Object.entries(named), ...headers]) request.headers.set(header, value);
-      const outcome = await this.checkAnswer(path, await this.group.call(name, request, this.taken));
-      this.group.assertWhole();
+      const named = {
+        [internalHeader.group]: "default",
+        [internalHeader.node]: node,
+        [internalHeader.timeoutMs]: "200",
+      };
+      const init = { ...parts, headers: { ...parts.headers, ...named, ...Object.fromEntries(headers) } };
+      const outcome = await this.group.run(this.taken, async () => {
+        return await this.checkAnswer(path, await this.group.call(node, path, { ...init, signal: leaving.signal }));
+      });
       if (this.taken % checkEvery === 0) await this.check();
       return outcome;
     } finally {
-      clearTimeout(timer);
       leaving.abort();
     }
   }

@@ -1,31 +1,36 @@
-/** A group of nodes that replicate within one process. */
+/** A simulated group of three voters that records which requests change its state. */
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { createHash } from "node:crypto";
 import { createApp } from "../../src/app.ts";
+import { decodeParts } from "../../src/bytes/parts.ts";
+import { unlessMalformed } from "../../src/bytes/records.ts";
 import type { Env } from "../../src/env.ts";
 import { internalOrigin, internalPath } from "../../src/protocol/calls.ts";
+import { readBody } from "../../src/protocol/short-body.ts";
 import type { CommittedCommand } from "../../src/state-machine.ts";
-import { decodeParts } from "../../src/bytes/parts.ts";
-import { ObjectHost } from "./object-host.ts";
+import { Deadline, pause } from "../../src/support/time.ts";
 import { storeHash } from "../support/store-hash.ts";
+import { drawSettings } from "../system/settings.ts";
+import { SimulatedSystem } from "../system/simulated-system.ts";
+import { TraceHash } from "../system/trace-hash.ts";
+import { watchedNode } from "./watched-machine.ts";
 
-const ids = ["n1", "n2", "n3"];
+const members = ["n1", "n2", "n3"].map((id) => ({ id, role: "voter" }) as const);
+const timing = { heartbeatMs: 100, electionMinMs: 400, electionMaxMs: 800 };
+const network = { latencyMs: 1, jitterMs: 0.1, slowShare: 0 };
 const settleMs = 10_000;
-/** Long election timeouts, because a busy process sends heartbeats late. */
-const timing = { heartbeatMs: 100, electionMinMs: 400, electionMaxMs: 5000 };
 
-/** The group no longer serves or has diverged. */
-export class BrokenGroupError extends Error {
-  override readonly name = "BrokenGroupError";
-}
+/** Unlike those of the simulation, these refuse invalid headers and statuses, as the platform does. */
+const strictHttp = { Headers, Request, Response };
 
 export class LiveGroup {
-  private readonly objects = new Map<string, ObjectHost>();
-  private readonly alarms = new Map<string, NodeJS.Timeout>();
+  readonly system = new SimulatedSystem({ ...drawSettings(1), members, grown: [], timing, network }, new TraceHash());
+  /** Lets time pass until the group is closed. Rejects when a node ends itself. */
+  private readonly running: Promise<never>;
+  private isClosed = false;
   private readonly app = createApp();
   private readonly env: Env;
-  private closed = false;
   /** The number of the request that causes the current work, even after its response. */
   private readonly cause = new AsyncLocalStorage<number>();
   /** The request that proposed each command last. */
@@ -36,28 +41,38 @@ export class LiveGroup {
   private readonly effective = new Set<number>();
 
   constructor() {
-    this.env = {
-      RAFT_NODE: this as unknown as DurableObjectNamespace,
-      RAFT_MEMBERS: ids.map((id) => ({ id, role: "voter" })),
-      RAFT_PROFILE: "fuzz",
-      RAFT_TIMINGS: { fuzz: timing },
-      RAFT_OPEN: "loopback",
-    };
+    Object.assign(globalThis, strictHttp);
+    const { deployment } = this.system;
+    deployment.nodeClass = watchedNode((command) => this.noteEffect(command));
+    const env = deployment.envOf("worker");
+    const getByName = (name: string) => ({
+      fetch: (url: string, init: RequestInit) => {
+        void this.noteProposal(url, init);
+        return env.RAFT_NODE.getByName(name).fetch(url, init);
+      },
+    });
+    this.env = { ...env, RAFT_NODE: { getByName } as unknown as DurableObjectNamespace };
+    this.running = this.passTime();
+    this.running.catch(() => undefined);
   }
 
-  /** Sends a numbered request to the Worker. */
-  async fetch(request: Request, number = 0): Promise<Response> {
-    return await this.cause.run(number, async () => await this.app.fetch(request, this.env));
+  /** Does the work of the request with this number. Throws if a node has ended itself. */
+  run<Result>(number: number, work: () => Promise<Result>): Promise<Result> {
+    return Promise.race([this.running, this.cause.run(number, work)]);
   }
 
-  /** Calls a node as the Worker does, with the number of a request. */
-  async call(name: string, request: Request, number: number): Promise<Response> {
-    return await this.cause.run(number, async () => await this.getByName(name).fetch(request));
+  /** Sends a request to the Worker. */
+  async fetch(request: Request): Promise<Response> {
+    return await this.app.fetch(request, this.env);
   }
 
-  /** The node that considers itself the leader. */
+  /** Calls a node as the Worker does. */
+  call(id: string, path: string, init: RequestInit): Promise<Response> {
+    return this.env.RAFT_NODE.getByName(`default/${id}`).fetch(internalOrigin + path, init);
+  }
+
   get leader(): string {
-    return this.members().find(({ node }) => node.driver.raft.role === "leader")?.name ?? "default/n1";
+    return this.system.leader ?? "n1";
   }
 
   /** Returns whether the request with this number has changed the state so far. */
@@ -65,60 +80,31 @@ export class LiveGroup {
     return this.effective.has(number);
   }
 
-  /** Implements the binding `RAFT_NODE`. */
-  getByName(name: string): { fetch: typeof fetch } {
-    return {
-      fetch: async (input, init): Promise<Response> => {
-        const request = new Request(input, init);
-        // As over a network, a response takes at least one turn of the event loop.
-        await new Promise((resolve) => setImmediate(resolve));
-        if (this.closed) throw new Error("Network connection lost.");
-        await this.note(request.clone());
-        return await this.object(name).fetch(request);
-      },
-    };
-  }
-
-  object(name: string): ObjectHost {
-    const known = this.objects.get(name);
-    if (known !== undefined) return known;
-    const made = new ObjectHost(name, this.env, {
-      onAlarm: (atMs) => this.wakeAt(name, atMs),
-      onEffect: (command) => this.noteEffect(command),
-    });
-    this.objects.set(name, made);
-    return made;
-  }
-
-  /** A node ends its instance when an invariant is broken. */
-  assertWhole(): void {
-    for (const { name, aborted } of this.objects.values()) {
-      if (aborted !== null) throw new BrokenGroupError(`${name} ended: ${aborted}`);
-    }
-  }
-
   /** Writes a value, reads it back, and waits until all members have the same state. */
   async assertServing(): Promise<void> {
-    this.assertWhole();
     const value = crypto.randomUUID();
     const url = "http://localhost/v1/kv/fuzz-probe";
-    const put = await this.fetch(
-      new Request(url, { method: "PUT", body: value, headers: { "idempotency-key": value } }),
-    );
-    if (!put.ok) throw new BrokenGroupError(`a write returned ${put.status}: ${await put.text()}`);
-    const read = await (await this.fetch(new Request(url))).text();
-    if (read !== value) throw new BrokenGroupError(`a read returned ${read} instead of the last value`);
-    await this.assertEqual();
+    await this.run(0, async () => {
+      const headers = { "idempotency-key": value };
+      const put = await this.fetch(new Request(url, { method: "PUT", body: value, headers }));
+      if (!put.ok) throw new Error(`a write returned ${put.status}: ${await put.text()}`);
+      const read = await (await this.fetch(new Request(url))).text();
+      if (read !== value) throw new Error(`a read returned ${read} instead of the last value`);
+    });
+    for (const deadline = new Deadline(settleMs); new Set(this.states()).size > 1;) {
+      if (deadline.remainingMs < 0) throw new Error(`the members' states differ: ${this.states().join(" ")}`);
+      await this.run(0, () => pause(timing.heartbeatMs));
+    }
   }
 
-  /** Stops all timers and cuts off all calls. */
   close(): void {
-    this.closed = true;
-    for (const timer of this.alarms.values()) clearTimeout(timer);
-    for (const object of this.objects.values()) {
-      object.stop();
-      object.sql.close();
-    }
+    this.isClosed = true;
+    this.system.close();
+  }
+
+  private async passTime(): Promise<never> {
+    while (!this.isClosed) await this.system.until(() => this.isClosed, 1);
+    throw new Error("the group is closed");
   }
 
   /**
@@ -131,54 +117,23 @@ export class LiveGroup {
     this.effective.add(this.proposers.get(keyOf(command)) ?? 0);
   }
 
-  private async note(request: Request): Promise<void> {
-    const path = request.url.slice(internalOrigin.length);
+  private async noteProposal(url: string, init: RequestInit): Promise<void> {
+    const path = url.slice(internalOrigin.length);
     if (path !== internalPath.propose && path !== internalPath.proposeAll) return;
-    const body = new Uint8Array(await request.arrayBuffer());
-    const commands = path === internalPath.propose ? [body] : partsOf(body);
+    const body = await readBody(new Request(url, init)).catch(() => new Uint8Array(0));
+    const commands = path === internalPath.propose ? [body] : (unlessMalformed(() => decodeParts(body)) ?? []);
     for (const command of commands) this.proposers.set(keyOf(command), this.cause.getStore() ?? 0);
   }
 
-  private wakeAt(name: string, atMs: number): void {
-    clearTimeout(this.alarms.get(name));
-    const wake = (): void => {
-      if (!this.closed) void this.object(name).alarm();
-    };
-    this.alarms.set(name, setTimeout(wake, Math.max(0, atMs - Date.now())));
-  }
-
-  private async assertEqual(): Promise<void> {
-    const untilMs = Date.now() + settleMs;
-    for (;;) {
-      const states = this.members().map((object) => stateOf(object));
-      if (new Set(states).size === 1) return;
-      if (Date.now() > untilMs) throw new BrokenGroupError(`the members' states differ: ${states.join(" ")}`);
-      await new Promise((resolve) => setTimeout(resolve, 5));
-    }
-  }
-
-  private members(): ObjectHost[] {
-    return [...this.objects.values()].filter(
-      (object) =>
-        object.name.startsWith("default/") && object.isNode && object.node.membership.state.status === "member",
-    );
-  }
-}
-
-/** Returns nothing for an invalid batch. */
-function partsOf(body: Uint8Array): readonly Uint8Array[] {
-  try {
-    return decodeParts(body);
-  } catch {
-    return [];
+  /** The applied index of each member and a hash of its state. */
+  private states(): string[] {
+    return this.system.ids.flatMap((id) => {
+      const { node, sql } = this.system.deployment.object(id);
+      return node?.membership.state.status === "member" ? `${node.driver.raft.log.appliedIndex}:${storeHash(sql)}` : [];
+    });
   }
 }
 
 function keyOf(command: Uint8Array): string {
   return createHash("sha1").update(command).digest("base64");
-}
-
-/** The applied index of a node and a hash of its state. */
-function stateOf({ node, sql }: ObjectHost): string {
-  return `${node.driver.raft.log.appliedIndex}:${storeHash(sql)}`;
 }

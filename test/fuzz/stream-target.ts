@@ -64,10 +64,9 @@ class StreamSession implements FuzzSession<Input> {
 
   async take({ text, bytes, session }: Input): Promise<Outcome> {
     this.taken += 1;
-    const { node } = this.group.object(this.group.leader);
+    const node = this.group.system.node(this.group.leader)!;
     const message = bytes === null ? text : new Uint8Array(bytes).buffer;
-    const { answers, ended } = await exchange(node, session, message);
-    this.group.assertWhole();
+    const { answers, ended } = await this.group.run(this.taken, () => exchange(node, session, message));
     if (this.taken % checkEvery === 0) await this.check();
     if (ended !== null) {
       if (!expectedEnds.has(ended)) throw new Error(`the stream has ended: ${ended}`);

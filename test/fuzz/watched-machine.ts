@@ -1,5 +1,6 @@
 /** A key-value store that reports which commands changed its state. */
 
+import { KeyValueNode } from "../../src/kv-node.ts";
 import type {
   CommittedCommand,
   Sink,
@@ -12,12 +13,31 @@ import type {
 } from "../../src/state-machine.ts";
 import { decodeCommand } from "../../src/kv/command-codec.ts";
 import { KeyValueMachine } from "../../src/kv/machine.ts";
+import { VirtualRequest } from "../system/http.ts";
 
 const writing = /^\s*(?:INSERT|UPDATE|DELETE|REPLACE)\b/i;
 /** The time of the newest command, which advances even if nothing else changes. */
 const bookkeeping = /^\s*UPDATE kv_meta\b/;
 
-export class WatchedMachine implements StateMachine {
+/** The class of objects that run this store. */
+export function watchedNode(onEffect: (command: CommittedCommand) => void): typeof KeyValueNode {
+  return class extends KeyValueNode {
+    protected override createStateMachine(sql: Sql): StateMachine {
+      return new WatchedMachine(sql, onEffect);
+    }
+
+    /** The simulated network delivers a class of its own, and the fuzzer runs with the real one. */
+    override fetch(request: Request): Promise<Response> {
+      if (!(request instanceof VirtualRequest)) return super.fetch(request);
+      const { url, method, headers, bytes, signal } = request as VirtualRequest;
+      return super.fetch(
+        new Request(url, { method, headers: [...headers], body: method === "GET" ? null : bytes, signal }),
+      );
+    }
+  };
+}
+
+class WatchedMachine implements StateMachine {
   private readonly onEffect: (command: CommittedCommand) => void;
   private readonly machine: KeyValueMachine;
   private written = false;
