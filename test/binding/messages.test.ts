@@ -1,7 +1,7 @@
 /** Tests that errors of the binding are sentences with the names that the caller wrote. */
 
 import { expect, test } from "vitest";
-import { grantLease, hold, renewPlace } from "../../src/binding/coordination.ts";
+import { grantLease, hold, renewWaiter } from "../../src/binding/coordination.ts";
 import { withPublicErrors } from "../../src/binding/failure.ts";
 import { getMany, list } from "../../src/binding/reading.ts";
 import { increment, put, remove, removeMany, transact } from "../../src/binding/writing.ts";
@@ -77,7 +77,7 @@ test.each<[string, (store: StoreClient) => Promise<unknown>]>([
   ["waitMs must be at most 600000.", (store) => lock(store, { waitMs: 600_001 })],
   ["lease cannot be combined with ttlMs.", (store) => lock(store, { ttlMs: 5000, lease: "5" })],
   ["A name must have 1 to 256 bytes of UTF-8.", (store) => hold(store, "locks", "", {}, () => undefined)],
-  ["token or lease is required, but not both.", (store) => renewPlace(store, "locks", "a", any({}))],
+  ["token or lease is required, but not both.", (store) => renewWaiter(store, "locks", "a", any({}))],
 ])("%s", async (sentence, call) => {
   const nodes = new FakeNamespace();
   const store = new StoreClient(new ClusterClient(), nodes.target());
