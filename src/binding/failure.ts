@@ -34,9 +34,6 @@ export class KvError extends Error {
   }
 }
 
-/** The store's refusals are written for HTTP, but callers of a binding write no URLs and no headers. */
-const httpAdvice = / (?:In a URL, .*|GET .* shows what you may do\.)$/;
-
 /** Runs `work` and replaces its errors with public ones. No other detail of an error may leave this Worker. */
 export async function withPublicErrors<Value>(
   work: (writes: SentWrites) => Promise<Value>,
@@ -52,6 +49,6 @@ export async function withPublicErrors<Value>(
 }
 
 function raftErrorOf(error: ApiError): RaftError {
-  const message = error.message.replace("Idempotency-Key", "idempotencyKey").replace(httpAdvice, "");
+  const message = error.messageIn({ idempotencyKey: "idempotencyKey", isHttp: false });
   return new RaftError(error, `${error.code}: ${message}`);
 }

@@ -5,7 +5,9 @@ import { grantLease, hold, renewWaiter } from "../../src/binding/coordination.ts
 import { withPublicErrors } from "../../src/binding/failure.ts";
 import { getMany, list } from "../../src/binding/reading.ts";
 import { increment, put, remove, removeMany, transact } from "../../src/binding/writing.ts";
+import { forbidden, noAccess } from "../../src/cluster/access/access.ts";
 import { ClusterClient } from "../../src/cluster/cluster-client.ts";
+import { ApiError, inDoubt, storeRefusal } from "../../src/cluster/errors.ts";
 import { StoreClient } from "../../src/cluster/store/store.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
 
@@ -88,3 +90,14 @@ test.each<[string, (store: StoreClient) => Promise<unknown>]>([
 });
 
 const escape = (text: string): string => text.replaceAll(/[.*+?^${}()|[\]\\]/g, "\\$&");
+
+test("leaves the name of a header in the caller's own data as it is", async () => {
+  const exists = new ApiError("precondition_failed", 'The key "Idempotency-Key" already exists.');
+  await expect(withPublicErrors(() => Promise.reject(exists))).rejects.toThrow(exists.message);
+});
+
+test("has the caller's words, and no advice for HTTP, also when a write is in doubt", async () => {
+  const fails = (error: ApiError) => withPublicErrors(() => Promise.reject(inDoubt(error)));
+  await expect(fails(storeRefusal({ reason: "too_many_keys" }))).rejects.toThrow("writes with an idempotencyKey");
+  await expect(fails(forbidden(noAccess, "write"))).rejects.toThrow("You may not write. The request may have taken");
+});
