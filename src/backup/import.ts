@@ -1,9 +1,8 @@
 /** Writes the keys of a dump to a group, each once however often the import is repeated. */
 
-import { concatenate } from "../api/body/body.ts";
 import { equalBytes } from "../bytes/compare.ts";
 import { sha256 } from "../bytes/digest.ts";
-import { ByteWriter } from "../bytes/records.ts";
+import { ByteWriter, concatenate } from "../bytes/records.ts";
 import type { ClusterClient, NodeAnswer } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
 import type { Position } from "../cluster/routing/node-call.ts";
@@ -40,7 +39,7 @@ export interface ImportOptions {
   /** Called before each call to the leader that writes keys. */
   readonly prepare?: () => Promise<void>;
   /** Called if the group or a quota is full. Returns whether it has freed space. */
-  readonly makeRoom?: () => Promise<boolean>;
+  readonly freeSpace?: () => Promise<boolean>;
   /** Called with the entries of each call to the leader, after they are written or found to be. */
   readonly settled?: (entries: readonly Entry[], areRemembered: boolean) => Promise<void>;
 }
@@ -170,7 +169,7 @@ export class Importer {
       try {
         await this.attempt(rest, retries);
       } catch (error) {
-        if (!isLackOfRoom(error) || (await this.options.makeRoom?.()) !== true) throw error;
+        if (!isOutOfSpace(error) || (await this.options.freeSpace?.()) !== true) throw error;
       }
       return [...rest.values()];
     });
@@ -339,7 +338,7 @@ export function requireClient(signal: AbortSignal): void {
   if (signal.aborted) throw new ApiError("unavailable", "The client has closed the connection.");
 }
 
-function isLackOfRoom(error: unknown): boolean {
+function isOutOfSpace(error: unknown): boolean {
   return error instanceof ApiError && ["store_full", "quota_exceeded"].includes(error.code);
 }
 

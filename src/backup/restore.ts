@@ -64,7 +64,7 @@ export class Restore {
     this.importer = new Importer(store.cluster, store.target, {
       ...options,
       mayRepeat: options.name !== null,
-      ...(options.exact && { makeRoom: () => this.shrinkGrown() }),
+      ...(options.exact && { freeSpace: () => this.shrinkGrown() }),
     });
   }
 

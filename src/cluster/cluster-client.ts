@@ -187,9 +187,7 @@ export class ClusterClient {
 
   /** A linearizable read at the leader. */
   query(target: Target, query: Uint8Array, bounds: ReadBounds = {}): Promise<NodeAnswer> {
-    return this.read(target, query, () => {
-      return this.askLeader(target, { path: internalPath.query, body: query, repeatable: true, bounds });
-    });
+    return this.read(target, query, () => this.askLeader(target, readCall(internalPath.query, query, bounds)));
   }
 
   /** Reads at the given nodes, and returns the first result. */
@@ -240,7 +238,7 @@ export class ClusterClient {
       const subscription = (access === undefined ? "" : limitedMark) + encodeBase64Url(body);
       const headers = { [internalHeader.subscription]: subscription, ...callerHeaders(target.access) };
       let opened: Response | undefined;
-      const call = { path: internalPath.stream, body, repeatable: true } as const;
+      const call = readCall(internalPath.stream, body);
       const { position } = await this.askLeader(target, call, async (member, attempt) => {
         const opening = await openNodeSocket(member, attempt, headers);
         this.nodes.learn(opening, attempt);
@@ -313,7 +311,7 @@ export class ClusterClient {
       if (access === undefined) return { answers: await sender(name)(commands, target.timeoutMs) };
       const verdicts = await permitCommands(access, commands, this.leaseLookup(target), travel === "lines");
       const permitted = verdicts.filter((verdict) => verdict instanceof Uint8Array);
-      const send = sender(await scopedName(access, name));
+      const send = sender(name && (await scopedName(access, name)));
       // There is one answer for each permitted command.
       const sent = (await sendWithOrigin(access.origin, permitted, target.timeoutMs, send)).values();
       return { answers: verdicts.map((one) => (one instanceof ApiError ? one : (sent.next().value as CommandAnswer))) };
@@ -375,7 +373,7 @@ export class ClusterClient {
   }
 
   private confirmLeader(target: Target, timeoutMs: number): Promise<NodeAnswer> {
-    return this.askLeader({ ...target, timeoutMs }, { path: internalPath.confirm, body: null, repeatable: true });
+    return this.askLeader({ ...target, timeoutMs }, readCall(internalPath.confirm, null));
   }
 
   /**
@@ -391,12 +389,7 @@ export class ClusterClient {
     target: Target,
     { query, members, consistency, bounds = {}, once = false }: NodeQuery,
   ): Promise<NodeAnswer> {
-    const search = new LeaderSearch(this.nodes, target, {
-      path: internalPath.query,
-      body: query,
-      repeatable: true,
-      bounds,
-    });
+    const search = new LeaderSearch(this.nodes, target, readCall(internalPath.query, query, bounds));
     let waitedInVain = false;
     const { body, position } = await callInTurn<Exclude<CallResult, Unserved>>(search, {
       members: () => members,
@@ -423,12 +416,7 @@ export class ClusterClient {
     avoid?: string,
   ): Promise<Opened<Stream>> {
     const { nodes } = this;
-    const search = new LeaderSearch(nodes, target, {
-      path: internalPath.subscribe,
-      body: request,
-      repeatable: true,
-      bounds,
-    });
+    const search = new LeaderSearch(nodes, target, readCall(internalPath.subscribe, request, bounds));
     // The discovery also measures which nodes are near.
     const isLeaderNeeded = node === undefined && consistency === "linearizable";
     if (isLeaderNeeded && nodes.knownLeader(target) === undefined) await search.discover();
@@ -476,4 +464,9 @@ async function callInTurn<Served extends { readonly kind: "answer" | "open" }>(
     await search.next(false);
     await rounds.prepare();
   }
+}
+
+/** A call that changes nothing, so it may be repeated. */
+function readCall(path: LeaderCall["path"], body: Uint8Array | null, bounds: ReadBounds = {}): LeaderCall {
+  return { path, body, repeatable: true, bounds };
 }

@@ -1,6 +1,7 @@
 /** Reads the bytes of request bodies while they arrive, however they are compressed and encoded. */
 
-import { chunksOf, concatenate, endedEarly, unreadable } from "./body.ts";
+import { concatenate } from "../../bytes/records.ts";
+import { chunksOf, endedEarly, unreadable } from "./body.ts";
 import { brokenCompression, type Compression, compressionOf, declaresDeflate, unicodeOf } from "./body-text.ts";
 
 /**

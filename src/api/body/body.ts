@@ -1,5 +1,6 @@
 /** Reads the bodies of requests up to a limit. */
 
+import { concatenate } from "../../bytes/records.ts";
 import { maxValueBytes } from "../../kv/limits.ts";
 import { ApiError } from "../../cluster/errors.ts";
 
@@ -100,16 +101,6 @@ export async function* chunksOf(stream: ReadableStream<Uint8Array>, cause: strin
     // The sender may only notice when it has sent everything. That is harmless.
     void reader.cancel().catch(() => undefined);
   }
-}
-
-export function concatenate(chunks: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
-  const whole = new Uint8Array(chunks.reduce((length, chunk) => length + chunk.length, 0));
-  let offset = 0;
-  for (const chunk of chunks) {
-    whole.set(chunk, offset);
-    offset += chunk.length;
-  }
-  return whole;
 }
 
 function tooLarge({ message }: BodyLimit): ApiError {

@@ -1,7 +1,7 @@
-/** `POST /batch`: many independent writes in one request, as one JSON object per line. */
+/** `POST /batch` and `GET /stream`: many independent commands, as one JSON object per line. */
 
 import { maxBatchBytes, maxBatchCommands } from "../../protocol/batch.ts";
-import { maxIdempotencyKeyLength } from "../../kv/limits.ts";
+import { isHeaderText, maxIdempotencyKeyLength } from "../../kv/limits.ts";
 import { mapYielding } from "../../support/time.ts";
 import type { GroupRequest } from "../group-request.ts";
 import { linesOf, type NumberedLine, readText } from "../body/body-text.ts";
@@ -14,7 +14,7 @@ import { idempotencyOf } from "../headers.ts";
 import { readLine } from "../operations.ts";
 import { lineJson } from "../operation-results.ts";
 import { headersWith, uncached } from "../respond.ts";
-import { resource } from "./resource.ts";
+import { inGroup, resource, streamResource } from "./resource.ts";
 
 /** JSON takes more bytes than the encoded commands. */
 const maxBodyBytes = 2 * maxBatchBytes;
@@ -22,7 +22,7 @@ const limits = `A batch must have at most ${maxBatchCommands} lines and ${maxBod
 /** Leaves room for the number of the line, which is appended to the batch's key. */
 const maxKeyLength = maxIdempotencyKeyLength - 5;
 
-export const batchRoutes = [resource("/batch", { POST: writeAll })];
+export const batchRoutes = [resource("/batch", { POST: writeAll }), streamResource("/stream", inGroup(openStream))];
 
 /**
  * Each line has an operation in the format of transactions, and the response has its result or error on the same line.
@@ -81,4 +81,16 @@ function parseLine(line: string, number: number): unknown {
     if (!(error instanceof ApiError) || line.trimEnd().endsWith("}")) throw error;
     throw new ApiError("invalid_body", `${error.message} Each line must be one whole operation, without a comma.`);
   }
+}
+
+/** Opens a WebSocket on which the leader takes the commands. */
+async function openStream({ cluster, headers, target, parameters }: GroupRequest): Promise<Response> {
+  const session = parameters.text("session");
+  if (session === "" || !isHeaderText(session ?? "", maxIdempotencyKeyLength)) {
+    throw new ApiError("invalid_parameter", "session must be the id of a session from POST /v1/sessions.");
+  }
+  if (headers.get("upgrade")?.toLowerCase() !== "websocket") {
+    throw new ApiError("invalid_header", "A stream of commands is a WebSocket: send Upgrade: websocket.");
+  }
+  return await cluster.openCommands(target, session ?? "");
 }

@@ -2,20 +2,31 @@
 
 import { encodeHex, sha256 } from "../../bytes/digest.ts";
 import { decodeCommand, encodeCommand } from "../../kv/command-codec.ts";
-import type { Command, KeySpan, LeaseId, ListQuery, Operation, TxnOperation } from "../../kv/model.ts";
-import { noLease } from "../../kv/model.ts";
+import {
+  type Command,
+  type KeySpan,
+  type LeaseId,
+  type ListQuery,
+  noLease,
+  type Operation,
+  type TxnOperation,
+} from "../../kv/model.ts";
 import { keysWithPrefix, oneKey } from "../../kv/operations.ts";
 import { isOwnedBy } from "../../kv/session-id.ts";
 import { decodeQuery } from "../../kv/query-codec.ts";
 import { type KeyRange, keyRange, latin1FromBytes, prefixEnd } from "../../kv/store/key-text.ts";
 import { decodeWatchStart } from "../../kv/watch-codec.ts";
-import { ApiError, storeRefusal } from "../errors.ts";
+import { ApiError, returning, type Sentence, storeRefusal } from "../errors.ts";
+import { asFirstLine } from "../store/idempotency.ts";
 import type { LeaseLookup } from "./lease-lookup.ts";
-import { asFirstLine } from "../store/lines.ts";
 import { type Access, covers, coversRange, forbidden, keysOutside, requireRole } from "./access.ts";
 
 /** The leases that a command uses, each with the keys that it attaches. */
 type UsedLeases = Map<LeaseId, Uint8Array[]>;
+
+type Ranges = readonly KeyRange[];
+
+const useKey: Sentence = (terms) => `use an ${terms.idempotencyKey} without the right to write`;
 
 const beyond = {
   read: "read all of these keys",
@@ -40,10 +51,7 @@ export async function permitCommand(access: Access, bytes: Uint8Array, lookup: L
       await Promise.all([permit(access, writes, lease, lookup), permitOwner(access, writes, lease, keys, lookup)]);
     }
   }
-  const { idempotency } = command;
-  return idempotency === null || access.scope === ""
-    ? bytes
-    : encodeCommand(await scoped(access, command, idempotency));
+  return command.idempotency === null || access.scope === "" ? bytes : encodeCommand(await scoped(access, command));
 }
 
 /**
@@ -58,20 +66,15 @@ export async function permitCommands(
   areLines: boolean,
 ): Promise<readonly (Uint8Array | ApiError)[]> {
   const verdicts = await Promise.all(
-    commands.map((command) => permitCommand(access, command, lookup).catch(refusalIn)),
+    commands.map((command) => permitCommand(access, command, lookup).catch(returning())),
   );
   const first = verdicts.findIndex((verdict) => verdict instanceof Uint8Array);
   if (areLines && first > 0) {
-    verdicts[first] = await permitCommand(access, asFirstLine(commands, first), lookup).catch(refusalIn);
+    verdicts[first] = await permitCommand(access, asFirstLine(commands, first), lookup).catch(returning());
   }
   const unchecked = verdicts.find((verdict) => verdict instanceof ApiError && verdict.code !== "forbidden");
   if (areLines && unchecked !== undefined) verdicts.fill(unchecked, verdicts.indexOf(unchecked));
   return verdicts;
-}
-
-function refusalIn(error: unknown): ApiError {
-  if (error instanceof ApiError) return error;
-  throw error;
 }
 
 /** Throws `forbidden` if the caller may not send the query. */
@@ -100,9 +103,10 @@ export async function permitQuery(access: Access, bytes: Uint8Array, lookup: Lea
       for (const prefix of query.prefixes) permitRead(access, keysWithPrefix(prefix));
       return query.prefixes.length === 0 ? permitWhole(access) : undefined;
     case "lease":
-      return reads === null ? undefined : permitLeaseRead(access, reads, query, lookup);
-    case "leaseGrant":
-      return reads === null ? undefined : permitLeaseRead(access, reads, { id: query.id, withKeys: false }, lookup);
+    case "leaseGrant": {
+      const permit = query.kind === "lease" && query.withKeys ? permitLease : permitLeaseRead;
+      return reads === null ? undefined : permit(access, reads, query.id, lookup);
+    }
     case "sessions":
       return query.owner === access.origin.author && query.owner !== "" ? undefined : permitAllSessions(access);
     case "leaseOwner":
@@ -140,7 +144,7 @@ export function permitWhole(access: Access | undefined): void {
 /** Adds the leases to `leases` that the command uses. */
 function permitBody(access: Access, { body, idempotency }: Command, leases: UsedLeases): void {
   // The key is stored.
-  if (idempotency !== null) requireRole(access, "writer", "use an Idempotency-Key without the right to write");
+  if (idempotency !== null) requireRole(access, "writer", useKey);
   switch (body.kind) {
     case "txn":
       return permitTxn(access, body, leases);
@@ -178,8 +182,7 @@ function permitAllSessions(access: Access): void {
 
 function permitTxn(access: Access, { compares, success, failure }: TxnOperation, leases: UsedLeases): void {
   for (const compare of compares) permitRead(access, compare);
-  for (const operation of success) permitOperation(access, operation, leases);
-  for (const operation of failure) permitOperation(access, operation, leases);
+  for (const operation of [...success, ...failure]) permitOperation(access, operation, leases);
 }
 
 function permitOperation(access: Access, operation: Operation, leases: UsedLeases): void {
@@ -213,22 +216,12 @@ function permitWrite(access: Access, span: KeySpan): void {
   if (!covers(access.writes, span)) throw forbidden(access, beyond.write);
 }
 
-async function permitLease(
-  access: Access,
-  ranges: readonly KeyRange[],
-  lease: LeaseId,
-  lookup: LeaseLookup,
-): Promise<void> {
+async function permitLease(access: Access, ranges: Ranges, lease: LeaseId, lookup: LeaseLookup): Promise<void> {
   if (await lookup.hasKeys(lease, keysOutside(ranges))) throw forbidden(access, beyond.lease);
 }
 
 /** The owner renews a lease that has keys of its own in any case. Otherwise a key that someone else attaches would end those. */
-async function permitRenewal(
-  access: Access,
-  ranges: readonly KeyRange[],
-  lease: LeaseId,
-  lookup: LeaseLookup,
-): Promise<void> {
+async function permitRenewal(access: Access, ranges: Ranges, lease: LeaseId, lookup: LeaseLookup): Promise<void> {
   if (!(await lookup.hasKeys(lease, keysOutside(ranges)))) return;
   const [owner, hasOwn] = await Promise.all([lookup.ownerOf(lease), lookup.hasKeys(lease, ranges)]);
   if (owner === "" || owner !== access.origin.author || !hasOwn) throw forbidden(access, beyond.lease);
@@ -240,7 +233,7 @@ async function permitRenewal(
  */
 async function permitOwner(
   access: Access,
-  ranges: readonly KeyRange[],
+  ranges: Ranges,
   lease: LeaseId,
   attached: readonly Uint8Array[],
   lookup: LeaseLookup,
@@ -253,13 +246,7 @@ async function permitOwner(
 }
 
 /** The caller may know how long a key lives that it may read, but not which other keys have the same lease. */
-async function permitLeaseRead(
-  access: Access,
-  ranges: readonly KeyRange[],
-  { id, withKeys }: { readonly id: LeaseId; readonly withKeys: boolean },
-  lookup: LeaseLookup,
-): Promise<void> {
-  if (withKeys) return await permitLease(access, ranges, id, lookup);
+async function permitLeaseRead(access: Access, ranges: Ranges, id: LeaseId, lookup: LeaseLookup): Promise<void> {
   const isOfCaller = (await lookup.hasKeys(id, ranges)) || !(await lookup.hasKeys(id, keysOutside(ranges)));
   if (!isOfCaller) throw forbidden(access, beyond.lease);
 }
@@ -273,11 +260,9 @@ function rangeOfList({ prefix, start, end }: ListQuery): KeyRange {
 }
 
 /** Callers of another scope neither find the result of this command, nor does their key count as used. */
-async function scoped(
-  access: Access,
-  command: Command,
-  idempotency: NonNullable<Command["idempotency"]>,
-): Promise<Command> {
+async function scoped(access: Access, command: Command): Promise<Command> {
+  const { idempotency } = command;
+  if (idempotency === null) return command;
   // Otherwise another caller could guess the id, and displace the results of the session. Clients open another one after
   // this error, also if their token has a new name.
   const { key, session } = idempotency;
@@ -287,9 +272,6 @@ async function scoped(
 }
 
 /** Replaces a name that a caller has chosen by one that callers of other scopes do not use. */
-export async function scopedName<Name extends string | undefined>(
-  { scope }: Access,
-  name: Name,
-): Promise<Name | string> {
-  return scope === "" || name === undefined ? name : encodeHex(await sha256(`${scope}\n${name}`));
+export async function scopedName({ scope }: Access, name: string): Promise<string> {
+  return scope === "" ? name : encodeHex(await sha256(`${scope}\n${name}`));
 }

@@ -51,10 +51,8 @@ export async function createGroup(cluster: ClusterClient, target: Target, again:
     } else if (founding !== undefined || creating) {
       if (founding === undefined) await continueEarlierCreation(cluster, timed, epoch);
       else await foundGroup(cluster, timed, { epoch, founding }, hasDecided);
-      await directory.replace(group, entry, {
-        ...entry,
-        present: { epoch, ...(formerEpoch !== undefined && { formerEpoch }) },
-      });
+      const created = { epoch, ...(formerEpoch !== undefined && { formerEpoch }) };
+      await directory.replace(group, entry, { ...entry, present: created });
     } else {
       // The nodes of a new group create themselves.
       await cluster.leaderStatus(timed());

@@ -12,7 +12,7 @@ import {
 import { encodeJson, parseJson } from "../../protocol/json.ts";
 import { memberRecord } from "../../protocol/membership.ts";
 import { Backoff, Deadline, pause } from "../../support/time.ts";
-import { ApiError, type ErrorCode, rateExceeded, sentenceOf } from "../errors.ts";
+import { ApiError, type ErrorCode, rateExceeded, sentenceOf, type Terms } from "../errors.ts";
 import type { Target } from "../target.ts";
 import {
   type CallResult,
@@ -27,15 +27,7 @@ import { type Failure, failureMessages, type FinalError, handlingOf, overloadedS
 
 /** A call to the leader. */
 export interface LeaderCall {
-  readonly path: (typeof internalPath)[
-    | "propose"
-    | "proposeAll"
-    | "query"
-    | "subscribe"
-    | "stream"
-    | "confirm"
-    | "members"
-    | "transfer"];
+  readonly path: NodeCall["path"];
   readonly body: Uint8Array | null;
   /** Whether the call may be sent again after an attempt whose outcome is unknown. */
   readonly repeatable: boolean;
@@ -413,14 +405,13 @@ export function leaderError(
   message: string,
   { ambiguous, position }: ErrorContext,
 ): ApiError {
-  const details = { ambiguous, position };
-  if (!ambiguous) return new ApiError(code, message, details);
-  if (path === internalPath.members || path === internalPath.transfer) {
-    const advice = "It may still take effect. Check with GET cluster/members of this group.";
-    return new ApiError(code, `${message} ${advice}`, details);
-  }
-  const advice = repeatable
-    ? "It may still take effect. Retry with the same Idempotency-Key to get its result."
-    : "It may still take effect. Writes with an Idempotency-Key can be retried safely.";
-  return new ApiError(code, `${message} ${advice}`, details);
+  const isChange = path === internalPath.members || path === internalPath.transfer;
+  const advice = ({ idempotencyKey: key }: Terms): string => {
+    if (isChange) return "Check with GET cluster/members of this group.";
+    return repeatable
+      ? `Retry with the same ${key} to get its result.`
+      : `Writes with an ${key} can be retried safely.`;
+  };
+  const advised = (terms: Terms): string => `${message} It may still take effect. ${advice(terms)}`;
+  return new ApiError(code, ambiguous ? advised : message, { ambiguous, position });
 }

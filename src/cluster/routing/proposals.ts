@@ -9,7 +9,7 @@ import { decodeOutcomes, maxBatchBytes, maxBatchCommands } from "../../protocol/
 import { type CallOutcome, internalPath } from "../../protocol/calls.ts";
 import { Backoff, Deadline } from "../../support/time.ts";
 import { ApiError, notUnderstood } from "../errors.ts";
-import { withoutLine } from "../store/lines.ts";
+import { withoutLine } from "../store/idempotency.ts";
 import { type LeaderCall, leaderError } from "./leader-search.ts";
 import type { NodeAnswer, Position } from "./node-call.ts";
 import type { GroupView } from "./node-client.ts";

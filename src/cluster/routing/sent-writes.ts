@@ -1,10 +1,10 @@
 /** Records whether a write of a request may have taken effect, so that each of its errors says so. */
 
-import { MalformedError } from "../../bytes/records.ts";
+import { unlessMalformed } from "../../bytes/records.ts";
 import { hasWritten } from "../../kv/operations.ts";
 import { decodeResult } from "../../kv/result-codec.ts";
 import { decodeOutcomes } from "../../protocol/batch.ts";
-import { type CallOutcome, internalPath } from "../../protocol/calls.ts";
+import { internalPath } from "../../protocol/calls.ts";
 import { memberRecord } from "../../protocol/membership.ts";
 import { type ApiError, inDoubt } from "../errors.ts";
 import { type CallResult, isRetried, type NodeCall } from "./node-call.ts";
@@ -75,15 +75,9 @@ function mayHaveEffect(path: Path, result: CallResult): boolean {
   }
 }
 
-function anyShowsEffect(outcomes: Uint8Array): boolean {
-  const mayTakeEffect = (outcome: CallOutcome): boolean =>
-    outcome.done ? showsEffect(outcome.result) : outcome.ambiguous;
-  try {
-    return decodeOutcomes(outcomes).some(mayTakeEffect);
-  } catch (error) {
-    if (error instanceof MalformedError) return true;
-    throw error;
-  }
+function anyShowsEffect(body: Uint8Array): boolean {
+  const outcomes = unlessMalformed(() => decodeOutcomes(body));
+  return outcomes?.some((outcome) => (outcome.done ? showsEffect(outcome.result) : outcome.ambiguous)) ?? true;
 }
 
 /** True also for a result that this version cannot read. */

@@ -9,8 +9,7 @@ import { Deadline, mapYielding } from "../../support/time.ts";
 import type { ClusterClient, NodeAnswer } from "../cluster-client.ts";
 import { ApiError, type ErrorCode, inDoubt, notUnderstood } from "../errors.ts";
 import { permitReads } from "../access/guard.ts";
-import { encodeKeyCheck, encodeProbe, type IdempotencyKey, isProbeResult } from "./idempotency.ts";
-import { maxFirstLineBytes } from "./lines.ts";
+import { encodeKeyCheck, encodeProbe, type IdempotencyKey, isProbeResult, maxFirstLineBytes } from "./idempotency.ts";
 import { buildAt, encodeWrite, outcomeIn, type StoreOutcome } from "./store.ts";
 import type { Target } from "../target.ts";
 

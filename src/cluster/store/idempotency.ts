@@ -1,4 +1,4 @@
-/** Idempotency keys of commands, and commands that only ask what the store remembers under one. */
+/** Idempotency keys of commands, and the commands that depend on what the store remembers under one: probes and lines. */
 
 import { encodeHex, sha256 } from "../../bytes/digest.ts";
 import { decodeCommand, encodeCommand } from "../../kv/command-codec.ts";
@@ -11,6 +11,8 @@ export interface IdempotencyKey {
   readonly session: string;
 }
 
+export type LineMarks = Pick<Command, "isLine" | "laterKeys">;
+
 export const emptyTxn: TxnOperation = { kind: "txn", compares: [], success: [], failure: [] };
 
 /** Its result differs from all that a request can leave under a key: that has a write, or at most one operation. */
@@ -20,12 +22,8 @@ const probe: TxnOperation = { ...emptyTxn, success: [emptyTxn, emptyTxn] };
  * Encodes a command that does nothing, under the idempotency key of a transaction that only reads. It is refused if
  * another request has used the key, and renews the session of the key. As a line, it fixes the revision of the read.
  */
-export function encodeKeyCheck(
-  txn: TxnOperation,
-  once: IdempotencyKey,
-  line: Pick<Command, "isLine" | "laterKeys"> = {},
-): Promise<Uint8Array> {
-  return encodeInPlaceOf(txn, once, { body: emptyTxn, ...line });
+export function encodeKeyCheck(txn: TxnOperation, once: IdempotencyKey, line: LineMarks = {}): Promise<Uint8Array> {
+  return encodeSubstitute(txn, once, { body: emptyTxn, ...line });
 }
 
 /**
@@ -34,12 +32,8 @@ export function encodeKeyCheck(
  *
  * @param request with points in time that count from 1970
  */
-export function encodeProbe(
-  request: CommandBody,
-  once: IdempotencyKey,
-  line: Pick<Command, "isLine" | "laterKeys"> = {},
-): Promise<Uint8Array> {
-  return encodeInPlaceOf(request, once, { body: probe, ...line });
+export function encodeProbe(request: CommandBody, once: IdempotencyKey, line: LineMarks = {}): Promise<Uint8Array> {
+  return encodeSubstitute(request, once, { body: probe, ...line });
 }
 
 /** Turns an encoded line into a probe, so that no repetition executes it. Undefined for a command that the store never executes. */
@@ -55,7 +49,7 @@ export function isProbeResult(result: CommandResult | undefined): boolean {
   return results.length === 2 && results.every((one) => one.kind === "txn" && one.results.length === 0);
 }
 
-async function encodeInPlaceOf(
+async function encodeSubstitute(
   request: CommandBody,
   once: IdempotencyKey,
   command: Omit<Command, "idempotency">,
@@ -76,4 +70,24 @@ export async function nameOfWrite(once: IdempotencyKey): Promise<string> {
 /** The key under which the store remembers a read that belongs to a request. */
 export async function keyOfRead(once: IdempotencyKey): Promise<IdempotencyKey> {
   return { key: `read ${await nameOfWrite(once)}`, session: once.session };
+}
+
+/** Undefined for a command that is not a valid line. */
+export function withoutLine(bytes: Uint8Array): Uint8Array | undefined {
+  const decoded = decodeCommand(bytes);
+  if (decoded?.isLine !== true) return undefined;
+  const { isLine: _, laterKeys: __, ...command } = decoded;
+  return encodeCommand(command);
+}
+
+/** The keys of later lines must not make the first one too long for the log. */
+export const maxFirstLineBytes = 1_700_000;
+
+/** Returns the line at an index as the first one of its sequence, for when those before it are not proposed. */
+export function asFirstLine(lines: readonly Uint8Array[], at: number): Uint8Array {
+  const [head = new Uint8Array(0), line = head] = [lines[0], lines[at]];
+  const [command, laterKeys] = [decodeCommand(line), decodeCommand(head)?.laterKeys?.slice(at)];
+  if (command?.isLine !== true || laterKeys === undefined) return line;
+  const first = encodeCommand({ ...command, laterKeys });
+  return first.length > maxFirstLineBytes ? line : first;
 }

@@ -1,7 +1,7 @@
 /** Finds out which lifetimes keys had at a revision. */
 
 import { type Item, type KeyAtRevision, type LeaseId, type LeaseTerms, noLease, type Query } from "../../kv/model.ts";
-import { encodeQuery, isUnknownQuery } from "../../kv/query-codec.ts";
+import { isUnknownQuery } from "../../kv/query-codec.ts";
 import type { NodeAnswer } from "../cluster-client.ts";
 import { hasCode } from "../errors.ts";
 import { foundIn, type StoreClient } from "./store.ts";
@@ -69,7 +69,7 @@ export async function mayJoin(store: StoreClient, { lease: id, modRevision }: It
   const withKeys = (store.target.access?.writes ?? null) !== null;
   try {
     if ((await store.query("lease", { kind: "lease", id, withKeys })).lease === null) return false;
-    const answer = await store.cluster.query(store.target, encodeQuery({ kind: "leaseGrant", id }));
+    const answer = await store.ask({ kind: "leaseGrant", id });
     // An id can be chosen again after its lease has ended. Nodes of an earlier release can't rule that out.
     if (isUnknownQuery(answer.body)) return false;
     return (foundIn("leaseGrant", answer).grantRevision ?? modRevision) < modRevision;
