@@ -311,7 +311,7 @@ export class ClusterClient {
       if (access === undefined) return { answers: await sender(name)(commands, target.timeoutMs) };
       const verdicts = await permitCommands(access, commands, this.leaseLookup(target), travel === "lines");
       const permitted = verdicts.filter((verdict) => verdict instanceof Uint8Array);
-      const send = sender(name && (await scopedName(access, name)));
+      const send = sender(name === undefined ? name : await scopedName(access, name));
       // There is one answer for each permitted command.
       const sent = (await sendWithOrigin(access.origin, permitted, target.timeoutMs, send)).values();
       return { answers: verdicts.map((one) => (one instanceof ApiError ? one : (sent.next().value as CommandAnswer))) };

@@ -97,7 +97,7 @@ test("leaves the name of a header in the caller's own data as it is", async () =
 });
 
 test("has the caller's words, and no advice for HTTP, also when a write is in doubt", async () => {
-  const fails = (error: ApiError) => withPublicErrors(() => Promise.reject(inDoubt(error)));
+  const fails = (cause: ApiError) => withPublicErrors(() => Promise.reject(inDoubt(cause)));
   await expect(fails(storeRefusal({ reason: "too_many_keys" }))).rejects.toThrow("writes with an idempotencyKey");
   await expect(fails(forbidden(noAccess, "write"))).rejects.toThrow("You may not write. The request may have taken");
 });
