@@ -1,6 +1,6 @@
 /** Random numbers that follow from a seed, so that each node draws the same. */
 
-/** ChaCha20 (RFC 8439, section 2.3): whoever sees some of its numbers can't compute the others. */
+/** ChaCha20 (RFC 8439, section 2.3): some of its numbers do not reveal the others. */
 export class Chance {
   private readonly state = new Uint32Array(16);
   private readonly block = new Uint8Array(64);

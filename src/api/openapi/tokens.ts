@@ -123,7 +123,7 @@ export const usageDescription: ResourceDescription = {
   operations: {
     "GET /usage": {
       id: "showUsage",
-      summary: "Counts the keys that the caller may use, whoever wrote them.",
+      summary: "Counts the keys that the caller may use, regardless of their author.",
       query: { token: textThat("The id of another token, for an admin of all groups.") },
       answers: ok(
         "`bytes` are those of keys and values.",

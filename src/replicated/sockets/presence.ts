@@ -112,7 +112,7 @@ export class PresentConnections implements Part {
     return this.sql.exec<PresenceRow>(select, topic, id).toArray()[0];
   }
 
-  /** Returns false for a connection that only comes back at another node, of which nobody is told. */
+  /** Returns false for a connection that only comes back at another node, which is not announced. */
   private join({ topic, id, data }: Presence, node: string): boolean {
     const before = this.find(topic, id);
     if (before?.node !== node || before.data !== data) {
