@@ -1,5 +1,6 @@
 /** Cluster time: a clock for the whole group, which each leader continues from the one before. */
 
+import type { OtherClocks } from "./other-clocks.ts";
 import type { ElectionTiming } from "./timing.ts";
 
 /** When and how a node became quiescent. */
@@ -45,13 +46,25 @@ export interface QuiescentState {
  *    long after it, all nodes were down or the clock was set forward, and the quiescence counts nothing.
  * 10. A clock that was set back shortens the time, at most to zero.
  *
+ * A node's clock may also lag, and then jump. An entry that is stamped in between would seem older than it is:
+ *
+ * 11. Cluster time runs by the latest reading of any clock (`OtherClocks`). So a stamp is right if the caller's clock is.
+ *     That clock may also be ahead, so one reading counts for at most the margin.
+ * 12. A follower reads its clock after the entry was stamped, and its acknowledgement carries the reading. Until the entry
+ *     is committed, neither a reading nor a jump of the own clock moves cluster time more than the margin past the stamp.
+ *     So a lease that ends one margin late is not early if the clock of the leader or of that follower is right.
+ *
  * Two errors remain possible while the group is quiescent. A wall clock may be set forward by less than the time to the
  * next timer. And an outage may begin and end before any node receives a request. Both count as time that has passed.
  */
 export class ClusterTime {
   /** The cluster time of the state machine's next timer; infinite for none. */
   timerMs = Number.POSITIVE_INFINITY;
+  /** The stamp of this leader's oldest uncommitted entry; infinite for none (12). */
+  uncommittedMs = Number.POSITIVE_INFINITY;
   private readonly timing: ElectionTiming;
+  private readonly clocks: OtherClocks;
+  private readonly marginMs: number;
   /** The term of the leader whose clock this is. */
   private term = 0;
   private timeMs = 0;
@@ -63,8 +76,16 @@ export class ClusterTime {
   private led = false;
   private saved: QuiescentState | false;
 
-  constructor(stored: QuiescentState | false, timing: ElectionTiming) {
+  /** @param marginMs see `RaftOptions.clockMarginMs` */
+  constructor(
+    stored: QuiescentState | false,
+    timing: ElectionTiming,
+    clocks: OtherClocks,
+    marginMs = Number.POSITIVE_INFINITY,
+  ) {
     this.timing = timing;
+    this.clocks = clocks;
+    this.marginMs = marginMs;
     this.saved = stored;
     if (stored === false) return;
     this.term = stored.term;
@@ -87,12 +108,23 @@ export class ClusterTime {
     return this.pace === "paused" ? Number.POSITIVE_INFINITY : this.atMs + (this.timerMs - this.timeMs);
   }
 
+  /** Records the reading of another clock (11). */
+  observeClock(readingMs: number, nowMs: number): void {
+    if (this.pace === "leading") this.advance(nowMs);
+    const aheadMs = this.clocks.observe(readingMs, nowMs);
+    if (this.pace === "quiescent") this.atMs += Math.max(0, aheadMs - this.marginMs);
+    if (this.pace !== "leading") return;
+    this.timeMs += Math.min(aheadMs, this.marginMs, this.maxJumpMs);
+    this.atMs += aheadMs;
+  }
+
   /** Starts this node's leadership (1 and 2). `lastStampMs` is the stamp of its last log entry, 0 for an empty log. */
   lead(term: number, lastStampMs: number, nowMs: number): void {
     const known = this.term === term - 1 ? this.timeAt(nowMs) : 0;
     // The first leader of a group starts with its wall clock.
-    this.timeMs = Math.max(lastStampMs, known) || nowMs;
-    this.atMs = nowMs;
+    this.atMs = this.clocks.latestMs(nowMs);
+    this.timeMs = Math.max(lastStampMs, known) || this.atMs;
+    this.uncommittedMs = Number.POSITIVE_INFINITY;
     this.term = term;
     this.pace = "leading";
   }
@@ -101,7 +133,7 @@ export class ClusterTime {
   observeLeaderTime(term: number, timeMs: number, nowMs: number): void {
     this.leaderTimeMs = this.term === term ? Math.max(this.leaderTimeMs, timeMs) : timeMs;
     this.term = term;
-    this.atMs = nowMs;
+    this.atMs = this.clocks.latestMs(nowMs);
     this.adoptLeaderTime();
   }
 
@@ -148,19 +180,25 @@ export class ClusterTime {
 
   private advance(nowMs: number): void {
     this.timeMs = this.timeAt(nowMs);
-    this.atMs = nowMs;
+    this.atMs = this.clocks.latestMs(nowMs);
   }
 
   private timeAt(nowMs: number): number {
-    const passedMs = Math.max(0, nowMs - this.atMs);
+    const passedMs = Math.max(0, this.clocks.latestMs(nowMs) - this.atMs);
     switch (this.pace) {
       case "paused":
         return this.timeMs;
-      case "leading":
-        return this.timeMs + Math.min(passedMs, this.timing.electionMaxMs);
+      case "leading": {
+        const countedMs = passedMs > this.marginMs ? Math.min(passedMs, this.maxJumpMs) : passedMs;
+        return this.timeMs + Math.min(countedMs, this.timing.electionMaxMs);
+      }
       case "quiescent":
         return this.timeMs + (this.isOutage(this.timeMs + passedMs) ? 0 : passedMs);
     }
+  }
+
+  private get maxJumpMs(): number {
+    return Math.max(0, this.uncommittedMs + this.marginMs - this.timeMs);
   }
 
   private isOutage(timeMs: number): boolean {

@@ -7,6 +7,7 @@ import type { NodeId } from "./entry.ts";
 import type { RaftLog } from "./log.ts";
 import type { Heartbeat, Message, RequestVote, Snapshot } from "./message.ts";
 import type { RaftOptions } from "./options.ts";
+import type { OtherClocks } from "./other-clocks.ts";
 import type { VoteResult } from "./quorum.ts";
 import type { ConfirmedRead } from "./ready.ts";
 import type { RequestTimes } from "./request-times.ts";
@@ -36,6 +37,7 @@ export interface Core {
   readonly log: RaftLog;
   readonly counters: RaftCounters;
   readonly timing: ElectionTiming;
+  readonly clocks: OtherClocks;
   readonly clusterTime: ClusterTime;
   readonly electionTimes: RequestTimes;
   readonly term: number;

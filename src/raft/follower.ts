@@ -169,7 +169,7 @@ export class Follower implements Role {
   /** Waits a full election timeout (Raft paper, figure 2, rules for followers). */
   restartTimer(nowMs: number, timeoutMs = this.raft.timing.electionTimeoutMs(this.timeoutFraction)): void {
     const watches = this.raft.isVoter && !this.quiescent;
-    this.deadlineMs = watches ? nowMs + timeoutMs : Number.POSITIVE_INFINITY;
+    this.deadlineMs = watches ? this.raft.clocks.latestMs(nowMs) + timeoutMs : Number.POSITIVE_INFINITY;
   }
 
   private onLeaderContact({ from, round }: AppendEntries | Heartbeat | InstallSnapshot, nowMs: number): void {
@@ -178,8 +178,8 @@ export class Follower implements Role {
     if (this.quiescedInRound !== null && round <= this.quiescedInRound) return;
     this.newestRound = Math.max(this.newestRound, round);
     this.raft.clusterTime.adoptLeaderTime();
-    this.lastContactMs = nowMs;
-    this.firstContactMs = Math.min(this.firstContactMs, nowMs);
+    this.lastContactMs = this.raft.clocks.latestMs(nowMs);
+    this.firstContactMs = Math.min(this.firstContactMs, this.lastContactMs);
     this.graceUsed = false;
     this.raft.elections.yieldAgain();
     this.wake(nowMs);

@@ -51,7 +51,7 @@ export class Leader implements Role {
     const { idleAfterMs = Number.POSITIVE_INFINITY } = raft.options;
     this.quiescence = new Quiescence(idleAfterMs, silentPeerTimeouts * raft.timing.electionMaxMs, nowMs);
     this.heartbeatAtMs = nowMs + raft.timing.heartbeatMs;
-    this.quorumCheckAtMs = nowMs + raft.timing.electionMaxMs;
+    this.quorumCheckAtMs = raft.clocks.latestMs(nowMs) + raft.timing.electionMaxMs;
     this.changes.update(raft.log, raft.configuration, raft.id);
     this.replication.updatePeers();
     // Committing an entry of this term commits all earlier ones (Raft paper, sections 5.4.2 and 8).
@@ -87,7 +87,8 @@ export class Leader implements Role {
   leaseMs(nowMs: number): number {
     // During a transfer another node may take over at any moment, so there is no lease.
     if (this.transfer.target !== null || !this.hasCommittedInTerm) return 0;
-    return Math.max(0, this.lease.untilMs - nowMs);
+    const { clocks } = this.raft;
+    return clocks.isInDoubt(nowMs) ? 0 : Math.max(0, this.lease.untilMs - clocks.latestMs(nowMs));
   }
 
   refusesVote(): boolean {
@@ -107,7 +108,7 @@ export class Leader implements Role {
     }
     this.transfer.expire(nowMs);
     if (nowMs >= this.quorumCheckAtMs) {
-      this.quorumCheckAtMs = nowMs + this.raft.timing.electionMaxMs;
+      this.quorumCheckAtMs = this.raft.clocks.latestMs(nowMs) + this.raft.timing.electionMaxMs;
       if (this.raft.options.checkQuorum && !this.replication.heardFromQuorum()) {
         this.raft.becomeFollower(this.raft.term, null, nowMs);
         return;
@@ -212,6 +213,8 @@ export class Leader implements Role {
     // first rules until it has heard from every member.
     if (this.rulesMissing) this.rulesMissing = !this.proposeNoop(nowMs).accepted;
     const timeMs = this.raft.clusterTime.read(nowMs);
+    // After the read, because the clock may have jumped before the commit.
+    this.raft.clusterTime.uncommittedMs = this.uncommitted.oldestMs;
     const round = this.startRound(nowMs);
     for (const [id, progress] of this.peers) {
       if (round) this.sendHeartbeat(id, progress, timeMs);
@@ -382,7 +385,7 @@ export class Leader implements Role {
     this.raft.clusterTime.resume(nowMs);
     this.lease.resume(this.reads.round + 1);
     this.heartbeatDue = true;
-    this.quorumCheckAtMs = nowMs + this.raft.timing.electionMaxMs;
+    this.quorumCheckAtMs = this.raft.clocks.latestMs(nowMs) + this.raft.timing.electionMaxMs;
   }
 
   /**

@@ -33,11 +33,16 @@ export interface RaftOptions {
    * leader's setting matters.
    *
    * Lease reads are linearizable only if all clocks run equally fast, within `maxClockDriftMs` per `electionMinMs`.
-   * Without them, no read depends on a clock.
+   * The leader uses no lease while other clocks show that its own lags. Without lease reads, no read depends on a clock.
    */
   readonly leaseReads: boolean;
   /** How much earlier the lease ends than the promises behind it, in milliseconds. */
   readonly maxClockDriftMs: number;
+  /**
+   * How far the stamp of an entry may be behind after a clock has lagged, in milliseconds (`ClusterTime`). It must be
+   * more than a heartbeat. If missing, the jumps of clocks count in full.
+   */
+  readonly clockMarginMs?: number;
   /** The most bytes of entries in one message. A larger entry is sent alone. */
   readonly maxAppendBytes: number;
   /** The most unacknowledged append messages per peer. */

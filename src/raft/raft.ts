@@ -14,6 +14,7 @@ import { type ApplyLimit, type LogReader, RaftLog } from "./log.ts";
 import { mayLeaveEarly, type Message, type Snapshot } from "./message.ts";
 import { assertOptions, type RaftOptions } from "./options.ts";
 import { Membership } from "./membership.ts";
+import { OtherClocks } from "./other-clocks.ts";
 import { QuiescenceCheck } from "./quiescence-check.ts";
 import type { ConfirmedRead, Ready, StoredState } from "./ready.ts";
 import { RequestTimes } from "./request-times.ts";
@@ -48,6 +49,7 @@ export class Raft implements Core {
   /** See `suspend`. */
   votesWhileSuspended = false;
   readonly timing: ElectionTiming;
+  readonly clocks: OtherClocks;
   readonly clusterTime: ClusterTime;
   readonly voteRequests: VoteRequests;
   readonly voteHandler: VoteHandler;
@@ -84,7 +86,8 @@ export class Raft implements Core {
     this.options = options;
     this.random = random;
     this.timing = new ElectionTiming(options);
-    this.clusterTime = new ClusterTime(stored.quiescent ?? false, this.timing);
+    this.clocks = new OtherClocks(options);
+    this.clusterTime = new ClusterTime(stored.quiescent ?? false, this.timing, this.clocks, options.clockMarginMs);
     this.voteRequests = new VoteRequests(this);
     this.membership = new Membership(stored.configuration);
     this.hardState = new HardStateTracker(stored.hardState);
@@ -147,6 +150,11 @@ export class Raft implements Core {
   tick(nowMs: number): void {
     if (nowMs >= Math.min(this.current.deadlineMs, this.quiescenceEndsAtMs)) this.current.expire(nowMs);
     else if (nowMs >= this.quiescenceCheck.deadlineMs) this.quiescenceCheck.expire(nowMs);
+  }
+
+  /** Records what another clock has shown, on the clock of `nowMs`. Call it before the request or message that came with it. */
+  observeClock(readingMs: number, nowMs: number): void {
+    this.clusterTime.observeClock(readingMs, nowMs);
   }
 
   /** Handles a message from a peer. Messages may be lost, delayed, repeated and reordered. */

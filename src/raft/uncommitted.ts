@@ -1,14 +1,19 @@
-/** Counts the bytes of a leader's uncommitted entries. */
+/** Tracks the size and the age of a leader's uncommitted entries. */
 
 import { entryBytes, type Entry } from "./entry.ts";
 
 export class Uncommitted {
-  private readonly entries: { readonly index: number; readonly bytes: number }[] = [];
+  private readonly entries: { readonly index: number; readonly bytes: number; readonly timeMs: number }[] = [];
   private bytes = 0;
+
+  /** The stamp of the oldest entry; infinite for none. */
+  get oldestMs(): number {
+    return this.entries[0]?.timeMs ?? Number.POSITIVE_INFINITY;
+  }
 
   add(entry: Entry): void {
     const bytes = entryBytes(entry);
-    this.entries.push({ index: entry.index, bytes });
+    this.entries.push({ index: entry.index, bytes, timeMs: entry.timeMs });
     this.bytes += bytes;
   }
 

@@ -33,7 +33,7 @@ export class VoteHandler {
     const { promise, promiseBeforeStart } = this;
     const isNewTerm = term > promise.term;
     if (!isNewTerm && round < promise.round) return;
-    const untilMs = leaseMs > 0 ? nowMs + leaseMs : Number.NEGATIVE_INFINITY;
+    const untilMs = leaseMs > 0 ? this.raft.clocks.latestMs(nowMs) + leaseMs : Number.NEGATIVE_INFINITY;
     this.promise = { term, round, untilMs };
     this.hardState.promise(Math.max(leaseMs, this.isEarlierPromiseHeld(nowMs) ? promiseBeforeStart.promiseMs : 0));
   }

@@ -3,6 +3,7 @@
 import { describe, expect, test } from "vitest";
 import type { Entry, NodeId } from "../../src/raft/entry.ts";
 import { ClusterTime, sameQuiescentState } from "../../src/raft/cluster-time.ts";
+import { OtherClocks } from "../../src/raft/other-clocks.ts";
 import { ElectionTiming } from "../../src/raft/timing.ts";
 import { append, entry, heartbeat, logOf, requestVote, testOptions, voteReply } from "./build.ts";
 import { Cluster } from "./cluster.ts";
@@ -202,7 +203,7 @@ describe("a quiescent node", () => {
 
   /** Restarted from what it had stored, with a timer in an hour. */
   function restarted(): ClusterTime {
-    const time = new ClusterTime(rest, new ElectionTiming(testOptions));
+    const time = new ClusterTime(rest, new ElectionTiming(testOptions), new OtherClocks(testOptions));
     time.timerMs = 5_000 + hourMs;
     return time;
   }
@@ -253,4 +254,38 @@ test("a follower's copy of an entry keeps the leader's stamp", () => {
   cluster.elect("n1");
   const stamp = stampNow(cluster, "n1");
   expect(["n2", "n3"].map((id) => lastStamp(cluster.node(id)))).toEqual([stamp, stamp]);
+});
+
+describe("a leader whose clock lags", () => {
+  const marginMs = 40;
+
+  /** Leads from cluster time 1,000 on, at the time 0 of its clock. */
+  function leading(): ClusterTime {
+    const time = new ClusterTime(false, new ElectionTiming(testOptions), new OtherClocks(testOptions), marginMs);
+    time.lead(1, 1000, 0);
+    return time;
+  }
+
+  test("counts by other clocks, and does not count that time again when its own jumps", () => {
+    const time = leading();
+    for (const readingMs of [30, 60, 50, 90]) time.observeClock(readingMs, 0);
+    expect([0, 90, 100].map((nowMs) => time.read(nowMs))).toEqual([1090, 1090, 1100]);
+  });
+
+  test.each([
+    [5000, marginMs],
+    [hourMs, 0],
+    [Number.NaN, 0],
+  ])("takes from a clock that is %d ms ahead %d ms", (aheadMs, countedMs) => {
+    const time = leading();
+    time.observeClock(aheadMs, 0);
+    expect(time.read(0)).toBe(1000 + countedMs);
+  });
+
+  test("counts jumps for at most the margin while an entry is uncommitted, and small steps in full", () => {
+    const time = leading();
+    time.uncommittedMs = time.read(0);
+    for (const readingMs of [30, 60]) time.observeClock(readingMs, 0);
+    expect([0, 150, 170].map((nowMs) => time.read(nowMs))).toEqual([1040, 1040, 1060]);
+  });
 });

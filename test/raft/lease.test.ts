@@ -45,6 +45,30 @@ test("hazard-10: a lease ends before the promises behind it, counted from when t
   expect(cluster.node("n1").reads).toHaveLength(2);
 });
 
+test("a leader asks for a round while another clock has shown that its own lags, and later uses its lease again", () => {
+  const cluster = leased();
+  const leader = cluster.node("n1");
+  leader.raft.observeClock(cluster.nowMs + 10, cluster.nowMs);
+  expect(leader.leadership.leaseMs(cluster.nowMs)).toBeGreaterThan(0);
+  leader.raft.observeClock(cluster.nowMs + 11, cluster.nowMs);
+  cluster.read("n1");
+  expect(leader.reads).toHaveLength(1);
+  cluster.deliver();
+  expect(leader.reads).toHaveLength(2);
+  cluster.run(100);
+  expect(leader.leadership.leaseMs(cluster.nowMs)).toBeGreaterThan(0);
+});
+
+test("a promise that is made while the clock lags does not end when the clock jumps", () => {
+  const cluster = leased();
+  const { raft } = cluster.node("n2");
+  const trueMs = cluster.nowMs + 3000;
+  raft.observeClock(trueMs, cluster.nowMs);
+  cluster.run(20);
+  expect([raft.voteHandler.mayVote(trueMs + 99), raft.voteHandler.mayVote(trueMs + 100)]).toEqual([false, true]);
+  expect(raft.deadlineMs).toBeGreaterThanOrEqual(trueMs + 100);
+});
+
 test("hazard-10: a restarted node keeps its promise: it neither votes nor starts an election", () => {
   const cluster = leased();
   cluster.crash("n2");
