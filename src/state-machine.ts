@@ -123,8 +123,9 @@ export interface StateMachine extends StateMachineHooks {
    * The command that the leader proposes when that time has come. The leader proposes it once, until it is applied.
    *
    * @param whenFull only given while a storage is full. If the command would enlarge the state, return one that makes room
+   * @param rules by which the command will be applied (`StateMachine.rules`)
    */
-  timerCommand?(whenFull?: LeaderView): Uint8Array;
+  timerCommand?(whenFull?: LeaderView, rules?: number): Uint8Array;
 
   /**
    * Opens a stream of messages about the state, on the node that the subscriber has reached. Never throws: for an

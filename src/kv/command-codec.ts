@@ -40,6 +40,7 @@ import { single } from "./operations.ts";
 const kinds = [
   ...(["operation", "txn", "compact", "leaseGrant", "leaseRevoke", "leaseKeepAlive"] as const),
   ...(["timer", "sessionOpen", "trimIdempotency", "trimSessions", "reclaim", "raise"] as const),
+  "timerWithGrace" as const,
 ];
 type Kind = (typeof kinds)[number];
 
@@ -115,6 +116,7 @@ export function isPlainPut(command: Uint8Array): boolean {
 }
 
 function kindOf(body: CommandBody): Kind {
+  if (body.kind === "timer" && body.graceMs !== undefined) return "timerWithGrace";
   return body.kind === "txn" && isSingle(body) ? "operation" : body.kind;
 }
 
@@ -157,6 +159,8 @@ function writeBody(writer: ByteWriter, body: CommandBody): void {
       writer.list(body.ids, writeLease);
       break;
     case "timer":
+      if (body.graceMs !== undefined) writer.u53(body.graceMs);
+      break;
     case "trimIdempotency":
     case "reclaim":
       break;
@@ -215,6 +219,8 @@ function readBody(reader: ByteReader, kind: Kind): CommandBody {
     case "trimIdempotency":
     case "reclaim":
       return { kind };
+    case "timerWithGrace":
+      return { kind: "timer", graceMs: reader.u53() };
     case "trimSessions":
       return { kind, ids: reader.list(() => reader.text()), upTo: reader.u53() };
     case "sessionOpen": {

@@ -44,7 +44,7 @@ import { openParts, type StoreParts } from "./store/store-parts.ts";
 import { WatchHub } from "./watch/watch-hub.ts";
 import { defaultWatchLimits, type WatchLimits } from "./watch/watch-limits.ts";
 
-/** All options but those of the retention, `watch` and `stepWork` are rules of the replicated state, so every node of a group needs the same. */
+/** All options but those of the retention, `graceMs`, `watch` and `stepWork` are rules of the replicated state, so every node of a group needs the same. */
 export interface StoreOptions {
   readonly index?: IndexLimits;
   readonly maxAnswerBytes?: number;
@@ -58,6 +58,8 @@ export interface StoreOptions {
   readonly retention?: Retention;
   /** Returns the present retention, in place of one that never changes. */
   readonly retentionNow?: () => Retention;
+  /** How long after its time the leader ends a lease (`RaftOptions.clockMarginMs`). Default: 0. */
+  readonly graceMs?: number;
   /** The limits of this node's watches. */
   readonly watch?: WatchLimits;
   /** How much a read does before others may come in between: about this many keys. */
@@ -67,7 +69,6 @@ export interface StoreOptions {
 const noResult = new Uint8Array(0);
 /** To decode a shorter command again takes less time than to remember it. */
 const minRememberedBytes = 1024;
-const timerBody: CommandBody = { kind: "timer" };
 
 /**
  * etcd's data model: the store has a revision, and each key has the revisions of its creation and of its last put, and
@@ -79,6 +80,7 @@ export class KeyValueMachine implements StateMachine {
   private readonly sql: Sql;
   private readonly parts: StoreParts;
   private readonly maxAnswerBytes: number;
+  private readonly graceMs: number;
   private readonly deduplicator: Deduplicator;
   private readonly sessions: Sessions;
   private readonly compaction: HistoryCompaction;
@@ -101,6 +103,7 @@ export class KeyValueMachine implements StateMachine {
     this.sql = sql;
     this.parts = openParts(sql, options.index ?? defaultIndexLimits, options.maxReadKeys);
     this.maxAnswerBytes = options.maxAnswerBytes ?? limits.maxAnswerBytes;
+    this.graceMs = options.graceMs ?? 0;
     this.sessions = new Sessions(sql, {
       sessions: options.sessions ?? limits.maxSessions,
       commands: options.sessionCommands ?? limits.maxSessionCommands,
@@ -191,14 +194,17 @@ export class KeyValueMachine implements StateMachine {
     return times.length === 0 ? null : Math.min(...times);
   }
 
-  timerCommand(whenFull?: LeaderView): Uint8Array {
+  timerCommand(whenFull?: LeaderView, rules = 0): Uint8Array {
     if (whenFull !== undefined && this.spareData.comesBeforeTimer(whenFull)) {
       return encodeCommand({ body: { kind: "reclaim" }, idempotency: null });
     }
     // Under load a compaction may be due again at once, and it deletes nothing before the pending deletions are written.
     const compactionMs = this.parts.pending.isEmpty ? this.autoCompaction.dueMs : null;
     const isCompaction = compactionMs !== null && compactionMs <= (this.ownTimerMs ?? compactionMs);
-    const body = isCompaction ? { kind: "compact" as const, revision: this.autoCompaction.target } : timerBody;
+    // By earlier rules, a timer that is due for another reason also ends the leases that are within their grace.
+    const { graceMs } = this;
+    const timer: CommandBody = { kind: "timer", ...(graceMs > 0 && rules >= exactRules && { graceMs }) };
+    const body = isCompaction ? { kind: "compact" as const, revision: this.autoCompaction.target } : timer;
     return encodeCommand({ body, idempotency: null });
   }
 
@@ -345,7 +351,8 @@ export class KeyValueMachine implements StateMachine {
   private get ownTimerMs(): number | null {
     const { leases, meta } = this.parts;
     const workMs = this.compaction.isPending ? meta.timeMs : null;
-    const times = [workMs, leases.nextExpiryMs, this.sessions.nextExpiryMs].filter((time) => time !== null);
+    const leaseMs = leases.nextExpiryMs === null ? null : leases.nextExpiryMs + this.graceMs;
+    const times = [workMs, leaseMs, this.sessions.nextExpiryMs].filter((time) => time !== null);
     return times.length === 0 ? null : Math.min(...times);
   }
 
@@ -397,6 +404,7 @@ function allowedBy(rules: number | undefined, command: Command | undefined): Com
   if (body.kind === "trimSessions" && body.ids.includes(idempotency?.session ?? "")) return undefined;
   if (rules === undefined || rules >= exactRules) return command;
   if (isLine === true || ["reclaim", "trimSessions", "raise"].includes(body.kind)) return undefined;
+  if (body.kind === "timer" && body.graceMs !== undefined) return undefined;
   if (rules < trimRules && body.kind === "trimIdempotency") return undefined;
   if (rules >= originRules) return command;
   return origin !== undefined || (body.kind === "txn" && hasLimits(body)) ? undefined : command;

@@ -151,8 +151,8 @@ export type CommandBody =
   /** Revokes a lease and deletes its keys at one revision. */
   | { readonly kind: "leaseRevoke"; readonly id: LeaseId }
   | { readonly kind: "leaseKeepAlive"; readonly ids: readonly LeaseId[] }
-  /** Expires due leases and sessions, and continues the compaction. Only leaders propose it. */
-  | { readonly kind: "timer" }
+  /** Expires due leases and sessions, and continues the compaction. Only leaders propose it. A lease is due `graceMs` after its end. */
+  | { readonly kind: "timer"; readonly graceMs?: number }
   /** Opens a client session. The result contains its id. */
   | { readonly kind: "sessionOpen"; readonly ttlMs: number }
   /** Deletes the oldest idempotency keys with their results. Only leaders propose it, for a full store. */

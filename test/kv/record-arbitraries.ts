@@ -141,7 +141,7 @@ export const body: fc.Arbitrary<CommandBody> = fc.oneof(
   fc.record({ kind: constant("leaseGrant"), id: lease, ttlMs }),
   fc.record({ kind: constant("leaseRevoke"), id: lease }),
   fc.record({ kind: constant("leaseKeepAlive"), ids: fc.array(lease) }),
-  fc.record({ kind: constant("timer") }),
+  fc.record({ kind: constant("timer"), graceMs: fc.nat(1_200_000) }, { requiredKeys: ["kind"] }),
   fc.record({ kind: constant("trimIdempotency") }),
   fc.record({ kind: constant("sessionOpen"), ttlMs: fc.integer({ min: 1, max: 604_800_000 }) }),
 );

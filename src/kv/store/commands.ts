@@ -122,7 +122,7 @@ export class Commands {
       case "leaseKeepAlive":
         return this.keepAlive(body.ids, at);
       case "timer":
-        return this.timer(at);
+        return this.timer(body.graceMs ?? 0, at);
       case "sessionOpen":
         return this.openSession(body.ttlMs, at);
       case "trimIdempotency":
@@ -201,11 +201,11 @@ export class Commands {
    * Expires leases and sessions, and continues large deletions and the compaction, within limits that keep the turn
    * short. The next timer command does the rest.
    */
-  private timer(at: CommandContext): CommandEffect {
+  private timer(graceMs: number, at: CommandContext): CommandEffect {
     const { timeMs } = at;
     const { maxKeys, bytesPerKey, maxBytes } = isBounded(at) ? expiryLimits : formerExpiryLimits;
     let ended = 0;
-    const expired = this.parts.leases.expired(timeMs, maxExpiredLeases);
+    const expired = this.parts.leases.expired(timeMs - graceMs, maxExpiredLeases);
     const isExact = follows(at.rules, exactRules);
     let keyBytes = 0;
     for (const lease of expired) {

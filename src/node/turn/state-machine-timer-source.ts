@@ -81,7 +81,8 @@ export class StateMachineTimerSource {
       this.tell(machine);
       return;
     }
-    const command = machine.timerCommand?.(room?.whenFull());
+    const rules = Math.max(this.raft.commonRules, this.raft.leadership?.rules ?? 0);
+    const command = machine.timerCommand?.(room?.whenFull(), rules);
     if (command === undefined) return;
     const [entries = []] = preparation.entriesFor([command], nowMs);
     const proposal = proposeEntries(entries, (entry) => this.raft.proposeTimer(entry, nowMs));

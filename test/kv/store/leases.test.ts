@@ -1,6 +1,8 @@
 /** Leases: grants, keep-alives, and their end. */
 
 import { describe, expect, test } from "vitest";
+import { decodeCommand } from "../../../src/kv/command-codec.ts";
+import { exactRules, trimRules } from "../../../src/kv/rules.ts";
 import { decodeAnswer, encodeQuery } from "../../../src/kv/query-codec.ts";
 import type { CommandBody, CommandResult, LeaseId } from "../../../src/kv/model.ts";
 import { countedStore } from "./counted-rows.ts";
@@ -201,4 +203,30 @@ test("the keys of a lease and the ids of all leases are read in few rows", () =>
   const found = store.query({ kind: "lease", id: "10000", withKeys: true });
   expect(found.status === "lease" && found.keys.map(text)).toEqual(keys);
   expect(rowsOf(() => store.query({ kind: "lease", id: "10000", withKeys: true }))).toBeLessThan(20);
+});
+
+describe("with a grace", () => {
+  function granted(): TestStore {
+    const store = new TestStore({ graceMs: 500 });
+    store.run(grant("1", 1000));
+    store.run(grant("2", 1200));
+    return store;
+  }
+
+  const timerOf = (store: TestStore, rules: number): CommandBody =>
+    decodeCommand(store.machine.timerCommand(undefined, rules))!.body;
+
+  test("a timer ends only the leases whose grace has passed", () => {
+    const store = granted();
+    expect(store.machine.nextTimerMs()).toBe(store.nowMs + 1500);
+    store.run(timerOf(store, exactRules), 1500);
+    expect([statusOf(store, "1"), statusOf(store, "2")]).toEqual([null, [1200, 0]]);
+  });
+
+  test("nodes of earlier releases get the timer that they know, and new nodes refuse the other one as they do", () => {
+    const store = granted();
+    expect(timerOf(store, trimRules)).toEqual(timer);
+    store.rules = trimRules;
+    expect(reasonOf(store.run(timerOf(store, exactRules), 1500))).toBe("malformed");
+  });
 });

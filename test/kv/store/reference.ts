@@ -370,7 +370,9 @@ export class ReferenceStore {
         return { result: { status: "keptAlive", revision: this.revision, ttlsMs }, changed };
       }
       case "timer": {
-        const expired = [...this.state.leases].filter(([, { expiresAtMs }]) => expiresAtMs <= timeMs);
+        const expired = [...this.state.leases].filter(
+          ([, { expiresAtMs }]) => expiresAtMs <= timeMs - (body.graceMs ?? 0),
+        );
         expired.sort(
           ([one, { expiresAtMs }], [other, lease]) => expiresAtMs - lease.expiresAtMs || (one < other ? -1 : 1),
         );
