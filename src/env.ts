@@ -141,6 +141,11 @@ export function readTiming(env: Pick<Env, "RAFT_PROFILE" | "RAFT_TIMINGS">): Tim
   };
 }
 
+/** How much later than its time a lease ends, because a clock may have lagged when the lease was renewed. */
+export function clockMarginMsOf({ heartbeatMs }: Timing): number {
+  return Math.ceil(2 * heartbeatMs);
+}
+
 /**
  * Reads the lease settings of a timing. The drift must be less than `below`, so that a lease lasts until the next
  * heartbeat.

@@ -1,7 +1,7 @@
 /** The node of the key-value store: a Durable Object that replicates a `KeyValueMachine`. */
 
 import { StreamReader } from "./api/streamed-commands.ts";
-import { readHistoryLimit } from "./env.ts";
+import { clockMarginMsOf, readHistoryLimit, readTiming } from "./env.ts";
 import { KeyValueMachine } from "./kv/machine.ts";
 import type { Retention } from "./kv/store/compaction.ts";
 import type { GroupSettings } from "./protocol/membership.ts";
@@ -18,7 +18,10 @@ function retentionOf({ keepRevisions, keepMs }: GroupSettings): Retention | null
 export class KeyValueNode extends ReplicatedObject {
   protected override createStateMachine(sql: Sql): StateMachine {
     const ofDeployment = readHistoryLimit(this.env);
-    return new KeyValueMachine(sql, { retentionNow: () => retentionOf(this.groupSettings) ?? ofDeployment });
+    return new KeyValueMachine(sql, {
+      retentionNow: () => retentionOf(this.groupSettings) ?? ofDeployment,
+      graceMs: clockMarginMsOf(readTiming(this.env)),
+    });
   }
 
   protected override createMessageReader(name: string): MessageReader {

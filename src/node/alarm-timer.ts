@@ -2,13 +2,14 @@
 
 /**
  * The wall clock, in milliseconds since the epoch. When the system's clock is set back, this clock continues and stays
- * ahead by the difference, so timers neither stop nor jump. On Cloudflare `Date.now()` advances with I/O only, so all
- * calls within one event return the time at which the event arrived (Workers docs, "Performance and timers").
+ * ahead by the difference, so timers neither stop nor jump. On Cloudflare `Date.now()` stands within an event, and in a
+ * busy object for seconds (`OtherClocks`). Alarms still fire, and each one advances this clock to its time.
  */
 export class MonotonicClock {
   private readonly read: () => number;
   private lastReadMs: number;
   private aheadMs = 0;
+  private reachedMs = Number.NEGATIVE_INFINITY;
 
   constructor(read: () => number = Date.now) {
     this.read = read;
@@ -19,7 +20,17 @@ export class MonotonicClock {
     const readMs = this.read();
     if (readMs < this.lastReadMs) this.aheadMs += this.lastReadMs - readMs;
     this.lastReadMs = readMs;
-    return readMs + this.aheadMs;
+    return Math.max(readMs + this.aheadMs, this.reachedMs);
+  }
+
+  /** Called when the platform has shown that this time of this clock has come. */
+  reached(timeMs: number): void {
+    this.reachedMs = Math.max(this.reachedMs, timeMs);
+  }
+
+  /** Converts a time of the system's clock to this clock. */
+  fromSystemMs(systemMs: number): number {
+    return systemMs + this.aheadMs;
   }
 
   /** Converts a time of this clock to the system's clock. */

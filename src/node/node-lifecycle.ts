@@ -1,6 +1,7 @@
 /** Starts, stops and deletes the node that a Durable Object stores. */
 
-import { type Env, readLogLimits, readMembers, readStoreLimit, readTiming } from "../env.ts";
+import { clockMarginMsOf, type Env, readLogLimits, readMembers, readStoreLimit, readTiming } from "../env.ts";
+import { objectName } from "../protocol/calls.ts";
 import { epochOf, type GroupSettings } from "../protocol/membership.ts";
 import { members } from "../raft/configuration.ts";
 import { defaultOptions, type RaftOptions } from "../raft/options.ts";
@@ -15,12 +16,14 @@ import { RecoveryNotices } from "./membership/peer-probes.ts";
 import { RecoveryStorage } from "./membership/recovery-storage.ts";
 import { defaultSnapshotLimits, fitLimits } from "./snapshot/snapshots.ts";
 import { SqlNodeStorage } from "./storage/sql-storage.ts";
+import type { CallBudget } from "./transport/call-budget.ts";
 import { PeerCalls } from "./transport/peer-calls.ts";
 import type { EntryId } from "./turn/applier.ts";
 import { settingsOf } from "./membership/attributes.ts";
 import type { Survivor } from "./membership/recovery.ts";
 import { log } from "./metrics/log-lines.ts";
 import { Node } from "./node.ts";
+import type { Timers } from "./object-timers.ts";
 import { type Crash, crashes, isStorageFull, pauseMsAfter, storeSizeOf, withRoom } from "./capacity/crash-history.ts";
 import type { SnapshotStore } from "./snapshot/snapshot-store.ts";
 import type { Identity, StoredNode } from "./storage/storage.ts";
@@ -36,6 +39,8 @@ export interface RunningNode {
 export interface LifecycleHost {
   readonly ctx: DurableObjectState;
   readonly env: Env;
+  readonly timers: Timers;
+  readonly budget: CallBudget;
   createStateMachine(sql: Sql): StateMachine;
   createSnapshots(sql: Sql): SnapshotStore;
   /** Called for each node that has started. */
@@ -159,6 +164,12 @@ export class NodeLifecycle {
     };
   }
 
+  /** The environment for calls of a running node that are not part of the protocol. */
+  private get limitedEnv(): Env {
+    const { env, budget } = this.host;
+    return { ...env, RAFT_NODE: budget.limit(env.RAFT_NODE) };
+  }
+
   /** Drops what an object keeps of its group outside of the storage, so that a later group of the name inherits nothing. */
   private leaveGroup(): void {
     this.stop();
@@ -182,7 +193,7 @@ export class NodeLifecycle {
     const { node } = running;
     const pauseMs = crash === null ? 0 : crash.atMs + pauseMsAfter(crash) - Date.now();
     if (crash === null || pauseMs <= 0) {
-      participate(running, this.host.env);
+      participate(running, this.limitedEnv);
     } else {
       const entry = crash.entry?.index ?? node.stored.log.appliedIndex + 1;
       node.startPause({ reason: crash.reason, count: crash.count, entry, endsAtMs: node.nowMs() + pauseMs });
@@ -193,7 +204,7 @@ export class NodeLifecycle {
 
   private build(opened: StoredNode, crash: Crash | null): RunningNode {
     const { host, name } = this;
-    const { env, ctx } = host;
+    const { env, ctx, budget } = host;
     const { storage } = ctx;
     const { nodes: sqlStorage, memberships, recoveries: recoveryStorage } = this.tables.open();
     const sql = sqlStorage.counted(storage.sql);
@@ -213,13 +224,23 @@ export class NodeLifecycle {
       onDeleted: (epoch) => void this.erase(stored.identity, epoch),
       invite: (id, founding) => {
         const { group, groupId } = stored.identity;
-        return callFounder(env, group, id, { epoch: epochOf(groupId), founding });
+        return callFounder(this.limitedEnv, group, id, { epoch: epochOf(groupId), founding });
       },
       listedHint: (id) => listed.get(id),
     });
     const hintOf = (id: string): string | undefined => membership.hintOf(id);
     const storeHeader = (): string => node.storeHeader;
-    const calls = new PeerCalls(env.RAFT_NODE, stored, hintOf, membership.frameValidator, callTimeoutMs, storeHeader);
+    const calls = new PeerCalls(
+      env.RAFT_NODE,
+      stored,
+      hintOf,
+      membership.frameValidator,
+      callTimeoutMs,
+      storeHeader,
+      budget,
+    );
+    const objectOf = (id: string): string => objectName(stored.identity.group, id);
+    const stallMs = Math.max(timing.electionMinMs / 2, minStallMs);
     const createMachine = (): StateMachine => host.createStateMachine(sql);
     const node = new Node(stored, optionsOf(name, timing), {
       storage: sqlStorage,
@@ -230,12 +251,13 @@ export class NodeLifecycle {
       renewMachine: createMachine,
       clock,
       timer: new AlarmTimer(storage, clock),
+      timers: host.timers,
       random: Math.random,
       membership,
       join: async ({ id, locationHint }, request) => {
         // Record the node before the log reaches it, so that a first voter without its storage finds it. Other groups need
         // the record only for their deletion.
-        const recorded = recordMembers(env, stored.identity, [id]);
+        const recorded = recordMembers(this.limitedEnv, stored.identity, [id]);
         if (hasOneFounder(membership)) await recorded;
         else recorded.catch(() => undefined);
         const { untold } = recoveryStorage.read();
@@ -246,6 +268,8 @@ export class NodeLifecycle {
       },
       call: (to, messages) => calls.call(to, messages),
       sendPart: (to, part) => calls.sendPart(to, part),
+      hasRoomFor: (peer) => budget.hasRoomFor(objectOf(peer)),
+      setMembers: (ids) => budget.configure(ids.filter((id) => id !== stored.identity.node).map(objectOf), stallMs),
       rulesOf: (peer) => calls.rulesOf(peer),
       storeSize: size,
       sizeOf: (peer) => calls.sizes.of(peer, Date.now()),
@@ -262,6 +286,8 @@ export class NodeLifecycle {
       rowsWritten: () => sqlStorage.rowsWritten,
     });
     calls.notes = {
+      clock: () => node.clockHeader,
+      observeClock: (header) => node.observeClock(header),
       noteFor: (peer) => node.driver.replica.noteFor(peer),
       heard: (peer, note) => node.driver.receiveNote(peer, note, node.nowMs()),
     };
@@ -285,6 +311,7 @@ function optionsOf(name: string, timing: ReturnType<typeof readTiming>): RaftOpt
   return {
     ...defaultOptions,
     ...timing,
+    clockMarginMs: clockMarginMsOf(timing),
     // One entry at a time shows which one fails, and keeps what was applied before it.
     get maxApplyBytes(): number {
       return crashes.of(name, Date.now()) === null ? defaultOptions.maxApplyBytes : 0;
@@ -309,6 +336,8 @@ function hasOneFounder({ state }: GroupMembership): boolean {
   return state.first.voters.length === 1;
 }
 
+/** A busy laptop can take this long without any fault. */
+const minStallMs = 250;
 const minCallTimeoutMs = 1000;
 const maxCallTimeoutMs = 10_000;
 

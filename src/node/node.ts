@@ -19,6 +19,7 @@ import type { EntryId } from "./turn/applier.ts";
 import { type AnsweredBy, answerMemory } from "./calls/answers.ts";
 import type { Retirement } from "./membership/membership-storage.ts";
 import { nodeStatus, type Pause } from "./node-status.ts";
+import type { Timers } from "./object-timers.ts";
 import { type PeerEnvironment, Peers } from "./transport/peers.ts";
 import type { PageAnswer, SnapshotPage } from "./snapshot/snapshot-page.ts";
 import type { StoredNode } from "./storage/storage.ts";
@@ -34,6 +35,7 @@ export interface NodeEnvironment
     Pick<DriverHost, "storage" | "snapshots" | "limits" | "machine" | "renewMachine" | "random" | "replicaStorage"> {
   readonly clock: MonotonicClock;
   readonly timer: AlarmTimer;
+  readonly timers: Timers;
   readonly join: AdministrationHost["join"];
   /** The size of this node's storage. */
   storeSize(): StoreSize;
@@ -65,12 +67,13 @@ export class Node {
   readonly probes = new PeerProbes(this);
   private readonly store: StoreGauge;
   readonly room: CapacityKeeper;
-  private readonly scheduler = new Scheduler(runtimeTimers(() => this.nowMs()));
+  private readonly scheduler: Scheduler;
   private pause: Pause | null = null;
 
   constructor(stored: StoredNode, options: RaftOptions, environment: NodeEnvironment) {
     this.stored = stored;
     this.environment = environment;
+    this.scheduler = new Scheduler(runtimeTimers(environment.timers, () => this.nowMs()));
     answerMemory.started(this.object);
     this.membership = environment.membership;
     this.metrics = new NodeMetrics(() => ({
@@ -118,8 +121,34 @@ export class Node {
     return this.environment.clock.nowMs();
   }
 
-  /** Called when the alarm has fired. */
-  alarm(): void {
+  /** The latest time that any clock has shown (`OtherClocks`). */
+  latestMs(): number {
+    return this.driver.raft.clocks.latestMs(this.nowMs());
+  }
+
+  /** The value of `internalHeader.clock` for a peer. */
+  get clockHeader(): string {
+    return String(this.environment.clock.toSystemMs(this.latestMs()));
+  }
+
+  /** Records the `internalHeader.clock` of a call or a response. Earlier releases send none. */
+  observeClock(header: string | null): void {
+    if (header === null) return;
+    const nowMs = this.nowMs();
+    this.driver.raft.observeClock(this.environment.clock.fromSystemMs(Number(header)), nowMs);
+  }
+
+  /**
+   * Called when the alarm has fired.
+   *
+   * @param scheduledMs its time, if the platform has said so. It may be an earlier alarm than the one that is set now
+   */
+  alarm(scheduledMs?: number): void {
+    if (scheduledMs !== undefined) {
+      const { clock } = this.environment;
+      this.observeClock(String(scheduledMs));
+      clock.reached(clock.fromSystemMs(scheduledMs));
+    }
     this.environment.timer.fired();
     if (this.pause !== null) this.environment.timer.arm(this.pause.endsAtMs);
     this.driver.onTimer(this.nowMs());

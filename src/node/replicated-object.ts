@@ -14,11 +14,13 @@ import { LifecycleCalls } from "./calls/lifecycle-calls.ts";
 import { log } from "./metrics/log-lines.ts";
 import type { Node } from "./node.ts";
 import { NodeLifecycle, type RunningNode } from "./node-lifecycle.ts";
+import { ObjectTimers } from "./object-timers.ts";
 import { encodePageAnswer } from "./snapshot/snapshot-page.ts";
 import type { SnapshotStore } from "./snapshot/snapshot-store.ts";
 import { SqlSnapshots } from "./snapshot/sql-snapshots.ts";
 import { CommandSockets } from "./streams/command-sockets.ts";
 import { Subscribers } from "./streams/subscribers.ts";
+import { CallBudget } from "./transport/call-budget.ts";
 import { encodeFrame, FrameRefusedError } from "./transport/frame.ts";
 import type { PeerCalls } from "./transport/peer-calls.ts";
 
@@ -35,6 +37,8 @@ import type { PeerCalls } from "./transport/peer-calls.ts";
  * (`new_sqlite_classes`). The state machine's tables must not begin with `raft_`.
  */
 export abstract class ReplicatedObject extends DurableObject<Env> {
+  /** All calls that this object makes. */
+  protected readonly callBudget = new CallBudget();
   private readonly lifecycle: NodeLifecycle;
   private readonly lifecycleCalls: LifecycleCalls;
   private readonly subscribers: Subscribers;
@@ -44,9 +48,12 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
   constructor(given: DurableObjectState, env: Env, ctx = given) {
     super(given, env);
     this.ctx = ctx as typeof this.ctx;
+    const timers = new ObjectTimers();
     this.lifecycle = new NodeLifecycle({
       ctx,
       env,
+      timers,
+      budget: this.callBudget,
       createStateMachine: (sql) => this.createStateMachine(sql),
       createSnapshots: (sql) => this.createSnapshots(sql),
       started: (node) => {
@@ -56,7 +63,7 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
     });
     this.lifecycleCalls = new LifecycleCalls(this.lifecycle, env);
     const running = (): Node | null => this.running?.node ?? null;
-    this.subscribers = new Subscribers(ctx, running);
+    this.subscribers = new Subscribers(ctx, timers, running);
     const createReader = (name: string): MessageReader | null => this.createMessageReader(name);
     this.commands = new CommandSockets({ ctx, subscribers: this.subscribers, running, createReader });
   }
@@ -88,11 +95,11 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
   }
 
   /** Never throws: after six failures in a row the platform would forget the alarm (Durable Objects docs, "Alarms"). */
-  override async alarm(): Promise<void> {
+  override async alarm(info?: AlarmInvocationInfo): Promise<void> {
     try {
       const running = this.lifecycle.resume();
       // An object without a node has no deadlines.
-      if (running !== null) running.node.alarm();
+      if (running !== null) running.node.alarm(info?.scheduledTime);
     } catch (error) {
       await this.retryAlarm(error);
     }
@@ -139,6 +146,7 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
     const running = lifecycle.resume() ?? (await lifecycleCalls.bootstrap(addressed));
     if (typeof running === "string") return badRequest(running, null);
     const { node, calls, notices } = running;
+    node.observeClock(request.headers.get(internalHeader.clock));
     if (path === internalPath.raft || path === internalPath.snapshot) {
       // Without this node's name in the response, the peer counts it as unreachable.
       if (node.isPaused) return new Response("This node is paused.", { status: 503 });
@@ -219,7 +227,7 @@ function answerFrame(
     // After the frame, because contact with the leader moves the deadline.
     node.catchUp();
     const note = node.driver.replica.noteFor(to);
-    return answerPeer(responseParts(frame, request), node.stored.identity.node, node.rules, node.storeHeader, note);
+    return answerPeer(responseParts(frame, request), node.stored.identity.node, node, note);
   } catch (error) {
     if (!(error instanceof FrameRefusedError)) throw error;
     node.events.frameRefused(error.refusal);

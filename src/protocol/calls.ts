@@ -111,6 +111,8 @@ export const internalHeader = {
    * state can hold a user's key, so the name keeps it out of the platform's logs, like that of `shortBody`.
    */
   note: "x-raft-secret-note",
+  /** Any request, and a response to a peer: the latest wall-clock time that the sender knows, in milliseconds (`OtherClocks`). */
+  clock: "x-raft-clock",
   /** Request to the member record: the epoch of the group that records its nodes. Missing: 0. */
   epoch: "x-raft-epoch",
 } as const;

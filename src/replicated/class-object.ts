@@ -1,5 +1,6 @@
 /** The node of a replicated class, apart from the class: so a class can have methods with any name. */
 
+import type { CallBudget } from "../node/transport/call-budget.ts";
 import { ReplicatedObject } from "../node/replicated-object.ts";
 import { DefinedSnapshots } from "../node/snapshot/defined-snapshots.ts";
 import type { SnapshotStore } from "../node/snapshot/snapshot-store.ts";
@@ -13,6 +14,10 @@ export class ClassObject extends ReplicatedObject {
   constructor(ctx: DurableObjectState, env: Env, own: DurableObjectState, create: (sql: Sql) => StateMachine) {
     super(ctx, env, own);
     this.#create = create;
+  }
+
+  get budget(): CallBudget {
+    return this.callBudget;
   }
 
   get isLeader(): boolean {

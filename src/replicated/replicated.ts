@@ -113,8 +113,10 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       own.abort("The storage was erased, so the class needs a new instance.");
     };
     const [group = ""] = (ctx.id.name ?? "").split("/");
-    this.#effects = new EffectRunner(effectHost(this.#nodeEnv, group, () => this.#node.isLeader));
-    this.#clients = liveClients(this.#nodeEnv, ctx.id.name ?? "");
+    const { budget } = this.#node;
+    const limitedEnv = { ...this.#nodeEnv, RAFT_NODE: budget.limit(this.#nodeEnv.RAFT_NODE) };
+    this.#effects = new EffectRunner(effectHost(limitedEnv, group, budget, () => this.#node.isLeader));
+    this.#clients = liveClients(limitedEnv, ctx.id.name ?? "");
   }
 
   /**
@@ -154,13 +156,13 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     if (!request.headers.has(forwardedHeader)) return await this.#node.fetch(request);
     if (this.onRequest === undefined) return new Response("This class has no method onRequest().", { status: 501 });
     const [group = ""] = (this.ctx.id.name ?? "").split("/");
-    const namespace = this.#nodeEnv.RAFT_NODE;
+    const namespace = this.#node.budget.limit(this.#nodeEnv.RAFT_NODE);
     return await this.onRequest(request, stubOf(namespace, this.#nodeEnv, group) as never);
   }
 
   /** Define it to use `ctx.storage.setAlarm`. It then runs as a call, on one node. */
-  override async alarm(_info?: AlarmInvocationInfo): Promise<void> {
-    await this.#node.alarm();
+  override async alarm(info?: AlarmInvocationInfo): Promise<void> {
+    await this.#node.alarm(info);
   }
 
   override async webSocketMessage(socket: WebSocket, message: string | ArrayBuffer): Promise<void> {

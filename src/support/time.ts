@@ -4,6 +4,16 @@ export function pause(durationMs: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, durationMs));
 }
 
+/**
+ * Resolves in a later event that is not a timer. On Cloudflare's network the clock never passes the earliest pending timer, and a
+ * new timer counts from that clock (workerd, `IoContext::now`, 2026). So a timer that sets the next one stops the clock and all
+ * later timers, unless it waits for this first. Unlike `storage.sync()`, a read does not wait for a commit.
+ * `Blob.arrayBuffer` does not help, because it resolves within the same event (seen in workerd 1.20260205).
+ */
+export function afterTimer(): Promise<unknown> {
+  return new Blob(["."]).stream().getReader().read();
+}
+
 /** The end of a timeout that starts now, for a request of several steps. */
 export class Deadline {
   private readonly endMs: number;

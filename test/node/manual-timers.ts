@@ -1,5 +1,6 @@
 /** A scheduler whose timers fire when a test says so. */
 
+import type { Timers } from "../../src/node/object-timers.ts";
 import { Scheduler, type Task } from "../../src/node/turn/scheduler.ts";
 
 export class ManualTimers {
@@ -19,3 +20,11 @@ export class ManualTimers {
     }
   }
 }
+
+/** The runtime's timers as they are, for tests that replace them by fake ones. */
+export const plainTimers: Timers = {
+  start(work, afterMs) {
+    const timer = setTimeout(work, afterMs);
+    return () => clearTimeout(timer);
+  },
+};

@@ -13,6 +13,7 @@ import type { Message } from "../../src/raft/message.ts";
 import type { CommittedCommand } from "../../src/state-machine.ts";
 import { membershipOf } from "./group-membership.ts";
 import { options, threeVoters } from "./host.ts";
+import { plainTimers } from "./manual-timers.ts";
 import { obeys } from "./obedient-peer.ts";
 import { decode, Disk, encode, WordList } from "./word-list.ts";
 
@@ -56,6 +57,9 @@ beforeEach(() => {
     sendPart: () => Promise.resolve({ result: "unreachable", detail: "no node responds" }),
     clock,
     timer,
+    timers: plainTimers,
+    hasRoomFor: () => true,
+    setMembers: () => {},
     random: () => 0.5,
     call: (to, messages) => Promise.resolve((peers[to] ?? obeys)(messages)),
     abort: (reason) => void aborts.push(reason),

@@ -2,6 +2,7 @@
 
 import { createHash, pbkdf2Sync } from "node:crypto";
 import { jsonBody } from "../../src/api/respond.ts";
+import { ObjectTimers } from "../../src/node/object-timers.ts";
 import type { Random } from "../sim/random.ts";
 import { Breach } from "./breach.ts";
 import type { Runtime } from "./exchange.ts";
@@ -50,6 +51,11 @@ export function installPlatform(timeline: Timeline, random: Random, { note }: Pi
     deriveBits: (rule: { salt: Uint8Array }, key: Uint8Array, bits: number) =>
       Promise.resolve(derive(rule.salt, key, bits)),
   });
+  replace(
+    ObjectTimers.prototype,
+    "nextEvent",
+    () => new Promise<void>((end) => timeline.after(0, timeline.current, end)),
+  );
   replace(globalThis, "Headers", VirtualHeaders);
   replace(globalThis, "Request", VirtualRequest);
   replace(globalThis, "Response", VirtualResponse);

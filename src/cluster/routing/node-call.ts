@@ -137,6 +137,7 @@ function callHeaders(member: MemberSpecification, call: NodeCall): Record<string
     [internalHeader.node]: member.id,
     [internalHeader.timeoutMs]: String(patienceMs(call.timeoutMs)),
     [internalHeader.consistency]: call.consistency,
+    [internalHeader.clock]: String(Date.now()),
     ...(call.which !== undefined && { [internalHeader.attempt]: encodeAttempt(call.which) }),
     ...(call.areLines === true && { [linesHeader]: "1" }),
     ...(call.rate !== undefined && { [internalHeader.rate]: call.rate }),

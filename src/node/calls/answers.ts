@@ -49,13 +49,20 @@ export function answerParts({ body, headers }: ResponseParts, by: AnsweredBy): R
   return new Response(body, { headers: { ...headersOf(by), ...headers } });
 }
 
+interface PeerFacts {
+  readonly rules: number;
+  readonly storeHeader: string;
+  readonly clockHeader: string;
+}
+
 /** Builds the response to a peer, whose frame carries everything else. */
-export function answerPeer(frame: ResponseParts, node: string, rules: number, store: string, note: string): Response {
+export function answerPeer(frame: ResponseParts, node: string, facts: PeerFacts, note: string): Response {
   const headers = {
     ...frame.headers,
     [internalHeader.node]: node,
-    [internalHeader.rules]: String(rules),
-    [internalHeader.store]: store,
+    [internalHeader.rules]: String(facts.rules),
+    [internalHeader.store]: facts.storeHeader,
+    [internalHeader.clock]: facts.clockHeader,
     [internalHeader.note]: note,
   };
   return new Response(frame.body, { headers });

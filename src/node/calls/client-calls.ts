@@ -52,7 +52,7 @@ export async function answerClient(call: ClientCall, node: Node, sockets: Client
     node.probes.checkRemoval();
   }
   const rate = headers.get(internalHeader.rate) ?? "";
-  if (!node.requests.rates.take(rate, node.nowMs())) return refuse(tooFrequent, node.answeredBy());
+  if (!node.requests.rates.take(rate, node.latestMs())) return refuse(tooFrequent, node.answeredBy());
   const response = await serve(call, node, sockets);
   if (response.status === refusalStatus) node.requests.rates.giveBack(rate);
   return response;
@@ -171,7 +171,7 @@ export function answerBundle(
 
 /** Answers one call of a bundle as if it had come alone. */
 async function answerBundled(call: BundledCall, node: Node): Promise<CallOutcome> {
-  if (!node.requests.rates.take(call.rate, node.nowMs())) return tooFrequent;
+  if (!node.requests.rates.take(call.rate, node.latestMs())) return tooFrequent;
   const outcome = await serveBundled(call, node);
   if (!outcome.done) node.requests.rates.giveBack(call.rate);
   return outcome;

@@ -23,6 +23,8 @@ export interface ClientRequestsHost {
   readonly metrics: NodeMetrics;
   readonly membership: GroupMembership;
   nowMs(): number;
+  /** A timeout begins by this time, so that it does not end early when the clock jumps. */
+  latestMs(): number;
 }
 
 /** The most bytes of a command. A SQLite row holds 2 MB on Cloudflare, and an entry is stored in one row. */
@@ -73,7 +75,7 @@ export class ClientRequests {
     // ones.
     if (late?.ambiguous === true && log.appliedIndex === log.lastIndex) {
       const nowMs = this.host.nowMs();
-      void driver.proposals.confirm(nowMs + timeoutMs, nowMs);
+      void driver.proposals.confirm(this.host.latestMs() + timeoutMs, nowMs);
     }
     return late && { done: false, ...late };
   }
@@ -92,7 +94,12 @@ export class ClientRequests {
     const fits = ({ length }: Uint8Array): boolean => length <= maxCommandBytes;
     const stop = sequence.stopsAtRefusal === true ? commands.findIndex((command) => !fits(command)) : -1;
     const offered = stop < 0 ? commands : commands.slice(0, stop);
-    const proposed = this.host.driver.proposals.submit(offered.filter(fits), nowMs + timeoutMs, nowMs, sequence);
+    const proposed = this.host.driver.proposals.submit(
+      offered.filter(fits),
+      this.host.latestMs() + timeoutMs,
+      nowMs,
+      sequence,
+    );
     if (stop >= 0) refuseRest(sequence, commandTooLarge);
     const { stoppedBy } = sequence;
     const outcomes = await proposed;
@@ -105,7 +112,13 @@ export class ClientRequests {
 
   async query(query: Uint8Array, { consistency, timeoutMs, bounds }: Freshness): Promise<CallOutcome> {
     const nowMs = this.host.nowMs();
-    const outcome = await this.host.driver.reads.query(query, consistency, nowMs + timeoutMs, nowMs, bounds);
+    const outcome = await this.host.driver.reads.query(
+      query,
+      consistency,
+      this.host.latestMs() + timeoutMs,
+      nowMs,
+      bounds,
+    );
     if (outcome.done) this.host.metrics.readSeconds.observe((this.host.nowMs() - nowMs) / 1000);
     this.count(outcome);
     return outcome;
@@ -114,7 +127,13 @@ export class ClientRequests {
   /** Waits until this node's state is recent enough. Returns a refusal if it is not in time. */
   async catchUpWith({ consistency, bounds, timeoutMs }: Freshness): Promise<Refused | null> {
     const nowMs = this.host.nowMs();
-    const outcome = await this.host.driver.reads.query(null, consistency, nowMs + timeoutMs, nowMs, bounds);
+    const outcome = await this.host.driver.reads.query(
+      null,
+      consistency,
+      this.host.latestMs() + timeoutMs,
+      nowMs,
+      bounds,
+    );
     return outcome.done ? null : outcome;
   }
 

@@ -6,6 +6,7 @@ import { callerHeader, endsAtHeader } from "../../protocol/stream.ts";
 import { answer, badRequest, headersOf, refuse } from "../calls/answers.ts";
 import type { Freshness } from "../calls/client-requests.ts";
 import type { Node } from "../node.ts";
+import type { Timers } from "../object-timers.ts";
 import { failedRead } from "../refusals.ts";
 import { runtimeTimers, Scheduler } from "../turn/scheduler.ts";
 import {
@@ -35,11 +36,6 @@ const [ping, pong] = ["ping", "pong"];
 /** How often a node with open streams checks the time. */
 const tickMs = 1000;
 
-const clock: PacerClock = {
-  nowMs: () => Date.now(),
-  schedule: (work, afterMs) => void setTimeout(work, afterMs),
-};
-
 interface ConnectionOptions extends Pick<SocketHost, "onGone" | "onKept" | "endsAtMs"> {
   /** In place of the socket itself. */
   readonly to?: HibernatableSocket;
@@ -54,15 +50,22 @@ export class Subscribers {
   >();
   /** Each with its `callerHeader`. */
   private readonly streams = new Map<StreamConnection, string | null>();
-  private readonly scheduler = new Scheduler(runtimeTimers(Date.now));
-  private readonly pacer = new Pacer(clock);
-  private readonly drain = new SocketDrain(clock, this.pacer);
+  private readonly scheduler: Scheduler;
+  private readonly pacer: Pacer;
+  private readonly drain: SocketDrain;
   private readonly credit: SocketCredit = { bytes: maxCreditBytes };
 
   /** @param running returns the node of this object, if there is one */
-  constructor(ctx: DurableObjectState, running: () => Node | null) {
+  constructor(ctx: DurableObjectState, timers: Timers, running: () => Node | null) {
     this.ctx = ctx;
     this.running = running;
+    const clock: PacerClock = {
+      nowMs: () => Date.now(),
+      schedule: (work, afterMs) => void timers.start(work, afterMs),
+    };
+    this.scheduler = new Scheduler(runtimeTimers(timers, () => Date.now()));
+    this.pacer = new Pacer(clock);
+    this.drain = new SocketDrain(clock, this.pacer);
   }
 
   /** Opens a stream, or a WebSocket if the request asks for one. */

@@ -26,13 +26,17 @@ import {
 import type { FrameValidator } from "../membership/frame-validator.ts";
 import type { StoredNode } from "../storage/storage.ts";
 import { PeerSizes } from "../capacity/store-size.ts";
+import { type BudgetedCall, CallBudget } from "./call-budget.ts";
 import type { CallAnswer, CallFailure } from "./transport.ts";
 
 /** The outcome of a call with a page of a snapshot. */
 export type PartOutcome = { readonly result: "ok"; readonly answer: PageAnswer } | CallFailure;
 
-/** The notes that travel with calls and their responses (`Replica`). */
+/** What travels with calls and their responses: notes (`Replica`), and readings of the clocks. */
 export interface PeerNotes {
+  /** See `internalHeader.clock`. */
+  clock(): string;
+  observeClock(header: string | null): void;
   noteFor(peer: NodeId): string;
   /** @param note null if the response had none */
   heard(peer: NodeId, note: string | null): void;
@@ -50,6 +54,7 @@ export class PeerCalls {
   private readonly frameValidator: FrameValidator;
   private readonly timeoutMs: number;
   private readonly storeHeader: () => string | null;
+  private readonly budget: CallBudget;
   /** The last known sizes of the peers' storages. */
   readonly sizes = new PeerSizes();
   /** Null until the node runs. */
@@ -70,7 +75,9 @@ export class PeerCalls {
     frameValidator: FrameValidator,
     timeoutMs: number,
     storeHeader: () => string | null = () => null,
+    budget = new CallBudget(),
   ) {
+    this.budget = budget;
     this.namespace = namespace;
     this.storeHeader = storeHeader;
     this.stored = stored;
@@ -146,14 +153,23 @@ export class PeerCalls {
     const store = this.storeHeader();
     const parts = requestParts(body, this.shortBodyReaders.includes(to));
     try {
-      const response = await callObject(this.namespace, { group, node: to, hint }, path, this.timeoutMs, {
-        ...parts,
-        headers: {
-          ...(store !== null && { [internalHeader.store]: store }),
-          ...(this.notes !== null && { [internalHeader.note]: this.notes.noteFor(to) }),
-          ...parts.headers,
+      const response = await callObject(
+        this.namespace,
+        { group, node: to, hint, budget: this.budget },
+        path,
+        this.timeoutMs,
+        {
+          ...parts,
+          headers: {
+            ...(store !== null && { [internalHeader.store]: store }),
+            ...(this.notes !== null && {
+              [internalHeader.note]: this.notes.noteFor(to),
+              [internalHeader.clock]: this.notes.clock(),
+            }),
+            ...parts.headers,
+          },
         },
-      });
+      );
       const { status, headers, by } = response;
       this.shortBodyReaders.responded(to, headers);
       // Releases without rules send no such header. Neither does a refusal, which says nothing about rules.
@@ -181,7 +197,7 @@ export class PeerCalls {
     request: BodyInit,
     read: (answer: Uint8Array) => Answer,
   ): Promise<Answer | CallFailure> {
-    let answered: { readonly answer: Answer; readonly note: string | null };
+    let answered: { readonly answer: Answer; readonly headers: Headers };
     try {
       const { status, by, headers, body } = await this.post(to, path, request);
       if (this.ended) return stopped;
@@ -192,12 +208,13 @@ export class PeerCalls {
         this.frameValidator.consider(refusal, to);
         return this.refused(refusal);
       }
-      answered = { answer: read(body), note: headers.get(internalHeader.note) };
+      answered = { answer: read(body), headers };
     } catch (error) {
       return failureOf(error);
     }
     // Only now is the response known to come from a member.
-    this.notes?.heard(to, answered.note);
+    this.notes?.observeClock(answered.headers.get(internalHeader.clock));
+    this.notes?.heard(to, answered.headers.get(internalHeader.note));
     return answered.answer;
   }
 
@@ -223,25 +240,51 @@ interface ObjectResponse {
   readonly body: Uint8Array;
 }
 
+interface CalledObject {
+  readonly group: string;
+  readonly node: string;
+  readonly hint?: string | undefined;
+  /** Present for a call of the protocol. Other calls of a running node use `CallBudget.limit`. */
+  readonly budget?: CallBudget;
+}
+
 /** Calls an object of a group once, and reads its whole response. Throws if that does not arrive in time. */
 export async function callObject(
   namespace: Env["RAFT_NODE"],
-  { group, node, hint }: { readonly group: string; readonly node: string; readonly hint?: string | undefined },
+  { group, node, hint, budget }: CalledObject,
   path: string,
   timeoutMs: number,
   { method = "POST", headers, body = null }: Partial<RequestParts> = {},
 ): Promise<ObjectResponse> {
   // A stub that has failed keeps failing, so each call gets its own. The platform's own retries are off: they would
   // deliver messages seconds late (Durable Objects docs, "Automatic retries", 2026).
-  const stub = namespace.getByName(objectName(group, node), {
+  const callee = objectName(group, node);
+  const stub = namespace.getByName(callee, {
     // There may be regions that these types do not list yet. The platform ignores an unknown hint.
     ...(hint !== undefined && { locationHint: hint as DurableObjectLocationHint }),
     retry: { maxRetries: 0 },
   });
   // `AbortSignal.timeout` can't be canceled, and an object may have 10,000 timers (seen in workerd, 2026-11).
   const late = new AbortController();
-  const timer = setTimeout(() => late.abort(), timeoutMs);
+  const turn = Promise.withResolvers<void>();
+  let hasStarted = budget === undefined;
+  const call = {
+    callee,
+    start: (): void => {
+      hasStarted = true;
+      turn.resolve();
+    },
+    abort: (): void => {
+      late.abort();
+      turn.resolve();
+    },
+  } satisfies BudgetedCall;
+  const timer = setTimeout(call.abort, timeoutMs);
   try {
+    budget?.add(call);
+    // A call that has room must leave before the write of this turn.
+    if (!hasStarted) await turn.promise;
+    late.signal.throwIfAborted();
     const all = { [internalHeader.group]: group, [internalHeader.node]: node, ...headers };
     const response = await stub.fetch(internalOrigin + path, { method, headers: all, body, signal: late.signal });
     const by = response.headers.get(internalHeader.node);
@@ -251,6 +294,7 @@ export async function callObject(
     throw late.signal.aborted ? new CallTimeoutError("no response in time") : error;
   } finally {
     clearTimeout(timer);
+    budget?.end(call, late.signal.aborted ? "silent" : "answered");
   }
 }
 

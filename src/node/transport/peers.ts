@@ -17,6 +17,10 @@ export interface PeerEnvironment {
   readonly membership: GroupMembership;
   call(to: NodeId, messages: readonly Message[]): Promise<CallAnswer>;
   sendPart(to: NodeId, part: SnapshotPage): Promise<PartOutcome>;
+  /** Whether a further call to this peer would start at once. */
+  hasRoomFor(peer: NodeId): boolean;
+  /** Called when these nodes are the members. */
+  setMembers(ids: readonly NodeId[]): void;
   /** The newest rules that a peer's state machine knows (`StateMachine.rules`). Null if it has never responded. */
   rulesOf(peer: NodeId): number | null;
 }
@@ -48,6 +52,7 @@ export class Peers {
     this.spares = new SparePeers(() => host.driver().raft);
     this.transport = new Transport({
       call: (to, messages) => host.environment.call(to, messages),
+      hasRoomFor: (peer) => host.environment.hasRoomFor(peer),
       receive: (messages) => void host.driver().receive(messages, null, host.nowMs()),
       scheduler: host.scheduler,
       isSpare: (peer) => this.spares.includes(peer, host.nowMs()),
@@ -64,6 +69,7 @@ export class Peers {
   /** Called when these nodes are the members. */
   configured(ids: readonly NodeId[]): void {
     this.transport.configured(ids);
+    this.host.environment.setMembers(ids);
   }
 
   /** Sends a peer an empty frame. */

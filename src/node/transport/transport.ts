@@ -23,6 +23,8 @@ export interface TransportHost {
    * write.
    */
   call(to: NodeId, messages: readonly Message[]): Promise<CallAnswer>;
+  /** Whether a further call to this peer would start at once (`CallBudget`). Missing: it would. */
+  hasRoomFor?(peer: NodeId): boolean;
   receive(messages: readonly Message[]): void;
   readonly scheduler: Scheduler;
   /** Whether entries for this peer can wait, because the others are a majority. */
@@ -33,10 +35,7 @@ export interface TransportHost {
   observe(peer: NodeId, answer: CallAnswer, messages: readonly Message[]): void;
 }
 
-/**
- * The platform allows six calls to wait for their responses. A few to each peer keep a connection with a high latency
- * busy.
- */
+/** A few calls to each peer keep a connection with a high latency busy. */
 const maxCallsPerPeer = 4;
 /** More messages than any window allows. A peer that accepts none has lost its messages anyway. */
 const maxWaitingMessages = 256;
@@ -112,6 +111,8 @@ export class Transport {
 
   private pump(to: NodeId, line: Line): void {
     if (!line.urgent || line.calls >= maxCallsPerPeer) return;
+    // Messages that wait here travel together.
+    if (line.calls > 0 && this.host.hasRoomFor?.(to) === false) return;
     const messages = line.waiting;
     drop(line);
     line.calls += 1;

@@ -53,7 +53,7 @@ export class ReadRequests {
       const isEnough = consistency === "stale" && maxStalenessMs === Number.POSITIVE_INFINITY && !isBehind;
       return isEnough ? this.serve(request, nowMs) : Promise.resolve(notLeader);
     }
-    if (consistency === "stale" && nowMs - this.freshAtMs <= maxStalenessMs) {
+    if (consistency === "stale" && driver.raft.clocks.latestMs(nowMs) - this.freshAtMs <= maxStalenessMs) {
       return isBehind ? this.waitForIndex(request, minIndex, nowMs) : this.serve(request, nowMs);
     }
     return this.waitForLeader(request, minIndex, nowMs);

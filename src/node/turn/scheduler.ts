@@ -1,5 +1,7 @@
 /** Runs the tasks of a node later, with at most one timer for each. */
 
+import type { Timers } from "../object-timers.ts";
+
 /** A task is known by its identity, so its owner keeps one function for it. */
 export type Task = (nowMs: number) => void;
 
@@ -31,10 +33,7 @@ export class Scheduler {
   }
 }
 
-/** Uses the timers of the runtime, and gives tasks the time of this clock. */
-export function runtimeTimers(nowMs: () => number): SetTimer {
-  return (task, afterMs) => {
-    const timer = setTimeout(() => task(nowMs()), afterMs);
-    return () => clearTimeout(timer);
-  };
+/** Uses the timers of an object, and gives tasks the time of this clock. */
+export function runtimeTimers(timers: Timers, nowMs: () => number): SetTimer {
+  return (task, afterMs) => timers.start(() => task(nowMs()), afterMs);
 }

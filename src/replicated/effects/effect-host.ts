@@ -2,12 +2,13 @@
 
 import { groupTarget } from "../../cluster/target.ts";
 import type { Env } from "../../env.ts";
+import type { CallBudget } from "../../node/transport/call-budget.ts";
 import { Backoff } from "../../support/time.ts";
 import { encodePartCommand } from "../call-codec.ts";
 import { partNumbers } from "../class-machine.ts";
 import { tryEffect } from "./effect-maker.ts";
 import type { EffectHost } from "./effect-runner.ts";
-import { type Attempt, encodeAttempts } from "./effects.ts";
+import { type Attempt, type DueEffect, encodeAttempts } from "./effects.ts";
 import { propose } from "../object-calls.ts";
 
 /** A full or busy object refuses reports at once. */
@@ -15,7 +16,7 @@ const firstPauseMs = 1000;
 const maxPauseMs = 30_000;
 
 /** @param group the name of the object */
-export function effectHost(env: Env, group: string, leads: () => boolean): EffectHost {
+export function effectHost(env: Env, group: string, budget: CallBudget, leads: () => boolean): EffectHost {
   /** Goes on until the report is stored, because without it the effects would happen again. */
   const report = async (attempts: readonly Attempt[]): Promise<boolean> => {
     const command = encodePartCommand(partNumbers.effects, encodeAttempts(attempts));
@@ -30,9 +31,17 @@ export function effectHost(env: Env, group: string, leads: () => boolean): Effec
     }
     return false;
   };
+  const make = (due: DueEffect): Promise<Attempt> => {
+    const name = "object" in due.effect ? due.effect.object : "";
+    const binding: unknown = Object.hasOwn(env, name) ? Reflect.get(env, name) : undefined;
+    if (typeof binding !== "object" || binding === null) return budget.run("", () => tryEffect(due, env));
+    // A call of a replicated object asks several nodes.
+    return tryEffect(due, { ...env, [name]: budget.limit(binding as DurableObjectNamespace) });
+  };
   return {
     leads,
-    make: async (effect, done) => done(await tryEffect(effect, env)),
+    maxTargets: () => budget.maxEffects,
+    make: async (effect, done) => done(await make(effect)),
     report: async (attempts, done) => done(await report(attempts)),
   };
 }

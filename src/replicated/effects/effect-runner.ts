@@ -5,6 +5,8 @@ import type { Attempt, DueEffect, EffectQueue } from "./effects.ts";
 /** What the runner needs from its node. */
 export interface EffectHost {
   leads(): boolean;
+  /** How many effects may be under way. The platform allows an object few calls at the same time, and Raft needs some of them. */
+  maxTargets(): number;
   /** Tries the effect once, and then calls `done`. */
   make(effect: DueEffect, done: (attempt: Attempt) => void): unknown;
   /**
@@ -14,8 +16,6 @@ export interface EffectHost {
   report(attempts: readonly Attempt[], done: (isStored: boolean) => void): unknown;
 }
 
-/** The platform allows an object few calls at the same time, and Raft needs some of them. */
-const maxTargets = 4;
 const maxReports = 20;
 const maxReportedBytes = 1_200_000;
 /** While so many results wait for the log, no further effects begin. */
@@ -42,7 +42,7 @@ export class EffectRunner {
     this.queue = queue;
     if (queue === null || !this.host.leads()) return;
     for (const target of queue.targets()) {
-      if (this.busy.size >= maxTargets) return;
+      if (this.busy.size >= this.host.maxTargets()) return;
       if (!this.busy.has(target)) this.proceed(target);
     }
   }

@@ -6,8 +6,8 @@ import type { Connection } from "./presence.ts";
 import { thrownText } from "../thrown-text.ts";
 
 export interface ClientCallsHost {
-  /** Makes the calls in their order. Returns false if one of them may not have taken effect. */
-  callAll(calls: readonly WriteCall[]): Promise<boolean>;
+  /** Makes the calls in their order. Returns false for each that may not have taken effect. Never throws. */
+  callAll(calls: readonly WriteCall[]): Promise<readonly boolean[]>;
 }
 
 /** The browser side repeats a message for a minute at most. */
@@ -18,6 +18,8 @@ const maxOpenMessages = 1000;
 /** So many, with so many characters, take part in one call to the leader. */
 const batchMessages = 100;
 const batchLength = 4 * maxMessageLength;
+/** The most calls to the leader at once. An object has few (`CallBudget`). */
+const maxRequests = 2;
 
 interface ClientMessage {
   readonly id: number;
@@ -35,8 +37,16 @@ interface Inbox {
 
 const encoder = new TextEncoder();
 
+interface WaitingCalls {
+  readonly calls: readonly WriteCall[];
+  readonly length: number;
+  readonly settle: (areMade: boolean) => void;
+}
+
 export class ClientCalls {
   private readonly host: ClientCallsHost;
+  private readonly waiting: WaitingCalls[] = [];
+  private requests = 0;
   private readonly inboxes = new WeakMap<Viewer, Inbox>();
   /** Where messages of clients wait for answers, by the keys of the clients. */
   private readonly busy = new Map<string, Live>();
@@ -84,11 +94,37 @@ export class ClientCalls {
         const id = batch[place]?.id ?? 0;
         live.await(viewer, nameOfCall(call.id), (result) => answerText(id, decodeResult(result)));
       }
-      if (await this.host.callAll(calls)) continue;
+      const length = batch.reduce((sum, message) => sum + message.length, 0);
+      if (await this.call(calls, length)) continue;
       inbox.hasFailed = true;
       live.end(viewer);
       return;
     }
+  }
+
+  private call(calls: readonly WriteCall[], length: number): Promise<boolean> {
+    return new Promise((settle) => {
+      this.waiting.push({ calls, length, settle });
+      if (this.requests < maxRequests) void this.sendWaiting();
+    });
+  }
+
+  /** The calls of all clients that have waited travel in one request. */
+  private async sendWaiting(): Promise<void> {
+    this.requests += 1;
+    while (this.waiting.length > 0) {
+      let [count, length] = [0, 0];
+      const end = this.waiting.findIndex((next, position) => {
+        count += next.calls.length;
+        length += next.length;
+        return position > 0 && (count > batchMessages || length > batchLength);
+      });
+      const sent = this.waiting.splice(0, end < 0 ? this.waiting.length : end);
+      const areMade = await this.host.callAll(sent.flatMap(({ calls }) => calls));
+      let from = 0;
+      for (const { calls, settle } of sent) settle(areMade.slice(from, (from += calls.length)).every(Boolean));
+    }
+    this.requests -= 1;
   }
 }
 

@@ -36,13 +36,13 @@ export function liveClients(env: Env, object: string): Clients {
   };
 }
 
-async function callAll(target: Target, calls: readonly WriteCall[]): Promise<boolean> {
-  const commands = calls.map(encodeWrite);
+async function callAll(target: Target, calls: readonly WriteCall[]): Promise<readonly boolean[]> {
   try {
+    const commands = calls.map(encodeWrite);
     const { answers } = await clientOf(target).proposeAll(target, commands, true);
-    return !answers.some((answer) => answer instanceof ApiError);
+    return answers.map((answer) => !(answer instanceof ApiError));
   } catch {
-    return false;
+    return calls.map(() => false);
   }
 }
 

@@ -1,5 +1,6 @@
 /** Copies the tables of a plain object while it serves, range by range, and then again what has changed. */
 
+import { afterTimer, pause } from "../../support/time.ts";
 import { isVirtual, machineTables } from "../../node/snapshot/definitions.ts";
 import { readSchema, readShape, type TableShape } from "../../node/snapshot/table-shape.ts";
 import type { Sql } from "../../state-machine.ts";
@@ -73,7 +74,7 @@ export class TableCopy {
         readBytes += page.exact.length;
         if (readBytes < breakAfterBytes) continue;
         readBytes = 0;
-        await new Promise((resolve) => void setTimeout(resolve, 0));
+        await pause(0).then(afterTimer);
       }
     }
     this.ranges = ranges;

@@ -17,6 +17,7 @@ import { Random } from "../../sim/random.ts";
 import { extent } from "../../support/extent.ts";
 import { membershipOf } from "../group-membership.ts";
 import { options, threeVoters } from "../host.ts";
+import { plainTimers } from "../manual-timers.ts";
 import { obeys } from "../obedient-peer.ts";
 import { Disk } from "../word-list.ts";
 
@@ -67,6 +68,9 @@ class SmallStore {
         sendPart: () => Promise.resolve({ result: "unreachable", detail: "no node responds" }),
         clock,
         timer: new AlarmTimer({ setAlarm }, clock),
+        timers: plainTimers,
+        hasRoomFor: () => true,
+        setMembers: () => {},
         random: () => 0.5,
         call: (_, messages) => new Promise((resolve) => void setTimeout(() => resolve(obeys(messages)), 3)),
         abort: (reason) => void this.aborts.push(reason),

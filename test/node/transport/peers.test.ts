@@ -4,6 +4,7 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { Peers, type PeersHost } from "../../../src/node/transport/peers.ts";
 import type { SnapshotPage } from "../../../src/node/snapshot/snapshot-page.ts";
 import { runtimeTimers, Scheduler } from "../../../src/node/turn/scheduler.ts";
+import { plainTimers } from "../manual-timers.ts";
 
 const part = { page: { bytes: new Uint8Array(1), done: false } } as SnapshotPage;
 
@@ -13,7 +14,7 @@ afterEach(() => void vi.useRealTimers());
 test("a page of a snapshot waits only if requests have arrived since the last one", async () => {
   const driver = { gate: { accepted: 0 }, partAnswered: () => {} };
   const sendPart = vi.fn(() => Promise.resolve({ result: "unreachable", detail: "" }));
-  const scheduler = new Scheduler(runtimeTimers(() => 0));
+  const scheduler = new Scheduler(runtimeTimers(plainTimers, () => 0));
   const host = {
     scheduler,
     environment: { sendPart },

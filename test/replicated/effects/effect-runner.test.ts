@@ -13,6 +13,7 @@ class World implements EffectQueue {
   leads = true;
   readonly runner = new EffectRunner({
     leads: () => this.leads,
+    maxTargets: () => 4,
     make: (effect, done) => this.calls.push({ effect, done }),
     report: (attempts, done) => this.reports.push({ attempts, done }),
   });

@@ -12,7 +12,7 @@ test("what a client has sent behind a message that failed is not called before i
   const calls = new ClientCalls({
     callAll: (made: readonly WriteCall[]) => {
       called.push(...made.map(({ args }) => args[1]));
-      return Promise.resolve(false);
+      return Promise.resolve(made.map(() => false));
     },
   });
   const ended: Viewer[] = [];
@@ -26,7 +26,7 @@ test("what a client has sent behind a message that failed is not called before i
 });
 
 test("a client whose answers a snapshot has taken sends its messages again, in their order", async () => {
-  const { promise, resolve } = Promise.withResolvers<boolean>();
+  const { promise, resolve } = Promise.withResolvers<boolean[]>();
   const calls = new ClientCalls({ callAll: () => promise });
   const ended: string[] = [];
   const [before, after] = ["before", "after"].map((name) => {
@@ -37,7 +37,31 @@ test("a client whose answers a snapshot has taken sends its messages again, in t
   const first = before?.(1);
   await after?.(2);
   expect(ended).toEqual(["after"]);
-  resolve(true);
+  resolve([true]);
   await first;
   expect(ended).toEqual(["after"]);
+});
+
+test("the messages of many clients share few calls, and one that fails ends its own client only", async () => {
+  const sizes: number[] = [];
+  const { promise: answered, resolve } = Promise.withResolvers<void>();
+  const calls = new ClientCalls({
+    callAll: async (made) => {
+      sizes.push(made.length);
+      await answered;
+      return made.map(({ args }) => args[1] !== "k5");
+    },
+  });
+  const ended: string[] = [];
+  let awaited = 0;
+  const live = {
+    await: () => void ((awaited += 1) === 10 && queueMicrotask(resolve)),
+    end: (one: Viewer) => ended.push(one.request.key),
+  } as unknown as Live;
+  const send = (key: string): Promise<void> => {
+    const viewer = new Viewer({ ...request, key }, { pendingBytes: 0, write: () => {}, end: () => {} });
+    return calls.receive(live, viewer, JSON.stringify({ id: 1, message: key }));
+  };
+  await Promise.all(Array.from({ length: 10 }, (_, at) => send(`k${at}`)));
+  expect([sizes, ended]).toEqual([[1, 1, 8], ["k5"]]);
 });

@@ -1,0 +1,183 @@
+/** Shares the calls that an object may make at once between its peers and its other work. */
+
+import { BoundedMap } from "../../support/bounded-map.ts";
+
+/** The platform lets six calls of an object wait for their responses, and queues all further ones (Durable Objects docs, "Limits"). */
+const maxCalls = 6;
+/** The most calls to silent peers, as long as any peer responds. */
+const maxSilentCalls = 2;
+/** An effect and a command of the object itself, even in a group whose peers could use all calls. */
+const minOtherCalls = 2;
+const maxRemembered = 256;
+
+/** `silent`: the caller has given up. Any response or error is `answered`. */
+export type CallEnd = "answered" | "silent";
+
+export interface BudgetedCall {
+  /** The name of the called object. Empty for any other service. */
+  readonly callee: string;
+  /** Present for a call of the protocol. Makes the call fail, because its place is needed. */
+  readonly abort?: () => void;
+  /** Makes the call. */
+  start(): void;
+}
+
+/**
+ * In the platform's queue, calls to silent peers would delay all others. So an object uses this queue instead. It keeps one call
+ * for each peer that responds, and the rest goes to:
+ *
+ * - effects, and commands of the object itself
+ * - silent peers: two at a time, with one call each
+ * - further calls to a peer, which keep a long connection busy
+ *
+ * With more than four peers, the first two take turns with the responding peers. Peers that have just stopped responding can
+ * then hold all calls. If a responding peer waits for too long, the budget aborts the oldest of these calls.
+ */
+export class CallBudget {
+  private peers: readonly string[] = [];
+  private stallMs = 0;
+  private readonly running = new Set<BudgetedCall>();
+  private waiting: BudgetedCall[] = [];
+  /** The callees that did not respond to their last call, each with a number that is higher for a later failure. */
+  private readonly silent = new BoundedMap<string, number>(maxRemembered);
+  private failures = 0;
+  private readonly limited = new WeakMap<DurableObjectNamespace, DurableObjectNamespace>();
+  private stallTimer: ReturnType<typeof setTimeout> | null = null;
+
+  /**
+   * @param peers the names of their objects
+   * @param stallMs how long a responding peer may wait while no call ends
+   */
+  configure(peers: readonly string[], stallMs: number): void {
+    this.peers = peers;
+    this.stallMs = stallMs;
+    this.startWaiting();
+  }
+
+  /** How many effects may be under way. They leave one call for the command that reports them. */
+  get maxEffects(): number {
+    return this.maxOtherCalls - 1;
+  }
+
+  /** Whether a call of the protocol to this peer would start at once. */
+  hasRoomFor(peer: string): boolean {
+    return this.mayStart({ callee: peer, abort: ignore, start: ignore });
+  }
+
+  /** Starts a call of the protocol before it returns, if there is room. `end` must follow in any case. */
+  add(call: BudgetedCall): void {
+    this.waiting.push(call);
+    // A search for a leader calls all nodes at once. The budget chooses when it has seen them all.
+    if (call.abort === undefined) queueMicrotask(() => this.startWaiting());
+    else this.startWaiting();
+  }
+
+  /** Called when a call has ended, or its caller no longer waits for its start. */
+  end(call: BudgetedCall, how: CallEnd): void {
+    if (this.running.delete(call)) {
+      this.observe(call.callee, how);
+      if (this.stallTimer !== null) clearTimeout(this.stallTimer);
+      this.stallTimer = null;
+    } else {
+      this.waiting = this.waiting.filter((other) => other !== call);
+    }
+    if (this.waiting.length > 0) this.startWaiting();
+  }
+
+  /** Makes a call that is not part of the protocol when there is room. Rejects with the signal's reason if that comes first. */
+  async run<Result>(callee: string, make: () => Promise<Result>, signal?: AbortSignal | null): Promise<Result> {
+    signal?.throwIfAborted();
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    const call = { callee, start: resolve };
+    const giveUp = (): void => reject(signal?.reason);
+    signal?.addEventListener("abort", giveUp);
+    this.add(call);
+    try {
+      await promise;
+      return await make();
+    } finally {
+      signal?.removeEventListener("abort", giveUp);
+      this.end(call, signal?.aborted === true ? "silent" : "answered");
+    }
+  }
+
+  /** Returns a namespace whose calls of `fetch` take their place in this budget. It has no other method than `getByName`. */
+  limit(namespace: DurableObjectNamespace): DurableObjectNamespace {
+    const getByName = (name: string, options?: DurableObjectNamespaceGetDurableObjectOptions): object => ({
+      fetch: (input: RequestInfo, init?: RequestInit) =>
+        this.run(name, () => namespace.getByName(name, options).fetch(input, init), init?.signal),
+    });
+    // A client knows the leaders by their namespace, so each one is wrapped once.
+    const limited = this.limited.get(namespace) ?? ({ getByName } as DurableObjectNamespace);
+    this.limited.set(namespace, limited).set(limited, limited);
+    return limited;
+  }
+
+  private get maxOtherCalls(): number {
+    return Math.max(minOtherCalls, maxCalls - this.peers.length);
+  }
+
+  private observe(callee: string, how: CallEnd): void {
+    if (how === "answered") this.silent.delete(callee);
+    else this.silent.set(callee, (this.failures += 1));
+  }
+
+  private responds(callee: string): boolean {
+    return !this.silent.has(callee);
+  }
+
+  private startWaiting(): void {
+    for (let next = this.takeNext(); next !== undefined; next = this.takeNext()) {
+      this.running.add(next);
+      next.start();
+    }
+    if (this.waiting.some((call) => this.isFirst(call))) this.stallTimer ??= setTimeout(this.stalled, this.stallMs);
+  }
+
+  private takeNext(): BudgetedCall | undefined {
+    const ready = this.waiting.filter((call) => this.mayStart(call));
+    const failure = ({ callee }: BudgetedCall): number => this.silent.get(callee) ?? 0;
+    const isOther = ({ abort }: BudgetedCall): boolean => abort === undefined;
+    // Otherwise each search for a leader would spend its time on the same silent nodes.
+    const [next] =
+      ready[0] !== undefined && isOther(ready[0])
+        ? ready.filter(isOther).sort((one, other) => failure(one) - failure(other))
+        : ready;
+    if (next !== undefined) this.waiting.splice(this.waiting.indexOf(next), 1);
+    return next;
+  }
+
+  private mayStart(call: BudgetedCall): boolean {
+    const free = maxCalls - this.running.size;
+    if (free === 0) return false;
+    if (this.isFirst(call)) return true;
+    const responding = this.peers.filter((peer) => this.responds(peer));
+    const isSpare = free > responding.filter((peer) => !this.isCalling(peer)).length;
+    const getsTurn = isSpare || this.peers.length + minOtherCalls > maxCalls;
+    const count = (counts: (other: BudgetedCall) => boolean): number => [...this.running].filter(counts).length;
+    if (call.abort === undefined) return getsTurn && count(({ abort }) => abort === undefined) < this.maxOtherCalls;
+    if (this.responds(call.callee) || responding.length === 0) return isSpare;
+    const toSilent = count(({ callee, abort }) => abort !== undefined && !this.responds(callee));
+    return getsTurn && toSilent < maxSilentCalls && !this.isCalling(call.callee);
+  }
+
+  /** Whether it would be the only call of the protocol to a peer that responds. */
+  private isFirst({ callee, abort }: BudgetedCall): boolean {
+    return abort !== undefined && this.responds(callee) && !this.isCalling(callee);
+  }
+
+  private isCalling(peer: string): boolean {
+    for (const { callee, abort } of this.running) if (callee === peer && abort !== undefined) return true;
+    return false;
+  }
+
+  /** No call has ended for a while. The newest ones continue, in case the network is only slow. */
+  private readonly stalled = (): void => {
+    this.stallTimer = null;
+    if (!this.waiting.some((call) => this.isFirst(call))) return;
+    const toPeers = [...this.running].filter(({ abort }) => abort !== undefined);
+    for (const { abort } of toPeers.slice(0, -maxSilentCalls)) abort?.();
+  };
+}
+
+function ignore(): void {}

@@ -1,0 +1,54 @@
+/** Tests that the timers of an object leave a moment in which none of them holds the clock. */
+
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { ObjectTimers } from "../../src/node/object-timers.ts";
+
+/** Each ends one wait for another event. */
+let events: (() => void)[];
+let timers: ObjectTimers;
+
+beforeEach(() => {
+  vi.useFakeTimers();
+  events = [];
+  timers = new ObjectTimers();
+  timers["nextEvent"] = () => new Promise<void>((end) => events.push(end));
+});
+
+afterEach(() => void vi.useRealTimers());
+
+async function nextEvent(): Promise<void> {
+  for (const event of events.splice(0)) event();
+  await Promise.resolve();
+}
+
+test("several chains of steps all pause at the same moment, and all continue", async () => {
+  const steps: string[] = [];
+  const step = (name: string): void => {
+    steps.push(name);
+    timers.start(() => step(name), 0);
+  };
+  timers.start(() => step("read"), 0);
+  timers.start(() => step("watch"), 0);
+  for (let round = 0; round < 2; round += 1) {
+    vi.advanceTimersByTime(10);
+    expect([vi.getTimerCount(), events.length]).toEqual([0, 1]);
+    await nextEvent();
+  }
+  expect(steps).toEqual(["read", "watch", "read", "watch"]);
+});
+
+test("a step that is canceled or throws holds up no other timer, and a timer that waits can be canceled", async () => {
+  const [later, canceled] = [vi.fn(), vi.fn()];
+  timers.start(() => {
+    timers.start(later, 5);
+    timers.start(canceled, 0)();
+    throw new Error("failed");
+  }, 0);
+  const cancel = timers.start(() => {}, 0);
+  expect(() => vi.advanceTimersToNextTimer()).toThrow("failed");
+  cancel();
+  cancel();
+  await nextEvent();
+  vi.advanceTimersByTime(5);
+  expect([later.mock.calls.length, canceled.mock.calls.length]).toEqual([1, 0]);
+});

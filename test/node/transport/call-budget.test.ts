@@ -1,0 +1,120 @@
+/** Tests how an object shares its six calls. */
+
+import * as fc from "fast-check";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { type BudgetedCall, CallBudget } from "../../../src/node/transport/call-budget.ts";
+
+const stallMs = 1000;
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+class Caller {
+  readonly budget = new CallBudget();
+  readonly peers: readonly string[];
+  running: BudgetedCall[] = [];
+
+  constructor(peers: number) {
+    this.peers = Array.from({ length: peers }, (_, at) => `p${at}`);
+    this.budget.configure(this.peers, stallMs);
+  }
+
+  get callees(): string[] {
+    return this.running.map(({ callee }) => callee);
+  }
+
+  call(callee: string): BudgetedCall {
+    const call: BudgetedCall = {
+      callee,
+      start: () => void this.running.push(call),
+      ...(this.peers.includes(callee) && { abort: () => this.end(call, "silent") }),
+    };
+    this.budget.add(call);
+    return call;
+  }
+
+  end(call: BudgetedCall, how: "answered" | "silent"): void {
+    this.running = this.running.filter((other) => other !== call);
+    this.budget.end(call, how);
+  }
+}
+
+test("with up to four peers, one that responds never waits for its first call, and six calls are never exceeded", async () => {
+  const action = fc.record({ kind: fc.constantFrom("peer", "peer", "other", "answered", "silent"), which: fc.nat(11) });
+  await fc.assert(
+    fc.asyncProperty(
+      fc.integer({ min: 1, max: 4 }),
+      fc.array(action, { maxLength: 60, size: "max" }),
+      async (peers, actions) => {
+        const caller = new Caller(peers);
+        const suspects = new Set<string>();
+        for (const { kind, which } of actions) {
+          const running = caller.running[which % caller.running.length];
+          if (kind === "other") caller.call("effect");
+          else if (kind === "peer") {
+            const peer = `p${which % peers}`;
+            caller.call(peer);
+            if (suspects.size === 0 && !caller.callees.includes(peer)) throw new Error(`${peer} waits`);
+          } else if (running !== undefined) {
+            if (kind === "silent") suspects.add(running.callee);
+            caller.end(running, kind);
+          }
+          await Promise.resolve();
+          expect(caller.running.length).toBeLessThanOrEqual(6);
+        }
+      },
+    ),
+  );
+});
+
+test("silent peers hold two calls together, and take turns", () => {
+  const caller = new Caller(6);
+  const silent = ["p0", "p1", "p2"];
+  for (const peer of silent) caller.end(caller.call(peer), "silent");
+  const [first] = [...silent, ...silent, "p3", "p4", "p5"].map((peer) => caller.call(peer));
+  expect(caller.callees).toEqual(["p0", "p1", "p3", "p4", "p5"]);
+  caller.end(first!, "silent");
+  expect(caller.callees).toEqual(["p1", "p3", "p4", "p5", "p2"]);
+});
+
+test("peers that have just begun to hang give way to one that waits", () => {
+  const caller = new Caller(8);
+  for (const peer of caller.peers) caller.call(peer);
+  vi.advanceTimersByTime(stallMs - 1);
+  expect(caller.callees).toEqual(["p0", "p1", "p2", "p3", "p4", "p5"]);
+  vi.advanceTimersByTime(1);
+  expect(caller.callees).toEqual(["p4", "p5", "p6", "p7"]);
+  expect(vi.getTimerCount()).toBe(0);
+});
+
+test.each([
+  [2, 3],
+  [4, 1],
+  [8, 1],
+])("beside %i peers, %i hanging effects leave a call for their report", async (peers, effects) => {
+  const caller = new Caller(peers);
+  expect(caller.budget.maxEffects).toBe(effects);
+  for (const callee of [...Array.from({ length: effects }, () => "effect"), "report", "further"]) caller.call(callee);
+  await Promise.resolve();
+  expect(caller.callees.slice(effects)).toEqual(["report"]);
+});
+
+test("a repeated search among many objects gets past those that hang", async () => {
+  const { budget } = new Caller(6);
+  const reached: string[] = [];
+  const getByName = (name: string): object => ({
+    fetch: (_: string, { signal }: { signal: AbortSignal }) =>
+      name < "n4"
+        ? new Promise((_end, fail) => signal.addEventListener("abort", fail))
+        : Promise.resolve(reached.push(name)),
+  });
+  const namespace = budget.limit({ getByName } as DurableObjectNamespace);
+  for (let round = 0; round < 2; round += 1) {
+    const late = new AbortController();
+    const calls = ["n1", "n2", "n3", "n4"].map((name) => namespace.getByName(name).fetch("/", { signal: late.signal }));
+    await vi.advanceTimersByTimeAsync(1);
+    late.abort();
+    await Promise.allSettled(calls);
+  }
+  expect(reached).toEqual(["n4"]);
+});
