@@ -9,6 +9,7 @@ const usage = `npm run simulate:system -- [--seed N] [--seeds N] [--minutes N] [
   --seeds    the number of seeds
   --minutes  the maximum time; default 1 without --seeds
   --plot     with --seed: these steps instead of the seed's own
+  --network  run every seed under the rules of Cloudflare's network; default: about one in three
   --trace    print each event
   --known    repeat the runs that have broken a promise before
   --mutants  install the deliberate bugs with this text in their names, and count the seeds until each is found
@@ -21,6 +22,7 @@ const { values } = parseArgs({
     minutes: { type: "string" },
     plot: { type: "string" },
     trace: { type: "boolean", default: false },
+    network: { type: "boolean", default: false },
     known: { type: "boolean", default: false },
     mutants: { type: "string" },
     free: { type: "boolean", default: false },
@@ -49,6 +51,7 @@ else {
     seeds: Number(values.seeds ?? (isOne ? 1 : Number.POSITIVE_INFINITY)),
     minutes: Number(values.minutes ?? (values.seeds === undefined ? 1 : Number.POSITIVE_INFINITY)),
     plot: values.plot ?? null,
+    network: values.network,
     trace: values.trace,
     print,
   });

@@ -36,7 +36,7 @@ export class Deployment {
 
   startIsolate(): Isolate {
     const name = `worker${this.isolates.length + 1}`;
-    const isolate = new Isolate(name, this.envOf(name));
+    const isolate = new Isolate(name, this.envOf(name), this.runtime.timeline);
     this.isolates.push(isolate);
     return isolate;
   }

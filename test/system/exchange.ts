@@ -10,7 +10,8 @@ export interface Server {
   readonly actor: Actor;
   /** Called when the instance ends, which breaks the requests that it serves. */
   readonly onEnd: Set<() => void>;
-  serve(request: VirtualRequest): Promise<VirtualResponse>;
+  /** @param depth the number of requests in its chain */
+  serve(request: VirtualRequest, depth: number): Promise<VirtualResponse>;
 }
 
 /** An address. The instance behind it may change until a request arrives. */
@@ -47,13 +48,25 @@ export interface Call {
 }
 
 /** Makes a call for the current actor. */
-export function exchange(runtime: Runtime, { from, callee, what, url, init }: Call): Promise<VirtualResponse> {
+export function exchange(runtime: Runtime, call: Call): Promise<VirtualResponse> {
+  const { current, request } = runtime.timeline;
+  const invocation = current.network?.invocation ?? request.getStore();
+  if (invocation === undefined) return send(runtime, call, current, 1);
+  return invocation.call((depth) => send(runtime, call, current, depth), call.init.signal);
+}
+
+function send(
+  runtime: Runtime,
+  { from, callee, what, url, init }: Call,
+  caller: Actor,
+  depth: number,
+): Promise<VirtualResponse> {
   const { timeline, network } = runtime;
-  const caller = timeline.current;
   const to = callee.name;
   const { signal, ...sent } = init;
   const gone = new AbortController();
-  const { promise, resolve, reject } = Promise.withResolvers<VirtualResponse>();
+  const { promise, ...settle } = Promise.withResolvers<VirtualResponse>();
+  const [resolve, reject] = [timeline.forRequest(settle.resolve), timeline.forRequest(settle.reject)];
   const fail = (error: Error, afterMs = network.latencyOf(to, from)): void => {
     timeline.after(afterMs, caller, () => reject(error));
   };
@@ -81,7 +94,7 @@ export function exchange(runtime: Runtime, { from, callee, what, url, init }: Ca
     const lost = (): void => fail(connectionLost());
     server.onEnd.add(lost);
     const request = new VirtualRequest(url, { ...sent, signal: gone.signal });
-    void server.serve(request).then(
+    void server.serve(request, depth).then(
       (response) => {
         if (server.onEnd.delete(lost)) answer(server, response);
       },

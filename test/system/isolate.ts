@@ -1,10 +1,12 @@
 /** An isolate of the Worker, with its own view of the groups. */
 
+import { limits } from "../../scripts/network/rules.ts";
 import { createApp } from "../../src/app.ts";
 import type { Env } from "../../src/env.ts";
 import { type Callee, connectionLost, type Server } from "./exchange.ts";
 import type { VirtualRequest, VirtualResponse } from "./http.ts";
-import { Actor } from "./timeline.ts";
+import { Invocation } from "./invocation.ts";
+import { Actor, type Timeline } from "./timeline.ts";
 
 export class Isolate implements Callee, Server {
   readonly name: string;
@@ -12,8 +14,10 @@ export class Isolate implements Callee, Server {
   readonly onEnd = new Set<() => void>();
   private readonly app = createApp();
   private readonly env: Env;
+  private readonly timeline: Timeline;
 
-  constructor(name: string, env: Env) {
+  constructor(name: string, env: Env, timeline: Timeline) {
+    this.timeline = timeline;
     this.name = name;
     this.actor = new Actor(name);
     this.env = env;
@@ -24,7 +28,21 @@ export class Isolate implements Callee, Server {
     return this;
   }
 
-  async serve(request: VirtualRequest): Promise<VirtualResponse> {
+  serve(request: VirtualRequest, depth: number): Promise<VirtualResponse> {
+    const { timeline } = this;
+    if (timeline.rules === null) return this.fetch(request);
+    const invocation = new Invocation();
+    invocation.received(depth);
+    return timeline.request.run(invocation, async () => {
+      const response = await this.fetch(request);
+      // A stream keeps its request open.
+      const isOver = response.bytes !== null && response.webSocket === null;
+      if (isOver) invocation.endsAtMs = timeline.nowMs + limits.workAfterResponseMs.value;
+      return response;
+    });
+  }
+
+  private async fetch(request: VirtualRequest): Promise<VirtualResponse> {
     return (await this.app.fetch(request as unknown as Request, this.env, context)) as unknown as VirtualResponse;
   }
 
@@ -35,5 +53,5 @@ export class Isolate implements Callee, Server {
   }
 }
 
-/** Work continues after its request, until its isolate ends. */
+/** Work continues after its request, until its isolate ends or the rules of the network end it. */
 const context = { waitUntil: () => {}, passThroughOnException: () => {} } as unknown as ExecutionContext;

@@ -1,5 +1,6 @@
 /** A Durable Object with its storage, its alarm, and one instance after another. */
 
+import { limits } from "../../scripts/network/rules.ts";
 import type { Env } from "../../src/env.ts";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import type { Node } from "../../src/node/node.ts";
@@ -7,11 +8,10 @@ import type { SqlRow, SqlValue } from "../../src/state-machine.ts";
 import { NodeSql } from "../support/node-sql.ts";
 import { type Callee, type Runtime, PlatformError, type Server } from "./exchange.ts";
 import type { VirtualRequest, VirtualResponse } from "./http.ts";
+import { Invocation } from "./invocation.ts";
+import { NetworkClock, type Stand } from "./network-clock.ts";
 import type { ObjectSocket, SocketServer } from "./socket.ts";
 import { Actor, epochMs } from "./timeline.ts";
-
-/** An idle object leaves memory after this time. */
-const idleMs = 10_000;
 
 /** More than any run writes. */
 const hugeBytes = 10_000_000_000;
@@ -37,12 +37,19 @@ class Instance implements Server {
     return this.object["running"]?.node ?? null;
   }
 
-  async serve(request: VirtualRequest): Promise<VirtualResponse> {
-    return (await this.object.fetch(request as unknown as Request)) as unknown as VirtualResponse;
+  async serve(request: VirtualRequest, depth: number): Promise<VirtualResponse> {
+    const answered = this.actor.network?.invocation.received(depth);
+    try {
+      return (await this.object.fetch(request as unknown as Request)) as unknown as VirtualResponse;
+    } finally {
+      answered?.();
+    }
   }
 
-  async alarm(): Promise<void> {
-    await this.object.alarm();
+  async alarm(scheduledTime: number): Promise<void> {
+    const answered = this.actor.network?.invocation.received(limits.depthOfAlarm.value);
+    await this.object.alarm({ scheduledTime, isRetry: false, retryCount: 0 });
+    answered?.();
   }
 
   /** The object stays in memory until it has answered. */
@@ -74,6 +81,8 @@ export class StoredObject implements Callee {
   alarmLagMs = 0;
   /** How far the clock of the next instances is ahead. */
   skewMs = 0;
+  /** The times in which the clock of each instance stands. */
+  readonly stands: Stand[] = [];
   sql = new NodeSql();
   /** The class of the next instance. */
   nodeClass = KeyValueNode;
@@ -150,7 +159,7 @@ export class StoredObject implements Callee {
     const { nowMs } = this.runtime.timeline;
     const { instance } = this;
     const isIdle = instance?.actor.timers === 0 && instance.onEnd.size === 0;
-    if (isIdle && nowMs - instance.usedAtMs >= idleMs) this.leaveMemory(instance);
+    if (isIdle && nowMs - instance.usedAtMs >= limits.evictionMs.value) this.leaveMemory(instance);
     this.instance ??= this.begin();
     this.instance.usedAtMs = nowMs;
     return this.instance;
@@ -166,7 +175,12 @@ export class StoredObject implements Callee {
     this.instances += 1;
     const actor = new Actor(`${this.name}#${this.instances}`);
     actor.skewMs = this.skewMs;
-    this.runtime.timeline.current = actor;
+    actor.stands = this.stands;
+    const { timeline } = this.runtime;
+    if (timeline.rules !== null) {
+      actor.network = { clock: new NetworkClock(timeline, actor), invocation: new Invocation() };
+    }
+    timeline.current = actor;
     return new Instance(actor, (instance) => new this.nodeClass(this.contextOf(instance), this.env));
   }
 
@@ -241,12 +255,14 @@ export class StoredObject implements Callee {
   private setAlarm(atMs: number): void {
     const { timeline } = this.runtime;
     this.alarmAtMs = atMs;
-    timeline.at(atMs + this.alarmLagMs, timeline.self, () => {
+    // An alarm for a time that has passed still takes a moment.
+    const soonestMs = timeline.rules === null ? 0 : timeline.nowMs + timeline.rules.stepMs;
+    timeline.at(Math.max(atMs + this.alarmLagMs, soonestMs), timeline.self, () => {
       if (this.alarmAtMs !== atMs) return;
       this.alarmAtMs = null;
       const instance = this.use();
       timeline.current = instance.actor;
-      instance.alarm().catch(() => undefined);
+      instance.alarm(epochMs + atMs + instance.actor.skewMs).catch(() => undefined);
     });
   }
 }

@@ -1,6 +1,7 @@
 /** The plot of a run: a few steps, each with a number that determines its details. */
 
 import { Random } from "../sim/random.ts";
+import type { Settings } from "./settings.ts";
 import type { SimulatedSystem } from "./simulated-system.ts";
 import { compactionSteps } from "./steps/compaction.ts";
 import { diskSteps } from "./steps/disks.ts";
@@ -10,6 +11,7 @@ import { keySteps } from "./steps/keys.ts";
 import { limitSteps } from "./steps/limits.ts";
 import { memberSteps } from "./steps/members.ts";
 import { placeSteps } from "./steps/places.ts";
+import { platformSteps } from "./steps/platform.ts";
 import { recreationSteps } from "./steps/recreation.ts";
 import { streamSteps } from "./steps/streams.ts";
 import { timeSteps } from "./steps/time.ts";
@@ -34,6 +36,7 @@ const stepKinds: readonly StepKind[] = [
   ...recreationSteps,
   ...limitSteps,
   ...compactionSteps,
+  ...platformSteps,
 ];
 const choices = 10_000;
 
@@ -109,6 +112,23 @@ export function drawLimitPlot(random: Random): Plot {
   return ["low-limits", "put-many", ...names].map((name) => stepOf(name, random.below(choices)));
 }
 
+/** Draws stories of a group whose nodes are far apart, between requests, faults and lagging clocks. */
+export function drawPlatformPlot(random: Random): Plot {
+  const settings = [`${random.pick(["five", "seven", "nine"])}-voters`, "lease-reads"].filter(() => random.chance(0.5));
+  const stories = ["outlive", "outlive", "read-behind", "stand-still", "hang"];
+  if (settings.length === 0) [settings[0], stories[0]] = ["slow-steps", "read-long"];
+  const between = ["lag", "lag", "put", "get", "count", "watch", "crash", "replace", "cut-off", "lose-answer", "pause"];
+  const names = Array.from({ length: 2 + random.below(5) }, () => random.pick(random.chance(0.4) ? stories : between));
+  return ["on-network", "far", ...settings, ...names].map((name) => stepOf(name, random.below(choices)));
+}
+
+/** Lets the same steps happen under the rules of Cloudflare's network, where clocks lag before some of them. */
+export function onNetwork(plot: Plot, random: Random): Plot {
+  if (plot.some(({ kind }) => kind.name === "on-network")) return plot;
+  const lagging = plot.flatMap((step) => (random.chance(0.1) ? [stepOf("lag", random.below(choices)), step] : [step]));
+  return [stepOf("on-network", 0), ...lagging];
+}
+
 /** Lets the same steps happen to a group whose numbers have 16 digits. */
 export function withLargeNumbers(plot: Plot): Plot {
   return [...plot, stepOf("large-numbers", 0)];
@@ -143,6 +163,14 @@ function stepOf(name: string, choice: number): Step {
   return { kind, choice };
 }
 
+/** Returns the settings that the steps ask for. */
+export function adjust(plot: Plot, settings: Settings): Settings {
+  return plot.reduce(
+    (before, { kind, choice }) => kind.adjust?.(before, new Random(choice, kind.name)) ?? before,
+    settings,
+  );
+}
+
 /** Sets up the deployment that the steps ask for. */
 export async function prepare(plot: Plot, system: SimulatedSystem): Promise<void> {
   for (const { kind, choice } of plot) await kind.prepare?.(system, new Random(choice, kind.name));
@@ -155,7 +183,7 @@ export async function play(plot: Plot, system: SimulatedSystem): Promise<void> {
     const done = kind.act(system, new Random(choice, kind.name));
     const patience = new Random(choice, "patience");
     const isPatient = kind.phase === "time" || patience.chance(0.7);
-    await system.until(done, isPatient ? mostPatienceMs : patience.pick([0, 5, 50]));
+    await system.until(done, isPatient ? (kind.patienceMs ?? mostPatienceMs) : patience.pick([0, 5, 50]));
   }
 }
 

@@ -4,11 +4,14 @@ import { Random } from "../sim/random.ts";
 import { begin } from "./steps/step-kind.ts";
 import { checkPromises } from "./checks/check-promises.ts";
 import {
+  adjust,
   drawDiskPlot,
   drawGroupPlot,
   drawLimitPlot,
+  drawPlatformPlot,
   drawPlot,
   drawRecreationPlot,
+  onNetwork,
   type Plot,
   play,
   prepare,
@@ -46,7 +49,7 @@ const mostQuietMs = 75_000;
 
 export async function run(seed: number, { plot = drawPlotOf(seed), listener }: RunOptions = {}): Promise<RunResult> {
   const trace = new TraceHash(listener);
-  const system = new SimulatedSystem(drawSettings(seed), trace);
+  const system = new SimulatedSystem(adjust(plot, drawSettings(seed)), trace);
   const failure = await runSteps(system, plot);
   system.close();
   const { timeline, record } = system;
@@ -61,14 +64,18 @@ const specialPlots = {
   recreation: drawRecreationPlot,
   limits: drawLimitPlot,
   refills: drawRefillPlot,
+  platform: drawPlatformPlot,
 };
 
-function drawPlotOf(seed: number): Plot {
+/** @param networkShare the share of the seeds that run under the rules of Cloudflare's network */
+export function drawPlotOf(seed: number, networkShare = 0.25): Plot {
   const special = Object.entries(specialPlots).flatMap(([name, draw]) => {
     const random = new Random(seed, name);
     return random.chance(0.1) ? [draw(random)] : [];
   });
-  const plot = special[0] ?? drawPlot(new Random(seed, "plot"));
+  const drawn = special[0] ?? drawPlot(new Random(seed, "plot"));
+  const rules = new Random(seed, "rules");
+  const plot = rules.chance(networkShare) ? onNetwork(drawn, rules) : drawn;
   return new Random(seed, "numbers").chance(0.2) ? withLargeNumbers(plot) : plot;
 }
 

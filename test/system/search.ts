@@ -6,7 +6,7 @@ import { knownSeeds } from "./known-seeds.ts";
 import type { Mutant } from "./mutants.ts";
 import { formatPlot, parsePlot } from "./plot.ts";
 import { shrink } from "./shrink.ts";
-import { run, type RunOptions, type RunResult } from "./run.ts";
+import { drawPlotOf, run, type RunOptions, type RunResult } from "./run.ts";
 
 export interface Search {
   readonly first: number;
@@ -14,12 +14,14 @@ export interface Search {
   readonly minutes: number;
   /** The steps of every run, whose missing numbers come from the seed. Null for the seed's own steps. */
   readonly plot: string | null;
+  /** Whether all seeds run under the rules of Cloudflare's network, and not only some. */
+  readonly network: boolean;
   readonly trace: boolean;
   readonly print: (line: string) => void;
 }
 
 /** Returns whether a promise was broken. */
-export async function search({ first, seeds, minutes, plot, trace, print }: Search): Promise<boolean> {
+export async function search({ first, seeds, minutes, plot, network, trace, print }: Search): Promise<boolean> {
   const startedAtMs = performance.now();
   const options: RunOptions = {
     ...(trace && {
@@ -30,7 +32,10 @@ export async function search({ first, seeds, minutes, plot, trace, print }: Sear
   let failed: RunResult | null = null;
   while (failed === null && runs < seeds && performance.now() - startedAtMs < minutes * 60_000) {
     const seed = first + runs;
-    const result = await run(seed, { ...options, ...(plot !== null && { plot: parsePlot(plot, seed) }) });
+    const result = await run(seed, {
+      ...options,
+      plot: plot === null ? drawPlotOf(seed, network ? 1 : undefined) : parsePlot(plot, seed),
+    });
     runs += 1;
     events += result.events;
     if (result.failure !== null) failed = result;

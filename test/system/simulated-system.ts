@@ -77,6 +77,8 @@ export class SimulatedSystem {
   }
 
   private pickIsolate(random: Random): number {
+    // On the network, many requests meet an isolate that knows nothing.
+    if (this.timeline.rules !== null && random.chance(0.3)) this.newIsolate();
     return this.deployment.isolates.length - 1 - random.below(2);
   }
 

@@ -1,6 +1,9 @@
 /** Virtual time, in which one event happens after another, each with all of its promises. */
 
+import { AsyncLocalStorage } from "node:async_hooks";
 import { type Event, EventQueue } from "../sim/event-queue.ts";
+import type { Invocation } from "./invocation.ts";
+import type { NetworkClock, Stand } from "./network-clock.ts";
 
 /** An instance of a program. Its timers and events end with it. */
 export class Actor {
@@ -10,6 +13,10 @@ export class Actor {
   timers = 0;
   /** How far its clock is ahead of the true time. */
   skewMs = 0;
+  /** The times in which its clock stands. */
+  stands: Stand[] = [];
+  /** Only an object under the rules of the network has these. */
+  network: { readonly clock: NetworkClock; readonly invocation: Invocation } | null = null;
 
   constructor(name: string) {
     this.name = name;
@@ -19,6 +26,13 @@ export class Actor {
 interface Timer {
   readonly actor: Actor;
   running: boolean;
+  cancel?: () => void;
+}
+
+/** The rules of Cloudflare's network (`scripts/network/rules.ts`) hold in a run that has these settings. */
+export interface NetworkRules {
+  /** How long the work of an object's timer takes. */
+  readonly stepMs: number;
 }
 
 /** The wall clock at the start of a run. */
@@ -32,6 +46,10 @@ export class Timeline {
   current: Actor;
   /** The actor of events that belong to no program. */
   readonly self = new Actor("run");
+  rules: NetworkRules | null = null;
+  /** Under these rules, the request to the Worker for which code runs. */
+  readonly request = new AsyncLocalStorage<Invocation | undefined>();
+  private readonly whenSettled: (() => void)[] = [];
   private readonly queue = new EventQueue();
   private readonly timers = new Map<number, Timer>();
   private nextTimer = 1;
@@ -43,13 +61,29 @@ export class Timeline {
 
   /** The wall clock of the current actor. */
   clockMs(): number {
-    return epochMs + Math.floor(this.nowMs) + this.current.skewMs;
+    const { nowMs, current } = this;
+    const stand = current.stands.find(({ fromMs, untilMs }) => fromMs <= nowMs && nowMs < untilMs);
+    return epochMs + (current.network?.clock.nowMs() ?? Math.floor(stand?.fromMs ?? nowMs)) + current.skewMs;
   }
 
-  /** Schedules an event of an actor. It is skipped if the actor has ended. */
-  at(atMs: number, actor: Actor, run: () => void): void {
+  /** Calls `run` when the current event has ended, with all of its promises. */
+  afterEvent(run: () => void): void {
+    this.whenSettled.push(run);
+  }
+
+  /** Ties work to the current request to the Worker. The result does nothing after the platform has ended that request. */
+  forRequest<Inputs extends unknown[]>(run: (...inputs: Inputs) => void): (...inputs: Inputs) => void {
+    const request = this.request.getStore();
+    if (request === undefined) return run;
+    return (...inputs) => {
+      if (this.nowMs < request.endsAtMs) this.request.run(request, run, ...inputs);
+    };
+  }
+
+  /** Schedules an event of an actor. It is skipped if the actor has ended, or if it is no longer needed. */
+  at(atMs: number, actor: Actor, run: () => void, isNeeded?: () => boolean): void {
     this.queue.add(Math.max(atMs, this.nowMs), () => {
-      if (!actor.alive) return;
+      if (!actor.alive || isNeeded?.() === false) return;
       this.current = actor;
       this.events += 1;
       run();
@@ -61,18 +95,29 @@ export class Timeline {
   }
 
   /** Starts a timer of the current actor. */
-  startTimer(delayMs: number, run: () => void, everyMs: number | null = null): number {
+  startTimer(delayMs: number, work: () => void, everyMs: number | null = null): number {
     const id = this.nextTimer;
     this.nextTimer += 1;
     const actor = this.current;
     const timer: Timer = { actor, running: true };
     this.timers.set(id, timer);
     actor.timers += 1;
+    const run = this.forRequest(work);
+    const request = this.request.getStore();
+    if (actor.network !== null && everyMs === null) {
+      const cancel = actor.network.clock.startTimer(Math.max(0, Math.floor(delayMs)), () => {
+        delete timer.cancel;
+        this.stopTimer(id);
+        run();
+      });
+      timer.cancel = cancel;
+      return id;
+    }
     const fire = (): void => {
       if (!timer.running || !actor.alive) return;
       this.current = actor;
       this.events += 1;
-      if (everyMs === null) this.stopTimer(id);
+      if (everyMs === null || this.nowMs >= (request?.endsAtMs ?? Number.POSITIVE_INFINITY)) this.stopTimer(id);
       else this.queue.add(this.nowMs + everyMs, fire);
       run();
     };
@@ -86,6 +131,7 @@ export class Timeline {
     if (timer === undefined) return;
     this.timers.delete(id);
     timer.running = false;
+    timer.cancel?.();
     timer.actor.timers -= 1;
   }
 
@@ -109,6 +155,7 @@ export class Timeline {
       const before = this.events;
       this.happen(event);
       if (this.events !== before) await settled();
+      for (const run of this.whenSettled.splice(0)) run();
       if (this.failure !== null) throw this.failure.error;
     }
     this.current = this.self;

@@ -3,6 +3,7 @@
 import type { Random } from "../../sim/random.ts";
 import type { Client, Sent } from "../client.ts";
 import type { Intent, Reply } from "../record.ts";
+import type { Settings } from "../settings.ts";
 import type { SimulatedSystem } from "../simulated-system.ts";
 
 /** Whether the step has ended. The next one may begin earlier. */
@@ -22,6 +23,10 @@ export interface StepKind {
   readonly phase: Phase;
   /** The relative frequency within its phase. */
   readonly weight: number;
+  /** How long the next step waits for this one at most. Missing: some seconds. */
+  readonly patienceMs?: number;
+  /** Changes the settings of the run, wherever the step is in its plot. */
+  adjust?(settings: Settings, random: Random): Settings;
   /** Changes the deployment before its first request, wherever the step is in its plot. */
   prepare?(system: SimulatedSystem, random: Random): Promise<void> | void;
   /** Begins a step, whose details are drawn from `random`. */

@@ -1,0 +1,41 @@
+/** Tests the whole product under the rules of Cloudflare's network, and those rules themselves. */
+
+import { expect, test } from "vitest";
+import { Invocation } from "./invocation.ts";
+import { parsePlot } from "./plot.ts";
+import { run } from "./run.ts";
+import { Timeline } from "./timeline.ts";
+
+/** In each of these runs, a mutant of `platform-mutants.ts` breaks a promise. */
+test.each([
+  ["long reads leave the clock and the heartbeats running", "slow-steps read-long", 1],
+  ["a leader whose clock stands keeps its group", "stand-still", 1],
+  ["a lifetime that begins while the clocks of the leader and the Worker stand does not end early", "outlive", 15],
+  ["a leader whose clock stands does not read by a lease that has ended", "lease-reads read-behind", 1],
+  ["five voters serve while two hang", "five-voters hang", 1],
+  ["seven voters serve while three hang", "seven-voters hang", 1],
+])("%s", { timeout: 180_000 }, async (_, steps, seed) => {
+  expect((await run(seed, { plot: parsePlot(`on-network far ${steps}`, seed) })).failure).toBeNull();
+});
+
+test("the seventh call waits for one of the six, and the seventeenth of a chain fails", async () => {
+  const invocation = new Invocation();
+  const ends: (() => void)[] = [];
+  const calls = Array.from({ length: 7 }, () => invocation.call(() => new Promise<void>((end) => ends.push(end))));
+  expect(ends).toHaveLength(6);
+  ends[0]!();
+  await calls[0];
+  expect(ends).toHaveLength(7);
+  invocation.received(16);
+  await expect(invocation.call(() => Promise.resolve())).rejects.toThrow("depth limit");
+});
+
+test("the timers of a request end with it", async () => {
+  const timeline = new Timeline();
+  const fired: number[] = [];
+  timeline.request.run(Object.assign(new Invocation(), { endsAtMs: 30_000 }), () => {
+    timeline.startTimer(12_000, () => fired.push(timeline.nowMs), 12_000);
+  });
+  await timeline.run(60_000);
+  expect(fired).toEqual([12_000, 24_000]);
+});
