@@ -1,7 +1,9 @@
-/** Faults of processes: kills, which lose all that is not on disk, and pauses. */
+/** Faults of processes: kills, which lose all that is not on disk, pauses, and clocks that lag. */
 
 import { type Arena, type Fault, namesOf, pickMajority, pickNode, untilDeposed } from "./fault.ts";
+import { send } from "./http.ts";
 import type { NodeHandle } from "./node-handle.ts";
+import { standPath } from "./standing-clock.ts";
 
 export const processFaults: readonly Fault[] = [
   processFault("kill", 2, 1, "a process is killed", (arena) => killAndStart(arena, [pickNode(arena)])),
@@ -21,6 +23,14 @@ export const processFaults: readonly Fault[] = [
   processFault("pause-leader", 3, 2, "the resumed process was the leader, and another node leads", async (arena) => {
     const leader = arena.leader();
     return await pauseAndWake(arena, leader ?? pickNode(arena), () => untilDeposed(arena, leader));
+  }),
+  processFault("lagging-clock", 3, 2, "the clock that stands and then jumps is the leader's", async (arena) => {
+    const victim = (arena.random.chance(0.7) ? arena.leader() : undefined) ?? pickNode(arena);
+    const [leads, durationMs] = [victim === arena.leader(), Math.round(arena.random.between(400, 3000))];
+    arena.tell(`stops the clock of ${victim.id} for ${durationMs} ms`);
+    const answer = await send("POST", `${victim.url}${standPath}${durationMs}`);
+    await arena.sleep(durationMs);
+    return leads && typeof answer === "object" && answer.status === 204;
   }),
 ];
 

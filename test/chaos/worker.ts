@@ -3,6 +3,7 @@
 import app, { KeyValueNode as ShippedNode } from "../../src/worker.ts";
 import { installMutant } from "./mutants.ts";
 import { type ProcessEnv, routed, serveProcess } from "./process-worker.ts";
+import { standPath, stopClock } from "./standing-clock.ts";
 
 interface ChaosEnv extends ProcessEnv {
   /** The name of a deliberate mistake; empty for none. */
@@ -16,4 +17,11 @@ export class KeyValueNode extends ShippedNode {
   }
 }
 
-export default serveProcess(app);
+export default serveProcess({
+  fetch(request, env, ctx) {
+    const { pathname } = new URL(request.url);
+    if (!pathname.startsWith(standPath)) return app.fetch(request, env, ctx);
+    stopClock(Number(pathname.slice(standPath.length)));
+    return new Response(null, { status: 204 });
+  },
+});
