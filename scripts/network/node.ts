@@ -24,8 +24,8 @@ export function nodeOnNetwork(Node: typeof KeyValueNode): typeof KeyValueNode {
       return this.#context.serve(Number(request.headers.get(depthHeader) ?? 1), () => super.fetch(request));
     }
 
-    override alarm(): Promise<void> {
-      return this.#context.serve(limits.depthOfAlarm.value, () => super.alarm());
+    override alarm(info?: AlarmInvocationInfo): Promise<void> {
+      return this.#context.serve(limits.depthOfAlarm.value, () => super.alarm(info));
     }
 
     override webSocketMessage(socket: WebSocket, message: string | ArrayBuffer): Promise<void> {
