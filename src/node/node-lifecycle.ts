@@ -14,6 +14,7 @@ import { MemberRecord, recordMembers } from "./membership/member-record.ts";
 import { MembershipStorage } from "./membership/membership-storage.ts";
 import { RecoveryNotices } from "./membership/peer-probes.ts";
 import { RecoveryStorage } from "./membership/recovery-storage.ts";
+import { messageOf } from "./refusals.ts";
 import { defaultSnapshotLimits, fitLimits } from "./snapshot/snapshots.ts";
 import { SqlNodeStorage } from "./storage/sql-storage.ts";
 import type { CallBudget } from "./transport/call-budget.ts";
@@ -24,7 +25,7 @@ import type { Survivor } from "./membership/recovery.ts";
 import { log } from "./metrics/log-lines.ts";
 import { Node } from "./node.ts";
 import type { Timers } from "./object-timers.ts";
-import { type Crash, crashes, isStorageFull, pauseMsAfter, storeSizeOf, withRoom } from "./capacity/crash-history.ts";
+import { type Crash, crashes, isStorageFull, pauseMsAfter, shortenLog, storeSizeOf } from "./capacity/crash-history.ts";
 import type { SnapshotStore } from "./snapshot/snapshot-store.ts";
 import type { Identity, StoredNode } from "./storage/storage.ts";
 import { closeCodes } from "./streams/socket-connection.ts";
@@ -101,7 +102,7 @@ export class NodeLifecycle {
       const stored = this.tables.open().nodes.open();
       if (stored !== null) this.start(stored);
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = messageOf(error);
       if (isStorageFull(reason)) crashes.record(this.name, reason, Date.now());
       this.failedToStart(reason);
       throw error;
@@ -213,7 +214,8 @@ export class NodeLifecycle {
     const size = storeSizeOf(name, storage.sql, () =>
       Math.min(deploymentBytes, membership.settings.maxBytes ?? Infinity),
     );
-    const stored = crash?.isFull === true ? withRoom(opened, sqlStorage, snapshots, crash) : opened;
+    const stored =
+      crash?.isFull === true ? { ...opened, log: shortenLog(sqlStorage, snapshots, opened.log, crash) } : opened;
     const timing = readTiming(env);
     const clock = new MonotonicClock();
     const callTimeoutMs = Math.min(Math.max(2 * timing.electionMaxMs, minCallTimeoutMs), maxCallTimeoutMs);

@@ -8,13 +8,14 @@ import { readBody, responseParts } from "../protocol/short-body.ts";
 import { type GroupSettings, memberRecord } from "../protocol/membership.ts";
 import type { MessageReader } from "../protocol/stream.ts";
 import type { Sql, StateMachine } from "../state-machine.ts";
-import { answerPeer, badRequest, refuseDeleted, refuseFrame } from "./calls/answers.ts";
+import { badRequest, refuse, refuseDeleted } from "./calls/answers.ts";
 import { answerClient } from "./calls/client-calls.ts";
 import { LifecycleCalls } from "./calls/lifecycle-calls.ts";
 import { log } from "./metrics/log-lines.ts";
 import type { Node } from "./node.ts";
 import { NodeLifecycle, type RunningNode } from "./node-lifecycle.ts";
 import { ObjectTimers } from "./object-timers.ts";
+import { messageOf } from "./refusals.ts";
 import { encodePageAnswer } from "./snapshot/snapshot-page.ts";
 import type { SnapshotStore } from "./snapshot/snapshot-store.ts";
 import { SqlSnapshots } from "./snapshot/sql-snapshots.ts";
@@ -22,7 +23,6 @@ import { CommandSockets } from "./streams/command-sockets.ts";
 import { Subscribers } from "./streams/subscribers.ts";
 import { CallBudget } from "./transport/call-budget.ts";
 import { encodeFrame, FrameRefusedError } from "./transport/frame.ts";
-import type { PeerCalls } from "./transport/peer-calls.ts";
 
 /**
  * A node of a Raft group. Extend it with the state machine to replicate:
@@ -145,14 +145,12 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
     if (deletedEpoch !== null) return refuseDeleted(addressed, deletedEpoch);
     const running = lifecycle.resume() ?? (await lifecycleCalls.bootstrap(addressed));
     if (typeof running === "string") return badRequest(running, null);
-    const { node, calls, notices } = running;
+    const { node, notices } = running;
     node.observeClock(request.headers.get(internalHeader.clock));
     if (path === internalPath.raft || path === internalPath.snapshot) {
       // Without this node's name in the response, the peer counts it as unreachable.
       if (node.isPaused) return new Response("This node is paused.", { status: 503 });
-      return path === internalPath.raft
-        ? this.exchange(body, node, calls, request.headers)
-        : this.takePart(body, node, calls, request.headers);
+      return answerPeer(path === internalPath.raft ? takeFrame : takePage, body, running, request.headers);
     }
     // Before any other work, which may reach the entry.
     if (path === internalPath.skip) return lifecycleCalls.skip(body, node);
@@ -162,30 +160,9 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
     return await answerClient({ request, path, body }, node, { subscribers, commands });
   }
 
-  private exchange(body: Uint8Array, node: Node, calls: PeerCalls, headers: Headers): Response {
-    return answerFrame(node, headers, () => {
-      const { from, messages } = calls.read(body);
-      calls.sizes.called(from, headers.get(internalHeader.store));
-      node.driver.receiveNote(from, headers.get(internalHeader.note), node.nowMs());
-      const replies = node.driver.receive(messages, from, node.nowMs());
-      return { to: from, frame: encodeFrame(calls.frame(from, replies)) };
-    });
-  }
-
-  private takePart(body: Uint8Array, node: Node, calls: PeerCalls, headers: Headers): Response {
-    return answerFrame(node, headers, () => {
-      const part = calls.readPart(body);
-      const { from } = part.message;
-      calls.sizes.heard(from, headers.get(internalHeader.store));
-      node.driver.receiveNote(from, headers.get(internalHeader.note), node.nowMs());
-      const answered = node.receivePart(part);
-      return { to: from, frame: encodePageAnswer(calls.frame(from, answered.messages), answered) };
-    });
-  }
-
   private async retryAlarm(error: unknown): Promise<void> {
     const [group = "", node = ""] = this.lifecycle.name.split("/");
-    log({ event: "alarm_failed", group, node, reason: error instanceof Error ? error.message : String(error) });
+    log({ event: "alarm_failed", group, node, reason: messageOf(error) });
     // The platform calls the alarm again, on the next instance.
     if (this.lifecycle.hasEnded) return;
     try {
@@ -216,22 +193,45 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
   }
 }
 
+/** Takes the body of a peer's call. Returns its sender, and the frame for the response. */
+type Take = (body: Uint8Array, running: RunningNode, headers: Headers) => [from: string, Uint8Array<ArrayBuffer>];
+
+const takeFrame: Take = (body, { node, calls }, headers) => {
+  const { from, messages } = calls.read(body);
+  calls.sizes.called(from, headers.get(internalHeader.store));
+  node.driver.receiveNote(from, headers.get(internalHeader.note), node.nowMs());
+  return [from, encodeFrame(calls.frame(from, node.driver.receive(messages, from, node.nowMs())))];
+};
+
+const takePage: Take = (body, { node, calls }, headers) => {
+  const part = calls.readPart(body);
+  const { from } = part.message;
+  calls.sizes.heard(from, headers.get(internalHeader.store));
+  node.driver.receiveNote(from, headers.get(internalHeader.note), node.nowMs());
+  const answered = node.receivePart(part);
+  return [from, encodePageAnswer(calls.frame(from, answered.messages), answered)];
+};
+
 /** Answers a peer's frame, or refuses it. */
-function answerFrame(
-  node: Node,
-  request: Headers,
-  take: () => { readonly to: string; readonly frame: Uint8Array<ArrayBuffer> },
-): Response {
+function answerPeer(take: Take, request: Uint8Array, running: RunningNode, requestHeaders: Headers): Response {
+  const { node } = running;
   try {
-    const { to, frame } = take();
+    const [from, frame] = take(request, running, requestHeaders);
     // After the frame, because contact with the leader moves the deadline.
     node.catchUp();
-    const note = node.driver.replica.noteFor(to);
-    return answerPeer(responseParts(frame, request), node.stored.identity.node, node, note);
+    const { body, headers } = responseParts(frame, requestHeaders);
+    const own = {
+      [internalHeader.note]: node.driver.replica.noteFor(from),
+      [internalHeader.node]: node.stored.identity.node,
+      [internalHeader.rules]: String(node.rules),
+      [internalHeader.store]: node.storeHeader,
+      [internalHeader.clock]: node.clockHeader,
+    };
+    return new Response(body, { headers: { ...headers, ...own } });
   } catch (error) {
     if (!(error instanceof FrameRefusedError)) throw error;
     node.events.frameRefused(error.refusal);
-    return refuseFrame(error.refusal, node.answeredBy());
+    return refuse({ ...error.refusal, ambiguous: false }, node.answeredBy());
   }
 }
 

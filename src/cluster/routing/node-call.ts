@@ -132,6 +132,7 @@ export function fetchNode(member: MemberSpecification, call: NodeCall, request: 
 }
 
 function callHeaders(member: MemberSpecification, call: NodeCall): Record<string, string> {
+  const { maxStalenessMs, minIndex } = call.bounds ?? {};
   return {
     [internalHeader.group]: call.group,
     [internalHeader.node]: member.id,
@@ -142,20 +143,14 @@ function callHeaders(member: MemberSpecification, call: NodeCall): Record<string
     ...(call.areLines === true && { [linesHeader]: "1" }),
     ...(call.rate !== undefined && { [internalHeader.rate]: call.rate }),
     ...(call.suspect !== undefined && { [internalHeader.suspect]: call.suspect }),
-    ...boundHeaders(call.bounds),
+    ...(maxStalenessMs !== undefined && { [internalHeader.maxStalenessMs]: String(maxStalenessMs) }),
+    ...(minIndex !== undefined && { [internalHeader.minIndex]: String(minIndex) }),
   };
 }
 
 /** How long a node may wait for the outcome of a call. */
 export function patienceMs(timeoutMs: number): number {
   return Math.max(1, Math.floor(timeoutMs - Math.min(timeoutMs / 4, maxReturnMs)));
-}
-
-function boundHeaders({ maxStalenessMs, minIndex }: ReadBounds = {}): Record<string, string> {
-  return {
-    ...(maxStalenessMs !== undefined && { [internalHeader.maxStalenessMs]: String(maxStalenessMs) }),
-    ...(minIndex !== undefined && { [internalHeader.minIndex]: String(minIndex) }),
-  };
 }
 
 /** Whether the platform or the node itself has too many requests. Another call would add to them. */

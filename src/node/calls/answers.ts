@@ -3,15 +3,8 @@
 import { endOfParts } from "../../bytes/parts.ts";
 import { ByteWriter } from "../../bytes/records.ts";
 import { encodeBundledAnswer } from "../../protocol/bundle.ts";
-import {
-  type CallOutcome,
-  internalHeader,
-  type Refusal,
-  type RefusalCode,
-  refusalStatus,
-} from "../../protocol/calls.ts";
-import type { DeletedRefusal } from "../../protocol/membership.ts";
-import type { ResponseParts } from "../../protocol/short-body.ts";
+import { type CallOutcome, internalHeader, type Refusal, refusalStatus } from "../../protocol/calls.ts";
+import type { Identity } from "../storage/storage.ts";
 import type { FrameRefusal } from "../transport/frame.ts";
 
 /** The state of the responding node, which every response carries. */
@@ -44,61 +37,21 @@ export function answerJson(body: unknown, by: AnsweredBy): Response {
   return answer(JSON.stringify(body), by, "application/json");
 }
 
-/** Builds the response to a call whose result is often short. */
-export function answerParts({ body, headers }: ResponseParts, by: AnsweredBy): Response {
-  return new Response(body, { headers: { ...headersOf(by), ...headers } });
-}
-
-interface PeerFacts {
-  readonly rules: number;
-  readonly storeHeader: string;
-  readonly clockHeader: string;
-}
-
-/** Builds the response to a peer, whose frame carries everything else. */
-export function answerPeer(frame: ResponseParts, node: string, facts: PeerFacts, note: string): Response {
-  const headers = {
-    ...frame.headers,
-    [internalHeader.node]: node,
-    [internalHeader.rules]: String(facts.rules),
-    [internalHeader.store]: facts.storeHeader,
-    [internalHeader.clock]: facts.clockHeader,
-    [internalHeader.note]: note,
-  };
-  return new Response(frame.body, { headers });
-}
-
-export function refuse(refusal: Refusal, by: AnsweredBy | null): Response {
+export function refuse(refusal: Refusal | (FrameRefusal & { ambiguous: false }), by: AnsweredBy | null): Response {
+  const headers = by === null ? {} : headersOf(by);
   // The refusal may be the outcome of a call, whose mark is no part of the response.
-  return Response.json(
-    { ...refusal, done: undefined },
-    { status: refusalStatus, headers: by === null ? {} : headersOf(by) },
-  );
+  return Response.json({ ...refusal, done: undefined }, { status: refusalStatus, headers });
 }
 
 /** Refuses a call to a group that was deleted up to this epoch. */
-export function refuseDeleted(
-  { group, node }: { readonly group: string; readonly node: string },
-  epoch: number,
-): Response {
-  const deleted: DeletedRefusal = {
-    code: "deleted",
-    message: `the group ${group} was deleted`,
-    ambiguous: false,
-    epoch,
-  };
-  return refuse(deleted, nodeless(node));
-}
-
-/** Refuses a peer's frame. */
-export function refuseFrame(refusal: FrameRefusal, by: AnsweredBy): Response {
-  return Response.json({ ...refusal, ambiguous: false }, { status: refusalStatus, headers: headersOf(by) });
+export function refuseDeleted({ group, node }: Pick<Identity, "group" | "node">, epoch: number): Response {
+  const message = `the group ${group} was deleted`;
+  return refuse({ code: "deleted", message, ambiguous: false, epoch }, nodeless(node));
 }
 
 /** Refuses a call that does not follow this protocol. */
 export function badRequest(message: string, by: AnsweredBy | null): Response {
-  const code: RefusalCode = "bad_request";
-  return refuse({ code, message, ambiguous: false }, by);
+  return refuse({ code: "bad_request", message, ambiguous: false }, by);
 }
 
 /** Encodes the node's state as the headers of a response. */

@@ -1,31 +1,15 @@
 /** Handles the Worker's calls to a node. */
 
 import { decodeParts } from "../../bytes/parts.ts";
-import { MalformedError } from "../../bytes/records.ts";
+import { unlessMalformed } from "../../bytes/records.ts";
 import { encodeOutcomes, linesHeader, maxBatchBytes, maxBatchCommands } from "../../protocol/batch.ts";
 import { type BundledCall, decodeBundle } from "../../protocol/bundle.ts";
-import {
-  type CallOutcome,
-  decodeAttempt,
-  internalHeader,
-  internalPath,
-  type ReadBounds,
-  refusalStatus,
-} from "../../protocol/calls.ts";
+import { type CallOutcome, decodeAttempt, internalHeader, internalPath, refusalStatus } from "../../protocol/calls.ts";
 import { parseJson } from "../../protocol/json.ts";
 import { responseParts } from "../../protocol/short-body.ts";
 import type { Ended } from "../membership/administration.ts";
 import { readChangeRequest, readTransferRequest } from "../membership/administrative-requests.ts";
-import {
-  answer,
-  type AnsweredBy,
-  answerJson,
-  answerMemory,
-  answerParts,
-  AnswerStream,
-  badRequest,
-  refuse,
-} from "./answers.ts";
+import { answer, answerJson, answerMemory, AnswerStream, badRequest, headersOf, refuse } from "./answers.ts";
 import type { Freshness } from "./client-requests.ts";
 import type { Node } from "../node.ts";
 import { notLeader, refusal } from "../refusals.ts";
@@ -62,18 +46,16 @@ const tooFrequent = refusal("quota_exceeded", "the caller has sent more requests
 
 async function serve({ request, path, body }: ClientCall, node: Node, sockets: ClientSockets): Promise<Response> {
   const { headers } = request;
-  const late = node.requests.lateAttemptRefusal(
-    decodeAttempt(headers.get(internalHeader.attempt)),
-    timeoutMsOf(headers),
-  );
+  const timeoutMs = timeoutMsOf(headers);
+  const late = node.requests.lateAttemptRefusal(decodeAttempt(headers.get(internalHeader.attempt)), timeoutMs);
   if (late !== null) return refuse(late, node.answeredBy());
   switch (path) {
     case internalPath.propose:
-      return respond(await propose(body, node, timeoutMsOf(headers)), node, headers);
+      return respond(await propose(body, node, timeoutMs), node, headers);
     case internalPath.bundle:
       return answerBundle(body, node, (one) => answerBundled(one, node));
     case internalPath.proposeAll:
-      return await takeBatch(body, node, timeoutMsOf(headers), headers.has(linesHeader));
+      return await takeBatch(body, node, timeoutMs, headers.has(linesHeader));
     case internalPath.subscribe:
       return await sockets.subscribers.open(request, body, node, freshnessOf(headers));
     case internalPath.stream:
@@ -83,12 +65,14 @@ async function serve({ request, path, body }: ClientCall, node: Node, sockets: C
     case internalPath.query:
       return respond(await node.requests.query(body, freshnessOf(headers)), node, headers);
     case internalPath.confirm:
-      return await confirm(node, timeoutMsOf(headers));
-    case internalPath.status:
-      wakeIfSuspected(headers.get(internalHeader.suspect), node);
+      return await confirm(node, timeoutMs);
+    case internalPath.status: {
+      const suspect = headers.get(internalHeader.suspect);
+      if (suspect !== null) node.driver.wakeGroup(suspect === "" ? null : suspect, node.nowMs());
       return answerJson(node.status(), node.answeredBy());
+    }
     case internalPath.members:
-      return await changeMembers(body, node, timeoutMsOf(headers));
+      return await changeMembers(body, node, timeoutMs);
     case internalPath.transfer:
       return await transfer(body, node);
     case internalPath.metrics:
@@ -134,8 +118,8 @@ async function propose(command: Uint8Array, node: Node, timeoutMs: number): Prom
  * @param stopsAtRefusal see `CommandSequence`
  */
 async function takeBatch(body: Uint8Array, node: Node, timeoutMs: number, stopsAtRefusal: boolean): Promise<Response> {
-  const commands = decoded(body, decodeParts);
-  if (commands === null) return badRequest("The body is not a valid batch of commands.", node.answeredBy());
+  const commands = unlessMalformed(() => decodeParts(body));
+  if (commands === undefined) return badRequest("The body is not a valid batch of commands.", node.answeredBy());
   const size = commands.reduce((sum, command) => sum + command.length, 0);
   if (commands.length > maxBatchCommands || size > maxBatchBytes) return refuse(batchTooLarge, node.answeredBy());
   // A node that is not the leader refuses the whole batch, as it would refuse a single command.
@@ -156,7 +140,7 @@ export function answerBundle(
   node: Node,
   answerCall: (call: BundledCall) => Promise<CallOutcome>,
 ): Response {
-  const calls = decoded(body, decodeBundle) ?? [];
+  const calls = unlessMalformed(() => decodeBundle(body)) ?? [];
   if (calls.length === 0) return badRequest("The body is not a valid bundle of calls.", node.answeredBy());
   const { readable, writable } = new IdentityTransformStream();
   const answers = new AnswerStream(writable.getWriter(), calls.length, node);
@@ -197,29 +181,15 @@ async function transfer(body: Uint8Array, node: Node): Promise<Response> {
   return respondJson(await node.administration.transfer(request.to), node);
 }
 
-function wakeIfSuspected(suspect: string | null, node: Node): void {
-  if (suspect !== null) node.driver.wakeGroup(suspect === "" ? null : suspect, node.nowMs());
-}
-
 function respondJson(ended: Ended<unknown>, node: Node): Response {
   return ended.done ? answerJson(ended.body, node.answeredBy()) : refuse(ended, node.answeredBy());
 }
 
 function respond(outcome: CallOutcome, node: Node, request: Headers): Response {
-  const by: AnsweredBy = node.answeredBy();
+  const by = node.answeredBy();
   if (!outcome.done) return refuse(outcome, by);
-  const parts = responseParts(answerMemory.bodyOf(outcome.result, node.object), request);
-  return answerParts(parts, { ...by, index: outcome.index });
-}
-
-/** Returns null for malformed bytes. */
-function decoded<Value>(body: Uint8Array, decode: (body: Uint8Array) => Value): Value | null {
-  try {
-    return decode(body);
-  } catch (error) {
-    if (error instanceof MalformedError) return null;
-    throw error;
-  }
+  const { body, headers } = responseParts(answerMemory.bodyOf(outcome.result, node.object), request);
+  return new Response(body, { headers: { ...headersOf({ ...by, index: outcome.index }), ...headers } });
 }
 
 const defaultTimeoutMs = 10_000;
@@ -232,14 +202,7 @@ function timeoutMsOf(headers: Headers): number {
 
 function freshnessOf(headers: Headers): Freshness {
   const consistency = headers.get(internalHeader.consistency) === "stale" ? "stale" : "linearizable";
-  return { consistency, bounds: boundsOf(headers), timeoutMs: timeoutMsOf(headers) };
-}
-
-function boundsOf(headers: Headers): ReadBounds {
-  const maxStalenessMs = headers.get(internalHeader.maxStalenessMs);
-  const minIndex = headers.get(internalHeader.minIndex);
-  return {
-    ...(maxStalenessMs === null ? {} : { maxStalenessMs: Number(maxStalenessMs) }),
-    ...(minIndex === null ? {} : { minIndex: Number(minIndex) }),
-  };
+  const maxStalenessMs = Number(headers.get(internalHeader.maxStalenessMs) ?? Number.POSITIVE_INFINITY);
+  const minIndex = Number(headers.get(internalHeader.minIndex) ?? 0);
+  return { consistency, bounds: { maxStalenessMs, minIndex }, timeoutMs: timeoutMsOf(headers) };
 }

@@ -3,7 +3,7 @@
 import type { SnapshotPoint, StoredLog } from "../../raft/log.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import type { SnapshotStore } from "../snapshot/snapshot-store.ts";
-import type { NodeStorage, StoredNode } from "../storage/storage.ts";
+import type { NodeStorage } from "../storage/storage.ts";
 import type { StoreSize } from "./store-size.ts";
 
 /** Why instances of a node have ended themselves, one after the other. */
@@ -123,32 +123,20 @@ export function storeSizeOf(
   return () => ({ bytes: sql.databaseSize, limit: crashes.limitOf(object, configuredLimit(), Date.now()) });
 }
 
-/** After its storage was full, a node starts with a shorter log. After a second time it keeps nothing of it. */
-export function withRoom(
-  stored: StoredNode,
-  storage: NodeStorage,
-  snapshots: SnapshotStore,
-  { count }: Crash,
-): StoredNode {
-  return { ...stored, log: makeRoom(storage, snapshots, stored.log, count > 1 ? 0 : 1 / 4) };
-}
-
 /**
- * Deletes snapshots in transfer, which are sent again, and the applied part of the log. Returns the shorter log.
- *
- * @param keepShare how much of the applied part to keep for followers that need it. Otherwise they need a snapshot.
+ * Deletes snapshots in transfer, which are sent again, and the applied part of the log, after the storage was full. Returns the
+ * shorter log. The first time it keeps a quarter, for followers that would need a snapshot otherwise.
  */
-function makeRoom(storage: NodeStorage, snapshots: SnapshotStore, log: StoredLog, keepShare: number): StoredLog {
+export function shortenLog(storage: NodeStorage, snapshots: SnapshotStore, log: StoredLog, crash: Crash): StoredLog {
   snapshots.discardStaging();
   snapshots.closeCut();
   const appliedBytes = storage.bytesUpTo(log.appliedIndex);
   const batches = storage.oldestBatches(Number.MAX_SAFE_INTEGER);
-  const keepBytes = keepShare * (appliedBytes - (batches[0]?.endBytes ?? 0));
+  const keepBytes = crash.count > 1 ? 0 : (appliedBytes - (batches[0]?.endBytes ?? 0)) / 4;
   const last = batches.findLast(
     ({ lastIndex, endBytes }) => lastIndex <= log.appliedIndex && appliedBytes - endBytes >= keepBytes,
   );
-  if (last === undefined) return log;
-  const [entry] = storage.entries(last.lastIndex, last.lastIndex, 0);
+  const [entry] = last === undefined ? [] : storage.entries(last.lastIndex, last.lastIndex, 0);
   if (entry === undefined) return log;
   const point: SnapshotPoint = { index: entry.index, term: entry.term, timeMs: entry.timeMs };
   storage.compactTo(point);

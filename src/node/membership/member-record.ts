@@ -46,16 +46,9 @@ export async function recordMembers(
   { group, groupId }: Pick<Identity, "group" | "groupId">,
   ids: readonly NodeId[],
 ): Promise<readonly NodeId[]> {
-  const response = await callObject(
-    env.RAFT_NODE,
-    { group, node: memberRecord.node },
-    memberRecord.path,
-    recordTimeoutMs,
-    {
-      headers: { [internalHeader.epoch]: String(epochOf(groupId)) },
-      body: JSON.stringify(ids),
-    },
-  );
+  const request = { headers: { [internalHeader.epoch]: String(epochOf(groupId)) }, body: JSON.stringify(ids) };
+  const { node, path } = memberRecord;
+  const response = await callObject(env.RAFT_NODE, { group, node }, path, recordTimeoutMs, request);
   const recorded = response.status === 200 ? parseJson(response.body) : null;
   if (!Array.isArray(recorded)) throw new Error(`the member record does not respond: HTTP ${response.status}`);
   // Only `MemberRecord` writes this response.
