@@ -281,7 +281,7 @@ function isData(table: object): boolean {
 }
 
 /** Throws an `Error` that names the first unknown field of a table. */
-export function refuseUnknown(table: object, known: readonly string[], place: string): void {
+export function refuseUnknown(table: object, known: readonly string[], path: string): void {
   const unknown = Object.keys(table).find((name) => !known.includes(name));
-  if (unknown !== undefined) throw new Error(`${place}.${unknown} is unknown. Use ${known.join(", ")}`);
+  if (unknown !== undefined) throw new Error(`${path}.${unknown} is unknown. Use ${known.join(", ")}`);
 }
