@@ -197,7 +197,7 @@ export class Node {
 
   /** Receives a page of a snapshot. */
   receivePart(part: SnapshotPage): PageAnswer {
-    this.metrics.snapshotBytes.add({ direction: "received" }, part.page.bytes.length);
+    this.metrics.count("snapshot_bytes_total", { direction: "received" }, part.page.bytes.length);
     return this.driver.receivePart(part, this.nowMs());
   }
 
@@ -205,7 +205,7 @@ export class Node {
   async change(request: ChangeRequest, timeoutMs: number): Promise<Ended<NodeStatus>> {
     const ended = await this.administration.change(request, timeoutMs);
     if (ended.done) return { done: true, body: this.status() };
-    this.metrics.changesRefused.add({ reason: ended.code });
+    this.metrics.count("membership_changes_refused_total", { reason: ended.code });
     return ended;
   }
 

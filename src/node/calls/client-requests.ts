@@ -112,14 +112,9 @@ export class ClientRequests {
 
   async query(query: Uint8Array, { consistency, timeoutMs, bounds }: Freshness): Promise<CallOutcome> {
     const nowMs = this.host.nowMs();
-    const outcome = await this.host.driver.reads.query(
-      query,
-      consistency,
-      this.host.latestMs() + timeoutMs,
-      nowMs,
-      bounds,
-    );
-    if (outcome.done) this.host.metrics.readSeconds.observe((this.host.nowMs() - nowMs) / 1000);
+    const expiresAtMs = this.host.latestMs() + timeoutMs;
+    const outcome = await this.host.driver.reads.query(query, consistency, expiresAtMs, nowMs, bounds);
+    if (outcome.done) this.host.metrics.observe("read_seconds", (this.host.nowMs() - nowMs) / 1000);
     this.count(outcome);
     return outcome;
   }
@@ -146,7 +141,7 @@ export class ClientRequests {
   /** Counts the requests that get no answer for lack of time or room. */
   private count(outcome: CallOutcome): void {
     if (outcome.done || (outcome.code !== "overloaded" && outcome.code !== "store_full")) return;
-    this.host.metrics.requestsRefused.add({ reason: outcome.code });
+    this.host.metrics.count("requests_refused_total", { reason: outcome.code });
   }
 }
 

@@ -4,6 +4,7 @@ import type { Configuration } from "../../raft/configuration.ts";
 import type { Entry, NodeId } from "../../raft/entry.ts";
 import type { Message } from "../../raft/message.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
+import { messageOf } from "../refusals.ts";
 import type { Comparison } from "../replica/check-rounds.ts";
 import type { ReplicaObserver } from "../replica/replica.ts";
 import type { FrameRefusal } from "../transport/frame.ts";
@@ -35,38 +36,39 @@ export class NodeEvents implements DriverObserver, ReplicaObserver {
 
   saved(entries: readonly Entry[], nowMs: number): void {
     this.delays.saved(entries, nowMs);
-    this.metrics.batchEntries.observe(entries.length);
+    this.metrics.observe("batch_entries", entries.length);
   }
 
   applied(index: number, nowMs: number): void {
     const delayMs = this.delays.applied(index, nowMs);
-    if (delayMs !== null) this.metrics.applyDelaySeconds.observe(delayMs / 1000);
+    if (delayMs !== null) this.metrics.observe("apply_delay_seconds", delayMs / 1000);
   }
 
   committed(latencyMs: number): void {
-    this.metrics.commitSeconds.observe(latencyMs / 1000);
+    this.metrics.observe("commit_seconds", latencyMs / 1000);
   }
 
   compacted(count: number): void {
-    this.metrics.compactedEntries.add({}, count);
+    this.metrics.count("compacted_entries_total", {}, count);
   }
 
   called(peer: NodeId, answer: { readonly result: "ok" } | CallFailure, messages: readonly Message[]): void {
-    this.metrics.peerCalls.add({ peer, result: answer.result });
+    this.metrics.count("peer_calls_total", { peer, result: answer.result });
     const failures = this.failing.get(peer) ?? 0;
     if (answer.result === "ok") {
       this.failing.delete(peer);
       if (failures > 0) this.log("peer", { peer, result: "ok", failures });
       return;
     }
-    if (messages.some((message) => message.type === "heartbeat")) this.metrics.heartbeatsMissed.add({ peer });
+    if (messages.some((message) => message.type === "heartbeat"))
+      this.metrics.count("heartbeats_missed_total", { peer });
     this.failing.set(peer, failures + 1);
     // An unreachable peer fails at every heartbeat. Log only the first failure and the recovery.
     if (failures === 0) this.log("peer", { peer, result: answer.result, detail: answer.detail });
   }
 
   frameRefused({ code, message }: FrameRefusal): void {
-    this.metrics.framesRefused.add({ reason: code });
+    this.metrics.count("frames_refused_total", { reason: code });
     // A removed or misconfigured node returns at every election timeout. Each reason is logged once.
     if (this.refusedFrames.has(message)) return;
     this.refusedFrames.set(message, true);
@@ -79,7 +81,7 @@ export class NodeEvents implements DriverObserver, ReplicaObserver {
     const change = JSON.stringify([texts, standing]);
     // Every start has a configuration. Only a different one is a change.
     if (this.lastConfiguration !== null && this.lastConfiguration !== change) {
-      this.metrics.configurationChanges.add({});
+      this.metrics.count("configuration_changes_total");
       this.log("configuration", { ...(Object.fromEntries(texts) as Record<string, string>), standing });
     }
     this.lastConfiguration = change;
@@ -87,25 +89,25 @@ export class NodeEvents implements DriverObserver, ReplicaObserver {
 
   transferEnded(to: NodeId, moved: boolean): void {
     const result = moved ? "moved" : "failed";
-    this.metrics.transfers.add({ result });
+    this.metrics.count("transfers_total", { result });
     this.log("transfer", { to, result });
   }
 
   snapshotSent(peer: NodeId, delivered: boolean): void {
     const result = delivered ? "delivered" : "failed";
-    this.metrics.snapshotsSent.add({ peer, result });
+    this.metrics.count("snapshots_sent_total", { peer, result });
     // A failed one is retried at each heartbeat.
     if (delivered) this.log("snapshot", { peer, result });
   }
 
   snapshotInstalled(index: number): void {
-    this.metrics.snapshotsInstalled.add();
+    this.metrics.count("snapshots_installed_total");
     this.log("snapshot", { result: "installed", index });
   }
 
   compared(comparison: Comparison): void {
     const result = resultOf(comparison);
-    this.metrics.stateChecks.add({ result });
+    this.metrics.count("state_checks_total", { result });
     if (result === "incomplete") return;
     const nodes = comparison.different.join(" ");
     const finding = `${result} ${nodes}`;
@@ -120,12 +122,12 @@ export class NodeEvents implements DriverObserver, ReplicaObserver {
   }
 
   rebuilt(): void {
-    this.metrics.rebuilds.add();
+    this.metrics.count("rebuilds_total");
     this.log("divergence", { state: "rebuilt" });
   }
 
   digestFailed(error: unknown): void {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     if (reason !== this.lastFailure) this.log("divergence", { state: "unknown", reason });
     this.lastFailure = reason;
   }

@@ -7,6 +7,7 @@ import { readBody, type RequestParts, requestParts, ShortBodyReaders } from "../
 import type { JoinAnswer, JoinRequest } from "../../protocol/membership.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Message } from "../../raft/message.ts";
+import { messageOf } from "../refusals.ts";
 import {
   decodeFrame,
   encodeFrame,
@@ -312,7 +313,7 @@ function decode<Decoded>(bytes: Uint8Array, read: (bytes: Uint8Array) => Decoded
 function failureOf(error: unknown): CallFailure {
   if (error instanceof FrameRefusedError) return failure("malformed", error.message);
   if (error instanceof CallTimeoutError) return failure("timeout", error.message);
-  return failure("unreachable", error instanceof Error ? error.message : String(error));
+  return failure("unreachable", messageOf(error));
 }
 
 const stopped = failure("unreachable", "this node has stopped");

@@ -84,7 +84,7 @@ export class Peers {
     await new Promise((resolve) => this.host.scheduler.after(this.pauseMs(), resolve));
     const outcome = await environment.sendPart(to, part);
     this.observe(to, outcome, []);
-    if (outcome.result === "ok") metrics.snapshotBytes.add({ direction: "sent" }, part.page.bytes.length);
+    if (outcome.result === "ok") metrics.count("snapshot_bytes_total", { direction: "sent" }, part.page.bytes.length);
     this.host.driver().partAnswered(part, outcome.result === "ok" ? outcome.answer : null, this.host.nowMs());
   }
 
