@@ -66,7 +66,7 @@ export class Node {
   readonly events: NodeEvents;
   readonly probes = new PeerProbes(this);
   private readonly store: StoreGauge;
-  readonly room: CapacityKeeper;
+  readonly capacity: CapacityKeeper;
   private readonly scheduler: Scheduler;
   private pause: Pause | null = null;
 
@@ -89,7 +89,7 @@ export class Node {
       () => environment.storeSize(),
       (state, { bytes, limit }) => this.events.log("store", { state, bytes, limit }),
     );
-    this.room = new CapacityKeeper(this.capacityHost());
+    this.capacity = new CapacityKeeper(this.capacityHost());
     this.peers = new Peers({
       environment,
       events: this.events,
@@ -99,7 +99,7 @@ export class Node {
       rules: () => this.rules,
       needsRules: () => this.driver.machine.needsRules === true,
       nowMs: () => this.nowMs(),
-      answered: () => this.room.reclaim(),
+      answered: () => this.capacity.reclaim(),
     });
     this.driver = new Driver(options, stored, this.driverHost(), this.nowMs());
     this.requests = new ClientRequests(this);
@@ -152,7 +152,7 @@ export class Node {
     this.environment.timer.fired();
     if (this.pause !== null) this.environment.timer.arm(this.pause.endsAtMs);
     this.driver.onTimer(this.nowMs());
-    this.room.reclaim();
+    this.capacity.reclaim();
   }
 
   /** Called after the start of a node that has failed repeatedly. Until the end it only answers stale reads. */
@@ -271,7 +271,7 @@ export class Node {
         const { id: own, configuration, leadership, log } = this.driver.raft;
         const isBehind = (id: NodeId): boolean => (leadership?.peers.get(id)?.nextIndex ?? Infinity) < log.firstIndex;
         return members(configuration).filter(
-          (id) => id !== own && !(isBehind(id) && this.room.snapshotRefusal(id) !== null),
+          (id) => id !== own && !(isBehind(id) && this.capacity.snapshotRefusal(id) !== null),
         );
       },
       sizeOf: (peer) => environment.sizeOf(peer),
@@ -308,14 +308,14 @@ export class Node {
       limits: environment.limits,
       machine: environment.machine,
       renewMachine: () => environment.renewMachine(),
-      room: this.room,
+      capacity: this.capacity,
       storageShrank: () => this.store.expire(),
       storeLimit: () => this.store.read(this.nowMs()).limit,
-      roomBytes: () => this.room.roomBytes(),
-      fitsAlone: (sender, receiver) => this.room.fitsAlone(sender, receiver),
-      roomWhenFull: () => this.room.roomWhenFull(),
-      stagingRefusal: (sender) => this.room.stagingRefusal(sender),
-      snapshotRefusal: (peer) => this.room.snapshotRefusal(peer),
+      freeBytes: () => this.capacity.freeBytes(),
+      fitsAlone: (sender, receiver) => this.capacity.fitsAlone(sender, receiver),
+      freeBytesWhenFull: () => this.capacity.freeBytesWhenFull(),
+      stagingRefusal: (sender) => this.capacity.stagingRefusal(sender),
+      snapshotRefusal: (peer) => this.capacity.snapshotRefusal(peer),
       sendPart: (to, part) => void this.peers.sendPart(to, part),
       send: (to, messages) => this.peers.send(to, messages),
       arm: (deadlineMs) => environment.timer.arm(deadlineMs),

@@ -284,7 +284,7 @@ export class Leader implements Role {
   }
 
   /**
-   * Commits what a majority stores, if it is of this term (Raft paper, figure 2 and section 5.4.2). The leader counts
+   * Commits what a majority stores, if it is of this term (Raft paper, figure 8 and section 5.4.2). The leader counts
    * its own entries before they are durable: nothing that depends on the commit leaves the node before the write.
    */
   private commit(): void {

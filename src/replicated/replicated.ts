@@ -413,7 +413,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       circumstances: () => circumstances(this.#nodeEnv),
       failed: (method, error) => this.#report("method_failed", { method, reason: thrownText(error) }),
       effectGivenUp: (effect, reason) => this.#report("effect_failed", { effect, reason }),
-      makeEffects: (queue) => this.#effects.look(queue),
+      makeEffects: (queue) => this.#effects.check(queue),
     };
   }
 }

@@ -13,14 +13,14 @@ export async function unlessBroken<Result>(target: Target, call: Promise<Result>
   const namespace = target.env.RAFT_NODE;
   if (working.has(namespace)) return await call;
   const { promise: broken, reject } = Promise.withResolvers<never>();
-  const look = async (): Promise<void> => {
+  const check = async (): Promise<void> => {
     // Nodes that end at the same moment, as in a deploy, start again at the second request.
     const reason = await failureOf(target);
     if (reason !== null && reason === (await failureOf(target))) {
       reject(new Error(`No node of this object starts. ${reason}`));
     }
   };
-  const timer = setTimeout(() => void look(), Math.min(patienceMs, target.timeoutMs / 2));
+  const timer = setTimeout(() => void check(), Math.min(patienceMs, target.timeoutMs / 2));
   try {
     const result = await Promise.race([call, broken]);
     working.add(namespace);

@@ -31,7 +31,7 @@ class Line extends EventTarget {
       serializeAttachment() {},
       deserializeAttachment: () => null,
     };
-    const host = { credit: { bytes: 0 }, room: new SocketDrain(clock, new Pacer(clock)), onGone() {} };
+    const host = { credit: { bytes: 0 }, drain: new SocketDrain(clock, new Pacer(clock)), onGone() {} };
     this.connection = new SocketConnection(end, () => this.lastPingMs, host);
     setTimeout(() => {
       this.dispatchEvent(new Event("open"));

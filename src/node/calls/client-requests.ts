@@ -19,7 +19,7 @@ export interface Freshness {
 
 export interface ClientRequestsHost {
   readonly driver: Driver;
-  readonly room: CapacityKeeper;
+  readonly capacity: CapacityKeeper;
   readonly metrics: NodeMetrics;
   readonly membership: GroupMembership;
   nowMs(): number;
@@ -104,7 +104,7 @@ export class ClientRequests {
     const { stoppedBy } = sequence;
     const outcomes = await proposed;
     // A write may have left a storage short of room.
-    this.host.room.reclaim();
+    this.host.capacity.reclaim();
     for (const outcome of outcomes) this.count(outcome);
     const next = outcomes.values();
     return commands.map((command) => (fits(command) ? (next.next().value ?? stoppedBy ?? notLeader) : commandTooLarge));
@@ -147,7 +147,7 @@ export class ClientRequests {
 
 interface Bucket {
   /** How many requests may come at once. */
-  readonly room: number;
+  readonly tokens: number;
   readonly atMs: number;
 }
 
@@ -166,16 +166,16 @@ export class RequestRates {
   take(rate: string, nowMs: number): boolean {
     if (rate === "") return true;
     const perSecond = Number.parseInt(rate, 10);
-    const before = this.buckets.get(rate) ?? { room: perSecond, atMs: nowMs };
-    const room = Math.min(perSecond, before.room + ((nowMs - before.atMs) / 1000) * perSecond);
-    if (room < 1) return false;
-    this.buckets.set(rate, { room: room - 1, atMs: nowMs });
+    const before = this.buckets.get(rate) ?? { tokens: perSecond, atMs: nowMs };
+    const tokens = Math.min(perSecond, before.tokens + ((nowMs - before.atMs) / 1000) * perSecond);
+    if (tokens < 1) return false;
+    this.buckets.set(rate, { tokens: tokens - 1, atMs: nowMs });
     return true;
   }
 
   /** Counts one request less, because this node did not serve it. */
   giveBack(rate: string): void {
     const bucket = this.buckets.get(rate);
-    if (bucket !== undefined) this.buckets.set(rate, { ...bucket, room: bucket.room + 1 });
+    if (bucket !== undefined) this.buckets.set(rate, { ...bucket, tokens: bucket.tokens + 1 });
   }
 }

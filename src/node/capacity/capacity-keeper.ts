@@ -4,7 +4,7 @@ import type { Entry, NodeId } from "../../raft/entry.ts";
 import type { LeaderView } from "../../state-machine.ts";
 import type { Refused } from "../refusals.ts";
 import type { MachineHints } from "../turn/applier.ts";
-import { fullAt, hasMuchRoom, shortAt, type StoreSize } from "./store-size.ts";
+import { fullAt, isFarFromFull, shortAt, type StoreSize } from "./store-size.ts";
 
 /** The same with what the state machine is still going to write (`StateMachine.deferredBytes`). */
 const fullLaterAt = 0.93;
@@ -175,7 +175,7 @@ export class CapacityKeeper implements ProposalGate {
   }
 
   /** How much this node can still store. Infinite while it is not full. */
-  roomWhenFull(): number {
+  freeBytesWhenFull(): number {
     const { host } = this;
     if (host.ownSize().bytes >= shortAt * host.ownSize().limit) host.refreshSize();
     const { bytes, limit } = host.ownSize();
@@ -183,9 +183,9 @@ export class CapacityKeeper implements ProposalGate {
   }
 
   /** How much this node can still store. Infinite while it is far from full, or beyond a limit that is evidently not its disk's. */
-  roomBytes(): number {
+  freeBytes(): number {
     const { host } = this;
-    if (hasMuchRoom(host.ownSize())) return Number.POSITIVE_INFINITY;
+    if (isFarFromFull(host.ownSize())) return Number.POSITIVE_INFINITY;
     host.refreshSize();
     const { bytes, limit } = host.ownSize();
     return bytes > limit ? Number.POSITIVE_INFINITY : limit - bytes - spareBytes;
@@ -250,13 +250,13 @@ export class CapacityKeeper implements ProposalGate {
       this.refusedMs = host.nowMs();
       // The command that makes room needs a turn of its own.
       void Promise.resolve().then(() => this.reclaim());
-      if (mayWait && this.isMakingRoom()) return this.awaitRoom();
+      if (mayWait && this.isFreeingSpace()) return this.awaitSpace();
     }
     const advice = grows || !fitsAtAll ? deleteKeys : repeatLater;
     return { done: false, code: "store_full", message: fullMessage(full, advice), ambiguous: false };
   }
 
-  private awaitRoom(): Verdict {
+  private awaitSpace(): Verdict {
     const nowMs = this.host.nowMs();
     this.awaitedMs = nowMs;
     this.nextCheckMs = nowMs + checkEveryMs;
@@ -269,7 +269,7 @@ export class CapacityKeeper implements ProposalGate {
     return "later";
   }
 
-  private isMakingRoom(): boolean {
+  private isFreeingSpace(): boolean {
     const { host } = this;
     const [machine, view] = [host.machine(), host.view()];
     if (machine.spaceCommand === undefined) return false;

@@ -11,7 +11,7 @@ export interface HeadroomHost {
   /** What this node may store. Missing: any amount. */
   storeLimit?(): number;
   /** How many more bytes this node can store. Infinite while no turn could use them up. Missing: always. */
-  roomBytes?(): number;
+  freeBytes?(): number;
 }
 
 /** A follower stores this share of its limit ahead of its state, of the entries that it has missed. */
@@ -40,18 +40,18 @@ export class Headroom {
   }
 
   /** Deletes snapshots in transfer, and then a follower's applied log, if the work of a `Ready` may not fit beside them. */
-  makeRoomFor({ entries, committed, snapshot }: Ready): void {
+  freeSpaceFor({ entries, committed, snapshot }: Ready): void {
     if (snapshot !== null || entries.length + committed.length === 0) return;
     const { raft, applier, snapshots } = this;
     const leads = raft.role === "leader";
-    if ((leads && !snapshots.hasCut) || this.roomBytes === Number.POSITIVE_INFINITY) return;
+    if ((leads && !snapshots.hasCut) || this.freeBytes === Number.POSITIVE_INFINITY) return;
     const { addedBytes, copiedBytes } = this.growthBy([...applier.waiting, ...committed]);
     const bytes = bytesOf(entries) + addedBytes;
-    if (snapshots.hasCut && this.roomBytes < copiesInCut * bytes + copiedBytes) snapshots.endSending();
+    if (snapshots.hasCut && this.freeBytes < copiesInCut * bytes + copiedBytes) snapshots.endSending();
     // The leader has counted its log, and its followers need it.
-    if (leads || this.roomBytes >= bytes) return;
+    if (leads || this.freeBytes >= bytes) return;
     if (!raft.log.isSuspended) snapshots.endReceiving();
-    if (this.roomBytes < bytes) snapshots.compactTo(applier.stateIndex);
+    if (this.freeBytes < bytes) snapshots.compactTo(applier.stateIndex);
   }
 
   /**
@@ -88,11 +88,11 @@ export class Headroom {
     const { log, votesWhileSuspended } = this.raft;
     if (votesWhileSuspended && commitIndex >= log.appliedIndex) return false;
     // It applies nothing, so its log only grows.
-    return bytesOf(entries) <= this.roomBytes;
+    return bytesOf(entries) <= this.freeBytes;
   }
 
-  private get roomBytes(): number {
-    return this.host.roomBytes?.() ?? Number.POSITIVE_INFINITY;
+  private get freeBytes(): number {
+    return this.host.freeBytes?.() ?? Number.POSITIVE_INFINITY;
   }
 
   private growthBy(entries: readonly Entry[]): { readonly addedBytes: number; readonly copiedBytes: number } {

@@ -13,11 +13,11 @@ export const shortAt = 0.8;
 export const fullAt = 0.9;
 
 /** More than a node writes between two measurements of its storage. */
-const muchRoomBytes = 64 * 1024 * 1024;
+const marginBytes = 64 * 1024 * 1024;
 
 /** Whether a storage is too far from full to be measured before each write. */
-export function hasMuchRoom({ bytes, limit }: StoreSize): boolean {
-  return fullAt * limit - bytes > muchRoomBytes;
+export function isFarFromFull({ bytes, limit }: StoreSize): boolean {
+  return fullAt * limit - bytes > marginBytes;
 }
 
 export interface StoreSize {
@@ -90,7 +90,7 @@ const levels: readonly Level[] = ["ok", "short", "full"];
 const slack = 0.02;
 
 /** How long a size is valid. SQLite takes a tenth of a millisecond to compute it, and every message carries it. */
-const validMs = { withMuchRoom: 100, otherwise: 25 } as const;
+const validMs = { farFromFull: 100, otherwise: 25 } as const;
 
 /** Reads the size of this node's storage, and reports when it gets short of room. */
 export class StoreGauge {
@@ -115,7 +115,7 @@ export class StoreGauge {
 
   read(nowMs: number): StoreSize {
     const { latest } = this;
-    if (nowMs - this.measuredAtMs < validMs[hasMuchRoom(latest) ? "withMuchRoom" : "otherwise"]) return latest;
+    if (nowMs - this.measuredAtMs < validMs[isFarFromFull(latest) ? "farFromFull" : "otherwise"]) return latest;
     const size = this.measure();
     this.latest = size;
     this.measuredAtMs = nowMs;

@@ -208,11 +208,11 @@ export class Replica {
     if (before?.term === check.term && before.id === check.agreed?.id) this.learn(check.agreed, nowMs);
     const asked: Asked = { check, part: undefined };
     this.asked = asked;
-    const look = (machine: StateMachine | null): void => {
+    const inspect = (machine: StateMachine | null): void => {
       asked.part = machine !== null && !applier.isEmptied ? this.digest(machine, check) : null;
     };
-    if (this.isSuspended) look(null);
-    else applier.inspectAt(check.index, look);
+    if (this.isSuspended) inspect(null);
+    else applier.inspectAt(check.index, inspect);
   }
 
   /** Returns null after an error, which must not stop a node that can apply its log. */

@@ -14,7 +14,7 @@ export interface ReceiverHost {
   /** Returns why this node has no room for a snapshot of the sender's state, or for the next page; null if it has. */
   stagingRefusal(sender: NodeId | null): string | null;
   /** Whether the rows of a page of this size fit into the storage. */
-  hasRoomFor(pageBytes: number): boolean;
+  pageFits(pageBytes: number): boolean;
   /** Deletes this node's state if the group can do without it, and the snapshot fits then. Returns whether it has. */
   giveUpState(message: InstallSnapshot, nowMs: number): boolean;
 }
@@ -91,7 +91,7 @@ export class SnapshotReceiver {
       this.discard();
       return this.answer("corrupt", cutId, "the checksum does not match");
     }
-    const refusal = this.host.hasRoomFor(page.bytes.length)
+    const refusal = this.host.pageFits(page.bytes.length)
       ? this.host.stagingRefusal(null)
       : "no room for the next page";
     if (refusal !== null) {

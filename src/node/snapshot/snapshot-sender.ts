@@ -16,7 +16,7 @@ export interface SenderHost {
   /** The last entry that the state includes, or is about to. */
   appliedIndex(): number;
   /** Whether this node has room to preserve its state. Otherwise a cut is bare (`SnapshotStore.openBareCut`). */
-  hasRoomForCut(): boolean;
+  cutFits(): boolean;
 }
 
 export interface SenderLimits {
@@ -79,7 +79,7 @@ export class SnapshotSender {
     if (!this.canContinue(message.to, firstIndex)) {
       const { snapshots } = this.host;
       const id = drawId(() => this.host.random());
-      this.isBare = snapshots.openBareCut !== undefined && !this.host.hasRoomForCut();
+      this.isBare = snapshots.openBareCut !== undefined && !this.host.cutFits();
       const open = this.isBare ? "openBareCut" : "openCut";
       this.host.transaction(() => snapshots[open]?.(id, message.to, message.snapshot, tables));
       this.cut = snapshots.cut();

@@ -49,9 +49,9 @@ export interface SnapshotsHost {
   /** Whether the state of one node fits into the empty storage of another. Missing: it does. */
   fitsAlone?(sender: NodeId, receiver: NodeId): boolean;
   /** See `HeadroomHost`. */
-  roomBytes?(): number;
+  freeBytes?(): number;
   /** How many bytes this node can still store if it is full, and otherwise infinite. Missing: it never is. */
-  roomWhenFull?(): number;
+  freeBytesWhenFull?(): number;
   /** Called when much was deleted, so that the next page meets the new size. */
   storageShrank?(): void;
   /** Sends a page to a peer. One call of `answered` reports the outcome. */
@@ -82,26 +82,26 @@ export class Snapshots {
   /** The peers whose states differ from the majority's or are deleted, each with the time of the last attempt to rebuild it. */
   private readonly divergent = new Map<NodeId, number>();
   /** The room that this node had when it was first full during the present cut. */
-  private firstRoom = Number.POSITIVE_INFINITY;
+  private firstLeft = Number.POSITIVE_INFINITY;
   /** The last applied entry, since when it is the last one, and whether that is longer than an election takes. */
-  private rest: { readonly index: number; readonly sinceMs: number; readonly isLong: boolean };
+  private idle: { readonly index: number; readonly sinceMs: number; readonly isLong: boolean };
 
   constructor(host: SnapshotsHost, raft: Raft, nowMs: number, state: ReplacedState) {
     const { storage, snapshots, limits } = host;
     this.host = host;
     this.raft = raft;
     this.state = state;
-    this.rest = { index: raft.log.appliedIndex, sinceMs: nowMs, isLong: false };
+    this.idle = { index: raft.log.appliedIndex, sinceMs: nowMs, isLong: false };
     const work = {
       snapshots,
       transaction: <T>(writes: () => T): T => storage.transaction(writes),
       sendPart: (to: NodeId, part: SnapshotPage) => host.sendPart(to, part),
       random: () => host.random(),
       appliedIndex: () => raft.log.appliedIndex,
-      hasRoomForCut: () => this.hasRoomForCut(),
+      cutFits: () => this.cutFits(),
       stagingRefusal: (sender: NodeId | null) => host.stagingRefusal?.(sender) ?? null,
       // A page that is longer than the limit has a single row.
-      hasRoomFor: (bytes: number) => bytes + worstSlack * Math.min(bytes, limits.maxPageBytes) <= this.roomBytes,
+      pageFits: (bytes: number) => bytes + worstSlack * Math.min(bytes, limits.maxPageBytes) <= this.freeBytes,
       giveUpState: (message: InstallSnapshot, atMs: number) => this.giveUpState(message, atMs),
     };
     this.compaction = new LogCompaction(storage, limits);
@@ -119,8 +119,8 @@ export class Snapshots {
     const { log } = this.raft;
     assert(message.snapshot.index === log.appliedIndex, "the snapshot must be of the current state");
     // If another transfer is running, this peer waits. The core asks again when it hears from the peer.
-    const hasRoom = this.refusal(message.to) === null;
-    if (!hasRoom || !this.sender.begin(message, log.firstIndex, tables)) this.raft.reportSnapshot(message.to, false);
+    const fits = this.refusal(message.to) === null;
+    if (!fits || !this.sender.begin(message, log.firstIndex, tables)) this.raft.reportSnapshot(message.to, false);
   }
 
   /** Records whether a peer waits to be rebuilt. Returns whether to call `rebuild` now. */
@@ -161,7 +161,7 @@ export class Snapshots {
     if (sender.hasSentTo(peer, raft.log.firstIndex)) return null;
     const yields = this.yielding.has(peer) && this.mayEmpty(raft.id, peer);
     const refusal = yields ? null : (host.snapshotRefusal?.(peer) ?? null);
-    if (refusal !== null || sender.canContinue(peer, raft.log.firstIndex) || this.hasRoomForCut()) return refusal;
+    if (refusal !== null || sender.canContinue(peer, raft.log.firstIndex) || this.cutFits()) return refusal;
     return this.maySendBare ? null : `no room for a snapshot: ${raft.id} is too full to send one. Delete keys`;
   }
 
@@ -220,8 +220,8 @@ export class Snapshots {
   cleanUp(nowMs: number): void {
     this.receiver.discardUnneeded(this.raft.minSnapshotIndex, nowMs);
     this.sender.expire(nowMs);
-    this.keepRoom();
-    this.measureRest(nowMs);
+    this.limitCut();
+    this.measureIdleness(nowMs);
     const index = this.compaction.next(this.raft, this.sender.pinnedIndex, nowMs);
     if (index !== null) this.compactTo(index);
   }
@@ -240,14 +240,14 @@ export class Snapshots {
     observer.compacted(count);
   }
 
-  private get roomBytes(): number {
-    return this.host.roomBytes?.() ?? Number.POSITIVE_INFINITY;
+  private get freeBytes(): number {
+    return this.host.freeBytes?.() ?? Number.POSITIVE_INFINITY;
   }
 
-  private hasRoomForCut(): boolean {
-    const { roomBytes } = this;
-    if (roomBytes === Number.POSITIVE_INFINITY) return true;
-    return (this.host.snapshots.cutBytes?.(this.state.tables()) ?? 0) <= roomBytes;
+  private cutFits(): boolean {
+    const { freeBytes } = this;
+    if (freeBytes === Number.POSITIVE_INFINITY) return true;
+    return (this.host.snapshots.cutBytes?.(this.state.tables()) ?? 0) <= freeBytes;
   }
 
   /**
@@ -255,14 +255,14 @@ export class Snapshots {
    * does not change either, and needs no preserving. In a group that commits, each entry would end such a transfer.
    */
   private get maySendBare(): boolean {
-    const { index, isLong } = this.rest;
+    const { index, isLong } = this.idle;
     return this.host.snapshots.openBareCut !== undefined && isLong && index === this.raft.log.appliedIndex;
   }
 
-  private measureRest(nowMs: number): void {
+  private measureIdleness(nowMs: number): void {
     const { log, timing } = this.raft;
-    const sinceMs = this.rest.index === log.appliedIndex ? this.rest.sinceMs : nowMs;
-    this.rest = { index: log.appliedIndex, sinceMs, isLong: nowMs - sinceMs >= timing.electionMaxMs };
+    const sinceMs = this.idle.index === log.appliedIndex ? this.idle.sinceMs : nowMs;
+    this.idle = { index: log.appliedIndex, sinceMs, isLong: nowMs - sinceMs >= timing.electionMaxMs };
   }
 
   private mayEmpty(sender: NodeId, receiver: NodeId): boolean {
@@ -289,9 +289,9 @@ export class Snapshots {
    * A cut keeps the log and every row that is deleted, so nothing frees room while it is open. A full node gives it up when
    * half of its room is used, and the peer gets a snapshot of a later state.
    */
-  private keepRoom(): void {
-    const room = (this.hasCut ? this.host.roomWhenFull?.() : undefined) ?? Number.POSITIVE_INFINITY;
-    if (room === Number.POSITIVE_INFINITY || this.firstRoom === Number.POSITIVE_INFINITY) this.firstRoom = room;
-    else if (room < this.firstRoom - Math.abs(this.firstRoom) / 2) this.sender.end();
+  private limitCut(): void {
+    const left = (this.hasCut ? this.host.freeBytesWhenFull?.() : undefined) ?? Number.POSITIVE_INFINITY;
+    if (left === Number.POSITIVE_INFINITY || this.firstLeft === Number.POSITIVE_INFINITY) this.firstLeft = left;
+    else if (left < this.firstLeft - Math.abs(this.firstLeft) / 2) this.sender.end();
   }
 }

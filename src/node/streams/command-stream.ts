@@ -208,7 +208,7 @@ export class CommandStream implements StreamNode {
   private async answer(commands: StreamedCommands, length: number, message: string | ArrayBuffer): Promise<void> {
     const { text, count, lost } = await commands.answer();
     this.inFlight -= 1;
-    if (text !== "" && !(await this.hasRoom())) return this.close({ code: "slow", ambiguous: true });
+    if (text !== "" && !(await this.drains())) return this.close({ code: "slow", ambiguous: true });
     if (this.isClosed) return;
     if (text !== "") this.host.connection.write(typeof message === "string" ? text : encoder.encode(text));
     this.answered += count;
@@ -222,7 +222,7 @@ export class CommandStream implements StreamNode {
   }
 
   /** Waits until the client has read enough. Returns false if it does not. */
-  private async hasRoom(): Promise<boolean> {
+  private async drains(): Promise<boolean> {
     const { connection } = this.host;
     if (connection.pendingBytes <= maxUnreadBytes) return true;
     return await new Promise((resolve) => {

@@ -7,7 +7,7 @@ export interface PacerClock {
 }
 
 /** The longest pause between two pieces. */
-const maxRestMs = 500;
+const maxPauseMs = 500;
 
 /**
  * The cost of a piece is not only its own time: its messages are work for the streams, and locally for the Worker too.
@@ -42,7 +42,7 @@ export class Pacer {
     this.clock.schedule(() => {
       const tookMs = this.clock.nowMs() - startMs;
       if (tookMs < 1) this.runNext();
-      else this.clock.schedule(() => this.runNext(), Math.min(tookMs, maxRestMs));
+      else this.clock.schedule(() => this.runNext(), Math.min(tookMs, maxPauseMs));
     }, 0);
     // Last, because an exception must not end the others' work.
     work();

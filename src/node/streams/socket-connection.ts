@@ -48,7 +48,7 @@ export interface SocketHost {
   /** The credit of this node's clients that never send `ping`. */
   readonly credit: SocketCredit;
   /** Notices when there is room for more. */
-  readonly room: SocketDrain;
+  readonly drain: SocketDrain;
   /** When the connection ends in place of the next message, in milliseconds since 1970. Missing: never. */
   readonly endsAtMs?: number | undefined;
   /** Called when the connection has failed. */
@@ -104,7 +104,7 @@ export class SocketConnection implements Connection {
     this.socket = socket;
     this.lastPing = lastPing;
     this.host = host;
-    this.pacer = host.room.pacer;
+    this.pacer = host.drain.pacer;
     this.unprovenBytes = kept?.pendingBytes ?? 0;
     this.sincePingBytes = kept?.sincePingBytes ?? 0;
     this.lastPingMs = kept?.lastPingMs ?? null;
@@ -117,7 +117,7 @@ export class SocketConnection implements Connection {
   }
 
   onRoom(proceed: () => void): void {
-    this.host.room.await(this, proceed);
+    this.host.drain.await(this, proceed);
   }
 
   onMessage(receive: (message: string | ArrayBuffer) => Promise<void>): void {
@@ -198,7 +198,7 @@ export class SocketConnection implements Connection {
   /** Called when the client has disconnected. */
   release(): void {
     this.returnCredit();
-    this.host.room.leave(this);
+    this.host.drain.leave(this);
   }
 
   private returnCredit(): void {

@@ -7,7 +7,7 @@ interface Socket {
 }
 
 /** A socket has room for more when at most this much is pending. */
-const roomBytes = 512 * 1024;
+const drainedBytes = 512 * 1024;
 
 /** A client that reads sends a ping for each pong, which takes a round trip. */
 const firstPollMs = 5;
@@ -54,7 +54,7 @@ export class SocketDrain {
 
   private poll(): void {
     this.nextPollMs = Number.POSITIVE_INFINITY;
-    const ready = [...this.waiting].filter(([{ pendingBytes }]) => pendingBytes <= roomBytes);
+    const ready = [...this.waiting].filter(([{ pendingBytes }]) => pendingBytes <= drainedBytes);
     for (const [socket, proceed] of ready) {
       this.waiting.delete(socket);
       this.pacer.add(proceed);

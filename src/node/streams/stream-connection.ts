@@ -9,7 +9,7 @@ import type { Connection } from "./subscriptions.ts";
 export const keepAliveMs = 10_000;
 
 /** A stream has room for more when its reader has not yet taken at most this much. */
-const roomBytes = 256 * 1024;
+const drainedBytes = 256 * 1024;
 
 const emptyPart = encodeLengthPrefixed(new Uint8Array(0));
 
@@ -41,7 +41,7 @@ export class StreamConnection implements Connection {
 
   onRoom(proceed: () => void): void {
     this.proceed = proceed;
-    if (this.pendingBytes === 0) this.announceRoom();
+    if (this.pendingBytes === 0) this.announceDrain();
   }
 
   end(): void {
@@ -82,13 +82,13 @@ export class StreamConnection implements Connection {
       this.isWriting = false;
       this.pendingBytes -= chunk.length;
       this.flush();
-      if (this.pendingBytes <= roomBytes) this.announceRoom();
+      if (this.pendingBytes <= drainedBytes) this.announceDrain();
     };
     // A failed write also fails the stream, which `closed` reports.
     this.writer.write(chunk).then(taken, taken);
   }
 
-  private announceRoom(): void {
+  private announceDrain(): void {
     const { proceed } = this;
     this.proceed = null;
     if (proceed !== null) this.pacer.add(proceed);

@@ -128,7 +128,7 @@ export class Subscribers {
   /** Sends to a WebSocket, within what the clients of this node may leave unread together. */
   connectionOf(socket: WebSocket, { to = socket, ...host }: ConnectionOptions): SocketConnection {
     const lastPing = (): number | null => this.ctx.getWebSocketAutoResponseTimestamp(socket)?.getTime() ?? null;
-    return new SocketConnection(to, lastPing, { credit: this.credit, room: this.drain, ...host });
+    return new SocketConnection(to, lastPing, { credit: this.credit, drain: this.drain, ...host });
   }
 
   private openStream(request: Uint8Array, node: Node, { signal, headers }: Request): Response {

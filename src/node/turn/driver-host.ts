@@ -41,7 +41,7 @@ export interface DriverHost extends ApplierHost, SnapshotsHost, HeadroomHost {
   random(): number;
   readonly observer: DriverObserver;
   /** Decides which commands a leader has room for. Missing: all. */
-  readonly room?: ProposalGate;
+  readonly capacity?: ProposalGate;
   /** Missing: what the node knows about its state's comparison with others is lost at a restart. */
   readonly replicaStorage?: ReplicaStorage | undefined;
   readonly replicaObserver?: ReplicaObserver;

@@ -82,7 +82,7 @@ export class Driver {
     applier.stateIndex = stored.log.appliedIndex;
     this.timer = new StateMachineTimerSource(raft);
     this.preparation = new Preparation(raft, applier, () => this.proposals.flush(this.turnMs));
-    this.proposals = new Proposals(this, host.room);
+    this.proposals = new Proposals(this, host.capacity);
     this.reads = new ReadRequests(this);
     this.readSteps = new ReadSteps((atMs) => this.current(atMs), raft, scheduler, host.isMemoryFull);
     this.headroom = new Headroom(host, raft, applier, snapshots);
@@ -270,7 +270,7 @@ export class Driver {
     return this.guard(() => {
       event?.();
       this.replica.turn(nowMs);
-      this.timer.propose(() => this.applier.current(nowMs), this.preparation, nowMs, this.host.room);
+      this.timer.propose(() => this.applier.current(nowMs), this.preparation, nowMs, this.host.capacity);
       this.proposals.proposeDue(nowMs);
       const { countOf } = this.applier;
       for (let ready = this.raft.ready(nowMs, countOf); ready !== null; ready = this.raft.ready(nowMs, countOf)) {
@@ -298,7 +298,7 @@ export class Driver {
   private perform(ready: Ready, nowMs: number): void {
     const { raft, applier, snapshots, headroom, reads, subscriptions, outbox } = this;
     outbox.post(ready.early);
-    headroom.makeRoomFor(ready);
+    headroom.freeSpaceFor(ready);
     if (ready.entries.length > 0) this.host.observer.saved(ready.entries, nowMs);
     // Subscribers are notified at once, so a node that has any applies every command first.
     const mayWait = subscriptions.count === 0;

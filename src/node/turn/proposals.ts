@@ -38,7 +38,7 @@ interface QueuedProposal {
   /** Its work (`StateMachine.workOf`). Missing until it is needed. */
   work?: number;
   /** What it may add to the storage, or why it does not fit. Missing until it is taken. */
-  room?: number | Refused;
+  addedBytes?: number | Refused;
   /** The term in which the leader accepted the command. It is not proposed in any other term. */
   readonly term: number;
   readonly proposedAtMs: number;
@@ -59,7 +59,7 @@ export interface ProposalsDriver extends Turns {
  */
 const maxWaitMs = 5;
 /** How long a command waits at most for the state machine to make room, and for no more than half of its time. */
-const maxRoomWaitMs = 2000;
+const maxSpaceWaitMs = 2000;
 
 /**
  * Group commit. The command of a single client is proposed at once. With several clients, the batch first lets all
@@ -68,7 +68,7 @@ const maxRoomWaitMs = 2000;
  */
 export class Proposals {
   private readonly driver: ProposalsDriver;
-  private readonly room: ProposalGate | undefined;
+  private readonly capacity: ProposalGate | undefined;
   private readonly pace = new CommandPace();
   private queue: QueuedProposal[] = [];
   private queuedBytes = 0;
@@ -79,9 +79,9 @@ export class Proposals {
   private isHeldUp = false;
 
   /** @param room undefined if every command fits */
-  constructor(driver: ProposalsDriver, room: ProposalGate | undefined) {
+  constructor(driver: ProposalsDriver, capacity: ProposalGate | undefined) {
     this.driver = driver;
-    this.room = room;
+    this.capacity = capacity;
   }
 
   /**
@@ -175,14 +175,14 @@ export class Proposals {
   private proposeBatch(nowMs: number): void {
     const { raft, preparation, readSteps } = this.driver;
     this.pace.begin(raft.term, raft.log.appliedIndex, readSteps.holdMuch);
-    if (this.leads) this.room?.begin();
+    if (this.leads) this.capacity?.begin();
     this.isHeldUp = false;
     const mustWait = preparation.mustWait(nowMs);
     const mayTake = (queued: QueuedProposal): boolean =>
       !mustWait &&
       !this.meetsBacklog(queued) &&
       this.pace.take(this.workIn(queued), queued.command.length) &&
-      this.checkRoom(queued, nowMs);
+      this.checkCapacity(queued, nowMs);
     const taken = lightFirst(this.take((queued) => this.refusalOf(queued, nowMs) !== null || mayTake(queued)));
     if (preparation.isNeeded) this.proposePrepared(taken, nowMs);
     else for (const queued of taken) this.proposeNext(queued, [queued.command], nowMs);
@@ -233,7 +233,7 @@ export class Proposals {
     if (proposal.accepted) {
       const work = this.workIn(queued);
       if (work > 0) this.pace.proposed(proposal.index, work);
-      if (typeof queued.room === "number") this.room?.proposed(proposal.index, queued.room);
+      if (typeof queued.addedBytes === "number") this.capacity?.proposed(proposal.index, queued.addedBytes);
       this.driver.waiters.addProposal(proposal.index, { term: proposal.term, settle, expiresAtMs, proposedAtMs });
     } else if (proposal.reason === "overloaded") {
       settle(refuseQueued(sequence, overloaded));
@@ -246,12 +246,12 @@ export class Proposals {
 
   /** Refuses a command that must not be proposed any more. */
   private refuse(queued: QueuedProposal, nowMs: number): boolean {
-    const { sequence, room, settle } = queued;
+    const { sequence, addedBytes, settle } = queued;
     const refusal = this.refusalOf(queued, nowMs);
     sequence.refusal = refusal;
     if (refusal !== null) settle(refusal);
-    else if (typeof room === "object") settle(refuseQueued(sequence, room));
-    return refusal !== null || typeof room === "object";
+    else if (typeof addedBytes === "object") settle(refuseQueued(sequence, addedBytes));
+    return refusal !== null || typeof addedBytes === "object";
   }
 
   private meetsBacklog({ command }: QueuedProposal): boolean {
@@ -261,12 +261,12 @@ export class Proposals {
   }
 
   /** Returns false if it is not known yet whether the command fits. */
-  private checkRoom(queued: QueuedProposal, nowMs: number): boolean {
+  private checkCapacity(queued: QueuedProposal, nowMs: number): boolean {
     const { command, proposedAtMs, expiresAtMs } = queued;
-    const mayWait = nowMs - proposedAtMs < Math.min(maxRoomWaitMs, (expiresAtMs - proposedAtMs) / 2);
-    const verdict = this.room?.check(command, mayWait) ?? 0;
+    const mayWait = nowMs - proposedAtMs < Math.min(maxSpaceWaitMs, (expiresAtMs - proposedAtMs) / 2);
+    const verdict = this.capacity?.check(command, mayWait) ?? 0;
     if (verdict === "later") this.isHeldUp = true;
-    else queued.room = verdict;
+    else queued.addedBytes = verdict;
     return verdict !== "later";
   }
 

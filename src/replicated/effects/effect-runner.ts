@@ -38,7 +38,7 @@ export class EffectRunner {
   }
 
   /** Begins with the effects that are due. */
-  look(queue = this.queue): void {
+  check(queue = this.queue): void {
     this.queue = queue;
     if (queue === null || !this.host.leads()) return;
     for (const target of queue.targets()) {
@@ -60,7 +60,7 @@ export class EffectRunner {
     this.host.make(next, (attempt) => {
       if (losses === this.losses) this.take(attempt);
       else this.busy.delete(target);
-      if (!this.busy.has(target)) this.look();
+      if (!this.busy.has(target)) this.check();
     });
   }
 
@@ -82,7 +82,7 @@ export class EffectRunner {
       if (isStored) this.reported(batch);
       else this.lose([...batch, ...this.unreported]);
       this.report();
-      this.look();
+      this.check();
     });
   }
 

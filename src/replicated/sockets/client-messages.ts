@@ -90,8 +90,8 @@ export class ClientCalls {
     while (waiting.length > 0) {
       const batch = waiting.splice(0, sizeOfBatch(waiting));
       const calls = await Promise.all(batch.map((message) => callOf(viewer, message)));
-      for (const [place, call] of calls.entries()) {
-        const id = batch[place]?.id ?? 0;
+      for (const [position, call] of calls.entries()) {
+        const id = batch[position]?.id ?? 0;
         live.await(viewer, nameOfCall(call.id), (result) => answerText(id, decodeResult(result)));
       }
       const length = batch.reduce((sum, message) => sum + message.length, 0);

@@ -72,7 +72,7 @@ export class Live {
 
   /** Called after commands were applied and stored. */
   publish(): void {
-    if (this.viewers.size > 0) this.look();
+    if (this.viewers.size > 0) this.check();
     // The turn of a waiting connection comes late on a busy node, whose calls meanwhile delete old messages.
     const ready = [...this.waiting].filter(({ sink }) => sink.pendingBytes <= maxPendingBytes);
     for (const viewer of ready.slice(0, maxHurried)) if (viewer.position < this.last) this.sendMessages(viewer);
@@ -95,7 +95,7 @@ export class Live {
   /** Answers the client as soon as this node has made the call, behind all messages that the call sends. */
   await(viewer: Viewer, call: string, answer: (result: Uint8Array) => string): void {
     viewer.awaited.set(call, answer);
-    this.look();
+    this.check();
     this.proceed(viewer);
   }
 
@@ -137,12 +137,12 @@ export class Live {
       return;
     }
     this.viewers.add(viewer);
-    this.look();
+    this.check();
     this.proceed(viewer);
     if (viewer.request.isPresent) this.host.changed(this, false);
   }
 
-  private look(): void {
+  private check(): void {
     const { last } = this.messages;
     if (last !== this.last) this.lastRead = null;
     this.last = last;
@@ -215,7 +215,7 @@ export class Live {
     this.waiting.add(viewer);
     sink.onRoom(() => {
       this.waiting.delete(viewer);
-      this.look();
+      this.check();
       this.proceed(viewer);
     });
   }

@@ -49,10 +49,10 @@ export class PresenceReporter {
     // The tables of another state machine have come with a snapshot, which has this node's reports.
     if (attended !== this.attended) this.reportedIndex = 0;
     this.attended = attended;
-    this.lookAfter(Math.max(hasEnded ? goneAfterMs : 0, this.reportedMs + pauseMs - this.host.nowMs()));
+    this.checkAfter(Math.max(hasEnded ? goneAfterMs : 0, this.reportedMs + pauseMs - this.host.nowMs()));
   }
 
-  private lookAfter(afterMs: number): void {
+  private checkAfter(afterMs: number): void {
     const atMs = this.host.nowMs() + afterMs;
     if (atMs >= this.nextMs) return;
     this.nextMs = atMs;
@@ -60,14 +60,14 @@ export class PresenceReporter {
       // An earlier look was scheduled in the meantime.
       if (this.nextMs !== atMs) return;
       this.nextMs = Number.POSITIVE_INFINITY;
-      void this.look();
+      void this.check();
     }, afterMs);
   }
 
-  private async look(): Promise<void> {
+  private async check(): Promise<void> {
     const { attended, host } = this;
     if (attended === null || this.isReporting) return;
-    if (attended.appliedIndex() < this.reportedIndex) return this.lookAfter(applyMs);
+    if (attended.appliedIndex() < this.reportedIndex) return this.checkAfter(applyMs);
     const present = new Map(attended.present().flatMap(presencesOf));
     const known = attended.presence.of(host.node);
     const left = known.filter((presence) => !present.has(nameOf(presence)));
@@ -75,7 +75,7 @@ export class PresenceReporter {
     const isDue = present.size > 0 && host.nowMs() - this.reportedMs >= repeatMs;
     if (joined.length === 0 && left.length === 0 && !isDue) {
       // Without connections the object rests.
-      if (present.size > 0) this.lookAfter(this.reportedMs + repeatMs - host.nowMs());
+      if (present.size > 0) this.checkAfter(this.reportedMs + repeatMs - host.nowMs());
       return;
     }
     this.isReporting = true;
@@ -87,7 +87,7 @@ export class PresenceReporter {
       this.reportedIndex = index;
       this.reported = new Set([...this.reported].filter((name) => present.has(name)).concat(joined.map(nameOf)));
     }
-    this.lookAfter(index === null ? retryMs : pauseMs);
+    this.checkAfter(index === null ? retryMs : pauseMs);
   }
 
   /** A connection that has come back at another node is reported by that one alone. */

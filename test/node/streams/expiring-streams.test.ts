@@ -21,7 +21,7 @@ test("a watch over a WebSocket ends in place of its first message after that tim
   };
   const clock = { nowMs: () => 0, schedule: () => undefined };
   const onGone = vi.fn<() => void>();
-  const host = { credit: { bytes: 0 }, room: new SocketDrain(clock, new Pacer(clock)), onGone, endsAtMs };
+  const host = { credit: { bytes: 0 }, drain: new SocketDrain(clock, new Pacer(clock)), onGone, endsAtMs };
   const connection = new SocketConnection(socket, () => null, host);
   connection.write("one");
   expect(vi.getTimerCount()).toBe(0);

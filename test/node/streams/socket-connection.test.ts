@@ -37,7 +37,7 @@ class TestSocket implements HibernatableSocket {
 }
 
 const clock = { nowMs: () => 0, schedule: () => undefined };
-const room = new SocketDrain(clock, new Pacer(clock));
+const drain = new SocketDrain(clock, new Pacer(clock));
 
 let socket: TestSocket;
 let credit: SocketCredit;
@@ -53,7 +53,7 @@ beforeEach(() => {
 });
 
 function connect(): SocketConnection {
-  return new SocketConnection(socket, () => lastPingMs, { credit, room, onGone: () => void (gone += 1) });
+  return new SocketConnection(socket, () => lastPingMs, { credit, drain, onGone: () => void (gone += 1) });
 }
 
 const request = Uint8Array.of(1, 2, 3);

@@ -31,30 +31,30 @@ class TestClock implements PacerClock {
 }
 
 let clock: TestClock;
-let room: SocketDrain;
+let drain: SocketDrain;
 
 beforeEach(() => {
   clock = new TestClock();
-  room = new SocketDrain(clock, new Pacer(clock));
+  drain = new SocketDrain(clock, new Pacer(clock));
 });
 
 test("a socket that has to wait for the readers of others is looked at from time to time, not all the time", () => {
   const socket = { pendingBytes: 1 };
-  const awaitAgain = (): void => room.await(socket, awaitAgain);
+  const awaitAgain = (): void => drain.await(socket, awaitAgain);
   awaitAgain();
   clock.runTo(1000, 10_000);
   expect(clock.events).toBeLessThan(1000);
 });
 
 test("a socket whose reader is fast does not wait for a slow one", () => {
-  room.await({ pendingBytes: 10 ** 7 }, () => undefined);
+  drain.await({ pendingBytes: 10 ** 7 }, () => undefined);
   clock.runTo(60_000, 10_000);
   const times: number[] = [];
   const reader = { pendingBytes: 0 };
-  room.await(reader, () => times.push(clock.ms));
+  drain.await(reader, () => times.push(clock.ms));
   clock.runTo(60_001, 10_000);
   reader.pendingBytes = 10 ** 6;
-  room.await(reader, () => times.push(clock.ms));
+  drain.await(reader, () => times.push(clock.ms));
   reader.pendingBytes = 0;
   clock.runTo(70_000, 10_000);
   expect(times).toEqual([60_000, 60_006]);

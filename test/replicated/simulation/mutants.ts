@@ -91,7 +91,7 @@ export const mutants: readonly Mutant[] = [
     withinSeeds: 20,
     install: () => {
       const led = new WeakSet();
-      return patchMethod(EffectRunner.prototype, "look", (self, [queue], original) => {
+      return patchMethod(EffectRunner.prototype, "check", (self, [queue], original) => {
         const effects = self["queue"] ?? queue;
         if ((self["host"] as { leads: () => boolean }).leads() && !led.has(self)) {
           // What is there already belongs to the old leader.
