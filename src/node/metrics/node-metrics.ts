@@ -19,7 +19,7 @@ export interface MetricsSource {
   readonly isPaused: boolean;
 }
 
-const counters = {
+const counted = {
   heartbeats_missed_total: "Heartbeats sent as leader whose call failed, by peer.",
   peer_calls_total: "Calls to peers, by peer and result.",
   configuration_changes_total: "Configurations that came into force at this node.",
@@ -98,7 +98,7 @@ export class NodeMetrics {
 
   constructor(source: () => MetricsSource) {
     const { registry } = this;
-    for (const [name, help] of Object.entries(counters)) {
+    for (const [name, help] of Object.entries(counted)) {
       this.counters.set(name, registry.counter(`durable_raft_${name}`, help));
     }
     for (const [name, [help, bounds]] of Object.entries(histograms)) {
@@ -113,7 +113,7 @@ export class NodeMetrics {
     }
   }
 
-  count(name: keyof typeof counters, labels?: Labels, amount?: number): void {
+  count(name: keyof typeof counted, labels?: Labels, amount?: number): void {
     this.counters.get(name)?.add(labels, amount);
   }
 
