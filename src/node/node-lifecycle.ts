@@ -270,7 +270,7 @@ export class NodeLifecycle {
       },
       call: (to, messages) => calls.call(to, messages),
       sendPart: (to, part) => calls.sendPart(to, part),
-      hasRoomFor: (peer) => budget.hasRoomFor(objectOf(peer)),
+      hasCapacityFor: (peer) => budget.hasCapacityFor(objectOf(peer)),
       setMembers: (ids) => budget.configure(ids.filter((id) => id !== stored.identity.node).map(objectOf), stallMs),
       rulesOf: (peer) => calls.rulesOf(peer),
       storeSize: size,

@@ -60,8 +60,7 @@ export class NodeEvents implements DriverObserver, ReplicaObserver {
       if (failures > 0) this.log("peer", { peer, result: "ok", failures });
       return;
     }
-    if (messages.some((message) => message.type === "heartbeat"))
-      this.metrics.count("heartbeats_missed_total", { peer });
+    if (messages.some(({ type }) => type === "heartbeat")) this.metrics.count("heartbeats_missed_total", { peer });
     this.failing.set(peer, failures + 1);
     // An unreachable peer fails at every heartbeat. Log only the first failure and the recovery.
     if (failures === 0) this.log("peer", { peer, result: answer.result, detail: answer.detail });

@@ -60,7 +60,7 @@ export class CallBudget {
   }
 
   /** Whether a call of the protocol to this peer would start at once. */
-  hasRoomFor(peer: string): boolean {
+  hasCapacityFor(peer: string): boolean {
     return this.mayStart({ callee: peer, abort: ignore, start: ignore });
   }
 

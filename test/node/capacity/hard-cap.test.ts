@@ -69,7 +69,7 @@ class SmallStore {
         clock,
         timer: new AlarmTimer({ setAlarm }, clock),
         timers: plainTimers,
-        hasRoomFor: () => true,
+        hasCapacityFor: () => true,
         setMembers: () => {},
         random: () => 0.5,
         call: (_, messages) => new Promise((resolve) => void setTimeout(() => resolve(obeys(messages)), 3)),
