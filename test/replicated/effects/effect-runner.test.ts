@@ -30,7 +30,7 @@ class World implements EffectQueue {
 
   add(target: string, ...numbers: number[]): void {
     this.effects.set(target, [...(this.effects.get(target) ?? []), ...numbers]);
-    this.runner.look(this);
+    this.runner.check(this);
   }
 
   /** Answers the oldest call. */
@@ -51,7 +51,7 @@ class World implements EffectQueue {
       if (kind === "failed") this.paused.add(target);
       else this.effects.set(target, rest);
     }
-    this.runner.look(this);
+    this.runner.check(this);
     report.done(isStored);
     return report.attempts.map(({ number }) => number);
   }
@@ -86,7 +86,7 @@ test("a target that fails waits until the state says so, and others go on", () =
   expect(world.called).toEqual([4]);
   world.store();
   world.paused.delete("a");
-  world.runner.look();
+  world.runner.check();
   expect(world.called).toEqual([4, 1]);
 });
 
@@ -136,7 +136,7 @@ test("a node that does not lead makes no effects, and a new leader makes those o
   world.add("a", 1, 2);
   expect(world.called).toEqual([]);
   world.leads = true;
-  world.runner.look();
+  world.runner.check();
   expect(world.called).toEqual([1]);
   world.leads = false;
   world.answer();
