@@ -101,8 +101,11 @@ export class TableCut {
     const { shape } = this;
     const [first = [], ...others] = this.sides.map((side, at) => {
       const columns = at === 0 ? side.columns : side.columns.slice(shape.key.length);
-      const { statement, values } = this.selection(side, listed(columns, "t."));
-      return readExact(this.sql, toRead(shape, columns), `FROM (${statement})`, [...values, count]);
+      // A subquery renames a column such as `true`, and the platform takes an unknown name in quotes for a text.
+      const wanted = columns.map((column, place) => `t.${quoted(column)} AS raft_value_${place}`);
+      const read = toRead(shape, columns).map(({ affinity }, place) => ({ name: `raft_value_${place}`, affinity }));
+      const { statement, values } = this.selection(side, wanted.join(", "));
+      return readExact(this.sql, read, `FROM (${statement})`, [...values, count]);
     });
     const whole = (row: Exact[], at: number): Exact[] => row.concat(...others.map((rows) => rows[at] ?? []));
     return { rows: others.length === 0 ? first : first.map(whole), bytes, done };

@@ -2,6 +2,7 @@
 
 import { DefinedSnapshots } from "../../node/snapshot/defined-snapshots.ts";
 import { isVirtual, machineTables } from "../../node/snapshot/definitions.ts";
+import { TableCut } from "../../node/snapshot/table-cut.ts";
 import { listed, quoted, type SchemaEntry } from "../../node/snapshot/table-shape.ts";
 import { simpleConfiguration } from "../../raft/configuration.ts";
 import { folded, tokensOf } from "../../sql/tokens.ts";
@@ -48,6 +49,13 @@ function rehearse(sql: Sql, { tables }: WatchedSchema): void {
     snapshot,
     tables.map(({ name }) => name),
   );
+  // That has left out the empty tables.
+  for (const table of tables) {
+    if (sql.exec(`SELECT 1 FROM ${quoted(table.name)} LIMIT 1`).toArray().length > 0) continue;
+    const cut = new TableCut(sql, table);
+    cut.open();
+    cut.read(rehearsedBytes);
+  }
   // SQLite compiles triggers and foreign keys only with a statement that needs them.
   for (const { name, key, columns } of tables) {
     const [table, column] = [quoted(name), listed(columns.slice(-1))];

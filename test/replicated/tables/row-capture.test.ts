@@ -561,3 +561,13 @@ test("an alias does not pass for the column whose default an insert of many rows
   const sumOf = ({ sql }: ClassNode): unknown => sql.exec("SELECT sum(r % 1000000) FROM t").toArray();
   expect(sumOf(other)).toEqual(sumOf(leader));
 });
+
+test("a snapshot has the values of columns whose names a subquery changes or repeats", () => {
+  const statements = ['CREATE TABLE t ("true", "False", raft_0, raft_value_0)', "INSERT INTO t VALUES (5, 6, 7, 8)"];
+  const node = new ClassNode(new Any(statements));
+  expect(exactRows(bySnapshot(node, new Any()).sql)).toEqual(exactRows(node.sql));
+});
+
+test("a table that no snapshot could copy is refused while it is still empty", () => {
+  expect(failureOf("CREATE TABLE t (raft_absent)")).toContain("can't be copied to other nodes");
+});
