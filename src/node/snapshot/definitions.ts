@@ -47,7 +47,8 @@ export function readDefinitions(sql: Sql, tables: readonly string[]): readonly D
 
 /** The tables with `AUTOINCREMENT`. */
 export function countingTables(schema: readonly SchemaEntry[]): readonly string[] {
-  const counts = ({ sql }: SchemaEntry): boolean => tokensOf(sql).some(({ key }) => key === "autoincrement");
+  const counts = ({ sql }: SchemaEntry): boolean =>
+    /autoincrement/i.test(sql) && tokensOf(sql).some(({ key }) => key === "autoincrement");
   return schema.filter((entry) => entry.type === "table" && counts(entry)).map(({ name }) => name);
 }
 

@@ -82,6 +82,13 @@ export function actingParents(statement: Statement, schema: WatchedSchema): read
   });
 }
 
+/** The tables whose rows the statement may change. */
+export function changedBy(statement: Statement, schema: WatchedSchema): readonly WatchedTable[] {
+  if (actingParents(statement, schema).length > 0) return schema.tables;
+  const targets = withTriggers(statement, schema).map(targetOf);
+  return schema.tables.filter(({ name }) => targets.includes(folded(name)));
+}
+
 /** The actions of foreign keys run in the order in which a node has created its tables. Triggers and constraints can tell. */
 export function mayCascadeInOtherOrder(statement: Statement, schema: WatchedSchema): boolean {
   const children = schema.tables.filter(({ parents }) => parents.length > 0);

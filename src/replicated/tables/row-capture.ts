@@ -11,7 +11,7 @@ import type { Sql } from "../../state-machine.ts";
 import type { Frame } from "./class-pragmas.ts";
 import { createFence } from "./fence.ts";
 import { LastWrite } from "./last-write.ts";
-import { mayCascadeInOtherOrder, readsSearch, replacedUnseen, withTriggers } from "./reach.ts";
+import { changedBy, mayCascadeInOtherOrder, readsSearch, replacedUnseen, withTriggers } from "./reach.ts";
 import {
   bytesPerChange,
   type Change,
@@ -25,7 +25,14 @@ import {
 } from "./recorder.ts";
 import { statementsOf, type TableEdits, withoutChecks, withoutTriggers } from "./row-edits.ts";
 import { mayVary, readStatements, type Statement, variesBesideDates, withoutClock } from "./statement.ts";
-import { noted, notesTable, readWatchedSchema, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
+import {
+  noted,
+  notesTable,
+  readWatchedSchema,
+  triggersOn,
+  type WatchedSchema,
+  type WatchedTable,
+} from "./watched-schema.ts";
 
 /** A statement that has written, with those before it. */
 interface Written {
@@ -64,6 +71,11 @@ export class RowCapture {
   private readonly recorder: Recorder;
   /** Null while the library's triggers may not fit the tables. */
   private watched: WatchedSchema | null = null;
+  /**
+   * During a migration, the only tables that have the library's triggers; otherwise null. Each definition removes all triggers,
+   * and to create them all again each time would take a long history of migrations many seconds.
+   */
+  private only: readonly WatchedTable[] | null = null;
   private open: Open | null = null;
 
   /** @param sql is not recorded */
@@ -77,15 +89,11 @@ export class RowCapture {
     sql.exec(`CREATE TABLE IF NOT EXISTS ${notesTable} (number, what, ${keys.join(", ")})`);
   }
 
-  /** Returns the tables of the class, and creates their triggers if these are missing. */
+  /** Returns the tables of the class, and outside of a migration creates their triggers if these are missing. */
   watch(): WatchedSchema {
     if (this.watched !== null) return this.watched;
     const schema = readWatchedSchema(this.sql);
-    const present = this.triggers([triggerPrefix]).map(({ text }) => text);
-    if (present.join() !== schema.triggers.join()) {
-      this.dropTriggers([triggerPrefix]);
-      for (const trigger of schema.triggers) this.sql.exec(trigger);
-    }
+    if (this.only === null) this.watchAll(schema);
     this.hasHadSearches ||= schema.searches.length > 0;
     this.watched = schema;
     return schema;
@@ -104,10 +112,10 @@ export class RowCapture {
 
   /** Call it when a transaction begins. Returns the function to call if the transaction is undone. */
   save(): () => void {
-    const { watched, open, recorder } = this;
+    const { watched, only, open, recorder } = this;
     const { length } = recorder;
     return () => {
-      Object.assign(this, { watched, open });
+      Object.assign(this, { watched, only, open });
       recorder.undoTo(length);
     };
   }
@@ -120,7 +128,7 @@ export class RowCapture {
   write<Result>(statement: Statement, change: Change, run: () => Result): readonly [Result, number] {
     const open = this.open ?? this.begin();
     if (open.bytes > maxChangeBytes && open.notes > maxChangedRows) throw new WroteTooMuch();
-    const schema = this.watch();
+    const schema = this.watchFor(statement);
     const listedTables = replacedUnseen(statement, schema);
     for (const table of listedTables) this.listKeys(table);
     this.lastWrite.restore(schema.hasVaryingCode || mayVary(statement.tokens));
@@ -218,16 +226,39 @@ export class RowCapture {
     const { sql } = this;
     try {
       for (const change of changes) {
-        const kinds = readStatements(change.statement).map(({ kind }) => kind);
-        if (kinds.includes("define")) this.unwatch();
-        else if (kinds.includes("write")) this.watch();
+        for (const statement of readStatements(change.statement)) {
+          if (statement.kind === "define") this.unwatch();
+          else if (statement.kind === "write") this.watchFor(statement);
+        }
         repeat([change], sql);
       }
     } finally {
       sql.exec("PRAGMA defer_foreign_keys = OFF");
       sql.exec("PRAGMA legacy_alter_table = OFF");
     }
+    this.watchAll(this.watch());
     for (const search of this.watch().searches) sql.exec(rebuilding(search));
+  }
+
+  private watchAll(schema: WatchedSchema): void {
+    const wanted = schema.tables.flatMap((table) => triggersOn(this.sql, table, schema));
+    const present = this.triggers([triggerPrefix]).map(({ text }) => text);
+    if (present.join() !== wanted.join()) {
+      this.dropTriggers([triggerPrefix]);
+      for (const trigger of wanted) this.sql.exec(trigger);
+    }
+    this.only = null;
+  }
+
+  /** Like `watch`, and creates the triggers that this statement needs. */
+  private watchFor(statement: Statement): WatchedSchema {
+    const schema = this.watch();
+    const { only, sql } = this;
+    if (only === null) return schema;
+    const missing = changedBy(statement, schema).filter((table) => !only.includes(table));
+    for (const trigger of missing.flatMap((table) => triggersOn(sql, table, schema))) sql.exec(trigger);
+    this.only = [...only, ...missing];
+    return schema;
   }
 
   private begin(): Open {
@@ -276,6 +307,7 @@ export class RowCapture {
   /** SQLite refuses to drop a column that a trigger names. A snapshot's triggers are there only in transactions that are undone. */
   private unwatch(): void {
     this.watched = null;
+    this.only = [];
     this.dropTriggers([triggerPrefix, ...cutPrefixes]);
   }
 

@@ -13,6 +13,7 @@ import {
 import { joined } from "../../sql/exact.ts";
 import { folded, tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
+import { BoundedMap } from "../../support/bounded-map.ts";
 import { modeTable } from "./fence.ts";
 import { mayVary, replaces } from "./statement.ts";
 
@@ -42,8 +43,6 @@ export interface WatchedSchema {
   readonly counting: readonly string[];
   /** The full-text indexes. */
   readonly searches: readonly string[];
-  /** The statements that create the library's triggers. */
-  readonly triggers: readonly string[];
 }
 
 /** The keys of the rows that have changed. Triggers add to it while it has a first row. */
@@ -51,18 +50,21 @@ export const notesTable = "raft_watch_notes";
 /** What has happened to a key. An update in place has a digit for each loose column instead: 1 if it has changed. */
 export const noted = { added: "+", removed: "-", inTheWay: "?" } as const;
 
+/** A migration reads all tables after each change of one. Their definitions determine them. */
+const knownTables = new BoundedMap<string, Omit<WatchedTable, "number">>(1000);
+
 export function readWatchedSchema(sql: Sql): WatchedSchema {
   const entries = readSchema(sql).filter(({ tbl_name: table }) => !isOwnName(table));
   const names = machineTables(sql).filter((name) => !isOwnName(name));
-  const tables = names.map((name, number) => readTable(sql, name, number));
+  const byTable = Map.groupBy(entries, ({ tbl_name: table }) => folded(table));
+  const tables = names.map((name, number) => {
+    const definitions = byTable.get(folded(name))?.map((entry) => entry.sql);
+    return { ...knownTables.ensure(JSON.stringify([name, definitions]), () => readTable(sql, name)), number };
+  });
   const searches = entries.filter(isVirtual);
   const hasForeignKeys = tables.some(({ parents }) => parents.length > 0);
   const hasTriggers = entries.some(({ type }) => type === "trigger");
   const hasIndirectDefaults = hasTriggers || entries.some((entry) => /\bSET\s+DEFAULT\b/i.test(entry.sql));
-  const triggers = [
-    ...tables.flatMap((table) => [...noting(table), ...guarding(table)]),
-    ...searches.flatMap((search) => indexing(sql, search, tables)),
-  ];
   return {
     entries,
     tables,
@@ -75,8 +77,18 @@ export function readWatchedSchema(sql: Sql): WatchedSchema {
       (hasIndirectDefaults && tables.some(({ varyingDefaults }) => varyingDefaults.length > 0)),
     counting: countingTables(entries),
     searches: searches.map(({ name }) => name),
-    triggers: triggers.map((trigger, at) => `CREATE TRIGGER ${triggerPrefix}${at} ${trigger}`),
   };
+}
+
+/** Returns the statements that create the library's triggers on a table. */
+export function triggersOn(sql: Sql, table: WatchedTable, { entries }: WatchedSchema): readonly string[] {
+  const searches = entries.filter((entry) => isVirtual(entry) && optionOf(entry, "content") === folded(table.name));
+  const triggers = [
+    ...noting(table),
+    ...guarding(table),
+    ...searches.flatMap((search) => indexing(sql, search, table)),
+  ];
+  return triggers.map((trigger, at) => `CREATE TRIGGER ${triggerPrefix}${table.number}_${at} ${trigger}`);
 }
 
 export function refersToItself({ name, parents }: WatchedTable): boolean {
@@ -107,13 +119,12 @@ export function refuseShadowNames(entries: readonly SchemaEntry[]): void {
   }
 }
 
-function readTable(sql: Sql, name: string, number: number): WatchedTable {
+function readTable(sql: Sql, name: string): Omit<WatchedTable, "number"> {
   const shape = readShape(sql, name);
   const select = "SELECT name, dflt_value AS text FROM pragma_table_xinfo(?) WHERE dflt_value IS NOT NULL";
   const defaults = sql.exec<{ name: string; text: string }>(select, name).toArray();
   return {
     ...shape,
-    number,
     looseColumns: shape.columns.filter((column) => !shape.uniqueColumns.has(column)),
     parents: parentsOf(shape.definition),
     varyingDefaults: defaults.filter(({ text }) => mayVary(tokensOf(text))).map((column) => column.name),
@@ -174,9 +185,7 @@ function guarding(table: WatchedTable): readonly string[] {
 }
 
 /** No trigger can watch a virtual table. So while `indexes` is 1, each node derives a full-text index from its content. */
-function indexing(sql: Sql, search: SchemaEntry, tables: readonly WatchedTable[]): readonly string[] {
-  const content = tables.find(({ name }) => folded(name) === optionOf(search, "content"));
-  if (content === undefined) return [];
+function indexing(sql: Sql, search: SchemaEntry, content: WatchedTable): readonly string[] {
   const found = sql.exec<{ name: string }>("SELECT name FROM pragma_table_info(?)", search.name).toArray();
   const columns = found.map(({ name }) => name);
   const indexed = [optionOf(search, "content_rowid") ?? "rowid", ...columns];

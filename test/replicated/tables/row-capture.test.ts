@@ -1,6 +1,6 @@
 /** Tests that all nodes get the rows that one plain SQLite would have. */
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { DefinedSnapshots } from "../../../src/node/snapshot/defined-snapshots.ts";
 import type { Sql } from "../../../src/state-machine.ts";
 import { Random } from "../../sim/random.ts";
@@ -570,4 +570,20 @@ test("a snapshot has the values of columns whose names a subquery changes or rep
 
 test("a table that no snapshot could copy is refused while it is still empty", () => {
   expect(failureOf("CREATE TABLE t (raft_absent)")).toContain("can't be copied to other nodes");
+});
+
+test("a step of a migration sets up only the tables to which it writes, however many there are", () => {
+  const triggersFor = (steps: number): number => {
+    const tables = Array.from({ length: 10 }, (_, at) => `CREATE TABLE t${at} (v)`);
+    const history = Array.from(
+      { length: steps },
+      (_, at) => `ALTER TABLE t1 ADD c${at}; INSERT INTO t0 VALUES (${at})`,
+    );
+    const node = new ClassNode(new Any([...tables, ...history]), { isEmpty: true });
+    const exec = vi.spyOn(node.sql, "exec");
+    const counted = node.apply(write("select", "SELECT count(*) AS count FROM t0"));
+    expect(counted).toEqual({ kind: "returned", value: [{ count: steps }] });
+    return exec.mock.calls.filter(([text]) => /^CREATE TRIGGER raft_watch.* ON "t9"/.test(text)).length;
+  };
+  expect(triggersFor(5)).toBe(triggersFor(1));
 });
