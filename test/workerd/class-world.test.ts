@@ -4,7 +4,7 @@ import { abortAllDurableObjects, reset, runInDurableObject } from "cloudflare:te
 import { env as bindings } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
 import { groupOf } from "../../src/replicated/object-names.ts";
-import { type Kept, LAB, lab } from "./lab.ts";
+import { type Kept, LAB, type Lab, lab } from "./lab.ts";
 
 const { GATE } = bindings as unknown as { readonly GATE: DurableObjectNamespace };
 
@@ -245,4 +245,21 @@ test("a table that has run out of rowids fails the call, and not the node", asyn
   await object.exec("INSERT INTO t VALUES (9223372036854775807)");
   await expect(object.exec("INSERT INTO t VALUES (NULL)")).rejects.toThrow("SQLITE_FULL");
   expect(await object.exec("INSERT INTO t VALUES (1) RETURNING id")).toEqual([[1]]);
+  const other = lab(
+    "rowids-at-once",
+    "CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO t VALUES (1)",
+  );
+  for (const statement of [
+    "INSERT INTO t VALUES (9223372036854775807), (NULL)",
+    "UPDATE t SET id = 9223372036854775807; INSERT INTO t VALUES (NULL)",
+  ]) {
+    await expect(other.exec(statement)).rejects.toThrow("SQLITE_FULL");
+  }
+});
+
+test("an effect reaches an object whose name was cut inside an emoji", async () => {
+  const call = (object: Lab): unknown => object["after"]({ object: "LAB", name: "cut\uD83D", call: "run", args: [-1] });
+  await lab("effect-name", "").run(({ object }) => call(object));
+  const waiting = ({ sql }: Kept): unknown => sql.exec("SELECT 1 FROM replicated_effects").toArray();
+  await expect.poll(() => lab("effect-name", "").read(waiting), { timeout: 10_000 }).toEqual([]);
 });

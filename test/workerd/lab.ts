@@ -6,6 +6,7 @@ import { Replicated } from "../../src/replicated/replicated.ts";
 
 /** What the class has kept from its constructor. */
 export interface Kept {
+  readonly object: Lab;
   readonly ctx: DurableObjectState;
   readonly storage: DurableObjectStorage;
   readonly sql: SqlStorage;
@@ -26,7 +27,7 @@ export class Lab extends Replicated {
   constructor(ctx: DurableObjectState, env: Kept["env"]) {
     super(ctx, env);
     const stub = (env["LAB"] as DurableObjectNamespace).getByName("other/n1");
-    this.#kept = { ctx, storage: ctx.storage, sql: ctx.storage.sql, env, stub };
+    this.#kept = { object: this, ctx, storage: ctx.storage, sql: ctx.storage.sql, env, stub };
   }
 
   protected override onCreate(): unknown {

@@ -56,7 +56,7 @@ export function readShape(sql: Sql, name: string): TableShape {
     .toArray();
   const parts = readUniqueParts(sql, name);
   const primary = parts.filter(({ origin }) => origin === "pk");
-  const hasRowid = !tokens.some(({ key, depth }) => key === "without" && depth === 0);
+  const hasRowid = !tokens.slice(3).some(({ key, depth }) => key === "without" && depth === 0);
   const alias = primary.length === 0 ? all.find(({ pk }) => pk > 0)?.name : undefined;
   const rowid = alias ?? rowidNames.find((free) => !all.some((column) => folded(column.name) === free));
   const key = hasRowid ? [rowid ?? ""] : [...new Set(primary.map((part) => part.name ?? ""))];

@@ -82,7 +82,8 @@ export class Effects implements Part, EffectQueue {
   /** Returns the id of the effect. */
   add(given: Effect, command: CommandContext): string {
     const { then: method = null, withinMs = defaultWithinMs, ...effect } = given;
-    const target = targetOf(effect, command.hosts);
+    // SQLite would return another text for a lone surrogate, by which nothing finds the effect.
+    const target = targetOf(effect, command.hosts).toWellFormed();
     if (!(withinMs >= 0 && withinMs <= maxWithinMs)) {
       throw new RangeError(`withinMs must be from 0 to ${maxWithinMs}.`);
     }

@@ -46,6 +46,8 @@ export class ClassSql implements Sql {
   private writtenBytes = 0;
   /** What the code has called on bindings. */
   readonly deferred: DeferredCall[] = [];
+  /** The last error that looks like a full disk, and is the mistake of the class. */
+  private lackOfRowids: unknown = null;
   private readonly statements = new Set<Statement>();
   private readonly cursors: Iterable<unknown>[] = [];
   private readonly pragmas: ClassPragmas;
@@ -82,7 +84,7 @@ export class ClassSql implements Sql {
       return cursors.at(-1) as SqlStorageCursor<Row>;
     } catch (error) {
       this.lastError = error;
-      if (isStorageFailure(error) && !(failureOf(error) === "SQLITE_FULL" && this.capture.isOutOfRowids)) {
+      if (isStorageFailure(error) && error !== this.lackOfRowids) {
         this.failure = new StorageFailure(String(error), { cause: error });
       }
       throw error;
@@ -192,11 +194,16 @@ export class ClassSql implements Sql {
       cursor.rowsWritten -= notes;
       return cursor;
     } catch (error) {
-      if (mayHaveFailedInAction(error, capture.watch())) {
-        this.spoiled ??= `RAISE(FAIL) can leave the action of a foreign key half done, so the call is undone. Use RAISE(ABORT). ${String(error)}`;
+      if (failureOf(error) === "SQLITE_FULL" && this.isOutOfRowids(change)) this.lackOfRowids = error;
+      if (mayHaveFailedInAction(error, statement, capture.watch())) {
+        this.spoiled ??= `FAIL can leave the action of a foreign key half done, so the call is undone. Use ABORT. ${String(error)}`;
       }
       throw error;
     }
+  }
+
+  private isOutOfRowids(change: Change): boolean {
+    return this.capture.isIntact && this.runner.undone(() => this.capture.isOutOfRowids(change));
   }
 
   /** `DROP TABLE` runs the actions of foreign keys, and nothing would note what they do. So its rows are deleted before. */

@@ -1,5 +1,6 @@
 /** Tells from its text what a statement may reach through views, triggers and foreign keys, erring on the side of more. */
 
+import type { SchemaEntry } from "../../node/snapshot/table-shape.ts";
 import { folded, type Token, tokensOf } from "../../sql/tokens.ts";
 import { replaces, type Statement } from "./statement.ts";
 import { childrenOf, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
@@ -19,16 +20,21 @@ export function withViews(tokens: readonly Token[], { entries }: WatchedSchema):
 }
 
 /**
- * Whether an error can be that of `RAISE(FAIL)` within the action of a foreign key. SQLite then keeps the change of the parent
+ * Whether an error can be a `FAIL` within the action of a foreign key. SQLite then keeps the change of the parent
  * row, and runs no trigger that would note it.
  */
-export function mayHaveFailedInAction(error: unknown, { entries, tables }: WatchedSchema): boolean {
+export function mayHaveFailedInAction(error: unknown, statement: Statement, schema: WatchedSchema): boolean {
+  const { entries, tables } = schema;
   const acting = tables.filter(({ definition }) =>
     tokensOf(definition).some(({ key }) => key === "cascade" || key === "set"),
   );
   const triggers = entries.filter(({ type }) => type === "trigger");
   if (!triggers.some((trigger) => acting.some(({ name }) => folded(name) === folded(trigger.tbl_name)))) return false;
   const message = folded(String(error));
+  const resolvesWithFail = ({ sql }: SchemaEntry): boolean =>
+    tokensOf(sql).some(({ key }, at, all) => key === "fail" && ["or", "conflict"].includes(all[at - 1]?.key ?? ""));
+  const mayBeConflict = message.includes("constraint failed") && actingParents(statement, schema).length > 0;
+  if (mayBeConflict && entries.some(resolvesWithFail)) return true;
   // The rows that the action has not reached lack their parent, and SQLite reports that in place of the trigger's message.
   const hidesCause = message.includes("foreign key constraint failed");
   return triggers.some(({ sql }) =>

@@ -56,6 +56,7 @@ const manyNotes = 10_000;
 /** Up to so many, JavaScript groups them faster than SQLite sets up its temporary tables. */
 const fewNotes = 100;
 const maxRowid = String(2n ** 63n - 1n);
+const lastRowidMark = "raft_has_the_last_rowid";
 
 /**
  * Triggers note the key of each changed row in a table, so that whatever SQLite undoes loses its notes, too. At the end the rows
@@ -104,10 +105,34 @@ export class RowCapture {
     return `${this.recorder.length} ${this.open?.notes ?? 1}`;
   }
 
-  /** Whether a table has handed out the last rowid, which SQLite reports as a full disk, and the transaction has survived that. */
-  get isOutOfRowids(): boolean {
-    if (this.open === null || this.sql.exec(`SELECT 1 FROM ${notesTable} LIMIT 1`).toArray().length === 0) return false;
-    return [...readSequences(this.sql, this.watch().counting).values()].includes(maxRowid);
+  /** Whether the transaction has survived the failure of a write. */
+  get isIntact(): boolean {
+    return this.open !== null && this.sql.exec(`SELECT 1 FROM ${notesTable} LIMIT 1`).toArray().length > 0;
+  }
+
+  /**
+   * Whether a change has failed because a table has had the last rowid, which SQLite reports as a full disk. Call it in a
+   * transaction that is undone.
+   */
+  isOutOfRowids(change: Change): boolean {
+    const { counting, tables } = this.watch();
+    if ([...readSequences(this.sql, counting).values()].includes(maxRowid)) return true;
+    const counted = tables.filter(({ name }) => counting.includes(name));
+    if (counted.length === 0) return false;
+    try {
+      for (const { name, number, key } of counted) {
+        const hasLast = `SELECT 1 FROM ${quoted(name)} WHERE ${listed(key)} = ${maxRowid}`;
+        if (this.sql.exec(hasLast).toArray().length > 0) return true;
+        // The failed statement can have stored that row itself.
+        this.sql
+          .exec(`CREATE TRIGGER raft_watch_last_${number} BEFORE INSERT ON ${quoted(name)} WHEN EXISTS (${hasLast})
+          BEGIN SELECT RAISE(ABORT, '${lastRowidMark}'); END`);
+      }
+      repeat([change], this.sql);
+      return false;
+    } catch (error) {
+      return String(error).includes(lastRowidMark);
+    }
   }
 
   /** Call it when a transaction begins. Returns the function to call if the transaction is undone. */

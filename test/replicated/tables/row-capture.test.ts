@@ -520,11 +520,15 @@ test("a write behind any space that SQLite knows, and a change of the sign of ze
   expect(other.sql.exec("SELECT v FROM t").toArray()).toEqual([{ v: -0 }]);
 });
 
-test("a call fails as a whole if it catches a RAISE(FAIL) within the action of a foreign key", () => {
+test.each([
+  "BEFORE DELETE ON c BEGIN SELECT RAISE(FAIL, 'kept'); END",
+  "AFTER DELETE ON c BEGIN INSERT OR FAIL INTO c (rowid) VALUES (7), (7); END",
+  "AFTER DELETE ON c BEGIN INSERT INTO gone VALUES (NULL); END; CREATE TABLE gone (v NOT NULL ON CONFLICT FAIL)",
+])("a call fails as a whole if it catches a FAIL within the action of a foreign key: %s", (trigger) => {
   const node = new ClassNode(
     new Any([
       "CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE c (p REFERENCES p ON DELETE CASCADE)",
-      "CREATE TRIGGER x BEFORE DELETE ON c BEGIN SELECT RAISE(FAIL, 'kept'); END",
+      `CREATE TRIGGER x ${trigger}`,
       "INSERT INTO p VALUES (1); INSERT INTO c VALUES (1)",
     ]),
   );
@@ -586,4 +590,11 @@ test("a step of a migration sets up only the tables to which it writes, however 
     return exec.mock.calls.filter(([text]) => /^CREATE TRIGGER raft_watch.* ON "t9"/.test(text)).length;
   };
   expect(triggersFor(5)).toBe(triggersFor(1));
+});
+
+test("a table that is named without keeps its rowids, and its rows whose key is null", () => {
+  const statements = ["CREATE TABLE without (k TEXT PRIMARY KEY)", "INSERT INTO without VALUES ('z'), (NULL), ('a')"];
+  const plain = new NodeSql();
+  for (const statement of statements) plain.exec(statement);
+  expect(exactRows(new ClassNode(new Any(statements)).sql)).toEqual(exactRows(plain));
 });
