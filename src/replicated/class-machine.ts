@@ -82,6 +82,12 @@ export class ClassMachine implements StateMachine {
   /** The last entry of the log that this instance has applied. */
   private appliedIndex = 0;
   private awaited: Awaited | null = null;
+  /**
+   * The last timer or report that this node has prepared, until anything changes the tables. Its method can take longer than an
+   * election, and no caller gives up on it. Each leader in turn would run it, and lose its entry.
+   */
+  private unapplied: { readonly command: Uint8Array; readonly rules: number; readonly prepared: Prepared } | null =
+    null;
   /** When a part has something to do. Null if their tables have changed since. Most calls leave them alone. */
   private partsDueMs: number | null = null;
   /** The columns of all tables, for digests. Null if the definitions may have changed since. */
@@ -153,7 +159,9 @@ export class ClassMachine implements StateMachine {
   prepare(commands: readonly Uint8Array[], next: NextEntry): readonly (readonly Uint8Array[])[] {
     if (this.awaited?.outcome === null) return [];
     this.capture.watch();
-    const prepared = this.takeAwaited(commands, next) ?? this.prepareNow(commands, next);
+    const prepared =
+      this.takeAwaited(commands, next) ?? this.preparedBefore(commands, next) ?? this.prepareNow(commands, next);
+    this.keep(commands, next, prepared);
     let index = next.index - 1;
     this.proposed.clear();
     for (const one of prepared) {
@@ -166,6 +174,7 @@ export class ClassMachine implements StateMachine {
   apply(commands: readonly CommittedCommand[]): Uint8Array[] {
     const results = commands.map((committed) => {
       this.appliedIndex = committed.index;
+      this.unapplied = null;
       const own = this.proposed.get(committed.index);
       // Another leader can have replaced the entry.
       if (own !== undefined && equalBytes(own.entries.at(-1) ?? nothing, committed.command)) {
@@ -238,6 +247,7 @@ export class ClassMachine implements StateMachine {
   }
 
   recovered(): void {
+    this.unapplied = null;
     this.parts.messages.recovered();
   }
 
@@ -293,6 +303,16 @@ export class ClassMachine implements StateMachine {
     }
   }
 
+  private keep([command]: readonly Uint8Array[], { rules }: NextEntry, [prepared]: readonly Prepared[]): void {
+    if (command === undefined || prepared === undefined || decodeCommand(command)?.kind === "call") return;
+    this.unapplied = { command, rules, prepared };
+  }
+
+  private preparedBefore([command = nothing]: readonly Uint8Array[], { rules }: NextEntry): readonly Prepared[] | null {
+    const { unapplied } = this;
+    return unapplied?.rules === rules && equalBytes(unapplied.command, command) ? [unapplied.prepared] : null;
+  }
+
   private prepareNow(commands: readonly Uint8Array[], next: NextEntry): readonly Prepared[] {
     const { runs } = this.methods.counts;
     let first: readonly Prepared[] | null = null;
@@ -303,8 +323,15 @@ export class ClassMachine implements StateMachine {
       if (!(error instanceof MustAwait)) throw error;
     }
     const awaited: Awaited = { commands, next, outcome: null };
+    const { appliedIndex } = this;
     this.awaited = awaited;
-    void this.prepareLater(awaited, first).then(next.postpone?.());
+    const resume = next.postpone?.();
+    void this.prepareLater(awaited, first).then(() => {
+      // This node may lead no more by its next turn.
+      const outcome = this.appliedIndex === appliedIndex ? awaited.outcome : null;
+      if (outcome !== null && "prepared" in outcome) this.keep(commands, next, outcome.prepared);
+      resume?.();
+    });
     return [];
   }
 

@@ -1,6 +1,6 @@
 /** Tests methods that run at a later time. */
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { ClassNode, TestClass, write } from "./class-node.ts";
 
 /** Writes down what runs, and when. */
@@ -137,4 +137,25 @@ test("schedules wait while the migration fails, and run with mended code", () =>
   const mended = new ClassNode(new Diary(), { sql, version: 2 });
   for (const timeMs of [12, 13]) ring(mended, timeMs);
   expect(notesOf(mended)).toEqual(["waited"]);
+});
+
+test("a leader that has lost its place over a slow method does not run it again, unless the tables have changed", () => {
+  const node = new ClassNode(new Diary());
+  const runs = vi.spyOn(Diary.prototype, "note");
+  const ringAndLose = (timeMs: number): void => {
+    const { machine } = node;
+    machine.prepare([machine.timerCommand()], { index: node.index + 1, timeMs, most: 8, rules: machine.rules });
+    // The first entries of later leaders.
+    node.index += 2;
+  };
+  node.apply(write("later", 10, "slow"));
+  ringAndLose(10);
+  ring(node, 20);
+  expect([runs.mock.calls.length, notesOf(node)]).toEqual([1, ["slow"]]);
+  node.apply(write("later", 10, "again"));
+  ringAndLose(30);
+  node.apply(write("note", "between"));
+  ring(node, 40);
+  expect(notesOf(node)).toEqual(["slow", "between", "again"]);
+  runs.mockRestore();
 });
