@@ -248,16 +248,18 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   /** The platform's events belong to the node, whatever methods the class has. */
   #takeEvents(own: DurableObjectState): void {
     for (const name of ["alarm", ...(Object.keys(taken) as (keyof typeof taken)[])] as const) {
-      if (!this.#defines(name)) continue;
-      Object.defineProperty(this, name, {
-        value: Reflect.get(Replicated.prototype, name),
-        configurable: true,
-        writable: true,
+      const mistake = (): Error =>
+        new TypeError(
+          name === "alarm"
+            ? `Define alarm() as a method of ${this.constructor.name}. A field would take the alarm of the node.`
+            : `Leave out ${name}() in ${this.constructor.name}, because the node needs it. Use ${taken[name]}.`,
+        );
+      if (name !== "alarm" && this.#defines(name)) this.#mistake ??= mistake();
+      keepHandler(this, name, () => {
+        this.#mistake ??= mistake();
+        // No call would reach the node.
+        if (name === "fetch") void own.blockConcurrencyWhile(() => Promise.reject(mistake())).catch(() => undefined);
       });
-      if (name === "alarm") continue;
-      this.#mistake ??= new TypeError(
-        `Leave out ${name}() in ${this.constructor.name}, because the node needs it. Use ${taken[name]}.`,
-      );
     }
     const blockInCall = inTurns();
     const block = <Result>(callback: () => Promise<Result>): Promise<Result | undefined> => {
@@ -422,6 +424,23 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
 const localName = /^(?:CREATE TABLE IF NOT EXISTS|INSERT OR REPLACE INTO) __miniflare_do_name [^;]*$/;
 
 const hooks: readonly string[] = ["constructor", "onCreate", "onMigrate", "onRequest", "alarm", ...Object.keys(taken)];
+
+/**
+ * Gives the object the node's handler of an event. Calls `replaced` after the constructor if a field has taken its place. One that
+ * wraps the handler has read it before.
+ */
+function keepHandler(object: Replicated, name: string, replaced: () => void): void {
+  let isRead = false;
+  const get = (): unknown => {
+    isRead = true;
+    return Reflect.get(Replicated.prototype, name);
+  };
+  const set = (value: unknown): void => void Object.defineProperty(object, name, { value, writable: true });
+  Object.defineProperty(object, name, { get, set, configurable: true });
+  void Promise.resolve().then(() => {
+    if (!isRead && Object.getOwnPropertyDescriptor(object, name)?.writable !== undefined) replaced();
+  });
+}
 
 /** Whether a subclass has defined this method, and not one of the object's own classes. */
 function isCallable(object: Replicated, name: string): boolean {

@@ -263,3 +263,8 @@ test("an effect reaches an object whose name was cut inside an emoji", async () 
   const waiting = ({ sql }: Kept): unknown => sql.exec("SELECT 1 FROM replicated_effects").toArray();
   await expect.poll(() => lab("effect-name", "").read(waiting), { timeout: 10_000 }).toEqual([]);
 });
+
+test("a field that would take the alarm of the node is refused, and one that wraps its handler is not", async () => {
+  await expect(lab("alarm-field", "").exec("SELECT 1")).rejects.toThrow("Define alarm() as a method");
+  expect(await lab("alarm-bound", "").exec("SELECT 1")).toEqual([[1]]);
+});

@@ -28,6 +28,8 @@ export class Lab extends Replicated {
     super(ctx, env);
     const stub = (env["LAB"] as DurableObjectNamespace).getByName("other/n1");
     this.#kept = { object: this, ctx, storage: ctx.storage, sql: ctx.storage.sql, env, stub };
+    if (ctx.id.name?.startsWith("alarm-field/") === true) this.alarm = () => Promise.resolve();
+    if (ctx.id.name?.startsWith("alarm-bound/") === true) this.alarm = this.alarm.bind(this);
   }
 
   protected override onCreate(): unknown {
