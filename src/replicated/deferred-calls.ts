@@ -1,5 +1,7 @@
 /** Holds back what a method calls on the Worker's bindings until its call has taken effect. */
 
+import { hideFromLateCode, presentState, refuseLateCode } from "./late-code.ts";
+
 /** Makes one call of a binding. Its errors reach the promise that the method got, or nothing. */
 export type DeferredCall = () => void;
 
@@ -25,29 +27,48 @@ export function deferCalls(list: DeferredCall[], env: object, holder: object): (
 
 /** The same without a list. Stand-ins pass on their calls at once while no method runs. */
 export function replaceBindings(env: object, holder: object): () => void {
-  const bindings = new Set(Object.values(env).filter(isBinding));
-  const undo = [env, holder].flatMap((owner) =>
-    Object.entries(owner).flatMap(([name, value]: [string, unknown]) => {
-      if (!bindings.has(value) && !isStub(value)) return [];
-      const replacement = standIn(() => value, value);
-      Reflect.set(owner, name, replacement);
-      return () => Reflect.get(owner, name) === replacement && Reflect.set(owner, name, value);
-    }),
-  );
+  const undo = bindingsIn(env, holder).map(({ owner, name, value }) => {
+    const replacement = standIn(() => value, value);
+    Reflect.set(owner, name, replacement);
+    return () => Reflect.get(owner, name) === replacement && Reflect.set(owner, name, value);
+  });
   return () => {
     for (const restore of undo) restore();
   };
 }
 
+/** Call it after a run that has failed, whose code may go on. That code then reaches neither these bindings nor `fetch`. */
+export function shutOutLateCode(env: object, holder: object): void {
+  for (const { owner, name } of bindingsIn(env, holder)) {
+    hideFromLateCode(owner, name, (value) => (isBinding(value) ? standIn(() => value, value) : value));
+  }
+  hideFromLateCode(globalThis, "fetch", () => refuseLateCode);
+}
+
 /** Calls `work` at once, or during a method when that has taken effect. */
 export function afterCall<Result>(work: () => Promise<Result>): Promise<Result> {
-  const list = current;
+  const list = presentList();
   return list === null ? work() : new Promise((resolve) => void list.push(() => resolve(work())));
 }
 
 /** Returns the binding itself for a stand-in. */
 export function real<Value>(value: Value): Value {
   return (standIns.get(value as object)?.() ?? value) as Value;
+}
+
+/** Throws an error for code whose call has failed. A library that began its loop in such a call can serve later ones. */
+function presentList(): DeferredCall[] | null {
+  const state = presentState();
+  return state === "abandoned" || (state === "failed" && current === null) ? refuseLateCode() : current;
+}
+
+function bindingsIn(env: object, holder: object): readonly { owner: object; name: string; value: unknown }[] {
+  const bindings = new Set(Object.values(env).filter(isBinding));
+  return [env, holder].flatMap((owner) =>
+    Object.entries(owner).flatMap(([name, value]: [string, unknown]) =>
+      bindings.has(value) || isStub(value) ? { owner, name, value } : [],
+    ),
+  );
 }
 
 /** Variables are strings or JSON. */
@@ -81,13 +102,14 @@ function standIn(valueOf: () => unknown, known?: unknown): unknown {
           return Reflect.apply(member() as () => unknown, valueOf(), given);
         };
         return (...args: readonly unknown[]) => {
-          if (current === null || (known !== undefined && pure.has(name))) {
+          const list = presentList();
+          if (list === null || (known !== undefined && pure.has(name))) {
             const made = call(args);
             // A class can keep a stub, and call it in a method.
             return isStub(made) ? standIn(() => made, made) : made;
           }
           let result: unknown;
-          current.push(() => void (result = call(args)));
+          list.push(() => void (result = call(args)));
           return standIn(() => result);
         };
       },

@@ -5,6 +5,7 @@ import { type CallResult, decodeResult, encodeResult } from "./call-codec.ts";
 import { isHalfRestored } from "./marks.ts";
 import { ClassSql } from "./tables/class-sql.ts";
 import type { DeferredCall } from "./deferred-calls.ts";
+import { type MethodRun, runAs } from "./late-code.ts";
 import { countOrphans, refuseNewOrphans } from "./tables/orphans.ts";
 import type { Clock, CommandContext } from "./parts.ts";
 import { maxChangeBytes, type Recorder, WroteTooMuch } from "./tables/recorder.ts";
@@ -13,7 +14,7 @@ import { type Code, type Parts, type ReplicatedClass, type Scope, StorageFailure
 import type { RowCapture } from "./tables/row-capture.ts";
 import { enterSameWorld, type Moment } from "./same-world.ts";
 import type { Statement } from "./tables/statement.ts";
-import { attempt, MustAwait, type Runner, type Steps, undone } from "./steps.ts";
+import { attempt, MustAwait, type Runner, type Steps, undone, WaitsForOutside } from "./steps.ts";
 import { halfRestored, importMethod, importPages, type TablePage } from "./transfer/table-import.ts";
 import { decodeValue, encodeValue } from "./values.ts";
 import { thrownText } from "./thrown-text.ts";
@@ -209,7 +210,10 @@ export class Methods {
     let [promises, uses, hasReturned] = [0, 0, false];
     const progress = (): number => uses;
     if (changes !== "nothing") this.counts.runs += 1;
+    const run: MethodRun = { state: "valid" };
+    let ending: MethodRun["state"] = "failed";
     const leaveScope = object.enter({
+      run,
       sql,
       parts,
       changes,
@@ -227,7 +231,7 @@ export class Methods {
     try {
       let value: unknown;
       try {
-        value = code.run(...args);
+        value = runAs(run, () => code.run(...args));
       } finally {
         hasReturned = true;
         // What the code has started and does not await belongs to its call.
@@ -246,10 +250,16 @@ export class Methods {
         value = yield { promise, progress };
       }
       sql.finish();
+      ending = "valid";
       return value;
+    } catch (error) {
+      if (error instanceof WaitsForOutside) ending = "abandoned";
+      throw error;
     } finally {
-      leaveScope();
+      // Other code has ended.
+      if (runner.canAwait || this.awaiting.has(method)) run.state = ending;
       leaveWorld();
+      leaveScope();
       // Whatever the method has made of it, the other nodes have another result.
       // oxlint-disable-next-line eslint/no-unsafe-finally
       if (sql.failure !== null) throw sql.failure;

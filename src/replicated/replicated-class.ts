@@ -4,6 +4,7 @@ import type { Sql } from "../state-machine.ts";
 import type { Circumstances } from "./call-codec.ts";
 import type { DeferredCall } from "./deferred-calls.ts";
 import type { EffectQueue, Effects } from "./effects/effects.ts";
+import type { MethodRun } from "./late-code.ts";
 import type { LiveHost } from "./sockets/live.ts";
 import type { Messages } from "./sockets/messages.ts";
 import type { Clock, CommandContext } from "./parts.ts";
@@ -32,6 +33,7 @@ export interface Scope {
   readonly begin: () => () => void;
   /** Receives the calls of bindings. */
   readonly deferred: DeferredCall[];
+  readonly run: Readonly<MethodRun>;
 }
 
 /** A method of the class. */

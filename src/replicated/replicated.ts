@@ -9,13 +9,14 @@ import { ClassMachine } from "./class-machine.ts";
 import { ClassObject } from "./class-object.ts";
 import { classStorage } from "./class-storage.ts";
 import { ConstructorSetup } from "./constructor-setup.ts";
-import { deferCalls, real, replaceBindings } from "./deferred-calls.ts";
+import { deferCalls, real, replaceBindings, shutOutLateCode } from "./deferred-calls.ts";
 import { checksMethods, circumstances, nodeEnvironment } from "./deployment.ts";
 import type { Effect } from "./effects/effect.ts";
 import { effectHost } from "./effects/effect-host.ts";
 import { EffectRunner } from "./effects/effect-runner.ts";
 import { forwardedHeader } from "./forward.ts";
 import { guardContext } from "./guarded-context.ts";
+import { presentState } from "./late-code.ts";
 import { liveClients } from "./sockets/live-host.ts";
 import type { CommandContext } from "./parts.ts";
 import type { Connection } from "./sockets/presence.ts";
@@ -303,6 +304,8 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
 
   /** Returns the scope of the present call. Without one the caller throws, and nothing may be there to catch that. */
   #reach(): Scope | null {
+    // Another call can have woken it.
+    if (presentState() === "abandoned") return null;
     this.#setup.isUnfinished ||= this.#isStarting && this.#access === null;
     if (this.#access !== null) this.#access.used();
     else if (this.#strays.watchers > 0) this.#strays.count += 1;
@@ -405,6 +408,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
         return () => {
           stopDeferring();
           this.#access = null;
+          if (scope.run.state !== "valid") shutOutLateCode(this.env as object, this);
         };
       },
       hasGoneOn: () => this.#hasGoneOn(),

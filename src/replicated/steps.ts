@@ -22,6 +22,8 @@ export class MustAwait extends Error {
   override readonly name = "MustAwait";
 }
 
+export class WaitsForOutside extends TypeError {}
+
 /** A library that is asynchronous in form takes some dozens of microtasks from one statement to the next. */
 const maxIdleMicrotasks = 100_000;
 /** Code that nothing awaits counts as ended after so many. Each call that can have such code pays for them. */
@@ -189,7 +191,9 @@ async function settled(promise: PromiseLike<unknown>, progress: () => number): P
     await Promise.resolve();
     if (progress() !== seen) [idle, seen] = [0, progress()];
     if (idle < maxIdleMicrotasks) continue;
-    throw new TypeError("A replicated method can only await its own storage. Call other services with this.after().");
+    throw new WaitsForOutside(
+      "A replicated method can only await its own storage. Call other services with this.after().",
+    );
   }
   return await promise;
 }

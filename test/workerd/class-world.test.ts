@@ -103,6 +103,46 @@ test("a method that waits for the outside is refused, and nothing has left", asy
   ]);
 });
 
+test("code that goes on after its call has failed reaches neither the outside nor the call that wakes it", async () => {
+  const [object, other] = [lab("late", "CREATE TABLE t (a)"), lab("after-late", "CREATE TABLE t (a)")];
+  const ways: ((kept: Kept) => unknown)[] = [
+    () => fetch("data:,"),
+    () => other.exec("INSERT INTO t VALUES (1)"),
+    ({ stub }) => stub.fetch("http://node/"),
+    ({ env }) => (env["LAB"] as typeof LAB).getByName("other/n1"),
+  ];
+  const outcomes: string[] = [];
+  const goOn = async (kept: Kept, outside: Promise<unknown>): Promise<void> => {
+    await outside;
+    for (const way of ways) {
+      try {
+        void way(kept);
+        outcomes.push("has left");
+      } catch (error) {
+        outcomes.push(String(error));
+      }
+    }
+  };
+  const read = (): Promise<string> => new Response("outside").text();
+  await expect(object.wait((kept) => goOn(kept, read()))).rejects.toThrow("can only await");
+  const fail = (kept: Kept): never => {
+    void goOn(kept, read());
+    throw new Error("no");
+  };
+  await expect(object.wait(fail)).rejects.toThrow("no");
+  // The check of methods runs each of the two calls three times.
+  await expect.poll(() => outcomes.length, { timeout: 10_000 }).toBe(6 * ways.length);
+  expect(outcomes.filter((outcome) => !outcome.includes("has failed"))).toEqual([]);
+  let wake = (): void => undefined;
+  const asleep = async ({ sql }: Kept): Promise<void> => {
+    await new Promise<void>((resolve) => void (wake = resolve));
+    sql.exec("INSERT INTO t VALUES (1)");
+  };
+  await expect(object.wait(asleep)).rejects.toThrow("can only await");
+  await object.wait(() => wake());
+  expect([await object.exec("SELECT * FROM t"), await other.exec("SELECT * FROM t")]).toEqual([[], []]);
+});
+
 test("writes that a method starts and does not await belong to its call", async () => {
   const object = lab("floating", "CREATE TABLE t (a)");
   const count = async ({ storage }: Kept): Promise<void> => {

@@ -1,0 +1,49 @@
+/** Recognizes code of a method that goes on after its call has failed. JavaScript can't stop it. */
+
+/** One run of a method. */
+export interface MethodRun {
+  /** `abandoned`: it has failed because it waited for the outside. */
+  state: "valid" | "failed" | "abandoned";
+}
+
+interface AsyncStorage {
+  run<Result>(value: MethodRun, work: () => Result): Result;
+  getStore(): MethodRun | undefined;
+}
+
+interface NodeGlobals {
+  readonly process?: { getBuiltinModule?(name: string): { AsyncLocalStorage: new () => AsyncStorage } | undefined };
+}
+
+/** An import would keep a Worker with `no_nodejs_compat` from starting. */
+const hooks = (globalThis as NodeGlobals).process?.getBuiltinModule?.("node:async_hooks");
+const runs = hooks === undefined ? undefined : new hooks.AsyncLocalStorage();
+
+/** All code that follows from `work` belongs to this run. */
+export function runAs<Result>(run: MethodRun, work: () => Result): Result {
+  return runs === undefined ? work() : runs.run(run, work);
+}
+
+/** The state of the run to which the present code belongs. */
+export function presentState(): MethodRun["state"] {
+  return runs?.getStore()?.state ?? "valid";
+}
+
+export function refuseLateCode(): never {
+  throw new Error("The call of this replicated method has failed, so its code can't reach the outside any more.");
+}
+
+/** Lets the code of failed runs find another value in a property. All other code finds what it did before. */
+export function hideFromLateCode(owner: object, name: string, instead: (value: unknown) => unknown): void {
+  const own = Object.getOwnPropertyDescriptor(owner, name);
+  if (runs === undefined || (own !== undefined && !("value" in own))) return;
+  let value: unknown = Reflect.get(owner, name);
+  Reflect.defineProperty(owner, name, {
+    get: () => (presentState() === "valid" ? value : instead(value)),
+    set: (next: unknown) => {
+      value = next;
+    },
+    configurable: true,
+    enumerable: own?.enumerable ?? false,
+  });
+}
