@@ -33,10 +33,11 @@ function nodeWithRows(version: number): ClassNode {
   return node;
 }
 
-function transfer(from: ClassNode, to: ClassNode): void {
+function transfer(from: ClassNode, to: ClassNode, open: "openCut" | "openBareCut" = "openCut"): void {
   const snapshot = { index: 7, term: 2, timeMs: 1000, configuration: simpleConfiguration(["n1", "n2"]) };
   const [sender, receiver] = [new DefinedSnapshots(from.sql), new DefinedSnapshots(to.sql)];
-  sender.openCut("cut", "n2", snapshot, from.machine.tables);
+  if (open === "openBareCut") from.sql.exec("PRAGMA query_only = ON");
+  sender[open]("cut", "n2", snapshot, from.machine.tables);
   receiver.beginStaging("cut", snapshot);
   for (let isOver = false; !isOver;) {
     const page = sender.readCut(100);
@@ -46,6 +47,7 @@ function transfer(from: ClassNode, to: ClassNode): void {
     isOver = page.done;
   }
   receiver.installStaging();
+  from.sql.exec("PRAGMA query_only = OFF");
   sender.closeCut();
 }
 
@@ -70,15 +72,18 @@ function schemaOf({ sql }: ClassNode): unknown {
     .toArray();
 }
 
-test("a node that has missed migrations gets the tables of the others", () => {
-  const one = nodeWithRows(3);
-  const late = nodeWithRows(1);
-  deployed(late, 3);
-  transfer(one, late);
-  deployed(late, 3);
-  expect(late.state).toEqual(one.state);
-  expect(schemaOf(late)).toEqual(schemaOf(one));
-});
+test.each(["openCut", "openBareCut"] as const)(
+  "a node that has missed migrations gets the tables of the others: %s",
+  (open) => {
+    const one = nodeWithRows(3);
+    const late = nodeWithRows(1);
+    deployed(late, 3);
+    transfer(one, late, open);
+    deployed(late, 3);
+    expect(late.state).toEqual(one.state);
+    expect(schemaOf(late)).toEqual(schemaOf(one));
+  },
+);
 
 test.each([2, 3])(
   "a new node with the code of version %i gets the old tables, and migrates with the others",

@@ -10,7 +10,7 @@ import {
   readDefinitions,
   withoutForeignKeyChecks,
 } from "./definitions.ts";
-import { decodePage, type RowBlock } from "./page-codec.ts";
+import { decodePage, encodePage, type RowBlock } from "./page-codec.ts";
 import {
   ForeignPageError,
   type OutgoingSnapshot,
@@ -24,6 +24,8 @@ import { hasForeignKeys, stagedPrefix, TableStaging } from "./table-staging.ts";
 
 /** The first table of each snapshot. */
 const definitionsTable = "snapshot_definitions";
+/** That table and its cut take four pages of the database. */
+const emptyDefinitionsBytes = 4 * 4096;
 
 export class DefinedSnapshots implements SnapshotStore {
   private readonly sql: Sql;
@@ -31,6 +33,8 @@ export class DefinedSnapshots implements SnapshotStore {
   private readonly rows: SqlSnapshots;
   private readonly stagings: TableStaging;
   private readonly transaction: (work: () => void) => void;
+  /** The definitions of a bare cut, which has no table for them. They begin its first page. */
+  private bareDefinitions: RowBlock | null = null;
 
   /** @param transaction runs work in a transaction, in which alone SQLite defers the checks of foreign keys */
   constructor(sql: Sql, transaction = (work: () => void): void => work()) {
@@ -51,18 +55,28 @@ export class DefinedSnapshots implements SnapshotStore {
       `CREATE TABLE ${definitionsTable} (name TEXT PRIMARY KEY, definition TEXT NOT NULL, indexes TEXT NOT NULL)
         WITHOUT ROWID`,
     );
-    for (const { table, definition, indexes } of readDefinitions(sql, tables)) {
-      sql.exec(`INSERT INTO ${definitionsTable} VALUES (?, ?, ?)`, table, definition, JSON.stringify(indexes));
-    }
+    for (const row of this.definitionRows(tables)) sql.exec(`INSERT INTO ${definitionsTable} VALUES (?, ?, ?)`, ...row);
     this.rows.openCut(id, peer, snapshot, [definitionsTable, ...tables]);
   }
 
+  openBareCut(id: string, peer: string, snapshot: Snapshot, tables: readonly string[]): void {
+    this.closeCut();
+    this.rows.openBareCut(id, peer, snapshot, tables);
+    const columns = ["name", "definition", "indexes"];
+    this.bareDefinitions = { table: definitionsTable, columns, rows: this.definitionRows(tables) };
+  }
+
   cutBytes(tables: readonly string[]): number {
-    return this.rows.cutBytes(tables);
+    // Pages of the database may be half empty.
+    return this.rows.cutBytes(tables) + emptyDefinitionsBytes + 2 * this.definitionRows(tables).join().length;
   }
 
   readCut(maxBytes: number): Page {
-    return this.rows.readCut(maxBytes);
+    const definitions = this.bareDefinitions;
+    if (definitions === null || this.cut()?.sequence !== 0) return this.rows.readCut(maxBytes);
+    const size = encodePage([definitions], 0).length;
+    const { bytes, done } = this.rows.readCut(Math.max(1, maxBytes - size));
+    return { bytes: encodePage([definitions, ...decodePage(bytes)], size + bytes.length), done };
   }
 
   advanceCut(checksum: number): void {
@@ -70,6 +84,7 @@ export class DefinedSnapshots implements SnapshotStore {
   }
 
   closeCut(): void {
+    this.bareDefinitions = null;
     this.rows.closeCut();
     this.sql.exec(`DROP TABLE IF EXISTS ${definitionsTable}`);
   }
@@ -126,6 +141,11 @@ export class DefinedSnapshots implements SnapshotStore {
     // A page that has failed can have left tables that are not listed.
     dropAll(this.sql, [stagedPrefix]);
     this.sql.exec("DELETE FROM raft_staging");
+  }
+
+  private definitionRows(tables: readonly string[]): readonly (readonly string[])[] {
+    const all = readDefinitions(this.sql, tables);
+    return all.map(({ table, definition, indexes }) => [table, definition, JSON.stringify(indexes)]);
   }
 
   /** The tables that are being filled. */
