@@ -129,7 +129,7 @@ function streamOf(events: EventBatches, end: AbortController, keepAliveMs: numbe
       const step = await events.next().catch(failure);
       if (end.signal.aborted) return;
       if (step.done !== true) {
-        controller.enqueue(encodeEvents(step.value));
+        controller.enqueue(step.value.length === 0 ? comment : encoder.encode(step.value.map(textOf).join("")));
         return;
       }
       controller.close();
@@ -143,10 +143,6 @@ function streamOf(events: EventBatches, end: AbortController, keepAliveMs: numbe
 function failure(error: unknown): { readonly done: false; readonly value: readonly ServerSentEvent[] } {
   const data = errorJson(error instanceof ApiError ? error : internalError(error, "GET"));
   return { done: false, value: [{ event: failed, data }] };
-}
-
-function encodeEvents(events: readonly ServerSentEvent[]): Uint8Array {
-  return events.length === 0 ? comment : encoder.encode(events.map(textOf).join(""));
 }
 
 /** `JSON.stringify` writes no line ends, so one `data` line is enough. */

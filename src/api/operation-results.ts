@@ -31,9 +31,7 @@ function resultJson(result: OperationResult, operation: Operation | undefined): 
       return { put: { ...keyOf(operation), created, ...revisionsJson(result), ...leaseJson(lease), ...previous } };
     }
     case "range":
-      return {
-        get: { items: jsonList(result.items, itemJson), count: result.count, more: result.more },
-      };
+      return { get: { items: jsonList(result.items, itemJson), count: result.count, more: result.more } };
     case "delete": {
       const asked = operation?.kind === "delete" && operation.previous !== "none";
       const previous = asked ? { previous: jsonList(result.previous, itemJson) } : {};

@@ -51,22 +51,15 @@ export function decodePercent(text: string): Uint8Array | undefined {
   for (let at = 0; at < bytes.length; at++) {
     let byte = bytes[at] ?? 0;
     if (byte === 0x25) {
-      const [high, low] = [digit(bytes[at + 1]), digit(bytes[at + 2])];
-      if (high === undefined || low === undefined) return undefined;
-      byte = high * 16 + low;
+      const digits = String.fromCharCode(bytes[at + 1] ?? 0, bytes[at + 2] ?? 0);
+      if (!/^[\da-f]{2}$/i.test(digits)) return undefined;
+      byte = Number.parseInt(digits, 16);
       at += 2;
     }
     bytes[length] = byte;
     length += 1;
   }
   return bytes.subarray(0, length);
-}
-
-function digit(code: number | undefined): number | undefined {
-  if (code === undefined) return undefined;
-  if (code >= 0x30 && code <= 0x39) return code - 0x30;
-  const lower = code | 0x20;
-  return lower >= 0x61 && lower <= 0x66 ? lower - 0x57 : undefined;
 }
 
 const number = String.raw`\d{1,16}(?:\.\d{1,16})?(?:e[+ ]?\d{1,2})?`;

@@ -46,7 +46,7 @@ export class ObjectHost {
     const [group = "", node = ""] = this.object.name.split("/");
     const named = { [internalHeader.group]: group, [internalHeader.node]: node, ...headers };
     const request = new Request(internalOrigin + path, { method: "POST", body, headers: named });
-    return (await this.object.receive().serve(request as unknown as VirtualRequest)) as unknown as Response;
+    return (await this.object.receive().serve(request as unknown as VirtualRequest, 0)) as unknown as Response;
   }
 
   /** Starts a new instance over the same storage. */

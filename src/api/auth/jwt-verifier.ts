@@ -16,19 +16,8 @@ export interface JwtProvider {
 }
 
 /** Signatures with a public key. With a shared secret, any reader of the settings could sign. */
-const algorithms = [
-  "RS256",
-  "RS384",
-  "RS512",
-  "PS256",
-  "PS384",
-  "PS512",
-  "ES256",
-  "ES384",
-  "ES512",
-  "EdDSA",
-  "Ed25519",
-];
+const families = ["RS", "PS", "ES"].flatMap((family) => [256, 384, 512].map((bits) => `${family}${bits}`));
+const algorithms = [...families, "EdDSA", "Ed25519"];
 const keysTimeoutMs = 3000;
 /** The pause before an unknown key is fetched again. */
 const keysPauseMs = 5000;

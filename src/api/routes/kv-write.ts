@@ -105,8 +105,7 @@ export async function deleteKeys({ headers, parameters, store }: GroupRequest): 
   const operation = single(deleteOperation(spanOf(parameters)));
   const { txn, revision, position } = await store.txn(operation, { idempotencyKey: idempotencyOf(headers) });
   const [result] = txn.results;
-  const deleted = result?.kind === "delete" ? result.deleted : 0;
-  return jsonResponse(200, { deleted, revision }, position);
+  return jsonResponse(200, { deleted: result?.kind === "delete" ? result.deleted : 0, revision }, position);
 }
 
 /** Refuses an empty prefix, which may come from a variable that was never set. Deleting all keys takes `all=true`. */

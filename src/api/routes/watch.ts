@@ -49,6 +49,8 @@ function encodeEvent(event: WatchEvent): string {
 
 const minProgressMs = 1000;
 const maxProgressMs = 60 * 60 * 1000;
+const progressRule = "must be a duration in ms, s, m or h, from 1s to 1h";
+const parseProgressMs = (text: string): number | undefined => parseDurationMs(text, ["ms", "s", "m", "h"]);
 
 function watchOptionsOf(parameters: Parameters, headers: Headers): WatchOptions {
   const first = parameters.revision("from", "must be a revision, a positive integer");
@@ -65,7 +67,7 @@ function watchOptionsOf(parameters: Parameters, headers: Headers): WatchOptions 
     withPrevious: parameters.flag("prev"),
     noPut: only === "delete",
     noDelete: only === "put",
-    progressMs: progressMsOf(parameters),
+    progressMs: parameters.number("progress", parseProgressMs, minProgressMs, maxProgressMs, progressRule) ?? 0,
   };
 }
 
@@ -85,13 +87,6 @@ function keyIn(parameters: Parameters, name: string): Uint8Array | undefined {
   if (bytes === undefined || (bytes.length === 0 && name !== "key")) return undefined;
   if (bytes.length >= 1 && bytes.length <= maxKeyBytes) return bytes;
   return refuseParameter(name, `must be at most ${maxKeyBytes} bytes long, and a key must not be empty`);
-}
-
-/** 0 turns progress events off. */
-function progressMsOf(parameters: Parameters): number {
-  const parse = (text: string): number | undefined => parseDurationMs(text, ["ms", "s", "m", "h"]);
-  const rule = "must be a duration in ms, s, m or h, from 1s to 1h";
-  return parameters.number("progress", parse, minProgressMs, maxProgressMs, rule) ?? 0;
 }
 
 /** `Last-Event-ID` takes precedence over `from`: after a reconnect, it is the newer position. */

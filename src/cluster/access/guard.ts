@@ -13,12 +13,11 @@ import {
 } from "../../kv/model.ts";
 import { keysWithPrefix, oneKey } from "../../kv/operations.ts";
 import { isOwnedBy } from "../../kv/session-id.ts";
-import { decodeQuery } from "../../kv/query-codec.ts";
-import { type KeyRange, keyRange, latin1FromBytes, prefixEnd } from "../../kv/store/key-text.ts";
+import { decodeAnswer, decodeQuery, encodeQuery, isUnknownQuery } from "../../kv/query-codec.ts";
+import { bytesFromLatin1, keyRange, type KeyRange, latin1FromBytes, prefixEnd } from "../../kv/store/key-text.ts";
 import { decodeWatchStart } from "../../kv/watch-codec.ts";
-import { ApiError, returning, type Sentence, storeRefusal } from "../errors.ts";
+import { ApiError, notUnderstood, returning, type Sentence, storeRefusal } from "../errors.ts";
 import { asFirstLine } from "../store/idempotency.ts";
-import type { LeaseLookup } from "./lease-lookup.ts";
 import { type Access, covers, coversRange, forbidden, keysOutside, requireRole } from "./access.ts";
 
 /** The leases that a command uses, each with the keys that it attaches. */
@@ -274,4 +273,32 @@ async function scoped(access: Access, command: Command): Promise<Command> {
 /** Replaces a name that a caller has chosen by one that callers of other scopes do not use. */
 export async function scopedName({ scope }: Access, name: string): Promise<string> {
   return scope === "" ? name : encodeHex(await sha256(`${scope}\n${name}`));
+}
+
+/** Reads the keys and the owner of a lease. */
+export class LeaseLookup {
+  private readonly read: (query: Uint8Array) => Promise<Uint8Array>;
+
+  /** @param read makes a linearizable read with all rights */
+  constructor(read: (query: Uint8Array) => Promise<Uint8Array>) {
+    this.read = read;
+  }
+
+  /** Whether a lease has keys in one of the ranges. False for an unknown lease. */
+  async hasKeys(id: LeaseId, ranges: readonly KeyRange[]): Promise<boolean> {
+    const bounds = ranges.map(({ from, to }) => [bytesFromLatin1(from), bytesFromLatin1(to)] as const);
+    const answer = decodeAnswer(await this.read(encodeQuery({ kind: "leaseKeys", id, ranges: bounds })));
+    if (answer?.status === "leaseKeys") return answer.found;
+    throw notUnderstood();
+  }
+
+  /** The author that has granted a lease. Empty if the store knows none. */
+  async ownerOf(id: LeaseId): Promise<string> {
+    const bytes = await this.read(encodeQuery({ kind: "leaseOwner", id }));
+    // While a member runs an earlier release, no lease has an owner.
+    if (isUnknownQuery(bytes)) return "";
+    const answer = decodeAnswer(bytes);
+    if (answer?.status === "leaseOwner") return answer.owner;
+    throw notUnderstood();
+  }
 }

@@ -64,9 +64,8 @@ export class TokenStore {
     const { items, next, position } = await this.store.query("list", listQuery({ prefix: keyOf(""), after, limit }));
     const tokens = items.flatMap(({ key, value, createRevision, modRevision }) => {
       const record = decodeRecord(value ?? nothing);
-      return record === undefined
-        ? []
-        : [{ id: decoder.decode(key).slice(tokenPrefix.length), record, createRevision, modRevision }];
+      const id = decoder.decode(key).slice(tokenPrefix.length);
+      return record === undefined ? [] : [{ id, record, createRevision, modRevision }];
     });
     return { tokens, next, position };
   }

@@ -86,14 +86,12 @@ export function decideJoin(node: ExistingNode, { groupId, appliedIndex, force }:
 
 /** Explains why an object does not become a new node, and how to proceed. */
 export function joinRefusal(decision: Exclude<JoinDecision, "keep" | "replace">, node: string): string {
-  switch (decision) {
-    case "other group":
-      return `${node} has data of another group with this name. force=true deletes that data.`;
-    case "knows more":
-      return `${node} still considers itself a member, and has applied as many entries as the leader. Try again.`;
-    case "later group":
-      return `${node} belongs to a later recovery of this group, which does not include the leader.`;
-  }
+  const reasons = {
+    "other group": "has data of another group with this name. force=true deletes that data.",
+    "knows more": "still considers itself a member, and has applied as many entries as the leader. Try again.",
+    "later group": "belongs to a later recovery of this group, which does not include the leader.",
+  };
+  return `${node} ${reasons[decision]}`;
 }
 
 /** The state of a node that is asked to join. */

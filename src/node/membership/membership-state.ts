@@ -47,14 +47,10 @@ export class MembershipState {
   }
 
   get reason(): string | null {
-    switch (this.status) {
-      case "member":
-        return null;
-      case "joining":
-        return "the group has not added this node yet";
-      default:
-        return this.retired?.reason ?? "the group's configuration no longer lists this node";
-    }
+    const { status, retired } = this;
+    if (status === "member") return null;
+    if (status === "joining") return "the group has not added this node yet";
+    return retired?.reason ?? "the group's configuration no longer lists this node";
   }
 
   /** Called when another configuration is in force. */

@@ -231,13 +231,8 @@ export class Replica {
   private reportOn({ check: { id, term }, part }: Asked): Report | null {
     if (part === undefined) return null;
     const { unchecked } = this.record;
-    return {
-      id,
-      term,
-      version: part?.version ?? "",
-      value: part?.value ?? "",
-      ...(unchecked !== null && { unchecked }),
-    };
+    const { version = "", value = "" } = part ?? {};
+    return { id, term, version, value, ...(unchecked !== null && { unchecked }) };
   }
 
   private conclude(rounds: CheckRounds, nowMs: number): void {

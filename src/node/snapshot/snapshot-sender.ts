@@ -102,19 +102,9 @@ export class SnapshotSender {
     if (part !== this.underWay) return "over";
     this.underWay = null;
     this.idleSinceMs = nowMs;
-    switch (answer?.result) {
-      case "installed":
-        this.close();
-        return "delivered";
-      case "corrupt":
-        this.close();
-        return "failed";
-      case "staged":
-        return this.staged(part, answer.sequence, wanted);
-      case "refused":
-      case undefined:
-        return "failed";
-    }
+    if (answer?.result === "staged") return this.staged(part, answer.sequence, wanted);
+    if (answer?.result === "installed" || answer?.result === "corrupt") this.close();
+    return answer?.result === "installed" ? "delivered" : "failed";
   }
 
   /** Deletes a snapshot that was not used for a long time, or whose state is gone. */

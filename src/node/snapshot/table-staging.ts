@@ -26,7 +26,7 @@ export class TableStaging {
     sql.exec(`CREATE TABLE ${name} ${withQualifier(definition, table, name)}`);
     if (!hasForeignKeys(definition)) return;
     // Its rows can arrive before those that they refer to, so they wait in a table without constraints.
-    const { columns, hasHiddenKey } = readShape(sql, stagedTable(table));
+    const { columns, hasHiddenKey } = readShape(sql, stagedPrefix + table);
     sql.exec(`DROP TABLE ${name}`);
     sql.exec(`CREATE TABLE ${name} (${listed(columns.slice(Number(hasHiddenKey)))})`);
   }
@@ -37,7 +37,7 @@ export class TableStaging {
    */
   takeIndexes(table: string): void {
     const rows = this.sql.exec(`SELECT 1 FROM ${quoted(table)} LIMIT 1`).toArray();
-    if (rows.length === 0) moveIndexes(this.sql, table, stagedTable(table));
+    if (rows.length === 0) moveIndexes(this.sql, table, stagedPrefix + table);
   }
 
   /**
@@ -95,7 +95,7 @@ export class TableStaging {
 
   /** Deletes the copy. The original gets its indexes back. */
   drop(table: string): void {
-    moveIndexes(this.sql, stagedTable(table), table);
+    moveIndexes(this.sql, stagedPrefix + table, table);
     this.sql.exec(`DROP TABLE IF EXISTS ${stagedName(table)}`);
   }
 
@@ -131,10 +131,6 @@ function withQualifier(definition: string, table: string, name: string): string 
   return own.reduceRight((text, { start, end }) => text.slice(0, start) + name + text.slice(end), definition);
 }
 
-function stagedTable(table: string): string {
-  return stagedPrefix + table;
-}
-
 function stagedName(table: string): string {
-  return quoted(stagedTable(table));
+  return quoted(stagedPrefix + table);
 }

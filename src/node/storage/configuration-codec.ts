@@ -13,14 +13,8 @@ const attributesFollow = 0x80;
 export function writeChange(writer: ByteWriter, { changes, transition }: ConfigurationChange): void {
   writer.u8(transitions.indexOf(transition)).u16(changes.length);
   for (const { type, id, attributes } of changes) {
-    const number = changeTypes.indexOf(type);
-    if (attributes === undefined) writer.u8(number).text(id);
-    else {
-      writer
-        .u8(number + attributesFollow)
-        .text(id)
-        .text(attributes);
-    }
+    writer.u8(changeTypes.indexOf(type) + (attributes === undefined ? 0 : attributesFollow)).text(id);
+    if (attributes !== undefined) writer.text(attributes);
   }
 }
 

@@ -89,10 +89,8 @@ function writeMessage(writer: ByteWriter, message: Message): void {
       writeEntries(writer, message.entries);
       break;
     case "appendReply":
-      writer
-        .u53(message.index)
-        .u53(message.round)
-        .u8(message.rejection === null ? 0 : 1);
+      writer.u53(message.index).u53(message.round);
+      writer.flag(message.rejection !== null);
       if (message.rejection !== null) writer.u53(message.rejection.hintIndex).u53(message.rejection.hintTerm);
       break;
     case "heartbeat":
@@ -179,12 +177,7 @@ function readMessage(reader: ByteReader, from: NodeId, to: NodeId): Message {
     case tag.readIndexRequest:
       return { type: "readIndexRequest", ...envelope, contexts: readContexts(reader) };
     case tag.readIndexReply:
-      return {
-        type: "readIndexReply",
-        ...envelope,
-        index: reader.u53(),
-        contexts: readContexts(reader),
-      };
+      return { type: "readIndexReply", ...envelope, index: reader.u53(), contexts: readContexts(reader) };
     case tag.timeoutNow:
       return { type: "timeoutNow", ...envelope };
     default:
