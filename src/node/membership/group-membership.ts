@@ -5,8 +5,7 @@ import type { Founding, GroupSettings, JoinRequest } from "../../protocol/member
 import type { Configuration } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import { type HintOf, locationHintOf, memberStatuses, settingsOf } from "./attributes.ts";
-import { MembershipState } from "./membership-state.ts";
-import { FrameValidator, type NodeView, PeerIdentities } from "./frame-validator.ts";
+import { FrameValidator, MembershipState, type NodeView, PeerIdentities } from "./frame-validator.ts";
 import { foundingOf, startIndexOf } from "./identity.ts";
 import type { MembershipStorage, Retirement } from "./membership-storage.ts";
 import type { StoredNode } from "../storage/storage.ts";

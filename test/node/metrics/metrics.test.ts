@@ -1,7 +1,8 @@
 /** Tests metrics in Prometheus' exposition format 0.0.4. */
 
+import { MetricsRegistry } from "../../../src/node/metrics/node-metrics.ts";
+
 import { describe, expect, test } from "vitest";
-import { MetricsRegistry } from "../../../src/node/metrics/metrics.ts";
 
 function linesOf(registry: MetricsRegistry, base: Readonly<Record<string, string>> = {}): string[] {
   return registry.text(base).split("\n");
