@@ -1,4 +1,4 @@
-/** Recognizes code of a method that goes on after its call has failed. JavaScript can't stop it. */
+/** Recognizes code of a method that goes on after its call has failed, because JavaScript can't stop it. */
 
 /** One run of a method. */
 export interface MethodRun {
