@@ -10,22 +10,30 @@ export interface HeavyRequest {
   readonly send: () => Promise<string>;
 }
 
+export const fullSizes = {
+  leaseKeys: 30_000,
+  /** About as many as fit into one response. */
+  returnedKeys: 30_000,
+  lifetimeMs: 20_000,
+  sessions: 40,
+  /** The lines of the batches with large lines. */
+  largeLines: 1000,
+  largeValues: 20,
+  comparingTxns: 100,
+  clients: 1000,
+  lockWaitMs: 5000,
+  watches: 5000,
+};
+
+export type HeavySizes = Readonly<typeof fullSizes>;
+
 const prefix = "data/";
 const batchLines = 1000;
-const leaseKeys = 30_000;
-/** About as many as fit into one response. */
-const returnedKeys = 30_000;
-const lifetimeMs = 20_000;
-const sessions = 40;
 /** How long a watch may read the history. */
 const watchMs = 20_000;
-const clients = 1000;
-const watches = 5000;
 /** How often to look whether they are closed. */
 const watchClosedMs = 500;
-const lockWaitMs = 5000;
 const maxOperations = 128;
-const comparingTxns = 100;
 /** So many reads of 150,000 keys are within the limit of a transaction with writes. */
 const allowedReads = 6;
 
@@ -49,7 +57,7 @@ export async function writeKeys(origin: string, keys: number): Promise<void> {
 }
 
 /** Reads of `returnedKeys` keys that need more than a look at the index in its order. */
-function unusualReads(keys: number): Readonly<Record<string, object>> {
+function unusualReads(keys: number, returnedKeys: number): Readonly<Record<string, object>> {
   const span = { start: prefix, end: keyOf(returnedKeys) };
   return {
     descending: { ...span, order: "descending" },
@@ -95,7 +103,14 @@ async function sendPuts(origin: string, txns: number): Promise<string> {
 }
 
 /** @param baseline the address of a Worker that only answers */
-export function heavyRequests(origin: string, baseline: string, keys: number): HeavyRequest[] {
+export function heavyRequests(
+  origin: string,
+  baseline: string,
+  keys: number,
+  sizes: HeavySizes = fullSizes,
+): HeavyRequest[] {
+  const { leaseKeys, returnedKeys, lifetimeMs, sessions, largeLines, largeValues } = sizes;
+  const { comparingTxns, clients, lockWaitMs, watches } = sizes;
   const post = (name: string, path: string, body: unknown): HeavyRequest => ({
     name,
     send: async () => await request(`${origin}${path}`, { method: "POST", body: textOf(body) }),
@@ -122,7 +137,7 @@ export function heavyRequests(origin: string, baseline: string, keys: number): H
     post("hash of an old revision", "/v3/maintenance/hash", { revision: String(keys) }),
     post("range sorted by revision", "/v3/kv/range", { ...all, sort_target: "MOD", sort_order: "DESCEND", limit: 10 }),
     post("range sorted by value", "/v3/kv/range", { ...all, sort_target: "VALUE", sort_order: "DESCEND", limit: 10 }),
-    post("transaction of 128 sorted reads", "/v1/txn", txn(repeat(maxOperations, sorted))),
+    post("transaction of 128 sorted reads", "/v1/txn?timeout=60s", txn(repeat(maxOperations, sorted))),
     post(
       "transaction of 128 puts",
       "/v1/txn",
@@ -133,7 +148,7 @@ export function heavyRequests(origin: string, baseline: string, keys: number): H
     post("write with a sorted read", "/v1/txn", txn([put, sorted])),
     post(`write with ${allowedReads} sorted reads`, "/v1/txn", txn([put, ...repeat(allowedReads, sorted)])),
     post("write with 127 sorted reads", "/v1/txn", txn([put, ...repeat(maxOperations - 1, sorted)])),
-    ...Object.entries(unusualReads(keys)).map(([name, get]) =>
+    ...Object.entries(unusualReads(keys, returnedKeys)).map(([name, get]) =>
       post(`write with a ${name} read of ${returnedKeys} keys`, "/v1/txn", txn([put, { get }])),
     ),
     post(
@@ -142,8 +157,8 @@ export function heavyRequests(origin: string, baseline: string, keys: number): H
       txn([put], repeat(allowedReads, { prefix, target: "version", op: ">", to: 0 })),
     ),
     {
-      name: "batch of 1,000 transactions of 127 puts",
-      send: async () => await sendPuts(origin, batchLines),
+      name: `batch of ${largeLines.toLocaleString("en")} transactions of 127 puts`,
+      send: async () => await sendPuts(origin, largeLines),
     },
     {
       name: `batch of ${comparingTxns} writes if all keys compare`,
@@ -156,12 +171,12 @@ export function heavyRequests(origin: string, baseline: string, keys: number): H
         }),
     },
     post(
-      "batch of 1,000 puts of 8 kB",
+      `batch of ${largeLines.toLocaleString("en")} puts of 8 kB`,
       "/v1/batch?timeout=60s",
-      linesOf(batchLines, 8000, (entry) => ({ put: entry })),
+      linesOf(largeLines, 8000, (entry) => ({ put: entry })),
     ),
     post(`import of ${returnedKeys} keys`, "/v1/import?timeout=60s", linesOf(returnedKeys, 100)),
-    post("import of 20 values of 1 MB", "/v1/import?timeout=60s", linesOf(20, 1_000_000)),
+    post(`import of ${largeValues} values of 1 MB`, "/v1/import?timeout=60s", linesOf(largeValues, 1_000_000)),
     { name: "export", send: async () => await request(`${origin}/v1/export`) },
     {
       name: "watch from revision 1",
@@ -180,8 +195,8 @@ export function heavyRequests(origin: string, baseline: string, keys: number): H
       send: async () => await sleep(lifetimeMs).then(() => ""),
     },
     {
-      name: `end of ${sessions} sessions with 1,000 results of 7 kB`,
-      prepare: async () => await fillSessions(origin),
+      name: `end of ${sessions} sessions with ${largeLines.toLocaleString("en")} results of 7 kB`,
+      prepare: async () => await fillSessions(origin, sizes),
       send: async () => await sleep((lifetimeMs * 9) / 8).then(() => ""),
     },
     { name: "compaction", send: async () => await compact(origin) },
@@ -207,20 +222,20 @@ export function heavyRequests(origin: string, baseline: string, keys: number): H
     }),
     {
       name: `${clients} requests to a Worker that only answers`,
-      send: async () => await sendAtOnce(`${baseline}/v1/kv/any`, { method: "PUT", body: "1" }),
+      send: async () => await sendAtOnce(clients, `${baseline}/v1/kv/any`, { method: "PUT", body: "1" }),
     },
     {
       name: `${clients} writes`,
-      send: async () => await sendAtOnce(`${origin}/v1/kv/any`, { method: "PUT", body: "1" }),
+      send: async () => await sendAtOnce(clients, `${origin}/v1/kv/any`, { method: "PUT", body: "1" }),
     },
     {
       name: `${clients} clients that wait for a lock`,
       prepare: async () => void (await request(`${origin}/v1/locks/busy?ttl=1h`, { method: "POST" })),
-      send: async () => await sendAtOnce(`${origin}/v1/locks/busy?wait=${lockWaitMs}ms`, { method: "POST" }),
+      send: async () => await sendAtOnce(clients, `${origin}/v1/locks/busy?wait=${lockWaitMs}ms`, { method: "POST" }),
     },
     {
       name: `${watches} watches that begin at once`,
-      send: async () => await openWatches(origin),
+      send: async () => await openWatches(origin, watches),
     },
     {
       name: "deletion of all keys",
@@ -284,7 +299,7 @@ async function compact(origin: string): Promise<string> {
   return await request(`${origin}/v1/compact`, { method: "POST", body: `{"revision":${revision}}` });
 }
 
-async function fillSessions(origin: string): Promise<void> {
+async function fillSessions(origin: string, { sessions, lifetimeMs, largeLines }: HeavySizes): Promise<void> {
   await request(`${origin}/v1/kv/large`, { method: "PUT", body: "z".repeat(7000) });
   const line = `{"txn":${txn([{ increment: { key: "counter" } }, { get: { key: "large" } }])}}`;
   for (let number = 0; number < sessions; number += 1) {
@@ -293,17 +308,17 @@ async function fillSessions(origin: string): Promise<void> {
       body: JSON.stringify({ ttl: `${lifetimeMs}ms` }),
     });
     const { id } = (await opened.json()) as { id: string };
-    await writeLines(origin, batchLines, () => line, { "idempotency-session": id, "idempotency-key": "batch" });
+    await writeLines(origin, largeLines, () => line, { "idempotency-session": id, "idempotency-key": "batch" });
   }
 }
 
 /** Sends the request of each client at once. Returns how many got which status. */
-async function sendAtOnce(url: string, init: RequestInit): Promise<string> {
+async function sendAtOnce(clients: number, url: string, init: RequestInit): Promise<string> {
   return tally(await Promise.all(Array.from({ length: clients }, async () => (await request(url, init)).slice(0, 3))));
 }
 
 /** Opens and closes all of them. Waits until the nodes have noticed, which must not hold up the next request. */
-async function openWatches(origin: string): Promise<string> {
+async function openWatches(origin: string, watches: number): Promise<string> {
   const stop = new AbortController();
   const opened = Array.from({ length: watches }, async (_, number) => {
     const { status } = await fetch(`${origin}/v1/watch?prefix=watched/${number}/`, { signal: stop.signal });

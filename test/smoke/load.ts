@@ -21,6 +21,7 @@ export interface LoadResult {
 
 /** The leader crashes after these fractions of the load. */
 const crashPoints = [0.25, 0.5, 0.75];
+const crashWithin = 0.125;
 
 export async function runLoad(
   cluster: LocalCluster,
@@ -31,6 +32,9 @@ export async function runLoad(
   const acknowledgements: Acknowledgement[] = [];
   const crashing: Promise<Crash>[] = [];
   await withClients(cluster.url.origin, concurrency, pairs, async (client, pair) => {
+    // A crash that is slow to arrive must not meet the next one at the same leader.
+    const lastPoint = crashPoints[crashing.length - 1] ?? 1;
+    if (acknowledgements.length >= (lastPoint + crashWithin) * pairs.length) await crashing.at(-1);
     acknowledgements.push(await put(client, pair));
     const point = crashPoints[crashing.length];
     if (point !== undefined && acknowledgements.length >= point * pairs.length) {

@@ -1,0 +1,15 @@
+/** The Worker of the tests, under the rules of Cloudflare's network. */
+
+import { controlNetwork, controlPath } from "../../scripts/network/control.ts";
+import { serveAtEdge } from "../../scripts/network/edge.ts";
+import { nodeOnNetwork } from "../../scripts/network/node.ts";
+import type { Env } from "../../src/env.ts";
+import { KeyValueNode as TestNode } from "./worker.ts";
+
+export const KeyValueNode = nodeOnNetwork(TestNode);
+
+export default {
+  fetch(request: Request, env: Env, context: ExecutionContext): Promise<Response> {
+    return new URL(request.url).pathname === controlPath ? controlNetwork(request) : serveAtEdge(request, env, context);
+  },
+};
