@@ -23,6 +23,7 @@ import {
   type Unserved,
 } from "./node-call.ts";
 import { firstDiscoveryMs, type GroupView, nodeCall, type NodeClient, statusCall } from "./node-client.ts";
+import type { PlatformRefusal } from "./platform-refusals.ts";
 import { type Failure, failureMessages, type FinalError, handlingOf, overloadedSentence } from "./refusals.ts";
 
 /** A call to the leader. */
@@ -63,6 +64,7 @@ interface Discovered {
   readonly failure: Failure;
   /** Whether the platform has too many calls queued for a node, and did not deliver this one. */
   readonly overloaded: boolean;
+  readonly platform: PlatformRefusal | undefined;
   /** The nodes that responded. */
   readonly answered: readonly MemberSpecification[];
 }
@@ -96,6 +98,8 @@ export class LeaderSearch {
   private readonly call: LeaderCall;
   /** The last node's reason, if it is more precise than `failure`. */
   private reason: string | undefined;
+  /** The last limit of the platform at which a call has failed. */
+  private platform: PlatformRefusal | undefined;
   /** The position of the node that refused last. */
   private position: Position | undefined;
   /** The node that failed last as leader. A node of a quiescent group that knows no other leader starts an election. */
@@ -177,12 +181,14 @@ export class LeaderSearch {
   }
 
   /** Throws if no further attempt may follow. */
-  private foundNoLeader({ failure, overloaded }: Discovered): void {
+  private foundNoLeader({ failure, overloaded, platform }: Discovered): void {
     // That node may be the leader, and further calls would only add to its load.
     if (overloaded) throw this.error("overloaded", overloadedSentence);
     this.failure = failure;
     this.reason = undefined;
     if (failure === "group_deleted") throw this.exhausted();
+    this.platform = platform ?? this.platform;
+    if (platform?.isLasting === true) throw this.exhausted();
     // If no node responded, they may be overloaded: the next discovery waits longer for them.
     if (failure === "unavailable") this.patienceMs = Math.min(maxDiscoveryMs, this.patienceMs * 2);
   }
@@ -242,6 +248,7 @@ export class LeaderSearch {
       case "unreachable":
         this.view.forgetLeader(leader);
         this.suspect = leader;
+        this.platform = result.platform ?? this.platform;
         if (result.reason === "timeout") this.failedAttempt("timeout", true, "The leader did not respond in time.");
         else this.failedAttempt("unavailable", true);
         return undefined;
@@ -264,6 +271,7 @@ export class LeaderSearch {
 
   /** Records that a node did not serve a request which other nodes may serve. Throws if every node would refuse it. */
   failedNode(attempt: Unserved): void {
+    if (attempt.kind === "unreachable") this.platform = attempt.platform ?? this.platform;
     if (attempt.kind !== "refusal") return this.failedAttempt("unavailable", false);
     const { code, message } = attempt.refusal;
     this.position = attempt.position;
@@ -290,6 +298,7 @@ export class LeaderSearch {
 
   /** Waits before the next attempt, unless a new leader was named: at most once per member. Throws after the deadline. */
   async next(leaderNamed: boolean): Promise<void> {
+    if (this.platform?.isLasting === true) throw this.exhausted();
     if (leaderNamed && this.hops < this.target.members.length) {
       this.hops += 1;
       return;
@@ -302,7 +311,11 @@ export class LeaderSearch {
 
   /** The error of a request that ends without a result. */
   exhausted(): ApiError {
-    return this.error(this.failure, this.reason ?? failureMessages[this.failure]);
+    const { failure, platform, ambiguous, position } = this;
+    const sentence = this.reason ?? failureMessages[failure];
+    if (platform === undefined || failure === "group_deleted") return this.error(failure, sentence);
+    const message = failure === "unavailable" ? platform.sentence : `${sentence} ${platform.sentence}`;
+    return leaderError(this.call, failure, message, { ambiguous, position, facts: { platform: platform.limit } });
   }
 
   private finalError({ code, message }: FinalError): ApiError {
@@ -351,12 +364,14 @@ export function askForLeader(
   let failures = 0;
   let deletions = 0;
   let overloaded = false;
+  let platform: PlatformRefusal | undefined;
   return new Promise((resolve) => {
     const heard = (attempt: CallResult, member: MemberSpecification): void => {
       if (attempt.kind === "answer") answered.push(member);
       else failures += 1;
       if (attempt.kind === "refusal" && attempt.refusal.code === "deleted") deletions += 1;
       overloaded ||= attempt.kind === "overloaded";
+      if (attempt.kind === "unreachable") platform ??= attempt.platform;
       const leader = nodes.knownLeader(target);
       // If a majority of the voters knows no leader, no node leads, or one was only just elected. Learners do not count:
       // only a voter can start an election.
@@ -369,7 +384,7 @@ export function askForLeader(
       // A new group of the same name begins on the nodes in wrangler.toml, so only they can rule it out.
       const isDeleted = isGone && leader === undefined && members === target.members;
       const failure = answered.length > 0 ? "no_leader" : "unavailable";
-      resolve({ leader, failure: isDeleted ? "group_deleted" : failure, overloaded, answered });
+      resolve({ leader, failure: isDeleted ? "group_deleted" : failure, overloaded, platform, answered });
     };
     for (const member of members) {
       void nodes.call(member, call).then((attempt) => heard(attempt, member));
@@ -396,6 +411,7 @@ function isOrdinary({ path, body }: LeaderCall): boolean {
 interface ErrorContext {
   readonly ambiguous: boolean;
   readonly position: Position | undefined;
+  readonly facts?: ApiError["facts"];
 }
 
 /** An error that says whether the request may still take effect, and how to retry it safely. */
@@ -403,7 +419,7 @@ export function leaderError(
   { path, repeatable }: Pick<LeaderCall, "path" | "repeatable">,
   code: ErrorCode,
   message: string,
-  { ambiguous, position }: ErrorContext,
+  details: ErrorContext,
 ): ApiError {
   const isChange = path === internalPath.members || path === internalPath.transfer;
   const advice = ({ idempotencyKey: key }: Terms): string => {
@@ -413,5 +429,5 @@ export function leaderError(
       : `Writes with an ${key} can be retried safely.`;
   };
   const advised = (terms: Terms): string => `${message} It may still take effect. ${advice(terms)}`;
-  return new ApiError(code, ambiguous ? advised : message, { ambiguous, position });
+  return new ApiError(code, details.ambiguous ? advised : message, details);
 }

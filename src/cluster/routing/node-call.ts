@@ -18,6 +18,7 @@ import {
 } from "../../protocol/calls.ts";
 import { parseJson } from "../../protocol/json.ts";
 import type { DeletedRefusal, memberRecord } from "../../protocol/membership.ts";
+import { type PlatformRefusal, platformRefusalOf } from "./platform-refusals.ts";
 
 /** Keeps work alive that the platform would end with the request which has begun it. */
 export type KeepAlive = (work: Promise<unknown>) => void;
@@ -51,7 +52,13 @@ export type CallResult =
   | { readonly kind: "answer"; readonly body: Uint8Array; readonly position: Position }
   | { readonly kind: "refusal"; readonly refusal: Refusal; readonly position: Position }
   /** The node did not respond. The call may have reached it and taken effect. */
-  | { readonly kind: "unreachable"; readonly reason: "timeout" | "unreachable" }
+  | {
+      readonly kind: "unreachable";
+      readonly reason: "timeout" | "unreachable";
+      /** The message of the stub's error, and the limit of the platform that it names. */
+      readonly error?: string;
+      readonly platform?: PlatformRefusal | undefined;
+    }
   /**
    * The platform has too many calls queued for this object, and did not deliver this one. If it was a retry of its own, an
    * earlier attempt may have reached the object (`isRetried`).
@@ -203,8 +210,11 @@ export function statusIn(result: CallResult): NodeStatus | undefined {
 
 /** Interprets an error that a stub has thrown. */
 export function readError(error: unknown): Exclude<CallResult, { kind: "answer" | "refusal" }> {
-  // Cloudflare documents this property of errors thrown by stubs. Such a call must not be repeated.
-  if (error instanceof Error && "overloaded" in error && error.overloaded === true) return { kind: "overloaded" };
-  const timedOut = error instanceof Error && error.name === "TimeoutError";
-  return { kind: "unreachable", reason: timedOut ? "timeout" : "unreachable" };
+  if (!(error instanceof Error)) return { kind: "unreachable", reason: "unreachable" };
+  if (error.name === "TimeoutError") return { kind: "unreachable", reason: "timeout" };
+  const platform = platformRefusalOf(error.message);
+  // Cloudflare documents this property, and says not to repeat such a call. A reset for memory has it too, but ends calls that
+  // the object has received.
+  if (platform === undefined && "overloaded" in error && error.overloaded === true) return { kind: "overloaded" };
+  return { kind: "unreachable", reason: "unreachable", error: error.message, platform };
 }

@@ -21,6 +21,7 @@ import { memberRecord } from "../../protocol/membership.ts";
 import { readBody, requestParts, ShortBodyReaders } from "../../protocol/short-body.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { Deadline, pause } from "../../support/time.ts";
+import { logAccess } from "../access/log.ts";
 import { ApiError } from "../errors.ts";
 import { chunkReader } from "../streams/chunk-reader.ts";
 import { maxMessageBytes, type Opening } from "../streams/node-stream.ts";
@@ -46,11 +47,14 @@ export interface NodeAttempt {
 
 /** Limits the memory of an isolate that serves many groups. */
 const maxGroups = 10_000;
+const maxLoggedErrors = 100;
 /** How long a node may take to return its status: two round trips around the world. */
 export const firstDiscoveryMs = 600;
 
 export class NodeClient {
   private readonly views = new BoundedMap<string, GroupView>(maxGroups);
+  /** The errors of stubs that this isolate has logged. */
+  private readonly logged = new BoundedMap<string, true>(maxLoggedErrors);
   private readonly bundler = new CallBundler();
 
   view({ group }: Pick<Target, "group">): GroupView {
@@ -107,6 +111,9 @@ export class NodeClient {
 
   /** Reads the members from each status, and from refusals of nodes that were removed. */
   learn(attempt: CallResult | Opening<unknown>, { group, path }: Pick<NodeCall, "group" | "path">): void {
+    if (attempt.kind === "unreachable" && attempt.error !== undefined) {
+      this.logOnce(group, attempt.error, attempt.platform?.limit ?? null);
+    }
     if (attempt.kind === "unreachable" || attempt.kind === "overloaded" || path === memberRecord.path) return;
     const view = this.view({ group });
     view.see(attempt.position);
@@ -115,6 +122,14 @@ export class NodeClient {
     const members = attempt.kind === "refusal" ? attempt.refusal.members : status?.members;
     const { generation, index } = attempt.position;
     if (members !== undefined) view.learn({ members, index: Number(index), generation });
+  }
+
+  /** A node that the platform does not start logs nothing, and its group looks as if it had lost its majority. */
+  private logOnce(group: string, reason: string, platform: string | null): void {
+    // Internal errors of the platform differ in their references.
+    const text = reason.replace(/reference = \S+/, "");
+    if (!this.logged.has(text)) logAccess({ event: "call_failed", group, reason, platform });
+    this.logged.set(text, true);
   }
 }
 

@@ -38,7 +38,8 @@ export async function reportGroup(cluster: ClusterClient, target: Target): Promi
 
 function reportOf(attempt: CallResult): MemberReport["report"] {
   if (attempt.kind === "refusal") return { reason: attempt.refusal.code };
-  if (attempt.kind !== "answer") return { reason: attempt.kind === "unreachable" ? attempt.reason : attempt.kind };
+  if (attempt.kind === "unreachable") return { reason: attempt.platform?.limit ?? attempt.reason };
+  if (attempt.kind === "overloaded") return { reason: attempt.kind };
   const status = readStatus(attempt.body);
   return status === undefined ? { reason: "not_understood" } : { status, position: attempt.position };
 }

@@ -1,0 +1,24 @@
+/** Recognizes the limits of Cloudflare in the errors of stubs, which have no codes (Durable Objects docs and reports, 2026-12). */
+
+export interface PlatformRefusal {
+  /** Its name in errors, in the status of a node and in the log. */
+  readonly limit: "spending_limit" | "quota" | "subrequests" | "depth" | "memory";
+  readonly sentence: string;
+  /** Whether all further calls of the same request would be refused, too. */
+  readonly isLasting: boolean;
+}
+
+const refusals: readonly (readonly [RegExp, PlatformRefusal["limit"], string, boolean])[] = [
+  [/spending cap/i, "spending_limit", "the account has reached its spending limit for Durable Objects", true],
+  [/Durable Objects free tier/i, "quota", "the account has used up a daily quota of the Free plan", true],
+  [/too many (?:subrequests|API requests)/i, "subrequests", "this request has used up [limits] subrequests", true],
+  // The calls of an object count from its newest request, so its next call may begin a new chain.
+  [/subrequest depth limit/i, "depth", "the request has passed through too many Workers and objects", false],
+  [/exceeded its memory limit/i, "memory", "the node's isolate exceeded its memory limit and was reset", false],
+];
+
+/** Undefined for any other error. Its text may be internal, so only the log gets it. */
+export function platformRefusalOf(message: string): PlatformRefusal | undefined {
+  const [, limit, reason, isLasting = false] = refusals.find(([pattern]) => pattern.test(message)) ?? [];
+  return limit && { limit, sentence: `Cloudflare refused a call to a node: ${reason}.`, isLasting };
+}
