@@ -31,6 +31,8 @@ export interface Env {
   readonly RAFT_JWT?: unknown;
   /** Whether the use of a name creates a group, and which other origins may call. Missing fields have defaults. */
   readonly RAFT_ACCESS?: unknown;
+  /** The address of `/cdn-cgi/trace`, where nodes ask for their data center. Missing: they do not. */
+  readonly RAFT_TRACE_URL?: string;
   /** `loopback` opens the API without a token to requests for a loopback host name. Only `npm start` sets it. */
   readonly RAFT_OPEN?: string;
 }
@@ -79,6 +81,21 @@ export function identifiersIn(value: unknown): readonly string[] {
   return Array.isArray(value) ? value.filter(isId) : [];
 }
 
+/** Cloudflare's list, as of November 2026. An object never moves, so a mistyped region could not be corrected. */
+export const regions = [
+  "wnam",
+  "enam",
+  "sam",
+  "weur",
+  "eeur",
+  "apac",
+  "apac-ne",
+  "apac-se",
+  "oc",
+  "afr",
+  "me",
+] as const;
+
 /** The nodes of a new group, in the order of wrangler.toml. Throws an `Error` that names the mistake. */
 export function readMembers(env: Pick<Env, "RAFT_MEMBERS">): readonly MemberSpecification[] {
   const list: unknown = env.RAFT_MEMBERS;
@@ -93,7 +110,9 @@ export function readMembers(env: Pick<Env, "RAFT_MEMBERS">): readonly MemberSpec
       throw new Error(`RAFT_MEMBERS[${position}].role must be "voter" or "learner"`);
     }
     if (locationHint === undefined) return { id, role };
-    if (typeof locationHint !== "string") throw new Error(`RAFT_MEMBERS[${position}].locationHint must be a string`);
+    if (typeof locationHint !== "string" || !regions.some((region) => region === locationHint)) {
+      throw new Error(`RAFT_MEMBERS[${position}].locationHint must be one of ${regions.join(", ")}`);
+    }
     return { id, role, locationHint };
   });
   if (new Set(members.map((member) => member.id)).size !== members.length) {

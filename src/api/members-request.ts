@@ -1,16 +1,11 @@
 /** Reads changes of a group's members from JSON. */
 
-import { isIdentifier } from "../env.ts";
+import { isIdentifier, regions } from "../env.ts";
 import type { MemberSpecification } from "../protocol/calls.ts";
 import type { RequestedChange } from "../protocol/membership.ts";
 import { maxValueBytes } from "../kv/limits.ts";
 import { Fields, readOptionalJsonBody } from "./body/json-fields.ts";
 
-/**
- * Cloudflare's list, as of November 2026. It is checked because an object never moves, so a mistyped region could not
- * be corrected.
- */
-const regions = ["wnam", "enam", "sam", "weur", "eeur", "apac", "apac-ne", "apac-se", "oc", "afr", "me"] as const;
 const nodeFields = ["id", "role", "location_hint", "promote"] as const;
 const actions = ["add", "remove", "promote", "demote"] as const;
 

@@ -193,6 +193,8 @@ export interface NodeState {
   readonly member: MemberRole;
   readonly location_hint: string | null;
   readonly reachable: boolean;
+  /** Where the node runs, such as `AMS`. Only with `RAFT_TRACE_URL`. */
+  readonly data_center?: string;
   /** Why the node is unreachable. */
   readonly reason?: string;
   readonly role?: "follower" | "preCandidate" | "candidate" | "leader";

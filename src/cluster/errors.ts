@@ -48,6 +48,7 @@ export const membershipStatus = {
   quorum_at_risk: 409,
   not_caught_up: 409,
   node_in_use: 409,
+  region_conflict: 409,
   not_a_voter: 409,
   node_unreachable: 503,
   transfer_failed: 503,

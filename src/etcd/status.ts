@@ -115,6 +115,7 @@ const ownTextCodes: Partial<Record<ErrorCode, StatusCode>> = {
   no_voters: "failedPrecondition",
   two_voters: "failedPrecondition",
   node_in_use: "failedPrecondition",
+  region_conflict: "failedPrecondition",
 };
 
 /** For requests that may have taken effect. After this text, clients read back what they wrote. */

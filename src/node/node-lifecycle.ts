@@ -20,13 +20,14 @@ import { SqlNodeStorage } from "./storage/sql-storage.ts";
 import type { CallBudget } from "./transport/call-budget.ts";
 import { PeerCalls } from "./transport/peer-calls.ts";
 import type { EntryId } from "./turn/applier.ts";
-import { settingsOf } from "./membership/attributes.ts";
+import { attributesOf, settingsOf } from "./membership/attributes.ts";
 import type { Survivor } from "./membership/recovery.ts";
 import { log } from "./metrics/log-lines.ts";
 import { Node } from "./node.ts";
 import type { Timers } from "./object-timers.ts";
 import { type Crash, crashes, isStorageFull, pauseMsAfter, shortenLog, storeSizeOf } from "./capacity/crash-history.ts";
 import type { SnapshotStore } from "./snapshot/snapshot-store.ts";
+import { literal } from "./snapshot/table-shape.ts";
 import type { Identity, StoredNode } from "./storage/storage.ts";
 import { closeCodes } from "./streams/socket-connection.ts";
 
@@ -189,6 +190,10 @@ export class NodeLifecycle {
   /** A node that has failed repeatedly starts with a pause. */
   private start(stored: StoredNode): void {
     this.firstSettings = settingsOf(stored.configuration);
+    // The node may have joined under an earlier release.
+    const joined = attributesOf(stored.configuration, stored.identity.node);
+    const isListed = joined === null || readMembers(this.host.env).some(({ id }) => id === stored.identity.node);
+    if (!isListed && joined.locationHint !== undefined) this.tables.keepFirstHint(joined.locationHint);
     const crash = crashes.of(this.name, Date.now());
     const running = this.build(stored, crash);
     const { node } = running;
@@ -395,12 +400,29 @@ class NodeTables {
     return identity === null ? (this.deletion ?? -1) + 1 : epochOf(identity.groupId);
   }
 
-  /** Deletes everything, the alarm included. The node must have stopped. */
+  /** The hint with which a leader has created this object, or null for none. Undefined if no leader has. */
+  firstHint(): string | null | undefined {
+    const { sql } = this.storage;
+    if (sql.exec("SELECT 1 FROM sqlite_schema WHERE name = 'raft_region'").toArray().length === 0) return undefined;
+    return sql.exec<{ hint: string | null }>("SELECT hint FROM raft_region").toArray()[0]?.hint;
+  }
+
+  /** Changes nothing if a hint is known. A view needs no page of its own. */
+  keepFirstHint(hint: string | null): void {
+    this.storage.sql.exec(
+      `CREATE VIEW IF NOT EXISTS raft_region AS SELECT ${hint === null ? "NULL" : literal(hint)} AS hint`,
+    );
+  }
+
+  /** Deletes everything, the alarm included, except the hint: the object stays where it is. The node must have stopped. */
   async clear(): Promise<void> {
+    const hint = this.firstHint();
     this.tables = null;
     this.deletion = null;
     // No other event reaches this object until then: its input gate is closed while storage operations run.
-    await this.storage.deleteAll();
+    const deleted = this.storage.deleteAll();
+    if (hint !== undefined) this.keepFirstHint(hint);
+    await deleted;
   }
 
   /** Deletes everything but the mark that keeps the group from beginning here again, up to an epoch. */

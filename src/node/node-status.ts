@@ -2,6 +2,7 @@
 
 import type { FailedEntry, NodeStatus, SkippedEntries, StoreStatus } from "../protocol/calls.ts";
 import { isJoint } from "../raft/configuration.ts";
+import { dataCenter } from "./data-center.ts";
 import type { Driver } from "./turn/driver.ts";
 import type { GroupMembership } from "./membership/group-membership.ts";
 import { generationOf } from "./membership/identity.ts";
@@ -61,6 +62,7 @@ export function nodeStatus(node: DescribedNode, nowMs: number): NodeStatus {
     ...(skips.length > 0 && { skipped: skips.map(entriesOf) }),
     ...(divergence !== null && { divergence }),
     ...(isEmptied && { isEmptied }),
+    ...(dataCenter.name !== undefined && { dataCenter: dataCenter.name }),
     ...peerStatus(node, nowMs),
   };
 }

@@ -11,6 +11,7 @@ import type { Sql, StateMachine } from "../state-machine.ts";
 import { badRequest, refuse, refuseDeleted } from "./calls/answers.ts";
 import { answerClient } from "./calls/client-calls.ts";
 import { LifecycleCalls } from "./calls/lifecycle-calls.ts";
+import { dataCenter } from "./data-center.ts";
 import { log } from "./metrics/log-lines.ts";
 import type { Node } from "./node.ts";
 import { NodeLifecycle, type RunningNode } from "./node-lifecycle.ts";
@@ -133,6 +134,8 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
     const path = request.url.slice(internalOrigin.length);
     const body = await readBody(request).catch(() => null);
     if (body === null) return badRequest("The body can't be read.", null);
+    const { RAFT_TRACE_URL: traceUrl } = this.env;
+    if (path === internalPath.status && traceUrl !== undefined && dataCenter.isDue) await dataCenter.find(traceUrl);
     const mistake = this.misaddressed(request);
     if (mistake !== null) return badRequest(mistake, this.lifecycle.resume()?.node.answeredBy() ?? null);
     const { lifecycle, lifecycleCalls, subscribers, commands } = this;

@@ -304,6 +304,8 @@ export interface NodeStatus {
   readonly standing: MembershipStatus;
   /** The reason why this node is not a member. Null for a member. */
   readonly standingReason: string | null;
+  /** Such as `AMS`. Missing unless `RAFT_TRACE_URL` has revealed it. */
+  readonly dataCenter?: string;
   /** Distinguishes groups of the same name. Each recovery changes it. */
   readonly groupId: string;
   /** Each recovery raises it. 0 before the first one. */

@@ -57,11 +57,26 @@ export interface JoinRequest {
   readonly force: boolean;
   /** Members of the group before a recovery that may not know of it. The called node notifies them too. */
   readonly untold?: readonly string[];
+  /** The hint of this call, or null for none. Missing from an earlier release. */
+  readonly locationHint?: string | null;
 }
 
 /** The response to a `join` call: the storage that is to become a member. */
 export interface JoinAnswer {
   readonly storageId: string;
+  /** The hint with which the object was created, if that is known. */
+  readonly locationHint?: string;
+}
+
+/**
+ * Returns why a node cannot have the wanted region, or null if it can. Only the hint of an object's first call counts.
+ *
+ * @param first that hint; null if there was none, and undefined if the object is new
+ */
+export function regionConflict(node: string, first: string | null | undefined, wanted?: string | null): string | null {
+  if (first === undefined || typeof wanted !== "string" || wanted === first) return null;
+  const place = first === null ? "has no region of its own" : `is in ${first}`;
+  return `${node} ${place}, and an object never moves. Choose a new id for a node in ${wanted}.`;
 }
 
 /** The body of a refused `join` call. */
@@ -170,6 +185,8 @@ export type MembershipRefusalCode =
   | "node_unreachable"
   /** The new node holds the data of another group. Can be forced. */
   | "node_in_use"
+  /** The object of the new node exists in another region. */
+  | "region_conflict"
   | "not_a_voter"
   /** The chosen node did not become the leader. */
   | "transfer_failed"

@@ -1,7 +1,7 @@
 /** The operations on a replicated object as a whole: its status, its nodes, its export and its deletion. */
 
 import { ApiError } from "../cluster/errors.ts";
-import { foundGroup, placeGroup } from "../cluster/groups/creation.ts";
+import { foundGroup, placeGroup, refuseMoves } from "../cluster/groups/creation.ts";
 import { findNodes, readRecord } from "../cluster/groups/deletion.ts";
 import { readStatus } from "../cluster/routing/node-call.ts";
 import { type MemberReport, reportGroup } from "../cluster/routing/node-status.ts";
@@ -218,5 +218,6 @@ async function replaceNode(target: Target, id: string, by: ObjectNode): Promise<
 
 async function setNodes(target: Target, nodes: readonly ObjectNode[]): Promise<void> {
   const wanted = readMembers({ ...target.env, RAFT_MEMBERS: nodes.map((node) => ({ role: "voter", ...node })) });
+  refuseMoves((await clientOf(target).leaderStatus(target)).status.members, wanted);
   await placeGroup(clientOf(target), target, wanted, "replace");
 }

@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { systemGroup } from "../../src/env.ts";
 import { internalHeader, internalPath } from "../../src/protocol/calls.ts";
 import { type ErrorBody, failure, TestClient } from "../api/client.ts";
-import { FakeNamespace } from "./fake-namespace.ts";
+import { FakeNamespace, regionOf } from "./fake-namespace.ts";
 import { type Fault, faults, on, refuse } from "./faults.ts";
 import { elapse, useVirtualTime } from "./virtual-time.ts";
 
@@ -158,7 +158,7 @@ describe("each call", () => {
     expect(calls).toHaveLength(4);
     for (const { group, node, path, options } of calls) {
       const retry = path === internalPath.propose ? {} : { retry: { maxRetries: 0 } };
-      expect([group, options]).toEqual(["g.1", { locationHint: `near-${node}`, ...retry }]);
+      expect([group, options]).toEqual(["g.1", { locationHint: regionOf(node), ...retry }]);
     }
   });
 

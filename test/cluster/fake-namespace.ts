@@ -1,10 +1,15 @@
 /** The binding `RAFT_NODE` of a Worker, with a `FakeGroup` for each name, and a record of all calls. */
 
-import { type Env, systemGroup } from "../../src/env.ts";
+import { type Env, regions, systemGroup } from "../../src/env.ts";
 import { defaultGroup, groupTarget, type Target } from "../../src/cluster/target.ts";
 import { internalOrigin, internalPath } from "../../src/protocol/calls.ts";
 import { FakeGroup } from "./fake-group.ts";
 import type { Call } from "./faults.ts";
+
+/** Each of `n1` to `n9` has another region. */
+export function regionOf(id: string): string {
+  return regions[Number(id.slice(1))] ?? regions[0];
+}
 
 export class FakeNamespace {
   /** All calls to nodes, in order. */
@@ -26,7 +31,7 @@ export class FakeNamespace {
   env(more: Partial<Env> = {}): Env {
     return {
       RAFT_NODE: this as unknown as DurableObjectNamespace,
-      RAFT_MEMBERS: this.ids.map((id) => ({ id, role: "voter", locationHint: `near-${id}` })),
+      RAFT_MEMBERS: this.ids.map((id) => ({ id, role: "voter", locationHint: regionOf(id) })),
       RAFT_PROFILE: "laptop",
       RAFT_TIMINGS: {},
       RAFT_OPEN: "loopback",

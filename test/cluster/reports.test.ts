@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { failure, TestClient } from "../api/client.ts";
-import { FakeNamespace } from "./fake-namespace.ts";
+import { FakeNamespace, regionOf } from "./fake-namespace.ts";
 import { faults } from "./faults.ts";
 
 interface Report {
@@ -20,7 +20,7 @@ describe("the cluster report", () => {
     const behind = { ...log, commit_index: 1, applied_index: 1 };
     const timing = { heartbeat_ms: 50, election_min_ms: 150, election_max_ms: 300 };
     const known = { reachable: true, term: 1, leader: "n1", standing: "member", quiescent: false, timing, lease: null };
-    const node = (id: string): object => ({ id, member: "voter", location_hint: `near-${id}`, ...known });
+    const node = (id: string): object => ({ id, member: "voter", location_hint: regionOf(id), ...known });
     expect(await response.json()).toEqual({
       group: "default",
       leader: "n1",

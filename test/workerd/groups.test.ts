@@ -33,6 +33,39 @@ async function codeOf(group: TestGroup): Promise<unknown> {
   return (await new ApiClient(group).call("PUT", "kv/key?timeout=5s", "value")).body["code"];
 }
 
+describe("a region", () => {
+  const conflict = { status: 409, body: { code: "region_conflict", ambiguous: false } };
+
+  test("that a listed node cannot have is refused before the group is created", async () => {
+    const group = new TestGroup();
+    const nodes = ["n1", "n2", "n3"].map((id) => ({ id, location_hint: "apac" }));
+    expect(await ask(group, "PUT", "", { nodes })).toMatchObject(conflict);
+    expect((await ask(group, "GET")).status).toBe(404);
+  });
+
+  test("stays with an id while it is a member, after its removal, and after the deletion of its group", async () => {
+    const group = new TestGroup();
+    const add = (id: string, hint?: string): Promise<ApiAnswer> =>
+      new ApiClient(group).call("POST", "cluster/members?timeout=20s", { id, role: "learner", location_hint: hint });
+    const drop = (id: string): Promise<ApiAnswer> =>
+      new ApiClient(group).call("DELETE", `cluster/members/${id}?force=true&timeout=20s`);
+    expect((await add("n4", "apac")).status).toBe(200);
+    const nodes = [{ id: "n1" }, { id: "n2" }, { id: "n3" }, { id: "n4", role: "learner", location_hint: "oc" }];
+    expect(await ask(group, "PUT", "", { nodes })).toMatchObject(conflict);
+    expect((await drop("n4")).status).toBe(200);
+    expect(await add("n4", "oc")).toMatchObject(conflict);
+    expect((await add("n4")).body["members"]).toContainEqual(
+      expect.objectContaining({ id: "n4", location_hint: "apac" }),
+    );
+    expect((await drop("n3")).status).toBe(200);
+    expect(await add("n3", "oc")).toMatchObject(conflict);
+    expect((await remove(group)).status).toBe(200);
+    expect((await ask(group, "PUT", "?recreate=true&timeout=20s", {})).status).toBe(200);
+    expect(await add("n4", "oc")).toMatchObject(conflict);
+    expect((await add("n4", "apac")).status).toBe(200);
+  });
+});
+
 describe("a group", () => {
   test("has nodes and settings of its own, which also new members and leaders know", async () => {
     const group = new TestGroup();

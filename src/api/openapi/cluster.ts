@@ -122,7 +122,7 @@ const memberSchemas = {
 const changeErrors = [
   ...(["invalid_change", "member_exists", "role_unchanged", "unknown_node", "change_pending", "joint_change"] as const),
   ...(["transferring", "no_voters", "too_many_members", "two_voters", "quorum_at_risk", "not_caught_up"] as const),
-  ...(["node_in_use", "node_unreachable", "transfer_failed"] as const),
+  ...(["node_in_use", "region_conflict", "node_unreachable", "transfer_failed"] as const),
 ];
 
 const changeAnswers = ok("The members after the change.", "Members");
@@ -222,7 +222,7 @@ export const groupsDescription: ResourceDescription = {
       errors: [
         ...directoryErrors,
         ...(["group_deleted", "too_many_members", "two_voters"] as const),
-        ...(["quorum_at_risk", "node_in_use", "node_unreachable", "transfer_failed"] as const),
+        ...(["quorum_at_risk", "node_in_use", "region_conflict", "node_unreachable", "transfer_failed"] as const),
       ],
     },
     "DELETE /v1/groups/{group}": {

@@ -8,7 +8,7 @@ import type { GroupRequest } from "../group-request.ts";
 import { authorized, requireRole, requireWholeDeployment } from "../../cluster/access/access.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import { ApiError } from "../../cluster/errors.ts";
-import { createGroup, placeGroup } from "../../cluster/groups/creation.ts";
+import { createGroup, placeGroup, refuseMoves } from "../../cluster/groups/creation.ts";
 import { deleteGroup } from "../../cluster/groups/deletion.ts";
 import { GroupDirectory } from "../../cluster/groups/directory.ts";
 import { outwaitFormerAccess } from "../../cluster/groups/former-access.ts";
@@ -82,6 +82,8 @@ async function putGroup(
   administered(target);
   const again = parameters.firmFlag("recreate");
   const { nodes, changeSettings } = await readGroup(request);
+  // Each group begins on these nodes.
+  refuseMoves(target.members, nodes);
   // The body may have taken long.
   await authorized(target, async (access) => administered({ ...target, access }));
   // The deletion may have ended early, or an earlier release may have made it.
@@ -95,6 +97,7 @@ async function putGroup(
   // After a deletion that has come meanwhile, tokens still name the group. This call gets 410, and its repetition removes them.
   if (target.group !== systemGroup) await createGroup(cluster, target, removal !== null);
   const { status } = await cluster.leaderStatus(timed());
+  refuseMoves(status.members, nodes);
   const before = status.settings ?? {};
   const settings = changeSettings(before);
   if (JSON.stringify(settings) !== JSON.stringify(before)) {

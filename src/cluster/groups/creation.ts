@@ -7,6 +7,7 @@ import {
   type Founding,
   type FoundRequest,
   numbersPerMs,
+  regionConflict,
   type RequestedChange,
 } from "../../protocol/membership.ts";
 import { Deadline, pause } from "../../support/time.ts";
@@ -164,6 +165,14 @@ async function callFounders(
 function reasonOf({ code, message }: Refusal): string {
   if (code !== "deleted") return sentenceOf(message);
   return "The group was deleted again, or its nodes still run an earlier release. Repeat the request.";
+}
+
+/** Throws if a wanted node has the id of a known one, and another region. Call it before any change of the group. */
+export function refuseMoves(known: readonly MemberSpecification[], wanted: readonly MemberSpecification[] = []): void {
+  for (const { id, locationHint = null } of known) {
+    const conflict = regionConflict(id, locationHint, wanted.find((one) => one.id === id)?.locationHint);
+    if (conflict !== null) throw new ApiError("region_conflict", conflict, { isConclusive: true });
+  }
 }
 
 /** How often the leader is asked whether new voters have caught up. */

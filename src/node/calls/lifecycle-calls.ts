@@ -1,6 +1,6 @@
 /** Handles calls that create a node, replace it, take it past an entry, recover its group, or delete it. */
 
-import { type Env, identifiersIn, isGroupName, isIdentifier } from "../../env.ts";
+import { type Env, identifiersIn, isGroupName, isIdentifier, readMembers } from "../../env.ts";
 import { internalHeader, internalPath, type SkipAnswer } from "../../protocol/calls.ts";
 import { parseJson } from "../../protocol/json.ts";
 import {
@@ -9,6 +9,7 @@ import {
   type JoinRefusal,
   memberRecord,
   recoveryConfirmation,
+  regionConflict,
 } from "../../protocol/membership.ts";
 import { answer, answerJson, badRequest, nodeless, refuse, refuseDeleted } from "./answers.ts";
 import { isAmong } from "../turn/applier.ts";
@@ -67,6 +68,13 @@ export class LifecycleCalls {
     if (deletedEpoch !== null && epochOf(request.groupId) <= deletedEpoch) {
       return refuseDeleted({ group, node }, deletedEpoch);
     }
+    const known = this.firstHint(node);
+    const conflict = regionConflict(node, known, request.locationHint);
+    if (conflict !== null) {
+      return refuse({ code: "region_conflict", message: conflict, ambiguous: false }, nodeless(node));
+    }
+    const locationHint = known === undefined ? request.locationHint : known;
+    if (locationHint !== undefined) lifecycle.tables.keepFirstHint(locationHint);
     if (deletedEpoch !== null) await lifecycle.clear();
     else if (lifecycle.tables.epoch() < epochOf(request.groupId)) await lifecycle.replaceGroup(() => undefined);
     const before = lifecycle.resume()?.node ?? null;
@@ -83,7 +91,15 @@ export class LifecycleCalls {
       join(nodes, memberships, { group, node }, request);
       recoveries.save({ made: null, untold: readUntold(parseJson(body)) });
     }
-    return this.answerStarted(({ stored }): JoinAnswer => ({ storageId: stored.identity.storageId }));
+    const hint = typeof locationHint === "string" && { locationHint };
+    return this.answerStarted(({ stored }): JoinAnswer => ({ storageId: stored.identity.storageId, ...hint }));
+  }
+
+  /** Null if this object was created without a hint. Undefined if it is new, or an earlier release has left no trace. */
+  private firstHint(node: string): string | null | undefined {
+    const kept = this.lifecycle.tables.firstHint();
+    const listed = readMembers(this.env).find(({ id }) => id === node);
+    return kept === undefined && listed !== undefined ? (listed.locationHint ?? null) : kept;
   }
 
   /** Deletes this object's data because its group is deleted. A later group of the same name keeps its data. */

@@ -200,11 +200,12 @@ export class Administration {
     const joined: Joined = new Map();
     const ask = async (newcomer: Newcomer): Promise<Refused | null> => {
       const { id, ...hint } = newcomer;
-      const answer = await this.host.join(newcomer, request).catch((error: unknown) => {
+      const hinted = { ...request, locationHint: newcomer.locationHint ?? null };
+      const answer = await this.host.join(newcomer, hinted).catch((error: unknown) => {
         return refusal("node_unreachable", `${id} does not respond: ${messageOf(error)}`);
       });
       if ("code" in answer) return refusal(answer.code, answer.message);
-      joined.set(id, { attributes: encodeAttributes({ storageId: answer.storageId, ...hint }) });
+      joined.set(id, { attributes: encodeAttributes({ ...hint, ...answer }) });
       return null;
     };
     return (await Promise.all(newcomers.map(ask))).find((failed) => failed !== null) ?? joined;

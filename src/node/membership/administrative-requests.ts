@@ -29,12 +29,15 @@ export function readTransferRequest(body: Uint8Array): TransferRequest | null {
 }
 
 export function readJoinRequest(body: Uint8Array): JoinRequest | null {
-  const { groupId, first, storageIds, appliedIndex, force } = objectIn(body);
+  const { groupId, first, storageIds, appliedIndex, force, locationHint } = objectIn(body);
   if (typeof groupId !== "string" || groupId === "" || !isObject(first) || !isObject(storageIds)) return null;
   const { voters, learners } = first;
   if (!isListOfIds(voters) || voters.length === 0 || !isListOfIds(learners)) return null;
   if (!isIndex(appliedIndex) || typeof force !== "boolean" || !areTexts(storageIds)) return null;
-  return { groupId, first: { voters, learners }, storageIds, appliedIndex, force };
+  const request = { groupId, first: { voters, learners }, storageIds, appliedIndex, force };
+  if (locationHint === undefined) return request;
+  const isHint = locationHint === null || (typeof locationHint === "string" && isIdentifier(locationHint));
+  return isHint ? { ...request, locationHint } : null;
 }
 
 export function readFoundRequest(body: Uint8Array): FoundRequest | null {

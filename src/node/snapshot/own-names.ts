@@ -1,7 +1,18 @@
 /** The names in a node's database that belong to this library or to the platform, and not to a class. */
 
 /** The tables that each node has for itself. A test compares them with the source. */
-const nodeTables = ["cut", "log", "member_epochs", "members", "membership", "peers", "recovery", "staging", "state"];
+const nodeTables = [
+  "cut",
+  "log",
+  "member_epochs",
+  "members",
+  "membership",
+  "peers",
+  "recovery",
+  "region",
+  "staging",
+  "state",
+];
 /** A node derives these tables, views and triggers from those of its state machine. */
 const derived = ["cursor", "cut", "staged", "watch"];
 /** The tables and indexes in which a replicated object keeps what its methods ask for. */

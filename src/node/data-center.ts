@@ -1,0 +1,35 @@
+/** Finds the data center of this isolate's objects, which Cloudflare reveals only to a request for `/cdn-cgi/trace`. */
+
+import { pause } from "../support/time.ts";
+
+/** The data center answers that request itself. A later answer serves the next status. */
+const patienceMs = 250;
+const timeoutMs = 2000;
+const retryMs = 60_000;
+
+export class DataCenter {
+  /** The code of the nearest airport, such as `AMS`. */
+  name: string | undefined;
+  private nextTryMs = 0;
+
+  get isDue(): boolean {
+    return this.name === undefined && Date.now() >= this.nextTryMs;
+  }
+
+  /** Never throws. */
+  async find(traceUrl: string): Promise<void> {
+    this.nextTryMs = Date.now() + retryMs;
+    await Promise.race([this.ask(traceUrl), pause(patienceMs)]);
+  }
+
+  private async ask(traceUrl: string): Promise<void> {
+    try {
+      const response = await fetch(traceUrl, { signal: AbortSignal.timeout(timeoutMs) });
+      this.name = /^colo=(\w{1,8})$/m.exec(await response.text())?.[1];
+    } catch {
+      // The status then has no data center.
+    }
+  }
+}
+
+export const dataCenter = new DataCenter();
