@@ -14,6 +14,8 @@ export interface SeenMessage {
 
 export type Fault = "stopped" | "cut" | "slow";
 
+export const livePath = "/live/";
+
 const keptMessages = 500;
 /** Nobody looks any more when the page has not asked for this long. */
 const watchMs = 3000;

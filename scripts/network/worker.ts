@@ -1,7 +1,8 @@
 /** The Worker of `npm start -- --network`: that of `npm start`, under the rules of Cloudflare's network. */
 
 import { isFromFirstAdmin } from "../../src/api/auth/auth.ts";
-import live, { KeyValueNode as LiveNode, type LiveEnv, livePath } from "../live/worker.ts";
+import { livePath } from "../live/stage.ts";
+import live, { KeyValueNode as LiveNode, type LiveEnv } from "../live/worker.ts";
 import { controlNetwork, controlPath } from "./control.ts";
 import { serveAtEdge } from "./edge.ts";
 import { nodeOnNetwork } from "./node.ts";
