@@ -26,6 +26,20 @@ function start(statePath: string, ...words: string[]): StartProcess {
   return process;
 }
 
+test("--network places the nodes in regions, and prints commands that work", async () => {
+  const process = start(join(folder, "network"), "--network", "--nodes", "5");
+  await process.ready();
+  await expect.poll(() => process.output).toContain("sick");
+  const commands = process.output.split("\n").filter((line) => line.trim().startsWith("curl "));
+  const answers = commands.map((command) => execFileSync("sh", ["-c", `${command} -sS`], { encoding: "utf8" }));
+  expect(answers[3]).toBe("hello");
+  expect(JSON.parse(answers[5] ?? "")).toMatchObject({
+    faults: { regions: { weur: "sick" } },
+    objects: { "default/n1": "weur", "default/n5": "apac" },
+  });
+  await process.kill("SIGINT");
+});
+
 /** Each test continues where the one before has stopped. */
 describe("a cluster", () => {
   let statePath: string;
