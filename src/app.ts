@@ -6,6 +6,7 @@ import { type ApiContext, type ApiEnvironment, keepAliveOf, rawPath, splitPath }
 import { Authorizer, bearerOf } from "./api/auth/auth.ts";
 import { isAdministration, logAdministration, mayUseGroup, setCaller, writesOf } from "./api/auth/caller.ts";
 import { discardBody } from "./api/body/body.ts";
+import { withMemory } from "./api/body/request-memory.ts";
 import { keepBookmark, refuseConditions } from "./api/headers.ts";
 import { copyRoutes } from "./api/routes/copy.ts";
 import { livenessRoutes, probeRoutes } from "./api/routes/probes.ts";
@@ -43,7 +44,13 @@ export function createApp(): Hono<ApiEnvironment> {
   const registrar = new GroupRegistrar(cluster);
   app.use(async (c, next) => {
     await next();
-    const { status } = c.res;
+    const response = withMemory(c.req.raw, c.res);
+    if (response !== c.res) {
+      // Otherwise hono builds yet another response, with the headers of both.
+      c.res = undefined;
+      c.res = response;
+    }
+    const { status } = response;
     if (status >= 400) await discardBody(c.req.raw);
     // A group also exists if it has answered with an error, such as that of a missing key.
     const isServed = status < 400 || c.res.headers.has("x-raft-served-by");

@@ -116,6 +116,18 @@ export interface StateMachine extends StateMachineHooks {
    */
   digest?(from: string, work: number): DigestPart;
 
+  /**
+   * About how many bytes of memory this state machine could free. It is called often, so keep a count. All nodes of an isolate
+   * share its memory.
+   */
+  cachedBytes?(): number;
+
+  /**
+   * Frees memory, down to about this many bytes. It runs between commands, in a transaction, and at other times on each node. So
+   * it may write what it has deferred, but no result of a command or a query, and no digest, may depend on it.
+   */
+  trimCache?(maxBytes: number): void;
+
   /** The cluster time of the next timer, such as the end of a lease. Null when there is none. */
   nextTimerMs?(): number | null;
 
@@ -155,7 +167,10 @@ export interface StateMachine extends StateMachineHooks {
 
 /** The connection that receives the messages of a subscription. */
 export interface Sink {
-  /** How many bytes of earlier messages the subscriber's connection has not taken yet. */
+  /**
+   * How many bytes of earlier messages the subscriber's connection has not taken yet. While the isolate has no memory
+   * for further messages, it is at least 2 MiB.
+   */
   readonly pendingBytes: number;
   /** Sends one message. A string is sent as text if the connection distinguishes text from bytes. */
   write(message: Uint8Array | string): void;
@@ -245,7 +260,8 @@ export interface StateMachineHooks {
    * The same as `query` in steps of a few milliseconds, so that a long read does not hold up other requests. A generator
    * that yields between its steps does it. The node calls this instead of `query` if it exists, and may apply commands
    * between two steps. The result must be that of the state at the first step, or null if later commands have deleted
-   * what it still had to read: the node then begins again.
+   * what it still had to read: the node then begins again. A step may yield about how many bytes the read holds so far, so that
+   * large reads wait while the isolate's memory is full.
    */
   queryInSteps?(query: Uint8Array, timeMs: number): Iterator<unknown, Uint8Array | null, void>;
 

@@ -38,6 +38,8 @@ const startOfEtcdLine = /^\{ *"key": *"[^"]*", *"create_revision":/;
 const enoughLength = 1024;
 /** The number of characters that are read together. */
 const pieceLength = 16 * 1024;
+/** A line takes more memory each time that it has grown by this many characters. */
+const reservedStep = 256 * 1024;
 /** If a dump of etcd begins with this many keys without a value, it has no values. */
 const maxHeldKeys = 10_000;
 /** The number of names at the start of a dump that are checked for repetitions. */
@@ -80,6 +82,9 @@ export class DumpReader {
   private hasUncheckedLines = false;
   private content = new ContentChecksum(0);
 
+  /** Waits for the memory of a line or a value with so many characters so far. Called for long ones, and once after each. */
+  reserve: (length: number) => Promise<void> = () => Promise.resolve();
+
   /** @param acceptsLoss whether to read on after a sign that the dump lacks keys or has damaged values */
   constructor(chunks: AsyncIterable<string>, nowMs: number, acceptsLoss = false) {
     this.acceptsLoss = acceptsLoss;
@@ -100,10 +105,12 @@ export class DumpReader {
   /** Throws an `ApiError` that names the position and the cause for an invalid, altered or truncated dump. */
   async *entries(): AsyncGenerator<readonly DumpedEntry[], void> {
     let divider: TextDivider | null = null;
-    let [start, blankLines] = ["", 0];
+    let [start, blankLines, reserved] = ["", 0, 0];
     for await (const text of piecesOf(this.chunks)) {
       if (divider !== null) {
         yield this.read(divider.take(text));
+        const length = Math.floor(divider.openLength / reservedStep) * reservedStep;
+        if (length !== reserved) await this.reserve((reserved = length));
         continue;
       }
       start += text;
@@ -266,8 +273,9 @@ async function* piecesOf(chunks: AsyncIterable<string>): AsyncGenerator<string, 
     for (let at = 0; at < chunk.length; at += pieceLength) {
       const piece = chunk.slice(at, at + pieceLength);
       blanks = piece.trim() === "" ? blanks + piece.length : 0;
-      if (blanks > maxPartLength)
+      if (blanks > maxPartLength) {
         throw new ApiError("too_large", `The dump has more than ${maxPartLength} blanks in a row.`);
+      }
       yield piece;
       if (yields.areDueAfter(piece.length)) await pause(0);
     }

@@ -1,6 +1,7 @@
 /** `GET /export` and `POST /import`: all keys of a group as lines of JSON. */
 
 import { textChunks } from "../api/body/body-stream.ts";
+import { bodyCopies, memoryOf } from "../api/body/request-memory.ts";
 import type { GroupRequest } from "../api/group-request.ts";
 import { idempotencyOf } from "../api/headers.ts";
 import type { Parameters } from "../api/parameters.ts";
@@ -11,6 +12,7 @@ import { ApiError } from "../cluster/errors.ts";
 import { StoreClient } from "../cluster/store/store.ts";
 import type { Target } from "../cluster/target.ts";
 import { maxTtlMs } from "../kv/limits.ts";
+import { smallBytes } from "../support/memory.ts";
 import { Comparison } from "./comparison.ts";
 import { DumpReader } from "./dump.ts";
 import { exportBytes, exportFormat, RevisionReader } from "./export.ts";
@@ -70,6 +72,7 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
   const prefix = parameters.firmBound("prefix");
   const dump = new DumpReader(textChunks(request, notText), Date.now(), parameters.firmFlag("accept_loss"));
   const store = new StoreClient(cluster, target).withTimeout(Math.max(target.timeoutMs, pageTimeoutMs));
+  await reserveForImport(request, dump, Math.max(target.timeoutMs, pageTimeoutMs));
   const comparison = new Comparison(Date.now());
   const succession = dryRun || prefix !== null ? null : ExportSuccession.of(store, dump);
   const importer = new Importer(cluster, target, {
@@ -118,6 +121,17 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
     ...(dryRun && { dry_run: true }),
   };
   return jsonResponse(200, body, importer.position);
+}
+
+/** What an import has in memory beside a long line: the keys of one call to the leader, and its buffers. */
+const importBytes = 3 * 1024 * 1024;
+
+async function reserveForImport(request: Request, dump: DumpReader, waitMs: number): Promise<void> {
+  const memory = memoryOf(request);
+  Object.assign(memory, { waitMs, use: "imports" });
+  dump.reserve = (length) => memory.reserve(importBytes + bodyCopies * length);
+  const isShort = Number(request.headers.get("content-length") ?? Number.NaN) <= smallBytes;
+  if (!isShort) await dump.reserve(0);
 }
 
 export function leaseTtlMsOf(parameters: Parameters): number | null {

@@ -30,9 +30,5 @@ export function valueFrom(value: unknown): Uint8Array {
 /** Also reads a stream to its end, up to the maximum size of a value. */
 export async function gatheredBytes(value: unknown): Promise<Uint8Array | undefined> {
   if (!(value instanceof ReadableStream)) return bytesFrom(value);
-  return await readStream(
-    value as ReadableStream<Uint8Array>,
-    undefined,
-    "The stream ended early or could not be read.",
-  );
+  return await readStream(value as ReadableStream<Uint8Array>, "The stream ended early or could not be read.");
 }

@@ -11,40 +11,50 @@ export const maxJsonMembers = 4096;
 /** The time that a bigint takes grows faster than its length. */
 export const maxJsonDigits = 4096;
 
-/** A sentence about the first limit that the text exceeds. Undefined if it is within all. The text need not be valid. */
+const [quote, comma, colon] = [0x22, 0x2c, 0x3a];
+
+/**
+ * A sentence about the first limit that the text exceeds. Undefined if it is within all. The text need not be valid: the search
+ * may end at a mistake, because the parser ends there too.
+ */
 export function jsonExcess(text: string): string | undefined {
   if (text.length <= maxJsonDigits) return undefined;
   /** The members so far of each enclosing value. */
   const outer: number[] = [];
-  let [values, members, digits] = [1, 0, 0];
+  let [values, members, digits, stringEndAt] = [1, 0, 0, -1];
   for (let at = 0; at < text.length; at += 1) {
     const code = text.charCodeAt(at);
     digits = code >= 0x30 && code <= 0x39 ? digits + 1 : 0;
     if (digits > maxJsonDigits) return `It has a number of more than ${maxJsonDigits} digits.`;
-    switch (text[at]) {
-      case '"':
-        at = stringEnd(text, at) - 1;
-        break;
-      case "{":
-      case "[":
-        if (outer.push(members) > maxJsonDepth) return `It is nested more than ${maxJsonDepth} levels deep.`;
-        members = 0;
-        values += 1;
-        break;
-      case "}":
-      case "]":
-        members = outer.pop() ?? 0;
-        break;
-      case ":":
-        members += 1;
-        if (members > maxJsonMembers) return `An object has more than ${maxJsonMembers} members.`;
-        break;
-      case ",":
-        values += 1;
-        break;
-      default:
+    if (code > 0x7e || (code === quote && at === stringEndAt)) return undefined;
+    if (code === quote) at = (stringEndAt = stringEnd(text, at)) - 1;
+    else if (code === comma) values += 1;
+    else if (code === colon) {
+      members += 1;
+      if (members > maxJsonMembers) return `An object has more than ${maxJsonMembers} members.`;
+    } else if (code === 0x5b || code === 0x7b) {
+      if (outer.push(members) > maxJsonDepth) return `It is nested more than ${maxJsonDepth} levels deep.`;
+      members = 0;
+      values += 1;
+    } else if (code === 0x5d || code === 0x7d) {
+      if (outer.length === 0) return undefined;
+      members = outer.pop() ?? 0;
     }
     if (values > maxJsonValues) return `It has more than ${maxJsonValues} values.`;
   }
   return undefined;
+}
+
+/** An empty object or list, with the reference to it. */
+const bytesPerObject = 64;
+
+/** About how much memory the objects and lists of a text take when it is parsed. Brackets within strings count, too. */
+export function objectBytes(text: string): number {
+  let count = 0;
+  for (const bracket of "{[") {
+    for (let at = text.indexOf(bracket); at !== -1 && count < maxJsonValues; at = text.indexOf(bracket, at + 1)) {
+      count += 1;
+    }
+  }
+  return count * bytesPerObject;
 }

@@ -33,6 +33,8 @@ export function decodeParts(body: Uint8Array, maxParts = Number.POSITIVE_INFINIT
 export class PartsReader {
   /** True once the end mark was read: no part is missing. */
   ended = false;
+  /** The length of the part that has begun, or 0. Its memory is taken with the next chunk, so a caller can wait for that. */
+  openBytes = 0;
   private readonly maxPartBytes: number;
   private readonly length = new Uint8Array(4);
   /** How many bytes of the length were read, or of the part once its length is known. */
@@ -46,6 +48,11 @@ export class PartsReader {
   /** The parts that are complete with this chunk. Throws a `MalformedError` for an invalid stream. */
   take(chunk: Uint8Array): Uint8Array[] {
     const parts: Uint8Array[] = [];
+    if (this.part !== null && this.part.length < this.openBytes) {
+      const start = this.part;
+      this.part = new Uint8Array(this.openBytes);
+      this.part.set(start);
+    }
     for (let at = 0; at < chunk.length;) {
       if (this.ended) throw new MalformedError("bytes after the end");
       const filling = this.part ?? this.length;
@@ -54,14 +61,14 @@ export class PartsReader {
       this.filledBytes += taken;
       at += taken;
       if (this.filledBytes < filling.length) break;
-      if (this.part === null) this.begin();
-      if (this.part !== null && this.filledBytes === this.part.length) parts.push(this.complete(this.part));
+      if (this.part === null) this.begin(chunk.length - at);
+      if (this.part !== null && this.filledBytes === this.openBytes) parts.push(this.complete(this.part));
     }
     return parts;
   }
 
   /** Handles a complete length: that of the next part, or the end mark. */
-  private begin(): void {
+  private begin(arrivedBytes: number): void {
     const length = new ByteReader(this.length).u32();
     this.filledBytes = 0;
     this.ended = length === endMark;
@@ -69,11 +76,13 @@ export class PartsReader {
     if (length > this.maxPartBytes) {
       throw new MalformedError(`a part of ${length} bytes exceeds the limit of ${this.maxPartBytes}`);
     }
-    this.part = new Uint8Array(length);
+    this.openBytes = length;
+    this.part = new Uint8Array(Math.min(length, arrivedBytes));
   }
 
   private complete(part: Uint8Array): Uint8Array {
     this.part = null;
+    this.openBytes = 0;
     this.filledBytes = 0;
     return part;
   }

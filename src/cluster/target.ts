@@ -12,6 +12,7 @@ import {
 import type { MemberSpecification } from "../protocol/calls.ts";
 import { type Access, forbidden, authorized, requireGroup } from "./access/access.ts";
 import { ApiError } from "./errors.ts";
+import type { AnswerHolder } from "../support/memory.ts";
 import type { KeepAlive } from "./routing/node-call.ts";
 import { rateOf, RequestRate } from "./access/request-rate.ts";
 import type { SentWrites } from "./routing/sent-writes.ts";
@@ -32,6 +33,8 @@ export interface Target {
   readonly rate?: RequestRate | undefined;
   /** The writes of the client's request so far. Missing: an error speaks of its own call only. */
   readonly writes?: SentWrites | undefined;
+  /** Keeps the memory of large answers in the budget. Missing: they count only while they arrive. */
+  readonly memory?: AnswerHolder;
   /** Whether the directory must have the group. Missing: the first call creates it. */
   readonly mustExist?: boolean;
 }

@@ -3,8 +3,10 @@
 import { textChunks } from "../api/body/body-stream.ts";
 import { readText } from "../api/body/body-text.ts";
 import { parseStrictJson } from "../api/body/json-fields.ts";
+import { bodyCopies, RequestMemory } from "../api/body/request-memory.ts";
 import { JsonSplitter } from "../bytes/json-splitter.ts";
 import { jsonMistake } from "../support/json-mistake.ts";
+import { smallBytes } from "../support/memory.ts";
 import { invalidArgument, statusOf } from "./status.ts";
 
 /** etcd takes 1.5 MiB, which is 2 MiB in base64. */
@@ -19,13 +21,15 @@ export async function readDocument(request: Request): Promise<unknown> {
 /** Yields each document when it is complete. Throws a `StatusError` if one is invalid or too large. */
 export async function* readDocuments(request: Request): AsyncGenerator {
   const reader = new DocumentReader(maxDocumentBytes);
+  // The request's own memory ends when its response begins.
+  const memory = new RequestMemory();
   try {
-    for await (const chunk of textChunks(request)) {
-      for (const text of reader.take(chunk)) yield parseJson(text);
-    }
+    for await (const chunk of textChunks(request, undefined, memory)) yield* reader.parse(chunk, memory);
     reader.end();
   } catch (error) {
     refuse(error);
+  } finally {
+    memory.releaseBody();
   }
 }
 
@@ -66,6 +70,15 @@ export class DocumentReader extends JsonSplitter {
     // Each character has at least one byte.
     this.checkSize(this.openLength);
     return this.documents.splice(0);
+  }
+
+  /** Yields the documents that end in this chunk, one piece of it at a time. A long document waits for memory. */
+  async *parse(chunk: Uint8Array | string, memory: RequestMemory): AsyncGenerator {
+    for (let at = 0; at < chunk.length; at += smallBytes) {
+      for (const text of this.take(chunk.slice(at, at + smallBytes))) yield parseJson(text);
+      if (this.openLength > smallBytes) await memory.reserve(bodyCopies * this.openLength);
+      else memory.releaseBody();
+    }
   }
 
   /** Call at the end of the stream. Throws a `StatusError` if a document is incomplete. */

@@ -7,6 +7,7 @@ import { isAuthorized, logAdministration, setCaller, writesOf } from "../api/aut
 import { noAccess, requireRole } from "../cluster/access/access.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
+import { memoryOf } from "../api/body/request-memory.ts";
 import { jsonBody, respond, uncached } from "../api/respond.ts";
 import { StoreClient } from "../cluster/store/store.ts";
 import { defaultGroup, storeTarget, type Target } from "../cluster/target.ts";
@@ -123,7 +124,7 @@ function callOf(
 ): Call {
   if (caller !== null) setCaller(c.req.raw, caller.access);
   const named = storeTarget(c.env, group, undefined, keepAlive, caller?.access, writesOf(c.req.raw));
-  const target = caller === null ? { ...named, access: noAccess } : named;
+  const target = caller === null ? { ...named, access: noAccess } : { ...named, memory: memoryOf(c.req.raw) };
   const store = new StoreClient(cluster, target);
   return {
     cluster,

@@ -1,9 +1,12 @@
 /** The requests that a client sends over a WebSocket. */
 
-import { DocumentReader, maxDocumentBytes, parseJson } from "./request-body.ts";
+import { RequestMemory } from "../api/body/request-memory.ts";
+import { isolate, smallBytes } from "../support/memory.ts";
+import { DocumentReader, maxDocumentBytes } from "./request-body.ts";
 
 /** The maximum number of frames that a client may send ahead of the responses. */
 const maxWaiting = 1000;
+const maxWaitingBytes = 4 * maxDocumentBytes;
 
 const encoder = new TextEncoder();
 
@@ -14,28 +17,55 @@ const encoder = new TextEncoder();
 export class SocketInbox {
   private readonly waiting: Uint8Array[] = [];
   private readonly documents = new DocumentReader(maxDocumentBytes);
+  private readonly share = isolate.memory().share("commands");
+  private waitingBytes = 0;
   private ended = false;
   private wake: () => void = () => undefined;
 
-  /** Returns false if the queue is full. */
+  /** Returns false if the queue is full, or if the isolate has no memory for it. A frame that has arrived cannot wait. */
   put(frame: string | ArrayBuffer): boolean {
-    if (this.waiting.length >= maxWaiting) return false;
-    this.waiting.push(typeof frame === "string" ? encoder.encode(frame) : new Uint8Array(frame));
+    if (this.ended || this.waiting.length >= maxWaiting) return false;
+    const bytes = typeof frame === "string" ? encoder.encode(frame) : new Uint8Array(frame);
+    const total = this.waitingBytes + bytes.length;
+    if (total > maxWaitingBytes || (total > smallBytes && !this.share.fits(total))) return false;
+    this.waiting.push(bytes);
+    this.count(total);
     this.wake();
     return true;
   }
 
   end(): void {
     this.ended = true;
+    this.count(0);
     this.wake();
   }
 
   async *requests(): AsyncGenerator {
-    for (;;) {
-      const frame = this.waiting.shift();
-      if (frame !== undefined) for (const text of this.documents.take(frame)) yield parseJson(text);
-      else if (this.ended) return;
-      else await new Promise<void>((resolve) => (this.wake = resolve));
+    const memory = new RequestMemory();
+    try {
+      for (;;) {
+        const frame = this.waiting.shift();
+        if (frame !== undefined) {
+          this.count(Math.max(0, this.waitingBytes - frame.length));
+          yield* this.documents.parse(frame, memory);
+        } else if (this.ended) return;
+        else await this.next(memory);
+      }
+    } finally {
+      memory.releaseBody();
+      this.end();
     }
+  }
+
+  /** Waits for a frame. The rest of a long document counts as a body that is arriving. */
+  private async next(memory: RequestMemory): Promise<void> {
+    await memory.receive(new Promise((resolve) => (this.wake = () => resolve(this.waiting[0]))));
+  }
+
+  private count(bytes: number): void {
+    this.waitingBytes = bytes;
+    if (bytes <= smallBytes) return this.share.release();
+    if (this.share.bytes === 0) this.share.keep();
+    this.share.hold(bytes);
   }
 }

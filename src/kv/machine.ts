@@ -34,7 +34,7 @@ import { Growth, rememberedBytes } from "./store/growth.ts";
 import { defaultIndexLimits, type IndexLimits } from "./store/key-index.ts";
 import { latin1FromBytes } from "./store/key-text.ts";
 import { Queries } from "./store/queries.ts";
-import { finish, type Steps } from "./store/steps.ts";
+import { finish } from "./store/steps.ts";
 import { Deduplicator } from "./store/deduplicator.ts";
 import { equalMeta, type Meta, skipNumbers, storeTables, writeMeta } from "./store/schema.ts";
 import { Sessions } from "./store/sessions.ts";
@@ -133,6 +133,8 @@ export class KeyValueMachine implements StateMachine {
     const { meta } = this.parts;
     const before = { ...meta };
     const decoded = commands.map(({ command, rules }) => allowedBy(rules, this.decode(command)));
+    // The log keeps the bytes in memory for longer, and a decoded command can be thirty times as large.
+    for (const { command } of commands) this.decoded.delete(command);
     this.parts.index.readMany(
       decoded.flatMap((command) => (command?.body.kind === "txn" ? namedKeys(command.body) : [])),
     );
@@ -178,7 +180,7 @@ export class KeyValueMachine implements StateMachine {
     return finish(this.queryInSteps(query, timeMs)) ?? encodeAnswer(this.refused({ reason: "malformed" }));
   }
 
-  *queryInSteps(query: Uint8Array, timeMs = 0): Steps<Uint8Array | null> {
+  *queryInSteps(query: Uint8Array, timeMs = 0): Generator<number, Uint8Array | null, void> {
     const decoded = decodeQuery(query);
     if (decoded === undefined) return encodeAnswer(this.refused({ reason: "malformed" }));
     const answer = yield* this.queries.steps(decoded, timeMs);
@@ -187,6 +189,19 @@ export class KeyValueMachine implements StateMachine {
 
   digest(from: string, work: number): DigestPart {
     return digestStore(this.sql, this.parts, from, work);
+  }
+
+  cachedBytes(): number {
+    return this.parts.index.cachedBytes + this.parts.history.cache.bytes;
+  }
+
+  /** A merge costs rows that a key which changes again would have saved, so the values go first. */
+  trimCache(maxBytes: number): void {
+    const { index, history, meta } = this.parts;
+    history.cache.trim(Math.max(0, maxBytes - index.cachedBytes));
+    if (index.cachedBytes <= maxBytes) return;
+    index.mergeAll();
+    writeMeta(this.sql, meta);
   }
 
   nextTimerMs(): number | null {

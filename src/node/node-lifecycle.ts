@@ -6,6 +6,7 @@ import { epochOf, type GroupSettings } from "../protocol/membership.ts";
 import { members } from "../raft/configuration.ts";
 import { defaultOptions, type RaftOptions } from "../raft/options.ts";
 import type { Sql, StateMachine } from "../state-machine.ts";
+import { isolate } from "../support/memory.ts";
 import { AlarmTimer, MonotonicClock } from "./alarm-timer.ts";
 import { callFounder } from "./membership/founding.ts";
 import { GroupMembership } from "./membership/group-membership.ts";
@@ -65,6 +66,7 @@ export class NodeLifecycle {
   constructor(host: LifecycleHost) {
     this.host = host;
     this.tables = new NodeTables(host.ctx.storage);
+    isolate.memory().dropAll(this.name);
   }
 
   get running(): RunningNode | null {

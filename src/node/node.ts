@@ -16,7 +16,8 @@ import { PeerProbes } from "./membership/peer-probes.ts";
 import { NodeEvents } from "./metrics/node-events.ts";
 import { NodeMetrics } from "./metrics/node-metrics.ts";
 import type { EntryId } from "./turn/applier.ts";
-import { type AnsweredBy, answerMemory } from "./calls/answers.ts";
+import type { AnsweredBy } from "./calls/answers.ts";
+import { type Cache, CacheLimit, isolate } from "../support/memory.ts";
 import type { Retirement } from "./membership/membership-storage.ts";
 import { nodeStatus, type Pause } from "./node-status.ts";
 import type { Timers } from "./object-timers.ts";
@@ -24,7 +25,7 @@ import { type PeerEnvironment, Peers } from "./transport/peers.ts";
 import type { PageAnswer, SnapshotPage } from "./snapshot/snapshot-page.ts";
 import type { StoredNode } from "./storage/storage.ts";
 import { CapacityKeeper, type CapacityHost } from "./capacity/capacity-keeper.ts";
-import { encodeStoreSize, StoreGauge, type StoreSize } from "./capacity/store-size.ts";
+import { encodeStoreSize, fullAt, StoreGauge, type StoreSize } from "./capacity/store-size.ts";
 import type { CallAnswer } from "./transport/transport.ts";
 import { runtimeTimers, Scheduler } from "./turn/scheduler.ts";
 
@@ -68,13 +69,14 @@ export class Node {
   private readonly store: StoreGauge;
   readonly capacity: CapacityKeeper;
   private readonly scheduler: Scheduler;
+  private readonly cacheLimit: CacheLimit;
   private pause: Pause | null = null;
 
   constructor(stored: StoredNode, options: RaftOptions, environment: NodeEnvironment) {
     this.stored = stored;
     this.environment = environment;
     this.scheduler = new Scheduler(runtimeTimers(environment.timers, () => this.nowMs()));
-    answerMemory.started(this.object);
+    this.cacheLimit = new CacheLimit(this.object);
     this.membership = environment.membership;
     this.metrics = new NodeMetrics(() => ({
       driver: this.driver,
@@ -153,6 +155,26 @@ export class Node {
     if (this.pause !== null) this.environment.timer.arm(this.pause.endsAtMs);
     this.driver.onTimer(this.nowMs());
     this.capacity.reclaim();
+    this.limitCaches();
+  }
+
+  /** Called after the events that fill caches. */
+  limitCaches(): void {
+    const { driver } = this;
+    if (!driver.isActive) return;
+    const ofMachine: Cache = {
+      get cachedBytes() {
+        return driver.machine.cachedBytes?.() ?? 0;
+      },
+      trimCache: (maxBytes) => {
+        const { bytes, limit } = this.store.read(this.nowMs());
+        // The state machine may write, which needs a state and space for it.
+        if (driver.readRefusal !== null || bytes >= fullAt * limit) return;
+        const machine = driver.current(this.nowMs());
+        driver.turn(this.nowMs(), () => this.environment.storage.transaction(() => machine.trimCache?.(maxBytes)));
+      },
+    };
+    this.cacheLimit.enforce([ofMachine, this.requests, driver.raft.log], this.nowMs());
   }
 
   /** Called after the start of a node that has failed repeatedly. Until the end it only answers stale reads. */
@@ -183,6 +205,7 @@ export class Node {
   catchUp(): void {
     const nowMs = this.nowMs();
     if (nowMs >= this.driver.raft.deadlineMs) this.driver.onTimer(nowMs);
+    this.limitCaches();
   }
 
   /** Sends a peer an empty frame. */
@@ -226,6 +249,7 @@ export class Node {
   stop(): void {
     this.driver.stop(this.nowMs());
     this.environment.endCalls();
+    this.cacheLimit.release();
   }
 
   view(): Omit<NodeView, "members"> {
@@ -321,7 +345,7 @@ export class Node {
       arm: (deadlineMs) => environment.timer.arm(deadlineMs),
       toSystemMs: (timeMs) => environment.clock.toSystemMs(timeMs),
       scheduler: this.scheduler,
-      isMemoryFull: () => answerMemory.isFull,
+      memory: isolate.memory(),
       configured: (configuration) => this.configured(configuration),
       abort: (error) => this.abort(error),
       random: () => environment.random(),

@@ -8,7 +8,8 @@ import { readBody, responseParts } from "../protocol/short-body.ts";
 import { type GroupSettings, memberRecord } from "../protocol/membership.ts";
 import type { MessageReader } from "../protocol/stream.ts";
 import type { Sql, StateMachine } from "../state-machine.ts";
-import { badRequest, refuse, refuseDeleted } from "./calls/answers.ts";
+import { badRequest, nodeless, refuse, refuseDeleted } from "./calls/answers.ts";
+import { commandCopies, isolate, smallBytes } from "../support/memory.ts";
 import { answerClient } from "./calls/client-calls.ts";
 import { LifecycleCalls } from "./calls/lifecycle-calls.ts";
 import { dataCenter } from "./data-center.ts";
@@ -16,7 +17,7 @@ import { log } from "./metrics/log-lines.ts";
 import type { Node } from "./node.ts";
 import { NodeLifecycle, type RunningNode } from "./node-lifecycle.ts";
 import { ObjectTimers } from "./object-timers.ts";
-import { messageOf } from "./refusals.ts";
+import { messageOf, noMemory } from "./refusals.ts";
 import { encodePageAnswer } from "./snapshot/snapshot-page.ts";
 import type { SnapshotStore } from "./snapshot/snapshot-store.ts";
 import { SqlSnapshots } from "./snapshot/sql-snapshots.ts";
@@ -40,6 +41,7 @@ import { encodeFrame, FrameRefusedError } from "./transport/frame.ts";
 export abstract class ReplicatedObject extends DurableObject<Env> {
   /** All calls that this object makes. */
   protected readonly callBudget = new CallBudget();
+  readonly #timers = new ObjectTimers();
   private readonly lifecycle: NodeLifecycle;
   private readonly lifecycleCalls: LifecycleCalls;
   private readonly subscribers: Subscribers;
@@ -49,7 +51,7 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
   constructor(given: DurableObjectState, env: Env, ctx = given) {
     super(given, env);
     this.ctx = ctx as typeof this.ctx;
-    const timers = new ObjectTimers();
+    const timers = this.#timers;
     this.lifecycle = new NodeLifecycle({
       ctx,
       env,
@@ -132,6 +134,24 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
 
   override async fetch(request: Request): Promise<Response> {
     const path = request.url.slice(internalOrigin.length);
+    const bytes = commandPaths.has(path) ? Number(request.headers.get("content-length")) : 0;
+    if (bytes <= smallBytes) return await this.#serve(request, path);
+    const share = isolate.memory().share("commands", this.lifecycle.name);
+    try {
+      // The caller's timeout is already running.
+      const waitMs = Number(request.headers.get(internalHeader.timeoutMs)) / 2;
+      const sleep = (ms: number) => new Promise<void>((resolve) => void this.#timers.start(resolve, ms));
+      if (!(await share.take(commandCopies * bytes, waitMs, sleep))) {
+        return refuse(noMemory, this.running?.node.answeredBy() ?? nodeless(addressedNode(request.headers).node));
+      }
+      share.keep();
+      return await this.#serve(request, path);
+    } finally {
+      share.release();
+    }
+  }
+
+  async #serve(request: Request, path: string): Promise<Response> {
     const body = await readBody(request).catch(() => null);
     if (body === null) return badRequest("The body can't be read.", null);
     const { RAFT_TRACE_URL: traceUrl } = this.env;
@@ -214,6 +234,14 @@ const takePage: Take = (body, { node, calls }, headers) => {
   const answered = node.receivePart(part);
   return [from, encodePageAnswer(calls.frame(from, answered.messages), answered)];
 };
+
+/** The calls of clients whose bodies can be large. Frames and snapshots never wait for memory: the group would stop. */
+const commandPaths: ReadonlySet<string> = new Set([
+  internalPath.propose,
+  internalPath.proposeAll,
+  internalPath.bundle,
+  internalPath.query,
+]);
 
 /** Answers a peer's frame, or refuses it. */
 function answerPeer(take: Take, request: Uint8Array, running: RunningNode, requestHeaders: Headers): Response {

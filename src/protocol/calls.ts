@@ -100,6 +100,8 @@ export const internalHeader = {
   index: "x-raft-index",
   /** Response: the generation of the node's group, which each recovery raises. Missing before the first recovery. */
   generation: "x-raft-generation",
+  /** Response: the length of a large result, so that the caller can wait for memory before it reads. */
+  answerBytes: "x-raft-answer-bytes",
   /** Response: the node id of the leader. Missing when this node knows none. */
   leader: "x-raft-leader",
   /** Response to a peer: the newest rules that the node's state machine knows (`StateMachine.rules`). Missing: 0. */
@@ -146,6 +148,8 @@ export type RefusalCode =
   | "superseded"
   /** Too many bytes wait to be committed. The command has no effect. Retry later. */
   | "overloaded"
+  /** Other large calls have the memory of the isolate. The call has no effect, and the caller repeats it within its time. */
+  | "no_memory"
   /** The caller has sent more requests than it may (`internalHeader.rate`). The request has no effect. */
   | "quota_exceeded"
   /** A member's storage is nearly full, and the command would enlarge the state. It has no effect. */
@@ -362,3 +366,6 @@ export function decodeAttempt(header: string | null): Attempt | null {
   if (write === undefined || request === undefined) return null;
   return { term: Number(term), write, request, number: Number(number), seenIndex: Number(seenIndex) };
 }
+
+/** A smaller answer takes no share of the isolate's memory. */
+export const largeAnswerBytes = 64 * 1024;

@@ -25,6 +25,8 @@ export const streamEnds = {
   restarted: 1012,
   /** The client does not read its answers. */
   slow: 1013,
+  /** The node has no memory for further commands. */
+  overloaded: 1013,
   /** The node has refused a write, and cannot record that either. So later commands must come after what the client repeats. */
   stopped: 1013,
   /** The client's access has to be authorized again, by the Worker that opens its next stream. */

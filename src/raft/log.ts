@@ -49,6 +49,8 @@ export class RaftLog {
   private tail: Entry[] = [];
   private tailFirst: number;
   private tailBytes = 0;
+  /** See `cachedBytes`. */
+  private heapBytes = 0;
   /** The last index that was returned to be saved and has not been replaced since. */
   private savedUpTo: number;
   private commit: number;
@@ -151,6 +153,7 @@ export class RaftLog {
     this.truncateFrom(first.index);
     for (const entry of entries) {
       assert(entry.index === this.lastIndex + 1, "entries must follow one another");
+      this.heapBytes += heapBytesOf(entry, this.tail.at(-1));
       this.tail.push(entry);
       this.tailBytes += entryBytes(entry);
     }
@@ -251,6 +254,7 @@ export class RaftLog {
     const cached = Math.min(Math.max(0, this.first - this.tailFirst), this.tail.length);
     for (const entry of this.tail.splice(0, cached)) this.tailBytes -= entryBytes(entry);
     this.tailFirst = Math.max(this.tailFirst, this.first);
+    if (cached > 0) this.measure();
   }
 
   /** Replaces the log by a snapshot, which must be ahead of the commit index. */
@@ -258,6 +262,7 @@ export class RaftLog {
     assert(index > this.commit, `a snapshot at ${index} would replace committed entries`);
     this.tail = [];
     this.tailBytes = 0;
+    this.heapBytes = 0;
     this.tailFirst = index + 1;
     this.first = index + 1;
     this.previousTerm = term;
@@ -274,11 +279,27 @@ export class RaftLog {
     this.applied = index;
   }
 
+  /** About how much memory the latest entries take, with the buffers that their data are part of. */
+  get cachedBytes(): number {
+    return this.heapBytes;
+  }
+
+  /** Removes applied entries from memory until the rest takes at most this much. Call it when all returned entries are stored. */
+  trimCache(maxBytes: number): void {
+    let kept = this.tail.length;
+    for (let bytes = 0; kept > 0; kept -= 1) {
+      bytes += heapBytesOf(this.tail[kept - 1] as Entry, this.tail[kept]);
+      if (bytes > maxBytes) break;
+    }
+    this.dropOldest(Math.min(kept, this.evictable));
+  }
+
   private truncateFrom(index: number): void {
     if (index > this.lastIndex) return;
     const kept = Math.max(0, index - this.tailFirst);
     for (const entry of this.tail.slice(kept)) this.tailBytes -= entryBytes(entry);
     this.tail.length = kept;
+    this.measure();
     this.tailFirst = Math.min(this.tailFirst, index);
     this.savedUpTo = Math.min(this.savedUpTo, index - 1);
   }
@@ -286,14 +307,36 @@ export class RaftLog {
   /** Removes saved entries from memory, down to half of the limit, so that this is rarely needed. */
   private evict(): void {
     if (this.tailBytes <= this.maxCachedBytes) return;
-    const evictable = Math.min(this.savedUpTo, this.isSuspended ? this.commit : this.applied) - this.tailFirst + 1;
     let count = 0;
-    for (; count < evictable && this.tailBytes > this.maxCachedBytes / 2; count += 1) {
+    for (let bytes = this.tailBytes; count < this.evictable && bytes > this.maxCachedBytes / 2; count += 1) {
       const entry = this.tail[count];
       assert(entry !== undefined, "an entry is missing in memory");
-      this.tailBytes -= entryBytes(entry);
+      bytes -= entryBytes(entry);
     }
-    this.tail.splice(0, count);
-    this.tailFirst += count;
+    this.dropOldest(count);
   }
+
+  /** The number of entries in memory that are no longer needed there. */
+  private get evictable(): number {
+    return Math.min(this.savedUpTo, this.isSuspended ? this.commit : this.applied) - this.tailFirst + 1;
+  }
+
+  private dropOldest(count: number): void {
+    if (count <= 0) return;
+    for (const entry of this.tail.splice(0, count)) this.tailBytes -= entryBytes(entry);
+    this.tailFirst += count;
+    this.measure();
+  }
+
+  private measure(): void {
+    this.heapBytes = this.tail.reduce((sum, entry, at) => sum + heapBytesOf(entry, this.tail[at - 1]), 0);
+  }
+}
+
+/** The objects of an entry, and what others remember about it. */
+const entryHeapBytes = 256;
+
+/** The data of entries that arrived together are views on one buffer, which stays in memory as long as any of them. */
+function heapBytesOf({ data }: Entry, neighbour: Entry | undefined): number {
+  return entryHeapBytes + (data.buffer === neighbour?.data.buffer ? 0 : data.buffer.byteLength);
 }

@@ -6,6 +6,7 @@ import { live } from "../../src/live/index.ts";
 import { Pacer } from "../../src/node/streams/pacer.ts";
 import { SocketConnection } from "../../src/node/streams/socket-connection.ts";
 import { SocketDrain } from "../../src/node/streams/socket-drain.ts";
+import { withoutCredit } from "../node/streams/without-credit.ts";
 
 const windowBytes = 1024 * 1024;
 const wayMs = 1;
@@ -31,7 +32,7 @@ class Line extends EventTarget {
       serializeAttachment() {},
       deserializeAttachment: () => null,
     };
-    const host = { credit: { bytes: 0 }, drain: new SocketDrain(clock, new Pacer(clock)), onGone() {} };
+    const host = { unread: withoutCredit(), drain: new SocketDrain(clock, new Pacer(clock)), onGone() {} };
     this.connection = new SocketConnection(end, () => this.lastPingMs, host);
     setTimeout(() => {
       this.dispatchEvent(new Event("open"));

@@ -9,7 +9,8 @@ import { decodeParts } from "../../src/bytes/parts.ts";
 import { KeyValueMachine } from "../../src/kv/machine.ts";
 import { RequestRates } from "../../src/node/calls/client-requests.ts";
 import { LateAttempts } from "../../src/node/calls/late-attempts.ts";
-import { Pacer } from "../../src/node/streams/pacer.ts";
+import { Pacer, type PacerClock } from "../../src/node/streams/pacer.ts";
+import { SocketDrain } from "../../src/node/streams/socket-drain.ts";
 import { StreamConnection } from "../../src/node/streams/stream-connection.ts";
 import { Subscriptions } from "../../src/node/streams/subscriptions.ts";
 import { encodeOutcomes, linesHeader } from "../../src/protocol/batch.ts";
@@ -24,6 +25,7 @@ import {
   type RefusalCode,
   refusalStatus,
 } from "../../src/protocol/calls.ts";
+import { withoutCredit } from "../node/streams/without-credit.ts";
 import { NodeSql } from "../support/node-sql.ts";
 import { content } from "../support/store-content.ts";
 import { type Call, type Fault, faults, positionHeaders, refusalText } from "./faults.ts";
@@ -35,10 +37,11 @@ interface FakeNode {
   readonly rates: RequestRates;
 }
 
-const pacer = new Pacer({
+const clock: PacerClock = {
   nowMs: () => performance.now(),
   schedule: (work, afterMs) => void setTimeout(work, afterMs),
-});
+};
+const drain = new SocketDrain(clock, new Pacer(clock));
 
 export class FakeGroup {
   readonly name: string;
@@ -261,7 +264,11 @@ export class FakeGroup {
   private subscribe({ node, body, signal }: Call): Response {
     const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
     let leave: (() => void) | null = null;
-    const connection = new StreamConnection(writable.getWriter(), this.timeMs, () => leave?.(), pacer);
+    const connection = new StreamConnection(writable.getWriter(), this.timeMs, {
+      drain,
+      unread: withoutCredit(),
+      onGone: () => leave?.(),
+    });
     leave = this.node(node).subscriptions.open(body, connection);
     signal.addEventListener("abort", () => leave?.());
     return this.respond(node, readable);

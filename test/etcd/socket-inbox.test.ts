@@ -30,6 +30,13 @@ test("that are no JSON objects are refused", async () => {
   await expect(requestsIn("[1]")).rejects.toMatchObject({ code: "invalidArgument" });
 });
 
+test("are limited in size until they are read", () => {
+  const inbox = new SocketInbox();
+  const frame = " ".repeat(3 * 1024 * 1024);
+  expect([inbox.put(frame), inbox.put(frame), inbox.put(frame)]).toEqual([true, true, false]);
+  inbox.end();
+});
+
 test("are limited in number until they are read", () => {
   const inbox = new SocketInbox();
   const taken = Array.from({ length: 1001 }, () => inbox.put("{}"));

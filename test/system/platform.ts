@@ -3,6 +3,7 @@
 import { createHash, pbkdf2Sync } from "node:crypto";
 import { jsonBody } from "../../src/api/respond.ts";
 import { ObjectTimers } from "../../src/node/object-timers.ts";
+import { isolate, MemoryBudget } from "../../src/support/memory.ts";
 import type { Random } from "../sim/random.ts";
 import { Breach } from "./breach.ts";
 import type { Runtime } from "./exchange.ts";
@@ -37,6 +38,13 @@ export function installPlatform(timeline: Timeline, random: Random, { note }: Pi
     note(timeline.current.name, String(line));
     // No fault of a run changes a node's tables, so any finding is a false alarm or a real difference.
     if (String(line).includes('"event":"divergence"')) timeline.caught(new Breach("a node stays whole", String(line)));
+  });
+  // Each Worker and each instance of an object has an isolate of its own.
+  const budgets = new WeakMap<object, MemoryBudget>();
+  replace(isolate, "memory", () => {
+    const budget = budgets.get(timeline.current) ?? new MemoryBudget();
+    budgets.set(timeline.current, budget);
+    return budget;
   });
   replace(Date, "now", () => timeline.clockMs());
   replace(performance, "now", () => timeline.nowMs);

@@ -2,17 +2,24 @@
 
 import { concatenate } from "../../bytes/records.ts";
 import { chunksOf, endedEarly, unreadable } from "./body.ts";
-import { brokenCompression, type Compression, compressionOf, declaresDeflate, unicodeOf } from "./body-text.ts";
+import { compressionOf, declaresDeflate, unicodeOf } from "./body-text.ts";
+import { decompress } from "./decompress.ts";
+import { memoryOf, type RequestMemory } from "./request-memory.ts";
 
 /**
  * Yields the body as text, without a byte order mark at its start. Its first bytes show compression and UTF-16.
  *
  * @param refusal the error message for bytes that are not text. Missing: they are replaced
  */
-export async function* textChunks({ headers, body }: Request, refusal?: string): AsyncGenerator<string, void> {
+export async function* textChunks(
+  request: Request,
+  refusal?: string,
+  memory = memoryOf(request),
+): AsyncGenerator<string, void> {
+  const { headers, body } = request;
   const isDeflate = declaresDeflate(headers);
   if (body === null) return;
-  yield* decodedChunks(body as ReadableStream<Uint8Array>, isDeflate, refusal);
+  yield* decodedChunks(body as ReadableStream<Uint8Array>, isDeflate, refusal, memory);
 }
 
 /** The same for the bytes of a file. */
@@ -20,14 +27,15 @@ export async function* decodedChunks(
   body: ReadableStream<Uint8Array>,
   isDeflate = false,
   refusal?: string,
+  memory?: RequestMemory,
 ): AsyncGenerator<string, void> {
-  const sent = withStart(chunksOf(body, endedEarly));
+  const sent = withStart(chunksOf(body, endedEarly, memory));
   const first = await sent.next();
   if (first.done === true) return;
   const compression = compressionOf(first.value, isDeflate);
   const whole = startingWith(first.value, sent);
   let decoder: TextDecoder | undefined;
-  for await (const chunk of compression === undefined ? whole : decompressed(whole, compression)) {
+  for await (const chunk of compression === undefined ? whole : withStart(decompress(whole, compression, memory))) {
     decoder ??= new TextDecoder(unicodeOf(chunk), { fatal: refusal !== undefined, ignoreBOM: false });
     yield decoded(decoder, refusal, chunk);
   }
@@ -59,16 +67,4 @@ async function* startingWith(
 ): AsyncGenerator<Uint8Array, void> {
   yield first;
   yield* rest;
-}
-
-function decompressed(chunks: AsyncGenerator<Uint8Array, void>, format: Compression): AsyncGenerator<Uint8Array, void> {
-  const compressed = new ReadableStream<Uint8Array>({
-    async pull(controller) {
-      const { done, value } = await chunks.next();
-      if (done === true) controller.close();
-      else controller.enqueue(value);
-    },
-    cancel: () => void chunks.return(),
-  });
-  return withStart(chunksOf(compressed.pipeThrough(new DecompressionStream(format)), brokenCompression));
 }

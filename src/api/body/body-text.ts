@@ -1,18 +1,18 @@
 /** Reads the text of request bodies, however it is compressed and encoded. */
 
-import { type BodyLimit, readBody, readStream } from "./body.ts";
+import { type BodyLimit, gather, readBody } from "./body.ts";
+import { type Compression, decompress } from "./decompress.ts";
+import { bodyCopies, memoryOf } from "./request-memory.ts";
 import { ApiError } from "../../cluster/errors.ts";
+import { objectBytes } from "../../bytes/json-limits.ts";
+import { smallBytes } from "../../support/memory.ts";
 import { lineAt } from "../../support/json-mistake.ts";
-
-export type Compression = "gzip" | "deflate" | "deflate-raw";
 
 /** Not UTF-16 and the like, because the bytes themselves show these. */
 const charset = /;\s*charset\s*=\s*"?(?!utf-?(?:16|32))([^\s";]+)/i;
 /** HTTP libraries declare these by themselves, whatever the program sends. */
 const habitual = /^(?:utf-?8|iso-8859-1|latin-?1|(?:us-)?ascii)$/i;
 
-export const brokenCompression =
-  "The compressed body ended early, or is damaged. It must be one file, not several concatenated files.";
 /** Some clients name a character set here. */
 const notCompressions = /^(?:identity|utf-?8|(?:us-)?ascii|iso-8859-1|)$/;
 /** The first bytes of JSON, with byte order marks. Compressed JSON never begins with these. */
@@ -25,10 +25,13 @@ export async function readText(request: Request, limit: BodyLimit): Promise<stri
   const isDeflate = declaresDeflate(request.headers);
   const bytes = await readBody(request, limit);
   const compression = compressionOf(bytes, isDeflate);
-  const contentType = request.headers.get("content-type") ?? "";
-  if (compression === undefined) return decodeText(bytes, contentType);
-  const plain = new Blob([bytes]).stream().pipeThrough(new DecompressionStream(compression));
-  return decodeText(await readStream(plain, limit, brokenCompression), contentType);
+  const memory = memoryOf(request);
+  const plain =
+    compression === undefined ? bytes : await gather(decompress([bytes], compression, memory), limit, memory);
+  const text = decodeText(plain, request.headers.get("content-type") ?? "");
+  if (plain.length > smallBytes) await memory.reserve(bodyCopies * plain.length + objectBytes(text));
+  else memory.releaseBody();
+  return text;
 }
 
 export interface NumberedLine {

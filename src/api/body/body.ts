@@ -3,6 +3,9 @@
 import { concatenate } from "../../bytes/records.ts";
 import { maxValueBytes } from "../../kv/limits.ts";
 import { ApiError } from "../../cluster/errors.ts";
+import { type ChunkReader, chunkReader } from "../../cluster/streams/chunk-reader.ts";
+import { smallBytes } from "../../support/memory.ts";
+import { bodyCopies, memoryOf, type RequestMemory } from "./request-memory.ts";
 
 /** The limit, and the message of the error beyond it. */
 export interface BodyLimit {
@@ -17,15 +20,25 @@ const valueLimit: BodyLimit = {
 
 export const endedEarly = "The body ended early or could not be read.";
 
-/** Returns the whole body. Throws `too_large` without reading more than the limit. */
+/**
+ * Returns the whole body, whose memory counts until the response. Throws `too_large` without reading more than the limit, and
+ * `overloaded` if the isolate has no memory for it.
+ */
 export async function readBody(request: Request, limit = valueLimit): Promise<Uint8Array> {
-  const length = request.headers.get("content-length");
-  if (length === null) return await readStream(request.body as ReadableStream<Uint8Array> | null, limit);
-  if (Number(length) > limit.maxBytes) throw tooLarge(limit);
-  // HTTP ends the body at its Content-Length, so it is safe to read all of it at once.
-  const bytes = new Uint8Array(await request.arrayBuffer().catch(() => unreadable(endedEarly)));
-  if (bytes.length > limit.maxBytes) throw tooLarge(limit);
-  return bytes;
+  const length = Number(request.headers.get("content-length") ?? Number.NaN);
+  if (length > limit.maxBytes) throw tooLarge(limit);
+  if (length <= smallBytes) {
+    // HTTP ends the body at its Content-Length, so it is safe to read all of it at once.
+    const bytes = new Uint8Array(await request.arrayBuffer().catch(() => unreadable(endedEarly)));
+    if (bytes.length > limit.maxBytes) throw tooLarge(limit);
+    return bytes;
+  }
+  if (request.body === null) return new Uint8Array(0);
+  const memory = memoryOf(request);
+  const body = request.body as ReadableStream<Uint8Array>;
+  // Most bodies without a length are short, and need no buffer of their own.
+  const chunks = chunksOf(body, endedEarly, memory, Number.isNaN(length) ? plainReader(body) : chunkReader(body));
+  return await gather(chunks, limit, memory, Number.isNaN(length) ? undefined : length);
 }
 
 /** Cloudflare accepts no larger body, on any plan. */
@@ -71,36 +84,64 @@ export async function refuseFields(request: Request, message: string): Promise<v
   if (!/^(?:\{\s*\}|null|""|)$/.test(text.trim())) throw new ApiError("invalid_body", message);
 }
 
-/** Returns all bytes of a stream, with the same limit. */
-export async function readStream(
-  stream: ReadableStream<Uint8Array> | null,
-  limit = valueLimit,
-  cause = endedEarly,
+/** Returns all bytes of a stream, up to the size of a value. */
+export function readStream(stream: ReadableStream<Uint8Array>, cause: string): Promise<Uint8Array> {
+  return gather(chunksOf(stream, cause), valueLimit);
+}
+
+/**
+ * Joins chunks, up to a limit. Takes memory only when the first bytes have arrived, so a client cannot hold any by a header alone.
+ *
+ * @param declaredBytes the length, if it is known
+ */
+export async function gather(
+  chunks: AsyncIterable<Uint8Array>,
+  limit: BodyLimit,
+  memory?: RequestMemory,
+  declaredBytes?: number,
 ): Promise<Uint8Array> {
-  if (stream === null) return new Uint8Array(0);
-  const chunks: Uint8Array[] = [];
-  let length = 0;
-  for await (const chunk of chunksOf(stream, cause)) {
+  const all: Uint8Array[] = [];
+  let [length, reserved] = [0, smallBytes];
+  for await (const chunk of chunks) {
     length += chunk.length;
     if (length > limit.maxBytes) throw tooLarge(limit);
-    chunks.push(chunk);
+    all.push(chunk);
+    if (length <= reserved) continue;
+    reserved = Math.min(Math.max(length, declaredBytes ?? 2 * length), limit.maxBytes);
+    await memory?.reserve(bodyCopies * reserved).catch(async (error: unknown) => {
+      memory.releaseBody();
+      // See `discardBody`.
+      if (declaredBytes !== undefined) for await (const _ of chunks);
+      throw error;
+    });
   }
-  return concatenate(chunks);
+  if (length > smallBytes) await memory?.reserve(bodyCopies * length);
+  return concatenate(all);
 }
 
 /** Cancels the stream if the caller stops early. `cause` is the message for a stream that breaks. */
-export async function* chunksOf(stream: ReadableStream<Uint8Array>, cause: string): AsyncGenerator<Uint8Array, void> {
-  const reader = stream.getReader();
+export async function* chunksOf(
+  stream: ReadableStream<Uint8Array>,
+  cause: string,
+  memory?: RequestMemory,
+  reader = chunkReader(stream),
+): AsyncGenerator<Uint8Array, void> {
   try {
     for (;;) {
-      const { done, value } = await reader.read().catch(() => unreadable(cause));
-      if (done) return;
-      yield value;
+      const next = reader.read().catch(() => unreadable(cause));
+      const chunk = await (memory?.receive(next) ?? next);
+      if (chunk === undefined) return;
+      yield chunk.slice();
     }
   } finally {
     // The sender may only notice when it has sent everything. That is harmless.
     void reader.cancel().catch(() => undefined);
   }
+}
+
+function plainReader(stream: ReadableStream<Uint8Array>): ChunkReader {
+  const reader = stream.getReader();
+  return { read: async () => (await reader.read()).value, cancel: () => reader.cancel() };
 }
 
 function tooLarge({ message }: BodyLimit): ApiError {

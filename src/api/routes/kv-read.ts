@@ -1,5 +1,6 @@
 /** The reads of keys: one key, its history, several keys at one revision, and lists. */
 
+import { smallBytes } from "../../support/memory.ts";
 import type { Position } from "../../cluster/routing/node-call.ts";
 import { cursorRule, encodeCursor, keyBeforePage, pageLimit } from "../cursor.ts";
 import type { GroupRequest } from "../group-request.ts";
@@ -70,8 +71,8 @@ function valueResponse(item: Item, etag: string, position: Position, wanted: Hea
     ...metadataHeaders(item.metadata),
     ...(lease !== undefined && { "x-raft-lease": lease }),
   });
-  // A response to HEAD has no body to take the length from.
-  if (value === null) headers["content-length"] = String(valueBytes);
+  // A response to HEAD has no body to take the length from, and a large value is sent as a stream.
+  if (value === null || valueBytes > smallBytes) headers["content-length"] = String(valueBytes);
   return respond(200, value, contentHeaders, headers);
 }
 

@@ -1,6 +1,6 @@
 /** Remembers records of the system group for a few seconds, so that a request need not read them. */
 
-import { BoundedMap } from "../../support/bounded-map.ts";
+import { isolate } from "../../support/memory.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { systemTarget, type Target } from "../target.ts";
 
@@ -11,11 +11,18 @@ const refreshAgeMs = 5000;
 /** How long a request waits for a record. */
 const lookupTimeoutMs = 5000;
 
+/** So much is remembered even if the isolate has no memory left for caches. */
+const minBytes = 256 * 1024;
+/** The memory of an entry without its record. */
+const entryBytes = 256;
+
 /** A record, and the time at which it was read. */
 interface Known<Value> {
   readonly readAtMs: number;
   /** Undefined for an unknown id. */
   readonly value: Value | undefined;
+  /** About how much memory it takes. */
+  readonly bytes: number;
   isRefreshed: boolean;
 }
 
@@ -27,17 +34,20 @@ export type ReadRecord<Value> = (cluster: ClusterClient, target: Target, id: str
 export abstract class RecordCache<Value> {
   private readonly cluster: ClusterClient;
   private readonly readRecord: ReadRecord<Value>;
-  private readonly known: BoundedMap<string, Known<Value>>;
+  /** The oldest first. */
+  private readonly known = new Map<string, Known<Value>>();
   /** Apart from the known ones, so that guesses do not displace them. */
-  private readonly unknown: BoundedMap<string, Known<Value>>;
+  private readonly unknown = new Map<string, Known<Value>>();
+  private readonly share = isolate.memory().share("caches");
+  private bytes = 0;
 
-  /** @param maxRemembered the most records that are remembered, and the most unknown ids */
-  constructor(cluster: ClusterClient, readRecord: ReadRecord<Value>, maxRemembered: number) {
+  constructor(cluster: ClusterClient, readRecord: ReadRecord<Value>) {
     this.cluster = cluster;
     this.readRecord = readRecord;
-    this.known = new BoundedMap(maxRemembered);
-    this.unknown = new BoundedMap(maxRemembered);
   }
+
+  /** About how much memory a record takes. */
+  protected abstract bytesOf(value: Value): number;
 
   /** Undefined for an unknown id. Throws an `ApiError` if the record can't be read. */
   protected async get(id: string, context: LookupContext, maxAgeMs = maxRecordAgeMs): Promise<Value | undefined> {
@@ -54,6 +64,7 @@ export abstract class RecordCache<Value> {
 
   /** Call it after this isolate has changed the record. */
   forget(id: string): void {
+    this.bytes -= (this.known.get(id) ?? this.unknown.get(id))?.bytes ?? 0;
     this.known.delete(id);
     this.unknown.delete(id);
   }
@@ -61,11 +72,27 @@ export abstract class RecordCache<Value> {
   private async load(id: string, { env, keepAlive }: LookupContext): Promise<Known<Value>> {
     const readAtMs = Date.now();
     const value = await this.readRecord(this.cluster, systemTarget(env, lookupTimeoutMs, keepAlive), id);
-    const known: Known<Value> = { readAtMs, value, isRefreshed: false };
+    const bytes = entryBytes + (value === undefined ? 0 : this.bytesOf(value));
+    const known: Known<Value> = { readAtMs, value, bytes, isRefreshed: false };
     const last = this.known.get(id) ?? this.unknown.get(id);
     if (last !== undefined && last.readAtMs > readAtMs) return last;
     this.forget(id);
     (value === undefined ? this.unknown : this.known).set(id, known);
+    this.bytes += bytes;
+    this.trim(id);
     return known;
+  }
+
+  /** Deletes what is too old to be used, and then the oldest until the rest fits. */
+  private trim(newest: string): void {
+    const maxBytes = Math.max(minBytes, this.share.allowanceBytes);
+    const oldestMs = Date.now() - maxRecordAgeMs;
+    for (const records of [this.unknown, this.known]) {
+      for (const [id, { readAtMs }] of records) {
+        if (id === newest || (readAtMs > oldestMs && this.bytes <= maxBytes)) break;
+        this.forget(id);
+      }
+    }
+    this.share.hold(this.bytes > minBytes ? this.bytes : 0, Number.POSITIVE_INFINITY);
   }
 }

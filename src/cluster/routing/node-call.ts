@@ -19,6 +19,7 @@ import {
 import { parseJson } from "../../protocol/json.ts";
 import type { DeletedRefusal, memberRecord } from "../../protocol/membership.ts";
 import { type PlatformRefusal, platformRefusalOf } from "./platform-refusals.ts";
+import type { AnswerHolder, Share } from "../../support/memory.ts";
 
 /** Keeps work alive that the platform would end with the request which has begun it. */
 export type KeepAlive = (work: Promise<unknown>) => void;
@@ -49,7 +50,8 @@ export interface GroupStatus {
 }
 
 export type CallResult =
-  | { readonly kind: "answer"; readonly body: Uint8Array; readonly position: Position }
+  /** A large answer has a `share` of the isolate's memory. */
+  | { readonly kind: "answer"; readonly body: Uint8Array; readonly position: Position; readonly share?: Share }
   | { readonly kind: "refusal"; readonly refusal: Refusal; readonly position: Position }
   /** The node did not respond. The call may have reached it and taken effect. */
   | {
@@ -86,6 +88,7 @@ export interface NodeCall {
   /** How long to wait for the response. */
   readonly timeoutMs: number;
   readonly keepAlive?: KeepAlive | undefined;
+  readonly memory?: AnswerHolder | undefined;
 }
 
 export const unreachable: Unserved = { kind: "unreachable", reason: "unreachable" };

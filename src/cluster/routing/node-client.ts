@@ -14,12 +14,14 @@ import {
   type Consistency,
   internalHeader,
   internalPath,
+  largeAnswerBytes,
   type MemberSpecification,
   objectName,
 } from "../../protocol/calls.ts";
 import { memberRecord } from "../../protocol/membership.ts";
 import { readBody, requestParts, ShortBodyReaders } from "../../protocol/short-body.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
+import { answerCopies, isolate, type Share } from "../../support/memory.ts";
 import { Deadline, pause } from "../../support/time.ts";
 import { logAccess } from "../access/log.ts";
 import { ApiError } from "../errors.ts";
@@ -35,6 +37,7 @@ import {
   type Position,
   readAnswer,
   readError,
+  readPosition,
   statusIn,
   unreachable,
 } from "./node-call.ts";
@@ -96,7 +99,13 @@ export class NodeClient {
 
   async call(member: MemberSpecification, call: NodeCall): Promise<CallResult> {
     const startMs = Date.now();
+    // A request that waited for its next answer while it holds the last one could wait for itself.
+    call.memory?.holdAnswer(undefined);
     const attempt = await this.bundler.call(member, call);
+    if (attempt.kind === "answer" && attempt.share !== undefined) {
+      if (call.memory === undefined) attempt.share.release();
+      else call.memory.holdAnswer(attempt.share);
+    }
     // Other responses wait for further nodes, so they do not measure the latency.
     if (call.path === internalPath.status && attempt.kind === "answer") {
       this.view(call).responded(member.id, Date.now() - startMs);
@@ -134,13 +143,13 @@ export class NodeClient {
 }
 
 export function nodeCall(
-  { env, group, keepAlive, rate }: Target,
+  { env, group, keepAlive, memory, rate }: Target,
   path: NodeCall["path"],
   body: Uint8Array | null,
   timeoutMs: number,
   consistency: Consistency = "stale",
 ): NodeCall {
-  return { env, group, path, body, consistency, timeoutMs, keepAlive, rate: rate?.take(path) };
+  return { env, group, path, body, consistency, timeoutMs, keepAlive, memory, rate: rate?.take(path) };
 }
 
 export function statusCall(target: Target, timeoutMs: number): NodeCall {
@@ -155,16 +164,55 @@ export async function callNode(
   const object = objectName(call.group, member.id);
   const request = requestParts(call.body, readers.includes(object));
   const deadline = new Deadline(call.timeoutMs);
+  let share: Share | null | undefined;
   try {
     const response = await fetchNode(member, call, request);
     readers.responded(object, response.headers);
+    const bytes = Number(response.headers.get(internalHeader.answerBytes));
+    if (bytes >= largeAnswerBytes) share = await shareOfAnswer(bytes, call.path, deadline);
+    if (share === null) {
+      await response.body?.cancel();
+      return noMemory(response.headers);
+    }
     const result = readAnswer(response.status, response.headers, await readBody(response));
+    if (share !== undefined) return withShare(result, share);
     // An object that runs an earlier release again has refused the call because of its method.
     if (request.method === "POST" || !isBadRequest(result)) return result;
     return await callNode(member, { ...call, timeoutMs: deadline.remainingMs }, new ShortBodyReaders());
   } catch (error) {
+    share?.release();
     return readError(error);
   }
+}
+
+/** The part of its time that a call may wait for the memory of its answer. It needs the rest to receive it. */
+const memoryWaitPart = 0.8;
+
+/**
+ * Waits until the isolate has memory for an answer, which its node holds meanwhile. Null if a read has waited in vain. A write
+ * has taken effect, so it gets its result all the same.
+ */
+async function shareOfAnswer(bytes: number, path: NodeCall["path"], deadline: Deadline): Promise<Share | null> {
+  const share = isolate.memory().share("responses");
+  const isTaken = await share.take(answerCopies * bytes, memoryWaitPart * deadline.remainingMs);
+  if (!isTaken && path === internalPath.query) return null;
+  share.hold(answerCopies * bytes);
+  return share;
+}
+
+function noMemory(headers: Headers): CallResult {
+  const message = "other large answers have the memory of this Worker";
+  return {
+    kind: "refusal",
+    refusal: { code: "no_memory", message, ambiguous: false },
+    position: readPosition(headers),
+  };
+}
+
+function withShare(result: CallResult, share: Share): CallResult {
+  if (result.kind === "answer") return { ...result, share };
+  share.release();
+  return result;
 }
 
 /** The longest time that a call waits for others. */
@@ -307,6 +355,9 @@ async function sendBundle(
 ): Promise<CallResult> {
   const timeoutMs = Math.max(...calls.map(({ deadline }) => deadline.remainingMs));
   const request: NodeCall = { env, group, path, body: null, consistency: "linearizable", timeoutMs };
+  const deadline = new Deadline(timeoutMs);
+  /** That of the answer which is arriving. */
+  let share: Share | null = null;
   try {
     const bundle = encodeBundle(calls.map(toBundled));
     const response = await fetchNode(member, request, { path: internalPath.bundle, body: bundle });
@@ -320,12 +371,21 @@ async function sendBundle(
     for (let chunk = await reader.read(); chunk !== undefined; chunk = await reader.read()) {
       for (const part of parts.take(chunk)) {
         const answer = decodeBundledAnswer(part);
-        calls[answer.callIndex]?.settle(toResult(answer, member.id));
+        const result = toResult(answer, member.id);
+        calls[answer.callIndex]?.settle(share === null ? result : withShare(result, share));
+        share = null;
       }
+      if (share !== null || parts.openBytes < largeAnswerBytes) continue;
+      share = await shareOfAnswer(parts.openBytes, path, deadline);
+      if (share !== null) continue;
+      await reader.cancel();
+      return noMemory(headers);
     }
     return unreachable;
   } catch (error) {
     return readError(error);
+  } finally {
+    share?.release();
   }
 }
 

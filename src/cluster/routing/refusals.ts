@@ -4,13 +4,14 @@ import type { Refusal, RefusalCode } from "../../protocol/calls.ts";
 import { type ErrorCode, isMembershipRefusal, sentenceOf } from "../errors.ts";
 
 /** The reason for a failed attempt that may be retried. */
-export type Failure = "no_leader" | "timeout" | "unavailable" | "group_deleted";
+export type Failure = "no_leader" | "timeout" | "unavailable" | "group_deleted" | "overloaded";
 
 export const failureMessages: Readonly<Record<Failure, string>> = {
   no_leader: "No reachable node knows a leader. An election may be in progress, or too few nodes are reachable.",
   timeout: "The leader did not get a majority for the request in time.",
   unavailable: "No node responded in time.",
   group_deleted: "This group was deleted.",
+  overloaded: "Too many large requests are in progress. Try again later.",
 };
 
 export const overloadedSentence = "This group has more requests than it can answer in time. Try again later.";
@@ -47,6 +48,7 @@ const handlings: Readonly<Partial<Record<RefusalCode, Handling>>> = {
   deleted: { failure: "group_deleted", leader: "other", isLasting: true },
   superseded: { failure: "no_leader" },
   timeout: { failure: "timeout", leader: "uncertain" },
+  no_memory: { failure: "overloaded" },
   slow_read: { failure: "timeout" },
   overloaded: { failure, isLocal: true, final: () => ({ code: "overloaded", message: overloadedSentence }) },
   bad_request: {

@@ -14,12 +14,14 @@ interface Known {
   readonly access: Access;
 }
 
-/** The most records that an isolate remembers, and the most unknown ids. */
-const maxRemembered = 10_000;
-
 export class TokenDirectory extends RecordCache<Known> {
   constructor(cluster: ClusterClient) {
-    super(cluster, readRecord, maxRemembered);
+    super(cluster, readRecord);
+  }
+
+  /** Measured: 1.9 kB with one short prefix, and 13.7 kB with 16 long ones. */
+  protected override bytesOf({ record }: Known): number {
+    return 1500 + 4 * JSON.stringify(record).length;
   }
 
   /**

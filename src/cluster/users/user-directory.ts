@@ -10,8 +10,6 @@ import { checkPassword, type UserToken, writeUserToken } from "./password.ts";
 import { accessOfUser, type GroupUsers, scopeOfUser } from "./record.ts";
 import { UserStore } from "./user-store.ts";
 
-/** The most groups whose users an isolate remembers. */
-const maxRemembered = 100;
 /** Before a user is refused, the isolate reads the record again unless it is younger. The user may be a new one. */
 const refusalAgeMs = 1000;
 
@@ -21,7 +19,11 @@ const readRecord: ReadRecord<GroupUsers> = async (cluster, target, group) => {
 
 export class UserDirectory extends RecordCache<GroupUsers> {
   constructor(cluster: ClusterClient) {
-    super(cluster, readRecord, maxRemembered);
+    super(cluster, readRecord);
+  }
+
+  protected override bytesOf(users: GroupUsers): number {
+    return 4 * JSON.stringify(users).length;
   }
 
   /** The present users and roles of a group. Undefined if it never had any. */

@@ -18,7 +18,7 @@ const frameBytes = 256;
 export class ContentCache {
   /** By position, the longest known first. */
   private readonly rows = new Map<number, ContentRow>();
-  private bytes = 0;
+  bytes = 0;
 
   get(position: number): ContentRow | undefined {
     return this.rows.get(position);
@@ -29,8 +29,12 @@ export class ContentCache {
     if (row.value === undefined || row.value.byteLength > maxValueBytes) return;
     this.rows.set(row.position, row);
     this.bytes += sizeOf(row);
+    this.trim(maxBytes);
+  }
+
+  trim(keptBytes: number): void {
     for (const [position] of this.rows) {
-      if (this.bytes <= maxBytes) break;
+      if (this.bytes <= keptBytes) break;
       this.delete(position);
     }
   }

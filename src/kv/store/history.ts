@@ -100,7 +100,7 @@ export const minRowBytes = rowFrameBytes + 1;
 export class History {
   private readonly sql: AppendedRows;
   private readonly pending: PendingDeletions;
-  private readonly known = new ContentCache();
+  readonly cache = new ContentCache();
 
   constructor(sql: AppendedRows, pending: PendingDeletions) {
     this.sql = sql;
@@ -129,10 +129,10 @@ export class History {
     const columns = withValues ? "position, content_type, metadata, value" : "position, content_type, metadata";
     const [only] = positions;
     if (positions.length === 1 && only !== undefined) {
-      const known = this.known.get(only);
+      const known = this.cache.get(only);
       if (known !== undefined) return [known];
       const rows = this.sql.exec<ContentRow>(`SELECT ${columns} FROM kv_revisions WHERE position = ?`, only).toArray();
-      for (const row of rows) this.known.add(row);
+      for (const row of rows) this.cache.add(row);
       return rows;
     }
     const statement = `SELECT ${columns} FROM kv_revisions WHERE position IN (SELECT value FROM json_each(?))`;
@@ -250,7 +250,7 @@ export class History {
   }
 
   delete(positions: readonly number[]): number {
-    for (const position of positions) this.known.delete(position);
+    for (const position of positions) this.cache.delete(position);
     const selected = JSON.stringify(positions);
     const selection = "FROM kv_revisions WHERE position IN (SELECT value FROM json_each(?))";
     const [size] = this.sql

@@ -189,6 +189,11 @@ export class KeyIndex implements KeyView {
     return this.recent.rowBytes;
   }
 
+  /** About how much memory a merge of all keys frees. */
+  get cachedBytes(): number {
+    return this.recent.heapBytes;
+  }
+
   /** Adds to the revisions after one, in all rows from a position on. */
   shiftRevisions(after: number, by: number, position: number): void {
     this.mergeAll();

@@ -49,9 +49,10 @@ export class Queries {
    *
    * @param timeMs the cluster time as far as this node knows it
    */
-  *steps(query: Query, timeMs = 0): Steps<QueryAnswer | null> {
+  *steps(query: Query, timeMs = 0): Generator<number, QueryAnswer | null, void> {
     const { meta } = this.parts;
-    const reading = new Reading(this.parts, new Pace(this.stepWork), query.withUpdates);
+    const pace = new Pace(this.stepWork);
+    const reading = new Reading(this.parts, pace, query.withUpdates);
     const budget = new AnswerBudget(this.maxAnswerBytes);
     const steps = this.find(query, reading, budget, Math.max(meta.timeMs, timeMs));
     for (;;) {
@@ -62,7 +63,8 @@ export class Queries {
         const answer = budget.isExceeded ? refused({ reason: "answer_too_large" }) : step.value;
         return { ...answer, revision: reading.revision };
       }
-      yield;
+      // About what it holds. A sort by value reads more than it keeps.
+      yield Math.min(this.maxAnswerBytes, Math.max(pace.readBytes, this.maxAnswerBytes - budget.remaining));
       if (reading.isCompacted()) return null;
     }
   }

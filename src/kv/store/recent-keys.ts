@@ -8,6 +8,8 @@ import type { KeyState } from "./key-state.ts";
 import type { Meta } from "./schema.ts";
 import { indexRowBytes } from "./sizes.ts";
 
+/** The objects of a key in memory, without its characters. */
+const heapBytesPerKey = 240;
 /** Each key has up to 2 KiB, and a result 2 MB at most. */
 const rowsTogether = 512;
 /** Returns the keys in one piece, and the other columns as one text, because a row for each takes much longer. */
@@ -58,6 +60,11 @@ export class RecentKeys {
   get bytes(): number {
     this.read();
     return this.length;
+  }
+
+  /** 0 until the keys are read. */
+  get heapBytes(): number {
+    return this.keys.size * heapBytesPerKey + this.length;
   }
 
   /** At most what a merge of all keys adds to the table. */

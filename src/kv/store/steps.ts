@@ -4,7 +4,7 @@
 export type Steps<Result> = Generator<undefined, Result, void>;
 
 /** Does all steps at once. */
-export function finish<Result>(steps: Steps<Result>): Result {
+export function finish<Result>(steps: Iterator<unknown, Result, void>): Result {
   for (;;) {
     const step = steps.next();
     if (step.done === true) return step.value;
@@ -25,6 +25,8 @@ const firstStepDivisor = 4;
  * computes.
  */
 export class Pace {
+  /** The bytes of values so far. */
+  readBytes = 0;
   private readonly stepWork: number;
   /** The first step is short, so that reads which have to wait for others hold little until then. */
   private left: number;
@@ -40,6 +42,7 @@ export class Pace {
   }
 
   spendBytes(bytes: number): void {
+    this.readBytes += bytes;
     this.left -= bytes / bytesPerUnit;
   }
 

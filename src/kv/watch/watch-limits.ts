@@ -3,7 +3,7 @@
 export interface WatchLimits {
   /** A watch falls behind when more bytes than this wait for its reader. */
   readonly maxPendingBytes: number;
-  /** The same for all readers together. */
+  /** The same for all readers together. By default only the memory of the isolate limits them (`Sink.pendingBytes`). */
   readonly maxTotalPendingBytes: number;
   /** A watch whose reader stays full for this long is canceled as `slow`. */
   readonly maxFullMs: number;
@@ -29,7 +29,7 @@ export interface WatchLimits {
 
 export const defaultWatchLimits: WatchLimits = {
   maxPendingBytes: 1024 * 1024,
-  maxTotalPendingBytes: 32 * 1024 * 1024,
+  maxTotalPendingBytes: Number.POSITIVE_INFINITY,
   maxFullMs: 60_000,
   maxIdleMs: 10_000,
   messageBytes: 256 * 1024,

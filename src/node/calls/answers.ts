@@ -3,7 +3,15 @@
 import { endOfParts } from "../../bytes/parts.ts";
 import { ByteWriter } from "../../bytes/records.ts";
 import { encodeBundledAnswer } from "../../protocol/bundle.ts";
-import { type CallOutcome, internalHeader, type Refusal, refusalStatus } from "../../protocol/calls.ts";
+import {
+  type CallOutcome,
+  internalHeader,
+  largeAnswerBytes,
+  type Refusal,
+  refusalStatus,
+} from "../../protocol/calls.ts";
+import type { ResponseParts } from "../../protocol/short-body.ts";
+import { isolate } from "../../support/memory.ts";
 import type { Identity } from "../storage/storage.ts";
 import type { FrameRefusal } from "../transport/frame.ts";
 
@@ -101,64 +109,31 @@ export class AnswerStream {
     for (const part of this.parts) chunk.bytes(part);
     this.parts = [];
     if (this.open === 0) chunk.raw(endOfParts);
-    const release = answerMemory.hold(bytes, this.node.object);
-    // An error says that the caller has left.
-    this.writer.write(chunk.finish()).then(release, release);
+    writeCounted(this.writer, chunk.finish(), this.node.object);
     if (this.open === 0) this.writer.close().catch(() => {});
   }
 }
 
-/** Smaller answers do not count. */
-export const largeAnswerBytes = 256 * 1024;
-/** The most bytes of unsent answers. Beyond it, reads that would prepare further large ones wait. */
-export const maxUnsentBytes = 32 * 1024 * 1024;
+/** No caller waits longer for an answer. */
+const maxUnsentMs = 60_000;
 
-/** Limits the memory of large answers that were not sent yet. All nodes of an isolate share its 128 MB. */
-export class AnswerMemory {
-  /** The sizes of unsent answers, by object. */
-  private readonly unsent = new Map<string, Set<{ readonly bytes: number }>>();
-
-  get isFull(): boolean {
-    let unsentBytes = 0;
-    for (const answers of this.unsent.values()) for (const { bytes } of answers) unsentBytes += bytes;
-    return unsentBytes >= maxUnsentBytes;
-  }
-
-  /**
-   * Called when an object starts. If its last instance was ended, the answers of that one are gone, and nothing else says
-   * so: the promises of an ended instance never settle.
-   */
-  started(object: string): void {
-    this.unsent.delete(object);
-  }
-
-  /**
-   * Returns the body of a response. A large one is a stream, which shows when the caller has taken it. Like a whole body,
-   * it waits for the output gate.
-   */
-  bodyOf(bytes: Uint8Array, object: string): BodyInit {
-    if (bytes.length < largeAnswerBytes) return bytes as Uint8Array<ArrayBuffer>;
-    const { readable, writable } = new IdentityTransformStream();
-    const release = this.hold(bytes.length, object);
-    const writer = writable.getWriter();
-    writer
-      .write(bytes)
-      .then(() => writer.close())
-      .then(release, release);
-    return readable;
-  }
-
-  /** Counts an unsent answer, until the returned function is called. */
-  hold(bytes: number, object: string): () => void {
-    if (bytes < largeAnswerBytes) return () => {};
-    const unsent = { bytes };
-    const answers = this.unsent.get(object) ?? new Set();
-    this.unsent.set(object, answers.add(unsent));
-    return () => {
-      answers.delete(unsent);
-      if (answers.size === 0 && this.unsent.get(object) === answers) this.unsent.delete(object);
-    };
-  }
+/**
+ * Returns the body of a result with its headers. A large one is a stream, which shows when the caller has taken it. Like a whole
+ * body, it waits for the output gate.
+ */
+export function resultParts(bytes: Uint8Array, object: string): ResponseParts {
+  if (bytes.length < largeAnswerBytes) return { body: bytes as Uint8Array<ArrayBuffer>, headers: {} };
+  const { readable, writable } = new IdentityTransformStream();
+  const writer = writable.getWriter();
+  writeCounted(writer, bytes, object);
+  writer.close().catch(() => {});
+  return { body: readable, headers: { [internalHeader.answerBytes]: String(bytes.length) } };
 }
 
-export const answerMemory = new AnswerMemory();
+/** Large answers count in the isolate's memory until their caller has taken them, or has left. */
+function writeCounted(writer: WritableStreamDefaultWriter<Uint8Array>, bytes: Uint8Array, object: string): void {
+  const share = bytes.length < largeAnswerBytes ? null : isolate.memory().share("answers", object);
+  share?.hold(bytes.length, maxUnsentMs);
+  const release = (): void => share?.release();
+  writer.write(bytes).then(release, release);
+}

@@ -9,7 +9,7 @@ import { parseJson } from "../../protocol/json.ts";
 import { responseParts } from "../../protocol/short-body.ts";
 import type { Ended } from "../membership/administration.ts";
 import { readChangeRequest, readTransferRequest } from "../membership/administrative-requests.ts";
-import { answer, answerJson, answerMemory, AnswerStream, badRequest, headersOf, refuse } from "./answers.ts";
+import { answer, answerJson, AnswerStream, badRequest, headersOf, refuse, resultParts } from "./answers.ts";
 import type { Freshness } from "./client-requests.ts";
 import type { Node } from "../node.ts";
 import { notLeader, refusal } from "../refusals.ts";
@@ -126,7 +126,8 @@ async function takeBatch(body: Uint8Array, node: Node, timeoutMs: number, stopsA
   if (node.driver.raft.role !== "leader") node.driver.wakeGroup(null, node.nowMs());
   if (node.driver.raft.role !== "leader") return refuse(notLeader, node.answeredBy());
   const outcomes = await node.requests.proposeAll(commands, timeoutMs, { refusal: null, stopsAtRefusal });
-  return answer(answerMemory.bodyOf(encodeOutcomes(outcomes), node.object), node.answeredBy());
+  const result = resultParts(encodeOutcomes(outcomes), node.object);
+  return new Response(result.body, { headers: { ...headersOf(node.answeredBy()), ...result.headers } });
 }
 
 const batchTooLarge = refusal(
@@ -188,7 +189,8 @@ function respondJson(ended: Ended<unknown>, node: Node): Response {
 function respond(outcome: CallOutcome, node: Node, request: Headers): Response {
   const by = node.answeredBy();
   if (!outcome.done) return refuse(outcome, by);
-  const { body, headers } = responseParts(answerMemory.bodyOf(outcome.result, node.object), request);
+  const large = resultParts(outcome.result, node.object);
+  const { body, headers } = large.body === outcome.result ? responseParts(outcome.result, request) : large;
   return new Response(body, { headers: { ...headersOf({ ...by, index: outcome.index }), ...headers } });
 }
 

@@ -25,6 +25,7 @@ export interface ClientRequestsHost {
   nowMs(): number;
   /** A timeout begins by this time, so that it does not end early when the clock jumps. */
   latestMs(): number;
+  limitCaches(): void;
 }
 
 /** The most bytes of a command. A SQLite row holds 2 MB on Cloudflare, and an entry is stored in one row. */
@@ -46,6 +47,19 @@ export class ClientRequests {
 
   constructor(host: ClientRequestsHost) {
     this.host = host;
+  }
+
+  get cachedBytes(): number {
+    return this.ownAttempts?.cachedBytes ?? 0;
+  }
+
+  trimCache(maxBytes: number): void {
+    this.ownAttempts?.trimCache(maxBytes);
+  }
+
+  private get ownAttempts(): LateAttempts | undefined {
+    const { leadership } = this.host.driver.raft;
+    return leadership === null ? undefined : this.attempts.get(leadership);
   }
 
   /** Returns why this node refuses clients because it is not a member, or null for a member. */
@@ -105,6 +119,7 @@ export class ClientRequests {
     const outcomes = await proposed;
     // A write may have left a storage short of room.
     this.host.capacity.reclaim();
+    this.host.limitCaches();
     for (const outcome of outcomes) this.count(outcome);
     const next = outcomes.values();
     return commands.map((command) => (fits(command) ? (next.next().value ?? stoppedBy ?? notLeader) : commandTooLarge));
@@ -116,6 +131,7 @@ export class ClientRequests {
     const outcome = await this.host.driver.reads.query(query, consistency, expiresAtMs, nowMs, bounds);
     if (outcome.done) this.host.metrics.observe("read_seconds", (this.host.nowMs() - nowMs) / 1000);
     this.count(outcome);
+    this.host.limitCaches();
     return outcome;
   }
 

@@ -4,6 +4,9 @@ import type { Attempt, Refusal } from "../../protocol/calls.ts";
 
 /** The number of writes whose last attempt a leader remembers. */
 const maxWrites = 50_000;
+/** So many stay when memory is short. With fewer than are in progress, their callers would have to try again. */
+const minWrites = 1000;
+const bytesPerWrite = 240;
 
 interface Taken extends Pick<Attempt, "request" | "number"> {
   /** The last index of the leader's log before the attempt. No node had applied more at that time. */
@@ -52,16 +55,24 @@ export class LateAttempts {
     } else if (seenIndex <= takenIndex) return appliedIndex <= takenIndex ? underWay : tooLate;
     this.taken.delete(write);
     this.taken.set(write, { request, number, lastIndex });
-    if (this.taken.size > this.limit) this.forgetOldest();
+    if (this.taken.size > this.limit) this.keepNewest(this.limit);
     return null;
   }
 
-  private forgetOldest(): void {
-    const [oldest] = this.taken;
-    if (oldest === undefined) return;
-    const [write, { lastIndex }] = oldest;
-    this.forgottenIndex = lastIndex;
-    this.taken.delete(write);
+  get cachedBytes(): number {
+    return Math.max(0, this.taken.size - minWrites) * bytesPerWrite;
+  }
+
+  trimCache(maxBytes: number): void {
+    this.keepNewest(minWrites + maxBytes / bytesPerWrite);
+  }
+
+  private keepNewest(count: number): void {
+    for (const [write, { lastIndex }] of this.taken) {
+      if (this.taken.size <= count) return;
+      this.forgottenIndex = lastIndex;
+      this.taken.delete(write);
+    }
   }
 }
 

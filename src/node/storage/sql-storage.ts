@@ -39,6 +39,8 @@ type StateRow = {
 type LogRow = { first_index: number; last_index: number; end_bytes: number; entries: ArrayBuffer };
 type BatchRow = Pick<LogRow, "last_index" | "end_bytes">;
 
+const noTerms: { readonly first: number; readonly terms: readonly number[] } = { first: 0, terms: [] };
+
 /** Cloudflare bills rows written. So a batch of entries is one row, and this class counts the rows. */
 export class SqlNodeStorage implements NodeStorage, ReplicaStorage {
   rowsWritten = 0;
@@ -51,7 +53,7 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage {
   /** The `end_bytes` of the last row, where the next one begins. */
   private endBytes = 0;
   /** The entries of the row that was read last: most reads are sequential. */
-  private recent: readonly Entry[] = [];
+  private recent = noTerms;
 
   /** @param transaction runs the work in a transaction, and undoes its writes if it throws */
   constructor(sql: Sql, transaction: <T>(work: () => T) => T) {
@@ -181,7 +183,7 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage {
     // The first condition is a range of the primary key. The second one keeps a row that extends beyond the point.
     this.write("DELETE FROM raft_log WHERE first_index <= ?1 AND last_index <= ?1", point.index);
     this.saveBeginning(point);
-    this.recent = [];
+    this.recent = noTerms;
   }
 
   restore(snapshot: Snapshot): void {
@@ -189,7 +191,7 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage {
     this.saveBeginning(snapshot);
     this.saveAppliedIndex(snapshot.index);
     this.saveConfiguration(snapshot.configuration);
-    this.recent = [];
+    this.recent = noTerms;
     this.lastIndex = snapshot.index;
     this.endBytes = 0;
   }
@@ -206,7 +208,13 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage {
   }
 
   term(index: number): number {
-    return this.find(index).term;
+    if (this.recent.terms[index - this.recent.first] === undefined) {
+      const entries = this.rowOf(index);
+      this.recent = { first: entries[0]?.index ?? 0, terms: entries.map(({ term }) => term) };
+    }
+    const term = this.recent.terms[index - this.recent.first];
+    assert(term !== undefined, `no stored entry ${index}`);
+    return term;
   }
 
   entries(first: number, last: number, maxBytes: number): Entry[] {
@@ -240,16 +248,6 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage {
     this.savedReplica = this.replica;
   }
 
-  private find(index: number): Entry {
-    const first = this.recent[0]?.index ?? 0;
-    const cached = first > 0 && index >= first ? this.recent[index - first] : undefined;
-    if (cached !== undefined) return cached;
-    this.recent = this.rowOf(index);
-    const entry = this.recent[index - (this.recent[0]?.index ?? 0)];
-    assert(entry !== undefined, `no stored entry ${index}`);
-    return entry;
-  }
-
   private rowOf(index: number): readonly Entry[] {
     const row = this.sql
       .exec<LogRow>("SELECT * FROM raft_log WHERE first_index <= ? ORDER BY first_index DESC LIMIT 1", index)
@@ -262,7 +260,7 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage {
     const cut = this.rowOf(index).filter((entry) => entry.index < index);
     const firstOfRow = cut[0]?.index ?? index;
     this.write("DELETE FROM raft_log WHERE first_index >= ?", firstOfRow);
-    this.recent = [];
+    this.recent = noTerms;
     this.endBytes = this.bytesUpTo(firstOfRow - 1);
     if (cut.length > 0) this.insertRow(cut);
     this.lastIndex = index - 1;

@@ -12,10 +12,12 @@ import {
   type StreamNode,
   streamEnds,
 } from "../../protocol/stream.ts";
+import { isolate, smallBytes } from "../../support/memory.ts";
 import type { Node } from "../node.ts";
 import { notLeader } from "../refusals.ts";
 import type { CommandSequence } from "../turn/proposals.ts";
 import type { SocketConnection } from "./socket-connection.ts";
+import { maxFullMs } from "./unread-bytes.ts";
 
 /** The state that survives hibernation. */
 export interface KeptStream {
@@ -35,9 +37,12 @@ export interface CommandStreamHost {
 
 type End = Omit<StreamEnd, "answered">;
 
-/** A client may have this much unread data for this long, as a watch (`watch-limits.ts`). */
+/** A client may have this much unread data, as a watch (`watch-limits.ts`). */
 const maxUnreadBytes = 1024 * 1024;
-const maxFullMs = 60_000;
+/** For so long it may leave a large answer waiting while other answers need that memory. */
+const maxBlockingMs = 2000;
+/** An open message is in memory as text, parsed, and as commands. */
+const messageCopies = 3;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: false });
@@ -64,6 +69,10 @@ export class CommandStream implements StreamNode {
   /** Why the stream takes no more commands. */
   private end: End | null = null;
   private isClosed = false;
+  /** The memory of the open messages. */
+  private readonly share = isolate.memory().share("commands");
+  /** Ends the wait for the client. */
+  private stopWaiting: (() => void) | null = null;
 
   constructor({ name, term, answered }: KeptStream, host: CommandStreamHost) {
     this.opening = name;
@@ -96,9 +105,7 @@ export class CommandStream implements StreamNode {
   /** Called when the client has closed its end, which must be answered, or the connection has failed. */
   leave(): void {
     if (this.isClosed) return;
-    this.isClosed = true;
-    this.host.connection.close(1000, "");
-    this.host.onClosed();
+    this.closeWith(1000, "");
   }
 
   /** Stores how the stream continues after its node has left memory. It does not if commands are unanswered, or if it
@@ -156,27 +163,30 @@ export class CommandStream implements StreamNode {
   }
 
   private async take(message: string | ArrayBuffer): Promise<void> {
-    if (this.end !== null) return;
+    if (this.end !== null || this.isClosed) return;
     if (Date.now() >= (this.host.reader.endsAtMs ?? Number.POSITIVE_INFINITY)) return this.finish("expired");
     const text = textOf(message);
     if (text === undefined) return this.finish("invalid_text");
     if (text.length > maxMessageLength) return this.finish("too_large");
-    const commands = this.host.reader.read(text);
     const { open } = this;
-    if (
-      commands === null ||
-      open.commands + commands.count > maxOpenCommands ||
-      open.length + text.length > maxOpenLength
-    ) {
+    const length = open.length + text.length;
+    if (length > maxOpenLength) return this.finish("too_many_commands");
+    // A message that has arrived cannot wait for memory.
+    if (length > smallBytes && !this.share.fits(messageCopies * length)) return this.finish("overloaded");
+    const commands = this.host.reader.read(text);
+    if (commands === null || open.commands + commands.count > maxOpenCommands) {
       return this.finish("too_many_commands");
     }
     if (commands.count === 0) return;
-    this.open = { commands: open.commands + commands.count, length: open.length + text.length };
+    this.setOpen(open.commands + commands.count, length);
     if (open.commands === 0) this.keep();
     const started = this.started.then(() => this.start(commands));
     this.started = started;
     const answered = this.answering.then(async () => {
-      if (await started) await this.answer(commands, text.length, message);
+      const isStarted = await started;
+      // The reads of a closed stream would take memory for nothing.
+      if (this.isClosed) return;
+      if (isStarted) await this.answer(commands, text.length, message);
       else this.close(this.end ?? moved);
     });
     this.answering = answered;
@@ -208,11 +218,11 @@ export class CommandStream implements StreamNode {
   private async answer(commands: StreamedCommands, length: number, message: string | ArrayBuffer): Promise<void> {
     const { text, count, lost } = await commands.answer();
     this.inFlight -= 1;
-    if (text !== "" && !(await this.drains())) return this.close({ code: "slow", ambiguous: true });
+    if (text !== "" && !(await this.drains(text.length))) return this.close({ code: "slow", ambiguous: true });
     if (this.isClosed) return;
     if (text !== "") this.host.connection.write(typeof message === "string" ? text : encoder.encode(text));
     this.answered += count;
-    this.open = { commands: this.open.commands - commands.count, length: this.open.length - length };
+    this.setOpen(this.open.commands - commands.count, this.open.length - length);
     if (lost !== null) {
       return this.close(this.end?.code === "replaced" ? { ...this.end, ambiguous: lost.ambiguous } : lost);
     }
@@ -221,25 +231,43 @@ export class CommandStream implements StreamNode {
     else this.close(this.end);
   }
 
-  /** Waits until the client has read enough. Returns false if it does not. */
-  private async drains(): Promise<boolean> {
+  /** Waits until the client has read enough. Returns false if it does not. Meanwhile a long answer counts as unsent. */
+  private async drains(length: number): Promise<boolean> {
     const { connection } = this.host;
-    if (connection.pendingBytes <= maxUnreadBytes) return true;
-    return await new Promise((resolve) => {
-      const timer = setTimeout(() => resolve(false), maxFullMs);
-      connection.onRoom(() => {
-        clearTimeout(timer);
-        resolve(true);
-      });
+    if (this.isClosed || connection.pendingBytes <= maxUnreadBytes) return true;
+    const memory = isolate.memory();
+    const share = memory.share("answers");
+    const { promise, resolve } = Promise.withResolvers<boolean>();
+    const sinceMs = Date.now();
+    share.hold(length > smallBytes ? length : 0);
+    share.keep(() => {
+      const isBlocking = share.bytes > 0 && memory.load("answers") >= 1;
+      if (Date.now() - sinceMs >= (isBlocking ? maxBlockingMs : maxFullMs)) resolve(false);
     });
+    this.stopWaiting = () => resolve(false);
+    connection.onRoom(() => resolve(true));
+    return await promise.finally(() => share.release());
   }
 
   private close({ code, ambiguous }: End): void {
     if (this.isClosed) return;
-    this.isClosed = true;
     const reason: StreamEnd = { code, ambiguous, answered: this.answered };
-    this.host.connection.close(streamEnds[code], JSON.stringify(reason));
+    this.closeWith(streamEnds[code], JSON.stringify(reason));
+  }
+
+  private closeWith(code: number, reason: string): void {
+    this.isClosed = true;
+    this.share.release();
+    this.stopWaiting?.();
+    this.host.connection.close(code, reason);
     this.host.onClosed();
+  }
+
+  private setOpen(commands: number, length: number): void {
+    this.open = { commands, length };
+    if (length <= smallBytes) return this.share.release();
+    if (this.share.bytes === 0) this.share.keep();
+    this.share.hold(messageCopies * length);
   }
 }
 

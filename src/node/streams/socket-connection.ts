@@ -1,8 +1,10 @@
 /** A subscriber's connection over a WebSocket, which stays open while its node is hibernating. */
 
+import { streamEnds } from "../../protocol/stream.ts";
 import type { Pacer } from "./pacer.ts";
 import type { SocketDrain } from "./socket-drain.ts";
 import type { Connection } from "./subscriptions.ts";
+import { congestedBytes, type UnreadBytes } from "./unread-bytes.ts";
 
 /** The part of a `WebSocket`, accepted for hibernation, that the connection uses. */
 export interface HibernatableSocket {
@@ -45,8 +47,7 @@ export function requestKept(socket: HibernatableSocket): Uint8Array | null {
 }
 
 export interface SocketHost {
-  /** The credit of this node's clients that never send `ping`. */
-  readonly credit: SocketCredit;
+  readonly unread: UnreadBytes;
   /** Notices when there is room for more. */
   readonly drain: SocketDrain;
   /** When the connection ends in place of the next message, in milliseconds since 1970. Missing: never. */
@@ -56,16 +57,6 @@ export interface SocketHost {
   /** Called when a message was sent and the resumption was stored. */
   onKept?(): void;
 }
-
-/**
- * The bytes that clients may receive without a proof that they read. Many clients never send `ping`, and a long history
- * must reach them too. All sockets of a node share it, so that clients that read nothing cannot fill its memory.
- */
-export interface SocketCredit {
-  bytes: number;
-}
-
-export const maxCreditBytes = 32 * 1024 * 1024;
 
 /** A ping that comes this long after the last write counts for all of it. */
 const settledMs = 500;
@@ -93,8 +84,10 @@ export class SocketConnection implements Connection {
   private sincePingBytes: number;
   private lastPingMs: number | null;
   private lastWriteMs: number;
-  /** How much of the unproven bytes the node's credit covers. */
+  /** How much of the unproven bytes was sent on credit. */
   private creditBytes = 0;
+  /** How much of them this instance has sent. They count in the isolate's memory. */
+  private countedBytes = 0;
   private closed = false;
   private receiver: ((message: string | ArrayBuffer) => Promise<void>) | null = null;
 
@@ -112,6 +105,12 @@ export class SocketConnection implements Connection {
   }
 
   get pendingBytes(): number {
+    const { owedBytes } = this;
+    const hasReadAll = this.lastPingMs !== null && this.unprovenBytes === 0;
+    return this.host.unread.isCongested(hasReadAll) ? Math.max(owedBytes, congestedBytes) : owedBytes;
+  }
+
+  private get owedBytes(): number {
     this.observePing();
     return Math.max(0, this.unprovenBytes - this.creditBytes);
   }
@@ -138,7 +137,8 @@ export class SocketConnection implements Connection {
     }
     const length = bytesOf(message);
     this.observePing();
-    if (this.lastPingMs === null) this.takeCredit(length);
+    if (this.lastPingMs === null) this.creditBytes += Math.min(length, this.host.unread.creditBytes);
+    this.count(this.countedBytes + length);
     this.unprovenBytes += length;
     this.sincePingBytes += length;
     this.lastWriteMs = Date.now();
@@ -165,7 +165,7 @@ export class SocketConnection implements Connection {
       this.fail();
       return;
     }
-    const { pendingBytes, sincePingBytes, lastPingMs, lastWriteMs } = this;
+    const { owedBytes: pendingBytes, sincePingBytes, lastPingMs, lastWriteMs } = this;
     // A view would take its whole buffer along, which can have much more than an attachment may.
     const kept: Kept = { request: request.slice(), pendingBytes, sincePingBytes, lastPingMs, lastWriteMs };
     this.socket.serializeAttachment(kept);
@@ -175,6 +175,7 @@ export class SocketConnection implements Connection {
   close(code: number, reason: string): void {
     if (this.closed) return;
     this.closed = true;
+    if (code === streamEnds.slow) this.host.unread.abandon(this.countedBytes);
     this.release();
     try {
       this.socket.serializeAttachment(null);
@@ -184,33 +185,31 @@ export class SocketConnection implements Connection {
     }
   }
 
-  private observePing(): void {
+  /** Takes note of what the client has proved to have read. */
+  observePing(): void {
     const lastPingMs = this.lastPing();
     if (lastPingMs === this.lastPingMs) return;
     // The first ping proves nothing.
-    if (this.lastPingMs !== null) this.returnCredit();
+    if (this.lastPingMs !== null) this.creditBytes = 0;
     const isSettled = this.lastPingMs !== null && (lastPingMs ?? 0) - this.lastWriteMs >= settledMs;
     this.unprovenBytes = isSettled ? 0 : this.sincePingBytes;
+    this.count(Math.min(this.countedBytes, this.unprovenBytes));
     this.sincePingBytes = 0;
     this.lastPingMs = lastPingMs;
   }
 
   /** Called when the client has disconnected. */
   release(): void {
-    this.returnCredit();
+    this.creditBytes = 0;
+    this.count(0);
     this.host.drain.leave(this);
   }
 
-  private returnCredit(): void {
-    this.host.credit.bytes += this.creditBytes;
-    this.creditBytes = 0;
-  }
-
-  private takeCredit(bytes: number): void {
-    const { credit } = this.host;
-    const taken = Math.min(bytes, credit.bytes);
-    credit.bytes -= taken;
-    this.creditBytes += taken;
+  private count(bytes: number): void {
+    this.host.unread.add(bytes - this.countedBytes);
+    this.countedBytes = bytes;
+    if (bytes === 0) this.host.unread.sockets.delete(this);
+    else this.host.unread.sockets.add(this);
   }
 
   private fail(): void {

@@ -3,7 +3,9 @@
 import { encodeLengthPrefixed, endOfParts } from "../../bytes/parts.ts";
 import { concatenate } from "../../bytes/records.ts";
 import type { Pacer } from "./pacer.ts";
+import type { SocketHost } from "./socket-connection.ts";
 import type { Connection } from "./subscriptions.ts";
+import { congestedBytes } from "./unread-bytes.ts";
 
 /** A stream without messages for this long sends an empty part, which shows its reader that the node is alive. */
 export const keepAliveMs = 10_000;
@@ -13,10 +15,17 @@ const drainedBytes = 256 * 1024;
 
 const emptyPart = encodeLengthPrefixed(new Uint8Array(0));
 
+export interface StreamHost extends Pick<SocketHost, "drain" | "unread"> {
+  /** Called when the reader has disconnected or the stream has ended. */
+  readonly onGone: () => void;
+}
+
 export class StreamConnection implements Connection {
   readonly pacer: Pacer;
   /** The number of bytes that the reader has not read yet. */
-  pendingBytes = 0;
+  private unreadBytes = 0;
+  private readonly host: StreamHost;
+  private isGone = false;
   private readonly writer: WritableStreamDefaultWriter<Uint8Array>;
   /** What waits for the reader to take the last chunk. */
   private waiting: Uint8Array[] = [];
@@ -26,12 +35,24 @@ export class StreamConnection implements Connection {
   private silentSinceMs: number;
   private silent = true;
 
-  /** @param onGone called when the reader has disconnected or the stream has ended */
-  constructor(writer: WritableStreamDefaultWriter<Uint8Array>, nowMs: number, onGone: () => void, pacer: Pacer) {
+  constructor(writer: WritableStreamDefaultWriter<Uint8Array>, nowMs: number, host: StreamHost) {
     this.writer = writer;
-    this.pacer = pacer;
+    this.host = host;
+    this.pacer = host.drain.pacer;
     this.silentSinceMs = nowMs;
-    writer.closed.then(onGone, onGone);
+    writer.closed.then(host.onGone, host.onGone);
+  }
+
+  get pendingBytes(): number {
+    const { unreadBytes } = this;
+    return this.host.unread.isCongested(unreadBytes === 0) ? Math.max(unreadBytes, congestedBytes) : unreadBytes;
+  }
+
+  /** Called when the reader has disconnected. The platform may never settle the last write. */
+  release(): void {
+    this.add(-this.unreadBytes);
+    this.isGone = true;
+    this.host.drain.leave(this);
   }
 
   write(message: Uint8Array | string): void {
@@ -41,7 +62,7 @@ export class StreamConnection implements Connection {
 
   onRoom(proceed: () => void): void {
     this.proceed = proceed;
-    if (this.pendingBytes === 0) this.announceDrain();
+    if (this.unreadBytes === 0) this.announceDrain();
   }
 
   end(): void {
@@ -63,7 +84,7 @@ export class StreamConnection implements Connection {
 
   private send(part: Uint8Array): void {
     if (this.isEnding) return;
-    this.pendingBytes += part.length;
+    this.add(part.length);
     this.silent = false;
     this.waiting.push(part);
     this.flush();
@@ -80,9 +101,9 @@ export class StreamConnection implements Connection {
     this.isWriting = true;
     const taken = (): void => {
       this.isWriting = false;
-      this.pendingBytes -= chunk.length;
+      this.add(-chunk.length);
       this.flush();
-      if (this.pendingBytes <= drainedBytes) this.announceDrain();
+      if (this.unreadBytes <= drainedBytes) this.announceDrain();
     };
     // A failed write also fails the stream, which `closed` reports.
     this.writer.write(chunk).then(taken, taken);
@@ -91,7 +112,16 @@ export class StreamConnection implements Connection {
   private announceDrain(): void {
     const { proceed } = this;
     this.proceed = null;
-    if (proceed !== null) this.pacer.add(proceed);
+    if (proceed === null) return;
+    // No event says when the isolate has memory again.
+    if (this.pendingBytes > this.unreadBytes) this.host.drain.await(this, proceed);
+    else this.pacer.add(proceed);
+  }
+
+  private add(bytes: number): void {
+    if (this.isGone) return;
+    this.unreadBytes += bytes;
+    this.host.unread.add(bytes);
   }
 }
 

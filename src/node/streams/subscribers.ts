@@ -11,11 +11,9 @@ import { failedRead } from "../refusals.ts";
 import { runtimeTimers, Scheduler } from "../turn/scheduler.ts";
 import {
   closeCodes,
-  maxCreditBytes,
   maxKeptBytes,
   type HibernatableSocket,
   requestKept,
-  type SocketCredit,
   type SocketHost,
   SocketConnection,
 } from "./socket-connection.ts";
@@ -23,6 +21,7 @@ import { SocketDrain } from "./socket-drain.ts";
 import { OpeningSocket } from "./opening-socket.ts";
 import { Pacer, type PacerClock } from "./pacer.ts";
 import { StreamConnection } from "./stream-connection.ts";
+import { UnreadBytes } from "./unread-bytes.ts";
 
 /** Distinguishes these sockets from those of subscribers. */
 export const commandTag = "commands";
@@ -35,6 +34,8 @@ const [ping, pong] = ["ping", "pong"];
 
 /** How often a node with open streams checks the time. */
 const tickMs = 1000;
+/** How often it looks for pings while much is unread in its isolate. */
+const pingsMs = 250;
 
 interface ConnectionOptions extends Pick<SocketHost, "onGone" | "onKept" | "endsAtMs"> {
   /** In place of the socket itself. */
@@ -53,7 +54,7 @@ export class Subscribers {
   private readonly scheduler: Scheduler;
   private readonly pacer: Pacer;
   private readonly drain: SocketDrain;
-  private readonly credit: SocketCredit = { bytes: maxCreditBytes };
+  private readonly unread: UnreadBytes;
 
   /** @param running returns the node of this object, if there is one */
   constructor(ctx: DurableObjectState, timers: Timers, running: () => Node | null) {
@@ -66,6 +67,9 @@ export class Subscribers {
     this.scheduler = new Scheduler(runtimeTimers(timers, () => Date.now()));
     this.pacer = new Pacer(clock);
     this.drain = new SocketDrain(clock, this.pacer);
+    this.unread = new UnreadBytes(ctx.id.name ?? String(ctx.id), () =>
+      this.scheduler.after(pingsMs, this.observePings),
+    );
   }
 
   /** Opens a stream, or a WebSocket if the request asks for one. */
@@ -125,11 +129,17 @@ export class Subscribers {
     this.ctx.setWebSocketAutoResponse(new WebSocketRequestResponsePair(ping, pong));
   }
 
-  /** Sends to a WebSocket, within what the clients of this node may leave unread together. */
+  /** Sends to a WebSocket, within what the clients of this isolate may leave unread together. */
   connectionOf(socket: WebSocket, { to = socket, ...host }: ConnectionOptions): SocketConnection {
     const lastPing = (): number | null => this.ctx.getWebSocketAutoResponseTimestamp(socket)?.getTime() ?? null;
-    return new SocketConnection(to, lastPing, { credit: this.credit, drain: this.drain, ...host });
+    return new SocketConnection(to, lastPing, { unread: this.unread, drain: this.drain, ...host });
   }
+
+  /** A ping wakes no node, so what a client has read would otherwise count until its next message. */
+  private readonly observePings = (): void => {
+    this.unread.refresh();
+    if (this.unread.isWatched) this.scheduler.after(pingsMs, this.observePings);
+  };
 
   private openStream(request: Uint8Array, node: Node, { signal, headers }: Request): Response {
     // The writes of this kind of stream wait for the output gate. Those of a `ReadableStream` created here do not
@@ -138,9 +148,14 @@ export class Subscribers {
     let leave = (): void => undefined;
     const gone = (): void => {
       this.streams.delete(connection);
+      connection.release();
       leave();
     };
-    const connection = new StreamConnection(writable.getWriter(), node.nowMs(), gone, this.pacer);
+    const connection = new StreamConnection(writable.getWriter(), node.nowMs(), {
+      onGone: gone,
+      drain: this.drain,
+      unread: this.unread,
+    });
     try {
       leave = node.driver.subscribe(request, connection, node.nowMs());
     } catch (error) {

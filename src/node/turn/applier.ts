@@ -62,7 +62,7 @@ const bytesPerRow = 1024;
 /** The members of a state machine that may see a state without the held commands, because they give it to no caller. */
 export type MachineHints = Omit<
   StateMachine,
-  "apply" | "query" | "queryInSteps" | "prepare" | "timerCommand" | "digest" | "subscribe" | "publish"
+  "apply" | "query" | "queryInSteps" | "prepare" | "timerCommand" | "digest" | "subscribe" | "publish" | "trimCache"
 >;
 
 /** Gets the state machine at the requested entry, or null if the state has passed that entry. */

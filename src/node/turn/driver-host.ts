@@ -4,6 +4,7 @@ import type { Configuration } from "../../raft/configuration.ts";
 import type { Entry, NodeId } from "../../raft/entry.ts";
 import type { Message } from "../../raft/message.ts";
 import type { RoleName } from "../../raft/role.ts";
+import type { MemoryBudget } from "../../support/memory.ts";
 import type { ProposalGate } from "../capacity/capacity-keeper.ts";
 import type { ApplierHost, ApplyObserver } from "./applier.ts";
 import type { ReplicaStorage } from "../replica/replica-record.ts";
@@ -26,8 +27,8 @@ export interface DriverHost extends ApplierHost, SnapshotsHost, HeadroomHost {
   /** Converts a time of this node's clock to the system's clock. */
   toSystemMs(timeMs: number): number;
   readonly scheduler: Scheduler;
-  /** Returns whether so many answers wait to be sent that no further large one may be prepared. Missing: never. */
-  readonly isMemoryFull?: () => boolean;
+  /** That of the isolate. Missing: the node has a budget of its own. */
+  readonly memory?: MemoryBudget;
   /**
    * Called at the start, and when another configuration is in force. Returns whether this node may start elections. It
    * may not if the host knows that the group means another node by this name, or has removed this node.

@@ -84,7 +84,7 @@ export class Driver {
     this.preparation = new Preparation(raft, applier, () => this.proposals.flush(this.turnMs));
     this.proposals = new Proposals(this, host.capacity);
     this.reads = new ReadRequests(this);
-    this.readSteps = new ReadSteps((atMs) => this.current(atMs), raft, scheduler, host.isMemoryFull);
+    this.readSteps = new ReadSteps((atMs) => this.current(atMs), raft, scheduler, host.memory);
     this.headroom = new Headroom(host, raft, applier, snapshots);
     this.replica = new Replica({
       raft,

@@ -1,11 +1,11 @@
 /** Answers reads: waits until the state is recent enough, and then reads it in steps. */
 
-import type { CallOutcome, Consistency, ReadBounds } from "../../protocol/calls.ts";
+import { type CallOutcome, type Consistency, largeAnswerBytes, type ReadBounds } from "../../protocol/calls.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Ready } from "../../raft/ready.ts";
 import type { StateMachine } from "../../state-machine.ts";
-import { largeAnswerBytes } from "../calls/answers.ts";
-import { failedRead, lostResult, notLeader, type Refused, slowRead, tooManyReads } from "../refusals.ts";
+import { MemoryBudget, type Share } from "../../support/memory.ts";
+import { failedRead, lostResult, noMemory, notLeader, type Refused, slowRead, tooManyReads } from "../refusals.ts";
 import { tooManyRequests } from "./admission.ts";
 import type { Applier } from "./applier.ts";
 import type { Scheduler } from "./scheduler.ts";
@@ -125,6 +125,8 @@ interface StartedRead {
   /** How often it had to begin again, because its state was deleted. */
   restarts: number;
   readonly startedAtMs: number;
+  /** The memory of what it has read. Null until it has turned out to be large. */
+  share: Share | null;
 }
 
 type Steps = Iterator<unknown, Uint8Array | null, void>;
@@ -140,6 +142,9 @@ const hurries = 3;
 /** The most steps that a read takes at once, if its state is also deleted again and again. */
 const maxHurriedSteps = 16;
 
+/** An answer of this size counts as a long step. */
+const longAnswerBytes = 256 * 1024;
+
 /** How long to wait before the next look whether answers were sent. */
 const memoryPauseMs = 10;
 
@@ -153,7 +158,7 @@ export class ReadSteps {
   private readonly current: (nowMs: number) => StateMachine;
   private readonly raft: Pick<Raft, "log" | "clusterTime">;
   private readonly scheduler: Scheduler;
-  private readonly isMemoryFull: () => boolean;
+  private readonly memory: MemoryBudget;
   private running: StartedRead[] = [];
   private waiting: StartedRead[] = [];
   /** Reads without a first step. Most reads need no other, so they go before the long ones. */
@@ -162,20 +167,17 @@ export class ReadSteps {
   private results: LateResult[] = [];
   private firstSteps = 0;
 
-  /**
-   * @param current see `Applier.current`
-   * @param isMemoryFull returns whether so many answers wait to be sent that no further large one may be prepared
-   */
+  /** @param current see `Applier.current` */
   constructor(
     current: (nowMs: number) => StateMachine,
     raft: Pick<Raft, "log" | "clusterTime">,
     scheduler: Scheduler,
-    isMemoryFull: () => boolean = () => false,
+    memory = new MemoryBudget(),
   ) {
     this.current = current;
     this.raft = raft;
     this.scheduler = scheduler;
-    this.isMemoryFull = isMemoryFull;
+    this.memory = memory;
   }
 
   /** Answers a read from the present state, at once if that is quick. */
@@ -183,14 +185,15 @@ export class ReadSteps {
     const { query, settle } = read;
     if (query === null) return settle({ done: true, result: noResult, index: this.raft.log.appliedIndex });
     if (this.running.length + this.waiting.length + this.fresh.length >= maxReads) return settle(tooManyReads);
-    if (this.firstSteps < maxFirstSteps && !this.isMemoryFull()) this.begin(read, nowMs);
+    if (this.firstSteps < maxFirstSteps) this.begin(read, nowMs);
     else this.fresh.push(read);
     this.ensureProgress();
   }
 
   /** Whether unfinished results of commands hold so much memory that there must not be many more. */
   get holdMuch(): boolean {
-    return this.results.reduce((sum, { steps }) => sum + (steps.heldBytes ?? 0), 0) >= maxHeldBytes;
+    const bytes = this.results.reduce((sum, { steps }) => sum + (steps.heldBytes ?? 0), 0);
+    return bytes >= (this.isMemoryFull ? largeAnswerBytes : maxHeldBytes);
   }
 
   /** Reads the result of a command that has taken effect, so it is never refused. */
@@ -205,19 +208,23 @@ export class ReadSteps {
     if (!this.isIdle) this.current(nowMs);
     this.firstSteps = 0;
     this.expire(nowMs);
-    if (!this.isMemoryFull()) {
-      if (this.results.length > 0) this.continueResult();
-      else if (this.fresh.length > 0) this.beginNext(nowMs);
-      else this.continueNext(nowMs);
-    }
+    if (this.mayContinueResult) this.continueResult();
+    else if (this.fresh.length > 0) this.beginNext(nowMs);
+    else this.continueNext(nowMs);
+    for (const { share } of this.running) share?.hold(share.bytes);
     // Reads make way when they end, and also when they time out.
-    this.running.push(...this.waiting.splice(0, maxRunning - this.running.length));
+    while (this.running.length < maxRunning) {
+      const at = this.waiting.findIndex((started) => this.mayContinue(started));
+      if (at === -1) break;
+      this.running.push(...this.waiting.splice(at, 1));
+    }
     this.ensureProgress();
   };
 
   /** Ends all reads with this refusal. */
   stop(refusal: Refused): void {
     const reads = [...this.fresh, ...[...this.running, ...this.waiting].map(({ read }) => read)];
+    for (const { share } of this.running) share?.release();
     [this.fresh, this.running, this.waiting] = [[], [], []];
     for (const { settle } of reads) settle(refusal);
     for (const { settle } of this.results) settle(lostResult);
@@ -247,20 +254,52 @@ export class ReadSteps {
   }
 
   private continueNext(nowMs: number): void {
-    const next = this.running.shift();
+    const at = this.running.findIndex((started) => this.mayContinue(started));
+    const [next] = at === -1 ? [] : this.running.splice(at, 1);
     if (next === undefined) return;
-    let ended = false;
-    for (let steps = stepsAtOnce(next, nowMs); steps > 0 && !ended; steps -= 1) {
-      ended = this.step(next, nowMs);
+    for (let steps = stepsAtOnce(next, nowMs); steps > 0 && this.mayContinue(next); steps -= 1) {
+      if (this.step(next, nowMs)) return;
     }
-    if (!ended) this.running.push(next);
+    this.requeue(next);
+  }
+
+  /** A large read that has to wait holds nothing: it begins again. */
+  private requeue(started: StartedRead): void {
+    const mayRun = this.running.length < maxRunning && (started.steps !== null || this.mayContinue(started));
+    if (!mayRun && started.share !== null) {
+      started.steps = null;
+      started.share.release();
+    }
+    (mayRun ? this.running : this.waiting).push(started);
+  }
+
+  /** Small reads never wait for memory. The oldest large one of the isolate does not either, so some memory always returns. */
+  private mayContinue({ share }: StartedRead): boolean {
+    return share === null || !this.isMemoryFull || share.isOldest;
+  }
+
+  /** A result holds its memory already. While memory is full, it lets reads go first. */
+  private get mayContinueResult(): boolean {
+    return this.results.length > 0 && (!this.isMemoryFull || this.fresh.length === 0);
+  }
+
+  private get isMemoryFull(): boolean {
+    return this.memory.load("answers") >= 1;
   }
 
   private begin(read: Read, nowMs: number): void {
-    const started: StartedRead = { read, steps: null, machine: null, index: 0, restarts: 0, startedAtMs: nowMs };
+    const started: StartedRead = {
+      read,
+      steps: null,
+      machine: null,
+      index: 0,
+      restarts: 0,
+      startedAtMs: nowMs,
+      share: null,
+    };
     if (this.step(started, nowMs)) return;
     this.firstSteps += 1;
-    (this.running.length < maxRunning ? this.running : this.waiting).push(started);
+    this.requeue(started);
   }
 
   /** Returns whether the read has ended. */
@@ -275,18 +314,32 @@ export class ReadSteps {
         started.index = this.raft.log.appliedIndex;
       }
       const { done, value } = started.steps.next();
-      if (done !== true) return false;
+      const bytes = done === true ? (value?.length ?? 0) : typeof value === "number" ? value : 0;
+      if (!this.mayHold(started, bytes)) started.steps = null;
+      if (done !== true || started.steps === null) return false;
       if (value === null) {
         started.steps = null;
         started.restarts += 1;
         return false;
       }
       // Others come in between, and this answer can be sent.
-      if (value.length >= largeAnswerBytes) this.firstSteps += 1;
+      if (value.length >= longAnswerBytes) this.firstSteps += 1;
       settle({ done: true, result: value, index: started.index });
     } catch (error) {
       settle(failedRead(error));
     }
+    started.share?.release();
+    return true;
+  }
+
+  /** Only its steps show that a read is large. If memory is full at that time, the read must drop what it has. */
+  private mayHold(started: StartedRead, bytes: number): boolean {
+    if (started.share === null) {
+      if (bytes < largeAnswerBytes) return true;
+      started.share = this.memory.share("answers");
+      if (this.isMemoryFull) return false;
+    }
+    started.share.hold(bytes);
     return true;
   }
 
@@ -294,22 +347,28 @@ export class ReadSteps {
     const isOver = ({ expiresAtMs }: Read): boolean => expiresAtMs <= nowMs;
     const isStartedOver = ({ read }: StartedRead): boolean => isOver(read);
     const slow = this.running.filter(isStartedOver);
-    const late = [...this.fresh.filter(isOver), ...this.waiting.filter(isStartedOver).map(({ read }) => read)];
-    if (slow.length + late.length === 0) return;
-    for (const { read } of slow) read.settle(slowRead);
-    // Another attempt would wait as long.
-    for (const { settle } of late) settle(tooManyReads);
+    const [late, unbegun] = [this.waiting.filter(isStartedOver), this.fresh.filter(isOver)];
+    if (slow.length + late.length + unbegun.length === 0) return;
+    for (const started of slow) {
+      started.read.settle(this.mayContinue(started) ? slowRead : noMemory);
+      started.share?.release();
+    }
+    // Another attempt would wait as long, unless it waits for memory.
+    for (const { read, share } of late) read.settle(share === null ? tooManyReads : noMemory);
+    for (const { settle } of unbegun) settle(tooManyReads);
     this.fresh = this.fresh.filter((read) => !isOver(read));
     this.running = this.running.filter(({ read }) => !isOver(read));
     this.waiting = this.waiting.filter(({ read }) => !isOver(read));
   }
 
   private ensureProgress(): void {
-    if (!this.isIdle) this.scheduler.after(this.isMemoryFull() ? memoryPauseMs : 0, this.proceed);
+    if (this.isIdle) return;
+    const hasWork = this.fresh.length + this.results.length > 0 || this.running.some((one) => this.mayContinue(one));
+    this.scheduler.after(hasWork ? 0 : memoryPauseMs, this.proceed);
   }
 
   private get isIdle(): boolean {
-    return this.running.length + this.fresh.length + this.results.length === 0;
+    return this.running.length + this.waiting.length + this.fresh.length + this.results.length === 0;
   }
 }
 

@@ -1,5 +1,6 @@
 /** Sends the messages of an object to the WebSockets that end at this node. */
 
+import { maxFullMs } from "../../node/streams/unread-bytes.ts";
 import type { Sink, Subscription } from "../../state-machine.ts";
 import { decodeLiveRequest, encodeLiveRequest, type LiveRequest } from "./live-request.ts";
 import type { Messages, SentMessage } from "./messages.ts";
@@ -66,6 +67,7 @@ export class Live {
     else this.open(viewer);
     return {
       resumption: () => (this.viewers.has(viewer) ? encodeLiveRequest({ ...request, after: viewer.position }) : bytes),
+      tick: (nowMs) => this.tick(viewer, nowMs),
       close: () => this.remove(viewer),
     };
   }
@@ -116,6 +118,13 @@ export class Live {
   /** The requests of the connections that others see. */
   present(): LiveRequest[] {
     return Array.from(this.viewers, ({ request }) => request).filter(({ isPresent }) => isPresent);
+  }
+
+  /** A client that reads again opens another connection, and continues there. */
+  private tick(viewer: Viewer, nowMs: number): void {
+    const isFull = this.waiting.has(viewer) && viewer.sink.pendingBytes > maxPendingBytes;
+    viewer.fullSinceMs = isFull ? (viewer.fullSinceMs ?? nowMs) : null;
+    if (nowMs - (viewer.fullSinceMs ?? nowMs) >= maxFullMs) this.end(viewer);
   }
 
   private awaitTables(viewer: Viewer): void {
@@ -194,8 +203,13 @@ export class Live {
     if (sink.pendingBytes > maxPendingBytes) return;
     const frames = this.framesAfter(viewer.position);
     if (frames === null) return this.sendStateAgain(viewer);
-    const texts = frames.filter(({ topic }) => topics.has(topic)).map(({ text }) => text);
-    for (const text of viewer.request.takesLines === true ? joined(texts) : texts) sink.write(text);
+    const own = frames.filter(({ topic }) => topics.has(topic));
+    viewer.fullSinceMs = null;
+    for (const { number, text } of viewer.request.takesLines === true ? joined(own) : own) {
+      if (sink.pendingBytes > maxPendingBytes) return;
+      sink.write(text);
+      viewer.position = number;
+    }
     viewer.position = frames.at(-1)?.number ?? viewer.position;
   }
 
@@ -246,6 +260,8 @@ export class Viewer {
   readonly awaited = new Map<string, (result: Uint8Array) => string>();
   /** The last message that it has got, or that none of its topics has. */
   position = 0;
+  /** The time since which every check has found it full. */
+  fullSinceMs: number | null = null;
 
   constructor(request: LiveRequest, sink: Sink) {
     this.request = request;
@@ -262,12 +278,12 @@ interface Frame {
 }
 
 /** A message of a WebSocket costs its reader more than a short frame does, above all if it is compressed. */
-function joined(texts: readonly string[]): string[] {
-  const messages: string[] = [];
-  for (const text of texts) {
+function joined(frames: readonly Frame[]): Frame[] {
+  const messages: Frame[] = [];
+  for (const frame of frames) {
     const last = messages.at(-1);
-    if (last === undefined || last.length + text.length >= maxJoinedChars) messages.push(text);
-    else messages[messages.length - 1] = `${last}\n${text}`;
+    if (last === undefined || last.text.length + frame.text.length >= maxJoinedChars) messages.push(frame);
+    else messages[messages.length - 1] = { ...frame, text: `${last.text}\n${frame.text}` };
   }
   return messages;
 }

@@ -117,7 +117,10 @@ describe("a stream of requests", () => {
 
   test.each(refused.slice(1))("names the cause for %s", async (_, save, headers, cause) => {
     const response = await new TestClient().send("POST", path, slowly(save(body), headers));
-    expect((await response.json<{ message: string }>()).message).toMatch(cause);
+    // Requests that were complete before the damage have their responses first.
+    const last = (await response.text()).trim().split("\n").at(-1)!;
+    const { error, message = error.message } = JSON.parse(last) as { error: { message: string }; message?: string };
+    expect(message).toMatch(cause);
   });
 });
 

@@ -1,32 +1,29 @@
-/** Tests the limit on unsent answers, which all nodes of an isolate share. */
+/** Tests that unsent answers count in the memory of the isolate. */
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { AnswerMemory, largeAnswerBytes, maxUnsentBytes } from "../../../src/node/calls/answers.ts";
+import { resultParts } from "../../../src/node/calls/answers.ts";
+import { internalHeader, largeAnswerBytes } from "../../../src/protocol/calls.ts";
 import { patience } from "../../support/patience.ts";
+import { useBudget } from "../../support/use-budget.ts";
 
 beforeEach(() => void vi.stubGlobal("IdentityTransformStream", TransformStream));
 afterEach(() => void vi.unstubAllGlobals());
 
-const half = new Uint8Array(maxUnsentBytes / 2);
+const large = new Uint8Array(largeAnswerBytes);
 
-test("large answers count until they are sent", async () => {
-  const memory = new AnswerMemory();
-  const first = memory.bodyOf(half, "g/n1");
-  expect(memory.bodyOf(new Uint8Array(largeAnswerBytes - 1), "g/n1")).toBeInstanceOf(Uint8Array);
-  expect(memory.isFull).toBe(false);
-  memory.bodyOf(half, "g/n2");
-  expect(memory.isFull).toBe(true);
-  await new Response(first).arrayBuffer();
-  await vi.waitFor(() => expect(memory.isFull).toBe(false), patience);
+test("a large answer declares its length, and counts until it is sent", async () => {
+  const budget = useBudget();
+  const { body, headers } = resultParts(large, "g/n1");
+  expect(resultParts(large.subarray(1), "g/n1").body).toBeInstanceOf(Uint8Array);
+  expect([budget.usedBytes("answers"), headers[internalHeader.answerBytes]]).toEqual([large.length, `${large.length}`]);
+  await new Response(body).arrayBuffer();
+  await vi.waitFor(() => expect(budget.usedBytes("answers")).toBe(0), patience);
 });
 
-test("the answers of an instance that was ended no longer count, and the others do", async () => {
-  const memory = new AnswerMemory();
-  const lost = memory.bodyOf(half, "g/n1");
-  memory.bodyOf(half, "g/n2");
-  memory.started("g/n1");
-  expect(memory.isFull).toBe(false);
-  memory.bodyOf(half, "g/n1");
-  await new Response(lost).arrayBuffer();
-  expect(memory.isFull).toBe(true);
+test("the answers of an instance that was ended no longer count, and the others do", () => {
+  const budget = useBudget();
+  resultParts(large, "g/n1");
+  resultParts(large, "g/n2");
+  budget.dropAll("g/n1");
+  expect(budget.usedBytes("answers")).toBe(large.length);
 });

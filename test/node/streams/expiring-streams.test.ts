@@ -5,6 +5,7 @@ import { CommandStream } from "../../../src/node/streams/command-stream.ts";
 import { Pacer } from "../../../src/node/streams/pacer.ts";
 import { SocketConnection } from "../../../src/node/streams/socket-connection.ts";
 import { SocketDrain } from "../../../src/node/streams/socket-drain.ts";
+import { withoutCredit } from "./without-credit.ts";
 
 const endsAtMs = 1_800_000_000_000;
 
@@ -21,7 +22,7 @@ test("a watch over a WebSocket ends in place of its first message after that tim
   };
   const clock = { nowMs: () => 0, schedule: () => undefined };
   const onGone = vi.fn<() => void>();
-  const host = { credit: { bytes: 0 }, drain: new SocketDrain(clock, new Pacer(clock)), onGone, endsAtMs };
+  const host = { unread: withoutCredit(), drain: new SocketDrain(clock, new Pacer(clock)), onGone, endsAtMs };
   const connection = new SocketConnection(socket, () => null, host);
   connection.write("one");
   expect(vi.getTimerCount()).toBe(0);

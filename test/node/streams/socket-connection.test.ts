@@ -6,10 +6,13 @@ import {
   maxKeptBytes,
   type HibernatableSocket,
   requestKept,
-  type SocketCredit,
   SocketConnection,
 } from "../../../src/node/streams/socket-connection.ts";
 import { SocketDrain } from "../../../src/node/streams/socket-drain.ts";
+import { congestedBytes, UnreadBytes } from "../../../src/node/streams/unread-bytes.ts";
+import { streamEnds } from "../../../src/protocol/stream.ts";
+import { MemoryBudget } from "../../../src/support/memory.ts";
+import { withoutCredit } from "./without-credit.ts";
 
 class TestSocket implements HibernatableSocket {
   readonly sent: (Uint8Array | string)[] = [];
@@ -40,20 +43,22 @@ const clock = { nowMs: () => 0, schedule: () => undefined };
 const drain = new SocketDrain(clock, new Pacer(clock));
 
 let socket: TestSocket;
-let credit: SocketCredit;
 /** When the platform answered a ping last. */
 let lastPingMs: number | null;
 let gone: number;
 
 beforeEach(() => {
   socket = new TestSocket();
-  credit = { bytes: 0 };
   lastPingMs = null;
   gone = 0;
 });
 
 function connect(): SocketConnection {
-  return new SocketConnection(socket, () => lastPingMs, { credit, drain, onGone: () => void (gone += 1) });
+  return new SocketConnection(socket, () => lastPingMs, {
+    unread: withoutCredit(),
+    drain,
+    onGone: () => void (gone += 1),
+  });
 }
 
 const request = Uint8Array.of(1, 2, 3);
@@ -98,30 +103,55 @@ describe("pending", () => {
   });
 });
 
-describe("the credit of a client that never sends a ping", () => {
-  const send = (connection: SocketConnection, bytes: number): void => connection.write(new Uint8Array(bytes));
-
-  test("is shared by all sockets of the node, and returns when one closes", () => {
-    credit.bytes = 100;
-    const [one, other] = [connect(), connect()];
-    send(one, 70);
-    send(other, 70);
-    expect([one.pendingBytes, other.pendingBytes]).toEqual([0, 40]);
-    one.end();
-    send(other, 60);
-    expect([other.pendingBytes, credit.bytes]).toEqual([40, 10]);
+describe("in the memory of an isolate", () => {
+  const kibi = 1024;
+  const send = (connection: SocketConnection, kibibytes: number): void =>
+    connection.write(new Uint8Array(kibibytes * kibi));
+  let budget: MemoryBudget;
+  /** Each at another object. Together they may leave 1,000 KiB unread, 800 of them on credit. */
+  const connectAnother = (lastPing = () => lastPingMs): SocketConnection =>
+    new SocketConnection(new TestSocket(), lastPing, {
+      unread: new UnreadBytes("o", undefined, budget),
+      drain,
+      onGone() {},
+    });
+  beforeEach(() => {
+    budget = new MemoryBudget(2000 * kibi);
   });
 
-  test("ends with its second ping, which proves that it reads", () => {
-    credit.bytes = 100;
-    const connection = connect();
-    send(connection, 70);
+  test("clients that never send a ping share a credit, which returns when one closes", () => {
+    const [one, other] = [connectAnother(), connectAnother()];
+    send(one, 700);
+    send(other, 200);
+    expect([one.pendingBytes, other.pendingBytes]).toEqual([0, 100 * kibi]);
+    one.end();
+    send(other, 500);
+    expect([other.pendingBytes, budget.usedBytes("unread")]).toEqual([100 * kibi, 700 * kibi]);
+  });
+
+  test("the credit ends with the second ping, which proves that the client reads", () => {
+    const connection = connectAnother();
+    send(connection, 700);
     lastPingMs = 100;
-    expect([connection.pendingBytes, credit.bytes]).toEqual([0, 30]);
-    send(connection, 20);
-    expect(connection.pendingBytes).toBe(20);
+    send(connection, 200);
+    expect([connection.pendingBytes, budget.usedBytes("unread")]).toEqual([200 * kibi, 900 * kibi]);
     lastPingMs = 200;
-    expect([connection.pendingBytes, credit.bytes]).toEqual([20, 100]);
+    expect([connection.pendingBytes, budget.usedBytes("unread")]).toEqual([200 * kibi, 200 * kibi]);
+  });
+
+  test("clients that do not read stop each other, but not one that has read everything", () => {
+    const [deaf, fresh, reader] = [connectAnother(), connectAnother(), connectAnother(() => 1)];
+    send(deaf, 1000);
+    expect([deaf, fresh, reader].map(({ pendingBytes }) => pendingBytes)).toEqual([congestedBytes, congestedBytes, 0]);
+    deaf.release();
+    expect(fresh.pendingBytes).toBe(0);
+  });
+
+  test("what a client has not read still counts when it is closed as slow", () => {
+    const connection = connectAnother();
+    send(connection, 1000);
+    connection.close(streamEnds.slow, "");
+    expect(budget.usedBytes("unread")).toBe(1000 * kibi);
   });
 });
 

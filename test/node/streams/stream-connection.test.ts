@@ -2,14 +2,17 @@
 
 import { beforeEach, expect, test, vi } from "vitest";
 import { keepAliveMs, StreamConnection } from "../../../src/node/streams/stream-connection.ts";
-import { Pacer } from "../../../src/node/streams/pacer.ts";
+import { Pacer, type PacerClock } from "../../../src/node/streams/pacer.ts";
+import { SocketDrain } from "../../../src/node/streams/socket-drain.ts";
+import { withoutCredit } from "./without-credit.ts";
 import { PartsReader } from "../../../src/bytes/parts.ts";
 import { patience } from "../../support/patience.ts";
 
-const pacer = new Pacer({
+const clock: PacerClock = {
   nowMs: () => performance.now(),
   schedule: (work, afterMs) => void setTimeout(work, afterMs),
-});
+};
+const host = { drain: new SocketDrain(clock, new Pacer(clock)), unread: withoutCredit() };
 
 let reader: ReadableStreamDefaultReader<Uint8Array>;
 let connection: StreamConnection;
@@ -19,7 +22,7 @@ beforeEach(() => {
   const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
   reader = readable.getReader();
   ends = 0;
-  connection = new StreamConnection(writable.getWriter(), 0, () => void (ends += 1), pacer);
+  connection = new StreamConnection(writable.getWriter(), 0, { ...host, onGone: () => void (ends += 1) });
 });
 
 /** Returns the messages in each chunk of a stream, and whether the stream was complete. */
@@ -63,7 +66,7 @@ test("what the reader has not taken is pending", async () => {
 
 test("streams with the same messages share their chunks", async () => {
   const other = new TransformStream<Uint8Array, Uint8Array>();
-  const second = new StreamConnection(other.writable.getWriter(), 0, () => undefined, pacer);
+  const second = new StreamConnection(other.writable.getWriter(), 0, { ...host, onGone: () => undefined });
   const [first, next, last] = [new Uint8Array([1]), new Uint8Array([2]), new Uint8Array([3])];
   for (const message of [first, next, last]) for (const to of [connection, second]) to.write(message);
   const otherReader = other.readable.getReader();

@@ -5,12 +5,13 @@ import { ReadSteps } from "../../../src/node/turn/reads.ts";
 import { notLeader } from "../../../src/node/refusals.ts";
 import type { CallOutcome } from "../../../src/protocol/calls.ts";
 import type { StateMachine } from "../../../src/state-machine.ts";
+import { MemoryBudget } from "../../../src/support/memory.ts";
 import { ManualTimers } from "../manual-timers.ts";
 
 const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
 const decode = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 
-/** Executes queries such as `a 3`: a name and the number of steps. Notes each step. */
+/** Executes queries such as `a 3`: a name, the number of steps, and the bytes that each adds. Notes each step. */
 class Machine implements Pick<StateMachine, "tables" | "apply" | "query" | "queryInSteps"> {
   readonly tables = [];
   state: string;
@@ -29,14 +30,14 @@ class Machine implements Pick<StateMachine, "tables" | "apply" | "query" | "quer
     throw new Error("not in steps");
   }
 
-  *queryInSteps(query: Uint8Array): Generator<undefined, Uint8Array | null, void> {
-    const [name = "", steps = "1"] = decode(query).split(" ");
+  *queryInSteps(query: Uint8Array): Generator<number, Uint8Array | null, void> {
+    const [name = "", steps = "1", bytesPerStep = "0"] = decode(query).split(" ");
     const { state } = this;
     for (let step = 1; ; step += 1) {
       if (name === "bad" && step === Number(steps)) throw new Error("no such column");
       trace.push(name);
       if (step === Number(steps)) return encode(state);
-      yield;
+      yield step * Number(bytesPerStep);
       if (this.deletions === 0) continue;
       this.deletions -= 1;
       return null;
@@ -50,13 +51,15 @@ let timers: ManualTimers;
 let machine: Machine;
 let log: { appliedIndex: number };
 let reads: ReadSteps;
+let memory: MemoryBudget;
 
 beforeEach(() => {
   [trace, answers, timers] = [[], [], new ManualTimers()];
   machine = new Machine("one");
   log = { appliedIndex: 7 };
   const raft = { log, clusterTime: { read: () => 0 } } as unknown as ConstructorParameters<typeof ReadSteps>[1];
-  reads = new ReadSteps(() => machine, raft, timers.scheduler);
+  memory = new MemoryBudget(10_000_000);
+  reads = new ReadSteps(() => machine, raft, timers.scheduler, memory);
 });
 
 function read(query: string | null, expiresAtMs = 1000): void {
@@ -235,4 +238,29 @@ test("unfinished results of commands hold memory until they are read", () => {
   proceed();
   expect(answers).toEqual(["one", "one"]);
   expect(reads.holdMuch).toBe(false);
+});
+
+describe("large reads", () => {
+  test("hold little more than the budget together, and all end", () => {
+    for (let at = 0; at < 20; at += 1) read(`r${at} 4 1000000`);
+    let heldBytes = 0;
+    for (let turn = 0; turn < 500; turn += 1) {
+      proceed();
+      heldBytes = Math.max(heldBytes, memory.usedBytes("answers"));
+    }
+    expect(answers.filter((answer) => answer.endsWith("one@7"))).toHaveLength(20);
+    expect([heldBytes <= 5_000_000, memory.usedBytes("answers")]).toEqual([true, 0]);
+  });
+
+  test("wait while unsent answers fill the memory, and small ones do not", () => {
+    const unsent = memory.share("answers");
+    unsent.hold(10_000_000, Number.POSITIVE_INFINITY);
+    read("large 2 1000000");
+    read("small 3");
+    for (let turn = 0; turn < 10; turn += 1) proceed();
+    expect(answers).toEqual(["small: one@7"]);
+    unsent.release();
+    for (let turn = 0; turn < 10; turn += 1) proceed();
+    expect(answers).toEqual(["small: one@7", "large: one@7"]);
+  });
 });

@@ -1,0 +1,64 @@
+/** Decompresses a body no faster than its reader takes the result. */
+
+import { unreadable } from "./body.ts";
+import { chunkReader } from "../../cluster/streams/chunk-reader.ts";
+import { pause } from "../../support/time.ts";
+import type { RequestMemory } from "./request-memory.ts";
+
+export type Compression = "gzip" | "deflate" | "deflate-raw";
+
+const damaged = "The compressed body ended early, or is damaged. It must be one file, not several concatenated files.";
+
+/** Deflate expands by at most this factor, so one slice gives at most 2 MiB. */
+const maxExpansion = 1032;
+const sliceBytes = 2048;
+
+/**
+ * The platform's stream has no back pressure: it expands at once whatever is written to it (workerd 1.20261023). So it gets the
+ * next slice only when a read has found it empty.
+ */
+export async function* decompress(
+  chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  format: Compression,
+  memory?: RequestMemory,
+): AsyncGenerator<Uint8Array, void> {
+  const { readable, writable } = new DecompressionStream(format);
+  const [reader, writer] = [chunkReader(readable), writable.getWriter()];
+  const read = (): Promise<Uint8Array | undefined> => {
+    const chunk = reader.read().catch(() => unreadable(damaged));
+    // It may fail while this waits for input.
+    chunk.catch(() => undefined);
+    return chunk;
+  };
+  let [next, reservedBytes] = [read(), 0];
+  try {
+    for await (const slice of slicesOf(chunks)) {
+      if (slice.length > reservedBytes) await memory?.reserveBuffer(maxExpansion * (reservedBytes = slice.length));
+      // An error also fails the read.
+      const written = writer.write(slice).catch(() => undefined);
+      while (await settlesFirst(next, written)) {
+        yield ((await next) ?? unreadable(damaged)).slice();
+        next = read();
+      }
+    }
+    const closed = writer.close().catch(() => unreadable(damaged));
+    closed.catch(() => undefined);
+    for (let chunk = await next; chunk !== undefined; chunk = await read()) yield chunk.slice();
+    await closed;
+  } finally {
+    await memory?.reserveBuffer(0);
+    reader.cancel().catch(() => undefined);
+  }
+}
+
+async function* slicesOf(chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
+  for await (const chunk of chunks) {
+    for (let at = 0; at < chunk.length; at += sliceBytes) yield chunk.subarray(at, at + sliceBytes);
+  }
+}
+
+/** Whether a read settles before the stream has taken a slice and all due events have run. */
+async function settlesFirst(read: Promise<unknown>, written: Promise<unknown>): Promise<boolean> {
+  const isEmpty = written.then(() => pause(0)).then(() => false);
+  return await Promise.race([read.then(() => true), isEmpty]);
+}

@@ -1,0 +1,162 @@
+/** Accounts for the memory of one request in the Worker, from its body to the end of its response. */
+
+import { ApiError } from "../../cluster/errors.ts";
+import { failureMessages } from "../../cluster/routing/refusals.ts";
+import { chunkReader } from "../../cluster/streams/chunk-reader.ts";
+import { type AnswerHolder, answerCopies, isolate, type MemoryUse, type Share } from "../../support/memory.ts";
+
+/** A body is in memory this many times: as bytes, as text, parsed, and as a command. */
+export const bodyCopies = 4;
+
+/** While other requests wait for memory, a client may fall behind this rate by this much time. */
+const minBytesPerMs = 64;
+const maxLagMs = 4000;
+
+const memories = new WeakMap<Request, RequestMemory>();
+
+export function memoryOf(request: Request): RequestMemory {
+  let memory = memories.get(request);
+  if (memory === undefined) memories.set(request, (memory = new RequestMemory()));
+  return memory;
+}
+
+/** Call it with the response to each request. Returns the response to send. */
+export function withMemory(request: Request, response: Response): Response {
+  return memories.get(request)?.respond(response, request.method === "HEAD") ?? response;
+}
+
+function outOfMemory(): ApiError {
+  return new ApiError("overloaded", failureMessages.overloaded);
+}
+
+export class RequestMemory implements AnswerHolder {
+  /** How long the request may wait for memory. */
+  waitMs = 10_000;
+  /** Set it before the body takes memory. */
+  use: Extract<MemoryUse, "bodies" | "imports"> = "bodies";
+  private body: Share | null = null;
+  private bodyBytes = 0;
+  private bufferBytes = 0;
+  /** The last answer of a node, if it was large. */
+  private answer: Share | null = null;
+  private phase: "serving" | "sending" | "ended" = "serving";
+  /** By how much the client is behind the least rate, apart from the present wait. */
+  private lagMs = 0;
+  /** The present wait for the client. */
+  private wait: { readonly sinceMs: number; readonly giveUp: () => void } | null = null;
+  /** When the client last asked for more of the response. */
+  private askedAtMs = 0;
+
+  /** Takes memory for the body, in place of the former amount. Throws `overloaded` if none becomes free in time. */
+  async reserve(bytes: number): Promise<void> {
+    this.bodyBytes = bytes;
+    this.body ??= this.kept(isolate.memory().share(this.use));
+    if (!(await this.body.take(bytes + this.bufferBytes, this.waitMs))) throw outOfMemory();
+  }
+
+  /** The same for a buffer beside the body. With 0 the next `reserve` gives it back. */
+  async reserveBuffer(bytes: number): Promise<void> {
+    this.bufferBytes = bytes;
+    if (bytes > 0) await this.reserve(this.bodyBytes);
+  }
+
+  releaseBody(): void {
+    this.body?.release();
+    this.body = null;
+    this.bodyBytes = 0;
+  }
+
+  /** Waits for the next part of the body. Throws `overloaded` if a slow client holds memory that others wait for. */
+  async receive(chunk: Promise<Uint8Array | undefined>): Promise<Uint8Array | undefined> {
+    if (this.body === null) return await chunk;
+    const received = await new Promise<Uint8Array | undefined>((resolve, reject) => {
+      const message = "The body arrives too slowly, while other requests wait for its memory.";
+      this.wait = { sinceMs: Date.now(), giveUp: () => reject(new ApiError("overloaded", message)) };
+      chunk.then(resolve, reject);
+    });
+    this.moved(received?.length ?? 0);
+    return received;
+  }
+
+  holdAnswer(share: Share | undefined): void {
+    this.answer?.release();
+    this.answer = null;
+    if (share === undefined) return;
+    if (this.phase === "ended") return share.release();
+    this.answer = this.kept(share);
+    if (this.phase === "sending") dropCopies(share);
+  }
+
+  /** A response that was built from a large answer counts until its client has read it. */
+  respond(response: Response, isHead: boolean): Response {
+    this.releaseBody();
+    if (this.answer === null || response.body === null || isHead) {
+      this.end();
+      return response;
+    }
+    this.phase = "sending";
+    this.askedAtMs = Date.now();
+    dropCopies(this.answer);
+    return new Response(this.sent(response.body as ReadableStream<Uint8Array>, response.headers), response);
+  }
+
+  private sent(body: ReadableStream<Uint8Array>, headers: Headers): ReadableStream<Uint8Array> {
+    const reader = chunkReader(body);
+    const cancel = (): void => {
+      this.end();
+      reader.cancel().catch(() => undefined);
+    };
+    let sentBytes = 0;
+    const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
+      this.moved(sentBytes);
+      this.askedAtMs = Date.now();
+      const chunk = await reader.read().catch((error: unknown) => {
+        this.end();
+        throw error;
+      });
+      if (this.phase === "ended") return;
+      if (chunk === undefined) {
+        this.end();
+        return controller.close();
+      }
+      const giveUp = (): void => {
+        cancel();
+        controller.error(outOfMemory());
+      };
+      this.wait = { sinceMs: Date.now(), giveUp };
+      sentBytes = chunk.length;
+      controller.enqueue(chunk.slice());
+    };
+    const length = headers.get("content-length");
+    // The platform sends the length of a stream only if it finds it here.
+    return new ReadableStream({ pull, cancel, ...(length !== null && { expectedLength: Number(length) }) });
+  }
+
+  private end(): void {
+    this.phase = "ended";
+    this.wait = null;
+    this.holdAnswer(undefined);
+  }
+
+  private moved(bytes: number): void {
+    const waitedMs = this.wait === null ? 0 : Date.now() - this.wait.sinceMs;
+    this.lagMs = Math.min(maxLagMs, Math.max(0, this.lagMs + waitedMs - bytes / minBytesPerMs));
+    this.wait = null;
+  }
+
+  private kept(share: Share): Share {
+    share.keep(() => {
+      const { wait } = this;
+      if (wait === null) {
+        // A stream that has nothing to send has sent that answer.
+        if (this.phase === "sending" && Date.now() - this.askedAtMs > maxLagMs) this.holdAnswer(undefined);
+      } else if (share.isWanted && this.lagMs + Date.now() - wait.sinceMs > maxLagMs) wait.giveUp();
+    });
+    return share;
+  }
+}
+
+/** Only the response itself is left of an answer. */
+function dropCopies(share: Share): void {
+  share.hold(Math.ceil(share.bytes / answerCopies));
+}

@@ -1,0 +1,70 @@
+/** Counts what the clients of one object have not read, as a share of the isolate's memory. */
+
+import { isolate, type MemoryBudget, type Share, smallBytes } from "../../support/memory.ts";
+
+/** What a connection reports as pending while the isolate has no memory for its messages: more than any sender allows. */
+export const congestedBytes = 2 * 1024 * 1024;
+
+/** A connection that has been behind for this long is closed, and one that has received nothing for this long no longer counts. */
+export const maxFullMs = 60_000;
+
+const abandonedMs = 10_000;
+
+/** Loads of the use `unread`. Clients that never send `ping` get credit below the first. */
+const creditLoad = 0.8;
+/** A client that has read everything gets messages up to this load, so that those that do not read cannot stop it. */
+const readerLoad = 1.5;
+/** From this load on, an object looks for pings even if it has nothing to send. */
+const watchedLoad = 0.25;
+
+export class UnreadBytes {
+  /** The WebSockets with unread bytes. */
+  readonly sockets = new Set<{ observePing(): void }>();
+  private readonly budget: MemoryBudget;
+  private readonly share: Share;
+  private readonly onLoad: () => void;
+  private bytes = 0;
+  private addedAtMs = 0;
+
+  /** @param onLoad called when `isWatched` may have become true */
+  constructor(object: string, onLoad = (): void => undefined, budget = isolate.memory()) {
+    this.budget = budget;
+    this.share = budget.share("unread", object);
+    this.onLoad = onLoad;
+  }
+
+  /** @param bytes negative for what was read */
+  add(bytes: number): void {
+    this.bytes += bytes;
+    if (Math.abs(this.bytes - this.share.bytes) < smallBytes) return;
+    if (bytes > 0) this.addedAtMs = Date.now();
+    this.share.hold(this.bytes < smallBytes ? 0 : this.bytes, this.addedAtMs + maxFullMs - Date.now());
+    if (this.isWatched) this.onLoad();
+  }
+
+  /** Counts the bytes of a closed connection a little longer: the platform keeps them until its client reads or leaves. */
+  abandon(bytes: number): void {
+    if (bytes >= smallBytes) this.budget.share("unread").hold(bytes, abandonedMs);
+  }
+
+  refresh(): void {
+    for (const socket of this.sockets) socket.observePing();
+  }
+
+  /** Whether other objects may need what the clients of this one have read meanwhile. */
+  get isWatched(): boolean {
+    const isCounted = this.share.bytes > 0 && Date.now() - this.addedAtMs < maxFullMs;
+    return isCounted && this.budget.load("unread") >= watchedLoad;
+  }
+
+  /** How much more clients may receive without a proof that they read. Many never send `ping`, and need a long history too. */
+  get creditBytes(): number {
+    const usedBytes = this.budget.usedBytes("unread") + this.bytes - this.share.bytes;
+    return Math.max(0, Math.floor(creditLoad * this.budget.allowedBytes("unread")) - usedBytes);
+  }
+
+  /** Whether a connection has to wait for memory. @param hasReadAll whether its client has proved that */
+  isCongested(hasReadAll: boolean): boolean {
+    return this.budget.load("unread") >= (hasReadAll ? readerLoad : 1);
+  }
+}

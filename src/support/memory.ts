@@ -1,0 +1,325 @@
+/** The budget of memory that the Worker and all nodes of an isolate share. */
+
+import { Deadline, pause } from "./time.ts";
+
+const mebibyte = 1024 * 1024;
+
+/** An isolate has 128 MB. The rest is for code, garbage, short requests, and the fixed part of each node. */
+export const memoryLimitBytes = 80 * mebibyte;
+
+/**
+ * The largest part of the budget that each use may have. Together they exceed it, so that one use can take what others leave.
+ * Work waits only for uses further down this list, and each use can always make progress, so no wait is part of a cycle. Frames
+ * between nodes belong to none: they never wait.
+ */
+const maxParts = {
+  /** Bodies of requests in the Worker, with what is parsed from them. */
+  bodies: 0.5,
+  /** The same for imports, which take too long to wait behind. */
+  imports: 0.3,
+  /** Commands that a node has received and not answered. */
+  commands: 0.3,
+  /** Answers that a node is reading, or has not sent yet. */
+  answers: 0.2,
+  /** Answers in the Worker, until their client has them. */
+  responses: 0.5,
+  /** Messages of streams that their clients have not read. */
+  unread: 0.5,
+  /** Whatever can be read again. It never waits: its owner shrinks it (`Share.allowanceBytes`). */
+  caches: 0.3,
+} as const;
+
+export type MemoryUse = keyof typeof maxParts;
+
+/** Each use may have this part, whatever the others have. */
+const reservedPart = 0.05;
+
+/** A body or a message up to this size takes no share, so short requests never wait behind long ones. */
+export const smallBytes = 16 * 1024;
+
+/** A node has a command in memory this many times: as it arrived, and as a row of the log or a frame. */
+export const commandCopies = 2;
+
+/** The request that a call to a node belongs to. It holds one answer at a time. */
+export interface AnswerHolder {
+  /** Releases the share of the former answer, and takes over this one. */
+  holdAnswer(share: Share | undefined): void;
+}
+
+/** An answer is in the Worker's memory this many times: as bytes, as text, and as JSON. */
+export const answerCopies = 3;
+
+/** The interval at which a kept share is renewed, and the time after which it lapses without that. */
+const renewalMs = 500;
+const leaseMs = 5000;
+/** A share that waits looks again after this time for each place in the queue, and loses its place if it stops looking. */
+const pollMs = 4;
+const maxPollMs = 250;
+const waitingLeaseMs = 1500;
+/** The shortest interval between two searches for lapsed shares. */
+const sweepMs = 100;
+
+/** The shares of one use. */
+class Pool {
+  bytes = 0;
+  readonly holders = new Set<Share>();
+  /** Those that wait to grow, the oldest first. */
+  waiting: Share[] = [];
+}
+
+export class MemoryBudget {
+  readonly limitBytes: number;
+  private readonly pools = new Map<MemoryUse, Pool>();
+  private totalBytes = 0;
+  private shares = 0;
+  private sweptAtMs = 0;
+
+  constructor(limitBytes = memoryLimitBytes) {
+    this.limitBytes = limitBytes;
+  }
+
+  /** Returns an empty share. @param owner see `dropAll` */
+  share(use: MemoryUse, owner?: string): Share {
+    this.shares += 1;
+    return new Share(this, use, this.shares, owner);
+  }
+
+  usedBytes(use: MemoryUse): number {
+    const pool = this.pool(use);
+    if (pool.bytes > 0) this.sweep();
+    return pool.bytes;
+  }
+
+  /** What this use may have in total at present. */
+  allowedBytes(use: MemoryUse): number {
+    const own = this.usedBytes(use);
+    const left = this.limitBytes - (this.totalBytes - own);
+    return Math.max(reservedPart * this.limitBytes, Math.min(maxParts[use] * this.limitBytes, left));
+  }
+
+  /** 1 or more when the use has all that it may have. */
+  load(use: MemoryUse): number {
+    const bytes = this.usedBytes(use);
+    return bytes === 0 ? 0 : bytes / this.allowedBytes(use);
+  }
+
+  /** Called when an object starts. Its last instance may have ended without releasing anything. */
+  dropAll(owner: string): void {
+    for (const share of this.all()) if (share.owner === owner) share.release();
+  }
+
+  /** For `Share` only. */
+  pool(use: MemoryUse): Pool {
+    let pool = this.pools.get(use);
+    if (pool === undefined) this.pools.set(use, (pool = new Pool()));
+    return pool;
+  }
+
+  /** For `Share` only. */
+  add(pool: Pool, bytes: number): void {
+    pool.bytes += bytes;
+    this.totalBytes += bytes;
+  }
+
+  /** For `Share` only. Drops the shares whose owners have stopped renewing them. */
+  sweep(): void {
+    const nowMs = Date.now();
+    // Requests and objects of one isolate have different clocks.
+    if (Math.abs(nowMs - this.sweptAtMs) < sweepMs) return;
+    this.sweptAtMs = nowMs;
+    for (const share of this.all()) share.lapseBy(nowMs);
+  }
+
+  private all(): Share[] {
+    return [...this.pools.values()].flatMap(({ holders, waiting }) => [...holders, ...waiting]);
+  }
+}
+
+/**
+ * A part of the budget. The platform ends requests and objects without running their `finally`, so each share lapses unless
+ * its owner renews it. One that lapses by mistake, because a clock has jumped, counts again at its next renewal.
+ */
+export class Share {
+  readonly owner: string | undefined;
+  /** What the owner holds. */
+  bytes = 0;
+  private readonly budget: MemoryBudget;
+  private readonly use: MemoryUse;
+  private readonly pool: Pool;
+  private readonly number: number;
+  /** The same as `bytes`, or 0 if this share has lapsed. */
+  private countedBytes = 0;
+  private untilMs = 0;
+  /** Identifies the chain of timers that renews this share. A timer can't be canceled from another request. */
+  private keeper: object | null = null;
+  private isWaiting = false;
+
+  constructor(budget: MemoryBudget, use: MemoryUse, number: number, owner: string | undefined) {
+    this.budget = budget;
+    this.use = use;
+    this.pool = budget.pool(use);
+    this.number = number;
+    this.owner = owner;
+  }
+
+  /** Counts memory that is already in use, in place of the former amount, for this long. */
+  hold(bytes: number, forMs = leaseMs): void {
+    this.bytes = bytes;
+    this.untilMs = Date.now() + forMs;
+    this.count(bytes);
+  }
+
+  /**
+   * Renews this share from the present request until it is released.
+   *
+   * @param onRenewal runs in the present request, too
+   */
+  keep(onRenewal?: () => void): void {
+    const keeper = (this.keeper = {});
+    const renew = (): void => {
+      if (this.keeper !== keeper) return;
+      this.hold(this.bytes);
+      setTimeout(renew, renewalMs);
+      onRenewal?.();
+    };
+    setTimeout(renew, renewalMs);
+  }
+
+  /** Whether this share may have this size now. One that has its use to itself may have any, so the largest request works. */
+  fits(bytes: number): boolean {
+    if (bytes <= this.bytes) return true;
+    const allowed = this.budget.allowedBytes(this.use);
+    const others = this.pool.bytes - this.countedBytes;
+    // Shares that wait to grow can't release anything before one of them has finished.
+    const blocked = this.pool.waiting.reduce((sum, share) => sum + (share === this ? 0 : share.countedBytes), 0);
+    return others + bytes <= allowed || others === blocked;
+  }
+
+  /**
+   * Waits until this share may have this size, behind older ones that wait. Returns false if that takes too long. It polls, because
+   * the request that would wake it may be ended first, and may not run code in another request.
+   */
+  async take(bytes: number, waitMs: number, sleep: (durationMs: number) => Promise<void> = pause): Promise<boolean> {
+    const isNext = (): boolean => (this.pool.waiting[0]?.number ?? this.number) >= this.number;
+    const deadline = new Deadline(waitMs);
+    try {
+      while (bytes > this.bytes && !(isNext() && this.fits(bytes))) {
+        if (deadline.remainingMs <= 0) return false;
+        await sleep(Math.min((this.queue() + 1) * pollMs, maxPollMs, deadline.timeoutMs));
+      }
+      this.hold(bytes);
+      return true;
+    } finally {
+      this.stopWaiting();
+    }
+  }
+
+  release(): void {
+    this.keeper = null;
+    this.bytes = 0;
+    this.count(0);
+  }
+
+  /** Whether other work waits for memory of this use. */
+  get isWanted(): boolean {
+    return this.pool.waiting.some((share) => share !== this);
+  }
+
+  /** Whether no other share of this use has held memory for longer. */
+  get isOldest(): boolean {
+    return this.pool.holders.values().next().value === this;
+  }
+
+  /** What a cache may hold: an equal part, and no more than the others have left. */
+  get allowanceBytes(): number {
+    const others = this.budget.usedBytes(this.use) - this.countedBytes;
+    const maxBytes = maxParts[this.use] * this.budget.limitBytes;
+    const holders = this.pool.holders.size + (this.countedBytes === 0 ? 1 : 0);
+    return Math.max(0, Math.min(maxBytes / holders, maxBytes - others));
+  }
+
+  /** For `MemoryBudget` only. */
+  lapseBy(nowMs: number): void {
+    if (nowMs < this.untilMs) return;
+    this.stopWaiting();
+    this.count(0);
+  }
+
+  /** Keeps this share among those that wait. Returns how many are before it. */
+  private queue(): number {
+    const { pool } = this;
+    this.hold(this.bytes, this.bytes === 0 ? waitingLeaseMs : leaseMs);
+    this.budget.sweep();
+    if (!this.isWaiting) pool.waiting = [...pool.waiting, this].sort((one, other) => one.number - other.number);
+    this.isWaiting = true;
+    return pool.waiting.indexOf(this);
+  }
+
+  private stopWaiting(): void {
+    if (this.isWaiting) this.pool.waiting = this.pool.waiting.filter((share) => share !== this);
+    this.isWaiting = false;
+  }
+
+  private count(bytes: number): void {
+    const { pool, countedBytes } = this;
+    this.countedBytes = bytes;
+    this.budget.add(pool, bytes - countedBytes);
+    if (bytes === 0) pool.holders.delete(this);
+    else pool.holders.add(this);
+  }
+}
+
+export interface Cache {
+  /** About how much memory it takes. */
+  readonly cachedBytes: number;
+  /** Shrinks it to about this size, as far as it can. */
+  trimCache(maxBytes: number): void;
+}
+
+/** A node may hold this much, however many others there are. */
+const minCacheBytes = 64 * 1024;
+/** An object without events leaves memory after 10 s, and nothing reports that. */
+const cacheLeaseMs = 15_000;
+/** How often a node whose caches have not grown looks whether others need its part. */
+const cacheCheckMs = 1000;
+
+/** Keeps the caches of a node within its part. Each node shrinks only its own, because no object may use the storage of another. */
+export class CacheLimit {
+  private readonly share: Share;
+  private checked = { bytes: 0, atMs: Number.NEGATIVE_INFINITY };
+
+  constructor(object: string) {
+    this.share = isolate.memory().share("caches", object);
+  }
+
+  /** Call it between turns. @param caches the most valuable first */
+  enforce(caches: readonly Cache[], nowMs: number): void {
+    let bytes = sizeOf(caches);
+    if (bytes < this.checked.bytes + minCacheBytes / 2 && nowMs - this.checked.atMs < cacheCheckMs) return;
+    const maxBytes = bytes <= minCacheBytes ? minCacheBytes : Math.max(minCacheBytes, this.share.allowanceBytes);
+    if (bytes > maxBytes) {
+      // Well below the limit, so that this is rarely needed.
+      let leftBytes = 0.75 * maxBytes;
+      for (const cache of caches) {
+        if (cache.cachedBytes > leftBytes) cache.trimCache(leftBytes / 2);
+        leftBytes = Math.max(0, leftBytes - cache.cachedBytes);
+      }
+      bytes = sizeOf(caches);
+    }
+    this.checked = { bytes, atMs: nowMs };
+    this.share.hold(bytes > minCacheBytes ? bytes : 0, cacheLeaseMs);
+  }
+
+  release(): void {
+    this.share.release();
+  }
+}
+
+function sizeOf(caches: readonly Cache[]): number {
+  return caches.reduce((sum, { cachedBytes }) => sum + cachedBytes, 0);
+}
+
+const budget = new MemoryBudget();
+
+/** A simulator, which has many isolates in one process, replaces this function. */
+export const isolate = { memory: (): MemoryBudget => budget };

@@ -1,0 +1,84 @@
+/** Tests how requests take the memory of the Worker, wait for it and give it back. */
+
+import { gzipSync } from "node:zlib";
+import { afterEach, expect, test, vi } from "vitest";
+import { decompress } from "../../../src/api/body/decompress.ts";
+import { readBody } from "../../../src/api/body/body.ts";
+import { memoryOf, RequestMemory } from "../../../src/api/body/request-memory.ts";
+import { useBudget } from "../../support/use-budget.ts";
+import { failure, TestClient } from "../client.ts";
+
+afterEach(() => void vi.useRealTimers());
+
+const large = "x".repeat(100_000);
+
+test("a large body gets 429 if no memory becomes free, and a short one never waits", async () => {
+  const budget = useBudget(1_000_000);
+  const client = new TestClient();
+  const other = budget.share("bodies");
+  other.hold(500_000, Number.POSITIVE_INFINITY);
+  const refused = await client.put("/v1/kv/a?timeout=20ms", large);
+  expect(await failure(refused)).toEqual({ status: 429, code: "overloaded", ambiguous: false });
+  expect((await client.put("/v1/kv/b", "short")).status).toBe(201);
+  const waiting = client.put("/v1/kv/a", large);
+  await vi.waitFor(() => expect(other.isWanted).toBe(true));
+  other.release();
+  expect([(await waiting).status, budget.usedBytes("bodies")]).toEqual([201, 0]);
+});
+
+test.each(["txn", "batch", "import", "v3/kv/put", "v3/lease/keepalive"])(
+  "a refused body of %s gives its memory back",
+  async (path) => {
+    const budget = useBudget();
+    const response = await new TestClient().send("POST", `/v1/groups/default/${path}`, { body: `{"key":"${large}` });
+    await response.text();
+    expect([response.ok, budget.usedBytes("bodies"), budget.usedBytes("imports")]).toEqual([false, 0, 0]);
+  },
+);
+
+test("a client that stops sending loses its memory, but only when another request needs it", async () => {
+  vi.useFakeTimers();
+  const budget = useBudget(1_000_000);
+  const body = new ReadableStream({ start: (controller) => controller.enqueue(new Uint8Array(60_000)) });
+  const request = new Request("http://localhost", { method: "PUT", body, duplex: "half" } as RequestInit);
+  const ended = vi.fn(() => memoryOf(request).releaseBody());
+  readBody(request).catch(ended);
+  await vi.advanceTimersByTimeAsync(60_000);
+  expect(ended).not.toHaveBeenCalled();
+  const taken = budget.share("bodies").take(400_000, 1000);
+  await vi.advanceTimersByTimeAsync(1000);
+  expect(await taken).toBe(true);
+  expect(ended).toHaveBeenCalledWith(expect.objectContaining({ code: "overloaded" }));
+});
+
+test("an answer counts until its client has read it, or has stopped reading while others wait", async () => {
+  vi.useFakeTimers();
+  const budget = useBudget(1_000_000);
+  const respond = (): Response => {
+    const [memory, share] = [new RequestMemory(), budget.share("responses")];
+    share.hold(3 * large.length);
+    memory.holdAnswer(share);
+    return memory.respond(new Response(large), false);
+  };
+  const [read, unread] = [respond(), respond()];
+  expect(await read.text()).toBe(large);
+  await vi.advanceTimersByTimeAsync(60_000);
+  expect(budget.usedBytes("responses")).toBe(large.length);
+  const taken = budget.share("responses").take(450_000, 1000);
+  await vi.advanceTimersByTimeAsync(1000);
+  expect(await taken).toBe(true);
+  await expect(unread.text()).rejects.toMatchObject({ code: "overloaded" });
+});
+
+test("a compressed body is read no faster than its text is taken", async () => {
+  const compressed = gzipSync(new Uint8Array(32_000_000));
+  let readBytes = 0;
+  function* input(): Generator<Uint8Array> {
+    for (; readBytes < compressed.length; readBytes += 1000) yield compressed.subarray(readBytes, readBytes + 1000);
+  }
+  const text = decompress(input(), "gzip");
+  await text.next();
+  await new Promise((resolve) => setTimeout(resolve, 20));
+  expect(readBytes).toBeLessThan(compressed.length / 2);
+  await text.return();
+});

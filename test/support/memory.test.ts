@@ -1,0 +1,94 @@
+/** Tests the budget of memory: its order, its deadlines, and that work always goes on. */
+
+import * as fc from "fast-check";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { MemoryBudget, type Share } from "../../src/support/memory.ts";
+import { pause } from "../../src/support/time.ts";
+
+let budget: MemoryBudget;
+
+beforeEach(() => {
+  vi.useFakeTimers();
+  // Bodies may have 500, caches 300, and each use 50 in any case.
+  budget = new MemoryBudget(1000);
+});
+afterEach(() => void vi.useRealTimers());
+
+function held(...[use, bytes]: [Parameters<MemoryBudget["share"]>[0], number]): Share {
+  const share = budget.share(use);
+  share.hold(bytes);
+  return share;
+}
+
+test("shares wait in their order, so small ones do not starve a large one", async () => {
+  const first = held("bodies", 400);
+  const order: number[] = [];
+  for (const bytes of [300, 50]) {
+    void budget
+      .share("bodies")
+      .take(bytes, 1000)
+      .then(() => order.push(bytes));
+  }
+  await vi.advanceTimersByTimeAsync(10);
+  expect(order).toEqual([]);
+  first.release();
+  await vi.advanceTimersByTimeAsync(20);
+  expect(order).toEqual([300, 50]);
+});
+
+test("a share that waits in vain gets nothing, and lets the next one pass", async () => {
+  held("bodies", 400);
+  const taken = Promise.all([budget.share("bodies").take(300, 100), budget.share("bodies").take(50, 200)]);
+  await vi.advanceTimersByTimeAsync(120);
+  expect([await taken, budget.usedBytes("bodies")]).toEqual([[false, true], 450]);
+});
+
+test("a use that others have crowded out keeps its reserve, and one share of any size", () => {
+  held("bodies", 500);
+  held("unread", 500);
+  expect(budget.share("commands").fits(5000)).toBe(true);
+  held("commands", 30);
+  expect([20, 21].map((bytes) => budget.share("commands").fits(bytes))).toEqual([true, false]);
+});
+
+test("a share counts while it is kept, and lapses when the platform has ended its request", async () => {
+  held("bodies", 500).keep();
+  await vi.advanceTimersByTimeAsync(60_000);
+  void budget.share("bodies").take(500, 60_000);
+  expect(budget.usedBytes("bodies")).toBe(500);
+  // Neither the holder nor the share that waits ever runs again.
+  const nowMs = Date.now();
+  vi.clearAllTimers().setSystemTime(nowMs);
+  const taken = budget.share("bodies").take(400, 10_000);
+  await vi.advanceTimersByTimeAsync(6000);
+  expect([await taken, budget.usedBytes("bodies")]).toEqual([true, 400]);
+});
+
+test("a cache may have an equal part, and no more than the others have left", () => {
+  const first = held("caches", 250);
+  expect([first.allowanceBytes, budget.share("caches").allowanceBytes]).toEqual([300, 50]);
+  const second = held("caches", 50);
+  expect([first.allowanceBytes, second.allowanceBytes]).toEqual([150, 50]);
+});
+
+test("shares that grow while they hold memory all finish, and at most one exceeds the limit", async () => {
+  const steps = fc.array(fc.record({ bytes: fc.integer({ min: 1, max: 300 }), workMs: fc.nat(50) }), { maxLength: 3 });
+  const property = fc.asyncProperty(fc.array(steps, { maxLength: 12 }), async (requests) => {
+    let peakBytes = 0;
+    const run = async (ownSteps: (typeof requests)[number]): Promise<boolean> => {
+      const share = budget.share("bodies");
+      for (const { bytes, workMs } of ownSteps) {
+        if (!(await share.take(share.bytes + bytes, 2000))) return false;
+        peakBytes = Math.max(peakBytes, budget.usedBytes("bodies"));
+        await pause(workMs);
+      }
+      share.release();
+      return true;
+    };
+    const finished = Promise.all(requests.map(run));
+    await vi.runAllTimersAsync();
+    expect(await finished).not.toContain(false);
+    expect([peakBytes <= 500 + 900, budget.usedBytes("bodies")]).toEqual([true, 0]);
+  });
+  await fc.assert(property, { numRuns: 30 });
+});

@@ -1,0 +1,51 @@
+/** Tests real nodes in an isolate whose memory is taken. */
+
+import { reset } from "cloudflare:test";
+import { afterEach, expect, test } from "vitest";
+import { useBudget } from "../support/use-budget.ts";
+import { ApiClient } from "./api-client.ts";
+import { brisk, TestGroup } from "./test-group.ts";
+import { TestSocket } from "./test-socket.ts";
+
+afterEach(() => reset());
+
+const large = "x".repeat(100_000);
+
+test.each([
+  ["commands", "PUT"],
+  ["answers", "GET"],
+  ["responses", "GET"],
+] as const)("without memory for %s a large %s gets 429, and short requests go on", async (use, method) => {
+  const budget = useBudget();
+  const group = new TestGroup(brisk);
+  await group.leader();
+  const client = new ApiClient(group);
+  expect(await client.put("large", large)).toBe(201);
+  const ask = (timeout: string): Promise<Response> =>
+    client.fetch(method, `kv/large?timeout=${timeout}`, method === "PUT" ? { body: large } : {});
+  const taken = budget.share(use);
+  taken.hold(budget.limitBytes, Number.POSITIVE_INFINITY);
+  const waiting = ask("30s");
+  expect(await client.put("short", "1")).toBe(201);
+  expect(await (await client.fetch("GET", "kv/short")).text()).toBe("1");
+  // The last attempt may have too little time for the refusal.
+  expect(await (await ask("400ms")).json()).toMatchObject({
+    error: { code: expect.stringMatching(/^(?:overloaded|timeout)$/) as string },
+  });
+  taken.release();
+  const response = await waiting;
+  await response.arrayBuffer();
+  expect(response.status).toBe(200);
+});
+
+test("a stream is closed before a long message that finds no memory, and after the answers to earlier ones", async () => {
+  const budget = useBudget();
+  const group = new TestGroup(brisk);
+  await group.leader();
+  const { webSocket } = await new ApiClient(group).fetch("GET", "stream", { headers: { upgrade: "websocket" } });
+  const socket = new TestSocket(webSocket!);
+  budget.share("commands").hold(budget.limitBytes, Number.POSITIVE_INFINITY);
+  for (const value of ["1", large]) socket.send(JSON.stringify({ put: { key: "a", value } }));
+  expect(await socket.read(1)).toEqual([expect.stringContaining('"created":true')]);
+  expect(await socket.end()).toBe(1013);
+});
