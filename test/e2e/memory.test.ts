@@ -1,0 +1,38 @@
+/** Tests a cluster whose heap has the size of an isolate with input that could take much more. */
+
+import { gzipSync } from "node:zlib";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { type CappedCluster, startCappedCluster } from "../fuzz/capped-cluster.ts";
+import { doors, drawInput } from "../fuzz/inflated-input.ts";
+
+let cluster: CappedCluster;
+
+beforeAll(async () => {
+  cluster = await startCappedCluster();
+});
+afterAll(() => cluster.stop());
+
+const nested = (depth: number): string => `{"key":"a","metadata":${"[".repeat(depth)}${"]".repeat(depth)}}`;
+const gzip = (text: string): Uint8Array<ArrayBuffer> => new Uint8Array(gzipSync(text, { level: 1 }));
+
+test.each([
+  ["empty lines", "batch", () => gzip("\n".repeat(16e6)), "one or more lines"],
+  ["nesting", "batch", () => nested(4e6), "levels deep"],
+  ["empty objects", "import?dry_run=true", () => `{"key":"a","metadata":[${"{},".repeat(2e6)}{}]}`, "values"],
+  ["short lines", "stream", () => "1\n".repeat(2e6), "too_many_commands"],
+])("millions of %s are refused before they are parsed", async (_, path, bodyOf, cause) => {
+  const door = doors.find((one) => one.path === path)!;
+  expect(await cluster.send({ door, body: bodyOf(), clients: 1 })).toEqual([expect.stringContaining(cause)]);
+});
+
+test("a large value keeps its length, although it is sent as a stream", async () => {
+  await fetch(`${cluster.base}kv/large`, { method: "PUT", body: "x".repeat(300_000) });
+  const response = await fetch(`${cluster.base}kv/large`);
+  expect([response.headers.get("content-length"), (await response.text()).length]).toEqual(["300000", 300_000]);
+});
+
+test("a sample of `npm run fuzz:parsers` ends neither a request nor the process", async () => {
+  const inputs = Array.from({ length: 12 }, (_, seed) => drawInput(seed, 200_000));
+  const outcomes = await Promise.all(inputs.map((input) => cluster.send(input)));
+  expect(outcomes.flat().filter((outcome) => outcome.startsWith("400")).length).toBeGreaterThan(2);
+});
