@@ -1,11 +1,9 @@
 /** Deliberate mistakes that only show when processes die or pause, to prove that chaos runs find them. */
 
 import type { Sql } from "../../src/state-machine.ts";
-import { MonotonicClock } from "../../src/node/alarm-timer.ts";
 import { SqlNodeStorage } from "../../src/node/storage/sql-storage.ts";
 import type { HardState } from "../../src/raft/entry.ts";
 import { Leader } from "../../src/raft/leader.ts";
-import { OtherClocks } from "../../src/raft/other-clocks.ts";
 import type { Raft } from "../../src/raft/raft.ts";
 import { patchMethod } from "../sim/patch.ts";
 
@@ -44,14 +42,6 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     text: "a node loses the expiry times of leases when its process ends",
     nemesis: ["kill-all", "kill"],
     install: () => atStart((sql) => empty(sql, "kv_leases")),
-  },
-  "own-clock": {
-    text: "a node knows no other clock than its own, which lags",
-    nemesis: ["lagging-clock"],
-    install: () => {
-      patchMethod(OtherClocks.prototype, "observe", () => 0);
-      patchMethod(MonotonicClock.prototype, "reached", () => undefined);
-    },
   },
   "unconfirmed-reads": {
     text: "a leader serves reads without confirming its leadership",

@@ -6,7 +6,7 @@ import { parsePlot } from "./plot.ts";
 import { run } from "./run.ts";
 import { Timeline } from "./timeline.ts";
 
-/** In each of these runs, a mutant of `platform-mutants.ts` breaks a promise. */
+/** `platform-mutants.ts` shows that these stories can fail. Seed 15 has the jump before the commit. */
 test.each([
   ["long reads leave the clock and the heartbeats running", "slow-steps read-long", 1],
   ["a leader whose clock stands keeps its group", "stand-still", 1],
