@@ -20,6 +20,8 @@ export interface Backup {
   readonly epoch: number | null;
   /** The cluster time of its revision, which distinguishes it from that of another group. 0 for none. Null if it is unknown. */
   readonly stampMs: number | null;
+  /** The `Present.lagMs` in the times of its parts. Null for a backup of an earlier release. */
+  readonly lagMs: number | null;
   /** Whether the backup before it is of another history, such as that of a lost deployment. */
   readonly beginsHistory: boolean;
   /** The number of keys so far. */
@@ -45,6 +47,8 @@ export interface Renewals {
   /** The state of the group for which they were recorded. */
   readonly revision: number;
   readonly timeMs: number;
+  /** See `Backup.lagMs`. */
+  readonly lagMs: number | null;
 }
 
 /** An object with all changes after one revision and up to another. */
@@ -54,6 +58,8 @@ export interface Changes {
   readonly revision: number;
   /** The time at which they were recorded. */
   readonly timeMs: number;
+  /** See `Backup.lagMs`. */
+  readonly lagMs: number | null;
   /** The number of keys in the group after them. Null if it is unknown. */
   readonly keys: number | null;
   /** See `Backup.stampMs`. */
@@ -65,7 +71,7 @@ export interface Changes {
 /** The state of the copy at the end of a part, from the metadata of that part. */
 export type Progress = Pick<
   Backup,
-  "revision" | "timeMs" | "stampMs" | "epoch" | "beginsHistory" | "keys" | "content" | "after"
+  "revision" | "timeMs" | "lagMs" | "stampMs" | "epoch" | "beginsHistory" | "keys" | "content" | "after"
 >;
 
 /** A state that can be restored. */
@@ -81,6 +87,20 @@ export function lastOf(backup: Backup): Pick<Changes, "revision" | "timeMs" | "k
   const { revision, timeMs, keys, stampMs } = backup.changes.at(-1) ?? backup;
   const renewed = backup.renewals.findLast((one) => one.revision === revision);
   return { revision, timeMs: Math.max(timeMs, renewed?.timeMs ?? 0), keys, stampMs };
+}
+
+/** The state and the clocks of a group when a copy, changes or renewals were recorded. */
+export type Reading = Pick<Changes, "revision" | "timeMs" | "lagMs">;
+
+/** The last one that the filter accepts, or else that of the copy. */
+export function lastReading(backup: Backup, accepts: (reading: Reading) => boolean = () => true): Reading {
+  const readings: readonly Reading[] = [...backup.changes, ...backup.renewals].filter((one) => accepts(one));
+  return readings.reduce((last, one) => (one.timeMs >= last.timeMs ? one : last), backup);
+}
+
+/** How much further the cluster time has fallen behind the wall clock. 0 if that is unknown. */
+export function lagGrowthMs(from: Reading, to: Reading): number {
+  return from.lagMs === null || to.lagMs === null ? 0 : to.lagMs - from.lagMs;
 }
 
 /** Whether the copy was finished, and the bucket still has all of its parts. */
@@ -222,13 +242,14 @@ export class Archive {
   }
 
   async putRenewals(id: string, bytes: Uint8Array, renewals: Omit<Renewals, "name">): Promise<void> {
-    const { fromMs, toMs, revision, timeMs } = renewals;
+    const { fromMs, toMs, revision, timeMs, lagMs } = renewals;
     const name = `${this.folder}${id}/leases-${String(fromMs).padStart(revisionDigits, "0")}.ndjson.gz`;
     await this.putNew(name, bytes, {
       from: String(fromMs),
       to: String(toMs),
       at: String(revision),
       time: String(timeMs),
+      ...writeClock(lagMs),
     });
   }
 
@@ -331,29 +352,30 @@ function lost(name: string): ApiError {
   return new ApiError("not_found", `The object ${name} of the backup is missing.`);
 }
 
-function writeStamp(stampMs: number | null): Record<string, string> {
-  return stampMs === null ? {} : { stamp: String(stampMs) };
+function writeClock(lagMs: number | null, stampMs: number | null = null): Record<string, string> {
+  return { ...(lagMs !== null && { lag: String(lagMs) }), ...(stampMs !== null && { stamp: String(stampMs) }) };
 }
 
-function readStamp(text: string | undefined): number | null {
+function readMs(text: string | undefined): number | null {
   return text === undefined ? null : Number(text);
 }
 
 function writeProgress(progress: Progress): Record<string, string> {
-  const { revision, timeMs, stampMs, epoch, beginsHistory, keys, content, after } = progress;
+  const { revision, timeMs, lagMs, stampMs, epoch, beginsHistory, keys, content, after } = progress;
   const numbers = { revision: String(revision), time: String(timeMs), keys: String(keys) };
   const known = { ...(epoch !== null && { epoch: String(epoch) }), ...(after && { after: encodeBase64Url(after) }) };
-  return { ...numbers, content, ...known, ...writeStamp(stampMs), ...(beginsHistory && { begins: "true" }) };
+  return { ...numbers, content, ...known, ...writeClock(lagMs, stampMs), ...(beginsHistory && { begins: "true" }) };
 }
 
 /** Null for an object that is not part of a copy. */
 function readProgress(metadata: Record<string, string>): Progress | null {
-  const { revision, time, stamp, epoch, begins, keys, content, after } = metadata;
+  const { revision, time, lag, stamp, epoch, begins, keys, content, after } = metadata;
   if (revision === undefined || content === undefined) return null;
   const rest = after === undefined ? null : (decodeBase64Url(after) ?? null);
-  const numbers = { revision: Number(revision), timeMs: Number(time), stampMs: readStamp(stamp), keys: Number(keys) };
+  const numbers = { revision: Number(revision), timeMs: Number(time), stampMs: readMs(stamp), keys: Number(keys) };
   return {
     ...numbers,
+    lagMs: readMs(lag),
     epoch: epoch === undefined ? null : Number(epoch),
     beginsHistory: begins === "true",
     content,
@@ -365,24 +387,38 @@ function writeChanges({
   since,
   revision,
   timeMs,
+  lagMs,
   stampMs,
   keys,
   changedKeys,
 }: Omit<Changes, "name">): Record<string, string> {
   const counts = { changed: String(changedKeys), ...(keys !== null && { keys: String(keys) }) };
-  return { since: String(since), until: String(revision), time: String(timeMs), ...counts, ...writeStamp(stampMs) };
+  return {
+    since: String(since),
+    until: String(revision),
+    time: String(timeMs),
+    ...counts,
+    ...writeClock(lagMs, stampMs),
+  };
 }
 
 /** Null for an object without renewals. */
-function readRenewals(name: string, { from, to, at, time }: Record<string, string>): Renewals | null {
+function readRenewals(name: string, { from, to, at, time, lag }: Record<string, string>): Renewals | null {
   if (from === undefined) return null;
-  return { name, fromMs: Number(from), toMs: Number(to), revision: Number(at), timeMs: Number(time) };
+  return {
+    name,
+    fromMs: Number(from),
+    toMs: Number(to),
+    revision: Number(at),
+    timeMs: Number(time),
+    lagMs: readMs(lag),
+  };
 }
 
 /** Null for an object without changes. */
 function readChanges(
   name: string,
-  { since, until, time, stamp, keys, changed }: Record<string, string>,
+  { since, until, time, lag, stamp, keys, changed }: Record<string, string>,
 ): Changes | null {
   if (since === undefined || until === undefined) return null;
   const counts = { keys: keys === undefined ? null : Number(keys), changedKeys: Number(changed ?? 0) };
@@ -391,7 +427,8 @@ function readChanges(
     since: Number(since),
     revision: Number(until),
     timeMs: Number(time),
-    stampMs: readStamp(stamp),
+    lagMs: readMs(lag),
+    stampMs: readMs(stamp),
     ...counts,
   };
 }

@@ -78,8 +78,10 @@ export class BackupState {
   private async *selected(object: string): AsyncGenerator<DumpedEntry[], void> {
     const isSelected = ({ key, revision = 0 }: DumpedEntry): boolean =>
       revision <= this.moment.revision && latin1FromBytes(key).startsWith(this.only);
+    const { backup } = this.moment;
+    const reading = backup.changes.find(({ name }) => name === object) ?? backup;
     for await (const entries of this.archive.entries(object)) {
-      const selected = entries.filter(isSelected);
+      const selected = entries.filter(isSelected).map((entry) => this.leases.aligned(entry, reading));
       yield this.selection.system?.adapt(selected) ?? selected;
     }
   }

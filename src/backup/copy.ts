@@ -13,11 +13,20 @@ const noBytes = new Uint8Array(0);
 /** A copy of the present state that has no keys yet. */
 export async function newCopy(
   archive: Archive,
-  { revision, timeMs, stampMs }: Present,
+  { revision, timeMs, lagMs, stampMs }: Present,
   beginsHistory: boolean,
 ): Promise<Backup> {
   const empty = { keys: 0, content: "0", after: null, bytes: 0, parts: [], changes: [], renewals: [] };
-  return { id: await archive.newId(timeMs), revision, timeMs, stampMs, epoch: archive.epoch, beginsHistory, ...empty };
+  return {
+    id: await archive.newId(timeMs),
+    revision,
+    timeMs,
+    lagMs,
+    stampMs,
+    epoch: archive.epoch,
+    beginsHistory,
+    ...empty,
+  };
 }
 
 /**
@@ -29,9 +38,10 @@ export async function completeCopy(
   target: Target,
   archive: Archive,
   begun: Backup,
-  { lagMs }: Present,
+  present: Present,
 ): Promise<Backup> {
   const { id, revision, timeMs, stampMs, epoch, beginsHistory } = begun;
+  const lagMs = begun.lagMs ?? present.lagMs;
   const reader = await RevisionReader.open(cluster, target, { prefix: noBytes, revision, atMs: timeMs - lagMs });
   const header = { group: target.group, revision, timeMs };
   let { keys, bytes } = begun;
@@ -49,6 +59,7 @@ export async function completeCopy(
     const progress: Progress = {
       revision,
       timeMs,
+      lagMs,
       stampMs,
       epoch,
       beginsHistory,
@@ -60,5 +71,5 @@ export async function completeCopy(
     bytes += compressed.length;
     if (next !== null) part = new CompressedExport(header, lagMs);
   }
-  return { ...begun, keys, content: content.text, after: null, bytes, parts };
+  return { ...begun, lagMs, keys, content: content.text, after: null, bytes, parts };
 }

@@ -1,7 +1,10 @@
 /** Finds the state in an archive that a revision or a time names. */
 
 import { ApiError } from "../cluster/errors.ts";
-import { type Archive, type Backup, lastOf, type Moment } from "./archive.ts";
+import { type Archive, type Backup, type Changes, lagGrowthMs, lastOf, lastReading, type Moment } from "./archive.ts";
+
+/** A change may count as this much later than it was, as after an election, before a restore reports the doubt. */
+const toleratedMs = 5000;
 
 /** Without either, the newest state. */
 export interface WantedMoment {
@@ -62,10 +65,19 @@ async function stateAt(archive: Archive, backup: Backup, timeMs: number): Promis
       for (const entry of entries) {
         // An earlier release has recorded no times.
         if (entry.timeMs === undefined) return { backup, revision, timeMs: known.timeMs };
-        if (entry.timeMs > timeMs) return { backup, revision, timeMs };
+        if (entry.timeMs > timeMs) {
+          const earliestMs = earliestTimeMs(backup, changes, entry.revision ?? 0, entry.timeMs);
+          return { backup, revision, timeMs: earliestMs < timeMs - toleratedMs ? earliestMs : timeMs };
+        }
         revision = entry.revision ?? revision;
       }
     }
   }
   return { backup, revision, timeMs };
+}
+
+/** The recorded time of a change includes all time that the cluster has lost since the backup before, even after the change. */
+function earliestTimeMs(backup: Backup, changes: Changes, revision: number, recordedMs: number): number {
+  const before = lastReading(backup, (one) => one.revision < revision && one.timeMs < changes.timeMs);
+  return Math.max(before.timeMs, recordedMs - lagGrowthMs(before, changes));
 }

@@ -90,7 +90,7 @@ class Recorder {
         revision = next.reached;
       }
       const { keys, stampMs } = revision === last ? this.present : { keys: null, stampMs: null };
-      const changes = { since, revision, timeMs, stampMs, keys, changedKeys: changed.size };
+      const changes = { since, revision, timeMs, lagMs, stampMs, keys, changedKeys: changed.size };
       await this.archive.putChanges(this.backup.id, await part.finish(), changes);
       since = revision;
     }

@@ -8,11 +8,13 @@ import { type Found, foundIn } from "../cluster/store/store.ts";
 import type { LeaseId, RenewedLease } from "../kv/model.ts";
 import { isUnknownQuery } from "../kv/query-codec.ts";
 import { parseJson } from "../protocol/json.ts";
-import type { Archive, Backup } from "./archive.ts";
+import { type Archive, type Backup, lagGrowthMs, lastOf, lastReading } from "./archive.ts";
 import type { Terms } from "./entry.ts";
 import type { Present } from "./present.ts";
 
 const renewalsFormat = 1;
+/** A lag that grows by less may be a slow round trip. */
+const minOutageMs = 1000;
 
 /** A line of an object after the first one. `name` is that of `nameOfLease`. */
 type RenewalLine = readonly [name: string, ttlMs: number, expiresAtMs: number];
@@ -50,7 +52,10 @@ export async function hasNewRenewals(ask: Ask, backup: Backup): Promise<boolean>
   return false;
 }
 
-/** Stores the terms of the leases that were granted or renewed since the backup, if there are any. */
+/**
+ * Stores the terms of the leases that were granted or renewed since the backup, if there are any. An outage prolongs all
+ * leases, so an empty object records the new lag if no changes do.
+ */
 export async function recordRenewals(ask: Ask, archive: Archive, backup: Backup, present: Present): Promise<void> {
   const fromMs = renewedUntilMs(backup);
   const lineOf = ({ id, ownKey, ttlMs, expiresAtMs }: RenewedLease): string => {
@@ -69,8 +74,11 @@ export async function recordRenewals(ask: Ask, archive: Archive, backup: Backup,
   }
   await writer.close();
   const bytes = new Uint8Array(await compressed);
-  const { revision, timeMs } = present;
-  if (count > 0) await archive.putRenewals(backup.id, bytes, { fromMs, toMs, revision, timeMs });
+  const { revision, timeMs, lagMs } = present;
+  const wasStopped = revision === lastOf(backup).revision && lagGrowthMs(lastReading(backup), present) > minOutageMs;
+  if (count > 0 || (wasStopped && Number.isFinite(toMs))) {
+    await archive.putRenewals(backup.id, bytes, { fromMs, toMs, revision, timeMs, lagMs });
+  }
 }
 
 const encoder = new TextEncoder();
