@@ -59,6 +59,8 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   const store = new StoreClient(cluster, written);
   const source = new StoreClient(cluster, { ...target, timeoutMs: Math.min(target.timeoutMs, sourceTimeoutMs) });
   const { dryRun } = chosen;
+  // From the first answer of a group on, the writes of a request can't reach a successor.
+  await store.query("status", { kind: "status" });
   const name = given === null || dryRun ? null : await nameOfRestore(store, archive, parameters, given);
   // With the keys of another restore, its commands would be refused after `exact` has deleted keys.
   const once = { key: `restore ${name ?? crypto.randomUUID()}` };
@@ -117,9 +119,8 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   );
 }
 
-/** From the first answer of a group on, the writes of a request can't reach a successor. This covers the time before. */
+/** The archive was opened before the first answer of the group. */
 async function requireOwnGroup(store: StoreClient, archive: Archive): Promise<void> {
-  await store.query("status", { kind: "status" });
   if ((await readEpoch(store.cluster, store.target)) !== archive.epoch) throw groupDeleted();
 }
 

@@ -92,6 +92,8 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
   const system = SystemRestore.of(store, prefix !== null);
   const merged = dryRun ? null : new Uint8Array(0);
   try {
+    // From the first answer of a group on, the writes of a request can't reach a successor. The upload may take long.
+    if (!dryRun) await store.query("status", { kind: "status" });
     for await (const entries of dump.entries()) {
       if (ifAbsent) await system?.spareRevoked(entries);
       await importer.add(system === null ? entries : await system.take(entries, merged));

@@ -4,6 +4,7 @@ import { reset } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterEach, expect, test, vi } from "vitest";
 import { createApp } from "../../src/app.ts";
+import { Archive } from "../../src/backup/archive.ts";
 import { ClusterClient } from "../../src/cluster/cluster-client.ts";
 import { TokenStore } from "../../src/cluster/tokens/token-store.ts";
 import type { Env } from "../../src/env.ts";
@@ -104,6 +105,38 @@ test.each([
   );
   expect(answer).toMatchObject({ status: 410 });
   expect((await client.call("GET", "kv")).body).toMatchObject({ items: [] });
+});
+
+async function recreateWithKey(group: TestGroup): Promise<void> {
+  expect([await remove(group), await administer(group, "PUT", "recreate=true")]).toEqual([200, 200]);
+  await new ApiClient(group).put("a", "new");
+}
+
+test("a restore that still reads its source does not reach the successor of its target", async () => {
+  const [source, target] = [new ApiClient(new TestGroup()), new TestGroup()];
+  await source.put("b", "1");
+  await source.call("POST", "backups");
+  await new ApiClient(target).put("a", "old");
+  const list = vi.spyOn(Archive.prototype, "list").mockImplementation(async function (this: Archive) {
+    list.mockRestore();
+    await recreateWithKey(target);
+    return await this.list();
+  });
+  expect(await source.call("POST", `restore?into=${target.name}&exact=true`)).toMatchObject({ status: 410 });
+  expect(await read(new ApiClient(target), "a")).toBe("200 new");
+});
+
+test("an import that still reads its body does not reach the successor of its group", async () => {
+  const group = new TestGroup();
+  const client = new ApiClient(group);
+  await client.put("a", "old");
+  const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
+    await recreateWithKey(group);
+    controller.enqueue(new TextEncoder().encode('{"key":"a","value":"old"}\n'));
+    controller.close();
+  };
+  const response = await client.fetch("POST", "import", { body: new ReadableStream({ pull }, { highWaterMark: 0 }) });
+  expect([response.status, await read(client, "a")]).toEqual([410, "200 new"]);
 });
 
 test("the nodes of a new group do not inherit the pauses of the deleted one", async () => {
