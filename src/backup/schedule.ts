@@ -37,7 +37,14 @@ export async function runBackups(env: Env): Promise<void> {
   const plan = readBackupPlan(env);
   const cluster = new ClusterClient();
   const failures: string[] = [];
-  for (const group of [systemGroup, ...(await plannedGroups(cluster, env, plan.groups))]) {
+  const fail = (subject: string, error: unknown): void => {
+    failures.push(`${subject}: ${error instanceof Error ? error.message : String(error)}`);
+  };
+  const planned = await plannedGroups(cluster, env, plan.groups).catch((error: unknown) => {
+    fail("the list of groups", error);
+    return plan.groups.filter((name) => !name.endsWith("*"));
+  });
+  for (const group of [systemGroup, ...planned]) {
     try {
       const target =
         group === systemGroup ? systemTarget(env, backupTimeoutMs) : groupTarget(env, group, backupTimeoutMs);
@@ -45,7 +52,7 @@ export async function runBackups(env: Env): Promise<void> {
       if ((await isStored(cluster, target, archive)) || (await awaitsRestore(cluster, target, archive))) continue;
       await backUp(cluster, target, archive, plan);
     } catch (error) {
-      failures.push(`${group}: ${error instanceof Error ? error.message : String(error)}`);
+      fail(group, error);
     }
   }
   if (failures.length > 0) throw new Error(`backups failed: ${failures.join("; ")}`);

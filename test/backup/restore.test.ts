@@ -4,6 +4,7 @@ import { afterEach, describe, expect, test, vi } from "vitest";
 import { ExportWriter } from "../../src/backup/export.ts";
 import { runBackups } from "../../src/backup/schedule.ts";
 import { ApiError } from "../../src/cluster/errors.ts";
+import { GroupDirectory } from "../../src/cluster/groups/directory.ts";
 import { StoreClient } from "../../src/cluster/store/store.ts";
 import { exactRules } from "../../src/kv/rules.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
@@ -290,6 +291,15 @@ describe("a backup", () => {
     expect(await fresh.post("/v1/groups/_system/restore?into=_system")).toMatchObject({ verified: true });
     expect(await (await fresh.get("/v1/token", bearer)).json()).toMatchObject({ id });
   });
+});
+
+test("a trigger that can't list the groups backs up those that the plan names, and fails", async () => {
+  const settings = { RAFT_BACKUPS: fakeBucket(), RAFT_BACKUP_PLAN: { groups: ["tenant-*", "default"] } };
+  const client = new BackupClient(new FakeNamespace(["n1"]), settings);
+  await client.put("/v1/kv/a", "1");
+  vi.spyOn(GroupDirectory.prototype, "page").mockRejectedValueOnce(new ApiError("no_leader", "No leader."));
+  await expect(runBackups(client.nodes.env(settings))).rejects.toThrow("the list of groups: No leader.");
+  expect(await client.post("/v1/restore?into=copy")).toMatchObject({ created: 1, verified: true });
 });
 
 test.each([
