@@ -35,7 +35,7 @@ export default defineConfig({
           isolate: false,
           include: ["test/**/*.test.ts"],
           exclude: ["test/workerd/**", "test/e2e/**", ...simulated],
-          setupFiles: ["test/support/seed-properties.ts"],
+          setupFiles: ["test/support/seed-properties.ts", "test/support/fresh-budget.ts"],
           ...native,
           // A bound for what hangs, not for what is slow on a busy machine.
           testTimeout: 30_000,

@@ -336,7 +336,7 @@ export class RaftLog {
 /** The objects of an entry, and what others remember about it. */
 const entryHeapBytes = 256;
 
-/** The data of entries that arrived together are views on one buffer, which stays in memory as long as any of them. */
+/** The data of entries that arrived together are views on one buffer, which stays in memory while one of them does. */
 function heapBytesOf({ data }: Entry, neighbour: Entry | undefined): number {
   return entryHeapBytes + (data.buffer === neighbour?.data.buffer ? 0 : data.buffer.byteLength);
 }

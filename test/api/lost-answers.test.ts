@@ -12,6 +12,7 @@ import { type Call, faults } from "../cluster/faults.ts";
 import { TestWorker } from "../cluster/test-worker.ts";
 import { elapse, useVirtualTime } from "../cluster/virtual-time.ts";
 import { isLong } from "../support/extent.ts";
+import { useBudget } from "../support/use-budget.ts";
 import { commonState, type Operation, operations, unsampled } from "./writing-routes.ts";
 
 useVirtualTime();
@@ -191,6 +192,8 @@ test.each(operations)(
   "$method $path takes effect once, and never denies it",
   { timeout: 120_000 },
   async (operation) => {
+    // All trials run at once, and each stands for an isolate of its own.
+    useBudget(Number.MAX_SAFE_INTEGER);
     const whole = new Trial();
     await elapse(whole.prepare(operation));
     const { value: response } = await elapse(whole.send(operation, "400ms"));

@@ -1,17 +1,13 @@
 /** Tests the overwrite of a file that has a second name, which no rename can replace. */
 
-import * as fs from "node:fs";
+import fs from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { CliError } from "../../../src/cli/exit.ts";
 import { writePath } from "../../../src/cli/files/paths.ts";
-
-vi.mock("node:fs", async (original) => {
-  const real = await original<typeof fs>();
-  return { ...real, writeSync: vi.fn(real.writeSync) };
-});
 
 const [long, short] = ["l".repeat(3_000_000), "short"];
 
@@ -43,12 +39,18 @@ test.each([
 
 test("a full disk leaves the old content, and the error names a file with the new one", async () => {
   const [one, two] = linked(short);
-  const { writeSync } = await vi.importActual<typeof fs>("node:fs");
-  vi.mocked(fs.writeSync)
+  const { writeSync } = fs;
+  const spy = vi
+    .spyOn(fs, "writeSync")
     .mockImplementationOnce(writeSync)
     .mockImplementationOnce(() => {
       throw Object.assign(new Error("no space left on device"), { syscall: "write" });
     });
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    spy.mockRestore();
+    syncBuiltinESMExports();
+  });
   const { hint } = (await writePath(one, Readable.from([long])).catch((error: unknown) => error)) as CliError;
   const [, draft = ""] = /is in (.*)\.$/.exec(hint) ?? [];
   onTestFinished(() => fs.rmSync(draft));
