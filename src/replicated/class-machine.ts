@@ -296,7 +296,7 @@ export class ClassMachine implements StateMachine {
   private make(calls: DeferredCall[]): void {
     for (const call of calls.splice(0)) {
       try {
-        call();
+        call.make();
       } catch (error) {
         this.object.failed("a call of a binding", error);
       }

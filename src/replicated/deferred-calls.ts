@@ -2,8 +2,13 @@
 
 import { hideFromLateCode, presentState, refuseLateCode } from "./late-code.ts";
 
-/** Makes one call of a binding. Its errors reach the promise that the method got, or nothing. */
-export type DeferredCall = () => void;
+/** One call of a binding. */
+export interface DeferredCall {
+  /** Its errors reach the promise that the method got, or nothing. */
+  make(): void;
+  /** Tells the code that waits for its result that there is none. */
+  refuse(error: Error): void;
+}
 
 /** They compute their results without reaching anything. */
 const pure = new Set<string | symbol>(["idFromName", "idFromString", "newUniqueId"]);
@@ -48,7 +53,19 @@ export function shutOutLateCode(env: object, holder: object): void {
 /** Calls `work` at once, or during a method when that has taken effect. */
 export function afterCall<Result>(work: () => Promise<Result>): Promise<Result> {
   const list = presentList();
-  return list === null ? work() : new Promise((resolve) => void list.push(() => resolve(work())));
+  if (list === null) return work();
+  const { promise, resolve, reject } = Promise.withResolvers<Result>();
+  const refuse = (reason: Error): void => {
+    promise.catch(() => undefined);
+    reject(reason);
+  };
+  list.push({ make: () => resolve(work()), refuse });
+  return promise;
+}
+
+/** Empties the list of a run that has failed. Code that waited for these calls forever would keep its locks, such as Kysely's. */
+export function dropCalls(list: DeferredCall[]): void {
+  for (const call of list.splice(0)) call.refuse(new Error("The method has failed, so this call was not made."));
 }
 
 /** Returns the binding itself for a stand-in. */
@@ -109,7 +126,7 @@ function standIn(valueOf: () => unknown, known?: unknown): unknown {
             return isStub(made) ? standIn(() => made, made) : made;
           }
           let result: unknown;
-          list.push(() => void (result = call(args)));
+          list.push({ make: () => void (result = call(args)), refuse: (error) => rejectFor(name, args, error) });
           return standIn(() => result);
         };
       },
@@ -117,4 +134,11 @@ function standIn(valueOf: () => unknown, known?: unknown): unknown {
   );
   standIns.set(proxy, valueOf);
   return proxy;
+}
+
+/** Runs the callbacks that were passed to a stand-in for a promise, as if that had been rejected. */
+function rejectFor(method: string | symbol, callbacks: readonly unknown[], error: Error): void {
+  if (method !== "then" && method !== "catch" && method !== "finally") return;
+  const rejected = Promise.reject(error);
+  (Reflect.apply(rejected[method], rejected, callbacks) as Promise<unknown>).catch(() => undefined);
 }

@@ -4,7 +4,7 @@ import type { Sql } from "../state-machine.ts";
 import { type CallResult, decodeResult, encodeResult } from "./call-codec.ts";
 import { isHalfRestored } from "./marks.ts";
 import { ClassSql } from "./tables/class-sql.ts";
-import type { DeferredCall } from "./deferred-calls.ts";
+import { type DeferredCall, dropCalls } from "./deferred-calls.ts";
 import { type MethodRun, runAs } from "./late-code.ts";
 import { countOrphans, refuseNewOrphans } from "./tables/orphans.ts";
 import type { Clock, CommandContext } from "./parts.ts";
@@ -244,7 +244,8 @@ export class Methods {
         }
       }
       if (isPromise(value)) {
-        const promise = Promise.resolve(value);
+        // The query of a library can begin in its `then`.
+        const promise = runAs(run, () => Promise.resolve(value));
         promise.catch(() => undefined);
         this.awaiting.add(method);
         value = yield { promise, progress };
@@ -254,10 +255,17 @@ export class Methods {
       return value;
     } catch (error) {
       if (error instanceof WaitsForOutside) ending = "abandoned";
+      if (runner.canAwait && sql.deferred.length > 0) {
+        // What this wakes ends before the next call, and reaches nothing.
+        run.state = "abandoned";
+        runAs(run, () => dropCalls(sql.deferred));
+        yield { progress };
+      }
       throw error;
     } finally {
       // Other code has ended.
       if (runner.canAwait || this.awaiting.has(method)) run.state = ending;
+      if (!runner.canAwait && run.state !== "valid") runAs(run, () => dropCalls(sql.deferred));
       leaveWorld();
       leaveScope();
       // Whatever the method has made of it, the other nodes have another result.

@@ -143,6 +143,43 @@ test("code that goes on after its call has failed reaches neither the outside no
   expect([await object.exec("SELECT * FROM t"), await other.exec("SELECT * FROM t")]).toEqual([[], []]);
 });
 
+test("a call that fails while it waits for a binding leaves no lock behind, and what handles the error reaches nothing", async () => {
+  const [object, other] = [lab("locked", "CREATE TABLE t (a)"), lab("after-lock", "CREATE TABLE t (a)")];
+  let lock = Promise.resolve();
+  const locked = (work: () => unknown): Promise<unknown> => {
+    const result = lock.then(work);
+    lock = Promise.allSettled([result]).then(() => undefined);
+    return result;
+  };
+  const tell = (): Promise<unknown> => other.exec("INSERT INTO t VALUES (1)");
+  const ways: ((kept: Kept) => unknown)[] = [
+    ({ stub }) => locked(() => stub.fetch("http://node/")),
+    ({ stub }) => locked(() => stub.fetch("http://node/").catch(tell)),
+    ({ sql }) => locked(() => tell().finally(() => sql.exec("INSERT INTO t VALUES (0)"))),
+    () => Promise.all([locked(tell), Promise.reject(new Error("no"))]),
+  ];
+  for (const way of ways) {
+    await expect(object.wait(way)).rejects.toThrow(/can only await|^no$/);
+    await object.wait(({ sql }) => locked(() => void sql.exec("INSERT INTO t VALUES (1)")));
+  }
+  expect(await object.exec("SELECT a FROM t")).toEqual(ways.map(() => [1]));
+  expect(await other.exec("SELECT a FROM t")).toEqual([]);
+});
+
+test("a query that begins when it is awaited can't reach the outside after its call has failed", async () => {
+  const outcomes: string[] = [];
+  const begin = (): unknown =>
+    new Response("outside")
+      .text()
+      .then(() => fetch("data:,"))
+      .catch((error: unknown) => error)
+      .then((outcome) => outcomes.push(String(outcome)));
+  // oxlint-disable-next-line unicorn/no-thenable
+  await expect(lab("lazy", "").run(() => ({ then: begin }))).rejects.toThrow("can only await");
+  await expect.poll(() => outcomes.length, { timeout: 10_000 }).toBeGreaterThan(0);
+  expect(outcomes.filter((outcome) => !outcome.includes("has failed"))).toEqual([]);
+});
+
 test("writes that a method starts and does not await belong to its call", async () => {
   const object = lab("floating", "CREATE TABLE t (a)");
   const count = async ({ storage }: Kept): Promise<void> => {
