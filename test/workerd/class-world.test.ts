@@ -324,11 +324,16 @@ test("a table that has run out of rowids fails the call, and not the node", asyn
   expect(await object.exec("INSERT INTO t VALUES (1) RETURNING id")).toEqual([[1]]);
   const other = lab(
     "rowids-at-once",
-    "CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO t VALUES (1)",
+    `CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO t VALUES (1);
+      CREATE TABLE u (id INTEGER PRIMARY KEY AUTOINCREMENT, v UNIQUE); INSERT INTO u VALUES (1, 1);
+      CREATE TRIGGER moves BEFORE INSERT ON u WHEN new.v = 3 BEGIN UPDATE u SET id = 9223372036854775807; END`,
   );
   for (const statement of [
     "INSERT INTO t VALUES (9223372036854775807), (NULL)",
     "UPDATE t SET id = 9223372036854775807; INSERT INTO t VALUES (NULL)",
+    "INSERT OR IGNORE INTO u VALUES (9223372036854775807, 1), (NULL, 2)",
+    "INSERT OR IGNORE INTO u VALUES (9223372036854775806, 1), (NULL, 1), (NULL, 2)",
+    "INSERT INTO u VALUES (NULL, 3)",
   ]) {
     await expect(other.exec(statement)).rejects.toThrow("SQLITE_FULL");
   }

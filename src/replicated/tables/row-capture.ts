@@ -56,6 +56,8 @@ const manyNotes = 10_000;
 /** Up to so many, JavaScript groups them faster than SQLite sets up its temporary tables. */
 const fewNotes = 100;
 const maxRowid = String(2n ** 63n - 1n);
+/** One statement can count from here to the last rowid, with rows that it ignores or deletes again. */
+const highRowid = 2n ** 63n - 2n ** 32n;
 const lastRowidMark = "raft_has_the_last_rowid";
 
 /**
@@ -116,17 +118,18 @@ export class RowCapture {
    */
   isOutOfRowids(change: Change): boolean {
     const { counting, tables } = this.watch();
-    if ([...readSequences(this.sql, counting).values()].includes(maxRowid)) return true;
+    if ([...readSequences(this.sql, counting).values()].some((last) => BigInt(last ?? 0) >= highRowid)) return true;
     const counted = tables.filter(({ name }) => counting.includes(name));
     if (counted.length === 0) return false;
     try {
       for (const { name, number, key } of counted) {
-        const hasLast = `SELECT 1 FROM ${quoted(name)} WHERE ${listed(key)} = ${maxRowid}`;
-        if (this.sql.exec(hasLast).toArray().length > 0) return true;
-        // The failed statement can have stored that row itself.
-        this.sql
-          .exec(`CREATE TRIGGER raft_watch_last_${number} BEFORE INSERT ON ${quoted(name)} WHEN EXISTS (${hasLast})
-          BEGIN SELECT RAISE(ABORT, '${lastRowidMark}'); END`);
+        const hasHigh = `SELECT 1 FROM ${quoted(name)} WHERE ${listed(key)} >= ${highRowid} LIMIT 1`;
+        if (this.sql.exec(hasHigh).toArray().length > 0) return true;
+        // The failed statement can have used such a rowid itself, even without storing its row.
+        for (const event of ["INSERT", "UPDATE"]) {
+          this.sql.exec(`CREATE TRIGGER raft_watch_last_${number}_${event} BEFORE ${event} ON ${quoted(name)}
+            WHEN ${listed(key, "NEW.")} >= ${highRowid} BEGIN SELECT RAISE(ABORT, '${lastRowidMark}'); END`);
+        }
       }
       repeat([change], this.sql);
       return false;
