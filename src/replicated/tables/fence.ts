@@ -4,7 +4,7 @@ import { isOwnName, isOwnNameIn } from "../../node/snapshot/own-names.ts";
 import { literal } from "../../node/snapshot/table-shape.ts";
 import { tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
-import { createsTrigger, type Statement } from "./statement.ts";
+import { beginOf, createsTrigger, type Statement } from "./statement.ts";
 
 /** Has a row while a node repeats changes. `deleting` and `indexes` are explained in `watched-schema.ts`. */
 export const modeTable = "raft_watch_mode";
@@ -94,10 +94,9 @@ function withOwnTables(text: string): string {
 /** What a trigger does on the leader is among the changed rows, so it must not run again when a node repeats them. */
 function withQuietTrigger({ text, tokens }: Statement): string {
   if (!createsTrigger(tokens)) return text;
-  const rest = tokens.slice(tokens.findIndex(({ key }) => key === "on") + 2);
-  const begin = rest.find(({ key, depth }, at) => key === "begin" && depth === 0 && rest[at - 1]?.key !== ".");
+  const begin = tokens[beginOf(tokens)];
   if (begin === undefined) return text;
-  const when = rest.find(({ key, start }) => key === "when" && start < begin.start);
+  const when = tokens.find(({ key, start }) => key === "when" && start < begin.start);
   const condition = when === undefined ? "" : ` AND (${text.slice(when.end, begin.start)})`;
   const isLive = `WHEN NOT EXISTS (SELECT 1 FROM ${modeTable})`;
   return `${text.slice(0, (when ?? begin).start)}${isLive}${condition} ${text.slice(begin.start)}`;

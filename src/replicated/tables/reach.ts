@@ -2,7 +2,7 @@
 
 import type { SchemaEntry } from "../../node/snapshot/table-shape.ts";
 import { folded, type Token, tokensOf } from "../../sql/tokens.ts";
-import { replaces, type Statement } from "./statement.ts";
+import { beginOf, replaces, type Statement } from "./statement.ts";
 import { childrenOf, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
 
 /** Returns these tokens, and those of all views that they use. */
@@ -123,7 +123,7 @@ export function withTriggers({ tokens }: Statement, { entries }: WatchedSchema):
       if (folded(trigger.tbl_name) !== target) continue;
       triggers.delete(trigger);
       const all = tokensOf(trigger.sql);
-      let from = all.findIndex(({ key, depth }, at) => key === "begin" && depth === 0 && all[at - 1]?.key !== ".") + 1;
+      let from = beginOf(all) + 1;
       for (const [at, { key }] of all.entries()) {
         if (key !== ";") continue;
         found.push(all.slice(from, at));

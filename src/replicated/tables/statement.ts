@@ -56,6 +56,14 @@ export function createsTrigger([first, second, third]: readonly Token[]): boolea
   return first?.key === "create" && (isTemporary ? third : second)?.key === "trigger";
 }
 
+/** The position of a trigger's `BEGIN`, or -1. That word can also be the name of the trigger, its table or a column. */
+export function beginOf(trigger: readonly Token[]): number {
+  const table = trigger.findIndex(({ key }) => key === "on") + 1;
+  return trigger.findIndex(
+    ({ key, depth }, at) => at > table && key === "begin" && depth === 0 && trigger[at - 1]?.key !== ".",
+  );
+}
+
 /** The table of `DROP TABLE` or `ALTER TABLE`, as SQLite compares names. Undefined for other statements. */
 export function tableAfter(verb: "drop" | "alter", { tokens }: Statement): string | undefined {
   if (tokens[0]?.key !== verb || tokens[1]?.key !== "table") return undefined;

@@ -598,3 +598,13 @@ test("a table that is named without keeps its rowids, and its rows whose key is 
   for (const statement of statements) plain.exec(statement);
   expect(exactRows(new ClassNode(new Any(statements)).sql)).toEqual(exactRows(plain));
 });
+
+test("a migration keeps what a trigger writes, even if its name, its table and a column are called begin", () => {
+  const steps = [
+    "CREATE TABLE begin (begin); CREATE TABLE log (v); INSERT INTO begin VALUES (1)",
+    "CREATE TRIGGER begin AFTER UPDATE OF begin ON begin WHEN new.begin BEGIN INSERT INTO log VALUES (new.begin); END",
+    "UPDATE begin SET begin = 2",
+  ];
+  const node = new ClassNode(new Any(steps), { isEmpty: true });
+  expect(node.apply(write("select", "SELECT v FROM log"))).toEqual({ kind: "returned", value: [{ v: 2 }] });
+});
