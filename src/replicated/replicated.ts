@@ -9,7 +9,7 @@ import { ClassMachine } from "./class-machine.ts";
 import { ClassObject } from "./class-object.ts";
 import { classStorage } from "./class-storage.ts";
 import { ConstructorSetup } from "./constructor-setup.ts";
-import { deferCalls, real, replaceBindings, shutOutLateCode } from "./deferred-calls.ts";
+import { afterCall, deferCalls, real, replaceBindings, shutOutLateCode } from "./deferred-calls.ts";
 import { checksMethods, circumstances, nodeEnvironment } from "./deployment.ts";
 import type { Effect } from "./effects/effect.ts";
 import { effectHost } from "./effects/effect-host.ts";
@@ -155,10 +155,17 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     // Its fields remember the deleted object, such as a library that has created its tables once.
     if (this.#past === "erased") await this.#restart();
     if (!request.headers.has(forwardedHeader)) return await this.#node.fetch(request);
+    return await this.#answer(request);
+  }
+
+  async #answer(request: Request): Promise<Response> {
     if (this.onRequest === undefined) return new Response("This class has no method onRequest().", { status: 501 });
     const [group = ""] = (this.ctx.id.name ?? "").split("/");
     const namespace = this.#node.budget.limit(this.#nodeEnv.RAFT_NODE);
-    return await this.onRequest(request, stubOf(namespace, this.#nodeEnv, group) as never);
+    const self = stubOf(namespace, this.#nodeEnv, group);
+    // Requests to a node would hold all its calls, and wait for one.
+    self.fetch = (next) => afterCall(() => this.#answer(next));
+    return await this.onRequest(request, self as never);
   }
 
   /** Define it to use `ctx.storage.setAlarm`. It then runs as a call, on one node. */

@@ -179,6 +179,11 @@ test("a request is answered by a method that may wait and call others", async ()
   expect(await rooms.get("r7").lines()).toEqual(["hi"]);
 });
 
+test("a request can be passed on more often than a node has calls", async () => {
+  const request = new Request(`http://example.com/said${"/again".repeat(20)}`, { method: "POST", body: "hi" });
+  expect(await (await rooms.get("passed-on").fetch(request)).json()).toEqual({ path: "/said", said: 1 });
+});
+
 test("pages without a bundler get the browser side at the same address", async () => {
   const response = await rooms.get("r8").connect(new Request("http://example.com/live"), lines);
   expect(response.headers.get("content-type")).toContain("javascript");
