@@ -81,11 +81,12 @@ export function readWatchedSchema(sql: Sql): WatchedSchema {
 }
 
 /** Returns the statements that create the library's triggers on a table. */
-export function triggersOn(sql: Sql, table: WatchedTable, { entries }: WatchedSchema): readonly string[] {
+export function triggersOn(sql: Sql, table: WatchedTable, { entries, counting }: WatchedSchema): readonly string[] {
   const searches = entries.filter((entry) => isVirtual(entry) && optionOf(entry, "content") === folded(table.name));
   const triggers = [
     ...noting(table),
     ...guarding(table),
+    ...(counting.includes(table.name) ? [undoable(table)] : []),
     ...searches.flatMap((search) => indexing(sql, search, table)),
   ];
   return triggers.map((trigger, at) => `CREATE TRIGGER ${triggerPrefix}${table.number}_${at} ${trigger}`);
@@ -161,6 +162,11 @@ function noting({ name, number, key, columns, looseColumns, conflicts }: Watched
     on("AFTER UPDATE", [note(`'${noted.removed}'`, "OLD."), note(`'${noted.added}'`, "NEW.")], ` AND (${moves})`),
     on("AFTER UPDATE", [note(digits, "NEW.")], ` AND NOT (${moves})`),
   ];
+}
+
+/** SQLite can undo a single statement only if that might abort. Otherwise running out of rowids would undo the node's transaction. */
+function undoable({ name }: WatchedTable): string {
+  return `BEFORE INSERT ON ${quoted(name)} WHEN 0 BEGIN SELECT RAISE(ABORT, ''); END`;
 }
 
 function differs(column: string): string {
