@@ -1,4 +1,4 @@
-/** Starts each test with an empty budget of memory. In virtual time, the shares that earlier tests have left never lapse. */
+/** Starts each test with an empty budget of memory, because in virtual time the shares of earlier tests never lapse. */
 
 import { beforeEach } from "vitest";
 import { isolate, MemoryBudget } from "../../src/support/memory.ts";

@@ -298,7 +298,8 @@ test("there is one alarm, which moves, and is tried again if it throws", async (
 test("any text is the name of an object of its own", async () => {
   const names = ["ann@example.com", "", "a/n1", "\ud800", "\ud801"];
   const objects = [...names, await groupOf("")].map((name) => lab(name, ""));
-  await Promise.all(objects.map((object, at) => object.run(({ storage }) => storage.kv.put("at", at))));
+  // One at a time: all nodes share one thread here, and eighteen that start at once outlast their election timeouts.
+  for (const [at, object] of objects.entries()) await object.run(({ storage }) => storage.kv.put("at", at));
   const found = await Promise.all(objects.map((object) => object.read(({ storage }) => storage.kv.get("at"))));
   expect(found).toEqual([0, 1, 2, 3, 4, 5]);
 });

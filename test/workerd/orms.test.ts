@@ -91,7 +91,9 @@ test("a method that is in the way of the node is named by the first call", async
 test("a constructor can add columns, and what else it would lose is named by the first call", async () => {
   const objects = replicas(Reflect.get(env, "PORTED") as DurableObjectNamespace<Ported>, brisk);
   const names = ["alters", "seeds", "loads", "fills", "starts", "asks"];
-  expect(await Promise.all(names.map((name) => objects.get(name).add().catch(String)))).toEqual([
+  const outcomes = [];
+  for (const name of names) outcomes.push(await objects.get(name).add().catch(String));
+  expect(outcomes).toEqual([
     { a: 1, b: 5 },
     expect.stringContaining("The constructor of Ported runs on every node"),
     expect.stringContaining("sets the field cache"),
