@@ -1,6 +1,6 @@
 /**
- * `npm test`: runs the quick tests and the smoke run, and prints one total. `npm test -- words` runs the matching test files, and
- * `--long` runs all files, each at full length.
+ * `npm test`: runs the quick tests and the smoke run, and prints one total. `npm test -- words` runs the matching test files,
+ * `--all` runs all files, and `--long` each of them at full length.
  */
 
 import { mkdtempSync, rmSync } from "node:fs";
@@ -35,8 +35,9 @@ const quick = {
 /** What failed, repeated at the end because the output is long. */
 const failures: string[] = [];
 
-const words = process.argv.slice(2).filter((word) => word !== "--long");
-if (words.length < process.argv.length - 2) process.env["DURABLE_RAFT_TESTS"] = "long";
+const given = process.argv.slice(2);
+const words = given.filter((word) => word !== "--all" && word !== "--long");
+if (given.includes("--long")) process.env["DURABLE_RAFT_TESTS"] = "long";
 // The tests start hundreds of processes, which load the same modules.
 process.env["NODE_COMPILE_CACHE"] ??= resolve(projectPath, "node_modules/.cache/compiled");
 const total = words.length > 0 ? await runTests(words) : await runAll();
@@ -45,21 +46,21 @@ console.log(formatTally(total));
 process.exitCode = total.failed === 0 ? 0 : 1;
 
 async function runAll(): Promise<Tally> {
-  const isLong = process.env["DURABLE_RAFT_TESTS"] === "long";
+  const isWhole = given.includes("--all") || process.env["DURABLE_RAFT_TESTS"] === "long";
   const cores = `--maxWorkers=${availableParallelism()}`;
   const optionsOf = (project: keyof typeof quick): string[] => [
     `--project=${project}`,
-    ...(isLong ? [] : quick[project]),
+    ...(isWhole ? [] : quick[project]),
   ];
   // The tests in workerd mostly wait, so they run beside the others, which need the processor.
   const waiting = runTests(optionsOf("workerd"));
-  const busyRuns = isLong
+  const busyRuns = isWhole
     ? [["--project=unit", "--project=simulated", cores], optionsOf("e2e")]
     : [[...optionsOf("unit"), cores], optionsOf("simulated"), optionsOf("e2e")];
   const tallies: Tally[] = [];
   for (const options of busyRuns) tallies.push(await runTests(options));
   const all = addTallies(...tallies, await waiting, await runSmoke());
-  if (!isLong) console.log("The slow files were left out. npm test -- --long runs all of them, as CI does.");
+  if (!isWhole) console.log("The slow files were left out. npm test -- --all runs all of them, as CI does.");
   return all;
 }
 
