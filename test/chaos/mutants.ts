@@ -5,15 +5,15 @@ import { SqlNodeStorage } from "../../src/node/storage/sql-storage.ts";
 import type { HardState } from "../../src/raft/entry.ts";
 import { Leader } from "../../src/raft/leader.ts";
 import type { Raft } from "../../src/raft/raft.ts";
-import { patchMethod } from "../sim/patch.ts";
+import { patchMethod, type Undo } from "../sim/patch.ts";
 
 export interface Mutant {
   /** A description of the mistake. */
   readonly text: string;
   /** The faults that reveal it. */
   readonly nemesis: readonly string[];
-  /** Installs the mistake in this process. */
-  readonly install: () => void;
+  /** Installs the mistake in this process, and returns a function that removes it. */
+  readonly install: () => Undo;
 }
 
 export const mutants: Readonly<Record<string, Mutant>> = {
@@ -21,7 +21,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     text: "a node loses its vote when its process ends",
     nemesis: ["ballot"],
     install: () =>
-      void patchMethod(SqlNodeStorage.prototype, "saveHardState", (_self, [given], original) =>
+      patchMethod(SqlNodeStorage.prototype, "saveHardState", (_self, [given], original) =>
         original({ ...(given as HardState), vote: null }),
       ),
   },
@@ -47,7 +47,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     text: "a leader serves reads without confirming its leadership",
     nemesis: ["pause-leader", "isolate-leader"],
     install: () =>
-      void patchMethod(Leader.prototype, "readIndex", (self, [context]) => {
+      patchMethod(Leader.prototype, "readIndex", (self, [context]) => {
         const raft = self["raft"] as Raft;
         raft.confirmRead({ context: context as number, index: raft.log.commitIndex });
         return true;
@@ -56,8 +56,8 @@ export const mutants: Readonly<Record<string, Mutant>> = {
 };
 
 /** Changes the storage of a process when the next one starts with it. */
-function atStart(change: (sql: Sql) => void): void {
-  patchMethod(SqlNodeStorage.prototype, "open", (self, _inputs, original) => {
+function atStart(change: (sql: Sql) => void): Undo {
+  return patchMethod(SqlNodeStorage.prototype, "open", (self, _inputs, original) => {
     change(self["sql"] as Sql);
     return original();
   });
