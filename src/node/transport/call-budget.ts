@@ -4,7 +4,7 @@ import { BoundedMap } from "../../support/bounded-map.ts";
 
 /** The platform lets six calls of an object wait for their responses, and queues all further ones (Durable Objects docs, "Limits"). */
 const maxCalls = 6;
-/** The most calls to silent peers, as long as any peer responds. */
+/** The most calls to silent peers, as long as half of the peers respond. */
 const maxSilentCalls = 2;
 /** An effect and a command of the object itself, even in a group whose peers could use all calls. */
 const minOtherCalls = 2;
@@ -27,7 +27,7 @@ export interface BudgetedCall {
  * for each peer that responds, and the rest goes to:
  *
  * - effects, and commands of the object itself
- * - silent peers: two at a time, with one call each
+ * - silent peers, in turn and with one call each: two at a time, or more if most peers are silent
  * - further calls to a peer, which keep a long connection busy
  *
  * With more than four peers, the first two take turns with the responding peers. Peers that have just stopped responding can
@@ -137,12 +137,11 @@ export class CallBudget {
   private takeNext(): BudgetedCall | undefined {
     const ready = this.waiting.filter((call) => this.mayStart(call));
     const failure = ({ callee }: BudgetedCall): number => this.silent.get(callee) ?? 0;
-    const isOther = ({ abort }: BudgetedCall): boolean => abort === undefined;
-    // Otherwise each search for a leader would spend its time on the same silent nodes.
-    const [next] =
-      ready[0] !== undefined && isOther(ready[0])
-        ? ready.filter(isOther).sort((one, other) => failure(one) - failure(other))
-        : ready;
+    const kindOf = ({ abort, callee }: BudgetedCall): string =>
+      abort === undefined ? "other" : this.responds(callee) ? "responding" : "silent";
+    const kind = ready[0] && kindOf(ready[0]);
+    // Otherwise each election and each search for a leader would spend its time on the same silent nodes.
+    const [next] = ready.filter((call) => kindOf(call) === kind).sort((one, other) => failure(one) - failure(other));
     if (next !== undefined) this.waiting.splice(this.waiting.indexOf(next), 1);
     return next;
   }
@@ -158,7 +157,9 @@ export class CallBudget {
     if (call.abort === undefined) return getsTurn && count(({ abort }) => abort === undefined) < this.maxOtherCalls;
     if (this.responds(call.callee) || responding.length === 0) return isSpare;
     const toSilent = count(({ callee, abort }) => abort !== undefined && !this.responds(callee));
-    return getsTurn && toSilent < maxSilentCalls && !this.isCalling(call.callee);
+    // Without a majority, nothing is more urgent than to find the peers that are back.
+    const isNeeded = isSpare && 2 * responding.length < this.peers.length;
+    return (isNeeded || (getsTurn && toSilent < maxSilentCalls)) && !this.isCalling(call.callee);
   }
 
   /** Whether it would be the only call of the protocol to a peer that responds. */

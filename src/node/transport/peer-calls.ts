@@ -280,11 +280,16 @@ export async function callObject(
       turn.resolve();
     },
   } satisfies BudgetedCall;
-  const timer = setTimeout(call.abort, timeoutMs);
+  let timer = setTimeout(call.abort, timeoutMs);
   try {
     budget?.add(call);
     // A call that has room must leave before the write of this turn.
-    if (!hasStarted) await turn.promise;
+    if (!hasStarted) {
+      await turn.promise;
+      // Its turn comes when a call of the same round times out. With only the rest of its time, its peer could never respond.
+      clearTimeout(timer);
+      timer = setTimeout(call.abort, timeoutMs);
+    }
     late.signal.throwIfAborted();
     const all = { [internalHeader.group]: group, [internalHeader.node]: node, ...headers };
     const response = await stub.fetch(internalOrigin + path, { method, headers: all, body, signal: late.signal });

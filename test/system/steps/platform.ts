@@ -213,6 +213,21 @@ async function hang(story: Story): Promise<void> {
   if (random.chance(0.5)) system.heal();
 }
 
+/** One voter more hangs than the group can lose. The last of them returns, so each round of calls has it behind the others. */
+async function returnLast(story: Story): Promise<void> {
+  const { system } = story;
+  const leader = await story.settle();
+  const followers = (system.configuration?.voters ?? []).filter((id) => id !== leader);
+  const hanging = followers.slice(0, Math.floor(followers.length / 2) + 1);
+  for (const id of hanging) story.cut(id, system.others(id, true));
+  await story.put();
+  system.heal();
+  for (const id of hanging.slice(0, -1)) story.cut(id, system.others(id, true));
+  const reply = await story.put();
+  demand(reply?.status === 200, "a majority serves", `after the return of ${hanging.at(-1)}: ${reply?.text}`);
+  system.heal();
+}
+
 class NodeWithShortSteps extends KeyValueNode {
   protected override createStateMachine(sql: Sql): StateMachine {
     return new KeyValueMachine(sql, { stepWork: 1, graceMs: clockMarginMsOf(readTiming(this.env)) });
@@ -246,4 +261,5 @@ export const platformSteps: readonly StepKind[] = [
   storyStep("stand-still", standStill),
   storyStep("read-long", readLong),
   storyStep("hang", hang),
+  storyStep("return-last", returnLast),
 ];
