@@ -149,7 +149,9 @@ export class Node {
     if (scheduledMs !== undefined) {
       const { clock } = this.environment;
       this.observeClock(String(scheduledMs));
-      clock.reached(clock.fromSystemMs(scheduledMs));
+      const reachedMs = clock.fromSystemMs(scheduledMs);
+      // If the reading was too far ahead to count, the alarm is early.
+      if (reachedMs <= this.latestMs()) clock.reached(reachedMs);
     }
     this.environment.timer.fired();
     if (this.pause !== null) this.environment.timer.arm(this.pause.endsAtMs);

@@ -99,6 +99,15 @@ function metric(name: string, ...labels: readonly string[]): number {
   return found.reduce((sum, line) => sum + Number(line.slice(line.lastIndexOf(" ") + 1)), 0);
 }
 
+test.each([
+  [2000, 2000],
+  [90_000, 0],
+])("an alarm for a time in %i ms advances the clock by %i ms", async (aheadMs, advancedMs) => {
+  await pass(300);
+  node.alarm(Date.now() + aheadMs);
+  expect(node.nowMs() - Date.now()).toBe(advancedMs);
+});
+
 describe("the log", () => {
   test("has a line for each change of role, and nothing else while all is well", async () => {
     await pass(1000);
