@@ -232,8 +232,8 @@ describe("a removed node", () => {
 
 describe("a change whose leader crashes", () => {
   test("in a joint configuration is completed by the next leader", async () => {
-    // The leader must get this far before it gives up because it reaches no majority.
-    const group = newGroup({ ...calm, electionMinMs: 2000, electionMaxMs: 3000 });
+    // The leader must get this far before it gives up because it reaches no majority, and before lost heartbeats hold all its calls.
+    const group = newGroup({ heartbeatMs: 500, electionMinMs: 2000, electionMaxMs: 3000 });
     const client = new ApiClient(group);
     const leader = await group.leader();
     const [gone, stays] = group.followers(leader) as [string, string];
