@@ -72,6 +72,7 @@ async function answer(cluster: ClusterClient, authorizer: Authorizer, c: ApiCont
     if (allowed === undefined) throw userNameEmpty();
     requireRole(caller?.access, rolesOfMethods.get(path) ?? "reader", "change anything");
     const call = callOf(cluster, authorizer, c, site, caller);
+    if (path === "election/campaign" || path === "lock/lock") memoryOf(c.req.raw).use = "waiters";
     if (allowed.kind === "unary") return json(await allowed.answer(call, await readDocument(c.req.raw)));
     return isSocket ? overSocket(allowed, call, c.req.raw) : await overHttp(allowed, call, c.req.raw);
   } catch (error) {

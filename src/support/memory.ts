@@ -17,6 +17,8 @@ const maxParts = {
   bodies: 0.5,
   /** The same for imports, which take too long to wait behind. */
   imports: 0.3,
+  /** The same for requests that wait for a lock or an election, which can take any time. */
+  waiters: 0.3,
   /** Commands that a node has received and not answered. */
   commands: 0.3,
   /** Answers that a node is reading, or has not sent yet. */

@@ -33,7 +33,7 @@ export class RequestMemory implements AnswerHolder {
   /** How long the request may wait for memory. */
   waitMs = 10_000;
   /** Set it before the body takes memory. */
-  use: Extract<MemoryUse, "bodies" | "imports"> = "bodies";
+  use: Extract<MemoryUse, "bodies" | "imports" | "waiters"> = "bodies";
   private body: Share | null = null;
   private bodyBytes = 0;
   private bufferBytes = 0;
@@ -46,6 +46,8 @@ export class RequestMemory implements AnswerHolder {
   private wait: { readonly sinceMs: number; readonly giveUp: () => void } | null = null;
   /** When the client last asked for more of the response. */
   private askedAtMs = 0;
+  /** How long the response has had nothing to send since the last answer, apart from the present pause. */
+  private idleMs = 0;
 
   /** Takes memory for the body, in place of the former amount. Throws `overloaded` if none becomes free in time. */
   async reserve(bytes: number): Promise<void> {
@@ -84,6 +86,7 @@ export class RequestMemory implements AnswerHolder {
     if (share === undefined) return;
     if (this.phase === "ended") return share.release();
     this.answer = this.kept(share);
+    [this.askedAtMs, this.idleMs] = [Date.now(), 0];
     if (this.phase === "sending") dropCopies(share);
   }
 
@@ -115,6 +118,7 @@ export class RequestMemory implements AnswerHolder {
         throw error;
       });
       if (this.phase === "ended") return;
+      this.idleMs += Date.now() - this.askedAtMs;
       if (chunk === undefined) {
         this.end();
         return controller.close();
@@ -148,8 +152,9 @@ export class RequestMemory implements AnswerHolder {
     share.keep(() => {
       const { wait } = this;
       if (wait === null) {
-        // A stream that has nothing to send has sent that answer.
-        if (this.phase === "sending" && Date.now() - this.askedAtMs > maxLagMs) this.holdAnswer(undefined);
+        // A stream that waits for events has sent that answer.
+        const isSent = this.phase === "sending" && this.idleMs + Date.now() - this.askedAtMs > maxLagMs;
+        if (isSent) this.holdAnswer(undefined);
       } else if (share.isWanted && this.lagMs + Date.now() - wait.sinceMs > maxLagMs) wait.giveUp();
     });
     return share;

@@ -20,6 +20,7 @@ import type { StoreOutcome } from "../../cluster/store/store.ts";
 import { keyJson, valueJson } from "../../kv/item-json.ts";
 import { writesOf } from "../auth/caller.ts";
 import { readBody, refuseCompression } from "../body/body.ts";
+import { memoryOf } from "../body/request-memory.ts";
 import {
   acceptsEvents,
   begun,
@@ -159,6 +160,7 @@ type NotAcquired = Acquired & { readonly held: false };
  */
 async function joinQueue({ c, headers, kind, name, queue, parameters }: QueueRequest): Promise<Response> {
   refuseCompression(headers);
+  if (parameters.has("wait")) memoryOf(c.req.raw).use = "waiters";
   const value = await readBody(c.req.raw);
   refuseIdempotency(headers, "grant a lease and send lease=, so that a retry finds the same waiter");
   const isStream = acceptsEvents(headers);

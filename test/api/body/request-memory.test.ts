@@ -70,6 +70,36 @@ test("an answer counts until its client has read it, or has stopped reading whil
   await expect(unread.text()).rejects.toMatchObject({ code: "overloaded" });
 });
 
+test("a stream gives back the memory of its first answer, however often it has an event", async () => {
+  vi.useFakeTimers();
+  const budget = useBudget(1_000_000);
+  const [memory, share] = [new RequestMemory(), budget.share("responses")];
+  share.hold(3 * large.length);
+  memory.holdAnswer(share);
+  const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
+    await new Promise((resolve) => setTimeout(resolve, 300));
+    controller.enqueue(new Uint8Array(10));
+  };
+  void memory.respond(new Response(new ReadableStream({ pull })), false).body?.pipeTo(new WritableStream());
+  await vi.advanceTimersByTimeAsync(1000);
+  expect(budget.usedBytes("responses")).toBe(large.length);
+  await vi.advanceTimersByTimeAsync(5000);
+  expect(budget.usedBytes("responses")).toBe(0);
+});
+
+test.each([
+  ["elections/e/campaign?wait=60s", large],
+  ["v3/election/campaign", JSON.stringify({ name: btoa("e"), value: btoa(large) })],
+])("a candidate that waits in %s keeps no other body waiting", async (path, body) => {
+  const budget = useBudget(1_000_000);
+  const client = new TestClient();
+  const campaign = (): Promise<Response> => client.send("POST", `/v1/groups/default/${path}`, { body });
+  expect((await campaign()).ok).toBe(true);
+  void campaign();
+  await vi.waitFor(() => expect(budget.usedBytes("waiters")).toBeGreaterThan(0));
+  expect((await client.put("/v1/kv/a?timeout=1s", large + large)).status).toBe(201);
+});
+
 test("a compressed body is read no faster than its text is taken", async () => {
   const compressed = gzipSync(new Uint8Array(32_000_000));
   let readBytes = 0;
