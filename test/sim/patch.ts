@@ -3,7 +3,7 @@
 /** The patched object as a mutant sees it, with its private fields. */
 export type Insides = Record<string, unknown>;
 
-type Undo = () => void;
+export type Undo = () => void;
 
 /** Replaces a method. `original` calls the previous one. */
 export function patchMethod(
