@@ -23,6 +23,9 @@ let program: string;
 let cluster: LocalCluster;
 let etcd: EtcdServer | undefined;
 
+/** `npm pack` compiles the whole package, beside other test files. */
+const buildTimeoutMs = 240_000;
+
 beforeAll(async () => {
   const started = startLocalCluster({ statePath: join(folder, "state") });
   const packed = execFileSync("npm", ["pack", "--silent", "--pack-destination", folder], { cwd: projectPath });
@@ -37,7 +40,7 @@ beforeAll(async () => {
   cluster = await started;
   await cluster.untilReady(30_000);
   if (isInstalled) etcd = await startEtcd();
-});
+}, buildTimeoutMs);
 
 afterAll(async () => {
   etcd?.stop();
