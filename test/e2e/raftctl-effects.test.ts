@@ -333,7 +333,7 @@ describe.skipIf(process.platform !== "linux").concurrent("work under a lock", ()
 
   test.skipIf(spawnSync("prlimit").status !== 0)("includes such a daemon under a nested lock", async () => {
     const daemon = `sh -c 'trap "" TERM; setsid env -i ./worker n >/dev/null 2>&1 &'`;
-    const { result } = raftctl.start(`exec raftctl lock outer --ttl 3s -- raftctl lock inner -- ${daemon}`);
+    const { result } = raftctl.start(`exec raftctl lock outer --ttl 10s -- raftctl lock inner -- ${daemon}`);
     const runs = await workerOf("n");
     await raft.revokeLease((await raft.lockHolder("outer"))?.lease ?? "");
     expect((await result).code).toBe(125);
