@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
-import { AlarmTimer, MonotonicClock } from "../../src/node/alarm-timer.ts";
+import { AlarmTimer, MonotonicClock } from "../../src/node/timers.ts";
 
 let systemMs: number;
 let alarms: number[];

@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { firstRequests } from "../../src/node/turn/admission.ts";
-import { AlarmTimer, MonotonicClock } from "../../src/node/alarm-timer.ts";
+import { AlarmTimer, MonotonicClock } from "../../src/node/timers.ts";
 import { answerClient } from "../../src/node/calls/client-calls.ts";
 import { Node } from "../../src/node/node.ts";
 import { defaultSnapshotLimits } from "../../src/node/snapshot/snapshots.ts";

@@ -1,7 +1,8 @@
 /** Tests that the timers of an object leave a moment in which none of them holds the clock. */
 
+import { ObjectTimers } from "../../src/node/timers.ts";
+
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { ObjectTimers } from "../../src/node/object-timers.ts";
 
 /** Each ends one wait for another event. */
 let events: (() => void)[];

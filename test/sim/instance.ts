@@ -6,7 +6,7 @@ import type { Refused } from "../../src/node/refusals.ts";
 import { Scheduler, type Task } from "../../src/node/turn/scheduler.ts";
 import type { CallOutcome } from "../../src/protocol/calls.ts";
 import type { StateMachine } from "../../src/state-machine.ts";
-import { AlarmTimer, MonotonicClock } from "../../src/node/alarm-timer.ts";
+import { AlarmTimer, MonotonicClock } from "../../src/node/timers.ts";
 import { Driver, type DriverHost } from "../../src/node/turn/driver.ts";
 import type { MembershipStorage } from "../../src/node/membership/membership-storage.ts";
 import type { SnapshotStore } from "../../src/node/snapshot/snapshot-store.ts";

@@ -3,10 +3,10 @@
 import { decodeBase64Url } from "../../bytes/base64.ts";
 import { internalHeader } from "../../protocol/calls.ts";
 import { callerHeader, endsAtHeader } from "../../protocol/stream.ts";
+import type { Timers } from "../timers.ts";
 import { answer, badRequest, headersOf, refuse } from "../calls/answers.ts";
 import type { Freshness } from "../calls/client-requests.ts";
 import type { Node } from "../node.ts";
-import type { Timers } from "../object-timers.ts";
 import { failedRead } from "../refusals.ts";
 import { runtimeTimers, Scheduler } from "../turn/scheduler.ts";
 import {

@@ -6,7 +6,7 @@ import { KeyValueMachine } from "../../../src/kv/machine.ts";
 import { type Command, type CommandBody, type CommandResult, fingerprintBytes } from "../../../src/kv/model.ts";
 import { decodeResult } from "../../../src/kv/result-codec.ts";
 import { newestRules } from "../../../src/kv/rules.ts";
-import { AlarmTimer, MonotonicClock } from "../../../src/node/alarm-timer.ts";
+import { AlarmTimer, MonotonicClock } from "../../../src/node/timers.ts";
 import { Node } from "../../../src/node/node.ts";
 import { defaultSnapshotLimits, fitLogLimits } from "../../../src/node/snapshot/snapshots.ts";
 import { SqlSnapshots } from "../../../src/node/snapshot/sql-snapshots.ts";
