@@ -11,7 +11,7 @@ import { outcomeIn, StoreClient } from "../cluster/store/store.ts";
 import type { Target } from "../cluster/target.ts";
 import { encodeCommand } from "../kv/command-codec.ts";
 import { maxGetKeys, maxIdempotencyKeyLength, maxKeyBytes } from "../kv/limits.ts";
-import type { CommandResult, Operation, OperationResult } from "../kv/model.ts";
+import type { CommandResult, Compare, Operation, OperationResult } from "../kv/model.ts";
 import { deleteOperation, hasWritten, oneKey, putOperation, single } from "../kv/operations.ts";
 import { decodeResult } from "../kv/result-codec.ts";
 import { pause } from "../support/time.ts";
@@ -21,6 +21,7 @@ import { type Chunk, ChunkWindow, type ImportedEntry } from "./import-chunks.ts"
 import { ImportLeases } from "./import-leases.ts";
 import { withKeptParts } from "./in-place.ts";
 import { Retries } from "./retries.ts";
+import type { SystemRestore } from "./system-restore.ts";
 
 export interface ImportOptions {
   /** Replaces the prefix that the export selected. Null leaves the keys as they are. */
@@ -36,6 +37,8 @@ export interface ImportOptions {
   readonly mayRepeat: boolean;
   /** Ends the import between two calls to the leader. */
   readonly signal: AbortSignal;
+  /** Null unless the target is the system group. */
+  readonly system: SystemRestore | null;
   /** Called before each call to the leader that writes keys. */
   readonly prepare?: () => Promise<void>;
   /** Called if the group or a quota is full. Returns whether it has freed space. */
@@ -181,7 +184,11 @@ export class Importer {
     const open = await retries.read(() => withKeptParts(store, [...rest.values()]));
     if (open === null) return;
     await this.leases.grant(open, retries);
-    const commands = await Promise.all(open.map((chunk) => this.commandOf(chunk)));
+    const { system, ifAbsent } = this.options;
+    const putsOf = (chunk: Chunk): readonly Entry[] => this.wantedOf(chunk).filter(needsPut);
+    const guards = system === null ? [] : await retries.read(() => system.guard(open.map(putsOf), ifAbsent));
+    if (guards === null) return;
+    const commands = await Promise.all(open.map((chunk, at) => this.commandOf(chunk, guards[at])));
     const answers = await this.propose(open, commands);
     const results = answers.map((answer) => (answer instanceof ApiError ? undefined : decodeResult(answer.body)));
     const sealed = await this.seal(open, results);
@@ -210,7 +217,8 @@ export class Importer {
   ): Promise<ReadonlyMap<Chunk, NodeAnswer | ApiError | undefined>> {
     const skipped = chunks.filter((chunk, at) => {
       const result = results[at];
-      return result?.status === "txn" && !hasWritten(result.txn) && this.wantedOf(chunk).some(needsPut);
+      const isSkipped = result?.status === "txn" && result.txn.succeeded && !hasWritten(result.txn);
+      return isSkipped && this.wantedOf(chunk).some(needsPut);
     });
     if (skipped.length === 0) return new Map();
     const seals = skipped.map((chunk) =>
@@ -260,6 +268,8 @@ export class Importer {
     if (reason === "lease_not_found") return await this.leases.withoutEnded(chunk);
     // A key that was to keep its lease has been deleted since it was read.
     if (reason === "key_not_found") return chunk;
+    // Its guard has failed.
+    if (result?.status === "txn" && !result.txn.succeeded) return chunk;
     // The chunk took effect. The outcome of each of its keys is no longer known.
     if (reason === "result_forgotten") this.countForgotten(chunk);
     else this.count(chunk, outcomeIn("txn", result, answer).txn.results);
@@ -291,24 +301,27 @@ export class Importer {
    * space was freed. Its second attempt overtakes nothing, because no other chunk of its call has its keys, and the next call
    * waits for it.
    */
-  private commandOf(chunk: Chunk): Promise<Uint8Array> {
+  private commandOf(chunk: Chunk, guard: readonly Compare[] = []): Promise<Uint8Array> {
     const wanted = this.wantedOf(chunk);
-    return this.encode(
-      chunk,
-      wanted.map((entry) => this.operationOf(entry)),
-      !wanted.some(needsPut),
-    );
+    const operations = wanted.map((entry) => this.operationOf(entry));
+    return wanted.some(needsPut) ? this.encode(chunk, operations, false, guard) : this.encode(chunk, operations, true);
   }
 
   private wantedOf({ entries }: Chunk): readonly ImportedEntry[] {
     return entries.filter((entry) => !hasEnded(entry) && (isPut(entry) || !this.options.ifAbsent));
   }
 
-  private async encode(chunk: Chunk, operations: readonly Operation[], isLine: boolean): Promise<Uint8Array> {
+  private async encode(
+    chunk: Chunk,
+    operations: readonly Operation[],
+    isLine: boolean,
+    compares: readonly Compare[] = [],
+  ): Promise<Uint8Array> {
     const { once, ifAbsent } = this.options;
     const fingerprint = await fingerprintOf(chunk, ifAbsent);
     const idempotency = { key: `${once.key}/${chunk.first}`, session: once.session, fingerprint };
-    return encodeCommand({ body: { ...emptyTxn, success: operations }, idempotency, ...(isLine && { isLine }) });
+    const body = { ...emptyTxn, compares, success: operations };
+    return encodeCommand({ body, idempotency, ...(isLine && { isLine }) });
   }
 
   private operationOf({ key, value, contentType, metadata, lifetime, keeps }: ImportedEntry): Operation {

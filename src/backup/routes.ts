@@ -75,6 +75,7 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
   await reserveForImport(request, dump, Math.max(target.timeoutMs, pageTimeoutMs));
   const comparison = new Comparison(Date.now());
   const succession = dryRun || prefix !== null ? null : ExportSuccession.of(store, dump);
+  const system = SystemRestore.of(store, prefix !== null);
   const importer = new Importer(cluster, target, {
     prefix,
     ifAbsent,
@@ -83,13 +84,13 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
     once: once ?? { key: crypto.randomUUID(), session: "" },
     mayRepeat: once !== null,
     signal: request.signal,
+    system,
     prepare: async () => await succession?.begin(),
     // Only an export can be verified.
     settled: async (entries, areRemembered) => {
       if (areRemembered || dump.format === "export") await comparison.read(store, entries);
     },
   });
-  const system = SystemRestore.of(store, prefix !== null);
   const merged = dryRun ? null : new Uint8Array(0);
   try {
     // From the first answer of a group on, the writes of a request can't reach a successor. The upload may take long.

@@ -8,6 +8,8 @@ import { decodeRecord } from "../cluster/tokens/record.ts";
 import { tokenPrefix, withoutGroup } from "../cluster/tokens/token-store.ts";
 import { usersKey } from "../cluster/users/record.ts";
 import { systemGroup } from "../env.ts";
+import type { Compare } from "../kv/model.ts";
+import { keysWithPrefix, oneKey } from "../kv/operations.ts";
 import { latin1FromBytes } from "../kv/store/key-text.ts";
 import { encodeJson } from "../protocol/json.ts";
 import type { DumpedEntry } from "./dump.ts";
@@ -18,6 +20,8 @@ const [groupsPrefix, usersPrefix] = [latin1FromBytes(directoryPrefix), latin1Fro
 /** The number of groups or tokens that are read at the same time. */
 const maxAsked = 16;
 
+const overtaken = "A group was deleted or a token was revoked during this request. Send it again, to leave those out.";
+
 /**
  * The directory describes other groups, which a restore does not take back. So its keys are merged instead of written, and
  * what the backup grants in a group that was deleted since is left out.
@@ -25,7 +29,7 @@ const maxAsked = 16;
 export class SystemRestore {
   private readonly store: StoreClient;
   private readonly saved = new Map<string, GroupEntry>();
-  private readonly current = new Map<string, GroupEntry>();
+  private current = new Map<string, GroupEntry>();
   private readonly revoked = new Set<string>();
   private isSettled = false;
 
@@ -53,11 +57,8 @@ export class SystemRestore {
   async settle(merged: Uint8Array | null): Promise<void> {
     if (this.isSettled) return;
     const { cluster, target } = this.store;
+    await this.readDirectory();
     const { saved, current } = this;
-    current.clear();
-    for await (const items of pagesOf(this.store, directoryPrefix)) {
-      for (const { key, value } of items) addToEntries(current, key, value);
-    }
     const isMerged = (group: string, entry: GroupEntry): boolean =>
       merged !== null &&
       `${groupsPrefix}${entry.deleted ? "deleted" : "present"}/${group}`.startsWith(latin1FromBytes(merged));
@@ -83,17 +84,43 @@ export class SystemRestore {
     return this.adapt(entries);
   }
 
-  /** Leaves out the tokens whose deletion is in the history. They are absent, but they are not lost. */
-  async spareRevoked(entries: readonly Entry[]): Promise<void> {
+  /**
+   * A group may be deleted or a token revoked between `adapt` and the write. Throws if that has happened to these entries.
+   * Otherwise returns for each list the compares that fail if it happens from now on.
+   */
+  async guard(lists: readonly (readonly Entry[])[], ifAbsent: boolean): Promise<readonly (readonly Compare[])[]> {
+    const { revision } = await this.store.query("status", { kind: "status" });
+    await this.readDirectory();
+    const directory = keysWithPrefix(directoryPrefix);
+    const isUnchanged: Compare = { ...directory, target: "mod", result: "less", operand: revision + 1 };
+    const exists = (key: Uint8Array): Compare => ({ ...oneKey(key), target: "create", result: "greater", operand: 0 });
+    const guards: Compare[][] = [];
+    for (const entries of lists) {
+      const valid = ifAbsent ? await this.spareRevoked(entries) : [];
+      const adapted = this.adapt(entries);
+      if (entries.some((entry, at) => entry !== adapted[at])) throw new ApiError("precondition_failed", overtaken);
+      guards.push([isUnchanged, ...valid.map(exists)]);
+    }
+    return guards;
+  }
+
+  /**
+   * Leaves out the tokens whose deletion is in the history. They are absent, but they are not lost. Returns the keys of those
+   * that exist.
+   */
+  async spareRevoked(entries: readonly Entry[]): Promise<readonly Uint8Array[]> {
+    const valid: Uint8Array[] = [];
     const tokens = entries.filter(({ key, value }) => value !== null && latin1FromBytes(key).startsWith(tokenPrefix));
     for (let from = 0; from < tokens.length; from += maxAsked) {
       const reads = tokens.slice(from, from + maxAsked).map(async ({ key }) => {
         const query = { kind: "history", key, before: 0, limit: 1, withValues: false } as const;
         const [last] = (await this.store.query("history", query)).items;
         if (last?.version === 0) this.revoked.add(latin1FromBytes(key));
+        else if (last !== undefined) valid.push(key);
       });
       await Promise.all(reads);
     }
+    return valid;
   }
 
   /** The field of a response that counts these tokens. */
@@ -122,6 +149,14 @@ export class SystemRestore {
         if (record === undefined || lost.length === 0) return entry;
         return { ...entry, value: encodeJson(lost.reduce(withoutGroup, record)) };
       });
+  }
+
+  private async readDirectory(): Promise<void> {
+    const current = new Map<string, GroupEntry>();
+    for await (const items of pagesOf(this.store, directoryPrefix)) {
+      for (const { key, value } of items) addToEntries(current, key, value);
+    }
+    this.current = current;
   }
 
   private wasDeletedSince(group: string): boolean {

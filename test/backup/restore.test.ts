@@ -3,6 +3,7 @@
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { ExportWriter } from "../../src/backup/export.ts";
 import { runBackups } from "../../src/backup/schedule.ts";
+import { SystemRestore } from "../../src/backup/system-restore.ts";
 import { ApiError } from "../../src/cluster/errors.ts";
 import { GroupDirectory } from "../../src/cluster/groups/directory.ts";
 import { StoreClient } from "../../src/cluster/store/store.ts";
@@ -381,6 +382,64 @@ describe("the system group", () => {
       await client.imported(dump, "?if_absent=true", {}, "_system"),
     ];
     for (const answer of answers) expect(answer).toMatchObject({ created: 0, revoked: 1 });
+  });
+
+  describe.each(["before", "after"])("with a change just %s the last check of a write", (when) => {
+    const token = "/v1/groups/_system/kv/tokens/shop";
+    const record = JSON.stringify({ role: "writer", secrets: [], groups: ["shop"] });
+    afterEach(() => void vi.restoreAllMocks());
+
+    /** Returns the answers to a request and to its repetition. */
+    async function overtaken(client: BackupClient, kind: string, change: () => Promise<unknown>): Promise<Json[]> {
+      const { guard } = SystemRestore.prototype;
+      vi.spyOn(SystemRestore.prototype, "guard").mockImplementationOnce(async function (this: SystemRestore, ...given) {
+        if (when === "before") await change();
+        const guards = await guard.apply(this, given);
+        if (when === "after") await change();
+        return guards;
+      });
+      const send = async (): Promise<Json> =>
+        kind === "an import"
+          ? await (await client.import(dump, "?if_absent=true", {}, "_system")).json<Json>()
+          : await client.post("/v1/groups/_system/restore?into=_system&if_absent=true");
+      return [await send(), await send()];
+    }
+
+    let dump = "";
+    async function savedSystem(bucket = fakeBucket()): Promise<BackupClient> {
+      const client = new BackupClient(new FakeNamespace(["n1"]), { RAFT_BACKUPS: bucket });
+      await client.put(token, record);
+      await client.put("/v1/groups/_system/kv/users/shop", "{}");
+      await client.post("/v1/groups/_system/backups");
+      dump = await client.export("", "_system");
+      return client;
+    }
+
+    test.each(["a restore", "an import"])("%s does not undo the revocation of a token", async (kind) => {
+      const client = await savedSystem();
+      const answers = await overtaken(client, kind, () => client.delete(token));
+      expect(answers).toMatchObject([{ error: { code: "precondition_failed" } }, { created: 0, revoked: 1 }]);
+      expect((await client.get(token)).status).toBe(404);
+    });
+
+    test.each(["a restore", "an import"])("%s grants nothing in a deleted group", async (kind) => {
+      const bucket = fakeBucket();
+      await savedSystem(bucket);
+      const client = new BackupClient(new FakeNamespace(["n1"]), { RAFT_BACKUPS: bucket });
+      const deleted = "/v1/groups/_system/kv/groups/deleted/shop";
+      const answers = await overtaken(client, kind, () => client.put(deleted, '{"epoch":0}'));
+      expect(answers).toMatchObject([{ error: { code: "precondition_failed" } }, { created: 1 }]);
+      expect(await (await client.get(token)).json()).toMatchObject({ groups: [] });
+      expect(await client.entries("_system", "?prefix=users/")).toEqual([]);
+    });
+
+    test("an import goes on if another group is created", async () => {
+      await savedSystem();
+      const client = new BackupClient(new FakeNamespace(["n1"]));
+      const present = "/v1/groups/_system/kv/groups/present/other";
+      const answers = await overtaken(client, "an import", () => client.put(present, "{}"));
+      expect(answers).toMatchObject([{ created: 2, verified: true }, { skipped: 2 }]);
+    });
   });
 });
 
