@@ -72,7 +72,6 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
   const prefix = parameters.firmBound("prefix");
   const dump = new DumpReader(textChunks(request, notText), Date.now(), parameters.firmFlag("accept_loss"));
   const store = new StoreClient(cluster, target).withTimeout(Math.max(target.timeoutMs, pageTimeoutMs));
-  await reserveForImport(request, dump, Math.max(target.timeoutMs, pageTimeoutMs));
   const comparison = new Comparison(Date.now());
   const succession = dryRun || prefix !== null ? null : ExportSuccession.of(store, dump);
   const system = SystemRestore.of(store, prefix !== null);
@@ -93,8 +92,9 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
   });
   const merged = dryRun ? null : new Uint8Array(0);
   try {
-    // From the first answer of a group on, the writes of a request can't reach a successor. The upload may take long.
+    // From the first answer of a group on, the writes of a request can't reach a successor. So it comes before all waits.
     if (!dryRun) await store.query("status", { kind: "status" });
+    await reserveForImport(request, dump, store.target.timeoutMs);
     for await (const entries of dump.entries()) {
       if (ifAbsent) await system?.spareRevoked(entries);
       await importer.add(system === null ? entries : await system.take(entries, merged));

@@ -3,6 +3,7 @@
 import { reset } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterEach, expect, test, vi } from "vitest";
+import { RequestMemory } from "../../src/api/body/request-memory.ts";
 import { createApp } from "../../src/app.ts";
 import { Archive } from "../../src/backup/archive.ts";
 import { ClusterClient } from "../../src/cluster/cluster-client.ts";
@@ -136,6 +137,17 @@ test("an import that still reads its body does not reach the successor of its gr
     controller.close();
   };
   const response = await client.fetch("POST", "import", { body: new ReadableStream({ pull }, { highWaterMark: 0 }) });
+  expect([response.status, await read(client, "a")]).toEqual([410, "200 new"]);
+});
+
+test("an import that still waits for memory does not reach the successor of its group", async () => {
+  const group = new TestGroup();
+  const client = new ApiClient(group);
+  await client.put("a", "old");
+  vi.spyOn(RequestMemory.prototype, "reserve").mockImplementationOnce(() => recreateWithKey(group));
+  const response = await client.fetch("POST", "import", {
+    body: JSON.stringify({ key: "a", value: "x".repeat(20_000) }),
+  });
   expect([response.status, await read(client, "a")]).toEqual([410, "200 new"]);
 });
 
