@@ -1,7 +1,8 @@
 /** Compares the keys of a group with the entries that were saved from them. */
 
-import type { StoreClient } from "../cluster/store/store.ts";
-import { type Item, noLease } from "../kv/model.ts";
+import { foundIn, type StoreClient } from "../cluster/store/store.ts";
+import { type Item, type LeaseId, noLease } from "../kv/model.ts";
+import { isUnknownQuery } from "../kv/query-codec.ts";
 import { hasContent, visitItems } from "./comparison.ts";
 import { type Entry, hasEnded } from "./entry.ts";
 import type { Chunk, ImportedEntry } from "./import-chunks.ts";
@@ -14,12 +15,30 @@ export async function withKeptParts(store: StoreClient, chunks: readonly Chunk[]
   const asked = chunks.flatMap(({ entries }) => entries).filter((entry) => entry.isInPlace && !hasEnded(entry));
   if (asked.length === 0) return chunks;
   const marked = new Map<ImportedEntry, ImportedEntry>();
-  await visitItems(store, asked, (entry, item) => {
+  const rewritten = new Map<LeaseId, ImportedEntry[]>();
+  const mark = (entry: ImportedEntry, keeps?: ImportedEntry["keeps"]): void => {
     const { keeps: _, ...unmarked } = entry;
-    const keeps = item === null ? undefined : keptPart(item, entry);
     marked.set(entry, { ...unmarked, ...(keeps && { keeps }) });
+  };
+  await visitItems(store, asked, (entry, item) => {
+    const keeps = item === null ? undefined : keptPart(item, entry);
+    mark(entry, keeps);
+    if (item === null || keeps === undefined || item.lease === noLease || item.modRevision === entry.revision) return;
+    rewritten.set(item.lease, [...(rewritten.get(item.lease) ?? []), entry]);
   });
+  // An id can be chosen again after its lease has ended.
+  const checks = Array.from(rewritten, async ([id, entries]) => {
+    const granted = await readGrantRevision(store, id);
+    for (const entry of entries) if (granted >= (entry.revision ?? Number.POSITIVE_INFINITY)) mark(entry);
+  });
+  await Promise.all(checks);
   return chunks.map((chunk) => ({ ...chunk, entries: chunk.entries.map((entry) => marked.get(entry) ?? entry) }));
+}
+
+/** 0 if it is unknown, as for a lease or for nodes of an earlier release. */
+async function readGrantRevision(store: StoreClient, id: LeaseId): Promise<number> {
+  const answer = await store.ask({ kind: "leaseGrant", id });
+  return isUnknownQuery(answer.body) ? 0 : (foundIn("leaseGrant", answer).grantRevision ?? 0);
 }
 
 function keptPart(item: Item, entry: Entry): ImportedEntry["keeps"] {

@@ -36,6 +36,22 @@ test.each(["a restore", "a rollback", "an import"])("%s in place leaves keys on 
   expect(await client.entries("default", "?prefix=same")).toMatchObject([{ version: 1 }]);
 });
 
+test.each(["a rollback", "an import"])("%s in place leaves no key on a later lease with the same id", async (kind) => {
+  const client = withBucket();
+  await client.post("/v1/leases?id=7&ttl=1h");
+  for (const key of ["changed", "same"]) await client.put(`/v1/kv/${key}?lease=7`, "old");
+  const text = await client.export();
+  await client.post("/v1/backups");
+  await client.delete("/v1/leases/7");
+  await client.post("/v1/leases?id=7&ttl=1m");
+  await client.put("/v1/kv/changed?lease=7", "new");
+  await client.put("/v1/kv/same?lease=7", "old");
+  if (kind === "an import") await client.imported(text, "", {}, "default");
+  else await client.post("/v1/restore?into=default&exact=true");
+  await client.delete("/v1/leases/7");
+  expect(await client.pairs()).toEqual(["changed=old", "same=old"]);
+});
+
 test("a rollback to a damaged backup deletes nothing, and a restore of it raises no revision", async () => {
   const bucket = fakeBucket();
   const client = withBucket(bucket);
