@@ -127,6 +127,8 @@ export interface Restored {
   /** Its start time, and the revision of its target at that time. */
   readonly startMs: number;
   readonly targetRevision: number;
+  /** Missing in the record of an earlier release. */
+  readonly targetEpoch?: number;
   /** False if the revisions of its target could not be raised. */
   readonly isRaised: boolean;
   /** The number of objects that are written. */

@@ -61,7 +61,10 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   const { dryRun } = chosen;
   // From the first answer of a group on, the writes of a request can't reach a successor.
   await store.query("status", { kind: "status" });
-  const name = given === null || dryRun ? null : await nameOfRestore(store, archive, parameters, given);
+  const epoch = given === null || dryRun ? 0 : await readEpoch(cluster, written);
+  // In a successor of its target a repetition begins anew, unless it would delete keys. Then it must find the first attempt.
+  const epochs = [archive.epoch, chosen.exact ? 0 : epoch];
+  const name = given === null || dryRun ? null : await nameOfRestore(store, epochs, parameters, given);
   // With the keys of another restore, its commands would be refused after `exact` has deleted keys.
   const once = { key: `restore ${name ?? crypto.randomUUID()}` };
   if (into === target.group && !archive.isFormer) await requireOwnGroup(store, archive);
@@ -70,6 +73,10 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   const signal = AbortSignal.any([request.signal, end.signal]);
   const options = { ...chosen, system, name, signal, once: { ...once, session: given?.session ?? "" } };
   const earlier = await earlierAttempt(archive, name);
+  if (epoch > (earlier?.begun.targetEpoch ?? epoch)) {
+    const cause = `This restore began in a group that was deleted, and would delete the keys of the new ${into}.`;
+    throw new ApiError("idempotency_key_reused", `${cause} To do that, use another Idempotency-Key.`);
+  }
   const moment = earlier?.moment ?? (await requireMoment(source, store, archive, wanted, chosen.exact));
   if (system !== null) {
     const directory = await BackupState.open(archive, moment, { ...options, only: directoryPrefix, system: null });
@@ -87,7 +94,7 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   const state = await BackupState.open(archive, moment, options);
   const restore = new Restore(store, archive, state, options);
   const run = async (): Promise<object> => {
-    const begun = earlier?.begun ?? (await begin(store, source, archive, moment, options, restore));
+    const begun = earlier?.begun ?? (await begin(store, source, archive, moment, { ...options, epoch }, restore));
     const { differing, extra, remembered, ...counts } = await restore.run(begun);
     const { backup, revision, timeMs } = moment;
     const isCopy = revision === backup.revision && options.only.length === 0;
@@ -149,15 +156,15 @@ function wantedMomentOf(parameters: Parameters): WantedMoment {
   throw new ApiError("invalid_parameter", "time must be in RFC 3339, such as 2030-01-31T18:00:00Z.");
 }
 
-/** Differs for another request, another caller, and a group that has taken the name of a deleted one. */
+/** Differs for another request, another caller, and other epochs of the source and the target. */
 async function nameOfRestore(
-  { cluster, target }: StoreClient,
-  archive: Archive,
+  { target }: StoreClient,
+  epochs: readonly number[],
   parameters: Parameters,
   once: IdempotencyKey,
 ): Promise<string> {
   const request = known.map((name) => parameters.bytes(name)?.join());
-  const all = [...request, archive.epoch, await readEpoch(cluster, target), target.access?.scope ?? "", once.key];
+  const all = [...request, ...epochs, target.access?.scope ?? "", once.key];
   return await nameOfWrite({ ...once, key: JSON.stringify(all) });
 }
 
@@ -256,7 +263,7 @@ async function begin(
   source: StoreClient,
   archive: Archive,
   { backup, revision, timeMs }: Moment,
-  { name, dryRun, only, prefix }: RestoreOptions,
+  { name, dryRun, only, prefix, epoch }: RestoreOptions & { readonly epoch: number },
   restore: Restore,
 ): Promise<Restored> {
   const startMs = Date.now();
@@ -267,7 +274,8 @@ async function begin(
   const succeeds = !dryRun && !isSource && (isUnused(status) || only.length + prefix.length === 0);
   if (succeeds && !isUnused(status)) await restore.check();
   const isRaised = !succeeds || (await succeed(store, source, archive, backup, backedUp, status.keys === 0));
-  const begun = { id: backup.id, revision, timeMs, startMs, targetRevision: status.revision, isRaised, parts: 0 };
+  const ofTarget = { targetRevision: status.revision, targetEpoch: epoch };
+  const begun = { id: backup.id, revision, timeMs, startMs, ...ofTarget, isRaised, parts: 0 };
   if (name !== null) await archive.putRestored(name, begun);
   return begun;
 }

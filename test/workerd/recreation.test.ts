@@ -127,6 +127,22 @@ test("a restore that still reads its source does not reach the successor of its 
   expect(await read(new ApiClient(target), "a")).toBe("200 new");
 });
 
+test("a repeated rollback deletes no key of the successor of its target", async () => {
+  const [source, target] = [new ApiClient(new TestGroup()), new TestGroup()];
+  await source.put("b", "1");
+  await source.call("POST", "backups");
+  const restore = async (exact: boolean): Promise<number> => {
+    const headers = { "idempotency-key": "r" };
+    const response = await source.fetch("POST", `restore?into=${target.name}&exact=${exact}`, { headers });
+    await response.text();
+    return response.status;
+  };
+  expect([await restore(true), await restore(true), await restore(false)]).toEqual([200, 200, 200]);
+  await recreateWithKey(target);
+  expect([await restore(true), await restore(false)]).toEqual([409, 200]);
+  expect(await Promise.all(["a", "b"].map((key) => read(new ApiClient(target), key)))).toEqual(["200 new", "200 1"]);
+});
+
 test("an import that still reads its body does not reach the successor of its group", async () => {
   const group = new TestGroup();
   const client = new ApiClient(group);
