@@ -135,9 +135,10 @@ export const readDescriptions = {
   min_index: described(whole, "The `X-Raft-Index` of an earlier response. The result is at least as new."),
 };
 
-/** For requests that can't belong to a session. */
+/** For requests that can't belong to a session. Clients that were generated from an earlier document name that header. */
 export const keyHeader = {
   "Idempotency-Key": textThat("The request takes effect at most once under this key, even if it is retried."),
+  "Idempotency-Session": textThat("Leave it out: this request can't belong to a session, and is refused with one."),
 };
 export const idempotencyHeaders = {
   ...keyHeader,
