@@ -14,6 +14,15 @@ const simulated = [
   "test/system/**/*.test.ts",
 ];
 
+/** The unit tests that `npm test` without arguments leaves out. vitest's `--exclude` does not reach a project. */
+const slow = [
+  "test/sim/{mutation,lease}.test.ts",
+  "test/replicated/tables/row-capture.test.ts",
+  "test/model/**",
+  "test/node/capacity/hard-cap.test.ts",
+];
+const isQuick = process.env["DURABLE_RAFT_TESTS"] === "quick";
+
 /** Node.js loads the modules itself. Vite's runner calls a getter for each use of an import, which slows simulators down. */
 const native = {
   environment: "node",
@@ -34,7 +43,7 @@ export default defineConfig({
           // Modules are loaded once for all files, which halves the time. What a test patches it puts back.
           isolate: false,
           include: ["test/**/*.test.ts"],
-          exclude: ["test/workerd/**", "test/e2e/**", ...simulated],
+          exclude: ["test/workerd/**", "test/e2e/**", ...simulated, ...(isQuick ? slow : [])],
           setupFiles: ["test/support/seed-properties.ts", "test/support/fresh-budget.ts"],
           ...native,
           // A bound for what hangs, not for what is slow on a busy machine.

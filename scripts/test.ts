@@ -14,17 +14,8 @@ import { countTests } from "./lib/vitest-report.ts";
 /** Messages of workerd about objects that tests reset on purpose, and vitest's note about its report. */
 const noise = /^(?:uncaught exception; exception = workerd\/|stack: .*\bworkerd@|JSON report written to )/;
 
-const slowUnitTests = [
-  "sim/mutation",
-  "sim/lease",
-  "replicated/tables/row-capture",
-  "model/",
-  "node/capacity/hard-cap",
-];
-
-/** What a short run takes from each project: the files with these words in their paths, or all but some. */
+/** What a short run takes from each project: the files with these words in their paths. vitest.config.ts chooses the unit tests. */
 const quick = {
-  unit: slowUnitTests.map((word) => `--exclude=test/${word}*`),
   simulated: ["system/system.test", "released/deletion", "released/copy"],
   workerd: ["cluster", "output-gate", "frames", "new-group", "replicated", "examples", "watch", "locks"].map(
     (name) => `workerd/${name}.test`,
@@ -47,6 +38,7 @@ process.exitCode = total.failed === 0 ? 0 : 1;
 
 async function runAll(): Promise<Tally> {
   const isWhole = given.includes("--all") || process.env["DURABLE_RAFT_TESTS"] === "long";
+  if (!isWhole) process.env["DURABLE_RAFT_TESTS"] = "quick";
   const cores = `--maxWorkers=${availableParallelism()}`;
   const optionsOf = (project: keyof typeof quick): string[] => [
     `--project=${project}`,
@@ -56,7 +48,7 @@ async function runAll(): Promise<Tally> {
   const waiting = runTests(optionsOf("workerd"));
   const busyRuns = isWhole
     ? [["--project=unit", "--project=simulated", cores], optionsOf("e2e")]
-    : [[...optionsOf("unit"), cores], optionsOf("simulated"), optionsOf("e2e")];
+    : [["--project=unit", cores], optionsOf("simulated"), optionsOf("e2e")];
   const tallies: Tally[] = [];
   for (const options of busyRuns) tallies.push(await runTests(options));
   const all = addTallies(...tallies, await waiting, await runSmoke());
