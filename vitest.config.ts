@@ -19,6 +19,7 @@ const slow = [
   "test/sim/{mutation,lease}.test.ts",
   "test/replicated/tables/row-capture.test.ts",
   "test/model/**",
+  "test/api/{walk,lost-answers}.test.ts",
   "test/node/capacity/hard-cap.test.ts",
 ];
 const isQuick = process.env["DURABLE_RAFT_TESTS"] === "quick";
