@@ -6,7 +6,7 @@ import { hideFromLateCode, presentState, refuseLateCode } from "./late-code.ts";
 export interface DeferredCall {
   /** Its errors reach the promise that the method got, or nothing. */
   make(): void;
-  /** Tells the code that waits for its result that there is none. */
+  /** Rejects the promise of its result. */
   refuse(error: Error): void;
 }
 

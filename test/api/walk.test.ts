@@ -175,7 +175,7 @@ const places: Readonly<Record<string, string>> = {
 
 const routes: readonly Route[] = operations.flatMap(({ id, method, path: template, resource: { scope } }): Route[] => {
   const sample = samples[id];
-  if (sample === undefined) throw new Error(`${id} needs a sample: who may use it?`);
+  if (sample === undefined) throw new Error(`${id} needs a sample with its required rights`);
   const path = template.replaceAll(/\{(\w+)\}/g, (_, name: string) => places[name] ?? "x");
   const full = path + (sample.query === undefined ? "" : `?${sample.query}`);
   const bases = scope === "root" ? [""] : ["/v1", "/v1/groups/default"];
@@ -185,7 +185,7 @@ const routes: readonly Route[] = operations.flatMap(({ id, method, path: templat
 
 const etcdRoutes: readonly Route[] = [...methods.keys()].flatMap((name) => {
   const sample = etcdSamples[name];
-  if (sample === undefined) throw new Error(`${name} needs a sample: who may use it?`);
+  if (sample === undefined) throw new Error(`${name} needs a sample with its required rights`);
   return ["", "/v1/groups/default"].map((base) => {
     return { body: {}, ...sample, method: "POST", path: `${base}/v3/${name}`, isOfGroup: true };
   });
