@@ -89,8 +89,7 @@ export async function streamFailures(
   } catch (error) {
     const mayPass = error instanceof ApiError && passingStatuses.has(statusOfCode(error.code));
     if (!mayPass || !isEventSource(call.c.req.raw.headers)) throw error;
-    const end = new AbortController();
-    return eventStreamResponse(failing(error), end, error.position);
+    return eventStreamResponse(failing(error), new AbortController(), error.position);
   }
 }
 

@@ -23,11 +23,6 @@ export function entityTag(modRevision: number): string {
   return `"${modRevision}"`;
 }
 
-/** For a body that also has the revision of the store, so it changes while the key does not. */
-export function weakEntityTag(modRevision: number): string {
-  return `W/${entityTag(modRevision)}`;
-}
-
 /**
  * The condition of a write to one key (RFC 9110, section 13). Unsupported forms are refused, because ignoring a condition
  * could lose data: lists, both headers at once, and dates.
@@ -166,11 +161,8 @@ export function keepBookmark(request: Request, response: Response): void {
   if (sent === undefined) return;
   const { headers } = response;
   const given = decodeBookmark(headers.get(bookmarkHeader) ?? "");
-  if (given === undefined || isBehind(given, sent)) headers.set(bookmarkHeader, encodeBookmark(sent));
-}
-
-function isBehind(one: Bookmark, other: Bookmark): boolean {
-  return one.generation < other.generation || (one.generation === other.generation && one.index < other.index);
+  const isBehind = given === undefined || (given.generation - sent.generation || given.index - sent.index) < 0;
+  if (isBehind) headers.set(bookmarkHeader, encodeBookmark(sent));
 }
 
 /** Undefined if the request has none. */

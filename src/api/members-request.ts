@@ -1,8 +1,8 @@
-/** Reads changes of a group's members from JSON. */
+/** Reads the members and the settings of a group, and their changes, from JSON. */
 
-import { isIdentifier, regions } from "../env.ts";
+import { isIdentifier, minStoreBytes, regions } from "../env.ts";
 import type { MemberSpecification } from "../protocol/calls.ts";
-import type { RequestedChange } from "../protocol/membership.ts";
+import type { GroupSettings, RequestedChange } from "../protocol/membership.ts";
 import { maxValueBytes } from "../kv/limits.ts";
 import { Fields, readOptionalJsonBody } from "./body/json-fields.ts";
 
@@ -57,7 +57,7 @@ function readNode(fields: Fields, promoteVoters: boolean): RequestedChange {
 }
 
 /** A list of all nodes of a group: `[{"id", "role", "location_hint"}]`. */
-export function readMembers(fields: Fields, name: string): readonly MemberSpecification[] | undefined {
+function readMembers(fields: Fields, name: string): readonly MemberSpecification[] | undefined {
   const path = fields.pathOf(name);
   const members = fields
     .list(name)
@@ -73,4 +73,43 @@ function readMember(fields: Fields): MemberSpecification {
   const role = fields.choice("role", ["voter", "learner"]) ?? "voter";
   const locationHint = fields.choice("location_hint", regions);
   return { id, role, ...(locationHint !== undefined && { locationHint }) };
+}
+
+/**
+ * The body is `{"nodes": [{"id", "role", "location_hint"}], "keep_revisions", "keep_seconds", "max_bytes"}`. A missing field
+ * changes nothing, and null resets a setting to the deployment's. `changeSettings` returns the settings that follow the present ones.
+ */
+export async function readGroup(request: Request): Promise<{
+  readonly nodes: readonly MemberSpecification[] | undefined;
+  readonly changeSettings: (before: GroupSettings) => GroupSettings;
+}> {
+  const known = ["nodes", "keep_revisions", "keep_seconds", "max_bytes"];
+  const fields = new Fields(await readOptionalJsonBody(request), "", known);
+  if (fields.isNull("nodes")) fields.refuse("nodes", "must be a list");
+  if (fields.has("keep_revisions") && fields.has("keep_seconds")) {
+    fields.refuse("keep_seconds", "can't be combined with keep_revisions");
+  }
+  const nodes = readMembers(fields, "nodes");
+  const keepRevisions = positive(fields, "keep_revisions", 1);
+  const keepSeconds = positive(fields, "keep_seconds", 1);
+  const keepMs = typeof keepSeconds === "number" ? 1000 * keepSeconds : keepSeconds;
+  const given = { keepRevisions, keepMs, maxBytes: positive(fields, "max_bytes", minStoreBytes) };
+  const changeSettings = (before: GroupSettings): GroupSettings => {
+    // One way to limit the history replaces the other.
+    const kept: Partial<typeof given> =
+      (keepRevisions ?? keepMs ?? null) === null ? before : { maxBytes: before.maxBytes };
+    const settings = Object.entries(given).map(([name, value]) => {
+      return [name, value === undefined ? kept[name as keyof typeof given] : value] as const;
+    });
+    return Object.fromEntries(settings.filter(([, value]) => typeof value === "number"));
+  };
+  return { nodes, changeSettings };
+}
+
+/** Undefined for a missing field, and null for null. */
+function positive(fields: Fields, name: string, min: number): number | null | undefined {
+  if (fields.isNull(name)) return null;
+  if (!fields.has(name)) return undefined;
+  const value = fields.number(name);
+  return value >= min ? value : fields.refuse(name, `must be an integer of at least ${min}`);
 }

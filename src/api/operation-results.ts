@@ -4,14 +4,8 @@ import { itemJson, keyJson, leaseJson, revisionsJson } from "../kv/item-json.ts"
 import type { CommandResult, Operation, OperationResult, TxnOperation, TxnResult } from "../kv/model.ts";
 import { jsonList } from "./respond.ts";
 
-interface TxnJson {
-  /** True if all compares held, so the operations of `then` ran. */
-  readonly succeeded: boolean;
-  /** In the order of the operations. */
-  readonly results: readonly unknown[];
-}
-
-export function txnJson({ succeeded, results }: TxnResult, { success, failure }: TxnOperation): TxnJson {
+/** `succeeded` is true if all compares held, so the operations of `then` ran. The results have their order. */
+export function txnJson({ succeeded, results }: TxnResult, { success, failure }: TxnOperation): object {
   const operations = succeeded ? success : failure;
   return { succeeded, results: results.map((result, at) => resultJson(result, operations[at])) };
 }

@@ -14,7 +14,6 @@ import {
 } from "../kv/limits.ts";
 import type {
   Compare,
-  DeleteOperation,
   IncrementOperation,
   KeySpan,
   Operation,
@@ -224,25 +223,20 @@ export class OperationReader {
         return readPut(fields(putFields), this.nowMs);
       case "get":
         return readRange(fields(rangeFields));
-      case "delete":
-        return readDelete(fields([...spanFields, "previous"]));
-      case "increment":
-        return readIncrement(fields([...keyFields, ...incrementNames]));
+      case "delete": {
+        // `previous` returns the deleted items.
+        const given = fields([...spanFields, "previous"]);
+        return deleteOperation(readSpan(given), given.flag("previous") ? "values" : "none");
+      }
+      case "increment": {
+        const given = fields([...keyFields, ...incrementNames]);
+        const [by, min, max] = [given.int64("by"), given.int64("min"), given.int64("max")];
+        return incrementOf(readKey(given), { by, ttl: given.words("ttl"), min, max }, given.refuse);
+      }
       case "txn":
         return this.txn(value, path, depth + 1);
     }
   }
-}
-
-/** `{"key": "a"}` or `{"prefix": "a/"}`. `previous` returns the deleted items. */
-function readDelete(fields: Fields): DeleteOperation {
-  return deleteOperation(readSpan(fields), fields.flag("previous") ? "values" : "none");
-}
-
-/** `{"key": "a", "by": 5}`, with `ttl`, `min` and `max` as options. */
-function readIncrement(fields: Fields): IncrementOperation {
-  const [by, min, max] = [fields.int64("by"), fields.int64("min"), fields.int64("max")];
-  return incrementOf(readKey(fields), { by, ttl: fields.words("ttl"), min, max }, fields.refuse);
 }
 
 const incrementNames = ["by", "ttl", "min", "max"] as const;

@@ -1,7 +1,8 @@
-/** Query parameters of requests. */
+/** Query parameters of requests, including the cursors between the pages of a list. */
 
+import { decodeBase64Url, encodeBase64Url } from "../bytes/base64.ts";
 import { ApiError } from "../cluster/errors.ts";
-import { maxKeyBytes } from "../kv/limits.ts";
+import { maxKeyBytes, maxPageItems } from "../kv/limits.ts";
 import { decodePercent, parseCount, type Refuse } from "./parse.ts";
 
 export const refuseParameter: Refuse = (name, rule, named = []) => {
@@ -117,4 +118,32 @@ export class Parameters {
 /** For paths without parameters. */
 export function refuseParameters(url: string): void {
   if (/\?[^#]/.test(url)) throw new ApiError("invalid_parameter", "This path takes no parameters.");
+}
+
+const version = 1;
+const defaultLimit = 100;
+export const cursorRule = "must come from an earlier page";
+
+/** The next page starts after `key`, even if other parameters change. */
+export function encodeCursor(key: Uint8Array): string {
+  return encodeBase64Url(Uint8Array.of(version, ...key));
+}
+
+/** The last key of the previous page. Undefined if the text is not a cursor. */
+export function decodeCursor(text: string): Uint8Array | undefined {
+  const bytes = decodeBase64Url(text);
+  if (bytes?.[0] !== version || bytes.length < 2 || bytes.length > maxKeyBytes + 1) return undefined;
+  return bytes.subarray(1);
+}
+
+/** The last key of the previous page, from the parameter `cursor`. Null for the first page, as for an empty cursor. */
+export function keyBeforePage(parameters: Parameters): Uint8Array | null {
+  return (parameters.text("cursor") ?? "") === ""
+    ? null
+    : (parameters.parsed("cursor", decodeCursor, cursorRule) ?? null);
+}
+
+/** The number of items on a page, from the parameter `limit`. */
+export function pageLimit(parameters: Parameters, max = maxPageItems): number {
+  return parameters.number("limit", parseCount, 1, max, `must be an integer from 1 to ${max}`) ?? defaultLimit;
 }

@@ -127,12 +127,7 @@ function isDay(day: string): boolean {
 export const lifetimeNames = ["ttl", "expires_at", "lease", "keep_lease"] as const;
 
 /** The parameters or fields as the client sent them. */
-interface LifetimeWords {
-  readonly ttl: string | undefined;
-  readonly expires_at: string | undefined;
-  readonly lease: string | undefined;
-  readonly keep_lease: boolean;
-}
+type LifetimeWords = Partial<Record<"ttl" | "expires_at" | "lease", string | undefined> & { keep_lease: boolean }>;
 
 type Lifetime = Pick<PutOperation, "ttlMs" | "lease" | "ignoreLease">;
 
@@ -141,7 +136,7 @@ export function lifetimeOf(words: LifetimeWords, nowMs: number, refuse: Refuse):
   const [name, other] = lifetimeNames.filter((given) => words[given] !== undefined && words[given] !== false);
   if (name !== undefined && other !== undefined) refuse(name, "can't be combined with", [other]);
   const { ttl = "", expires_at: expiresAt = "", lease = "" } = words;
-  const none = { ttlMs: 0, lease: noLease, ignoreLease: words.keep_lease };
+  const none = { ttlMs: 0, lease: noLease, ignoreLease: words.keep_lease === true };
   if (name === "ttl") return { ...none, ttlMs: ttlMsOf(ttl, refuse) };
   if (name === "expires_at") return { ...none, ttlMs: remainingMs(expiresAt, nowMs, refuse) };
   return name === "lease" ? { ...none, lease: parseLease(lease) ?? refuse("lease", "must be a lease id") } : none;

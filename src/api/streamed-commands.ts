@@ -2,15 +2,17 @@
 
 import type { Access } from "../cluster/access/access.ts";
 import { decodeLimitedStream } from "../cluster/access/access-codec.ts";
-import { encodeLine, runReads, type TxnLine, txnLineOf } from "../cluster/store/batch.ts";
-import { ApiError, errorJson, notUnderstood, rateExceeded, storeRefusal } from "../cluster/errors.ts";
-import { LeaseLookup, permitCommand, permitReads } from "../cluster/access/guard.ts";
-import { type IdempotencyKey, isProbeResult, keyOfRead } from "../cluster/store/idempotency.ts";
+import { encodeLine, runReads, type TxnLine, txnLineOf, unorderedRead } from "../cluster/store/batch.ts";
+import { ApiError, errorJson, notUnderstood, rateExceeded, returning, storeRefusal } from "../cluster/errors.ts";
+import { permitCommand, permitReads } from "../cluster/access/guard.ts";
+import { cancellationOf, isProbeResult, keyOfRead } from "../cluster/store/idempotency.ts";
 import { failureMessages, finalError, handlingOf } from "../cluster/routing/refusals.ts";
 import { rateOf } from "../cluster/access/request-rate.ts";
+import { isRefusal } from "../cluster/store/store.ts";
 import { isHeaderText, maxIdempotencyKeyLength, maxResponseBytes } from "../kv/limits.ts";
 import { withOrigin } from "../kv/command-codec.ts";
 import type { CommandResult, ReadsQuery, TxnOperation } from "../kv/model.ts";
+import { hasWritten } from "../kv/operations.ts";
 import { decodeAnswer, encodeQuery } from "../kv/query-codec.ts";
 import { decodeResult } from "../kv/result-codec.ts";
 import { exactRules } from "../kv/rules.ts";
@@ -27,7 +29,6 @@ import { linesOf } from "./body/body-text.ts";
 import { parseJsonText } from "./body/json-fields.ts";
 import { lineJson } from "./operation-results.ts";
 import { readLine } from "./operations.ts";
-import { isForgotten, limitOf, type Outcome, StreamOrder, type Written } from "./stream-order.ts";
 
 /** JSON can be six times as long as the text in it, and an isolate holds a message of a WebSocket several times. */
 const maxAnswerLength = 24 * 1024 * 1024;
@@ -52,6 +53,9 @@ interface Mistake {
 
 type Line = Command | Mistake;
 
+/** The result of a command, or why it has none. */
+type Written = CommandResult | ApiError;
+
 /** A line as it is proposed. */
 interface Step {
   readonly line: Line;
@@ -62,8 +66,88 @@ interface Step {
 }
 
 /** A step with the outcome of its command. */
-interface Settled extends Step, Outcome {
+interface Settled extends Step {
+  /** Missing for a line without a command. */
+  readonly result?: Written;
   readonly lost?: StreamedAnswers["lost"];
+}
+
+/** A message whose commands are proposed, and not answered yet. */
+interface OpenMessage {
+  readonly settled: Promise<readonly Settled[]>;
+  readonly hasWrites: boolean;
+}
+
+class StreamOrder {
+  /** The latest revision that an answered command has seen or written. */
+  revision = 0;
+  /** In their order. The first one is being answered. */
+  readonly open: OpenMessage[] = [];
+  /** One for each write that the node has refused before the log could decide it; see `cancellationOf`. */
+  private readonly cancellations: Uint8Array[] = [];
+  /** Whether a command has neither a result nor a final refusal. No later one may be proposed. */
+  isLost = false;
+  /**
+   * The ids of the reads so far, while a command may still be the repetition of one from an earlier connection. A client repeats
+   * commands only at the beginning of a connection, and at most `maxOpenCommands`.
+   */
+  readIds: Set<string> | null = new Set();
+  private commands = 0;
+
+  /**
+   * Counts the next command. Returns true for a read that may have been decided over an earlier connection. A read that only
+   * uses an id again is a new one.
+   */
+  mayBeRepeatedRead(id: string | undefined): boolean {
+    this.commands += 1;
+    if (this.commands > maxOpenCommands) this.readIds = null;
+    if (id === undefined || this.readIds === null || this.readIds.has(id)) return false;
+    this.readIds.add(id);
+    return true;
+  }
+
+  /** Records a write that the node has refused. A client repeats only its last `maxOpenCommands` writes. */
+  refused(command: Uint8Array): void {
+    const cancellation = cancellationOf(command);
+    if (cancellation !== undefined) this.cancellations.push(cancellation);
+    if (this.cancellations.length > maxOpenCommands) this.cancellations.shift();
+  }
+
+  /**
+   * Resumes a stream that a refusal has stopped, so that its client can free space. Returns what must be proposed first: the
+   * answer with the refusal may be lost, and a repetition would then put the refused writes behind the next ones.
+   */
+  async proceed(node: StreamNode): Promise<readonly Uint8Array[]> {
+    if (!node.isStopped) return [];
+    await Promise.all(this.open.map(({ settled }) => settled));
+    if (this.isLost) return [];
+    node.proceed();
+    return this.cancellations.splice(0);
+  }
+
+  /** Whether a message after the one that is being answered has proposed a write. */
+  get hasLaterWrites(): boolean {
+    return this.open.slice(1).some(({ hasWrites }) => hasWrites);
+  }
+
+  /** The limit that the messages after the one that is being answered set for its reads. See `limitOf`. */
+  async laterLimit(): Promise<number | ApiError> {
+    for (const { settled, hasWrites } of this.open.slice(1)) {
+      for (const one of hasWrites ? await settled : []) {
+        const limit = limitOf(one);
+        if (limit !== undefined) return limit;
+      }
+    }
+    return Number.POSITIVE_INFINITY;
+  }
+}
+
+/** The last revision that a read before this write may see, or an error if it is unknown. Undefined if the write had no effect. */
+function limitOf({ line, result: written }: Settled): number | ApiError | undefined {
+  if (line.kind !== "write" || written === undefined) return undefined;
+  if (written instanceof ApiError) return written.ambiguous ? unorderedRead(written.code) : undefined;
+  if (written.status === "txn") return hasWritten(written.txn) ? written.revision - 1 : undefined;
+  return isRefusal(written, "result_forgotten") ? unorderedRead("result_forgotten") : undefined;
 }
 
 export class StreamReader implements MessageReader {
@@ -91,7 +175,7 @@ export class StreamReader implements MessageReader {
   }
 
   resumed(): void {
-    this.order.endRepetitions();
+    this.order.readIds = null;
   }
 
   read(text: string): StreamedCommands | null {
@@ -125,6 +209,8 @@ class MessageCommands implements StreamedCommands {
   private readonly lines: readonly Line[];
   private readonly stream: StreamReader;
   private node: StreamNode | null = null;
+  /** Until every member knows lines, the store remembers writes with an effect only. */
+  private areLines = false;
   private settled: Promise<readonly Settled[]> = Promise.resolve([]);
   /** See `confirmedRevision`. Null until a read needs it. */
   private confirmed: Promise<number | ApiError> | null = null;
@@ -141,9 +227,8 @@ class MessageCommands implements StreamedCommands {
   async start(node: StreamNode): Promise<void> {
     this.node = node;
     const { order } = this.stream;
-    // Until every member knows lines, the store remembers writes with an effect only.
-    const areLines = this.stream.isRepeatable && node.rules >= exactRules;
-    const prepared = await Promise.all(this.lines.map((line) => this.prepare(line, node, areLines)));
+    this.areLines = this.stream.isRepeatable && node.rules >= exactRules;
+    const prepared = await Promise.all(this.lines.map((line) => this.prepare(line, node)));
     const steps = prepared.map((step) => this.keepOrder(step));
     if (steps.some(({ line, isPinned }) => line.kind === "read" && isPinned !== true)) {
       this.confirmed = confirmedRevision(node);
@@ -152,9 +237,8 @@ class MessageCommands implements StreamedCommands {
     const cancellations = commands.length === 0 ? [] : await order.proceed(node);
     const all = [...cancellations, ...commands];
     const outcomes = all.length === 0 ? Promise.resolve([]) : node.propose(all);
-    const settled = outcomes.then((ended) => this.settle(steps, cancellations, ended, areLines));
-    const hasWrites = steps.some(({ line }) => line.kind === "write");
-    order.proposed({ settled, hasWrites });
+    const settled = outcomes.then((ended) => this.settle(steps, cancellations, ended));
+    order.open.push({ settled, hasWrites: steps.some(({ line }) => line.kind === "write") });
     this.settled = settled;
   }
 
@@ -171,13 +255,13 @@ class MessageCommands implements StreamedCommands {
       // A repeated command has its first result.
       if (isDone) order.revision = Math.max(order.revision, result.revision);
       // The revision of a repeated read may be forgotten, and later writes of the stream are in the present one.
-      if (line.kind === "read" && !(isPinned === true && isForgotten(result))) {
+      if (line.kind === "read" && !(isPinned === true && isRefusal(result, "result_forgotten"))) {
         reads.push({ at, txn: line.txn, earliest: order.revision, isDecided: isDone && isPinned === true });
       }
       answers.push(line.kind === "mistake" ? line.error : (result ?? notUnderstood()));
     }
     for (const [at, result] of await this.read(reads, steps)) answers[at] = result;
-    order.answered();
+    order.open.shift();
     return { text: this.textOf(answers), count: answers.length, lost };
   }
 
@@ -194,9 +278,9 @@ class MessageCommands implements StreamedCommands {
   }
 
   /** Encodes the command of a line. Replaces a line that the client may not send by its error. */
-  private async prepare(line: Line, node: StreamNode, areLines: boolean): Promise<Step> {
-    const { access, order } = this.stream;
-    const pinId = areLines && line.kind === "read" && line.id !== undefined ? String(line.id) : undefined;
+  private async prepare(line: Line, node: StreamNode): Promise<Step> {
+    const { access, order, session, isRepeatable } = this.stream;
+    const pinId = this.areLines && line.kind === "read" && line.id !== undefined ? String(line.id) : undefined;
     const isPinned = order.mayBeRepeatedRead(pinId);
     if (line.kind === "mistake") return { line };
     try {
@@ -205,9 +289,14 @@ class MessageCommands implements StreamedCommands {
         throw rateExceeded(access.quotas.requestsPerSecond);
       }
       if (access !== null && (line.kind === "read" || line.expired !== undefined)) permitReads(access, line.txn);
-      if (line.kind === "write") return { line, command: await this.commandOf(line, node, areLines) };
+      const once = { key: String(line.id), session };
+      const marks = this.areLines ? { isLine: true as const } : {};
+      if (line.kind === "write") {
+        const command = await encodeLine(line, isRepeatable ? once : null, this.count, marks);
+        return { line, command: await this.permit(command, node) };
+      }
       if (pinId === undefined) return { line };
-      const check = await encodeLine(line, await keyOfRead(this.keyOf(line)), this.count, { isLine: true });
+      const check = await encodeLine(line, await keyOfRead(once), this.count, marks);
       // A client that may not store keys may still read.
       return await this.permit(check, node).then(
         (command) => ({ line, command, isPinned }),
@@ -229,20 +318,11 @@ class MessageCommands implements StreamedCommands {
     return { line: { kind: "mistake", id: line.id, error: stream.refusal } };
   }
 
-  private async commandOf(line: Command, node: StreamNode, isLine: boolean): Promise<Uint8Array> {
-    const once = this.stream.isRepeatable ? this.keyOf(line) : null;
-    return await this.permit(await encodeLine(line, once, this.count, isLine ? { isLine } : {}), node);
-  }
-
   /** Returns the command as a limited client may propose it. */
   private async permit(command: Uint8Array, node: StreamNode): Promise<Uint8Array> {
     const { access } = this.stream;
     if (access === null) return command;
-    return withOrigin(await permitCommand(access, command, leaseLookupAt(node)), access.origin);
-  }
-
-  private keyOf({ id }: Command): IdempotencyKey {
-    return { key: String(id), session: this.stream.session };
+    return withOrigin(await permitCommand(access, command, (query) => readLinearizably(node, query)), access.origin);
   }
 
   /** @param outcomes those of the cancellations, and then one for each step with a command */
@@ -250,30 +330,24 @@ class MessageCommands implements StreamedCommands {
     steps: readonly Step[],
     cancellations: readonly Uint8Array[],
     outcomes: readonly CallOutcome[],
-    areLines: boolean,
   ): Settled[] {
     const { order } = this.stream;
     const inOrder = outcomes.values();
     const next = (command: Uint8Array, mustCancel: boolean): CallOutcome => {
       const outcome = inOrder.next().value as CallOutcome;
-      if (lossIn(outcome) !== null) order.lost();
+      if (lossIn(outcome) !== null) order.isLost = true;
       else if (!outcome.done && mustCancel) order.refused(command);
       return outcome;
     };
     const refusals = cancellations.map((cancellation) => next(cancellation, false)).filter(({ done }) => !done);
     // A store that is nearly full takes no cancellations, and the client must still get its deletion through.
     const isStuck = refusals.some((outcome) => lossIn(outcome) === null);
-    if (isStuck) order.lost();
+    if (isStuck) order.isLost = true;
     return steps.map((step) => {
       const { line, command } = step;
       if (command === undefined || line.kind === "mistake") return step;
-      const outcome = next(command, areLines && line.kind === "write");
-      return {
-        ...step,
-        isWrite: line.kind === "write",
-        result: resultIn(outcome, line),
-        lost: isStuck ? stopped : lossIn(outcome),
-      };
+      const outcome = next(command, this.areLines && line.kind === "write");
+      return { ...step, result: resultIn(outcome, line), lost: isStuck ? stopped : lossIn(outcome) };
     });
   }
 
@@ -281,10 +355,7 @@ class MessageCommands implements StreamedCommands {
    * Each read sees the writes before it, and none of the stream's after it. Both the confirmed revision and the one before a
    * later write include all that was committed when the read arrived, so the earlier of them does.
    */
-  private async read(
-    reads: readonly Read[],
-    steps: readonly Settled[],
-  ): Promise<readonly (readonly [number, Written])[]> {
+  private async read(reads: readonly Read[], steps: readonly Settled[]): Promise<[number, Written][]> {
     const { node } = this;
     if (node === null) return [];
     const latest = reads.every(({ isDecided }) => isDecided) ? [] : await this.latestRevisions(node, steps);
@@ -323,14 +394,8 @@ const lasting: ReadonlySet<string> = new Set(["forbidden", "session_expired"]);
  * lack some, which a follower has already shown to other clients.
  */
 async function confirmedRevision(node: StreamNode): Promise<number | ApiError> {
-  const outcome = await confirmedQuery(node, encodeQuery({ kind: "status" }));
-  return outcome.done ? (decodeAnswer(outcome.result)?.revision ?? notUnderstood()) : errorOf(outcome);
-}
-
-/** Without the confirmation, the applied state may lack a committed write. */
-async function confirmedQuery(node: StreamNode, query: Uint8Array): Promise<CallOutcome> {
-  const confirmed = await node.confirm();
-  return confirmed.done ? await node.query(query) : confirmed;
+  const answer = await readLinearizably(node, encodeQuery({ kind: "status" })).catch(returning());
+  return answer instanceof ApiError ? answer : (decodeAnswer(answer)?.revision ?? notUnderstood());
 }
 
 function resultIn(outcome: CallOutcome, { expired }: Command): Written {
@@ -341,12 +406,12 @@ function resultIn(outcome: CallOutcome, { expired }: Command): Written {
   return expired ?? new ApiError("idempotency_key_reused", message);
 }
 
-function leaseLookupAt(node: StreamNode): LeaseLookup {
-  return new LeaseLookup(async (query) => {
-    const outcome = await confirmedQuery(node, query);
-    if (outcome.done) return outcome.result;
-    throw errorOf(outcome);
-  });
+/** Without the confirmation, the applied state may lack a committed write. */
+async function readLinearizably(node: StreamNode, query: Uint8Array): Promise<Uint8Array> {
+  const confirmed = await node.confirm();
+  const outcome = confirmed.done ? await node.query(query) : confirmed;
+  if (outcome.done) return outcome.result;
+  throw errorOf(outcome);
 }
 
 /** Reads each transaction at its revision. */
@@ -360,7 +425,9 @@ async function readAt(node: StreamNode, reads: ReadsQuery["reads"]): Promise<({ 
 function readCommand(text: string, path: string, isOfSession: boolean, nowMs: number): Line {
   let id: Id;
   try {
-    const { id: given, ...operation } = parseObject(text, path);
+    const value = parseJsonText(text, path);
+    if (!isObject(value)) throw new ApiError("invalid_body", `${path} must be a JSON object.`);
+    const { id: given, ...operation } = value;
     id = readId(given, path);
     const line = txnLineOf(readLine(operation, text, path), nowMs);
     if (line.isRead) return { ...line, kind: "read", id };
@@ -372,12 +439,6 @@ function readCommand(text: string, path: string, isOfSession: boolean, nowMs: nu
     if (error instanceof ApiError) return { kind: "mistake", id, error };
     throw error;
   }
-}
-
-function parseObject(text: string, path: string): Readonly<Record<string, unknown>> {
-  const value = parseJsonText(text, path);
-  if (isObject(value)) return value;
-  throw new ApiError("invalid_body", `${path} must be a JSON object.`);
 }
 
 function readId(given: unknown, path: string): Id {
@@ -410,9 +471,7 @@ function tooLong({ kind }: Line): ApiError {
 function answerJson(answer: CommandResult | ApiError, line: Line): object {
   const id = line.id === undefined ? {} : { id: line.id };
   if (answer instanceof ApiError) return { ...id, error: errorJson(answer) };
-  if (answer.status === "refused") {
-    return { ...id, error: errorJson(storeRefusal(answer.refusal, {}, answer.revision)) };
-  }
+  if (answer.status === "refused") return answerJson(storeRefusal(answer.refusal, {}, answer.revision), line);
   if (answer.status !== "txn" || line.kind === "mistake") return { ...id, error: errorJson(notUnderstood()) };
   return { ...id, ...lineJson(answer, line.txn) };
 }

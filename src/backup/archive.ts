@@ -1,6 +1,6 @@
 /** The backups of a group in an R2 bucket. */
 
-import { decodedChunks } from "../api/body/body-stream.ts";
+import { decodedChunks } from "../api/body/body-text.ts";
 import { decodeBase64Url, encodeBase64Url } from "../bytes/base64.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { type DumpedEntry, DumpReader } from "./dump.ts";

@@ -1,6 +1,6 @@
 /** Records the renewals of leases, which have no revision and so are not among the changes of keys. */
 
-import { decodedChunks } from "../api/body/body-stream.ts";
+import { decodedChunks } from "../api/body/body-text.ts";
 import { encodeBase64Url } from "../bytes/base64.ts";
 import { ApiError } from "../cluster/errors.ts";
 import type { Ask } from "../cluster/store/past-lifetimes.ts";

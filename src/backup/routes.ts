@@ -1,6 +1,6 @@
 /** `GET /export` and `POST /import`: all keys of a group as lines of JSON. */
 
-import { textChunks } from "../api/body/body-stream.ts";
+import { textChunks } from "../api/body/body-text.ts";
 import { bodyCopies, memoryOf } from "../api/body/request-memory.ts";
 import type { GroupRequest } from "../api/group-request.ts";
 import { idempotencyOf } from "../api/headers.ts";

@@ -1,7 +1,7 @@
 /** The interface of Workers KV, with the consistency of this store. */
 
 import { WorkerEntrypoint } from "cloudflare:workers";
-import { decodeCursor, encodeCursor } from "../api/cursor.ts";
+import { decodeCursor, encodeCursor } from "../api/parameters.ts";
 import { type ApiError, statusOfCode } from "../cluster/errors.ts";
 import type { SentWrites } from "../cluster/routing/sent-writes.ts";
 import type { StoreClient } from "../cluster/store/store.ts";

@@ -1,7 +1,7 @@
 /** Reads for other Workers. */
 
 import { type Fields, noSurrogates } from "../api/body/json-fields.ts";
-import { decodeCursor, encodeCursor } from "../api/cursor.ts";
+import { decodeCursor, encodeCursor } from "../api/parameters.ts";
 import { ApiError } from "../cluster/errors.ts";
 import type { ReadOptions as StoreReadOptions, StoreClient } from "../cluster/store/store.ts";
 import { maxGetKeys, maxKeyBytes, maxPageItems } from "../kv/limits.ts";

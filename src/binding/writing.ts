@@ -2,8 +2,7 @@
 
 import { lifetimeNames } from "../api/parse.ts";
 import { readCopy } from "../api/routes/copy.ts";
-import { copyPage } from "../cluster/copy/copy-page.ts";
-import { tallyOf } from "../cluster/copy/transaction.ts";
+import { copyPage, tallyOf } from "../cluster/copy/copy-page.ts";
 import { ApiError } from "../cluster/errors.ts";
 import type { Position } from "../cluster/routing/node-call.ts";
 import { revertKeyTo } from "../cluster/store/revert.ts";

@@ -13,8 +13,8 @@ import { epochOf } from "../protocol/membership.ts";
 import { endsAtHeader, limitedMark } from "../protocol/stream.ts";
 import { Deadline } from "../support/time.ts";
 import { encodeLimitedStream } from "./access/access-codec.ts";
-import { type Access, authorized, callerHeaders, refreshAccess, requireRole } from "./access/access.ts";
-import { LeaseLookup, permitCommands, permitQuery, permitWatch, permitWhole, scopedName } from "./access/guard.ts";
+import { type Access, authorized, callerHeaders, openingAgeMs, requireRole } from "./access/access.ts";
+import { type LeaseLookup, permitCommands, permitQuery, permitWatch, permitWhole, scopedName } from "./access/guard.ts";
 import { ApiError, notUnderstood, sentenceOf } from "./errors.ts";
 import { KnownGroups } from "./groups/known-groups.ts";
 import { askForLeader, Attempts, isProposal, type LeaderCall, LeaderSearch } from "./routing/leader-search.ts";
@@ -39,9 +39,9 @@ import {
   sendWithOrigin,
 } from "./routing/proposals.ts";
 import { failureMessages, handlingOf } from "./routing/refusals.ts";
-import { AuthorizedStream } from "./streams/authorized-stream.ts";
 import { type Opened, type Opening, openNodeSocket, openNodeStream } from "./streams/node-stream.ts";
 import {
+  AuthorizedStream,
   type MessageStream,
   type OpenStream,
   ResumingStream,
@@ -284,7 +284,9 @@ export class ClusterClient {
     work: (access: Access | undefined) => Promise<Value>,
   ): Promise<Value> {
     if (target.access === undefined) return this.authorized(target, work);
-    return refreshAccess(target).then(() => this.authorized(target, work));
+    // `authorized` then uses the caller's new record, or the former one if it can't be read.
+    const renewed = target.access.renew?.(openingAgeMs).catch(() => undefined);
+    return Promise.resolve(renewed).then(() => this.authorized(target, work));
   }
 
   private read(target: Target, query: Uint8Array, send: () => Promise<NodeAnswer>): Promise<NodeAnswer> {
@@ -294,7 +296,7 @@ export class ClusterClient {
   }
 
   private leaseLookup(target: Target): LeaseLookup {
-    return new LeaseLookup(async (query) => (await this.query({ ...target, access: undefined }, query)).body);
+    return async (query) => (await this.query({ ...target, access: undefined }, query)).body;
   }
 
   /** Every write passes here: it is checked against the caller's rights, gets its origin, and is then sent. */

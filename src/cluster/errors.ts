@@ -7,8 +7,6 @@ import type { StoreRefusal } from "../kv/model.ts";
 import { logAccess } from "./access/log.ts";
 import type { Position } from "./routing/node-call.ts";
 
-type StoreRefusalCode = Exclude<StoreRefusal["reason"], "malformed">;
-
 const storeStatus = {
   duplicate_key: 400,
   too_many_operations: 400,
@@ -31,7 +29,7 @@ const storeStatus = {
   result_forgotten: 410,
   too_many_keys: 429,
   quota_exceeded: 429,
-} as const satisfies Record<StoreRefusalCode, number>;
+} as const satisfies Record<Exclude<StoreRefusal["reason"], "malformed">, number>;
 
 export const membershipStatus = {
   invalid_change: 400,
@@ -112,7 +110,7 @@ export function statusOfCode(code: ErrorCode): number {
   return statusOf[code];
 }
 
-interface ErrorDetails {
+export interface ErrorDetails {
   /** True when the request may still take effect. */
   readonly ambiguous?: boolean;
   /** True when the error itself reports what became of the writes of its request, such as a place in a queue. */

@@ -29,11 +29,14 @@ export async function recoverGroup(
   target: Target,
   { node, force, probe }: Recovery,
 ): Promise<Partial<RecoverAnswer> & Pick<NodeAnswer, "position">> {
-  const isAlive = await servesRead(cluster, target, probe);
+  const read = cluster.query({ ...target, timeoutMs: Math.min(target.timeoutMs / 2, maxProofMs) }, probe);
+  // Other errors, such as `overloaded`, come from a group that is alive.
+  const isAlive = (await read.catch(ignoring("no_leader", "timeout", "unavailable"))) !== undefined;
   const { statuses } = await reportGroup(cluster, target);
   const survivor = statuses.find(({ id }) => id === node);
   // The response to an earlier request may have been lost: in that case the node repeats it.
-  if (isAlive && !isRecoveredAlone(survivor)) {
+  const isRecoveredAlone = survivor?.standing === "member" && survivor.generation > 0 && survivor.members.length === 1;
+  if (isAlive && !isRecoveredAlone) {
     throw new ApiError(
       "group_alive",
       "A majority of this group is responding, so there is nothing to recover. Change its members instead.",
@@ -53,16 +56,6 @@ export async function recoverGroup(
   const answer = (parseJson(attempt.body) ?? {}) as Partial<RecoverAnswer>;
   if (answer.groupId === undefined) throw notUnderstood({ position: attempt.position });
   return { ...answer, position: attempt.position };
-}
-
-async function servesRead(cluster: ClusterClient, target: Target, query: Uint8Array): Promise<boolean> {
-  const read = cluster.query({ ...target, timeoutMs: Math.min(target.timeoutMs / 2, maxProofMs) }, query);
-  // Other errors, such as `overloaded`, come from a group that is alive.
-  return (await read.catch(ignoring("no_leader", "timeout", "unavailable"))) !== undefined;
-}
-
-function isRecoveredAlone(survivor: NodeStatus | undefined): boolean {
-  return survivor?.standing === "member" && survivor.generation > 0 && survivor.members.length === 1;
 }
 
 function checkNewest(survivor: NodeStatus, statuses: readonly NodeStatus[]): void {

@@ -35,7 +35,7 @@ const maxStepMs = 2000;
 
 /** Returns the entries at which nodes of a group have failed in the last minutes, and which they still have to apply. */
 export async function failingEntries(cluster: ClusterClient, target: Target): Promise<readonly FailingEntry[]> {
-  const { statuses } = await membersOf(cluster, target);
+  const [, statuses] = await membersOf(cluster, target);
   return statuses.flatMap(({ id, failed }) =>
     failed ? [{ node: id, entry: failed.index, reason: failed.reason }] : [],
   );
@@ -56,7 +56,8 @@ export async function skipEntry(
   { force = false, onward = false }: { readonly force?: boolean; readonly onward?: boolean } = {},
 ): Promise<SkippedEntry> {
   await authorized(target, (access) => Promise.resolve(requireRole(access, "admin", "administer groups")));
-  const { statuses, members, voters } = await membersOf(cluster, target);
+  const [{ members }, statuses] = await membersOf(cluster, target);
+  const voters = idsOf(members, "voter");
   const skipped = statuses
     .flatMap((status) => status.skipped ?? [])
     .find(({ index, lastIndex }) => index === entry && onward === (lastIndex !== undefined));
@@ -69,7 +70,7 @@ export async function skipEntry(
     if (asked.applied.length > 0) throw wasApplied(entry, asked);
     if (!force && !isMajority(asked.willing, voters)) throw new ApiError("node_unreachable", noMajority);
     // A member with a larger disk may have led, and have acknowledged all these commands.
-    const silent = members.filter((id) => !asked.willing.includes(id));
+    const silent = members.map(({ id }) => id).filter((id) => !asked.willing.includes(id));
     if (onward && !force && silent.length > 0) {
       const risk = `${silent.join(", ")} did not respond, and may have applied and acknowledged these entries.`;
       throw new ApiError("node_unreachable", `${risk} Repeat the request, or use force=true to give up such writes.`);
@@ -97,22 +98,13 @@ interface Answers {
   readonly applied: readonly string[];
 }
 
-interface Members {
-  /** Of those that respond. */
-  readonly statuses: readonly NodeStatus[];
-  readonly members: readonly string[];
-  readonly voters: readonly string[];
-}
-
-async function membersOf(cluster: ClusterClient, target: Target): Promise<Members> {
+/** Returns the status of the best informed node, and those of the members of its group that respond. */
+async function membersOf(cluster: ClusterClient, target: Target): Promise<[NodeStatus, readonly NodeStatus[]]> {
   const { statuses, newest } = await reportGroup(cluster, target);
   if (newest === undefined) throw new ApiError("node_unreachable", "No node of the group is responding.");
-  const { groupId, members } = newest.status;
-  return {
-    statuses: statuses.filter((status) => status.groupId === groupId && status.standing === "member"),
-    members: members.map(({ id }) => id),
-    voters: idsOf(members, "voter"),
-  };
+  const isMember = ({ groupId, standing }: NodeStatus): boolean =>
+    groupId === newest.status.groupId && standing === "member";
+  return [newest.status, statuses.filter(isMember)];
 }
 
 function entriesFrom(index: number, statuses: readonly NodeStatus[], onward: boolean): SkippedEntries {
@@ -130,11 +122,6 @@ function entriesFrom(index: number, statuses: readonly NodeStatus[], onward: boo
     term: Math.max(...logs.map(({ lastTerm }) => lastTerm)),
     lastIndex: Math.max(...logs.map(({ lastIndex }) => lastIndex)),
   };
-}
-
-function wasApplied(entry: number, { applied }: Answers): ApiError {
-  const advice = "Replace the nodes that fail at it: remove each one, and add it again.";
-  return new ApiError("not_skippable", `Entry ${entry} was applied by ${applied.join(", ")}. ${advice}`);
 }
 
 async function askAll(
@@ -155,4 +142,9 @@ async function askAll(
   const nodesWith = (hasApplied: boolean): string[] =>
     answers.filter((answer) => answer.hasApplied === hasApplied).map(({ id }) => id);
   return { willing: nodesWith(false), applied: nodesWith(true) };
+}
+
+function wasApplied(entry: number, { applied }: Answers): ApiError {
+  const advice = "Replace the nodes that fail at it: remove each one, and add it again.";
+  return new ApiError("not_skippable", `Entry ${entry} was applied by ${applied.join(", ")}. ${advice}`);
 }

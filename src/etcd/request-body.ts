@@ -1,7 +1,6 @@
 /** Reads JSON from request bodies: one document, or a stream of them. */
 
-import { textChunks } from "../api/body/body-stream.ts";
-import { readText } from "../api/body/body-text.ts";
+import { readText, textChunks } from "../api/body/body-text.ts";
 import { parseStrictJson } from "../api/body/json-fields.ts";
 import { bodyCopies, RequestMemory } from "../api/body/request-memory.ts";
 import { JsonSplitter } from "../bytes/json-splitter.ts";

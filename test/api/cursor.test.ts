@@ -2,8 +2,8 @@
 
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
+import { decodeCursor, encodeCursor } from "../../src/api/parameters.ts";
 import { decodeBase64Url, encodeBase64, encodeBase64Url } from "../../src/bytes/base64.ts";
-import { decodeCursor, encodeCursor } from "../../src/api/cursor.ts";
 
 test("a cursor encodes a key in characters that are safe in URLs", () => {
   fc.assert(

@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { encodeCursor } from "../../src/api/cursor.ts";
+import { encodeCursor } from "../../src/api/parameters.ts";
 import { failure, TestClient } from "./client.ts";
 
 interface Page {

@@ -3,10 +3,15 @@
 import { describe, expect, test, vi } from "vitest";
 import { encodeBundle } from "../../src/protocol/bundle.ts";
 import { internalPath, refusalStatus } from "../../src/protocol/calls.ts";
-import { addChecksum, emptyChecksum } from "../../src/node/snapshot/checksum.ts";
 import { encodeFrame } from "../../src/node/transport/frame.ts";
 import { encodePage } from "../../src/node/snapshot/page-codec.ts";
-import { decodePageAnswer, encodeSnapshotPage, type PageAnswer } from "../../src/node/snapshot/snapshot-page.ts";
+import {
+  addChecksum,
+  decodePageAnswer,
+  emptyChecksum,
+  encodeSnapshotPage,
+  type PageAnswer,
+} from "../../src/node/snapshot/snapshot-page.ts";
 import type { InstallSnapshot, Message } from "../../src/raft/message.ts";
 import { StoreApp } from "../api/store-client.ts";
 import { frameOf } from "./frame-sketch.ts";

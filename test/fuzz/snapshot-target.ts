@@ -2,9 +2,10 @@
 
 import * as fc from "fast-check";
 import { internalPath } from "../../src/protocol/calls.ts";
-import { addPage, emptyChecksum } from "../../src/node/snapshot/checksum.ts";
 import {
+  addPage,
   decodePageAnswer,
+  emptyChecksum,
   encodeSnapshotPage,
   type PartResult,
   type SnapshotPage,

@@ -2,6 +2,7 @@
 
 import { MalformedError } from "../../src/bytes/records.ts";
 import type { FailedJoin } from "../../src/node/membership/administration.ts";
+import type { FrameValidator } from "../../src/node/membership/group-membership.ts";
 import {
   decodeFrame,
   encodeFrame,
@@ -11,7 +12,6 @@ import {
   FrameVersionError,
   readFrameRefusal,
 } from "../../src/node/transport/frame.ts";
-import type { FrameValidator } from "../../src/node/membership/frame-validator.ts";
 import {
   decodeSnapshotPage,
   decodePageAnswer,

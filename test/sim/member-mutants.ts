@@ -1,6 +1,6 @@
 /** Mutants of membership changes. */
 
-import { FrameValidator } from "../../src/node/membership/frame-validator.ts";
+import { FrameValidator } from "../../src/node/membership/group-membership.ts";
 import { Proposals } from "../../src/node/turn/proposals.ts";
 import { Leader } from "../../src/raft/leader.ts";
 import { RaftLog } from "../../src/raft/log.ts";

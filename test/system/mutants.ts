@@ -10,7 +10,7 @@ import { KeyValueMachine } from "../../src/kv/machine.ts";
 import { Sessions } from "../../src/kv/store/sessions.ts";
 import { AnswerStream } from "../../src/node/calls/answers.ts";
 import { LateAttempts } from "../../src/node/calls/late-attempts.ts";
-import { FrameValidator } from "../../src/node/membership/frame-validator.ts";
+import { FrameValidator } from "../../src/node/membership/group-membership.ts";
 import { supersedes } from "../../src/node/membership/identity.ts";
 import { LifecycleCalls } from "../../src/node/calls/lifecycle-calls.ts";
 import { ClientRequests } from "../../src/node/calls/client-requests.ts";

@@ -12,7 +12,7 @@ import { UserDirectory } from "../../cluster/users/user-directory.ts";
 import type { Env } from "../../env.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { unauthorized } from "./caller.ts";
-import { JwtAuthorizer } from "./jwt.ts";
+import { authorizeJwt } from "./jwt.ts";
 
 /** Undefined if the deployment accepts no JSON Web Tokens. */
 export function jwtSettingsIn(env: Env): unknown {
@@ -24,7 +24,6 @@ export class Authorizer {
   readonly tokens: TokenDirectory;
   /** Only etcd's API knows users. */
   readonly users: UserDirectory;
-  private readonly jwts = new JwtAuthorizer();
 
   constructor(cluster: ClusterClient) {
     this.tokens = new TokenDirectory(cluster);
@@ -49,15 +48,13 @@ export class Authorizer {
       throw new ApiError("no_token_configured", closedReason(request, env));
     }
     const token = given === undefined ? undefined : readToken(given);
-    if (token !== undefined) {
-      return await this.tokens.authorize(token, { env, keepAlive });
-    }
+    if (token !== undefined) return await this.tokens.authorize(token, { env, keepAlive });
     const settings = jwtSettingsIn(env);
     const jwt = jwtOf(request, given);
     if (settings !== undefined && jwt !== undefined) {
       // Cloudflare Access makes its header from a cookie, which a browser also sends for the pages of other origins.
       if (given === undefined && isFromOtherOrigin(request, env)) throw otherOrigin(request);
-      return await this.jwts.authorize(jwt, settings);
+      return await authorizeJwt(jwt, settings);
     }
     // An open server ignores the tokens of other deployments. But it must not allow everything for a mistyped one.
     if (given !== undefined && (first !== undefined || resemblesToken(given))) {

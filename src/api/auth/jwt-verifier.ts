@@ -1,6 +1,6 @@
 /** Verifies JSON Web Tokens with the public keys of their issuer. */
 
-import { createRemoteJWKSet, errors, type JWTPayload, jwtVerify, type JWTVerifyGetKey } from "jose";
+import { createRemoteJWKSet, errors, type JWTPayload, jwtVerify } from "jose";
 import { ApiError } from "../../cluster/errors.ts";
 import { logAccess } from "../../cluster/access/log.ts";
 import { isObject } from "../../protocol/json.ts";
@@ -34,42 +34,30 @@ const errorsOfTokens = [
   errors.JWKSMultipleMatchingKeys,
 ];
 
-export class JwtVerifier {
-  private readonly provider: JwtProvider;
-  private readonly keys: JWTVerifyGetKey;
-
-  constructor(provider: JwtProvider) {
-    this.provider = provider;
-    this.keys = createRemoteJWKSet(provider.jwks, { timeoutDuration: keysTimeoutMs, cooldownDuration: keysPauseMs });
-  }
-
-  /** The claims of a token. Throws `unauthorized` if it is invalid, and `unavailable` if the keys can't be read. */
-  async verify(jwt: string): Promise<JWTPayload> {
-    const { audience, audienceClaim } = this.provider;
-    const claims = await this.verifyIssuer(jwt);
+/** The result returns the claims of a token. It throws `unauthorized` if that is invalid, and `unavailable` if the keys can't be read. */
+export function createVerifier(provider: JwtProvider): (jwt: string) => Promise<JWTPayload> {
+  const { jwks, issuer, audience, audienceClaim } = provider;
+  const keys = createRemoteJWKSet(jwks, { timeoutDuration: keysTimeoutMs, cooldownDuration: keysPauseMs });
+  const options = { issuer, algorithms, clockTolerance: clockToleranceSeconds, requiredClaims: ["exp"] };
+  return async (jwt) => {
+    const { payload: claims } = await jwtVerify(jwt, keys, options).catch(refuseUnverified);
     // It goes into the scope of the caller's idempotency keys. Some providers send a number or null.
     if (isObject(claims.sub) || Array.isArray(claims.sub)) throw refused("sub", "invalid", claims.sub);
     const given = [claims[audienceClaim]].flat();
     if (audience.some((one) => given.includes(one))) return claims;
     throw refused(audienceClaim, audienceClaim in claims ? "check_failed" : "missing", claims[audienceClaim]);
-  }
+  };
+}
 
-  private async verifyIssuer(jwt: string): Promise<JWTPayload> {
-    const { issuer } = this.provider;
-    const options = { issuer, algorithms, clockTolerance: clockToleranceSeconds, requiredClaims: ["exp"] };
-    try {
-      return (await jwtVerify(jwt, this.keys, options)).payload;
-    } catch (error) {
-      if (error instanceof errors.JWTExpired || error instanceof errors.JWTClaimValidationFailed) {
-        throw refused(error.claim, error.reason, error.payload[error.claim]);
-      }
-      if (error instanceof errors.JOSEError && errorsOfTokens.some((kind) => error instanceof kind)) {
-        logAccess({ event: "unauthorized", reason: "invalid_jwt", check: error.code });
-        throw unauthorized("This JSON Web Token is not valid here.");
-      }
-      throw new ApiError("unavailable", "The keys of the identity provider can't be read.");
-    }
+function refuseUnverified(error: unknown): never {
+  if (error instanceof errors.JWTExpired || error instanceof errors.JWTClaimValidationFailed) {
+    throw refused(error.claim, error.reason, error.payload[error.claim]);
   }
+  if (error instanceof errors.JOSEError && errorsOfTokens.some((kind) => error instanceof kind)) {
+    logAccess({ event: "unauthorized", reason: "invalid_jwt", check: error.code });
+    throw unauthorized("This JSON Web Token is not valid here.");
+  }
+  throw new ApiError("unavailable", "The keys of the identity provider can't be read.");
 }
 
 /** The signature was valid, so the provider has written the value. */

@@ -4,10 +4,10 @@ import type { JWTPayload } from "jose";
 import { type Access, accessTo, forbidden, noRights } from "../../cluster/access/access.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { logAccess } from "../../cluster/access/log.ts";
+import { digestOf } from "../../cluster/tokens/secret.ts";
 import { maxAuthorLength } from "../../kv/limits.ts";
 import { isObject } from "../../protocol/json.ts";
-import { claimAt, holderOf, matches, unverifiedIn } from "./jwt-claims.ts";
-import type { JwtProvider, JwtVerifier } from "./jwt-verifier.ts";
+import type { JwtProvider } from "./jwt-verifier.ts";
 import { readRights, type Rights } from "./token-request.ts";
 
 /** `[vars.RAFT_JWT]` in wrangler.toml. */
@@ -33,38 +33,31 @@ const lastDateMs = Date.UTC(9999, 11, 31);
 
 const encoder = new TextEncoder();
 
-/** Create one per isolate, because it remembers the provider's keys. */
-export class JwtAuthorizer {
-  /** By the value of `RAFT_JWT`. An isolate receives the same object with each request. */
-  private readonly known = new WeakMap<object, Promise<Issuer>>();
+/** By the value of `RAFT_JWT`, with the provider's keys. An isolate receives the same object with each request. */
+const authorizers = new WeakMap<object, Promise<(jwt: string) => Promise<Access>>>();
 
-  /**
-   * The holder's rights until the token expires. Throws `unauthorized` for an invalid token, `forbidden` if no rule matches,
-   * and `unavailable` if the provider's keys can't be read.
-   */
-  async authorize(jwt: string, settings: unknown): Promise<Access> {
-    if (!isObject(settings)) throw misconfigured("it must be a table");
-    const known = this.known.get(settings) ?? createIssuer(readSettings(settings));
-    this.known.set(settings, known);
-    const { verifier, rules } = await known;
-    return await accessOf(await verifier.verify(jwt), rules);
-  }
+/**
+ * The holder's rights until the token expires. Throws `unauthorized` for an invalid token, `forbidden` if no rule matches,
+ * and `unavailable` if the provider's keys can't be read.
+ */
+export async function authorizeJwt(jwt: string, settings: unknown): Promise<Access> {
+  if (!isObject(settings)) throw misconfigured("it must be a table");
+  const known = authorizers.get(settings) ?? createAuthorizer(readSettings(settings));
+  authorizers.set(settings, known);
+  const authorize = await known;
+  return await authorize(jwt);
 }
 
-interface Issuer {
-  readonly verifier: JwtVerifier;
-  readonly rules: readonly Rule[];
-}
-
-async function createIssuer({ rules, ...provider }: JwtSettings): Promise<Issuer> {
+async function createAuthorizer({ rules, ...provider }: JwtSettings): Promise<(jwt: string) => Promise<Access>> {
   // A Worker that gets no such token does not evaluate this module.
-  const { JwtVerifier } = await import("./jwt-verifier.ts");
-  return { verifier: new JwtVerifier(provider), rules };
+  const verify = (await import("./jwt-verifier.ts")).createVerifier(provider);
+  return async (jwt) => await accessOf(await verify(jwt), rules);
 }
 
 async function accessOf(claims: JWTPayload, rules: readonly Rule[]): Promise<Access> {
   const rule = rules.find(({ claim, value }) => claim === undefined || matches(claims, claim, value));
-  const { name, subject } = await holderOf(claims);
+  // Leases and sessions belong to the name, and idempotency keys to the subject. So two holders must share neither.
+  const name = nameClaims.map((claim) => textOf(claimAt(claims, claim))).find(Boolean) ?? (await nameByClaims(claims));
   const rights = rule?.rights ?? noRights;
   const access = accessTo({
     ...rights,
@@ -72,7 +65,7 @@ async function accessOf(claims: JWTPayload, rules: readonly Rule[]): Promise<Acc
     // The store has the author in UTF-8, and leases and sessions belong to that name.
     name: name.slice(0, maxAuthorLength).toWellFormed(),
     expiresAtMs: Math.min(Math.floor((claims.exp ?? 0) * 1000), lastDateMs),
-    scope: `${claims.iss ?? ""} ${subject}`,
+    scope: `${claims.iss ?? ""} ${textOf(claims["sub"]) ?? name}`,
   });
   const read = new Set(rules.slice(0, rule && rules.indexOf(rule)).flatMap(({ claim }) => claim ?? []));
   for (const claim of unverifiedIn(claims).filter((one) => read.has(one))) {
@@ -85,8 +78,7 @@ async function accessOf(claims: JWTPayload, rules: readonly Rule[]): Promise<Acc
   throw forbidden(access, `use this deployment: no rule of RAFT_JWT matches you (${states.join(", ")})`);
 }
 
-function readSettings(given: object): JwtSettings {
-  const fields = given as Readonly<Record<string, unknown>>;
+function readSettings(fields: Readonly<Record<string, unknown>>): JwtSettings {
   const { jwks, issuer, audience, audienceClaim = "aud", rules } = fields;
   const unknown = Object.keys(fields).find((name) => !settingNames.includes(name));
   if (unknown !== undefined) throw misconfigured(`${unknown} is unknown`);
@@ -125,4 +117,72 @@ function readRule(rule: unknown, at: number): Rule {
 
 function misconfigured(mistake: string): ApiError {
   return new ApiError("misconfigured", `RAFT_JWT in wrangler.toml is invalid: ${mistake.replace(/\.$/, "")}.`);
+}
+
+type Claims = Readonly<Record<string, unknown>>;
+
+/** Lists that are written as one text with spaces (RFC 8693, section 4.2, and Microsoft's name for it). */
+const scopeClaims: ReadonlySet<string> = new Set(["scope", "scp"]);
+/** Each has a claim that says whether the provider has verified it (OpenID Connect Core, section 5.1). */
+const verifiedClaims = ["email", "phone_number"] as const;
+
+/** The claims that the token itself calls unverified. Some providers send the text "false". */
+function unverifiedIn(claims: Claims): readonly string[] {
+  return verifiedClaims.filter((name) => {
+    const verified = claims[`${name}_verified`];
+    return name in claims && verified !== undefined && verified !== true && verified !== "true";
+  });
+}
+
+/** The claims that name a person or a service, the best first. */
+const nameClaims = ["email", "common_name", "sub"] as const;
+/** These differ between the tokens of one holder. */
+const issuanceClaims: ReadonlySet<string> = new Set([
+  "exp",
+  "nbf",
+  "iat",
+  "jti",
+  "auth_time",
+  "nonce",
+  "at_hash",
+  "c_hash",
+  "sid",
+]);
+const digestDigits = 16;
+
+/** Some providers send a number as the subject, and for a service null or an empty text. */
+function textOf(claim: unknown): string | undefined {
+  if (typeof claim === "number") return String(claim);
+  return typeof claim === "string" && claim !== "" ? claim : undefined;
+}
+
+/** A provider may name the holder in any claim, such as `client_id` or `uid`. */
+async function nameByClaims(claims: Claims): Promise<string> {
+  const lasting = Object.keys(claims).filter((claim) => !issuanceClaims.has(claim));
+  const digest = await digestOf(JSON.stringify(lasting.toSorted().map((claim) => [claim, claims[claim]])));
+  return `jwt-${digest.slice(0, digestDigits)}`;
+}
+
+function matches(claims: Claims, name: string, value: unknown): boolean {
+  const claim = claimAt(claims, name);
+  if (Array.isArray(claim)) return claim.includes(value);
+  if (typeof claim !== "string" || typeof value !== "string") return claim === value;
+  if (name === "email") return asciiLowerCase(claim) === asciiLowerCase(value);
+  return claim === value || (scopeClaims.has(name) && claim.split(" ").includes(value));
+}
+
+/** A dot leads into an object, unless a claim has the whole name: Auth0's names are URLs. */
+function claimAt(claims: Claims, name: string): unknown {
+  if (Object.hasOwn(claims, name)) return unverifiedIn(claims).includes(name) ? undefined : claims[name];
+  for (let dot = name.lastIndexOf("."); dot > 0; dot = name.lastIndexOf(".", dot - 1)) {
+    const inner = Object.hasOwn(claims, name.slice(0, dot)) ? claims[name.slice(0, dot)] : undefined;
+    const found = isObject(inner) ? claimAt(inner, name.slice(dot + 1)) : undefined;
+    if (found !== undefined) return found;
+  }
+  return undefined;
+}
+
+/** `toLowerCase` alone would turn the Kelvin sign into the `k` of another address. */
+function asciiLowerCase(text: string): string {
+  return text.replaceAll(/[A-Z]/g, (letter) => letter.toLowerCase());
 }

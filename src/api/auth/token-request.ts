@@ -1,8 +1,7 @@
 /** Reads and shows the rights of a token in JSON. */
 
 import { noQuotas, type Quotas, roles } from "../../cluster/access/access.ts";
-import type { StoredToken } from "../../cluster/tokens/token-store.ts";
-import type { TokenRecord } from "../../cluster/tokens/record.ts";
+import type { StoredToken, TokenRecord } from "../../cluster/tokens/token-store.ts";
 import { isIdentifier } from "../../env.ts";
 import { maxAuthorLength, maxKeyBytes, maxTtlMs } from "../../kv/limits.ts";
 import { Fields } from "../body/json-fields.ts";
@@ -38,11 +37,16 @@ function fieldsOf(value: unknown, path: string, known: readonly string[]): Field
 }
 
 function changed(before: Rights, fields: Fields): Rights {
+  const name = fields.text("name");
+  if (name !== undefined && (name.trim() === "" || name.length > maxAuthorLength)) {
+    fields.refuse("name", `must have 1 to ${maxAuthorLength} characters`);
+  }
+  const hasAllKeys = fields.value("prefixes") === "all";
   const rights: Rights = {
-    name: nameIn(fields) ?? before.name,
+    name: name ?? before.name,
     role: fields.choice("role", roles) ?? before.role,
     groups: textsIn(fields, "groups", maxGroups, checkGroup) ?? before.groups,
-    prefixes: prefixesIn(fields) ?? before.prefixes,
+    prefixes: hasAllKeys ? [] : (textsIn(fields, "prefixes", maxPrefixes, checkPrefix) ?? before.prefixes),
     expiresAtMs: expiryIn(fields, before.expiresAtMs),
     quotas: fields.has("quotas") ? quotasIn(fields, before.quotas) : before.quotas,
   };
@@ -50,16 +54,6 @@ function changed(before: Rights, fields: Fields): Rights {
     fields.refuse("prefixes", "can't limit an admin, who administers whole groups");
   }
   return rights;
-}
-
-function nameIn(fields: Fields): string | undefined {
-  const name = fields.text("name");
-  if (name === undefined || (name.trim() !== "" && name.length <= maxAuthorLength)) return name;
-  return fields.refuse("name", `must have 1 to ${maxAuthorLength} characters`);
-}
-
-function prefixesIn(fields: Fields): readonly string[] | undefined {
-  return fields.value("prefixes") === "all" ? [] : textsIn(fields, "prefixes", maxPrefixes, checkPrefix);
 }
 
 /** A list that is empty by mistake must not mean "all". */
@@ -96,18 +90,15 @@ function expiryIn(fields: Fields, before: number | null): number | null {
   if (ttl === undefined && expiresAt === undefined) return before;
   if (expiresAt === "never") return null;
   const nowMs = Date.now();
-  const words = { ttl, expires_at: expiresAt, lease: undefined, keep_lease: false };
-  return nowMs + Math.min(maxTtlMs, lifetimeOf(words, nowMs, fields.refuse).ttlMs);
+  return nowMs + Math.min(maxTtlMs, lifetimeOf({ ttl, expires_at: expiresAt }, nowMs, fields.refuse).ttlMs);
 }
 
 function quotasIn(fields: Fields, before: Quotas): Quotas {
   const quotas = fieldsOf(fields.value("quotas"), "quotas", quotaFields);
-  const read = (name: (typeof quotaFields)[number], known: number): number =>
-    quotas.has(name) ? quotas.number(name) : known;
   return {
-    keys: read("keys", before.keys),
-    bytes: read("bytes", before.bytes),
-    requestsPerSecond: read("requests_per_second", before.requestsPerSecond),
+    keys: quotas.number("keys", before.keys),
+    bytes: quotas.number("bytes", before.bytes),
+    requestsPerSecond: quotas.number("requests_per_second", before.requestsPerSecond),
   };
 }
 

@@ -10,6 +10,7 @@ import { readText } from "./body-text.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { isObject } from "../../protocol/json.ts";
 import { parseCount, parseInt64 } from "../parse.ts";
+import type { BodyLimit } from "./body.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 
@@ -105,9 +106,9 @@ export class Fields {
     return choices.find((choice) => choice === value) ?? this.refuse(name, "must be one of", choices);
   }
 
-  /** A number, or a string of digits. 0 unless given. */
-  number(name: string): number {
-    const value = this.value(name) ?? 0;
+  /** A number, or a string of digits. */
+  number(name: string, otherwise = 0): number {
+    const value = this.value(name) ?? otherwise;
     const count = isNumeric(value) || typeof value === "string" ? parseCount(String(value)) : undefined;
     return count ?? this.refuse(name, "must be an integer from 0 to 2^53 - 1");
   }
@@ -155,21 +156,19 @@ export class Fields {
 
 /** Parses the body. Refuses an empty one, which a failed command before `curl --data-binary @-` leaves. */
 export async function readJsonBody(request: Request): Promise<unknown> {
-  const text = await readJsonText(request, maxJsonBytes);
-  if (text === "") throw new ApiError("invalid_body", "The body must be a JSON object, but it is empty.");
+  const text = await readText(request, jsonLimit(maxJsonBytes));
+  if (text.trim() === "") throw new ApiError("invalid_body", "The body must be a JSON object, but it is empty.");
   return parseJsonText(text, "The body");
 }
 
 /** Parses the body. An empty one counts as an empty object. */
 export async function readOptionalJsonBody(request: Request, maxBytes = maxJsonBytes): Promise<unknown> {
-  const text = await readJsonText(request, maxBytes);
-  return text === "" ? {} : parseJsonText(text, "The body");
+  const text = await readText(request, jsonLimit(maxBytes));
+  return text.trim() === "" ? {} : parseJsonText(text, "The body");
 }
 
-async function readJsonText(request: Request, maxBytes: number): Promise<string> {
-  const message = `The JSON body must be at most ${maxBytes} bytes long.`;
-  const text = await readText(request, { maxBytes, message });
-  return text.trim() === "" ? "" : text;
+function jsonLimit(maxBytes: number): BodyLimit {
+  return { maxBytes, message: `The JSON body must be at most ${maxBytes} bytes long.` };
 }
 
 export function parseJsonText(text: string, what: string): unknown {

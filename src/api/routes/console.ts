@@ -1,7 +1,7 @@
 /** `GET /` for a browser: the console, whose files contain no data and need no token. */
 
 import { Hono } from "hono";
-import type { ApiEnvironment } from "../group-request.ts";
+import type { ApiContext, ApiEnvironment } from "../group-request.ts";
 
 /** The page loads nothing from elsewhere, and nothing that users stored can run in it. */
 export const consolePolicy = [
@@ -20,27 +20,19 @@ const pagePath = "/console/";
 export function consoleRoutes(): Hono<ApiEnvironment> {
   const routes = new Hono<ApiEnvironment>();
   routes.get("/", async (c, next) => {
-    const isPage = c.req.header("accept")?.includes("text/html") === true;
-    if (isPage && typeof c.env.RAFT_CONSOLE === "string") {
-      c.header("vary", "accept");
-      return c.redirect(c.env.RAFT_CONSOLE);
-    }
-    const page = isPage ? await fileOf(c.env.RAFT_CONSOLE, c.req.url, pagePath) : undefined;
-    if (page === undefined) await next();
-    return page;
+    if (c.req.header("accept")?.includes("text/html") !== true) return await next();
+    if (typeof c.env.RAFT_CONSOLE !== "string") return (await fileOf(c, pagePath)) ?? (await next());
+    c.header("vary", "accept");
+    return c.redirect(c.env.RAFT_CONSOLE);
   });
   // Cloudflare serves these files itself. Only a local cluster asks the Worker for them.
-  routes.get(`${pagePath}*`, async (c, next) => {
-    const file = await fileOf(c.env.RAFT_CONSOLE, c.req.url, c.req.path);
-    if (file === undefined) await next();
-    return file;
-  });
+  routes.get(`${pagePath}*`, async (c, next) => (await fileOf(c, c.req.path)) ?? (await next()));
   return routes;
 }
 
-async function fileOf(files: Fetcher | string | undefined, url: string, path: string): Promise<Response | undefined> {
+async function fileOf({ env: { RAFT_CONSOLE: files }, req }: ApiContext, path: string): Promise<Response | undefined> {
   if (files === undefined || typeof files === "string") return undefined;
-  const file = await files.fetch(new URL(path, url));
+  const file = await files.fetch(new URL(path, req.url));
   if (!file.ok) return undefined;
   const response = new Response(file.body, file);
   response.headers.set("content-security-policy", consolePolicy);

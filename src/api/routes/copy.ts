@@ -1,14 +1,13 @@
 /** `POST /copy` and `POST /move`: give keys another name, with all that belongs to them. */
 
 import { equalBytes } from "../../bytes/compare.ts";
-import { copyPage } from "../../cluster/copy/copy-page.ts";
+import { copyPage, tallyOf } from "../../cluster/copy/copy-page.ts";
 import { type Copy, existingChoices } from "../../cluster/copy/plan.ts";
-import { tallyOf } from "../../cluster/copy/transaction.ts";
-import { decodeCursor, encodeCursor } from "../cursor.ts";
 import type { GroupRequest } from "../group-request.ts";
 import { Fields, readJsonBody, type Wording } from "../body/json-fields.ts";
 import { idempotencyOf } from "../headers.ts";
 import { readKey } from "../operations.ts";
+import { decodeCursor, encodeCursor } from "../parameters.ts";
 import { jsonResponse } from "../respond.ts";
 import { resource } from "./resource.ts";
 

@@ -20,8 +20,8 @@ import { defaultGroup, systemTarget, type Target } from "../../cluster/target.ts
 import type { TokenDirectory } from "../../cluster/tokens/token-directory.ts";
 import { type Removal, TokenStore } from "../../cluster/tokens/token-store.ts";
 import { systemGroup } from "../../env.ts";
-import { encodeCursor, keyBeforePage, pageLimit } from "../cursor.ts";
-import { readGroup } from "../group-fields.ts";
+import { readGroup } from "../members-request.ts";
+import { encodeCursor, keyBeforePage, pageLimit } from "../parameters.ts";
 import { jsonResponse } from "../respond.ts";
 import { type Resource, resource } from "./resource.ts";
 

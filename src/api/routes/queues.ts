@@ -59,11 +59,6 @@ function waiterLeaseOf(parameters: Parameters): WaiterLease {
   throw new ApiError("invalid_parameter", "Use either lease or ttl: a lease has its own time to live.");
 }
 
-function waitMsOf(parameters: Parameters, maxWaitMs: number): number {
-  const rule = `must be a duration in ms, s or m, at most ${maxWaitMs / 1000}s`;
-  return parameters.number("wait", parseDurationMs, 0, maxWaitMs, rule) ?? 0;
-}
-
 /** Selects a waiter by its token or by its lease. */
 function waiterNamed(parameters: Parameters): WaiterId {
   const [lease, token] = [leaseIdOf(parameters), parseCount(parameters.text("token") ?? "") ?? 0];
@@ -144,14 +139,15 @@ function missingWaiter({ missing: [code, message] }: QueueKind): ApiError {
 }
 
 /** The error for a waiter that is not first in the queue. */
-function waiterBehind(kind: QueueKind, { waiter, ahead, position }: Omit<NotAcquired, "held">): ApiError {
+function waiterBehind(
+  kind: QueueKind,
+  { waiter, ahead, position }: Omit<Acquired & { held: false }, "held">,
+): ApiError {
   const [code, sentence] = kind.behind;
   const message = ahead === 1 ? sentence : `${ahead} clients are ahead in the queue.`;
   const kept = waiter === undefined ? {} : { place: waiterJson(waiter) };
   return new ApiError(code, message, { position, facts: { ahead, ...kept }, isConclusive: true });
 }
-
-type NotAcquired = Acquired & { readonly held: false };
 
 /**
  * Adds a waiter to the queue, with the body as its value. Returns 201 when the waiter is first, or an error when the time to
@@ -164,11 +160,13 @@ async function joinQueue({ c, headers, kind, name, queue, parameters }: QueueReq
   const value = await readBody(c.req.raw);
   refuseIdempotency(headers, "grant a lease and send lease=, so that a retry finds the same waiter");
   const isStream = acceptsEvents(headers);
+  const maxWaitMs = isStream ? maxStreamWaitMs : maxSilentWaitMs;
+  const waitRule = `must be a duration in ms, s or m, at most ${maxWaitMs / 1000}s`;
   const end = new AbortController();
   const request: AcquireRequest = {
     value,
     lease: waiterLeaseOf(parameters),
-    waitMs: waitMsOf(parameters, isStream ? maxStreamWaitMs : maxSilentWaitMs),
+    waitMs: parameters.number("wait", parseDurationMs, 0, maxWaitMs, waitRule) ?? 0,
     signal: AbortSignal.any([c.req.raw.signal, end.signal]),
     background: (work) => keepAliveOf(c)?.(work),
   };

@@ -48,11 +48,8 @@ export function plainResource(
 
 /** A path whose response may be endless, so it refuses `HEAD`. */
 export function streamResource(path: string, handle: Handler<RouteCall>): Resource {
-  return plainResource(
-    path,
-    { GET: (call) => (call.c.req.method === "HEAD" ? refuseMethod("GET") : handle(call)) },
-    "GET",
-  );
+  const get: Handler<RouteCall> = (call) => (call.c.req.method === "HEAD" ? refuseMethod("GET") : handle(call));
+  return plainResource(path, { GET: get }, "GET");
 }
 
 function refuseMethod(allow: string): never {

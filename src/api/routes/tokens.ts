@@ -1,21 +1,25 @@
 /** `/tokens`, `/token`, `/users` and `/usage`: the callers of a deployment, their rights and their quotas. */
 
-import { type Access, noQuotas, requireWholeDeployment, spaceOf } from "../../cluster/access/access.ts";
+import { noQuotas, requireWholeDeployment, spaceOf } from "../../cluster/access/access.ts";
 import { authorOf, logAccess } from "../../cluster/access/log.ts";
-import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import { defaultGroup, groupTarget, systemTargetFor, type Target } from "../../cluster/target.ts";
 import { disconnectToken } from "../../cluster/tokens/disconnection.ts";
-import { accessOf, type StoredSecret, type TokenRecord } from "../../cluster/tokens/record.ts";
 import { digestOf, drawId, drawSecret, isTokenId, writeToken } from "../../cluster/tokens/secret.ts";
 import type { TokenDirectory } from "../../cluster/tokens/token-directory.ts";
-import { type StoredToken, TokenStore, unknownToken } from "../../cluster/tokens/token-store.ts";
+import {
+  accessOf,
+  type StoredSecret,
+  type StoredToken,
+  type TokenRecord,
+  TokenStore,
+  unknownToken,
+} from "../../cluster/tokens/token-store.ts";
 import { UserStore } from "../../cluster/users/user-store.ts";
 import { callerOf, writesOf } from "../auth/caller.ts";
-import { encodeCursor, keyBeforePage, pageLimit } from "../cursor.ts";
 import { type ApiContext, type GroupRequest, keepAliveOf, type RouteCall, timeoutMsOf } from "../group-request.ts";
 import { Fields, readJsonBody, readOptionalJsonBody } from "../body/json-fields.ts";
 import { refuseIdempotency } from "../headers.ts";
-import { Parameters, refuseParameters } from "../parameters.ts";
+import { encodeCursor, keyBeforePage, pageLimit, Parameters, refuseParameters } from "../parameters.ts";
 import { ttlMsOf } from "../parse.ts";
 import { read } from "../read.ts";
 import { jsonResponse } from "../respond.ts";
@@ -54,16 +58,11 @@ export function tokenRoutes(directory: TokenDirectory): readonly Resource[] {
 /** Shows the rights of the caller. */
 function showCaller({ c }: RouteCall): Response {
   refuseParameters(c.req.raw.url);
-  return jsonResponse(200, accessJson(callerOf(c.req.raw)), undefined);
-}
-
-const decoder = new TextDecoder();
-
-/** @param access undefined for the holder of `API_TOKEN` */
-function accessJson(access: Access | undefined): unknown {
-  if (access === undefined) return { id: null, ...rightsJson({ ...unlimited, name: "", role: "admin" }), name: null };
-  const prefixes = access.prefixes.map((prefix) => decoder.decode(prefix));
-  return { id: isTokenId(access.scope) ? access.scope : null, ...rightsJson({ ...access, prefixes }) };
+  const access = callerOf(c.req.raw);
+  const ofApiToken = { id: null, ...rightsJson({ ...unlimited, name: "", role: "admin" }), name: null };
+  if (access === undefined) return jsonResponse(200, ofApiToken, undefined);
+  const rights = rightsJson({ ...access, prefixes: access.prefixes.map((prefix) => new TextDecoder().decode(prefix)) });
+  return jsonResponse(200, { id: isTokenId(access.scope) ? access.scope : null, ...rights }, undefined);
 }
 
 /** The response has the token's text, which is not stored and never shown again. */
@@ -86,9 +85,7 @@ async function list({ tokens, parameters }: Administration): Promise<Response> {
 }
 
 async function show({ c, tokens }: Administration): Promise<Response> {
-  const found = await tokens.find(idOf(c));
-  if (found === undefined) throw unknownToken();
-  return jsonResponse(200, tokenJson(found), undefined);
+  return jsonResponse(200, tokenJson(await tokens.get(idOf(c))), undefined);
 }
 
 async function change({ c, tokens, by, disconnect }: Administration): Promise<Response> {
@@ -196,16 +193,10 @@ export const usageRoutes = [resource("/usage", { GET: showUsage })];
 async function showUsage(request: GroupRequest): Promise<Response> {
   const { cluster, target, parameters } = request;
   const id = parameters.text("token");
-  const access = id === undefined ? target.access : await accessOfToken(cluster, target, id);
+  const token = id === undefined ? null : await new TokenStore(cluster, administeredSystem(target)).get(id);
+  const access = token === null ? target.access : accessOf(token.id, token.record);
   const prefixes = access === undefined ? [] : spaceOf(access);
   const { keys, bytes, revision, position } = await read(request, "usage", { kind: "usage", prefixes });
   const quotas = quotasJson(access?.quotas ?? noQuotas);
   return jsonResponse(200, { group: target.group, keys, bytes, quotas, revision }, position);
-}
-
-async function accessOfToken(cluster: ClusterClient, target: Target, id: string): Promise<Access> {
-  const store = new TokenStore(cluster, administeredSystem(target));
-  const found = isTokenId(id) ? await store.find(id) : undefined;
-  if (found === undefined) throw unknownToken();
-  return accessOf(id, found.record);
 }

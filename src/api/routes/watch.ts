@@ -73,20 +73,17 @@ function watchOptionsOf(parameters: Parameters, headers: Headers): WatchOptions 
 
 /** One of `key`, `prefix`, or `start` and `end`. Defaults to all keys. */
 function spanOf(parameters: Parameters): KeySpan {
-  const [key, prefix] = [keyIn(parameters, "key"), keyIn(parameters, "prefix")];
-  const [start, end] = [keyIn(parameters, "start"), keyIn(parameters, "end")];
+  const [key, prefix, start, end] = ["key", "prefix", "start", "end"].map((name) => {
+    const bytes = parameters.bytes(name);
+    // An empty prefix or bound selects all keys. An empty key is invalid.
+    if (bytes === undefined || (bytes.length === 0 && name !== "key")) return undefined;
+    if (bytes.length >= 1 && bytes.length <= maxKeyBytes) return bytes;
+    return refuseParameter(name, `must be at most ${maxKeyBytes} bytes long, and a key must not be empty`);
+  });
   const forms = [key, prefix, start ?? end].filter((form) => form !== undefined);
   if (forms.length > 1) throw new ApiError("invalid_parameter", "Use only one of key, prefix, or start and end.");
   if (key !== undefined) return oneKey(key);
   return prefix === undefined ? keysBetween(start ?? null, end ?? null) : keysWithPrefix(prefix);
-}
-
-function keyIn(parameters: Parameters, name: string): Uint8Array | undefined {
-  const bytes = parameters.bytes(name);
-  // An empty prefix or bound selects all keys. An empty key is invalid.
-  if (bytes === undefined || (bytes.length === 0 && name !== "key")) return undefined;
-  if (bytes.length >= 1 && bytes.length <= maxKeyBytes) return bytes;
-  return refuseParameter(name, `must be at most ${maxKeyBytes} bytes long, and a key must not be empty`);
 }
 
 /** `Last-Event-ID` takes precedence over `from`: after a reconnect, it is the newer position. */

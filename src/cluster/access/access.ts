@@ -65,11 +65,6 @@ export interface Access extends Grant {
 /** How old a record may be when a connection opens. So a client that was disconnected can't come back with its former rights. */
 export const openingAgeMs = 1000;
 
-/** Reads the caller's record again before a connection opens. `authorized` then uses it, or the former one if it can't be read. */
-export async function refreshAccess({ access }: { readonly access?: Access | undefined }): Promise<void> {
-  await access?.renew?.(openingAgeMs).catch(() => undefined);
-}
-
 /** The header by which a node can later find the connections of a token. */
 export function callerHeaders(access: Access | undefined): Readonly<Record<string, string>> {
   return access !== undefined && isTokenId(access.scope) ? { [callerHeader]: access.scope } : {};

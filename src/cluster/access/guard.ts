@@ -25,6 +25,9 @@ type UsedLeases = Map<LeaseId, Uint8Array[]>;
 
 type Ranges = readonly KeyRange[];
 
+/** Makes a linearizable read with all rights, for the keys and the owner of a lease. */
+export type LeaseLookup = (query: Uint8Array) => Promise<Uint8Array>;
+
 const useKey: Sentence = (terms) => `use an ${terms.idempotencyKey} without the right to write`;
 
 const beyond = {
@@ -50,7 +53,15 @@ export async function permitCommand(access: Access, bytes: Uint8Array, lookup: L
       await Promise.all([permit(access, writes, lease, lookup), permitOwner(access, writes, lease, keys, lookup)]);
     }
   }
-  return command.idempotency === null || access.scope === "" ? bytes : encodeCommand(await scoped(access, command));
+  const { idempotency } = command;
+  if (idempotency === null || access.scope === "") return bytes;
+  // Otherwise another caller could guess the id, and displace the results of the session. Clients open another one after
+  // this error, also if their token has a new name.
+  const { key, session } = idempotency;
+  if (session !== "" && !isOwnedBy(access.origin.author, session)) throw storeRefusal({ reason: "session_expired" });
+  // Callers of another scope neither find the result of this command, nor does their key count as used.
+  const laterKeys = await Promise.all(command.laterKeys?.map((later) => scopedName(access, later)) ?? []);
+  return encodeCommand({ ...command, idempotency: { ...idempotency, key: await scopedName(access, key) }, laterKeys });
 }
 
 /**
@@ -216,13 +227,13 @@ function permitWrite(access: Access, span: KeySpan): void {
 }
 
 async function permitLease(access: Access, ranges: Ranges, lease: LeaseId, lookup: LeaseLookup): Promise<void> {
-  if (await lookup.hasKeys(lease, keysOutside(ranges))) throw forbidden(access, beyond.lease);
+  if (await hasKeys(lookup, lease, keysOutside(ranges))) throw forbidden(access, beyond.lease);
 }
 
 /** The owner renews a lease that has keys of its own in any case. Otherwise a key that someone else attaches would end those. */
 async function permitRenewal(access: Access, ranges: Ranges, lease: LeaseId, lookup: LeaseLookup): Promise<void> {
-  if (!(await lookup.hasKeys(lease, keysOutside(ranges)))) return;
-  const [owner, hasOwn] = await Promise.all([lookup.ownerOf(lease), lookup.hasKeys(lease, ranges)]);
+  if (!(await hasKeys(lookup, lease, keysOutside(ranges)))) return;
+  const [owner, hasOwn] = await Promise.all([ownerOf(lookup, lease), hasKeys(lookup, lease, ranges)]);
   if (owner === "" || owner !== access.origin.author || !hasOwn) throw forbidden(access, beyond.lease);
 }
 
@@ -237,16 +248,16 @@ async function permitOwner(
   attached: readonly Uint8Array[],
   lookup: LeaseLookup,
 ): Promise<void> {
-  const owner = await lookup.ownerOf(lease);
+  const owner = await ownerOf(lookup, lease);
   if (owner === "" || owner === access.origin.author) return;
   for (const needed of attached.length === 0 ? [ranges] : attached.map((key) => [keyRange(oneKey(key))])) {
-    if (!(await lookup.hasKeys(lease, needed))) throw forbidden(access, beyond.owner);
+    if (!(await hasKeys(lookup, lease, needed))) throw forbidden(access, beyond.owner);
   }
 }
 
 /** The caller may know how long a key lives that it may read, but not which other keys have the same lease. */
 async function permitLeaseRead(access: Access, ranges: Ranges, id: LeaseId, lookup: LeaseLookup): Promise<void> {
-  const isOfCaller = (await lookup.hasKeys(id, ranges)) || !(await lookup.hasKeys(id, keysOutside(ranges)));
+  const isOfCaller = (await hasKeys(lookup, id, ranges)) || !(await hasKeys(lookup, id, keysOutside(ranges)));
   if (!isOfCaller) throw forbidden(access, beyond.lease);
 }
 
@@ -258,47 +269,25 @@ function rangeOfList({ prefix, start, end }: ListQuery): KeyRange {
   return { from, to };
 }
 
-/** Callers of another scope neither find the result of this command, nor does their key count as used. */
-async function scoped(access: Access, command: Command): Promise<Command> {
-  const { idempotency } = command;
-  if (idempotency === null) return command;
-  // Otherwise another caller could guess the id, and displace the results of the session. Clients open another one after
-  // this error, also if their token has a new name.
-  const { key, session } = idempotency;
-  if (session !== "" && !isOwnedBy(access.origin.author, session)) throw storeRefusal({ reason: "session_expired" });
-  const laterKeys = await Promise.all(command.laterKeys?.map((later) => scopedName(access, later)) ?? []);
-  return { ...command, idempotency: { ...idempotency, key: await scopedName(access, key) }, laterKeys };
-}
-
 /** Replaces a name that a caller has chosen by one that callers of other scopes do not use. */
 export async function scopedName({ scope }: Access, name: string): Promise<string> {
   return scope === "" ? name : encodeHex(await sha256(`${scope}\n${name}`));
 }
 
-/** Reads the keys and the owner of a lease. */
-export class LeaseLookup {
-  private readonly read: (query: Uint8Array) => Promise<Uint8Array>;
+/** Whether a lease has keys in one of the ranges. False for an unknown lease. */
+async function hasKeys(lookup: LeaseLookup, id: LeaseId, ranges: Ranges): Promise<boolean> {
+  const bounds = ranges.map(({ from, to }) => [bytesFromLatin1(from), bytesFromLatin1(to)] as const);
+  const answer = decodeAnswer(await lookup(encodeQuery({ kind: "leaseKeys", id, ranges: bounds })));
+  if (answer?.status === "leaseKeys") return answer.found;
+  throw notUnderstood();
+}
 
-  /** @param read makes a linearizable read with all rights */
-  constructor(read: (query: Uint8Array) => Promise<Uint8Array>) {
-    this.read = read;
-  }
-
-  /** Whether a lease has keys in one of the ranges. False for an unknown lease. */
-  async hasKeys(id: LeaseId, ranges: readonly KeyRange[]): Promise<boolean> {
-    const bounds = ranges.map(({ from, to }) => [bytesFromLatin1(from), bytesFromLatin1(to)] as const);
-    const answer = decodeAnswer(await this.read(encodeQuery({ kind: "leaseKeys", id, ranges: bounds })));
-    if (answer?.status === "leaseKeys") return answer.found;
-    throw notUnderstood();
-  }
-
-  /** The author that has granted a lease. Empty if the store knows none. */
-  async ownerOf(id: LeaseId): Promise<string> {
-    const bytes = await this.read(encodeQuery({ kind: "leaseOwner", id }));
-    // While a member runs an earlier release, no lease has an owner.
-    if (isUnknownQuery(bytes)) return "";
-    const answer = decodeAnswer(bytes);
-    if (answer?.status === "leaseOwner") return answer.owner;
-    throw notUnderstood();
-  }
+/** The author that has granted a lease. Empty if the store knows none. */
+async function ownerOf(lookup: LeaseLookup, id: LeaseId): Promise<string> {
+  const bytes = await lookup(encodeQuery({ kind: "leaseOwner", id }));
+  // While a member runs an earlier release, no lease has an owner.
+  if (isUnknownQuery(bytes)) return "";
+  const answer = decodeAnswer(bytes);
+  if (answer?.status === "leaseOwner") return answer.owner;
+  throw notUnderstood();
 }

@@ -28,12 +28,8 @@ interface Known<Value> {
 
 export type LookupContext = Pick<Target, "env" | "keepAlive">;
 
-/** Reads a record from the system group. Undefined for an unknown id. */
-export type ReadRecord<Value> = (cluster: ClusterClient, target: Target, id: string) => Promise<Value | undefined>;
-
 export abstract class RecordCache<Value> {
-  private readonly cluster: ClusterClient;
-  private readonly readRecord: ReadRecord<Value>;
+  protected readonly cluster: ClusterClient;
   /** The oldest first. */
   private readonly known = new Map<string, Known<Value>>();
   /** Apart from the known ones, so that guesses do not displace them. */
@@ -41,10 +37,12 @@ export abstract class RecordCache<Value> {
   private readonly share = isolate.memory().share("caches");
   private bytes = 0;
 
-  constructor(cluster: ClusterClient, readRecord: ReadRecord<Value>) {
+  constructor(cluster: ClusterClient) {
     this.cluster = cluster;
-    this.readRecord = readRecord;
   }
+
+  /** Reads a record from the system group. Undefined for an unknown id. */
+  protected abstract readRecord(system: Target, id: string): Promise<Value | undefined>;
 
   /** About how much memory a record takes. */
   protected abstract bytesOf(value: Value): number;
@@ -71,7 +69,7 @@ export abstract class RecordCache<Value> {
 
   private async load(id: string, { env, keepAlive }: LookupContext): Promise<Known<Value>> {
     const readAtMs = Date.now();
-    const value = await this.readRecord(this.cluster, systemTarget(env, lookupTimeoutMs, keepAlive), id);
+    const value = await this.readRecord(systemTarget(env, lookupTimeoutMs, keepAlive), id);
     const bytes = entryBytes + (value === undefined ? 0 : this.bytesOf(value));
     const known: Known<Value> = { readAtMs, value, bytes, isRefreshed: false };
     const last = this.known.get(id) ?? this.unknown.get(id);

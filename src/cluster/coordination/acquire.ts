@@ -2,12 +2,14 @@
 
 import { equalBytes } from "../../bytes/compare.ts";
 import type { LeaseId } from "../../kv/model.ts";
-import { type ApiError, hasCode, storeRefusal } from "../errors.ts";
+import { oneKey } from "../../kv/operations.ts";
+import { pause } from "../../support/time.ts";
+import { type ApiError, hasCode, ignoring, storeRefusal } from "../errors.ts";
 import type { Position } from "../routing/node-call.ts";
-import type { Repetition, StoreClient } from "../store/store.ts";
-import type { EnterResult, WaiterId, Waiter, WaitQueue } from "./wait-queue.ts";
+import type { StoreClient } from "../store/store.ts";
+import { openWatch } from "../watch/store-watch.ts";
+import type { EnterResult, Rank, Waiter, WaiterId, WaitQueue } from "./wait-queue.ts";
 import { hexOfLease } from "../store/lease-id.ts";
-import { untilFirst } from "./turn.ts";
 
 /**
  * An existing lease, or the TTL of a new one. A waiter lasts as long as its lease. With an existing lease, a repeated request
@@ -60,10 +62,14 @@ async function tryOrWait(queue: WaitQueue, request: AcquireRequest): Promise<Acq
   const { value, lease, waitMs } = request;
   for (;;) {
     const key = queue.keyOf(typeof lease === "object" ? crypto.randomUUID() : hexOfLease(lease));
-    const entered = await queue.enter({ key, value, lease }, waitMs === 0, repetitionOf(request));
+    // A key with its own new lease may be sent twice: if a late attempt arrives after the waiter was removed, its key expires with
+    // that lease. With an existing lease the key could stay for ever, so it needs an idempotency key.
+    const once = typeof lease === "object" ? { harmless: true } : { idempotencyKey: `waiter ${crypto.randomUUID()}` };
+    const entered = await queue.enter({ key, value, lease }, waitMs === 0, once);
     const { waiter, count, position } = entered;
     if (waiter === undefined) {
-      await checkLease(queue.store, lease);
+      // With a lease that has ended, the client would try again for ever.
+      if (typeof lease !== "object" && (await hasEnded(queue.store, lease))) throw leaseEnded();
       return { held: false, waiter, ahead: count, position };
     }
     const acquired = await settle(queue, { ...entered, waiter }, request);
@@ -71,12 +77,10 @@ async function tryOrWait(queue: WaitQueue, request: AcquireRequest): Promise<Acq
   }
 }
 
-/** Others are ahead. With a lease that has ended, the client would try again for ever. */
-async function checkLease(store: StoreClient, id: WaiterLease): Promise<void> {
-  if (typeof id === "object") return;
-  // Without an answer, the others are still the reason.
+/** False without an answer: the others that are ahead are then still the reason. */
+async function hasEnded(store: StoreClient, id: LeaseId): Promise<boolean> {
   const found = await store.query("lease", { kind: "lease", id, withKeys: false }).catch(() => undefined);
-  if (found?.lease === null) throw leaseEnded();
+  return found?.lease === null;
 }
 
 /** Returns the outcome for an existing waiter. Undefined if the waiter is gone, so that it can be added again. */
@@ -85,7 +89,11 @@ async function settle(
   { waiter, count, isNew, revision, position }: EnterResult & { readonly waiter: Waiter },
   request: AcquireRequest,
 ): Promise<Acquired | undefined> {
-  if (!(await hasValue(queue, waiter, request.value))) return undefined;
+  // An existing waiter gets the value of this request.
+  if (!equalBytes(request.value, waiter.value)) {
+    const { txn } = await queue.change(waiter, request.value, { idempotencyKey: `value ${crypto.randomUUID()}` });
+    if (!txn.succeeded) return undefined;
+  }
   if (count === 1) return { held: true, waiter, revision, position };
   if (request.waitMs === 0) return await checkFirst(queue, waiter);
   // An earlier waiter may be the first one by now, however many others there are.
@@ -93,19 +101,63 @@ async function settle(
   return await awaitTurn(queue, { held: false, waiter, ahead, position }, request);
 }
 
+/** The pause after a watch has ended without an event. */
+const pauseMs = 100;
+/** Each earlier waiter takes at least this long to leave, and the next client to notice. */
+const minTurnMs = 3;
+/** For the case that all earlier waiters leave at once. */
+const maxFirstPauseMs = 3000;
+
 /**
- * A key with its own new lease may be sent twice: if a late attempt arrives after the waiter was removed, its key expires with that
- * lease. With an existing lease the key could stay for ever, so it needs an idempotency key.
+ * Returns its rank when the waiter was first. Undefined if the waiter is gone, for example with its lease. Each waiter watches
+ * only the one before it, so a waiter that leaves wakes only one client. Throws the signal's reason, and an `ApiError` if the
+ * store does not respond.
+ *
+ * @param ahead how many waiters were earlier. With many, there is time before the watch has to begin. So when very many
+ *   clients begin to wait at once, their watches begin one after the other, and the nodes serve others in between.
  */
-function repetitionOf({ lease }: AcquireRequest): Repetition {
-  return typeof lease === "object" ? { harmless: true } : { idempotencyKey: `waiter ${crypto.randomUUID()}` };
+async function untilFirst(
+  queue: WaitQueue,
+  { token }: Waiter,
+  ahead: number,
+  signal: AbortSignal,
+): Promise<Rank | undefined> {
+  await unlessAborted(pause(Math.min((ahead - 1) * minTurnMs, maxFirstPauseMs)), signal);
+  for (;;) {
+    signal.throwIfAborted();
+    const rank = await unlessAborted(queue.rank(token), signal);
+    if (rank.waiter === undefined) return undefined;
+    if (rank.before === undefined) return rank;
+    const options = {
+      ...oneKey(rank.before.key),
+      from: { revision: rank.revision + 1, events: 0 },
+      noPut: true,
+      signal,
+    };
+    const opened = openWatch(queue.store.cluster, queue.store.target, options);
+    // If the events were compacted, the current state can still be read.
+    const watch = await unlessAborted(opened, signal).catch(ignoring("compacted"));
+    if (watch === undefined) continue;
+    try {
+      const message = await unlessAborted(watch.next(), signal);
+      if (message?.type !== "events") await unlessAborted(pause(pauseMs), signal);
+    } finally {
+      await watch.close();
+    }
+  }
 }
 
-/** Gives an existing waiter the value of this request. Returns false if the waiter is gone. */
-async function hasValue(queue: WaitQueue, waiter: Waiter, value: Uint8Array): Promise<boolean> {
-  if (equalBytes(value, waiter.value)) return true;
-  const { txn } = await queue.change(waiter, value, { idempotencyKey: `value ${crypto.randomUUID()}` });
-  return txn.succeeded;
+/** Awaits a promise, and throws the signal's reason if that comes first. The work behind the promise may continue. */
+async function unlessAborted<Value>(promise: Promise<Value>, signal: AbortSignal): Promise<Value> {
+  const stop = Promise.withResolvers<never>();
+  const abort = (): void => stop.reject(signal.reason as Error);
+  signal.addEventListener("abort", abort, { once: true });
+  if (signal.aborted) abort();
+  try {
+    return await Promise.race([promise, stop.promise]);
+  } finally {
+    signal.removeEventListener("abort", abort);
+  }
 }
 
 /** Checks whether a waiter is first now. Undefined if the waiter is gone. */

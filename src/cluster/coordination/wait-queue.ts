@@ -6,7 +6,7 @@ import { isUnknownQuery } from "../../kv/query-codec.ts";
 import type { Item, KeySpan, LeaseId, Operation, RangeOperation, TxnOperation } from "../../kv/model.ts";
 import { deleteOperation, keyHas, oneKey, putOperation, rangeOperation, single } from "../../kv/operations.ts";
 import type { Position } from "../routing/node-call.ts";
-import { type Found, foundIn, type StoreOutcome, type Repetition, type StoreClient } from "../store/store.ts";
+import { foundIn, type Repetition, type StoreClient, type StoreOutcome } from "../store/store.ts";
 
 /** A waiter in the queue. The waiter with the lowest token is first: it holds the lock, or leads. */
 export interface Waiter {
@@ -126,16 +126,12 @@ export class WaitQueue {
     const { body, position } = await this.store.ask({ kind: "rank", ...this.span, createRevision: token });
     // Nodes of an earlier version do not know this query.
     const isKnown = !isUnknownQuery(body);
-    const { range, revision } = isKnown ? foundIn("range", { body, position }) : await this.until(token);
+    const upToToken = rangeOperation({ ...this.span, ...newestFirst, maxCreateRevision: token, keysOnly: true });
+    const { range, revision } = isKnown ? foundIn("range", { body, position }) : await this.store.range(upToToken);
     const [newest, ...others] = range.items.map(waiterOf);
     const waiter = newest?.token === token ? newest : undefined;
     const ahead = isKnown ? range.count : range.items.length - (waiter === undefined ? 0 : 1);
     return { waiter, before: waiter === undefined ? newest : others[0], ahead, revision, position };
-  }
-
-  /** All waiters up to this one, the newest first. */
-  private until(token: number): Promise<Found<"range">> {
-    return this.store.range(rangeOperation({ ...this.span, ...newestFirst, maxCreateRevision: token, keysOnly: true }));
   }
 
   /** The waiter of a key at a revision, 0 for the latest. */

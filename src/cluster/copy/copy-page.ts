@@ -2,16 +2,16 @@
 
 import { encodeCommand } from "../../kv/command-codec.ts";
 import { maxGetKeys } from "../../kv/limits.ts";
-import type { TxnOperation } from "../../kv/model.ts";
-import { deleteOperation, keyHas, putOperation, rangeOperation, single } from "../../kv/operations.ts";
+import type { Compare, Operation, TxnOperation, TxnResult } from "../../kv/model.ts";
+import { deleteOperation, keyHas, oneKey, putOperation, rangeOperation, single } from "../../kv/operations.ts";
+import { splitByCount } from "../../support/split.ts";
 import { Deadline } from "../../support/time.ts";
 import { ApiError, ignoring, returning } from "../errors.ts";
 import { permitReads } from "../access/guard.ts";
 import { emptyTxn, fingerprintOf, type IdempotencyKey } from "../store/idempotency.ts";
 import { leftMsAt, readLeases, readTimeMs } from "../store/past-lifetimes.ts";
 import type { StoreClient, StoreOutcome } from "../store/store.ts";
-import { type Copy, type Plan, planPage, spanOf, type TimedStore } from "./plan.ts";
-import { transactionOf } from "./transaction.ts";
+import { type Copy, type Plan, planPage, spanOf, type Step, type TimedStore } from "./plan.ts";
 
 /** With their deletions, these are as many rows as a timer command writes. */
 export const maxCopiedKeys = 250;
@@ -89,7 +89,50 @@ async function applyRenewals(store: StoreClient, plan: Plan, revision: number): 
     const put = putOperation({ key, value: new Uint8Array(0), ignoreValue: true, ttlMs: leftMsAt(terms, nowMs) });
     return { ...single(put), compares: [keyHas(key, "mod", revision)] };
   });
-  for (let from = 0; from < puts.length; from += maxGetKeys) {
-    await store.txn({ ...emptyTxn, success: puts.slice(from, from + maxGetKeys) }, { harmless: true });
-  }
+  for (const success of splitByCount(puts, maxGetKeys)) await store.txn({ ...emptyTxn, success }, { harmless: true });
+}
+
+export interface Tally {
+  readonly copied: number;
+  readonly skipped: number;
+  readonly expired: number;
+  /** The last source of this page. Null on the last page. */
+  readonly next: Uint8Array | null;
+}
+
+/** A list of operations has at most 128, less those of the lists around it. */
+const stepsPerList = 100;
+
+/**
+ * Each key has a nested transaction with its own compares. If one fails, the store refuses the whole command with
+ * `future_revision`. A repeated request has only the remembered result, so that includes the key of the cursor.
+ */
+function transactionOf(copy: Copy, { steps, revision, more }: Plan): TxnOperation {
+  const operations = steps.map((step) => operationOf(copy, step));
+  const success: Operation[] = splitByCount(operations, stepsPerList).map((part) => ({ ...emptyTxn, success: part }));
+  const last = steps.at(-1)?.source.key;
+  if (more && last !== undefined) success.push(rangeOperation({ ...oneKey(last), keysOnly: true, revision }));
+  return { ...emptyTxn, success };
+}
+
+function operationOf({ moves, existing, revision }: Copy, step: Step): TxnOperation {
+  if (step.kind === "skipped") return emptyTxn;
+  const source = oneKey(step.source.key);
+  const compares: Compare[] = [];
+  // Present keys are copied as they are when the command takes effect.
+  if (revision === 0) compares.push(keyHas(source.key, "mod", step.source.modRevision));
+  const failure = [rangeOperation({ ...source, countOnly: true, revision: Number.MAX_SAFE_INTEGER })];
+  if (step.kind !== "put") return { ...single(emptyTxn), compares, failure };
+  if (existing !== "replace") compares.push(keyHas(step.put.key, "create", 0));
+  return { kind: "txn", compares, success: moves ? [step.put, deleteOperation(source)] : [step.put], failure };
+}
+
+export function tallyOf({ results }: TxnResult): Tally {
+  const kinds = results
+    .flatMap((list) => (list.kind === "txn" ? list.results : []))
+    .map((step) => (step.kind === "txn" ? step.results[0]?.kind : undefined));
+  const count = (wanted: (typeof kinds)[number]): number => kinds.filter((kind) => kind === wanted).length;
+  const last = results.at(-1);
+  const next = last?.kind === "range" ? (last.items[0]?.key ?? null) : null;
+  return { copied: count("put"), skipped: count(undefined), expired: count("txn"), next };
 }

@@ -6,6 +6,7 @@ import { keyJson } from "../../kv/item-json.ts";
 import { maxGetKeys, maxKeyBytes, maxPageItems } from "../../kv/limits.ts";
 import { type Item, type KeySpan, type LeaseId, noLease, type PutOperation } from "../../kv/model.ts";
 import { keysWithPrefix, listQuery, oneKey, putOperation, rangeOperation } from "../../kv/operations.ts";
+import { splitByCount } from "../../support/split.ts";
 import { ApiError } from "../errors.ts";
 import { type Ask, leftMsAt, mayJoin, readLeases, readTimeMs } from "../store/past-lifetimes.ts";
 import type { StoreClient } from "../store/store.ts";
@@ -149,10 +150,9 @@ async function readHolders(
   names: readonly Uint8Array[],
   withValues = false,
 ): Promise<(Item | null)[]> {
-  const parts = Array.from({ length: Math.ceil(names.length / maxGetKeys) }, (_, at) => {
-    const keys = names.slice(at * maxGetKeys, (at + 1) * maxGetKeys);
-    return store.query("many", { kind: "getMany", keys, withValues });
-  });
+  const parts = splitByCount(names, maxGetKeys).map((keys) =>
+    store.query("many", { kind: "getMany", keys, withValues }),
+  );
   return (await Promise.all(parts)).flatMap(({ items }) => items);
 }
 

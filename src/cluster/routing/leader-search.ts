@@ -12,7 +12,7 @@ import {
 import { encodeJson, parseJson } from "../../protocol/json.ts";
 import { memberRecord } from "../../protocol/membership.ts";
 import { Backoff, Deadline, pause } from "../../support/time.ts";
-import { ApiError, type ErrorCode, rateExceeded, sentenceOf, type Terms } from "../errors.ts";
+import { ApiError, type ErrorCode, type ErrorDetails, rateExceeded, sentenceOf, type Terms } from "../errors.ts";
 import type { Target } from "../target.ts";
 import {
   type CallResult,
@@ -319,25 +319,16 @@ export class LeaderSearch {
   }
 
   private finalError({ code, message }: FinalError): ApiError {
-    if (code === "quota_exceeded") return this.tooFrequent();
-    return code === "future_index" ? this.futureIndex() : this.error(code, message);
-  }
-
-  /** The error for a request beyond the rate of its caller. */
-  private tooFrequent(): ApiError {
-    const { access, rate } = this.target;
-    rate?.giveBack();
-    return access === undefined ? this.exhausted() : rateExceeded(access.quotas.requestsPerSecond, this.position);
-  }
-
-  /** The error for an index that no response can have contained. The client must not retry: it would do so for ever. */
-  private futureIndex(): ApiError {
-    const position = this.position === undefined ? "" : `: it is at ${this.position.index}`;
-    return this.error(
-      "future_index",
-      `This group has not reached index ${this.call.bounds?.minIndex}${position}. ` +
-        "min_index and X-Raft-Bookmark must come from an earlier response of this group.",
-    );
+    const { target, position } = this;
+    if (code === "quota_exceeded") {
+      target.rate?.giveBack();
+      return target.access ? rateExceeded(target.access.quotas.requestsPerSecond, position) : this.exhausted();
+    }
+    if (code !== "future_index") return this.error(code, message);
+    // No response can have contained this index. The client must not retry: it would do so for ever.
+    const reached = position === undefined ? "" : `: it is at ${position.index}`;
+    const advice = "min_index and X-Raft-Bookmark must come from an earlier response of this group.";
+    return this.error(code, `This group has not reached index ${this.call.bounds?.minIndex}${reached}. ${advice}`);
   }
 
   error(code: ErrorCode, message: string): ApiError {
@@ -408,18 +399,12 @@ function isOrdinary({ path, body }: LeaderCall): boolean {
   return path === internalPath.proposeAll;
 }
 
-interface ErrorContext {
-  readonly ambiguous: boolean;
-  readonly position: Position | undefined;
-  readonly facts?: ApiError["facts"];
-}
-
 /** An error that says whether the request may still take effect, and how to retry it safely. */
 export function leaderError(
   { path, repeatable }: Pick<LeaderCall, "path" | "repeatable">,
   code: ErrorCode,
   message: string,
-  details: ErrorContext,
+  details: ErrorDetails & { readonly ambiguous: boolean },
 ): ApiError {
   const isChange = path === internalPath.members || path === internalPath.transfer;
   const advice = ({ idempotencyKey: key }: Terms): string => {

@@ -22,6 +22,7 @@ import { memberRecord } from "../../protocol/membership.ts";
 import { readBody, requestParts, ShortBodyReaders } from "../../protocol/short-body.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { answerCopies, isolate, type Share } from "../../support/memory.ts";
+import { splitBySize } from "../../support/split.ts";
 import { Deadline, pause } from "../../support/time.ts";
 import { logAccess } from "../access/log.ts";
 import { ApiError } from "../errors.ts";
@@ -202,11 +203,8 @@ async function shareOfAnswer(bytes: number, path: NodeCall["path"], deadline: De
 
 function noMemory(headers: Headers): CallResult {
   const message = "other large answers have the memory of this Worker";
-  return {
-    kind: "refusal",
-    refusal: { code: "no_memory", message, ambiguous: false },
-    position: readPosition(headers),
-  };
+  const refusal = { code: "no_memory", message, ambiguous: false } as const;
+  return { kind: "refusal", refusal, position: readPosition(headers) };
 }
 
 function withShare(result: CallResult, share: Share): CallResult {
@@ -271,11 +269,14 @@ export class CallBundler {
       return await this.occupy(lane, () => callNode(member, call, this.readers));
     }
     const deadline = new Deadline(call.timeoutMs);
-    const answer = join(lane, call, deadline);
+    const { promise: answer, resolve: settle } = Promise.withResolvers<CallResult>();
+    const timer = setTimeout(() => settle({ kind: "unreachable", reason: "timeout" }), call.timeoutMs);
+    lane.waiting.push({ call, deadline, settle });
     // If the sender has not sent by now, the platform has ended its request.
     const hasSender = lane.sender !== null && nowMs - lane.sender.sinceMs < maxBusyMs;
     if (!hasSender) call.keepAlive(this.sendWaiting(lane, member, call));
     const result = await answer;
+    clearTimeout(timer);
     if (!isBadRequest(result)) return result;
     return await callNode(member, { ...call, timeoutMs: deadline.remainingMs }, this.readers);
   }
@@ -305,7 +306,9 @@ export class CallBundler {
     if (lane.sender === own) lane.sender = null;
     const calls = lane.waiting.filter(({ deadline }) => deadline.remainingMs > 0);
     lane.waiting = [];
-    await Promise.all(bundlesOf(calls).map((bundle) => this.occupy(lane, () => this.send(member, call, bundle))));
+    // The leader would refuse some of the writes in a larger bundle.
+    const bundles = splitBySize(calls, maxBatchBytes, (one) => one.call.body?.length ?? 0, maxBundledCalls);
+    await Promise.all(bundles.map((bundle) => this.occupy(lane, () => this.send(member, call, bundle))));
   }
 
   private async send(member: MemberSpecification, call: NodeCall, calls: readonly WaitingCall[]): Promise<void> {
@@ -318,33 +321,6 @@ export class CallBundler {
 function isBundled({ path, consistency, body, timeoutMs }: NodeCall): boolean {
   const isKnown = path === internalPath.propose || (path === internalPath.query && consistency === "linearizable");
   return isKnown && body !== null && body.length <= maxBundledBytes && timeoutMs <= maxBundledMs;
-}
-
-/** Divides calls so that the leader accepts each bundle: it would refuse some of the writes in a larger one. */
-function bundlesOf(calls: readonly WaitingCall[]): readonly (readonly WaitingCall[])[] {
-  const bundles: WaitingCall[][] = [];
-  let bytes = 0;
-  for (const waiting of calls) {
-    const length = waiting.call.body?.length ?? 0;
-    const last = bundles.at(-1);
-    if (last === undefined || last.length >= maxBundledCalls || bytes + length > maxBatchBytes) {
-      bundles.push([waiting]);
-      bytes = length;
-    } else {
-      last.push(waiting);
-      bytes += length;
-    }
-  }
-  return bundles;
-}
-
-async function join(lane: Lane, call: NodeCall, deadline: Deadline): Promise<CallResult> {
-  const { promise, resolve } = Promise.withResolvers<CallResult>();
-  const timer = setTimeout(() => resolve({ kind: "unreachable", reason: "timeout" }), call.timeoutMs);
-  lane.waiting.push({ call, deadline, settle: resolve });
-  const attempt = await promise;
-  clearTimeout(timer);
-  return attempt;
 }
 
 /** Settles each call with its answer. Returns the outcome of those without one. */
@@ -486,10 +462,8 @@ export class GroupView {
       const roundTripMs = this.roundTripsMs.get(member.id) ?? Number.POSITIVE_INFINITY;
       return { member, distance: Math.floor(roundTripMs / sameMs), chance: Math.random() };
     });
-    const order = distances.toSorted((one, other) =>
-      one.distance === other.distance ? one.chance - other.chance : one.distance - other.distance,
-    );
-    return order.map(({ member }) => member);
+    distances.sort((one, other) => one.distance - other.distance || one.chance - other.chance);
+    return distances.map(({ member }) => member);
   }
 
   /**

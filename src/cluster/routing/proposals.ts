@@ -78,83 +78,60 @@ export function sendBatch(
     const limits = `${maxBatchCommands} commands with ${maxBatchBytes} bytes in total`;
     throw new ApiError("too_large", `A batch can have up to ${limits}.`);
   }
-  const rounds = new BatchRounds({ path: internalPath.proposeAll, ...repetition }, ask, view);
-  return sendInRounds(commands, timeoutMs, rounds);
-}
-
-class BatchRounds implements Rounds {
-  private readonly call: Omit<LeaderCall, "body">;
-  private readonly ask: AskLeader;
-  private readonly view: GroupView;
-  private readonly backoff = new Backoff(10, 250);
+  const call = { path: internalPath.proposeAll, ...repetition };
+  const backoff = new Backoff(10, 250);
   /** The commands that have got neither a result nor a final error in the last round. */
-  private open = new Map<number, Uint8Array>();
+  let open = new Map<number, Uint8Array>();
   /** The indexes of the commands of which an earlier attempt may still take effect. */
-  private readonly ambiguous = new Set<number>();
-  private failure: Failure = "unavailable";
-  private position: Position | undefined;
+  const ambiguous = new Set<number>();
+  let failure: Failure = "unavailable";
+  let position: Position | undefined;
 
-  constructor(call: Omit<LeaderCall, "body">, ask: AskLeader, view: GroupView) {
-    this.call = call;
-    this.ask = ask;
-    this.view = view;
-  }
+  const errorOf = (index: number, reason?: FinalError): ApiError => {
+    const { code, message } = reason ?? { code: failure, message: failureMessages[failure] };
+    return leaderError(call, code, message, { ambiguous: ambiguous.has(index), position });
+  };
 
-  async send(round: Round, timeoutMs: number): Promise<CommandAnswer[]> {
-    this.open = new Map();
-    try {
-      return this.take(round, await this.ask({ ...this.call, body: encodeParts([...round.values()]) }, timeoutMs));
-    } catch (error) {
-      // A request beyond the caller's rate is refused as a whole.
-      if (!(error instanceof ApiError) || error.code === "quota_exceeded") throw error;
-      return [...round.keys()].map((index) =>
-        this.ambiguous.has(index) && !error.ambiguous ? this.error(index, error) : error,
-      );
+  /** Undefined if the command may be sent again. */
+  const answerOf = (index: number, outcome: CallOutcome | undefined, at: Position): CommandAnswer | undefined => {
+    if (outcome === undefined) return notUnderstood({ position, ambiguous: true });
+    if (outcome.done) {
+      const applied = { ...at, index: String(outcome.index) };
+      return { body: outcome.result, position: applied, ambiguous: ambiguous.has(index) };
     }
-  }
+    if (outcome.ambiguous) ambiguous.add(index);
+    const final = finalError(outcome);
+    if (final !== undefined) return errorOf(index, final);
+    ({ failure } = handlingOf(outcome.code));
+    return outcome.ambiguous && !call.repeatable ? errorOf(index) : undefined;
+  };
 
-  next(): Round {
-    return this.open;
-  }
-
-  wait(deadline: Deadline): Promise<void> {
-    return this.backoff.wait(deadline);
-  }
-
-  private take(round: Round, { body, position, ambiguous }: NodeAnswer): CommandAnswer[] {
-    this.position = position;
-    const outcomes = unlessMalformed(() => decodeOutcomes(body));
+  const take = (round: Round, reply: NodeAnswer): CommandAnswer[] => {
+    ({ position } = reply);
+    const outcomes = unlessMalformed(() => decodeOutcomes(reply.body));
     const answers = [...round].map(([index, command], at) => {
-      if (ambiguous) this.ambiguous.add(index);
-      const outcome = outcomes?.length === round.size ? outcomes[at] : undefined;
-      if (outcome === undefined) return notUnderstood({ position, ambiguous: true });
-      const answer = this.answerOf(index, outcome, position);
-      if (answer === undefined) this.open.set(index, command);
+      if (reply.ambiguous) ambiguous.add(index);
+      const answer = answerOf(index, outcomes?.length === round.size ? outcomes[at] : undefined, reply.position);
+      if (answer === undefined) open.set(index, command);
       return answer ?? index;
     });
     // This node returned no result for some commands, so look for the leader again.
-    if (this.open.size > 0) this.view.forgetLeader(position.node);
+    if (open.size > 0) view.forgetLeader(position.node);
     // An open command keeps this error if the deadline comes before the next round.
-    return answers.map((answer) => (typeof answer === "number" ? this.error(answer) : answer));
-  }
+    return answers.map((answer) => (typeof answer === "number" ? errorOf(answer) : answer));
+  };
 
-  /** Undefined if the command may be sent again. */
-  private answerOf(index: number, outcome: CallOutcome, position: Position): CommandAnswer | undefined {
-    if (outcome.done) {
-      const applied = { ...position, index: String(outcome.index) };
-      return { body: outcome.result, position: applied, ambiguous: this.ambiguous.has(index) };
+  const send = async (round: Round, remainingMs: number): Promise<CommandAnswer[]> => {
+    open = new Map();
+    try {
+      return take(round, await ask({ ...call, body: encodeParts([...round.values()]) }, remainingMs));
+    } catch (error) {
+      // A request beyond the caller's rate is refused as a whole.
+      if (!(error instanceof ApiError) || error.code === "quota_exceeded") throw error;
+      return [...round.keys()].map((one) => (ambiguous.has(one) && !error.ambiguous ? errorOf(one, error) : error));
     }
-    if (outcome.ambiguous) this.ambiguous.add(index);
-    const final = finalError(outcome);
-    if (final !== undefined) return this.error(index, final);
-    this.failure = handlingOf(outcome.code).failure;
-    return outcome.ambiguous && !this.call.repeatable ? this.error(index) : undefined;
-  }
-
-  private error(index: number, reason?: FinalError): ApiError {
-    const { code, message } = reason ?? { code: this.failure, message: failureMessages[this.failure] };
-    return leaderError(this.call, code, message, { ambiguous: this.ambiguous.has(index), position: this.position });
-  }
+  };
+  return sendInRounds(commands, timeoutMs, { send, next: () => open, wait: (deadline) => backoff.wait(deadline) });
 }
 
 /**

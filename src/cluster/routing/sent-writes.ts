@@ -62,21 +62,12 @@ export class SentWrites {
 }
 
 function mayHaveEffect(path: Path, result: CallResult): boolean {
-  switch (result.kind) {
-    case "unreachable":
-      return true;
-    case "overloaded":
-      return isRetried(path);
-    case "refusal":
-      return result.refusal.ambiguous;
-    case "answer":
-      if (path === internalPath.propose) return showsEffect(result.body);
-      return path !== internalPath.proposeAll || anyShowsEffect(result.body);
-  }
-}
-
-function anyShowsEffect(body: Uint8Array): boolean {
-  const outcomes = unlessMalformed(() => decodeOutcomes(body));
+  if (result.kind === "unreachable") return true;
+  if (result.kind === "overloaded") return isRetried(path);
+  if (result.kind === "refusal") return result.refusal.ambiguous;
+  if (path === internalPath.propose) return showsEffect(result.body);
+  if (path !== internalPath.proposeAll) return true;
+  const outcomes = unlessMalformed(() => decodeOutcomes(result.body));
   return outcomes?.some((outcome) => (outcome.done ? showsEffect(outcome.result) : outcome.ambiguous)) ?? true;
 }
 

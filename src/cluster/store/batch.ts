@@ -7,10 +7,10 @@ import { decodeResult } from "../../kv/result-codec.ts";
 import { maxBatchAnswerBytes } from "../../protocol/batch.ts";
 import { Deadline, mapYielding } from "../../support/time.ts";
 import type { ClusterClient, NodeAnswer } from "../cluster-client.ts";
-import { ApiError, type ErrorCode, inDoubt, notUnderstood } from "../errors.ts";
+import { ApiError, type ErrorCode, hasCode, inDoubt, notUnderstood } from "../errors.ts";
 import { permitReads } from "../access/guard.ts";
 import { encodeKeyCheck, encodeProbe, type IdempotencyKey, isProbeResult, maxFirstLineBytes } from "./idempotency.ts";
-import { buildAt, encodeWrite, outcomeIn, type StoreOutcome } from "./store.ts";
+import { buildAt, encodeWrite, isRefusal, outcomeIn, type StoreOutcome } from "./store.ts";
 import type { Target } from "../target.ts";
 
 /** A full store answers a repeated command of this size. It may refuse a longer one although it has decided it. */
@@ -79,7 +79,8 @@ export async function runReads<Answer extends Pick<LineResult, "result">>(
     return new Map(some.map(({ at, revision }) => [at, revision instanceof ApiError ? revision : next()]));
   };
   const first = await run(reads);
-  const late = reads.filter(({ at, revision, mayMove }) => mayMove && revision !== 0 && isCompacted(first.get(at)));
+  const isCompacted = (at: number): boolean => isRefusal(resultOf(first.get(at)), "compacted");
+  const late = reads.filter(({ at, revision, mayMove }) => mayMove && revision !== 0 && isCompacted(at));
   const present = await run(late.map((read) => ({ ...read, revision: 0 })));
   return hasLaterWrites() ? first : new Map([...first, ...present]);
 }
@@ -103,9 +104,7 @@ export async function runBatch(
   lines: readonly BatchLine[],
   name: string | undefined,
 ): Promise<readonly (StoreOutcome<"txn"> | ApiError)[]> {
-  const batch = new Batch(cluster, target, lines, name);
-  await batch.run();
-  return lines.map((_, at) => batch.outcome(at));
+  return await new Batch(cluster, target, lines, name).run();
 }
 
 type Line = BatchLine & TxnLine;
@@ -128,7 +127,7 @@ class Batch {
     this.deadline = new Deadline(target.timeoutMs);
   }
 
-  async run(): Promise<void> {
+  async run(): Promise<readonly (StoreOutcome<"txn"> | ApiError)[]> {
     const all = [...this.lines.keys()];
     const expired = this.lines.find((line) => line.expired !== undefined)?.expired;
     if (expired !== undefined && !(await this.hasBegun(all))) throw expired;
@@ -138,9 +137,10 @@ class Batch {
     await this.read(reads.filter((at) => at < first));
     await this.propose(proposed);
     await this.read(reads.filter((at) => at >= first && !this.isRefused(at)));
+    return all.map((at) => this.outcome(at));
   }
 
-  outcome(at: number): StoreOutcome<"txn"> | ApiError {
+  private outcome(at: number): StoreOutcome<"txn"> | ApiError {
     const found = this.results.get(at) ?? notUnderstood({ ambiguous: true });
     if (found instanceof ApiError) return found;
     if (isProbeResult(found.result)) {
@@ -178,10 +178,10 @@ class Batch {
     const encoded = await Promise.all(await mapYielding(indexes, encode, (_, at) => this.lineAt(at).length));
     const answers = await this.send(encoded, this.name);
     for (const [at, answer] of answers.entries()) this.results.set(indexes[at] as number, answer);
-    const refused = answers.findIndex((answer) => answer instanceof ApiError && answer.code === "store_full");
+    const refused = answers.findIndex((answer) => hasCode(answer, "store_full"));
     if ((encoded[refused]?.length ?? 0) <= shortCommandBytes) return;
     const mayBeDecided = await this.hasBegun(indexes.slice(refused, refused + 1)).catch(
-      (error: unknown) => !(error instanceof ApiError && error.code === "store_full"),
+      (error: unknown) => !hasCode(error, "store_full"),
     );
     if (!mayBeDecided) return;
     for (const at of indexes.slice(refused)) {
@@ -247,14 +247,14 @@ class Batch {
     for (let before = at; before >= 0; before -= 1) {
       const found = this.results.get(before);
       if (found instanceof ApiError && found.ambiguous && !this.lineAt(before).isRead) return unorderedRead(found.code);
-      const result = this.resultAt(before);
+      const result = resultOf(found);
       if (result !== undefined) return result.revision;
     }
     // All commands before the read were refused, but it must not see those after it.
     for (let after = at + 1; after < this.lines.length; after += 1) {
       const found = this.results.get(after);
       if (found instanceof ApiError && found.ambiguous) return unorderedRead(found.code);
-      const result = this.resultAt(after);
+      const result = resultOf(found);
       if (result?.status === "txn") return hasWritten(result.txn) ? result.revision - 1 : result.revision;
     }
     return 0;
@@ -262,11 +262,6 @@ class Batch {
 
   private lineAt(at: number): Line {
     return this.lines[at] as Line;
-  }
-
-  private resultAt(at: number): CommandResult | undefined {
-    const found = this.results.get(at);
-    return found instanceof ApiError ? undefined : found?.result;
   }
 
   private isRefused(at: number): boolean {
@@ -290,9 +285,8 @@ export function unorderedRead(code: ErrorCode): ApiError {
   return new ApiError(code, "This read must keep its place among the writes, and the revision of one is unknown.");
 }
 
-function isCompacted(answer: Pick<LineResult, "result"> | ApiError | undefined): boolean {
-  const result = answer instanceof ApiError ? undefined : answer?.result;
-  return result?.status === "refused" && result.refusal.reason === "compacted";
+function resultOf(answer: Pick<LineResult, "result"> | ApiError | undefined): CommandResult | undefined {
+  return answer instanceof ApiError ? undefined : answer?.result;
 }
 
 /** The command for a read, for nodes that do not know the query. */

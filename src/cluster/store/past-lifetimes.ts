@@ -2,6 +2,7 @@
 
 import { type Item, type KeyAtRevision, type LeaseId, type LeaseTerms, noLease, type Query } from "../../kv/model.ts";
 import { isUnknownQuery } from "../../kv/query-codec.ts";
+import { splitByCount } from "../../support/split.ts";
 import type { NodeAnswer } from "../cluster-client.ts";
 import { hasCode } from "../errors.ts";
 import { foundIn, type StoreClient } from "./store.ts";
@@ -48,15 +49,18 @@ export async function readLeases(ask: Ask, items: readonly Item[], revision?: nu
   const past = await readPastLeases(ask, keys);
   const found = new Map(leased.map((item, at) => [item, past[at] ?? null]));
   const open = new Set(leased.flatMap((item) => (found.get(item) === null ? [item.lease] : [])));
-  const present = await readPresentLeases(ask, [...open]);
+  const nowMs = open.size === 0 ? 0 : await readTimeMs(ask, 0);
+  const present = new Map<LeaseId, FoundLease | null>();
+  for (const ids of splitByCount([...open], together)) {
+    await Promise.all(ids.map(async (id) => present.set(id, await readPresentLease(ask, id, nowMs))));
+  }
   return items.map((item) => found.get(item) ?? present.get(item.lease) ?? null);
 }
 
 /** The leases that the store has kept for keys at revisions, in their order. */
 export async function readPastLeases(ask: Ask, all: readonly KeyAtRevision[]): Promise<(LeaseTerms | null)[]> {
   const found: (LeaseTerms | null)[] = [];
-  for (let from = 0; from < all.length; from += queryKeys) {
-    const keys = all.slice(from, from + queryKeys);
+  for (const keys of splitByCount(all, queryKeys)) {
     const answer = await ask({ kind: "pastLeases", keys });
     found.push(...(isUnknownQuery(answer.body) ? keys.map(() => null) : foundIn("pastLeases", answer).leases));
   }
@@ -77,15 +81,6 @@ export async function mayJoin(store: StoreClient, { lease: id, modRevision }: It
     if (hasCode(error, "forbidden", "answer_too_large")) return false;
     throw error;
   }
-}
-
-async function readPresentLeases(ask: Ask, ids: LeaseId[]): Promise<ReadonlyMap<LeaseId, FoundLease | null>> {
-  const found = new Map<LeaseId, FoundLease | null>();
-  const nowMs = ids.length === 0 ? 0 : await readTimeMs(ask, 0);
-  while (ids.length > 0) {
-    await Promise.all(ids.splice(0, together).map(async (id) => found.set(id, await readPresentLease(ask, id, nowMs))));
-  }
-  return found;
 }
 
 async function readPresentLease(ask: Ask, id: LeaseId, nowMs: number, withKeys = true): Promise<FoundLease | null> {

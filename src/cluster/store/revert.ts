@@ -17,6 +17,7 @@ import { leftMsAt, mayJoin, readLeases, readTimeMs } from "./past-lifetimes.ts";
 import {
   comparesOf,
   encodeWrite,
+  isRefusal,
   type KeyConditions,
   type KeyWrite,
   resultIfMatched,
@@ -87,7 +88,7 @@ async function readOnce(
   const [answer] = (await cluster.proposeLines(target, [command], await nameOfWrite(key))).answers;
   if (answer instanceof ApiError) throw answer;
   const result = answer && decodeResult(answer.body);
-  if (result?.status === "refused" && result.refusal.reason === "result_forgotten") return "forgotten";
+  if (isRefusal(result, "result_forgotten")) return "forgotten";
   const [range] = result?.status === "txn" ? result.txn.results : [];
   return range?.kind === "range" ? range.items[0] : undefined;
 }

@@ -16,6 +16,7 @@ import type {
   Query,
   QueryAnswer,
   RangeOperation,
+  StoreRefusal,
   TxnOperation,
 } from "../../kv/model.ts";
 import { conditional, keyHas, onlyReads, returnsMany } from "../../kv/operations.ts";
@@ -127,7 +128,7 @@ export class StoreClient {
   async grantNewLease(ttlMs: number): Promise<StoreOutcome<"lease">> {
     const id = drawLeaseId();
     try {
-      return await this.command("lease", { kind: "leaseGrant", id, ttlMs }, { harmless: true });
+      return await this.grantLease(id, ttlMs, { harmless: true });
     } catch (error) {
       const isGranted = error instanceof ApiError && error.code === "lease_exists" && error.ambiguous;
       if (!isGranted) throw error;
@@ -218,8 +219,7 @@ export class StoreClient {
     const { body, position } = await this.withTimeout(deadline.timeoutMs).ask(reads);
     const answer = decodeAnswer(body);
     // Nodes of an earlier version do not know this query.
-    const isUnknown = answer?.status === "refused" && answer.refusal.reason === "malformed";
-    if (isUnknown) return await this.propose(status, txn, repetition);
+    if (isRefusal(answer, "malformed")) return await this.propose(status, txn, repetition);
     if (answer?.status !== "reads") throw notUnderstood({ position });
     return outcomeIn(status, answer.results[0], { position, ambiguous: false });
   }
@@ -296,6 +296,14 @@ export function resultIfMatched({ txn, position }: StoreOutcome<"txn">, { mismat
   if (!txn.succeeded) throw mismatch(item?.modRevision ?? null, position);
   if (result === undefined) throw notUnderstood({ position, ambiguous: true });
   return result;
+}
+
+/** Whether the store has refused a command or a query for this reason. */
+export function isRefusal(
+  result: CommandResult | QueryAnswer | ApiError | undefined,
+  reason: StoreRefusal["reason"],
+): boolean {
+  return result !== undefined && "refusal" in result && result.refusal.reason === reason;
 }
 
 function keyOf({ idempotencyKey = null }: Repetition): IdempotencyKey | null {

@@ -96,9 +96,8 @@ export class NodeStream {
   private readonly controller: AbortController;
   private readonly parts = new PartsReader(maxMessageBytes);
   private waiting: Uint8Array[] = [];
-  /** Whether a read is pending. Without one, silence says nothing about the node. */
-  private listening = false;
-  private silentChecks = 0;
+  /** Null while no read is pending: then silence says nothing about the node. */
+  private silentChecks: number | null = null;
   private timer: ReturnType<typeof setTimeout>;
 
   constructor(body: ReadableStream<Uint8Array>, controller: AbortController) {
@@ -137,7 +136,6 @@ export class NodeStream {
   /** Reads more parts. Returns null if there are any. */
   private async read(): Promise<"broken" | null> {
     this.silentChecks = 0;
-    this.listening = true;
     try {
       const chunk = await this.reader.read();
       if (chunk === undefined) return "broken";
@@ -147,13 +145,13 @@ export class NodeStream {
       // The platform's error has no useful details. Malformed data cannot come from a node.
       return "broken";
     } finally {
-      this.listening = false;
+      this.silentChecks = null;
     }
   }
 
   private checkSilence(): void {
-    if (this.listening) this.silentChecks += 1;
-    if (this.silentChecks > maxSilentChecks) this.cancel();
+    if (this.silentChecks !== null) this.silentChecks += 1;
+    if ((this.silentChecks ?? 0) > maxSilentChecks) this.cancel();
     else this.timer = setTimeout(() => this.checkSilence(), checkIntervalMs);
   }
 }

@@ -2,8 +2,11 @@
 
 import type { Consistency, ReadBounds } from "../../protocol/calls.ts";
 import { Backoff } from "../../support/time.ts";
+import { authorized } from "../access/access.ts";
+import { permitWatch } from "../access/guard.ts";
 import { ApiError } from "../errors.ts";
 import type { Position } from "../routing/node-call.ts";
+import type { Target } from "../target.ts";
 import type { NodeStream, Opened } from "./node-stream.ts";
 
 /** A subscription to the messages of the state machine. */
@@ -101,6 +104,14 @@ export class ResumingStream implements MessageStream {
     return this;
   }
 
+  private replace({ opened, position }: Opened<NodeStream>): void {
+    this.stream = opened;
+    this.position = position;
+    this.openedMs = Date.now();
+    // The caller may have stopped while this stream opened.
+    if (this.over) opened.cancel();
+  }
+
   private stop(): void {
     this.over = true;
     this.stream.cancel();
@@ -122,12 +133,40 @@ export class ResumingStream implements MessageStream {
     if (timeoutMs <= 0) throw new ApiError("unavailable", "No node is available to serve this stream.", { position });
     this.replace(await this.reopen(this.options.resume(), timeoutMs, position.node));
   }
+}
 
-  private replace({ opened, position }: Opened<NodeStream>): void {
-    this.stream = opened;
-    this.position = position;
-    this.openedMs = Date.now();
-    // The caller may have stopped while this stream opened.
-    if (this.over) opened.cancel();
+/** How long a stream without messages goes on before its reader is authorized again. */
+const maxSilenceMs = 60 * 60 * 1000;
+
+/** Authorizes the reader again before it returns a message. `takeArrived` relies on the check of the message before. */
+export class AuthorizedStream extends ResumingStream {
+  private readonly authorize: () => Promise<void>;
+
+  constructor(first: Opened<NodeStream>, options: SubscribeOptions, reopen: OpenStream, target: Target) {
+    super(first, options, reopen);
+    this.authorize = () => authorized(target, async (access) => permitWatch(access, options.request));
+  }
+
+  override async next(): Promise<IteratorResult<Uint8Array, undefined>> {
+    const step = super.next();
+    try {
+      while (!(await settlesWithin(step, maxSilenceMs))) await this.authorize();
+      const message = await step;
+      if (message.done !== true) await this.authorize();
+      return message;
+    } catch (error) {
+      await this.return();
+      throw error;
+    }
+  }
+}
+
+async function settlesWithin(promise: Promise<unknown>, limitMs: number): Promise<boolean> {
+  const { promise: isOver, resolve } = Promise.withResolvers<false>();
+  const timer = setTimeout(() => resolve(false), limitMs);
+  try {
+    return await Promise.race([promise.then(() => true), isOver]);
+  } finally {
+    clearTimeout(timer);
   }
 }

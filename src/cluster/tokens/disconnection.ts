@@ -50,7 +50,6 @@ export async function disconnectToken(
 async function disconnectInGroup(cluster: ClusterClient, target: Target, id: string): Promise<readonly string[]> {
   // The statuses name the present members.
   const nodes = (await cluster.callAll(target, internalPath.status, maxNodeMs)).map(({ member }) => member.id);
-  return (await tellNodes(cluster, target, nodes, internalPath.disconnect, id)).map(
-    (node) => `${target.group}/${node}`,
-  );
+  const missed = await tellNodes(cluster, target, nodes, internalPath.disconnect, id);
+  return missed.map((node) => `${target.group}/${node}`);
 }

@@ -1,13 +1,12 @@
 /** Authorizes tokens by their records. */
 
 import type { Access } from "../access/access.ts";
-import type { ClusterClient } from "../cluster-client.ts";
 import { ApiError } from "../errors.ts";
 import { logAccess } from "../access/log.ts";
-import { type LookupContext, type ReadRecord, RecordCache } from "../access/record-cache.ts";
-import { accessOf, type TokenRecord } from "./record.ts";
+import { type LookupContext, RecordCache } from "../access/record-cache.ts";
+import type { Target } from "../target.ts";
 import { digestOf, equalDigests, type ReadToken } from "./secret.ts";
-import { TokenStore } from "./token-store.ts";
+import { accessOf, type TokenRecord, TokenStore } from "./token-store.ts";
 
 interface Known {
   readonly record: TokenRecord;
@@ -15,8 +14,9 @@ interface Known {
 }
 
 export class TokenDirectory extends RecordCache<Known> {
-  constructor(cluster: ClusterClient) {
-    super(cluster, readRecord);
+  protected override async readRecord(system: Target, id: string): Promise<Known | undefined> {
+    const found = await new TokenStore(this.cluster, system).find(id);
+    return found && { record: found.record, access: accessOf(id, found.record) };
   }
 
   /** Measured: 1.9 kB with one short prefix, and 13.7 kB with 16 long ones. */
@@ -32,30 +32,20 @@ export class TokenDirectory extends RecordCache<Known> {
     const digest = await digestOf(secret);
     const renew = async (maxAgeMs?: number): Promise<Access> => {
       const token = await this.get(id, context, maxAgeMs);
-      if (token === undefined) throw wrongToken();
-      const { record, access } = token;
-      const nowMs = Date.now();
-      const isValid = record.secrets.filter(({ sha256, untilMs }) => {
-        return equalDigests(sha256, digest) && (untilMs === null || untilMs > nowMs);
-      });
-      if (isValid.length === 0) throw refused(id, record, "wrong_secret");
-      if (record.expiresAtMs !== null && record.expiresAtMs <= nowMs) throw refused(id, record, "expired");
-      return { ...access, renew };
+      if (token !== undefined) {
+        const reason = mistakeIn(token.record, digest, Date.now());
+        if (reason === null) return { ...token.access, renew };
+        logAccess({ event: "unauthorized", token: id, name: token.record.name, reason });
+      }
+      throw new ApiError("unauthorized", "This token is wrong, revoked or expired.");
     };
     return await renew();
   }
 }
 
-const readRecord: ReadRecord<Known> = async (cluster, target, id) => {
-  const found = await new TokenStore(cluster, target).find(id);
-  return found && { record: found.record, access: accessOf(id, found.record) };
-};
-
-function wrongToken(): ApiError {
-  return new ApiError("unauthorized", "This token is wrong, revoked or expired.");
-}
-
-function refused(id: string, { name }: TokenRecord, reason: string): ApiError {
-  logAccess({ event: "unauthorized", token: id, name, reason });
-  return wrongToken();
+/** Null if the secret with this digest is valid. */
+function mistakeIn({ secrets, expiresAtMs }: TokenRecord, digest: string, nowMs: number): string | null {
+  const valid = secrets.filter(({ sha256, untilMs }) => equalDigests(sha256, digest) && (untilMs ?? Infinity) > nowMs);
+  if (valid.length === 0) return "wrong_secret";
+  return expiresAtMs !== null && expiresAtMs <= nowMs ? "expired" : null;
 }

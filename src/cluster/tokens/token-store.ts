@@ -1,6 +1,7 @@
 /** Stores the records of tokens in the system group. */
 
-import { encodeJson } from "../../protocol/json.ts";
+import { encodeJson, isObject, parseJson } from "../../protocol/json.ts";
+import { type Access, accessTo, type Quotas, type Role, roles } from "../access/access.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { ApiError, ignoring, notUnderstood } from "../errors.ts";
 import { deletedKey } from "../groups/directory.ts";
@@ -10,12 +11,52 @@ import type { Target } from "../target.ts";
 import { maxPageItems } from "../../kv/limits.ts";
 import type { Revisions } from "../../kv/model.ts";
 import { conditional, deleteOperation, keyHas, listQuery, oneKey, putOperation, single } from "../../kv/operations.ts";
-import { decodeRecord, type TokenRecord } from "./record.ts";
+import { isTokenId } from "./secret.ts";
 
 export const tokenPrefix = "tokens/";
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 const nothing = new Uint8Array(0);
+
+/** One of the secrets of a token. Several are valid while it is rotated. */
+export interface StoredSecret {
+  readonly sha256: string;
+  /** In milliseconds since 1970. Null for as long as the token. */
+  readonly untilMs: number | null;
+}
+
+export interface TokenRecord {
+  /** The author of its writes. */
+  readonly name: string;
+  readonly role: Role;
+  readonly groups: readonly string[];
+  /** The names that were removed from `groups`, because their groups were deleted. */
+  readonly deletedGroups?: readonly string[];
+  /** Empty for all keys. */
+  readonly prefixes: readonly string[];
+  readonly expiresAtMs: number | null;
+  readonly quotas: Quotas;
+  readonly createdAtMs: number;
+  /** The name of the admin that created it. Missing for `API_TOKEN`, and if an earlier release did. */
+  readonly createdBy?: string;
+  /** The newest first. */
+  readonly secrets: readonly StoredSecret[];
+}
+
+/** Undefined for a record that this version cannot read. */
+export function decodeRecord(bytes: Uint8Array): TokenRecord | undefined {
+  const record = parseJson(bytes);
+  const isKnown = isObject(record) && roles.includes(record["role"] as Role) && Array.isArray(record["secrets"]);
+  return isKnown ? (record as unknown as TokenRecord) : undefined;
+}
+
+/** The rights of the holder of a token. */
+export function accessOf(id: string, record: TokenRecord): Access {
+  const { name, role, groups, prefixes, expiresAtMs, quotas } = record;
+  const keys = prefixes.map((prefix) => encoder.encode(prefix));
+  const access = accessTo({ name, role, groups, prefixes: keys, expiresAtMs, quotas, scope: id });
+  return { ...access, deletedGroups: record.deletedGroups ?? [] };
+}
 
 export interface StoredToken {
   readonly id: string;
@@ -60,6 +101,13 @@ export class TokenStore {
     return { id, record, revision: item.modRevision, reach: item.version > 1 ? ["*"] : record.groups };
   }
 
+  /** Throws `not_found` for an unknown id. */
+  async get(id: string): Promise<Found> {
+    const found = isTokenId(id) ? await this.find(id) : undefined;
+    if (found === undefined) throw unknownToken();
+    return found;
+  }
+
   async list(after: Uint8Array | null, limit: number): Promise<TokenPage> {
     const { items, next, position } = await this.store.query("list", listQuery({ prefix: keyOf(""), after, limit }));
     const tokens = items.flatMap(({ key, value, createRevision, modRevision }) => {
@@ -83,8 +131,7 @@ export class TokenStore {
     edit: (record: TokenRecord) => TokenRecord,
   ): Promise<StoredToken & Pick<Found, "reach"> & { position: Position }> {
     for (;;) {
-      const found = await this.find(id);
-      if (found === undefined) throw unknownToken();
+      const found = await this.get(id);
       const record = edit(found.record);
       const unchanged = keyHas(keyOf(id), "mod", found.revision);
       const put = putOperation({ key: keyOf(id), value: encodeJson(record) });

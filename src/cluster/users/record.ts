@@ -60,8 +60,10 @@ export function decodeUsers(bytes: Uint8Array): GroupUsers | undefined {
 export function accessOfUser(group: string, { name, roles }: User, { roles: known }: GroupUsers): Access {
   const isRoot = roles.includes(rootRole);
   const permissions = known.filter((role) => roles.includes(role.name)).flatMap((role) => role.permissions);
-  const rangesFor = (other: Permission["type"]): readonly KeyRange[] | null =>
-    isRoot ? null : allOr(permissions.filter(({ type }) => type !== other).map(rangeOf));
+  const rangesFor = (other: Permission["type"]): readonly KeyRange[] | null => {
+    const ranges = permissions.filter(({ type }) => type !== other).map(rangeOf);
+    return isRoot || coversRange(ranges, { from: "\0", to: endOfKeys }) ? null : ranges;
+  };
   return {
     name,
     role: isRoot ? "admin" : "writer",
@@ -84,9 +86,4 @@ export function scopeOfUser(group: string, name: string): string {
 function rangeOf({ key, rangeEnd }: Permission): KeyRange {
   if (rangeEnd === "") return { from: key, to: successor(key) };
   return { from: key, to: rangeEnd === "\0" ? endOfKeys : rangeEnd };
-}
-
-/** Null if the ranges have all keys. */
-function allOr(ranges: readonly KeyRange[]): readonly KeyRange[] | null {
-  return coversRange(ranges, { from: "\0", to: endOfKeys }) ? null : ranges;
 }

@@ -1,10 +1,10 @@
 /** Authorizes the users of etcd's API by the records of their groups. */
 
 import type { Access } from "../access/access.ts";
-import type { ClusterClient } from "../cluster-client.ts";
 import { ApiError } from "../errors.ts";
 import { logAccess } from "../access/log.ts";
-import { type LookupContext, RecordCache, type ReadRecord } from "../access/record-cache.ts";
+import { type LookupContext, RecordCache } from "../access/record-cache.ts";
+import type { Target } from "../target.ts";
 import { digestOf, equalDigests } from "../tokens/secret.ts";
 import { checkPassword, type UserToken, writeUserToken } from "./password.ts";
 import { accessOfUser, type GroupUsers, scopeOfUser } from "./record.ts";
@@ -13,13 +13,9 @@ import { UserStore } from "./user-store.ts";
 /** Before a user is refused, the isolate reads the record again unless it is younger. The user may be a new one. */
 const refusalAgeMs = 1000;
 
-const readRecord: ReadRecord<GroupUsers> = async (cluster, target, group) => {
-  return (await new UserStore(cluster, target).find(group)).users;
-};
-
 export class UserDirectory extends RecordCache<GroupUsers> {
-  constructor(cluster: ClusterClient) {
-    super(cluster, readRecord);
+  protected override async readRecord(system: Target, group: string): Promise<GroupUsers | undefined> {
+    return (await new UserStore(this.cluster, system).find(group)).users;
   }
 
   protected override bytesOf(users: GroupUsers): number {

@@ -9,17 +9,6 @@ import type { Target } from "../target.ts";
 import { conditional, keyHas, listQuery, putOperation } from "../../kv/operations.ts";
 import { decodeUsers, type GroupUsers, noUsers, usersKey } from "./record.ts";
 
-interface Found {
-  /** Undefined for a group that never had any. */
-  readonly users: GroupUsers | undefined;
-  readonly revision: number;
-}
-
-interface UsersPage {
-  readonly groups: readonly (GroupUsers & { readonly group: string })[];
-  readonly next: Uint8Array | null;
-}
-
 const pageGroups = 100;
 
 /** All methods throw an `ApiError` if the system group does not respond. */
@@ -31,8 +20,8 @@ export class UserStore {
     this.store = new StoreClient(cluster, target);
   }
 
-  /** Throws `group_deleted` for a deleted group. */
-  async find(group: string): Promise<Found> {
+  /** Throws `group_deleted` for a deleted group. `users` is undefined for a group that never had any. */
+  async find(group: string): Promise<{ users: GroupUsers | undefined; revision: number }> {
     const keys = [usersKey(group), deletedKey(group)];
     const { items, position } = await this.store.query("many", { kind: "getMany", keys, withValues: true });
     const [item = null, deleted = null] = items;
@@ -44,7 +33,9 @@ export class UserStore {
   }
 
   /** The users of some groups, in the order of the groups. `next` is the `after` of the next page, or null. */
-  async list(after: Uint8Array | null): Promise<UsersPage> {
+  async list(
+    after: Uint8Array | null,
+  ): Promise<{ groups: (GroupUsers & { group: string })[]; next: Uint8Array | null }> {
     const prefix = usersKey("");
     const { items, next } = await this.store.query("list", listQuery({ prefix, after, limit: pageGroups }));
     const groups = items.flatMap(({ key, value }) => {

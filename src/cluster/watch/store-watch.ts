@@ -41,33 +41,23 @@ export async function openWatch(cluster: ClusterClient, target: Target, options:
   const stream = await cluster.subscribe(target, { request: request(), resume: request, ...reading });
   const watch = new StoreWatch(stream, cursor);
   const first = await watch.next();
-  if (first?.type === "created") {
-    if (first.revision >= (options.seenRevision ?? 0)) return watch;
-    void watch.close();
-    return refuseForeignReader(watch, options);
-  }
-  if (first?.type === "canceled" && first.reason === "compacted" && options.reportsCompaction === true) {
-    watch.endWith(first);
-    return watch;
-  }
-  void watch.close();
+  if (first?.type === "created" && first.revision >= (options.seenRevision ?? 0)) return watch;
   const { position } = stream;
+  const reportsCompaction = options.reportsCompaction === true;
+  if (reportsCompaction && first?.type === "canceled" && first.reason === "compacted") return watch.endWith(first);
+  void watch.close();
+  if (first?.type === "created") {
+    // The reader comes from another store. As after a compaction, it has to read the keys again.
+    const [{ revision }, next] = [first, first.revision + 1];
+    const revisions = { revision, compactRevision: next, resumeRevision: next };
+    if (reportsCompaction) return watch.endWith({ type: "canceled", reason: "compacted", ...revisions });
+    const sentence = `The last event is from another store, and this one is at revision ${revision}.`;
+    const facts = { compact_revision: next };
+    throw new ApiError("compacted", `${sentence} Read the keys again, and watch from ${next}.`, { position, facts });
+  }
   if (first?.type !== "canceled") throw new ApiError("unavailable", "The node closed the watch.", { position });
   if (first.reason !== "compacted") throw new ApiError("overloaded", "The node has too many watches.", { position });
   throw storeRefusal({ reason: "compacted", compactRevision: first.compactRevision }, { position });
-}
-
-/** As after a compaction, the reader has to read the keys again. */
-function refuseForeignReader(watch: StoreWatch, { reportsCompaction }: WatchOptions): StoreWatch {
-  const { revision, position } = watch;
-  const next = revision + 1;
-  if (reportsCompaction === true) {
-    watch.endWith({ type: "canceled", revision, reason: "compacted", compactRevision: next, resumeRevision: next });
-    return watch;
-  }
-  const sentence = `The last event is from another store, and this one is at revision ${revision}.`;
-  const facts = { compact_revision: next };
-  throw new ApiError("compacted", `${sentence} Read the keys again, and watch from ${next}.`, { position, facts });
 }
 
 /**
@@ -150,9 +140,10 @@ export class StoreWatch {
   }
 
   /** Sets the only message of a watch that has not begun. */
-  endWith(message: SeenMessage): void {
+  endWith(message: SeenMessage): this {
     this.revision = message.revision;
     this.ahead = message;
+    return this;
   }
 
   async close(): Promise<void> {

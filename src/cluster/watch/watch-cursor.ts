@@ -71,31 +71,24 @@ export class WatchCursor {
   take(message: WatchMessage): SeenMessage | undefined {
     switch (message.type) {
       case "created":
-        return this.open(message);
-      case "events":
-        return this.takeEvents(message.revision, message.events, message.fragment);
+        if (this.revision === 0) this.moveTo(message.revision + 1);
+        if (this.opened) return undefined;
+        this.opened = true;
+        return message;
+      case "events": {
+        const { revision, events, fragment } = message;
+        const fresh = events.flatMap((event, at) => {
+          const next = events[at + 1];
+          return this.see(event, next === undefined ? !fragment : next.item.modRevision !== event.item.modRevision);
+        });
+        return fresh.length === 0 ? undefined : { type: "events", revision, events: fresh };
+      }
       case "progress":
         if (message.revision >= this.revision) this.moveTo(message.revision + 1);
         return message;
       case "canceled":
         return message;
     }
-  }
-
-  private open(message: WatchMessage & { readonly type: "created" }): SeenMessage | undefined {
-    if (this.revision === 0) this.moveTo(message.revision + 1);
-    if (this.opened) return undefined;
-    this.opened = true;
-    return message;
-  }
-
-  private takeEvents(revision: number, events: readonly WatchEvent[], fragment: boolean): SeenMessage | undefined {
-    const fresh = events.flatMap((event, at) => {
-      const next = events[at + 1];
-      const isLast = next === undefined ? !fragment : next.item.modRevision !== event.item.modRevision;
-      return this.see(event, isLast);
-    });
-    return fresh.length === 0 ? undefined : { type: "events", revision, events: fresh };
   }
 
   /** Returns the event unless it was read before. */

@@ -11,6 +11,7 @@ import {
   recoveryConfirmation,
   regionConflict,
 } from "../../protocol/membership.ts";
+import { findExistingGroup } from "../membership/member-record.ts";
 import { answer, answerJson, badRequest, nodeless, refuse, refuseDeleted } from "./answers.ts";
 import { isAmong } from "../turn/applier.ts";
 import {
@@ -19,9 +20,16 @@ import {
   readJoinRequest,
   readSkipRequest,
 } from "../membership/administrative-requests.ts";
-import { bootstrap, decideJoin, type ExistingNode, join, joinRefusal, readUntold } from "../membership/bootstrap.ts";
-import { findExistingGroup } from "../membership/existing-group.ts";
-import { found, foundAfterAsking } from "../membership/founding.ts";
+import {
+  bootstrap,
+  decideJoin,
+  type ExistingNode,
+  found,
+  foundAfterAsking,
+  join,
+  joinRefusal,
+  readUntold,
+} from "../membership/bootstrap.ts";
 import { isConfirmed, recover, repeatedAnswer, requestedGroup, type SurvivorPosition } from "../membership/recovery.ts";
 import type { Node } from "../node.ts";
 import type { NodeLifecycle, NodeName, RunningNode } from "../node-lifecycle.ts";

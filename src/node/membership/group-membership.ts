@@ -1,14 +1,22 @@
 /** A node's membership in its group: its own state, its peers' identities, and the validation of their frames. */
 
+import { maxElectionMs } from "../../env.ts";
 import type { MemberStatus } from "../../protocol/calls.ts";
-import type { Founding, GroupSettings, JoinRequest } from "../../protocol/membership.ts";
-import type { Configuration } from "../../raft/configuration.ts";
+import {
+  epochOf,
+  type Founding,
+  type GroupSettings,
+  type JoinRequest,
+  type MembershipStatus,
+} from "../../protocol/membership.ts";
+import { type Configuration, isMember, members as memberIds } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
-import { type HintOf, locationHintOf, memberStatuses, settingsOf } from "./attributes.ts";
-import { FrameValidator, MembershipState, type NodeView, PeerIdentities } from "./frame-validator.ts";
-import { foundingOf, startIndexOf } from "./identity.ts";
-import type { MembershipStorage, Retirement } from "./membership-storage.ts";
-import type { StoredNode } from "../storage/storage.ts";
+import { type AppendEntries, isFromLeader, type Message } from "../../raft/message.ts";
+import { type Frame, type FrameRefusal, FrameRefusedError } from "../transport/frame.ts";
+import { attributesOf, type HintOf, locationHintOf, memberStatuses, settingsOf } from "./attributes.ts";
+import { foundingOf, startIndexOf, supersedes } from "./identity.ts";
+import type { MembershipStorage, Retirement, StoredMembership } from "./membership-storage.ts";
+import type { Identity, StoredNode } from "../storage/storage.ts";
 
 /** The node that this membership belongs to. */
 export interface GroupMembershipHost {
@@ -95,5 +103,394 @@ export class GroupMembership {
     this.invited.add(peer);
     await this.host.invite(peer, this.founding);
     this.invited.delete(peer);
+  }
+}
+
+/**
+ * A node that has lost its storage has also lost its votes and acknowledgements. Under its old name it could help to
+ * elect a second leader, or to lose committed entries. So a node is identified by its name and its storage together.
+ */
+class PeerIdentities {
+  private readonly storage: MembershipStorage;
+  private readonly seen: Map<NodeId, string>;
+  private readonly configuration: () => Configuration;
+
+  /** @param configuration returns the configuration in force */
+  constructor(storage: MembershipStorage, configuration: () => Configuration) {
+    this.storage = storage;
+    this.configuration = configuration;
+    this.seen = storage.peers();
+  }
+
+  /** Returns the storage by which a peer is known, or null. */
+  of(id: NodeId): string | null {
+    return attributesOf(this.configuration(), id)?.storageId ?? this.seen.get(id) ?? null;
+  }
+
+  /** Whether a peer may use this storage: it is the known one, or the first one seen. */
+  accepts(id: NodeId, storageId: string): boolean {
+    const known = this.of(id);
+    if (known !== null) return known === storageId;
+    if (isMember(this.configuration(), id)) {
+      this.seen.set(id, storageId);
+      this.storage.savePeer(id, storageId);
+    }
+    return true;
+  }
+
+  /** The members whose storage is unknown. Any node with the name of one could be mistaken for it. */
+  unknown(self: NodeId): readonly NodeId[] {
+    return memberIds(this.configuration()).filter((id) => id !== self && this.of(id) === null);
+  }
+
+  /** The known storages of all members, for a node that joins. */
+  known(): Record<NodeId, string> {
+    const all = memberIds(this.configuration()).map((id) => [id, this.of(id)] as const);
+    return Object.fromEntries(all.filter((pair): pair is [NodeId, string] => pair[1] !== null));
+  }
+
+  /**
+   * Called when another configuration is in force. Deletes the storages of former members, which may return with
+   * another one.
+   */
+  configured(configuration: Configuration): void {
+    for (const id of this.seen.keys()) {
+      if (isMember(configuration, id)) continue;
+      this.seen.delete(id);
+      this.storage.forgetPeer(id);
+    }
+  }
+}
+
+/** The state of this node that the validation needs. */
+export interface NodeView {
+  readonly term: number;
+  readonly leads: boolean;
+  readonly leader: NodeId | null;
+  readonly appliedIndex: number;
+  members(): readonly MemberStatus[];
+}
+
+/** Learns what the refusals of peers say about other groups of this name. */
+export interface EpochObserver {
+  /** Called when a peer reports that this group was deleted, up to an epoch. */
+  readonly onDeleted: (epoch: number) => void;
+  /** Called when a peer's object has only heard of the groups before this one. */
+  readonly onEarlierEpoch: (peer: NodeId) => void;
+}
+
+export class FrameValidator {
+  private readonly identity: Identity;
+  private readonly membership: MembershipState;
+  private readonly peers: PeerIdentities;
+  private readonly view: () => NodeView;
+  private readonly host: EpochObserver;
+  /** The storages of peers that are ahead of this node's configuration, until this node has caught up. */
+  private readonly ahead = new Map<NodeId, string>();
+
+  constructor(
+    identity: Identity,
+    membership: MembershipState,
+    peers: PeerIdentities,
+    view: () => NodeView,
+    host: EpochObserver,
+  ) {
+    this.identity = identity;
+    this.membership = membership;
+    this.peers = peers;
+    this.view = view;
+    this.host = host;
+  }
+
+  /**
+   * Returns the storage that a frame to a peer is addressed to, or an empty string if it is unknown. A peer that is
+   * ahead of this node gets replies, but no requests: here its answers would still count as those of the former node
+   * with its name.
+   */
+  storageIdOf(peer: NodeId, messages: readonly Message[]): string {
+    const ahead = messages.every(isReply) ? this.ahead.get(peer) : undefined;
+    return ahead ?? this.peers.of(peer) ?? "";
+  }
+
+  /** Throws a `FrameRefusedError` if a frame is not addressed to this node, or not from a member of its group. */
+  check(frame: Frame): void {
+    const { group, node, groupId, storageId } = this.identity;
+    if (frame.groupId !== groupId) {
+      this.considerGroup(frame.groupId, frame.from);
+      throw refused({ code: "other_group", message: `this node belongs to another group named ${group}`, groupId });
+    }
+    this.checkGroup();
+    if (frame.to !== node) throw refused({ code: "bad_request", message: `this is node ${node}` });
+    if (frame.toStorageId !== "" && frame.toStorageId !== storageId) {
+      this.membership.replaced(frame.from);
+      throw refused({ code: "replaced", message: `the storage of ${node} is not the one that ${frame.from} knows` });
+    }
+    this.checkStanding(frame);
+    this.checkMessages(frame);
+    if (this.peers.accepts(frame.from, frame.storageId)) {
+      this.ahead.delete(frame.from);
+    } else if (this.isAhead(frame)) {
+      this.ahead.set(frame.from, frame.storageId);
+    } else {
+      const message = `${frame.from} is known by another storage: remove it from the group and add it again`;
+      throw refused({ code: "stranger", message });
+    }
+    this.checkAsker(frame);
+  }
+
+  /** Evaluates an object's answer to the request to join this group. */
+  considerJoin(answer: object, peer: NodeId): void {
+    if ("groupId" in answer && typeof answer.groupId === "string") this.considerGroup(answer.groupId, peer);
+    if ("epoch" in answer) this.considerDeletion(answer.epoch);
+  }
+
+  /** Evaluates a peer's refusal. */
+  consider(refusal: FrameRefusal, peer: NodeId): void {
+    switch (refusal.code) {
+      case "other_group":
+        this.considerGroup(refusal.groupId, peer);
+        if (epochOf(refusal.groupId) < epochOf(this.identity.groupId)) this.host.onEarlierEpoch(peer);
+        break;
+      case "stranger":
+        this.membership.replaced(peer);
+        break;
+      case "removed":
+        this.considerRemoval(refusal);
+        break;
+      case "deleted":
+        this.considerDeletion(refusal.epoch);
+        if (refusal.epoch < epochOf(this.identity.groupId)) this.host.onEarlierEpoch(peer);
+        break;
+      case "bad_request":
+      case "joining":
+      case "fenced":
+      case "replaced":
+        break;
+    }
+  }
+
+  /** After a recovery, former members learn of the new group from the first former member that knows it. */
+  private checkGroup(): void {
+    const groupId = this.membership.retirement?.groupId;
+    if (groupId === undefined) return;
+    const message = `group ${this.identity.group} was recovered without its former members`;
+    throw refused({ code: "other_group", message, groupId });
+  }
+
+  private checkStanding({ toStorageId, from }: Frame): void {
+    const { node } = this.identity;
+    const { status: standing, reason } = this.membership;
+    if (standing === "fenced" || standing === "superseded") {
+      throw refused({ code: "fenced", message: `${node} takes no part: ${reason}` });
+    }
+    // Its vote would count for a former node of the same name.
+    if (standing === "joining" && toStorageId === "") {
+      throw refused({
+        code: "joining",
+        message: `${node} is waiting to join the group, and ${from} does not know that yet`,
+      });
+    }
+  }
+
+  /**
+   * Refuses requests of a removed node, so that it learns of its removal. A node that missed its removal keeps asking
+   * for votes, or as a learner for reads. A quiescent one sends an empty frame to find out. Only a leader can tell: for
+   * any other node, an unknown sender may be a newly added member. Such a member may also be the leader by now, so only
+   * requests are refused.
+   */
+  private checkAsker({ from, messages }: Frame): void {
+    const view = this.view();
+    const { leads, leader, appliedIndex } = view;
+    if (!leads || leader === null) return;
+    if (messages.some(({ type }) => type !== "requestVote" && type !== "readIndexRequest")) return;
+    const members = view.members();
+    if (members.some(({ id }) => id === from)) return;
+    throw refused({ code: "removed", message: `${from} is not a member of the group`, appliedIndex, leader, members });
+  }
+
+  /**
+   * Whether a peer with an unexpected storage must be a member that was added again while this node was away:
+   *
+   * - A leader was elected by a majority that knows its storage.
+   * - A storage that was never added has no part of the committed log, so it cannot have more of it than this node.
+   *
+   * Without this rule, a node could not catch up with a leader whose return it has missed.
+   */
+  private isAhead({ messages }: Frame): boolean {
+    const { appliedIndex } = this.view();
+    return (
+      messages.length > 0 &&
+      messages.every((message) => {
+        return isFromLeader(message) || (message.type === "requestVote" && message.commitIndex > appliedIndex);
+      })
+    );
+  }
+
+  /** An impossible number, once stored, would keep this node out of its group for good. */
+  private checkMessages({ from, messages }: Frame): void {
+    const { term } = this.view();
+    const mistake = messages.map((message) => messageError(message, term)).find((found) => found !== null);
+    if (mistake !== undefined) throw refused({ code: "bad_request", message: `${from} sent ${mistake}` });
+  }
+
+  private considerGroup(otherId: string, peer: NodeId): void {
+    if (!supersedes(otherId, this.identity.groupId)) return;
+    const reason = `the group lost its majority and was recovered without this node, according to ${peer}`;
+    // The peer belongs to the recovered group, or knows a node that does.
+    const members = [{ id: peer, role: "voter", promoting: false }] as const;
+    this.membership.retire({ standing: "superseded", reason, leader: null, members, groupId: otherId });
+  }
+
+  /** The deletion of one node is final for all nodes that hear of it. */
+  private considerDeletion(epoch: unknown): void {
+    if (typeof epoch === "number" && epoch >= epochOf(this.identity.groupId)) this.host.onDeleted(epoch);
+  }
+
+  /**
+   * Committed entries are the same everywhere, so a leader with a higher applied index knows this node's future. This
+   * node is still a member at its own index, but no longer at the leader's.
+   */
+  private considerRemoval({ appliedIndex, leader, members }: Extract<FrameRefusal, { code: "removed" }>): void {
+    if (this.membership.status !== "member" || appliedIndex <= this.view().appliedIndex) return;
+    const reason = `the group has removed this node, according to its leader ${leader}`;
+    this.membership.retire({ standing: "removed", reason, leader, members });
+  }
+}
+
+function isReply({ type }: Message): boolean {
+  return type === "voteReply" || type === "appendReply" || type === "heartbeatReply";
+}
+
+function refused(refusal: FrameRefusal): FrameRefusedError {
+  return new FrameRefusedError(refusal);
+}
+
+/** A term is one more than the one before. No group has this many elections, and no node can have missed this many. */
+export const maxTermLead = 2 ** 32;
+/** In milliseconds, more than 100,000 years. Sums with this time are still exact integers. */
+export const maxTimeMs = 2 ** 52;
+
+/** Returns what is wrong with a message to a node of the given term, or null if it is plausible. */
+export function messageError(message: Message, term: number): string | null {
+  if (message.term > term + maxTermLead) return "an impossible term";
+  switch (message.type) {
+    case "appendEntries":
+      return entriesError(message);
+    case "heartbeat":
+      if (message.leaseMs > maxElectionMs) return "a lease longer than any election timeout";
+      return message.timeMs > maxTimeMs ? "an impossible time" : null;
+    case "installSnapshot": {
+      const { snapshot } = message;
+      if (snapshot.term > message.term) return "a snapshot of a later term than its sender's";
+      return snapshot.timeMs > maxTimeMs ? "an impossible time" : null;
+    }
+    case "requestVote":
+      return message.lastLogTerm > message.term ? "a log of a later term than its sender's" : null;
+    case "voteReply":
+    case "appendReply":
+    case "heartbeatReply":
+    case "readIndexRequest":
+    case "readIndexReply":
+    case "timeoutNow":
+      return null;
+  }
+}
+
+/** Terms never decrease along a log, and a leader has no entry of a later term than its own. */
+function entriesError({ term, prevLogTerm, entries }: AppendEntries): string | null {
+  let lastTerm = prevLogTerm;
+  for (const entry of entries) {
+    if (entry.term < lastTerm) return "entries with decreasing terms";
+    if (entry.timeMs > maxTimeMs) return "an impossible time";
+    lastTerm = entry.term;
+  }
+  return lastTerm > term ? "entries of a later term than their leader's" : null;
+}
+
+/** The state of this node's membership: joining, member, removed, fenced or superseded. */
+class MembershipState {
+  private readonly storage: MembershipStorage;
+  private readonly identity: Identity;
+  private readonly stored: StoredMembership;
+  private admitted: boolean;
+  private named: boolean;
+  private retired: Retirement | null;
+  private readonly onRetired: (retirement: Retirement) => void;
+
+  constructor(
+    storage: MembershipStorage,
+    identity: Identity,
+    configuration: Configuration,
+    onRetired: (retirement: Retirement) => void,
+  ) {
+    this.storage = storage;
+    this.identity = identity;
+    this.stored = storage.read();
+    this.admitted = this.stored.admitted;
+    this.retired = this.stored.retirement;
+    this.onRetired = onRetired;
+    this.named = false;
+    this.configured(configuration);
+  }
+
+  get status(): MembershipStatus {
+    if (this.retired !== null) return this.retired.standing;
+    if (this.named) return "member";
+    return this.admitted ? "removed" : "joining";
+  }
+
+  get retirement(): Retirement | null {
+    return this.retired;
+  }
+
+  /** The group's first configuration. */
+  get first(): Configuration {
+    return this.stored.firstConfiguration;
+  }
+
+  get reason(): string | null {
+    const { status, retired } = this;
+    if (status === "member") return null;
+    if (status === "joining") return "the group has not added this node yet";
+    return retired?.reason ?? "the group's configuration no longer lists this node";
+  }
+
+  /** Called when another configuration is in force. */
+  configured(configuration: Configuration): void {
+    this.named = this.isNamedBy(configuration);
+    if (!this.named || this.admitted) return;
+    this.admitted = true;
+    this.storage.saveAdmitted();
+  }
+
+  /** Ends the membership for good. The first retirement counts; later ones are ignored. */
+  retire(retirement: Retirement): void {
+    if (this.retired !== null) return;
+    this.retired = retirement;
+    this.storage.saveRetirement(retirement);
+    this.onRetired(retirement);
+  }
+
+  /**
+   * Called when a peer knows this node's name by another storage. If the group itself has asked this storage to join,
+   * the peer's knowledge is outdated. Otherwise this node had an earlier storage, whose votes and acknowledgements are
+   * lost.
+   */
+  replaced(by: string): void {
+    if (this.stored.joined) return;
+    this.retire({
+      standing: "fenced",
+      reason: `${by} knows this node by another storage: this one was created after the other was lost`,
+      leader: null,
+      members: [],
+    });
+  }
+
+  /** A configuration may list another storage of the same name: an earlier or a later one. */
+  private isNamedBy(configuration: Configuration): boolean {
+    const { node, storageId } = this.identity;
+    if (!isMember(configuration, node)) return false;
+    const attributes = attributesOf(configuration, node);
+    return attributes === null ? !this.stored.joined : attributes.storageId === storageId;
   }
 }

@@ -5,7 +5,7 @@ import type { Raft } from "../../raft/raft.ts";
 import type { Driver } from "../turn/driver.ts";
 import type { CallAnswer } from "../transport/transport.ts";
 import type { GroupMembership } from "./group-membership.ts";
-import type { RecoveryStorage } from "./recovery-storage.ts";
+import type { RecoveryStorage } from "./membership-storage.ts";
 
 export interface PeerProbesHost {
   readonly driver: Driver;

@@ -9,8 +9,7 @@ import type { SqlNodeStorage } from "../storage/sql-storage.ts";
 import type { Identity } from "../storage/storage.ts";
 import { encodeAttributes } from "./attributes.ts";
 import { recoveredGroupId } from "./identity.ts";
-import type { MembershipStorage } from "./membership-storage.ts";
-import type { RecoveryStorage, StoredRecovery } from "./recovery-storage.ts";
+import type { MembershipStorage, RecoveryStorage, StoredRecovery } from "./membership-storage.ts";
 
 /** The data that a recovery changes. */
 export interface Survivor {

@@ -4,8 +4,7 @@ import { MalformedError } from "../../bytes/records.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { InstallSnapshot } from "../../raft/message.ts";
 import type { Raft } from "../../raft/raft.ts";
-import { addPage, emptyChecksum } from "./checksum.ts";
-import type { PageAnswer, PartResult, SnapshotPage } from "./snapshot-page.ts";
+import { addPage, emptyChecksum, type PageAnswer, type PartResult, type SnapshotPage } from "./snapshot-page.ts";
 import { ForeignPageError, type SnapshotStore, type Staging, UnfitRowError } from "./snapshot-store.ts";
 
 export interface ReceiverHost {

@@ -3,9 +3,8 @@
 import { assert } from "../../raft/assert.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { InstallSnapshot } from "../../raft/message.ts";
-import { addPage, emptyChecksum } from "./checksum.ts";
 import { drawId } from "../membership/identity.ts";
-import type { PageAnswer, SnapshotPage } from "./snapshot-page.ts";
+import { addPage, emptyChecksum, type PageAnswer, type SnapshotPage } from "./snapshot-page.ts";
 import { maxUnsavedPages, type OutgoingSnapshot, type SnapshotStore } from "./snapshot-store.ts";
 
 export interface SenderHost {

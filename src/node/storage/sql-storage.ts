@@ -6,6 +6,7 @@ import { assert } from "../../raft/assert.ts";
 import type { QuiescentState } from "../../raft/cluster-time.ts";
 import type { Configuration } from "../../raft/configuration.ts";
 import { type Entry, entryBytes, type HardState } from "../../raft/entry.ts";
+import { splitBySize } from "../../support/split.ts";
 import { readEntries, writeEntries } from "./entry-codec.ts";
 import type { SnapshotPoint } from "../../raft/log.ts";
 import type { Snapshot } from "../../raft/message.ts";
@@ -175,7 +176,7 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage {
     if (first === undefined) return;
     assert(first.index <= this.lastIndex + 1, "stored entries must follow one another");
     if (first.index <= this.lastIndex) this.truncateFrom(first.index);
-    for (const row of splitRows(entries)) this.insertRow(row);
+    for (const row of splitBySize(entries, maxRowBytes, entryBytes)) this.insertRow(row);
     this.lastIndex = first.index + entries.length - 1;
   }
 
@@ -306,21 +307,4 @@ function identityIn(state: StateRow): Identity {
 
 function decodeRow(row: LogRow): Entry[] {
   return readEntries(new ByteReader(new Uint8Array(row.entries)));
-}
-
-/** Splits entries into parts that fit into a row. A single entry is never split. */
-function splitRows(entries: readonly Entry[]): readonly (readonly Entry[])[] {
-  const rows: Entry[][] = [];
-  let bytes = Number.POSITIVE_INFINITY;
-  for (const entry of entries) {
-    bytes += entryBytes(entry);
-    const row = rows.at(-1);
-    if (row === undefined || bytes > maxRowBytes) {
-      rows.push([entry]);
-      bytes = entryBytes(entry);
-    } else {
-      row.push(entry);
-    }
-  }
-  return rows;
 }

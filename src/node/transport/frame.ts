@@ -4,8 +4,7 @@ import { ByteReader, ByteWriter, MalformedError } from "../../bytes/records.ts";
 import type { MemberStatus } from "../../protocol/calls.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Message } from "../../raft/message.ts";
-import { readConfiguration, writeConfiguration } from "../storage/configuration-codec.ts";
-import { readEntries, writeEntries } from "../storage/entry-codec.ts";
+import { readConfiguration, readEntries, writeConfiguration, writeEntries } from "../storage/entry-codec.ts";
 
 const magic = 0xd12a;
 /** Incremented with every change that an older node could not read. */

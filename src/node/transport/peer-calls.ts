@@ -7,6 +7,7 @@ import { readBody, type RequestParts, requestParts, ShortBodyReaders } from "../
 import type { JoinAnswer, JoinRequest } from "../../protocol/membership.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Message } from "../../raft/message.ts";
+import type { FrameValidator } from "../membership/group-membership.ts";
 import { messageOf } from "../refusals.ts";
 import {
   decodeFrame,
@@ -24,7 +25,6 @@ import {
   type PageAnswer,
   type SnapshotPage,
 } from "../snapshot/snapshot-page.ts";
-import type { FrameValidator } from "../membership/frame-validator.ts";
 import type { StoredNode } from "../storage/storage.ts";
 import { PeerSizes } from "../capacity/store-size.ts";
 import { type BudgetedCall, CallBudget } from "./call-budget.ts";

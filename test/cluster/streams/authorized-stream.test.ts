@@ -3,8 +3,8 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { accessTo } from "../../../src/cluster/access/access.ts";
 import { ApiError } from "../../../src/cluster/errors.ts";
-import { AuthorizedStream } from "../../../src/cluster/streams/authorized-stream.ts";
 import type { NodeStream } from "../../../src/cluster/streams/node-stream.ts";
+import { AuthorizedStream } from "../../../src/cluster/streams/subscription.ts";
 import { encodeWatchRequest } from "../../../src/kv/watch-codec.ts";
 import { allKeys } from "../../../src/kv/operations.ts";
 import { FakeNamespace } from "../fake-namespace.ts";

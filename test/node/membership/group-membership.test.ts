@@ -2,9 +2,8 @@
 
 import { describe, expect, test } from "vitest";
 import { encodeAttributes } from "../../../src/node/membership/attributes.ts";
-import { GroupMembership } from "../../../src/node/membership/group-membership.ts";
+import { GroupMembership, type NodeView } from "../../../src/node/membership/group-membership.ts";
 import { type Frame, type FrameRefusal, FrameRefusedError } from "../../../src/node/transport/frame.ts";
-import type { NodeView } from "../../../src/node/membership/frame-validator.ts";
 import { recoveredGroupId } from "../../../src/node/membership/identity.ts";
 import { MembershipStorage } from "../../../src/node/membership/membership-storage.ts";
 import type { StoredNode } from "../../../src/node/storage/storage.ts";

@@ -1,8 +1,8 @@
 /** Notices of a recovery: their receivers, and when they end. */
 
 import { expect, test } from "vitest";
+import { RecoveryStorage } from "../../../src/node/membership/membership-storage.ts";
 import { RecoveryNotices } from "../../../src/node/membership/peer-probes.ts";
-import { RecoveryStorage } from "../../../src/node/membership/recovery-storage.ts";
 import type { CallAnswer } from "../../../src/node/transport/transport.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 

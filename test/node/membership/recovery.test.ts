@@ -2,9 +2,8 @@
 
 import { describe, expect, test } from "vitest";
 import { generationOf, recoveredGroupId, supersedes } from "../../../src/node/membership/identity.ts";
-import { MembershipStorage } from "../../../src/node/membership/membership-storage.ts";
+import { MembershipStorage, RecoveryStorage } from "../../../src/node/membership/membership-storage.ts";
 import { isConfirmed, recover } from "../../../src/node/membership/recovery.ts";
-import { RecoveryStorage } from "../../../src/node/membership/recovery-storage.ts";
 import { SqlSnapshots } from "../../../src/node/snapshot/sql-snapshots.ts";
 import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
 import { simpleConfiguration } from "../../../src/raft/configuration.ts";
