@@ -1,11 +1,11 @@
 /** A running node: connects the driver with its storage, clock, alarm, peers, metrics and log. */
 
 import { type FailedEntry, type NodeStatus, objectName } from "../protocol/calls.ts";
-import type { ChangeRequest, RecoverAnswer } from "../protocol/membership.ts";
+import type { RecoverAnswer } from "../protocol/membership.ts";
 import { type Configuration, members } from "../raft/configuration.ts";
 import type { NodeId } from "../raft/entry.ts";
 import type { RaftOptions } from "../raft/options.ts";
-import { Administration, type AdministrationHost, type Ended } from "./membership/administration.ts";
+import { Administration, type AdministrationHost } from "./membership/administration.ts";
 import type { AlarmTimer, MonotonicClock, Timers } from "./timers.ts";
 import { ClientRequests } from "./calls/client-requests.ts";
 import type { GroupMembership, NodeView } from "./membership/group-membership.ts";
@@ -20,7 +20,6 @@ import { type Cache, CacheLimit, isolate } from "../support/memory.ts";
 import type { Retirement } from "./membership/membership-storage.ts";
 import { nodeStatus, type Pause } from "./node-status.ts";
 import { type PeerEnvironment, Peers } from "./transport/peers.ts";
-import type { PageAnswer, SnapshotPage } from "./snapshot/snapshot-page.ts";
 import type { StoredNode } from "./storage/storage.ts";
 import { CapacityKeeper, type CapacityHost } from "./capacity/capacity-keeper.ts";
 import { encodeStoreSize, fullAt, StoreGauge, type StoreSize } from "./capacity/store-size.ts";
@@ -55,7 +54,7 @@ export interface NodeEnvironment
 export class Node {
   readonly stored: StoredNode;
   readonly driver: Driver;
-  readonly metrics: NodeMetrics;
+  readonly metrics = new NodeMetrics();
   readonly membership: GroupMembership;
   /** Takes the requests of clients. */
   readonly requests: ClientRequests;
@@ -76,14 +75,6 @@ export class Node {
     this.scheduler = new Scheduler(runtimeTimers(environment.timers, () => this.nowMs()));
     this.cacheLimit = new CacheLimit(this.object);
     this.membership = environment.membership;
-    this.metrics = new NodeMetrics(() => ({
-      driver: this.driver,
-      incarnation: stored.incarnation,
-      rowsWritten: environment.rowsWritten() + environment.timer.armed,
-      alarmsSet: environment.timer.armed,
-      store: this.store.status(this.nowMs()),
-      isPaused: this.isPaused,
-    }));
     this.events = new NodeEvents(this.metrics, stored.identity);
     this.store = new StoreGauge(
       () => environment.storeSize(),
@@ -97,7 +88,6 @@ export class Node {
       scheduler: this.scheduler,
       driver: () => this.driver,
       rules: () => this.rules,
-      needsRules: () => this.driver.machine.needsRules === true,
       nowMs: () => this.nowMs(),
       answered: () => this.capacity.reclaim(),
     });
@@ -218,20 +208,6 @@ export class Node {
     return this.environment.machine.rules ?? 0;
   }
 
-  /** Receives a page of a snapshot. */
-  receivePart(part: SnapshotPage): PageAnswer {
-    this.metrics.count("snapshot_bytes_total", { direction: "received" }, part.page.bytes.length);
-    return this.driver.receivePart(part, this.nowMs());
-  }
-
-  /** Changes the members. */
-  async change(request: ChangeRequest, timeoutMs: number): Promise<Ended<NodeStatus>> {
-    const ended = await this.administration.change(request, timeoutMs);
-    if (ended.done) return { done: true, body: this.status() };
-    this.metrics.count("membership_changes_refused_total", { reason: ended.code });
-    return ended;
-  }
-
   /** Called when this node has found out that it is no longer a member. It starts no election from now on. */
   retired({ standing, reason }: Retirement): void {
     this.events.log("standing", { standing, reason });
@@ -267,8 +243,12 @@ export class Node {
   }
 
   metricsText(): string {
-    const { group, node } = this.stored.identity;
-    return this.metrics.text({ group, node });
+    const { driver, isPaused, environment } = this;
+    const { identity, incarnation } = this.stored;
+    const alarmsSet = environment.timer.armed;
+    const rowsWritten = environment.rowsWritten() + alarmsSet;
+    const source = { driver, incarnation, rowsWritten, alarmsSet, store: this.store.status(this.nowMs()), isPaused };
+    return this.metrics.text({ group: identity.group, node: identity.node }, source);
   }
 
   status(): NodeStatus {
@@ -333,13 +313,6 @@ export class Node {
       machine: environment.machine,
       renewMachine: () => environment.renewMachine(),
       capacity: this.capacity,
-      storageShrank: () => this.store.expire(),
-      storeLimit: () => this.store.read(this.nowMs()).limit,
-      freeBytes: () => this.capacity.freeBytes(),
-      fitsAlone: (sender, receiver) => this.capacity.fitsAlone(sender, receiver),
-      freeBytesWhenFull: () => this.capacity.freeBytesWhenFull(),
-      stagingRefusal: (sender) => this.capacity.stagingRefusal(sender),
-      snapshotRefusal: (peer) => this.capacity.snapshotRefusal(peer),
       sendPart: (to, part) => void this.peers.sendPart(to, part),
       send: (to, messages) => this.peers.send(to, messages),
       arm: (deadlineMs) => environment.timer.arm(deadlineMs),

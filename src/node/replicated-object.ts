@@ -180,7 +180,7 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
     node.catchUp();
     notices.send(node.nowMs());
     if (path === internalPath.recover) return lifecycleCalls.recover(parseJson(body), node);
-    return await answerClient({ request, path, body }, node, { subscribers, commands });
+    return await answerClient({ request, path, body, subscribers, commands }, node);
   }
 
   private async retryAlarm(error: unknown): Promise<void> {
@@ -231,7 +231,8 @@ const takePage: Take = (body, { node, calls }, headers) => {
   const { from } = part.message;
   calls.sizes.heard(from, headers.get(internalHeader.store));
   node.driver.receiveNote(from, headers.get(internalHeader.note), node.nowMs());
-  const answered = node.receivePart(part);
+  node.metrics.count("snapshot_bytes_total", { direction: "received" }, part.page.bytes.length);
+  const answered = node.driver.receivePart(part, node.nowMs());
   return [from, encodePageAnswer(calls.frame(from, answered.messages), answered)];
 };
 

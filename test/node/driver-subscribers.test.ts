@@ -11,6 +11,7 @@ import { simpleConfiguration } from "../../src/raft/configuration.ts";
 import type { Heartbeat, Message } from "../../src/raft/message.ts";
 import { NumberMachine, type NumbersRequest, numbersRequest } from "../support/number-machine.ts";
 import { options, settled, threeVoters } from "./host.ts";
+import { unlimitedCapacity } from "./unlimited-capacity.ts";
 import { Disk, WordList } from "./word-list.ts";
 
 let disk: Disk;
@@ -58,6 +59,7 @@ function start(machine: StateMachine, more: Partial<typeof options> = {}): Drive
         return nothing;
       }),
       roleChanged: nothing,
+      capacity: unlimitedCapacity,
       toSystemMs: (timeMs) => timeMs,
       configured: () => isMember,
       abort: (error) => journal.push(`abort ${String(error)}`),

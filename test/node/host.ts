@@ -14,6 +14,7 @@ import type { Message, Snapshot } from "../../src/raft/message.ts";
 import { defaultOptions, type RaftOptions } from "../../src/raft/options.ts";
 import { ManualTimers } from "./manual-timers.ts";
 import { proposeOne } from "./propose-one.ts";
+import { unlimitedCapacity } from "./unlimited-capacity.ts";
 import { decode, type Disk, encode, WordList } from "./word-list.ts";
 
 export const options: RaftOptions = { ...defaultOptions, heartbeatMs: 50, electionMinMs: 150, electionMaxMs: 300 };
@@ -165,6 +166,7 @@ export class TestNode {
         this.sent.push(...messages);
       },
       arm: (deadlineMs) => void (this.deadlineMs = deadlineMs),
+      capacity: unlimitedCapacity,
       toSystemMs: (timeMs) => timeMs - this.aheadMs,
       scheduler: this.timers.scheduler,
       roleChanged: ({ role, term, leader }) => void this.roles.push(`${role} ${term} ${leader}`),

@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { firstRequests } from "../../src/node/turn/admission.ts";
 import { AlarmTimer, MonotonicClock } from "../../src/node/timers.ts";
-import { answerClient } from "../../src/node/calls/client-calls.ts";
+import { answerClient, type ClientCall } from "../../src/node/calls/client-calls.ts";
 import { Node } from "../../src/node/node.ts";
 import { defaultSnapshotLimits } from "../../src/node/snapshot/snapshots.ts";
 import { SqlSnapshots } from "../../src/node/snapshot/sql-snapshots.ts";
@@ -292,7 +292,7 @@ test("a write that was refused during a transfer is taken when its client repeat
       [internalHeader.attempt]: encodeAttempt({ term, write: "w", request, number: 1, seenIndex: index }),
     };
     const call = { request: new Request("http://node/", { headers }), path: internalPath.propose, body: encode("a") };
-    const answered = answerClient(call, node, null as never);
+    const answered = answerClient(call as ClientCall, node);
     await pass(20);
     return await answered;
   };

@@ -14,6 +14,7 @@ import { defaultOptions } from "../../src/raft/options.ts";
 import type { Sql, StateMachine } from "../../src/state-machine.ts";
 import { NodeSql } from "../support/node-sql.ts";
 import { proposeOne } from "./propose-one.ts";
+import { unlimitedCapacity } from "./unlimited-capacity.ts";
 import { encode, WordList } from "./word-list.ts";
 
 export const limits: SnapshotLimits = {
@@ -110,8 +111,11 @@ export class Member {
       toSystemMs: (timeMs) => timeMs,
       configured: () => true,
       renewMachine: () => this.group.createMachine(this.sql),
-      fitsAlone: (_, receiver) => this.group.hasRoom(this.group.node(receiver)),
-      snapshotRefusal: (peer) => (this.group.hasRoom(this.group.node(peer)) ? null : "no room"),
+      capacity: {
+        ...unlimitedCapacity,
+        fitsAlone: (_, receiver) => this.group.hasRoom(this.group.node(receiver)),
+        snapshotRefusal: (peer) => (this.group.hasRoom(this.group.node(peer)) ? null : "no room"),
+      },
       send: (to, messages) => {
         const note = this.isOld ? null : (this.driver?.replica.noteFor(to) ?? null);
         this.group.put({ type: "messages", to, messages, note });

@@ -14,6 +14,7 @@ import type { StoredNode } from "../../src/node/storage/storage.ts";
 import { SparePeers, Transport } from "../../src/node/transport/transport.ts";
 import { members } from "../../src/raft/configuration.ts";
 import type { NodeId } from "../../src/raft/entry.ts";
+import { unlimitedCapacity } from "../node/unlimited-capacity.ts";
 import type { Watched } from "./check/checks.ts";
 import type { Correspondence } from "./correspondence.ts";
 import { SimulatedCrash } from "./crash.ts";
@@ -244,6 +245,7 @@ export class Instance {
         this.transport.send(to, messages);
       },
       arm: (deadlineMs) => this.endTurn(deadlineMs),
+      capacity: unlimitedCapacity,
       toSystemMs: (timeMs) => this.clock.toSystemMs(timeMs),
       scheduler: this.scheduler,
       roleChanged: ({ role, term, leader }) => this.node.note(() => `${role} in term ${term}, leader ${leader}`),

@@ -7,7 +7,6 @@ import { type BundledCall, decodeBundle } from "../../protocol/bundle.ts";
 import { type CallOutcome, decodeAttempt, internalHeader, internalPath, refusalStatus } from "../../protocol/calls.ts";
 import { parseJson } from "../../protocol/json.ts";
 import { responseParts } from "../../protocol/short-body.ts";
-import type { Ended } from "../membership/administration.ts";
 import { readChangeRequest, readTransferRequest } from "../membership/administrative-requests.ts";
 import { answer, answerJson, AnswerStream, badRequest, headersOf, refuse, resultParts } from "./answers.ts";
 import type { Freshness } from "./client-requests.ts";
@@ -20,14 +19,11 @@ export interface ClientCall {
   readonly request: Request;
   readonly path: string;
   readonly body: Uint8Array;
-}
-
-export interface ClientSockets {
   readonly subscribers: Subscribers;
   readonly commands: CommandSockets;
 }
 
-export async function answerClient(call: ClientCall, node: Node, sockets: ClientSockets): Promise<Response> {
+export async function answerClient(call: ClientCall, node: Node): Promise<Response> {
   const { path, request } = call;
   const { headers } = request;
   if (membersCalls.has(path)) {
@@ -37,14 +33,14 @@ export async function answerClient(call: ClientCall, node: Node, sockets: Client
   }
   const rate = headers.get(internalHeader.rate) ?? "";
   if (!node.requests.rates.take(rate, node.latestMs())) return refuse(tooFrequent, node.answeredBy());
-  const response = await serve(call, node, sockets);
+  const response = await serve(call, node);
   if (response.status === refusalStatus) node.requests.rates.giveBack(rate);
   return response;
 }
 
 const tooFrequent = refusal("quota_exceeded", "the caller has sent more requests than it may");
 
-async function serve({ request, path, body }: ClientCall, node: Node, sockets: ClientSockets): Promise<Response> {
+async function serve({ request, path, body, subscribers, commands }: ClientCall, node: Node): Promise<Response> {
   const { headers } = request;
   const timeoutMs = timeoutMsOf(headers);
   const late = node.requests.lateAttemptRefusal(decodeAttempt(headers.get(internalHeader.attempt)), timeoutMs);
@@ -57,24 +53,41 @@ async function serve({ request, path, body }: ClientCall, node: Node, sockets: C
     case internalPath.proposeAll:
       return await takeBatch(body, node, timeoutMs, headers.has(linesHeader));
     case internalPath.subscribe:
-      return await sockets.subscribers.open(request, body, node, freshnessOf(headers));
+      return await subscribers.open(request, body, node, freshnessOf(headers));
     case internalPath.stream:
-      return await sockets.commands.open(request, node, freshnessOf(headers));
-    case internalPath.disconnect:
-      return disconnect(parseJson(body), node, sockets);
+      return await commands.open(request, node, freshnessOf(headers));
+    case internalPath.disconnect: {
+      const caller = parseJson(body);
+      if (typeof caller !== "string") return badRequest("The body does not name a caller.", node.answeredBy());
+      commands.disconnect(caller);
+      subscribers.disconnect(caller);
+      return answer(null, node.answeredBy());
+    }
     case internalPath.query:
       return respond(await node.requests.query(body, freshnessOf(headers)), node, headers);
-    case internalPath.confirm:
-      return await confirm(node, timeoutMs);
+    case internalPath.confirm: {
+      const refused = await node.requests.catchUpWith({ consistency: "linearizable", timeoutMs, bounds: {} });
+      return refused === null ? answer(null, node.answeredBy()) : refuse(refused, node.answeredBy());
+    }
     case internalPath.status: {
       const suspect = headers.get(internalHeader.suspect);
       if (suspect !== null) node.driver.wakeGroup(suspect === "" ? null : suspect, node.nowMs());
       return answerJson(node.status(), node.answeredBy());
     }
-    case internalPath.members:
-      return await changeMembers(body, node, timeoutMs);
-    case internalPath.transfer:
-      return await transfer(body, node);
+    case internalPath.members: {
+      const change = readChangeRequest(body);
+      if (change === null) return badRequest("The body is not a valid membership change.", node.answeredBy());
+      const ended = await node.administration.change(change, timeoutMs);
+      if (ended.done) return answerJson(node.status(), node.answeredBy());
+      node.metrics.count("membership_changes_refused_total", { reason: ended.code });
+      return refuse(ended, node.answeredBy());
+    }
+    case internalPath.transfer: {
+      const transfer = readTransferRequest(body);
+      if (transfer === null) return badRequest("The body is not a valid transfer request.", node.answeredBy());
+      const ended = await node.administration.transfer(transfer.to);
+      return ended.done ? answerJson(ended.body, node.answeredBy()) : refuse(ended, node.answeredBy());
+    }
     case internalPath.metrics:
       return answer(node.metricsText(), node.answeredBy(), "text/plain");
     default:
@@ -94,18 +107,6 @@ const membersCalls: ReadonlySet<string> = new Set([
   internalPath.members,
   internalPath.transfer,
 ]);
-
-function disconnect(caller: unknown, node: Node, { subscribers, commands }: ClientSockets): Response {
-  if (typeof caller !== "string") return badRequest("The body does not name a caller.", node.answeredBy());
-  commands.disconnect(caller);
-  subscribers.disconnect(caller);
-  return answer(null, node.answeredBy());
-}
-
-async function confirm(node: Node, timeoutMs: number): Promise<Response> {
-  const refused = await node.requests.catchUpWith({ consistency: "linearizable", timeoutMs, bounds: {} });
-  return refused === null ? answer(null, node.answeredBy()) : refuse(refused, node.answeredBy());
-}
 
 async function propose(command: Uint8Array, node: Node, timeoutMs: number): Promise<CallOutcome> {
   const [outcome = notLeader] = await node.requests.proposeAll([command], timeoutMs);
@@ -168,22 +169,6 @@ async function serveBundled(call: BundledCall, node: Node): Promise<CallOutcome>
     return await node.requests.query(body, { consistency: "linearizable", timeoutMs, bounds: { minIndex } });
   }
   return node.requests.lateAttemptRefusal(attempt, timeoutMs) ?? (await propose(body, node, timeoutMs));
-}
-
-async function changeMembers(body: Uint8Array, node: Node, timeoutMs: number): Promise<Response> {
-  const request = readChangeRequest(body);
-  if (request === null) return badRequest("The body is not a valid membership change.", node.answeredBy());
-  return respondJson(await node.change(request, timeoutMs), node);
-}
-
-async function transfer(body: Uint8Array, node: Node): Promise<Response> {
-  const request = readTransferRequest(body);
-  if (request === null) return badRequest("The body is not a valid transfer request.", node.answeredBy());
-  return respondJson(await node.administration.transfer(request.to), node);
-}
-
-function respondJson(ended: Ended<unknown>, node: Node): Response {
-  return ended.done ? answerJson(ended.body, node.answeredBy()) : refuse(ended, node.answeredBy());
 }
 
 function respond(outcome: CallOutcome, node: Node, request: Headers): Response {

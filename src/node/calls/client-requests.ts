@@ -63,11 +63,11 @@ export class ClientRequests {
   }
 
   /** Returns why this node refuses clients because it is not a member, or null for a member. */
-  nonMemberRefusal(): Refusal | null {
+  nonMemberRefusal(): (Refused & Refusal) | null {
     const { status: standing, reason } = this.host.membership.state;
     if (standing === "member") return null;
     const code = standing === "superseded" ? "fenced" : standing;
-    return { code, message: reason ?? standing, ambiguous: false, members: this.host.membership.members };
+    return { ...refusal(code, reason ?? standing), members: this.host.membership.members };
   }
 
   /** Returns why the command of a repeated call must not be proposed, or null if it may be. */
@@ -91,7 +91,7 @@ export class ClientRequests {
       const nowMs = this.host.nowMs();
       void driver.proposals.confirm(this.host.latestMs() + timeoutMs, nowMs);
     }
-    return late && { done: false, ...late };
+    return late;
   }
 
   /**
@@ -108,12 +108,8 @@ export class ClientRequests {
     const fits = ({ length }: Uint8Array): boolean => length <= maxCommandBytes;
     const stop = sequence.stopsAtRefusal === true ? commands.findIndex((command) => !fits(command)) : -1;
     const offered = stop < 0 ? commands : commands.slice(0, stop);
-    const proposed = this.host.driver.proposals.submit(
-      offered.filter(fits),
-      this.host.latestMs() + timeoutMs,
-      nowMs,
-      sequence,
-    );
+    const expiresAtMs = this.host.latestMs() + timeoutMs;
+    const proposed = this.host.driver.proposals.submit(offered.filter(fits), expiresAtMs, nowMs, sequence);
     if (stop >= 0) refuseRest(sequence, commandTooLarge);
     const { stoppedBy } = sequence;
     const outcomes = await proposed;
@@ -138,20 +134,14 @@ export class ClientRequests {
   /** Waits until this node's state is recent enough. Returns a refusal if it is not in time. */
   async catchUpWith({ consistency, bounds, timeoutMs }: Freshness): Promise<Refused | null> {
     const nowMs = this.host.nowMs();
-    const outcome = await this.host.driver.reads.query(
-      null,
-      consistency,
-      this.host.latestMs() + timeoutMs,
-      nowMs,
-      bounds,
-    );
+    const expiresAtMs = this.host.latestMs() + timeoutMs;
+    const outcome = await this.host.driver.reads.query(null, consistency, expiresAtMs, nowMs, bounds);
     return outcome.done ? null : outcome;
   }
 
   /** Returns why this node cannot serve a subscriber, or null if it can. */
   mayServe(): Refused | null {
-    const outside = this.nonMemberRefusal();
-    return outside === null ? this.host.driver.mayServe() : { done: false, ...outside };
+    return this.nonMemberRefusal() ?? this.host.driver.mayServe();
   }
 
   /** Counts the requests that get no answer for lack of time or room. */

@@ -1,6 +1,7 @@
 /** Refuses an attempt of a write that was sent before a later attempt was taken. */
 
-import type { Attempt, Refusal } from "../../protocol/calls.ts";
+import type { Attempt } from "../../protocol/calls.ts";
+import { refusal, type Refused } from "../refusals.ts";
 
 /** The number of writes whose last attempt a leader remembers. */
 const maxWrites = 50_000;
@@ -47,7 +48,7 @@ export class LateAttempts {
   }
 
   /** Takes an attempt that names the term of this leadership. Returns null if it may be proposed. */
-  take({ write, request, number, seenIndex }: Attempt, { lastIndex, appliedIndex }: LogPosition): Refusal | null {
+  take({ write, request, number, seenIndex }: Attempt, { lastIndex, appliedIndex }: LogPosition): Refused | null {
     const last = this.taken.get(write);
     const takenIndex = last?.lastIndex ?? this.forgottenIndex;
     if (last?.request === request) {
@@ -76,21 +77,9 @@ export class LateAttempts {
   }
 }
 
-const tooLate: Refusal = {
-  code: "superseded",
-  message: "a later attempt of this write was accepted after this one was sent",
-  ambiguous: false,
-};
+const tooLate = refusal("superseded", "a later attempt of this write was accepted after this one was sent");
 
 /** For a call that was delivered twice. The receiver of this answer does not know the first one. */
-const repeated: Refusal = {
-  code: "superseded",
-  message: "this attempt was accepted before",
-  ambiguous: true,
-};
+const repeated = refusal("superseded", "this attempt was accepted before", true);
 
-const underWay: Refusal = {
-  code: "timeout",
-  message: "another attempt of this write is not committed yet",
-  ambiguous: true,
-};
+const underWay = refusal("timeout", "another attempt of this write is not committed yet", true);

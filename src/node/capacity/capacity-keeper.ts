@@ -2,7 +2,7 @@
 
 import type { Entry, NodeId } from "../../raft/entry.ts";
 import type { LeaderView } from "../../state-machine.ts";
-import type { Refused } from "../refusals.ts";
+import { refusal, type Refused } from "../refusals.ts";
 import type { MachineHints } from "../turn/applier.ts";
 import { fullAt, isFarFromFull, shortAt, type StoreSize } from "./store-size.ts";
 
@@ -21,16 +21,8 @@ const spareBytes = 16 * 1024;
 /** The bytes that a command may add, if it is to be proposed now. */
 export type Verdict = number | "later" | Refused;
 
-export interface ProposalGate {
-  /** Called before a batch of commands is checked. */
-  begin(): void;
-  /** @param mayWait whether its caller has the time to wait until the state machine has made room */
-  check(command: Uint8Array, mayWait: boolean): Verdict;
-  /** Called when a checked command is in the log. */
-  proposed(index: number, bytes: number): void;
-  /** The argument of `StateMachine.timerCommand`. */
-  whenFull(): LeaderView | undefined;
-}
+/** The keeper, as the driver sees it. */
+export type Capacity = Omit<CapacityKeeper, "reclaim">;
 
 export interface CapacityHost {
   nowMs(): number;
@@ -91,7 +83,7 @@ const askEveryMs = 500;
  * measured its storage. A command that does not fit by that count waits for the others. Then it meets the present state, and
  * the state machine can tell what it really adds. All this happens before the log, so an estimate changes no outcome.
  */
-export class CapacityKeeper implements ProposalGate {
+export class CapacityKeeper {
   private readonly host: CapacityHost;
   private term = 0;
   private open: OpenCommand[] = [];
@@ -118,6 +110,7 @@ export class CapacityKeeper implements ProposalGate {
     this.host = host;
   }
 
+  /** Called before a batch of commands is checked. */
   begin(): void {
     const { term } = this.host.position();
     if (term !== this.term) this.inherit(term);
@@ -128,6 +121,7 @@ export class CapacityKeeper implements ProposalGate {
     this.isEmptyBatch = true;
   }
 
+  /** @param mayWait whether its caller has the time to wait until the state machine has made room */
   check(command: Uint8Array, mayWait: boolean): Verdict {
     // No command passes one that waits, because it could be a later attempt of it. Urgent ones must not wait for room.
     const isOwn = command === this.spaceCommand;
@@ -140,11 +134,13 @@ export class CapacityKeeper implements ProposalGate {
     return verdict;
   }
 
+  /** Called when a checked command is in the log. */
   proposed(index: number, bytes: number): void {
     this.open.push({ index, bytes });
     this.acceptedBytes -= bytes;
   }
 
+  /** The argument of `StateMachine.timerCommand`. */
   whenFull(): LeaderView | undefined {
     if (this.fullMember(small.addedBytes) === undefined) return undefined;
     this.measure();
@@ -172,6 +168,16 @@ export class CapacityKeeper implements ProposalGate {
       this.spaceCommand = null;
       this.freeingUntilMs = host.nowMs() + pauseMs.full;
     });
+  }
+
+  /** What this node may store. */
+  limitBytes(): number {
+    return this.host.ownSize().limit;
+  }
+
+  /** Called when much was deleted, so that the next page of a snapshot meets the new size. */
+  shrank(): void {
+    this.host.refreshSize();
   }
 
   /** How much this node can still store. Infinite while it is not full. */
@@ -253,7 +259,8 @@ export class CapacityKeeper implements ProposalGate {
       if (mayWait && this.isFreeingSpace()) return this.awaitSpace();
     }
     const advice = grows || !fitsAtAll ? deleteKeys : repeatLater;
-    return { done: false, code: "store_full", message: fullMessage(full, advice), ambiguous: false };
+    const stored = `${full.node} stores ${megabytes(full.bytes)} of ${megabytes(full.limit)}`;
+    return refusal("store_full", `The store is full: ${stored}. ${advice}.`);
   }
 
   private awaitSpace(): Verdict {
@@ -359,10 +366,6 @@ function stagingRefusal(node: NodeId, { bytes, limit }: StoreSize, snapshotBytes
 const deleteKeys = "Delete keys, a part at a time if there are many: writes are accepted again when there is room";
 /** For a deletion, which needs a little room itself. */
 const repeatLater = "This request waits until earlier deletions have freed their space: repeat it after a moment";
-
-function fullMessage({ node, bytes, limit }: MemberSize, advice: string): string {
-  return `The store is full: ${node} stores ${megabytes(bytes)} of ${megabytes(limit)}. ${advice}.`;
-}
 
 function megabytes(bytes: number): string {
   return `${(bytes / 1_000_000).toFixed(1)} MB`;

@@ -6,13 +6,7 @@ import type { Raft } from "../../raft/raft.ts";
 import type { Ready } from "../../raft/ready.ts";
 import type { Applier } from "../turn/applier.ts";
 import type { Snapshots } from "../snapshot/snapshots.ts";
-
-export interface HeadroomHost {
-  /** What this node may store. Missing: any amount. */
-  storeLimit?(): number;
-  /** How many more bytes this node can store. Infinite while no turn could use them up. Missing: always. */
-  freeBytes?(): number;
-}
+import type { Capacity } from "./capacity-keeper.ts";
 
 /** A follower stores this share of its limit ahead of its state, of the entries that it has missed. */
 const backlogShare = 1 / 32;
@@ -25,15 +19,15 @@ const copiesInCut = 2;
  * looks before it writes. Nothing here changes the state or an outcome.
  */
 export class Headroom {
-  private readonly host: HeadroomHost;
+  private readonly capacity: Capacity;
   private readonly raft: Raft;
   private readonly applier: Applier;
   private readonly snapshots: Snapshots;
   /** The bytes of missed entries that this node has taken since it last had nothing to apply. */
   private backlogBytes = 0;
 
-  constructor(host: HeadroomHost, raft: Raft, applier: Applier, snapshots: Snapshots) {
-    this.host = host;
+  constructor({ capacity }: { readonly capacity: Capacity }, raft: Raft, applier: Applier, snapshots: Snapshots) {
+    this.capacity = capacity;
     this.raft = raft;
     this.applier = applier;
     this.snapshots = snapshots;
@@ -42,16 +36,16 @@ export class Headroom {
   /** Deletes snapshots in transfer, and then a follower's applied log, if the work of a `Ready` may not fit beside them. */
   freeSpaceFor({ entries, committed, snapshot }: Ready): void {
     if (snapshot !== null || entries.length + committed.length === 0) return;
-    const { raft, applier, snapshots } = this;
+    const { raft, applier, snapshots, capacity } = this;
     const leads = raft.role === "leader";
-    if ((leads && !snapshots.hasCut) || this.freeBytes === Number.POSITIVE_INFINITY) return;
+    if ((leads && !snapshots.hasCut) || capacity.freeBytes() === Number.POSITIVE_INFINITY) return;
     const { addedBytes, copiedBytes } = this.growthBy([...applier.waiting, ...committed]);
     const bytes = bytesOf(entries) + addedBytes;
-    if (snapshots.hasCut && this.freeBytes < copiesInCut * bytes + copiedBytes) snapshots.endSending();
+    if (snapshots.hasCut && capacity.freeBytes() < copiesInCut * bytes + copiedBytes) snapshots.endSending();
     // The leader has counted its log, and its followers need it.
-    if (leads || this.freeBytes >= bytes) return;
-    if (!raft.log.isSuspended) snapshots.endReceiving();
-    if (this.freeBytes < bytes) snapshots.compactTo(applier.stateIndex);
+    if (leads || capacity.freeBytes() >= bytes) return;
+    if (!raft.log.isSuspended) snapshots.receiver.discard();
+    if (capacity.freeBytes() < bytes) snapshots.compactTo(applier.stateIndex);
   }
 
   /**
@@ -67,7 +61,7 @@ export class Headroom {
     if (last === undefined || log.term(append.prevLogIndex) !== append.prevLogTerm) return [append];
     if (log.isSuspended) return this.storesWhileSuspended(append) ? [append] : [];
     if (!log.hasWork) this.backlogBytes = 0;
-    const maxBytes = backlogShare * (this.host.storeLimit?.() ?? Number.POSITIVE_INFINITY);
+    const maxBytes = backlogShare * this.capacity.limitBytes();
     const count = entries.findIndex((entry) => {
       if (entry.index <= log.lastIndex) return false;
       if (this.backlogBytes >= maxBytes) return true;
@@ -88,11 +82,7 @@ export class Headroom {
     const { log, votesWhileSuspended } = this.raft;
     if (votesWhileSuspended && commitIndex >= log.appliedIndex) return false;
     // It applies nothing, so its log only grows.
-    return bytesOf(entries) <= this.freeBytes;
-  }
-
-  private get freeBytes(): number {
-    return this.host.freeBytes?.() ?? Number.POSITIVE_INFINITY;
+    return bytesOf(entries) <= this.capacity.freeBytes();
   }
 
   private growthBy(entries: readonly Entry[]): { readonly addedBytes: number; readonly copiedBytes: number } {

@@ -1,12 +1,6 @@
 /** Changes the group's members and transfers leadership, for callers that wait for the outcome. */
 
-import type {
-  ChangeRequest,
-  GroupSettings,
-  JoinAnswer,
-  JoinRequest,
-  TransferAnswer,
-} from "../../protocol/membership.ts";
+import type { ChangeRequest, JoinAnswer, JoinRequest, TransferAnswer } from "../../protocol/membership.ts";
 import { type Configuration, isJoint, isVoter } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Leader } from "../../raft/leader.ts";
@@ -54,12 +48,18 @@ export class Administration {
   async change(request: ChangeRequest, timeoutMs: number): Promise<Ended> {
     const { driver } = this.host;
     const untilMs = this.host.nowMs() + timeoutMs;
-    if (request.settings !== undefined) return await this.configure(request.settings, untilMs);
+    if (request.settings !== undefined) {
+      const outcome = await driver.proposals.change(settingsChange(request.settings), untilMs, this.host.nowMs());
+      return outcome.done ? { done: true, body: driver.raft.configuration } : outcome;
+    }
     await this.gatherContacts();
     const plan = this.plan(request);
     if ("done" in plan) return plan;
-    if (!plan.voters.includes(driver.raft.id) && !(await this.transferBeforeRemoval(plan, request.force))) {
-      return notLeader;
+    if (!plan.voters.includes(driver.raft.id)) {
+      const successor = this.bestSuccessor(plan.voters);
+      const stillLeads = successor === null || (await this.handOver(successor)) === driver.raft.id;
+      // If the transfer has failed, `force` allows the leader to make the change itself.
+      if (!stillLeads || !request.force) return notLeader;
     }
     const joined = await this.joinAll(plan.newcomers, request.force);
     if ("done" in joined) return joined;
@@ -72,12 +72,6 @@ export class Administration {
     const left = (): true | undefined => (isJoint(driver.raft.configuration) ? undefined : true);
     if ((await driver.waitUntil(left, untilMs, this.host.nowMs())) === undefined) return notCompleted;
     return await this.confirmOnNewMajority(untilMs);
-  }
-
-  private async configure(settings: GroupSettings, untilMs: number): Promise<Ended> {
-    const { driver } = this.host;
-    const outcome = await driver.proposals.change(settingsChange(settings), untilMs, this.host.nowMs());
-    return outcome.done ? { done: true, body: driver.raft.configuration } : outcome;
   }
 
   /** Transfers leadership. Returns when the transfer has succeeded or failed. */
@@ -117,16 +111,6 @@ export class Administration {
     const leader = (isStarted ? await driver.waitUntil(ended, untilMs, nowMs) : undefined) ?? raft.leader;
     this.host.transferEnded(target, leader === target);
     return leader;
-  }
-
-  /**
-   * Transfers leadership before a change removes this leader. Returns true if that failed and `force` allows the leader
-   * to make the change itself.
-   */
-  private async transferBeforeRemoval({ voters }: ChangePlan, force: boolean): Promise<boolean> {
-    const target = this.bestSuccessor(voters);
-    if (target === null) return force;
-    return (await this.handOver(target)) === this.host.driver.raft.id && force;
   }
 
   /**

@@ -22,7 +22,7 @@ import {
   startIndexOf,
   supersedes,
 } from "./identity.ts";
-import type { MembershipStorage, Retirement } from "./membership-storage.ts";
+import type { MembershipStorage } from "./membership-storage.ts";
 import type { SqlNodeStorage } from "../storage/sql-storage.ts";
 import type { Survivor } from "./recovery.ts";
 
@@ -46,14 +46,11 @@ export function bootstrap(
   storage.transaction(() => {
     storage.create(newIdentity(group, node, configuration, Math.random), configuration);
     membership.create(false, configuration);
-    if (existing !== null) membership.saveRetirement(fencedBy(existing));
+    if (existing === null) return;
+    const reason = `${existing.id} has the log of this group: this storage was created after the original was lost`;
+    membership.saveRetirement({ standing: "fenced", reason, leader: existing.leader, members: existing.members });
   });
   return null;
-}
-
-function fencedBy({ id, leader, members }: NodeStatus): Retirement {
-  const reason = `${id} has the log of this group: this storage was created after the original was lost`;
-  return { standing: "fenced", reason, leader, members };
 }
 
 /**

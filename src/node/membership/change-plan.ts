@@ -43,7 +43,9 @@ export function planChange({ changes, force }: ChangeRequest, view: GroupView): 
       ? refusal("no_voters", "The change would leave the group without voters.")
       : refusal("joint_change", "An earlier change of several members is still in progress. Try again.");
   }
-  const after = completed(outcome.configuration);
+  // The configuration that a joint one ends in.
+  const left = isJoint(outcome.configuration) ? changeConfiguration(outcome.configuration, leaveJoint) : outcome;
+  const after = left.changed ? left.configuration : outcome.configuration;
   const newcomers = changes.flatMap((change) => {
     if (change.action !== "add") return [];
     const { id, locationHint } = change;
@@ -94,13 +96,6 @@ function memberChangeOf(change: RequestedChange): MemberChange {
 }
 
 const changeTypes = { remove: "remove", promote: "addVoter", demote: "addLearner" } as const;
-
-/** Returns the configuration that a joint one ends in. */
-function completed(entered: Configuration): Configuration {
-  if (!isJoint(entered)) return entered;
-  const left = changeConfiguration(entered, leaveJoint);
-  return left.changed ? left.configuration : entered;
-}
 
 function sizeError({ voters, learners, promoting }: Configuration): Refused | undefined {
   if (voters.length + promoting.length > maxVoters) {

@@ -72,18 +72,15 @@ export async function findExistingGroup(env: Env, group: string, node: NodeId): 
     const recorded = await recordMembers(env, { group, groupId: "" }, learners);
     const asked = recorded.filter((id) => id !== node).map((id) => askStatus(env, group, id));
     const answers = await Promise.allSettled(asked);
-    const holder = answers.find((answer) => answer.status === "fulfilled" && holdsLog(answer.value));
-    if (holder?.status === "fulfilled") return holder.value;
+    const statuses = answers.flatMap((answer) => (answer.status === "fulfilled" ? (answer.value ?? []) : []));
+    const holder = statuses.find(({ standing, log }) => standing === "member" && log.lastIndex > 0);
+    if (holder !== undefined) return holder;
     // Rejects if any call has failed.
     await Promise.all(asked);
     return null;
   } catch (error) {
     return `This node cannot tell whether the group already exists: ${messageOf(error)}.`;
   }
-}
-
-function holdsLog(status: NodeStatus | null): boolean {
-  return status?.standing === "member" && status.log.lastIndex > 0;
 }
 
 /** Returns null for an object without a node. */

@@ -1,5 +1,6 @@
 /** Makes a group of one surviving node when a majority of the voters is gone for good. */
 
+import { fieldsIn } from "../../protocol/json.ts";
 import { numbersPerMs, recoveryConfirmation, type RecoverAnswer } from "../../protocol/membership.ts";
 import { type Configuration, members, simpleConfiguration, wholeGroup } from "../../raft/configuration.ts";
 import type { StateMachine } from "../../state-machine.ts";
@@ -65,7 +66,7 @@ export function recover(survivor: Survivor, now: SurvivorPosition, recorded: rea
   const groupId = recoveredGroupId(identity.groupId, Math.random, now.systemMs);
   const answer = { node, groupId, lastIndex, newlyCommitted: lastIndex - appliedIndex };
   machine.recovering?.();
-  applyUncommitted(survivor, now);
+  applyUncommitted(survivor, appliedIndex, lastIndex);
   machine.recovered?.();
   // Both belong to the former log.
   snapshots.closeCut();
@@ -111,7 +112,7 @@ export function repeatedAnswer(
 
 /** Returns the group that the request wants to recover, if it names one. */
 export function requestedGroup(request: unknown): string | null {
-  const { groupId } = (request ?? {}) as { readonly groupId?: unknown };
+  const { groupId } = fieldsIn(request);
   return typeof groupId === "string" ? groupId : null;
 }
 
@@ -120,10 +121,7 @@ export function requestedGroup(request: unknown): string | null {
  * these answers. So each meets the same state, by the same rules, as at any other node. They are applied one at a
  * time, so that an operator can skip one at which the state machine throws.
  */
-function applyUncommitted(
-  { storage, machine, applying }: Survivor,
-  { appliedIndex, lastIndex }: SurvivorPosition,
-): void {
+function applyUncommitted({ storage, machine, applying }: Survivor, appliedIndex: number, lastIndex: number): void {
   for (let first = appliedIndex + 1; first <= lastIndex;) {
     const entries = storage.entries(first, lastIndex, maxApplyBytes);
     for (const entry of entries) {
@@ -138,6 +136,6 @@ function applyUncommitted(
 
 /** Whether the request confirms the recovery of this node. */
 export function isConfirmed(request: unknown, node: string): boolean {
-  const { node: named, confirm } = (request ?? {}) as { readonly node?: unknown; readonly confirm?: unknown };
+  const { node: named, confirm } = fieldsIn(request);
   return named === node && confirm === recoveryConfirmation;
 }

@@ -44,6 +44,15 @@ const histograms = {
 
 const roles = ["follower", "preCandidate", "candidate", "leader"] as const;
 
+type Labels = Readonly<Record<string, string>>;
+
+interface Sample {
+  /** Follows the name of the metric. */
+  readonly suffix?: string;
+  readonly labels?: Labels;
+  readonly value: number;
+}
+
 type Read = (source: MetricsSource & { raft: Raft; counters: Raft["counters"] }) => number | boolean | Sample[];
 
 /** Gauges, and counters if their names end with `_total`. */
@@ -91,130 +100,59 @@ const observed: Readonly<Record<string, readonly [help: string, read: Read]>> = 
 
 /** The names of all metrics begin with `durable_raft_`. */
 export class NodeMetrics {
-  private readonly registry = new MetricsRegistry();
-  private readonly counters = new Map<string, Counter>();
-  private readonly histograms = new Map<string, Histogram>();
+  /** By their name and labels. */
+  private readonly counters = new Map<string, { readonly name: string; readonly labels: Labels; value: number }>();
+  /** The last count of each is that of the values beyond all bounds. */
+  private readonly histograms = new Map<string, { readonly counts: number[]; sum: number }>();
 
-  constructor(source: () => MetricsSource) {
-    const { registry } = this;
-    for (const [name, help] of Object.entries(counted)) {
-      this.counters.set(name, registry.counter(`durable_raft_${name}`, help));
-    }
-    for (const [name, [help, bounds]] of Object.entries(histograms)) {
-      this.histograms.set(name, registry.histogram(`durable_raft_${name}`, help, bounds));
-    }
-    for (const [name, [help, read]] of Object.entries(observed)) {
-      registry.observed(name.endsWith("_total") ? "counter" : "gauge", `durable_raft_${name}`, help, () => {
-        const now = source();
-        const value = read({ ...now, raft: now.driver.raft, counters: now.driver.raft.counters });
-        return Array.isArray(value) ? value : [{ value: Number(value) }];
-      });
-    }
-  }
-
-  count(name: keyof typeof counted, labels?: Labels, amount?: number): void {
-    this.counters.get(name)?.add(labels, amount);
-  }
-
-  observe(name: keyof typeof histograms, value: number): void {
-    this.histograms.get(name)?.observe(value);
-  }
-
-  text(base: Labels): string {
-    return this.registry.text(base);
-  }
-}
-
-export type Labels = Readonly<Record<string, string>>;
-
-/** Returns the lines of the samples of one metric. */
-interface Family {
-  lines(name: string, base: Labels): string[];
-}
-
-/** A set of metrics; all its samples carry the same base labels. */
-export class MetricsRegistry {
-  private readonly families: ((base: Labels) => string[])[] = [];
-
-  counter(name: string, help: string): Counter {
-    return this.add("counter", name, help, new Counter());
-  }
-
-  histogram(name: string, help: string, bounds: readonly number[]): Histogram {
-    return this.add("histogram", name, help, new Histogram(bounds));
-  }
-
-  /** Adds a value that is read when the metrics are requested. */
-  observed(type: "counter" | "gauge", name: string, help: string, read: () => readonly Sample[]): void {
-    this.add(type, name, help, { lines: (_, base) => read().map((sample) => line(name, base, sample)) });
-  }
-
-  text(base: Labels): string {
-    return `${this.families.flatMap((lines) => lines(base)).join("\n")}\n`;
-  }
-
-  private add<F extends Family>(type: string, name: string, help: string, family: F): F {
-    this.families.push((base) => [`# HELP ${name} ${help}`, `# TYPE ${name} ${type}`, ...family.lines(name, base)]);
-    return family;
-  }
-}
-
-export interface Sample {
-  readonly labels?: Labels;
-  readonly value: number;
-}
-
-export class Counter implements Family {
-  private readonly values = new Map<string, { readonly labels: Labels; value: number }>();
-
-  add(labels: Labels = {}, amount = 1): void {
-    const key = JSON.stringify(labels);
-    const known = this.values.get(key);
-    if (known === undefined) this.values.set(key, { labels, value: amount });
+  count(name: keyof typeof counted, labels: Labels = {}, amount = 1): void {
+    const key = name + JSON.stringify(labels);
+    const known = this.counters.get(key);
+    if (known === undefined) this.counters.set(key, { name, labels, value: amount });
     else known.value += amount;
   }
 
-  lines(name: string, base: Labels): string[] {
-    return [...this.values.values()].map((sample) => line(name, base, sample));
-  }
-}
-
-export class Histogram implements Family {
-  private readonly bounds: readonly number[];
-  /** The last one is that of the values beyond all bounds. */
-  private readonly counts: number[] = [];
-  private sum = 0;
-
-  /** @param bounds the upper bounds of the buckets, in increasing order */
-  constructor(bounds: readonly number[]) {
-    this.bounds = bounds;
+  observe(name: keyof typeof histograms, value: number): void {
+    const histogram = this.histograms.get(name) ?? { counts: [], sum: 0 };
+    this.histograms.set(name, histogram);
+    histogram.sum += value;
+    const bucket = histograms[name][1].findLastIndex((bound) => bound < value) + 1;
+    histogram.counts[bucket] = (histogram.counts[bucket] ?? 0) + 1;
   }
 
-  observe(value: number): void {
-    this.sum += value;
-    const bucket = this.bounds.findLastIndex((bound) => bound < value) + 1;
-    this.counts[bucket] = (this.counts[bucket] ?? 0) + 1;
-  }
-
-  lines(name: string, base: Labels): string[] {
-    let cumulative = 0;
-    const buckets = [...this.bounds, "+Inf"].map((bound, at) => {
-      cumulative += this.counts[at] ?? 0;
-      return line(`${name}_bucket`, base, { labels: { le: String(bound) }, value: cumulative });
-    });
+  /** @param base the labels that all samples carry */
+  text(base: Labels, source: MetricsSource): string {
+    const { raft } = source.driver;
+    const counters = Map.groupBy(this.counters.values(), ({ name }) => name);
     return [
-      ...buckets,
-      line(`${name}_sum`, base, { value: this.sum }),
-      line(`${name}_count`, base, { value: cumulative }),
-    ];
+      ...Object.entries(counted).map(([name, help]) => family("counter", name, help, counters.get(name) ?? [], base)),
+      ...Object.entries(histograms).map(([name, [help, bounds]]) =>
+        family("histogram", name, help, this.histogramSamples(name, bounds), base),
+      ),
+      ...Object.entries(observed).map(([name, [help, read]]) => {
+        const value = read({ ...source, raft, counters: raft.counters });
+        const samples = Array.isArray(value) ? value : [{ value: Number(value) }];
+        return family(name.endsWith("_total") ? "counter" : "gauge", name, help, samples, base);
+      }),
+    ].join("");
+  }
+
+  private histogramSamples(name: string, bounds: readonly number[]): Sample[] {
+    const { counts = [], sum = 0 } = this.histograms.get(name) ?? {};
+    let cumulative = 0;
+    const buckets = [...bounds, "+Inf"].map((bound, at) => {
+      cumulative += counts[at] ?? 0;
+      return { suffix: "_bucket", labels: { le: String(bound) }, value: cumulative };
+    });
+    return [...buckets, { suffix: "_sum", value: sum }, { suffix: "_count", value: cumulative }];
   }
 }
 
-function line(name: string, base: Labels, { labels, value }: Sample): string {
-  const pairs = Object.entries({ ...base, ...labels }).map(([label, text]) => `${label}="${escape(text)}"`);
-  return `${name}{${pairs.join(",")}} ${value}`;
-}
-
-function escape(text: string): string {
-  return text.replaceAll("\\", "\\\\").replaceAll('"', '\\"').replaceAll("\n", "\\n");
+function family(type: string, name: string, help: string, samples: readonly Sample[], base: Labels): string {
+  const escape = (text: string): string => text.replaceAll(/["\\]/g, "\\$&").replaceAll("\n", "\\n");
+  const lines = samples.map(({ suffix = "", labels, value }) => {
+    const pairs = Object.entries({ ...base, ...labels }).map(([label, text]) => `${label}="${escape(text)}"`);
+    return `durable_raft_${name}${suffix}{${pairs.join(",")}} ${value}\n`;
+  });
+  return `# HELP durable_raft_${name} ${help}\n# TYPE durable_raft_${name} ${type}\n${lines.join("")}`;
 }

@@ -2,7 +2,7 @@
 
 import { encodeText } from "../../bytes/records.ts";
 import type { SkippedEntries } from "../../protocol/calls.ts";
-import { parseJson } from "../../protocol/json.ts";
+import { fieldsIn, isCount, parseJson } from "../../protocol/json.ts";
 
 /** The digest of one part of a state. */
 export interface Digest {
@@ -59,7 +59,7 @@ export function encodeNote(note: Note): string {
 /** Leaves out what is invalid, or from a later release. */
 export function decodeNote(text: string): Note {
   if (text === emptyNote) return {};
-  const { check, report, isDivergent, skips } = fieldsOf(parseJson(encodeText(text)));
+  const { check, report, isDivergent, skips } = fieldsIn(parseJson(encodeText(text)));
   return {
     ...(isCheck(check) && { check }),
     ...(isReport(report) && { report }),
@@ -69,34 +69,22 @@ export function decodeNote(text: string): Note {
 }
 
 export function isSkip(value: unknown): value is Skip {
-  const { index, term, lastIndex = 0, isDecided } = fieldsOf(value);
+  const { index, term, lastIndex = 0, isDecided } = fieldsIn(value);
   return [index, term, lastIndex].every(isCount) && typeof isDecided === "boolean";
 }
 
 function isCheck(value: unknown): value is Check {
-  const { id, term, index, from, work, agreed } = fieldsOf(value);
-  const isAgreement = isDigest(agreed) && isCount(fieldsOf(agreed)["id"]);
-  return [id, term, index, work].every(isCount) && isText(from) && (agreed === undefined || isAgreement);
+  const { id, term, index, from, work, agreed } = fieldsIn(value);
+  const isAgreement = agreed === undefined || isNumberedDigest(agreed);
+  return [id, term, index, work].every(isCount) && typeof from === "string" && isAgreement;
 }
 
 function isReport(report: unknown): report is Report {
-  const { id, term, unchecked = "" } = fieldsOf(report);
-  return isDigest(report) && [id, term].every(isCount) && isText(unchecked);
+  const { term, unchecked = "" } = fieldsIn(report);
+  return isNumberedDigest(report) && isCount(term) && typeof unchecked === "string";
 }
 
-function isDigest(digest: unknown): boolean {
-  const { version, value } = fieldsOf(digest);
-  return [version, value].every(isText);
-}
-
-function isCount(value: unknown): boolean {
-  return typeof value === "number" && Number.isSafeInteger(value) && value >= 0;
-}
-
-function isText(value: unknown): boolean {
-  return typeof value === "string";
-}
-
-function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null ? (value as Record<string, unknown>) : {};
+function isNumberedDigest(digest: unknown): boolean {
+  const { id, version, value } = fieldsIn(digest);
+  return isCount(id) && typeof version === "string" && typeof value === "string";
 }

@@ -7,9 +7,14 @@ import type { InstallSnapshot, Snapshot } from "../../raft/message.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { PeerState } from "../replica/replica.ts";
 import type { PageAnswer, SnapshotPage } from "./snapshot-page.ts";
-import { SnapshotReceiver, type Taken } from "./snapshot-receiver.ts";
-import { defaultSenderLimits, type SenderLimits, SnapshotSender } from "./snapshot-sender.ts";
-import type { SnapshotStore } from "./snapshot-store.ts";
+import {
+  defaultSenderLimits,
+  type SenderLimits,
+  SnapshotReceiver,
+  SnapshotSender,
+  type Taken,
+  type TransferHost,
+} from "./snapshot-transfer.ts";
 import type { NodeStorage } from "../storage/storage.ts";
 
 export interface LogLimits {
@@ -26,25 +31,27 @@ export interface LogLimits {
 
 const mebibyte = 1024 * 1024;
 
-export const defaultLogLimits: LogLimits = {
+export type SnapshotLimits = LogLimits & SenderLimits;
+
+export const defaultSnapshotLimits: SnapshotLimits = {
   keepEntries: 10_000,
   keepBytes: 16 * mebibyte,
   maxEntries: 100_000,
   maxBytes: 64 * mebibyte,
+  ...defaultSenderLimits,
 };
 
-export type SnapshotLimits = LogLimits & SenderLimits;
-
-export const defaultSnapshotLimits: SnapshotLimits = { ...defaultLogLimits, ...defaultSenderLimits };
-
-/** Keeps the log and the pages of a snapshot within a part of a small storage. */
+/** Keeps the log and the pages of a snapshot within a part of a small storage, so that the state has the rest. */
 export function fitLimits(limits: SnapshotLimits, storeBytes: number): SnapshotLimits {
-  const maxPageBytes = Math.min(limits.maxPageBytes, Math.ceil(storeBytes / 128));
-  return { ...fitLogLimits(limits, storeBytes), maxPageBytes };
+  const fit = (name: keyof SnapshotLimits, parts: number): number =>
+    Math.min(limits[name], Math.ceil(storeBytes / parts));
+  return {
+    ...limits,
+    keepBytes: fit("keepBytes", 16),
+    maxBytes: fit("maxBytes", 4),
+    maxPageBytes: fit("maxPageBytes", 128),
+  };
 }
-
-/** Rows that just exceed what a page of an index holds take this multiple of their size in addition. */
-const worstSlack = 4;
 
 /** The state that a snapshot replaces. */
 export interface ReplacedState {
@@ -53,30 +60,10 @@ export interface ReplacedState {
   empty(remove: () => void, nowMs: number): void;
 }
 
-export interface SnapshotsHost {
-  readonly storage: NodeStorage;
-  readonly snapshots: SnapshotStore;
+export interface SnapshotsHost extends TransferHost {
   readonly limits: SnapshotLimits;
   /** Creates the state machine again, over replaced tables. Called in the transaction that replaces them. */
   renewMachine(): StateMachine;
-  /**
-   * Returns why this node has no room for a snapshot of a peer's state, or without a peer for its next page. Null if it
-   * has. Missing: it always has.
-   */
-  stagingRefusal?(sender: NodeId | null): string | null;
-  /** Returns why a peer has no room for a snapshot of this node's state, or null if it has. Missing: it always has. */
-  snapshotRefusal?(peer: NodeId): string | null;
-  /** Whether the state of one node fits into the empty storage of another. Missing: it does. */
-  fitsAlone?(sender: NodeId, receiver: NodeId): boolean;
-  /** See `HeadroomHost`. */
-  freeBytes?(): number;
-  /** How many bytes this node can still store if it is full, and otherwise infinite. Missing: it never is. */
-  freeBytesWhenFull?(): number;
-  /** Called when much was deleted, so that the next page meets the new size. */
-  storageShrank?(): void;
-  /** Sends a page to a peer. One call of `answered` reports the outcome. */
-  sendPart(to: NodeId, part: SnapshotPage): void;
-  random(): number;
   readonly observer: SnapshotObserver;
 }
 
@@ -95,7 +82,7 @@ export class Snapshots {
   private readonly host: SnapshotsHost;
   private readonly raft: Raft;
   private readonly sender: SnapshotSender;
-  private readonly receiver: SnapshotReceiver;
+  readonly receiver: SnapshotReceiver;
   private readonly state: ReplacedState;
   /** The peers of this release, which delete their state if a snapshot does not fit beside it. */
   private readonly yielding = new Set<NodeId>();
@@ -107,26 +94,13 @@ export class Snapshots {
   private idle: { readonly index: number; readonly sinceMs: number; readonly isLong: boolean };
 
   constructor(host: SnapshotsHost, raft: Raft, nowMs: number, state: ReplacedState) {
-    const { storage, snapshots, limits } = host;
     this.host = host;
     this.raft = raft;
     this.state = state;
     this.idle = { index: raft.log.appliedIndex, sinceMs: nowMs, isLong: false };
-    const work = {
-      snapshots,
-      transaction: <T>(writes: () => T): T => storage.transaction(writes),
-      sendPart: (to: NodeId, part: SnapshotPage) => host.sendPart(to, part),
-      random: () => host.random(),
-      appliedIndex: () => raft.log.appliedIndex,
-      cutFits: () => this.cutFits(),
-      stagingRefusal: (sender: NodeId | null) => host.stagingRefusal?.(sender) ?? null,
-      // A page that is longer than the limit has a single row.
-      pageFits: (bytes: number) => bytes + worstSlack * Math.min(bytes, limits.maxPageBytes) <= this.freeBytes,
-      giveUpState: (message: InstallSnapshot, atMs: number) => this.giveUpState(message, atMs),
-    };
-    this.compaction = new LogCompaction(storage, limits);
-    this.sender = new SnapshotSender(work, limits, nowMs);
-    this.receiver = new SnapshotReceiver(work, limits.cutIdleMs, nowMs);
+    this.compaction = new LogCompaction(host.storage, host.limits);
+    this.sender = new SnapshotSender(host, raft.log, nowMs);
+    this.receiver = new SnapshotReceiver(host, nowMs);
   }
 
   /** Whether a state is being preserved for a peer. */
@@ -140,7 +114,7 @@ export class Snapshots {
     assert(message.snapshot.index === log.appliedIndex, "the snapshot must be of the current state");
     // If another transfer is running, this peer waits. The core asks again when it hears from the peer.
     const fits = this.refusal(message.to) === null;
-    if (!fits || !this.sender.begin(message, log.firstIndex, tables)) this.raft.reportSnapshot(message.to, false);
+    if (!fits || !this.sender.begin(message, tables, () => this.cutFits())) this.raft.reportSnapshot(message.to, false);
   }
 
   /** Records whether a peer waits to be rebuilt. Returns whether to call `rebuild` now. */
@@ -167,9 +141,9 @@ export class Snapshots {
   /** Sends the present state to a peer that needs no entries of it. The peer continues to receive new ones. */
   rebuild(to: NodeId, tables: readonly string[]): void {
     const { raft } = this;
-    const { id: from, term, log } = raft;
+    const { id: from, term } = raft;
     const message = { type: "installSnapshot", from, to, term, snapshot: raft.snapshot(), round: 0 } as const;
-    this.sender.begin(message, log.firstIndex, tables);
+    this.sender.begin(message, tables, () => this.cutFits());
   }
 
   /**
@@ -178,21 +152,16 @@ export class Snapshots {
    */
   refusal(peer: NodeId): string | null {
     const { host, raft, sender } = this;
-    if (sender.hasSentTo(peer, raft.log.firstIndex)) return null;
+    if (sender.hasSentTo(peer)) return null;
     const yields = this.yielding.has(peer) && this.mayEmpty(raft.id, peer);
-    const refusal = yields ? null : (host.snapshotRefusal?.(peer) ?? null);
-    if (refusal !== null || sender.canContinue(peer, raft.log.firstIndex) || this.cutFits()) return refusal;
+    const refusal = yields ? null : host.capacity.snapshotRefusal(peer);
+    if (refusal !== null || sender.canContinue(peer) || this.cutFits()) return refusal;
     return this.maySendBare ? null : `no room for a snapshot: ${raft.id} is too full to send one. Delete keys`;
   }
 
   /** Ends a running transfer, because its tables are about to change or its room is needed. The peer gets a later snapshot. */
   endSending(): void {
     this.sender.end();
-  }
-
-  /** Deletes the received part of a snapshot, because its room is needed. */
-  endReceiving(): void {
-    this.receiver.discard();
   }
 
   /** Handles the receiver's answer to a page; null if the receiver could not be reached. */
@@ -209,7 +178,7 @@ export class Snapshots {
 
   /** Receives a page. After the last one, the core installs the snapshot and answers the leader. */
   take(part: SnapshotPage, tables: readonly string[], nowMs: number): Taken {
-    const taken = this.receiver.take(part, this.raft, tables, nowMs);
+    const taken = this.receiver.take(part, this.raft, tables, () => this.giveUpState(part.message, nowMs), nowMs);
     if (taken.result === "installed") this.raft.step(part.message, nowMs);
     return taken;
   }
@@ -260,12 +229,8 @@ export class Snapshots {
     observer.compacted(count);
   }
 
-  private get freeBytes(): number {
-    return this.host.freeBytes?.() ?? Number.POSITIVE_INFINITY;
-  }
-
   private cutFits(): boolean {
-    const { freeBytes } = this;
+    const freeBytes = this.host.capacity.freeBytes();
     if (freeBytes === Number.POSITIVE_INFINITY) return true;
     return (this.host.snapshots.cutBytes?.(this.state.tables()) ?? 0) <= freeBytes;
   }
@@ -286,7 +251,7 @@ export class Snapshots {
   }
 
   private mayEmpty(sender: NodeId, receiver: NodeId): boolean {
-    return this.host.snapshots.emptyState !== undefined && (this.host.fitsAlone?.(sender, receiver) ?? true);
+    return this.host.snapshots.emptyState !== undefined && this.host.capacity.fitsAlone(sender, receiver);
   }
 
   /**
@@ -301,7 +266,7 @@ export class Snapshots {
     this.sender.end();
     state.empty(() => host.snapshots.emptyState?.(state.tables()), nowMs);
     this.compactTo(raft.log.appliedIndex);
-    host.storageShrank?.();
+    host.capacity.shrank();
     return true;
   }
 
@@ -310,16 +275,10 @@ export class Snapshots {
    * half of its room is used, and the peer gets a snapshot of a later state.
    */
   private limitCut(): void {
-    const left = (this.hasCut ? this.host.freeBytesWhenFull?.() : undefined) ?? Number.POSITIVE_INFINITY;
+    const left = this.hasCut ? this.host.capacity.freeBytesWhenFull() : Number.POSITIVE_INFINITY;
     if (left === Number.POSITIVE_INFINITY || this.firstLeft === Number.POSITIVE_INFINITY) this.firstLeft = left;
     else if (left < this.firstLeft - Math.abs(this.firstLeft) / 2) this.sender.end();
   }
-}
-
-/** Keeps the log within a part of a small storage, so that the state has the rest. */
-export function fitLogLimits<Limits extends LogLimits>(limits: Limits, storeBytes: number): Limits {
-  const keepBytes = Math.min(limits.keepBytes, Math.ceil(storeBytes / 16));
-  return { ...limits, keepBytes, maxBytes: Math.min(limits.maxBytes, Math.ceil(storeBytes / 4)) };
 }
 
 /** The most that one turn deletes, so that no caller waits for it. */
@@ -334,8 +293,7 @@ export class LogCompaction {
   private readonly limits: LogLimits;
   private addedEntries = Number.POSITIVE_INFINITY;
   private addedBytes = 0;
-  private ledTerm = 0;
-  private ledSinceMs = 0;
+  private led = { term: 0, sinceMs: 0 };
 
   constructor(storage: NodeStorage, limits: LogLimits) {
     this.storage = storage;
@@ -354,7 +312,7 @@ export class LogCompaction {
    * @param pinnedIndex entries after this one are needed, whatever the limits say
    */
   next(raft: Raft, pinnedIndex: number, nowMs: number): number | null {
-    this.followRole(raft, nowMs);
+    if (raft.role === "leader" && raft.term !== this.led.term) this.led = { term: raft.term, sinceMs: nowMs };
     const { keepEntries, keepBytes } = this.limits;
     if (this.addedEntries < keepEntries / checksPerLimit && this.addedBytes < keepBytes / checksPerLimit) return null;
     this.addedEntries = 0;
@@ -390,14 +348,8 @@ export class LogCompaction {
     const heardSinceMs = nowMs - timing.electionMaxMs;
     const live = [...leadership.peers.values()].filter(
       ({ lastContactMs, matchIndex }) =>
-        (lastContactMs ?? this.ledSinceMs) >= heardSinceMs && matchIndex + 1 >= log.firstIndex,
+        (lastContactMs ?? this.led.sinceMs) >= heardSinceMs && matchIndex + 1 >= log.firstIndex,
     );
     return Math.min(log.appliedIndex, ...live.map(({ matchIndex }) => matchIndex));
-  }
-
-  private followRole({ role, term }: Raft, nowMs: number): void {
-    if (role !== "leader" || term === this.ledTerm) return;
-    this.ledTerm = term;
-    this.ledSinceMs = nowMs;
   }
 }

@@ -99,6 +99,10 @@ export class SqlSnapshots implements SnapshotStore {
     const { position, tables } = this.openedCut();
     const blocks: RowBlock[] = [];
     let bytes = 0;
+    const endPage = (end: PageEnd): Page => {
+      this.readEnd = end;
+      return { bytes: encodePage(blocks, bytes), done: end.position === tables.length };
+    };
     for (let at = position; at < tables.length; at += 1) {
       const table = tables[at] ?? "";
       const cut = this.tableCut(table);
@@ -106,13 +110,13 @@ export class SqlSnapshots implements SnapshotStore {
       const last = read.rows.at(-1) ?? null;
       if (last !== null && blocks.length > 0 && bytes + read.bytes > maxBytes) {
         // The row does not fit into the rest of this page, so it starts the next one.
-        return this.page(blocks, bytes, { position: at, row: null });
+        return endPage({ position: at, row: null });
       }
       if (last !== null) blocks.push({ table, columns: cut.shape.columns, rows: read.rows });
       bytes += read.bytes;
-      if (!read.done) return this.page(blocks, bytes, { position: at, row: last });
+      if (!read.done) return endPage({ position: at, row: last });
     }
-    return this.page(blocks, bytes, { position: tables.length, row: null });
+    return endPage({ position: tables.length, row: null });
   }
 
   advanceCut(checksum: number): void {
@@ -189,11 +193,6 @@ export class SqlSnapshots implements SnapshotStore {
   /** An empty table adds nothing to a snapshot, whatever is written to it later. */
   private withRows(tables: readonly string[]): readonly string[] {
     return tables.filter((table) => this.sql.exec(`SELECT 1 FROM ${quoted(table)} LIMIT 1`).toArray().length > 0);
-  }
-
-  private page(blocks: readonly RowBlock[], sizeBytes: number, end: PageEnd): Page {
-    this.readEnd = end;
-    return { bytes: encodePage(blocks, sizeBytes), done: end.position === this.openedCut().tables.length };
   }
 
   private tableCut(table: string): TableCut {

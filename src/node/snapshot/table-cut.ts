@@ -170,7 +170,7 @@ export class TableCut {
   private selection(side: Side, wanted: string): { readonly statement: string; readonly values: readonly Value[] } {
     const { shape } = this;
     const { name, key, collations } = shape;
-    if (!this.isBare) this.received ??= this.readCursor();
+    if (!this.isBare) this.received ??= readExact(this.sql, toRead(shape, key), `FROM ${this.cursor}`)[0] ?? null;
     const values: Value[] = [];
     const unread = this.received === null ? "1" : compareKey(shape, ">", this.received, values, "t.");
     const order = collations.map((collation, position) => `${position + 1}${collation}`).join(", ");
@@ -181,10 +181,6 @@ export class TableCut {
     const statement = `${present} AND NOT ${this.isSaved(side, "t.")}
       UNION ALL SELECT ${columns} FROM ${side.table} AS t WHERE ${unread} AND raft_absent = 0 ORDER BY ${order} LIMIT ?`;
     return { statement, values: [...values, ...values] };
-  }
-
-  private readCursor(): readonly Exact[] | null {
-    return readExact(this.sql, toRead(this.shape, this.shape.key), `FROM ${this.cursor}`)[0] ?? null;
   }
 
   private triggers(): { readonly name: string; readonly when: string; readonly body: string }[] {
@@ -218,12 +214,9 @@ export class TableCut {
   }
 
   private isOpen(side: Side, row: string): string {
-    return `${this.isUnread(row)} AND NOT ${this.isSaved(side, row)}`;
-  }
-
-  private isUnread(row: string): string {
     const { key } = this.shape;
-    return `NOT EXISTS (SELECT 1 FROM ${this.cursor} AS c WHERE (${listed(key, "c.")}) >= (${listed(key, row)}))`;
+    const isRead = `EXISTS (SELECT 1 FROM ${this.cursor} AS c WHERE (${listed(key, "c.")}) >= (${listed(key, row)}))`;
+    return `NOT ${isRead} AND NOT ${this.isSaved(side, row)}`;
   }
 
   /** The plus keeps SQLite from converting the saved keys to the type of the column, for which it would read them all. */

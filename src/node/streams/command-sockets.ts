@@ -2,11 +2,12 @@
 
 import { decodeBase64Url } from "../../bytes/base64.ts";
 import { internalHeader } from "../../protocol/calls.ts";
+import { parseJson } from "../../protocol/json.ts";
 import { callerHeader, limitedMark, type MessageReader, type StreamEnd, streamEnds } from "../../protocol/stream.ts";
 import { badRequest, headersOf, refuse } from "../calls/answers.ts";
 import type { Freshness } from "../calls/client-requests.ts";
 import type { Node } from "../node.ts";
-import { notLeader, refusal, type Refused } from "../refusals.ts";
+import { notLeader, refusal } from "../refusals.ts";
 import { CommandStream, isLedElsewhere, type KeptStream } from "./command-stream.ts";
 import { requestKept } from "./socket-connection.ts";
 import { callerTags, commandTag, type Subscribers } from "./subscribers.ts";
@@ -46,8 +47,8 @@ export class CommandSockets {
     if (driver.raft.role !== "leader") driver.wakeGroup(null, node.nowMs());
     // A linearizable read waits until the leader has committed an entry of its term.
     const refused = driver.raft.role === "leader" ? await node.requests.catchUpWith(freshness) : notLeader;
-    const reason = refused ?? this.refusal(node);
-    if (reason !== null) return refuse({ ...reason }, node.answeredBy());
+    if (refused !== null || driver.raft.role !== "leader") return refuse(refused ?? notLeader, node.answeredBy());
+    if (this.streams.size >= maxStreams) return refuse(tooManyStreams, node.answeredBy());
     // The client has lost that connection, or given it up.
     const own = reader.name ?? name;
     if (own !== "") for (const stream of this.streams.values()) if (stream.name === own) stream.finish("replaced");
@@ -62,7 +63,13 @@ export class CommandSockets {
   /** Continues the streams of the previous instance. */
   resume(node: Node): void {
     for (const socket of this.host.ctx.getWebSockets(commandTag)) {
-      if (!this.streams.has(socket)) this.serveAgain(socket);
+      const request = this.streams.has(socket) ? null : requestKept(socket);
+      if (request === null) continue;
+      const kept = parseJson(request) as KeptStream;
+      const reader = this.host.createReader(kept.name);
+      if (kept.answered !== 0) reader?.resumed?.();
+      if (kept.answered !== null && reader !== null) this.serve(socket, kept, reader);
+      else endRestarted(socket);
     }
     this.follow(node);
   }
@@ -87,21 +94,6 @@ export class CommandSockets {
     for (const socket of this.host.ctx.getWebSockets(callerTags(caller)[0])) {
       this.streams.get(socket)?.finish("expired");
     }
-  }
-
-  private refusal({ driver }: Node): Refused | null {
-    if (driver.raft.role !== "leader") return notLeader;
-    return this.streams.size < maxStreams ? null : tooManyStreams;
-  }
-
-  private serveAgain(socket: WebSocket): void {
-    const request = requestKept(socket);
-    if (request === null) return;
-    const kept = JSON.parse(decoder.decode(request)) as KeptStream;
-    const reader = this.host.createReader(kept.name);
-    if (kept.answered !== 0) reader?.resumed?.();
-    if (kept.answered !== null && reader !== null) this.serve(socket, kept, reader);
-    else endRestarted(socket);
   }
 
   private serve(socket: WebSocket, kept: KeptStream, reader: MessageReader): CommandStream {

@@ -104,7 +104,6 @@ export class CommandStream implements StreamNode {
 
   /** Called when the client has closed its end, which must be answered, or the connection has failed. */
   leave(): void {
-    if (this.isClosed) return;
     this.closeWith(1000, "");
   }
 
@@ -210,7 +209,10 @@ export class CommandStream implements StreamNode {
   private async rejoin(): Promise<void> {
     const node = this.host.running();
     if (node === null || leadsIn(node, this.term)) return;
-    await untilLed(node);
+    const [{ driver }, nowMs] = [node, node.nowMs()];
+    driver.wakeGroup(null, nowMs);
+    const isLed = (): true | undefined => (driver.raft.role === "leader" || isLedElsewhere(node) ? true : undefined);
+    await driver.waitUntil(isLed, nowMs + commandTimeoutMs, nowMs);
     if (!leadsIn(node, this.term + 1) || (await node.requests.catchUpWith(linearizable)) !== null) return;
     if (leadsIn(node, this.term + 1)) this.term += 1;
   }
@@ -250,12 +252,12 @@ export class CommandStream implements StreamNode {
   }
 
   private close({ code, ambiguous }: End): void {
-    if (this.isClosed) return;
     const reason: StreamEnd = { code, ambiguous, answered: this.answered };
     this.closeWith(streamEnds[code], JSON.stringify(reason));
   }
 
   private closeWith(code: number, reason: string): void {
+    if (this.isClosed) return;
     this.isClosed = true;
     this.share.release();
     this.stopWaiting?.();
@@ -283,15 +285,6 @@ function leadsIn({ driver }: Node, term: number): boolean {
 export function isLedElsewhere({ driver }: Node): boolean {
   const { id, leader } = driver.raft;
   return leader !== null && leader !== id;
-}
-
-/** Waits until the node leads, or knows the leader. */
-async function untilLed(node: Node): Promise<void> {
-  const { driver } = node;
-  const nowMs = node.nowMs();
-  driver.wakeGroup(null, nowMs);
-  const find = (): true | undefined => (driver.raft.role === "leader" || isLedElsewhere(node) ? true : undefined);
-  await driver.waitUntil(find, nowMs + commandTimeoutMs, nowMs);
 }
 
 /** Undefined for bytes that are not UTF-8. */

@@ -131,9 +131,7 @@ export class SocketConnection implements Connection {
   write(message: Uint8Array | string): void {
     if (this.closed) return;
     if (Date.now() >= (this.host.endsAtMs ?? Number.POSITIVE_INFINITY)) {
-      this.close(closeCodes.elsewhere, "open another stream, so that your token is checked again");
-      this.fail();
-      return;
+      return this.fail(closeCodes.elsewhere, "open another stream, so that your token is checked again");
     }
     const length = bytesOf(message);
     this.observePing();
@@ -161,9 +159,7 @@ export class SocketConnection implements Connection {
   keep(request: Uint8Array): void {
     if (this.closed) return;
     if (request.length > maxKeptBytes) {
-      this.close(closeCodes.tooLong, "the state that resumes the stream is too long to be stored");
-      this.fail();
-      return;
+      return this.fail(closeCodes.tooLong, "the state that resumes the stream is too long to be stored");
     }
     const { owedBytes: pendingBytes, sincePingBytes, lastPingMs, lastWriteMs } = this;
     // A view would take its whole buffer along, which can have much more than an attachment may.
@@ -212,7 +208,9 @@ export class SocketConnection implements Connection {
     else this.host.unread.sockets.add(this);
   }
 
-  private fail(): void {
+  /** @param code closes a socket that still works */
+  private fail(code?: number, reason = ""): void {
+    if (code !== undefined) this.close(code, reason);
     this.closed = true;
     this.release();
     queueMicrotask(() => this.host.onGone());

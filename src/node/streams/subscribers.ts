@@ -7,7 +7,7 @@ import type { Timers } from "../timers.ts";
 import { answer, badRequest, headersOf, refuse } from "../calls/answers.ts";
 import type { Freshness } from "../calls/client-requests.ts";
 import type { Node } from "../node.ts";
-import { failedRead } from "../refusals.ts";
+import { failedRead, refusal } from "../refusals.ts";
 import { runtimeTimers, Scheduler } from "../turn/scheduler.ts";
 import {
   closeCodes,
@@ -39,16 +39,13 @@ const pingsMs = 250;
 
 interface ConnectionOptions extends Pick<SocketHost, "onGone" | "onKept" | "endsAtMs"> {
   /** In place of the socket itself. */
-  readonly to?: HibernatableSocket;
+  readonly to?: HibernatableSocket | undefined;
 }
 
 export class Subscribers {
   private readonly ctx: DurableObjectState;
   private readonly running: () => Node | null;
-  private readonly sockets = new Map<
-    WebSocket,
-    { readonly connection: SocketConnection; readonly leave: () => void }
-  >();
+  private readonly sockets = new Map<WebSocket, { connection: SocketConnection; leave: () => void }>();
   /** Each with its `callerHeader`. */
   private readonly streams = new Map<StreamConnection, string | null>();
   private readonly scheduler: Scheduler;
@@ -80,12 +77,11 @@ export class Subscribers {
     const maxBytes = isSocket ? maxKeptBytes : maxRequestBytes;
     if (asked.length > maxBytes) {
       const message = `The request for a ${isSocket ? "WebSocket" : "stream"} can have at most ${maxBytes} bytes.`;
-      return refuse({ code: "too_large", message, ambiguous: false }, node.answeredBy());
+      return refuse(refusal("too_large", message), node.answeredBy());
     }
     const refused = (await node.requests.catchUpWith(freshness)) ?? node.requests.mayServe();
     if (refused !== null) return refuse(refused, node.answeredBy());
-    if (!isSocket) return this.openStream(asked, node, request);
-    return this.openSocket(asked, node, request.headers);
+    return isSocket ? this.openSocket(asked, node, request.headers) : this.openStream(asked, node, request);
   }
 
   /** Continues the WebSockets of the previous instance with a new node. */
@@ -137,7 +133,7 @@ export class Subscribers {
 
   /** A ping wakes no node, so what a client has read would otherwise count until its next message. */
   private readonly observePings = (): void => {
-    this.unread.refresh();
+    for (const socket of this.unread.sockets) socket.observePing();
     if (this.unread.isWatched) this.scheduler.after(pingsMs, this.observePings);
   };
 
@@ -186,13 +182,7 @@ export class Subscribers {
     return new Response(null, { status: 101, webSocket: client, headers: headersOf(node.answeredBy()) });
   }
 
-  private serve(
-    socket: WebSocket,
-    request: Uint8Array,
-    node: Node,
-    endsAt: string | null,
-    to: HibernatableSocket = socket,
-  ): void {
+  private serve(socket: WebSocket, request: Uint8Array, node: Node, endsAt: string | null, to?: OpeningSocket): void {
     const connection = this.connectionOf(socket, {
       onGone: () => this.gone(socket),
       onKept: () => this.scheduleTick(),

@@ -143,7 +143,7 @@ export class Subscriptions {
   published(machine: StateMachine): void {
     if (machine !== this.machine) {
       this.machine = machine;
-      for (const subscriber of this.all) this.continue(subscriber, machine);
+      for (const subscriber of this.all) subscriber.continueWith(machine);
     }
     this.outdated = true;
     this.isUnpublished = true;
@@ -173,15 +173,6 @@ export class Subscriptions {
     for (const subscriber of this.all) subscriber.breakOff();
   }
 
-  /** A state machine that cannot continue a stream must not end the others. */
-  private continue(subscriber: Subscriber, machine: StateMachine): void {
-    try {
-      subscriber.continueWith(machine);
-    } catch {
-      subscriber.breakOff();
-    }
-  }
-
   private saveResumptions(): void {
     for (const subscriber of this.unsaved) subscriber.keep();
     this.unsaved.clear();
@@ -196,9 +187,10 @@ interface SubscriberHost {
 }
 
 class Subscriber {
-  private readonly connection: Connection;
-  private readonly host: SubscriberHost;
-  private sink: SubscriptionSink | null = null;
+  readonly connection: Connection;
+  readonly host: SubscriberHost;
+  /** The only one that is open. */
+  sink: SubscriptionSink | null = null;
   private subscription: Subscription | null = null;
 
   constructor(connection: Connection, host: SubscriberHost) {
@@ -211,21 +203,21 @@ class Subscriber {
   }
 
   begin(machine: StateMachine, request: Uint8Array): void {
-    const sink = new SubscriptionSink(this.connection, this.host, () => this.forget());
+    const sink = new SubscriptionSink(this);
     this.sink = sink;
     const subscription = machine.subscribe?.(request, sink) ?? null;
     // It may have ended as soon as it began.
     this.subscription = sink.open ? subscription : null;
   }
 
-  /** Continues with another state machine. */
+  /** Continues with another state machine. The former one may still have messages to send, so its sink closes last. */
   continueWith(machine: StateMachine): void {
-    const { subscription, sink } = this;
-    if (subscription === null || sink === null) return;
-    // The former machine may still have messages to send.
-    const resumption = subscription.resumption();
-    sink.open = false;
-    this.begin(machine, resumption);
+    try {
+      if (this.subscription !== null) this.begin(machine, this.subscription.resumption());
+    } catch {
+      // A state machine that cannot continue a stream must not end the others.
+      this.breakOff();
+    }
   }
 
   /** Stores how to resume the stream. */
@@ -250,8 +242,8 @@ class Subscriber {
     this.connection.breakOff();
   }
 
-  private forget(): void {
-    if (this.sink !== null) this.sink.open = false;
+  forget(): void {
+    this.sink = null;
     this.subscription = null;
     this.host.onGone();
   }
@@ -259,39 +251,36 @@ class Subscriber {
 
 /** The output of one state machine to a subscriber. It is closed when another machine takes over. */
 class SubscriptionSink implements Sink {
-  open = true;
   readonly onRoom?: (proceed: () => void) => void;
   readonly onMessage?: (receive: (message: string | ArrayBuffer) => Promise<void>) => void;
-  private readonly connection: Connection;
-  private readonly host: SubscriberHost;
-  private readonly onEnd: () => void;
+  private readonly subscriber: Subscriber;
 
-  constructor(connection: Connection, host: SubscriberHost, onEnd: () => void) {
-    this.connection = connection;
-    this.host = host;
-    this.onEnd = onEnd;
+  constructor(subscriber: Subscriber) {
+    const { connection, host } = subscriber;
+    this.subscriber = subscriber;
     if (connection.onMessage !== undefined) this.onMessage = (receive) => connection.onMessage?.(receive);
     if (connection.onRoom === undefined) return;
-    this.onRoom = (proceed) =>
-      connection.onRoom?.(() => {
-        if (this.open) host.proceed(proceed);
-      });
+    this.onRoom = (proceed) => connection.onRoom?.(() => this.open && host.proceed(proceed));
+  }
+
+  get open(): boolean {
+    return this.subscriber.sink === this;
   }
 
   get pendingBytes(): number {
-    return this.connection.pendingBytes;
+    return this.subscriber.connection.pendingBytes;
   }
 
   write(message: Uint8Array | string): void {
     if (!this.open) return;
-    this.host.onWrite();
-    this.connection.write(message);
+    this.subscriber.host.onWrite();
+    this.subscriber.connection.write(message);
   }
 
   end(): void {
     if (!this.open) return;
-    this.onEnd();
-    this.connection.end();
+    this.subscriber.forget();
+    this.subscriber.connection.end();
   }
 }
 

@@ -47,10 +47,6 @@ export class UnreadBytes {
     if (bytes >= smallBytes) this.budget.share("unread").hold(bytes, abandonedMs);
   }
 
-  refresh(): void {
-    for (const socket of this.sockets) socket.observePing();
-  }
-
   /** Whether other objects may need what the clients of this one have read meanwhile. */
   get isWatched(): boolean {
     const isCounted = this.share.bytes > 0 && Date.now() - this.addedAtMs < maxFullMs;

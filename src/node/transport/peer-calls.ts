@@ -150,46 +150,40 @@ export class PeerCalls {
   }
 
   private async post(to: NodeId, path: string, body: BodyInit, hint = this.hintOf(to)): Promise<ObjectResponse> {
-    const { group } = this.stored.identity;
+    const callee = { group: this.stored.identity.group, node: to, hint, budget: this.budget };
     const store = this.storeHeader();
     const parts = requestParts(body, this.shortBodyReaders.includes(to));
+    const own = {
+      ...(store !== null && { [internalHeader.store]: store }),
+      ...(this.notes !== null && {
+        [internalHeader.note]: this.notes.noteFor(to),
+        [internalHeader.clock]: this.notes.clock(),
+      }),
+    };
     try {
-      const response = await callObject(
-        this.namespace,
-        { group, node: to, hint, budget: this.budget },
-        path,
-        this.timeoutMs,
-        {
-          ...parts,
-          headers: {
-            ...(store !== null && { [internalHeader.store]: store }),
-            ...(this.notes !== null && {
-              [internalHeader.note]: this.notes.noteFor(to),
-              [internalHeader.clock]: this.notes.clock(),
-            }),
-            ...parts.headers,
-          },
-        },
-      );
+      const request = { ...parts, headers: { ...own, ...parts.headers } };
+      const response = await callObject(this.namespace, callee, path, this.timeoutMs, request);
       const { status, headers, by } = response;
       this.shortBodyReaders.responded(to, headers);
-      // Releases without rules send no such header. Neither does a refusal, which says nothing about rules.
-      if (by !== to) this.resetRules(to);
-      else if (status === 200) this.rules.set(to, Number(headers.get(internalHeader.rules) ?? 0));
-      if (by !== to) this.sizes.failed(to, Date.now());
-      else if (status === 200) this.sizes.heard(to, headers.get(internalHeader.store));
+      if (by !== to) {
+        this.missed(to);
+      } else if (status === 200) {
+        // Releases without rules send no such header. Neither does a refusal, which says nothing about rules.
+        this.rules.set(to, Number(headers.get(internalHeader.rules) ?? 0));
+        this.sizes.heard(to, headers.get(internalHeader.store));
+      }
       return response;
     } catch (error) {
-      this.resetRules(to);
+      this.missed(to);
       this.shortBodyReaders.forget(to);
-      this.sizes.failed(to, Date.now());
       throw error;
     }
   }
 
-  /** The peer may have restarted with an earlier release. */
-  private resetRules(peer: NodeId): void {
+  /** Called when a peer has not responded. It may have restarted with an earlier release. */
+  private missed(peer: NodeId): void {
     if (this.rules.has(peer)) this.rules.set(peer, 0);
+    this.sizes.failed(peer, Date.now());
   }
 
   private async exchange<Answer extends CallAnswer | PartOutcome>(
@@ -203,7 +197,7 @@ export class PeerCalls {
       const { status, by, headers, body } = await this.post(to, path, request);
       if (this.ended) return stopped;
       // A local cluster responds for an object that it can't find, and so may any proxy.
-      if (by !== to) return failure("unreachable", `HTTP ${status}`);
+      if (by !== to) return { result: "unreachable", detail: `HTTP ${status}` };
       if (status !== 200) {
         const refusal = readFrameRefusal(body);
         this.frameValidator.consider(refusal, to);
@@ -211,7 +205,8 @@ export class PeerCalls {
       }
       answered = { answer: read(body), headers };
     } catch (error) {
-      return failureOf(error);
+      if (error instanceof FrameRefusedError) return { result: "malformed", detail: error.message };
+      return { result: error instanceof CallTimeoutError ? "timeout" : "unreachable", detail: messageOf(error) };
     }
     // Only now is the response known to come from a member.
     this.notes?.observeClock(answered.headers.get(internalHeader.clock));
@@ -221,7 +216,7 @@ export class PeerCalls {
 
   /** After a refusal because of a deletion, this node has stopped. */
   private refused({ message }: FrameRefusal): CallFailure {
-    return this.ended ? stopped : failure("refused", message);
+    return this.ended ? stopped : { result: "refused", detail: message };
   }
 
   private accept(frame: Frame, from: NodeId): Frame {
@@ -315,14 +310,4 @@ function decode<Decoded>(bytes: Uint8Array, read: (bytes: Uint8Array) => Decoded
   }
 }
 
-function failureOf(error: unknown): CallFailure {
-  if (error instanceof FrameRefusedError) return failure("malformed", error.message);
-  if (error instanceof CallTimeoutError) return failure("timeout", error.message);
-  return failure("unreachable", messageOf(error));
-}
-
-const stopped = failure("unreachable", "this node has stopped");
-
-function failure(result: CallFailure["result"], detail: string): CallFailure {
-  return { result, detail };
-}
+const stopped: CallFailure = { result: "unreachable", detail: "this node has stopped" };

@@ -33,8 +33,6 @@ export interface PeersHost {
   driver(): Driver;
   /** The newest rules that this node's state machine knows. */
   rules(): number;
-  /** See `StateMachine.needsRules`. */
-  needsRules(): boolean;
   nowMs(): number;
   /** Called after each call that a peer has answered. */
   answered(): void;
@@ -111,7 +109,7 @@ export class Peers {
     const mayAssume = (): boolean =>
       common >= firstGuardedRules && isNew(raft.log, this.host.environment.membership.startIndex);
     raft.commonRules = !known.includes(null) || mayAssume() ? common : 0;
-    if (!this.host.needsRules()) return;
+    if (this.host.driver().machine.needsRules !== true) return;
     const answered = [rules, ...known.filter((ofPeer) => ofPeer !== null).filter((ofPeer) => ofPeer > 0)];
     const lowest = Math.min(...answered);
     if (lowest >= firstGuardedRules && 2 * answered.length > raft.configuration.voters.length) {

@@ -77,11 +77,7 @@ export class Transport {
    * same name, so they are dropped: they refer to entries that the new node does not have.
    */
   configured(members: readonly NodeId[]): void {
-    for (const id of members) {
-      const line = this.lines.get(id);
-      if (line === undefined || this.members.includes(id)) continue;
-      drop(line);
-    }
+    for (const [id, line] of this.lines) if (members.includes(id) && !this.members.includes(id)) drop(line);
     this.members = members;
   }
 
@@ -190,15 +186,12 @@ export class SparePeers {
 function isSpare(peer: NodeId, voters: readonly NodeId[], leader: NodeId, { peers }: Leader): boolean {
   if (!voters.includes(peer)) return true;
   const needed = majority(voters.length) - (voters.includes(leader) ? 1 : 0);
+  const roundTripMs = (id: NodeId): number => peers.get(id)?.roundTrips.p99Ms ?? 0;
   const quickest = voters
     .filter((voter) => peers.get(voter)?.state === "replicate")
-    .sort((left, right) => roundTripMs(left, peers) - roundTripMs(right, peers))
+    .sort((left, right) => roundTripMs(left) - roundTripMs(right))
     .slice(0, needed);
   return quickest.length === needed && !quickest.includes(peer);
-}
-
-function roundTripMs(peer: NodeId, peers: Leader["peers"]): number {
-  return peers.get(peer)?.roundTrips.p99Ms ?? 0;
 }
 
 /** Collects a turn's messages by receiver, until the replies to the current call are known. */

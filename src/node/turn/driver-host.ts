@@ -5,18 +5,14 @@ import type { Entry, NodeId } from "../../raft/entry.ts";
 import type { Message } from "../../raft/message.ts";
 import type { RoleName } from "../../raft/role.ts";
 import type { MemoryBudget } from "../../support/memory.ts";
-import type { ProposalGate } from "../capacity/capacity-keeper.ts";
 import type { ApplierHost, ApplyObserver } from "./applier.ts";
 import type { ReplicaStorage } from "../replica/replica-record.ts";
 import type { ReplicaObserver } from "../replica/replica.ts";
-import type { HeadroomHost } from "../capacity/headroom.ts";
 import type { SnapshotObserver, SnapshotsHost } from "../snapshot/snapshots.ts";
-import type { NodeStorage } from "../storage/storage.ts";
 import type { Scheduler } from "./scheduler.ts";
 
 /** The host of a driver. On Cloudflare it is a Durable Object, in tests a simulator. */
-export interface DriverHost extends ApplierHost, SnapshotsHost, HeadroomHost {
-  readonly storage: NodeStorage;
+export interface DriverHost extends ApplierHost, SnapshotsHost {
   /**
    * Sends messages to a peer, which may get them late, twice or never. The host holds back what is sent after a write
    * until that write is durable, as the output gate of a Durable Object does.
@@ -38,11 +34,7 @@ export interface DriverHost extends ApplierHost, SnapshotsHost, HeadroomHost {
   roleChanged(change: { readonly role: RoleName; readonly term: number; readonly leader: NodeId | null }): void;
   /** Ends this instance, because its memory may no longer match its storage. */
   abort(error: unknown): void;
-  /** Returns evenly distributed numbers from 0 (included) to 1 (excluded). */
-  random(): number;
   readonly observer: DriverObserver;
-  /** Decides which commands a leader has room for. Missing: all. */
-  readonly capacity?: ProposalGate;
   /** Missing: what the node knows about its state's comparison with others is lost at a restart. */
   readonly replicaStorage?: ReplicaStorage | undefined;
   readonly replicaObserver?: ReplicaObserver;

@@ -4,7 +4,7 @@ import type { CallOutcome } from "../../protocol/calls.ts";
 import type { Proposal } from "../../raft/core.ts";
 import type { ConfigurationChange } from "../../raft/entry.ts";
 import { changeRefusals, notLeader, notProposed, overloaded, type Refused } from "../refusals.ts";
-import type { ProposalGate } from "../capacity/capacity-keeper.ts";
+import type { Capacity } from "../capacity/capacity-keeper.ts";
 import { tooManyRequests } from "./admission.ts";
 import type { MachineHints } from "./applier.ts";
 import { type Preparation, proposeEntries } from "./preparation.ts";
@@ -68,7 +68,7 @@ const maxSpaceWaitMs = 2000;
  */
 export class Proposals {
   private readonly driver: ProposalsDriver;
-  private readonly capacity: ProposalGate | undefined;
+  private readonly capacity: Capacity;
   private readonly pace = new CommandPace();
   private queue: QueuedProposal[] = [];
   private queuedBytes = 0;
@@ -78,8 +78,7 @@ export class Proposals {
   /** Whether a command had to wait for room or for a backlog when commands were last proposed. */
   private isHeldUp = false;
 
-  /** @param room undefined if every command fits */
-  constructor(driver: ProposalsDriver, capacity: ProposalGate | undefined) {
+  constructor(driver: ProposalsDriver, capacity: Capacity) {
     this.driver = driver;
     this.capacity = capacity;
   }
@@ -175,7 +174,7 @@ export class Proposals {
   private proposeBatch(nowMs: number): void {
     const { raft, preparation, readSteps } = this.driver;
     this.pace.begin(raft.term, raft.log.appliedIndex, readSteps.holdMuch);
-    if (this.leads) this.capacity?.begin();
+    if (this.leads) this.capacity.begin();
     this.isHeldUp = false;
     const mustWait = preparation.mustWait(nowMs);
     const mayTake = (queued: QueuedProposal): boolean =>
@@ -233,7 +232,7 @@ export class Proposals {
     if (proposal.accepted) {
       const work = this.workIn(queued);
       if (work > 0) this.pace.proposed(proposal.index, work);
-      if (typeof queued.addedBytes === "number") this.capacity?.proposed(proposal.index, queued.addedBytes);
+      if (typeof queued.addedBytes === "number") this.capacity.proposed(proposal.index, queued.addedBytes);
       this.driver.waiters.addProposal(proposal.index, { term: proposal.term, settle, expiresAtMs, proposedAtMs });
     } else if (proposal.reason === "overloaded") {
       settle(refuseQueued(sequence, overloaded));
@@ -264,7 +263,7 @@ export class Proposals {
   private checkCapacity(queued: QueuedProposal, nowMs: number): boolean {
     const { command, proposedAtMs, expiresAtMs } = queued;
     const mayWait = nowMs - proposedAtMs < Math.min(maxSpaceWaitMs, (expiresAtMs - proposedAtMs) / 2);
-    const verdict = this.capacity?.check(command, mayWait) ?? 0;
+    const verdict = this.capacity.check(command, mayWait);
     if (verdict === "later") this.isHeldUp = true;
     else queued.addedBytes = verdict;
     return verdict !== "later";

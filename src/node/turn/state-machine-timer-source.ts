@@ -5,7 +5,7 @@
 
 import type { StateMachine } from "../../state-machine.ts";
 import type { Raft } from "../../raft/raft.ts";
-import type { ProposalGate } from "../capacity/capacity-keeper.ts";
+import type { Capacity } from "../capacity/capacity-keeper.ts";
 import { type Preparation, proposeEntries } from "./preparation.ts";
 
 /**
@@ -64,7 +64,7 @@ export class StateMachineTimerSource {
   }
 
   /** Called at the beginning of a turn. Proposes the timer command if it is due and this node is the leader. */
-  propose(current: () => StateMachine, preparation: Preparation, nowMs: number, capacity?: ProposalGate): void {
+  propose(current: () => StateMachine, preparation: Preparation, nowMs: number, capacity: Capacity): void {
     // A held command may have ended the timer.
     if (this.raft.timerIsDue(nowMs)) this.tell(current());
     this.nowMs = nowMs;
@@ -82,7 +82,7 @@ export class StateMachineTimerSource {
       return;
     }
     const rules = Math.max(this.raft.commonRules, this.raft.leadership?.rules ?? 0);
-    const command = machine.timerCommand?.(capacity?.whenFull(), rules);
+    const command = machine.timerCommand?.(capacity.whenFull(), rules);
     if (command === undefined) return;
     const [entries = []] = preparation.entriesFor([command], nowMs);
     const proposal = proposeEntries(entries, (entry) => this.raft.proposeTimer(entry, nowMs));

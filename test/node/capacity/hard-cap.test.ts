@@ -8,7 +8,7 @@ import { decodeResult } from "../../../src/kv/result-codec.ts";
 import { newestRules } from "../../../src/kv/rules.ts";
 import { AlarmTimer, MonotonicClock } from "../../../src/node/timers.ts";
 import { Node } from "../../../src/node/node.ts";
-import { defaultSnapshotLimits, fitLogLimits } from "../../../src/node/snapshot/snapshots.ts";
+import { defaultSnapshotLimits, fitLimits } from "../../../src/node/snapshot/snapshots.ts";
 import { SqlSnapshots } from "../../../src/node/snapshot/sql-snapshots.ts";
 import { RandomLog } from "../../kv/store/random-log.ts";
 import { put, range, remove, txn } from "../../kv/store/requests.ts";
@@ -61,7 +61,7 @@ class SmallStore {
         join: () => Promise.reject(new Error("no node responds")),
         storage,
         snapshots: new SqlSnapshots(sql),
-        limits: fitLogLimits(defaultSnapshotLimits, limit),
+        limits: fitLimits(defaultSnapshotLimits, limit),
         machine,
         renewMachine: () => machine,
         sendPart: () => Promise.resolve({ result: "unreachable", detail: "no node responds" }),

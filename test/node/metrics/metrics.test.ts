@@ -1,90 +1,81 @@
 /** Tests metrics in Prometheus' exposition format 0.0.4. */
 
-import { MetricsRegistry } from "../../../src/node/metrics/node-metrics.ts";
-
 import { describe, expect, test } from "vitest";
+import { type MetricsSource, NodeMetrics } from "../../../src/node/metrics/node-metrics.ts";
+import { TestNode } from "../../raft/test-node.ts";
 
-function linesOf(registry: MetricsRegistry, base: Readonly<Record<string, string>> = {}): string[] {
-  return registry.text(base).split("\n");
+/** The lines of one metric, without the prefix of its name. */
+function linesOf(metrics: NodeMetrics, name: string, base = {}, incarnation = 1): string[] {
+  const driver = { raft: new TestNode().raft, replica: {}, subscriptions: {} };
+  const text = metrics.text(base, { driver, incarnation, store: {} } as MetricsSource);
+  expect(text.endsWith("\n")).toBe(true);
+  const lines = text.split("\n").filter((line) => line.includes(`durable_raft_${name}`));
+  return lines.map((line) => line.replace("durable_raft_", ""));
 }
 
 describe("a counter", () => {
+  const announcement = [
+    "# HELP peer_calls_total Calls to peers, by peer and result.",
+    "# TYPE peer_calls_total counter",
+  ];
+
   test("adds up by labels, which come after those of the node", () => {
-    const registry = new MetricsRegistry();
-    const calls = registry.counter("calls_total", "Calls.");
-    calls.add({ peer: "n2", result: "ok" });
-    calls.add({ peer: "n3", result: "ok" }, 4);
-    calls.add({ peer: "n2", result: "ok" }, 2);
-    expect(linesOf(registry, { group: "g", node: "n1" })).toEqual([
-      "# HELP calls_total Calls.",
-      "# TYPE calls_total counter",
-      'calls_total{group="g",node="n1",peer="n2",result="ok"} 3',
-      'calls_total{group="g",node="n1",peer="n3",result="ok"} 4',
-      "",
+    const metrics = new NodeMetrics();
+    metrics.count("peer_calls_total", { peer: "n2", result: "ok" });
+    metrics.count("peer_calls_total", { peer: "n3", result: "ok" }, 4);
+    metrics.count("snapshots_sent_total", { peer: "n2", result: "ok" });
+    metrics.count("peer_calls_total", { peer: "n2", result: "ok" }, 2);
+    expect(linesOf(metrics, "peer_calls_total", { group: "g", node: "n1" })).toEqual([
+      ...announcement,
+      'peer_calls_total{group="g",node="n1",peer="n2",result="ok"} 3',
+      'peer_calls_total{group="g",node="n1",peer="n3",result="ok"} 4',
     ]);
   });
 
   test("that has counted nothing is announced", () => {
-    const registry = new MetricsRegistry();
-    registry.counter("calls_total", "Calls.");
-    expect(linesOf(registry)).toEqual(["# HELP calls_total Calls.", "# TYPE calls_total counter", ""]);
+    expect(linesOf(new NodeMetrics(), "peer_calls_total")).toEqual(announcement);
   });
 });
 
 test("a looked-up value is that of the moment when it is asked for", () => {
-  const registry = new MetricsRegistry();
-  let term = 1;
-  registry.observed("gauge", "term", "The term.", () => [{ value: term }]);
-  registry.observed("gauge", "role", "The role.", () => [
-    { labels: { role: "leader" }, value: 1 },
-    { labels: { role: "follower" }, value: 0 },
+  const metrics = new NodeMetrics();
+  expect(linesOf(metrics, "incarnation", { node: "n1" }, 7)).toEqual([
+    "# HELP incarnation How often the node has started.",
+    "# TYPE incarnation gauge",
+    'incarnation{node="n1"} 7',
   ]);
-  term = 7;
-  expect(linesOf(registry, { node: "n1" })).toEqual([
-    "# HELP term The term.",
-    "# TYPE term gauge",
-    'term{node="n1"} 7',
-    "# HELP role The role.",
-    "# TYPE role gauge",
-    'role{node="n1",role="leader"} 1',
-    'role{node="n1",role="follower"} 0',
-    "",
+  expect(linesOf(metrics, "role", { node: "n1" }).slice(2, 4)).toEqual([
+    'role{node="n1",role="follower"} 1',
+    'role{node="n1",role="preCandidate"} 0',
   ]);
 });
 
 test("the text of a label is escaped", () => {
-  const registry = new MetricsRegistry();
-  registry.counter("calls_total", "Calls.").add({ peer: 'a"b\\c\nd' });
-  expect(linesOf(registry)[2]).toBe(String.raw`calls_total{peer="a\"b\\c\nd"} 1`);
+  const metrics = new NodeMetrics();
+  metrics.count("peer_calls_total", { peer: 'a"b\\c\nd' });
+  expect(linesOf(metrics, "peer_calls_total")[2]).toBe(String.raw`peer_calls_total{peer="a\"b\\c\nd"} 1`);
 });
 
 describe("a histogram", () => {
+  const bounds = [1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1024, "+Inf"];
+
   test("counts each value in all buckets that hold it, to the last, and sums up", () => {
-    const registry = new MetricsRegistry();
-    const seconds = registry.histogram("seconds", "How long.", [0.1, 1, 10]);
-    for (const value of [0.05, 0.1, 0.5, 1.5, 20]) seconds.observe(value);
-    expect(linesOf(registry, { node: "n1" })).toEqual([
-      "# HELP seconds How long.",
-      "# TYPE seconds histogram",
-      'seconds_bucket{node="n1",le="0.1"} 2',
-      'seconds_bucket{node="n1",le="1"} 3',
-      'seconds_bucket{node="n1",le="10"} 4',
-      'seconds_bucket{node="n1",le="+Inf"} 5',
-      'seconds_sum{node="n1"} 22.15',
-      'seconds_count{node="n1"} 5',
-      "",
+    const metrics = new NodeMetrics();
+    for (const value of [0.5, 1, 2, 3, 2000]) metrics.observe("batch_entries", value);
+    const counts = [2, 3, 4, 4, 4, 4, 4, 4, 4, 4, 4, 5];
+    expect(linesOf(metrics, "batch_entries", { node: "n1" }).slice(1)).toEqual([
+      "# TYPE batch_entries histogram",
+      ...bounds.map((bound, at) => `batch_entries_bucket{node="n1",le="${bound}"} ${counts[at]}`),
+      'batch_entries_sum{node="n1"} 2006.5',
+      'batch_entries_count{node="n1"} 5',
     ]);
   });
 
   test("that has seen nothing has empty buckets", () => {
-    const registry = new MetricsRegistry();
-    registry.histogram("seconds", "How long.", [1]);
-    expect(linesOf(registry).slice(2)).toEqual([
-      'seconds_bucket{le="1"} 0',
-      'seconds_bucket{le="+Inf"} 0',
-      "seconds_sum{} 0",
-      "seconds_count{} 0",
-      "",
+    expect(linesOf(new NodeMetrics(), "batch_entries").slice(2)).toEqual([
+      ...bounds.map((bound) => `batch_entries_bucket{le="${bound}"} 0`),
+      "batch_entries_sum{} 0",
+      "batch_entries_count{} 0",
     ]);
   });
 });

@@ -7,6 +7,7 @@ import { Waiters } from "../../../src/node/turn/waiters.ts";
 import type { Raft } from "../../../src/raft/raft.ts";
 import type { StateMachine } from "../../../src/state-machine.ts";
 import { ManualTimers } from "../manual-timers.ts";
+import { unlimitedCapacity } from "../unlimited-capacity.ts";
 
 export class FakeDriver {
   readonly timers = new ManualTimers();
@@ -29,7 +30,7 @@ export class FakeDriver {
       turn: (_, event) => this.takesTurns && event?.(),
       wakeGroup: () => {},
     };
-    this.proposals = new Proposals(driver, undefined);
+    this.proposals = new Proposals(driver, unlimitedCapacity);
   }
 
   flush(nowMs = 0): void {

@@ -1,0 +1,304 @@
+/** Transfers a snapshot to a peer: page after page, each when the previous one is staged, until it can be installed. */
+
+import { MalformedError } from "../../bytes/records.ts";
+import { assert } from "../../raft/assert.ts";
+import type { NodeId } from "../../raft/entry.ts";
+import type { InstallSnapshot } from "../../raft/message.ts";
+import type { Raft } from "../../raft/raft.ts";
+import type { Capacity } from "../capacity/capacity-keeper.ts";
+import { drawId } from "../membership/identity.ts";
+import type { NodeStorage } from "../storage/storage.ts";
+import { addPage, emptyChecksum, type PageAnswer, type PartResult, type SnapshotPage } from "./snapshot-page.ts";
+import {
+  ForeignPageError,
+  maxUnsavedPages,
+  type OutgoingSnapshot,
+  type SnapshotStore,
+  type Staging,
+  UnfitRowError,
+} from "./snapshot-store.ts";
+
+export interface TransferHost {
+  readonly storage: NodeStorage;
+  readonly snapshots: SnapshotStore;
+  readonly limits: SenderLimits;
+  readonly capacity: Capacity;
+  /** Sends a page to a peer. One call of `answered` reports the outcome. */
+  sendPart(to: NodeId, part: SnapshotPage): void;
+  /** Returns evenly distributed numbers from 0 (included) to 1 (excluded). */
+  random(): number;
+}
+
+export interface SenderLimits {
+  /** The size of a page, which may exceed this by one row. */
+  readonly maxPageBytes: number;
+  /** How long an unused snapshot is kept, in milliseconds. It prevents the deletion of log entries and of old rows. */
+  readonly cutIdleMs: number;
+}
+
+/** Pages are small, because reads and writes wait while one is made. */
+export const defaultSenderLimits: SenderLimits = { maxPageBytes: 256 * 1024, cutIdleMs: 30_000 };
+
+/** The state of the transfer after an answer; `over` if it had already ended. */
+export type Sending = "sending" | "delivered" | "failed" | "over";
+
+/**
+ * Sends to one peer at a time: a second one that needs a snapshot asks again until it is its turn. A failed transfer
+ * ends, and the core requests it again when the peer is heard. It then continues where it stopped, even after a crash
+ * of either side, as long as the log still reaches back to the snapshot.
+ */
+export class SnapshotSender {
+  private readonly host: TransferHost;
+  private readonly log: Raft["log"];
+  private cut: OutgoingSnapshot | null;
+  /** The page that is being sent. */
+  private underWay: SnapshotPage | null = null;
+  private idleSinceMs: number;
+  private isBare = false;
+
+  constructor(host: TransferHost, log: Raft["log"], nowMs: number) {
+    this.host = host;
+    this.log = log;
+    this.cut = host.snapshots.cut();
+    this.idleSinceMs = nowMs;
+  }
+
+  /** Whether a page is under way. */
+  get isSending(): boolean {
+    return this.underWay !== null;
+  }
+
+  /** Whether changes of the state take room in a cut. */
+  get isPreserving(): boolean {
+    return this.cut !== null && !this.isBare;
+  }
+
+  /** The log must be kept from the entry after this index on. */
+  get pinnedIndex(): number {
+    return this.cut?.snapshot.index ?? Number.POSITIVE_INFINITY;
+  }
+
+  /**
+   * Starts or resumes sending a snapshot to the receiver of the message. Returns false if another transfer is running.
+   *
+   * @param message with the snapshot of the present state
+   * @param cutFits whether this node has room to preserve its state. Otherwise a cut is bare (`SnapshotStore.openBareCut`)
+   */
+  begin(message: InstallSnapshot, tables: readonly string[], cutFits: () => boolean): boolean {
+    if (this.underWay !== null) return false;
+    if (!this.canContinue(message.to)) {
+      const { snapshots } = this.host;
+      const id = drawId(() => this.host.random());
+      this.isBare = snapshots.openBareCut !== undefined && !cutFits();
+      const open = this.isBare ? "openBareCut" : "openCut";
+      this.host.storage.transaction(() => snapshots[open]?.(id, message.to, message.snapshot, tables));
+      this.cut = snapshots.cut();
+    }
+    this.sendPage(message);
+    return true;
+  }
+
+  /** Whether a peer has received a part of a snapshot that this node can continue to send. */
+  hasSentTo(peer: NodeId): boolean {
+    return this.canContinue(peer) && (this.cut?.sequence ?? 0) > 0;
+  }
+
+  /**
+   * Handles the answer to a page; null if there was none.
+   *
+   * @param wanted whether the peer still needs this snapshot
+   */
+  answered(part: SnapshotPage, answer: PageAnswer | null, wanted: boolean, nowMs: number): Sending {
+    if (part !== this.underWay) return "over";
+    this.underWay = null;
+    this.idleSinceMs = nowMs;
+    if (answer?.result === "staged") return this.staged(part, answer.sequence, wanted);
+    if (answer?.result === "installed" || answer?.result === "corrupt") this.close();
+    return answer?.result === "installed" ? "delivered" : "failed";
+  }
+
+  /** Deletes a snapshot that was not used for a long time, or whose state is gone. */
+  expire(nowMs: number): void {
+    if (this.isOutdated) this.close();
+    if (this.cut === null || this.underWay !== null) return;
+    if (nowMs - this.idleSinceMs >= this.host.limits.cutIdleMs) this.close();
+  }
+
+  /** Deletes the snapshot. The answer to a page that is under way then reports the failure. */
+  end(): void {
+    if (this.cut !== null) this.close();
+  }
+
+  /** Called when this node's state was replaced, which also deleted the snapshot. */
+  replaced(): void {
+    this.cut = null;
+    this.underWay = null;
+  }
+
+  /** Whether the open cut serves this peer. */
+  canContinue(peer: NodeId): boolean {
+    return this.cut?.peer === peer && this.log.firstIndex <= this.cut.snapshot.index + 1 && !this.isOutdated;
+  }
+
+  private get isOutdated(): boolean {
+    return this.isBare && this.cut !== null && this.cut.snapshot.index !== this.log.appliedIndex;
+  }
+
+  private staged(part: SnapshotPage, sequence: number, wanted: boolean): Sending {
+    if (this.cut === null || this.isOutdated) return "failed";
+    // The last page is kept until the receiver has installed the snapshot.
+    if (part.page.done && sequence === part.sequence + 1) return "failed";
+    if (!this.advanceTo(sequence, part)) {
+      // The receiver has lost pages that this node no longer has either.
+      this.close();
+      return "failed";
+    }
+    if (!wanted) return "failed";
+    this.sendPage(part.message);
+    return "sending";
+  }
+
+  /**
+   * Continues after the pages that the receiver has. Returns false if this is impossible. The receiver can have more than
+   * were sent since this node has started, and those are read again.
+   */
+  private advanceTo(sequence: number, part: SnapshotPage): boolean {
+    const { host } = this;
+    if (sequence <= part.sequence || sequence > part.sequence + 1 + maxUnsavedPages) return false;
+    let { checksum, page } = part;
+    return host.storage.transaction(() => {
+      for (let next = part.sequence + 1; !page.done; next += 1) {
+        host.snapshots.advanceCut(checksum);
+        this.cut = host.snapshots.cut();
+        if (next === sequence) return true;
+        page = host.snapshots.readCut(host.limits.maxPageBytes);
+        checksum = addPage(checksum, page);
+      }
+      return false;
+    });
+  }
+
+  private sendPage(message: InstallSnapshot): void {
+    const { cut, host } = this;
+    assert(cut !== null, "no cut is open");
+    const page = host.snapshots.readCut(host.limits.maxPageBytes);
+    const checksum = addPage(cut.sequence === 0 ? emptyChecksum : cut.checksum, page);
+    const { id: cutId, sequence, snapshot } = cut;
+    this.underWay = { message: { ...message, snapshot }, cutId, sequence, checksum, page };
+    host.sendPart(message.to, this.underWay);
+  }
+
+  private close(): void {
+    this.host.storage.transaction(() => this.host.snapshots.closeCut());
+    this.cut = null;
+  }
+}
+
+/** Rows that just exceed what a page of an index holds take this multiple of their size in addition. */
+const worstSlack = 4;
+
+export type Taken = Omit<PageAnswer, "messages">;
+
+export class SnapshotReceiver {
+  private readonly host: TransferHost;
+  private staging: Staging | null;
+  private receivedMs: number;
+
+  constructor(host: TransferHost, nowMs: number) {
+    this.host = host;
+    this.staging = host.snapshots.staging();
+    this.receivedMs = nowMs;
+  }
+
+  /** Whether all pages of the snapshot at this index are staged. */
+  holds(index: number): boolean {
+    return this.staging?.complete === true && this.staging.snapshot.index === index;
+  }
+
+  /**
+   * Receives a page. If the result is `installed`, the caller must pass the page's message to the core now: either all
+   * pages are staged, or none is needed.
+   *
+   * @param giveUpState deletes this node's state if the group can do without it, and the snapshot fits then. Returns whether it has
+   */
+  take(part: SnapshotPage, raft: Raft, tables: readonly string[], giveUpState: () => boolean, nowMs: number): Taken {
+    const { message, cutId, sequence } = part;
+    this.receivedMs = nowMs;
+    // The page itself is valid, but the leader of the present term may be sending pages, too.
+    if (message.term < raft.term) return this.answer("refused", cutId, `the sender's term ${message.term} is outdated`);
+    if (message.snapshot.index < raft.minSnapshotIndex) {
+      // A node that waits to be rebuilt needs a later snapshot.
+      return raft.log.isSuspended
+        ? this.answer("corrupt", cutId, "the snapshot is behind this node's state")
+        : this.answer("installed", cutId);
+    }
+    if (this.staging?.cutId !== cutId) {
+      // The first pages are missing. The answer says so: `sequence` is 0.
+      if (sequence !== 0) return this.answer("staged", cutId);
+      this.discard();
+      const refusal = this.host.capacity.stagingRefusal(message.from);
+      if (refusal !== null && !giveUpState()) return this.answer("refused", cutId, refusal);
+      this.host.storage.transaction(() => this.host.snapshots.beginStaging(cutId, message.snapshot, tables));
+      this.staging = this.host.snapshots.staging();
+    }
+    if (this.staging?.complete === true) return this.answer("installed", cutId);
+    // The page arrived twice, or out of order.
+    if (sequence !== this.staging?.sequence) return this.answer("staged", cutId);
+    return this.stage(part, this.staging);
+  }
+
+  /**
+   * Deletes a staged snapshot if this node has reached its state from the log, or if its sender no longer continues it.
+   * Otherwise the rest of an interrupted transfer could take the room that the next one needs.
+   */
+  discardUnneeded(minIndex: number, nowMs: number): void {
+    if (this.staging === null) return;
+    if (this.staging.snapshot.index < minIndex || nowMs - this.receivedMs >= this.host.limits.cutIdleMs) this.discard();
+  }
+
+  /** Called when the staged snapshot was installed. */
+  installed(): void {
+    this.staging = null;
+  }
+
+  private stage(part: SnapshotPage, { sequence, checksum }: Staging): Taken {
+    const { page, cutId } = part;
+    const expected = addPage(sequence === 0 ? emptyChecksum : checksum, page);
+    if (expected !== part.checksum) {
+      this.discard();
+      return this.answer("corrupt", cutId, "the checksum does not match");
+    }
+    const { capacity, limits } = this.host;
+    // A page that is longer than the limit has a single row.
+    const neededBytes = page.bytes.length + worstSlack * Math.min(page.bytes.length, limits.maxPageBytes);
+    const refusal = neededBytes <= capacity.freeBytes() ? capacity.stagingRefusal(null) : "no room for the next page";
+    if (refusal !== null) {
+      this.discard();
+      return this.answer("refused", cutId, refusal);
+    }
+    try {
+      this.host.storage.transaction(() => this.host.snapshots.stage(page, expected));
+    } catch (error) {
+      // The sender runs another version of the state machine. A deploy will soon replace one of the two.
+      if (error instanceof ForeignPageError || error instanceof MalformedError) {
+        return this.answer("refused", cutId, error.message);
+      }
+      if (!(error instanceof UnfitRowError)) throw error;
+      this.discard();
+      return this.answer("corrupt", cutId, error.message);
+    }
+    this.staging = this.host.snapshots.staging();
+    return this.answer(page.done ? "installed" : "staged", cutId);
+  }
+
+  /** Deletes the staged pages, which the sender then has to send again. */
+  discard(): void {
+    if (this.staging === null) return;
+    this.host.storage.transaction(() => this.host.snapshots.discardStaging());
+    this.staging = null;
+  }
+
+  private answer(result: PartResult, cutId: string, detail = ""): Taken {
+    return { result, sequence: this.staging?.cutId === cutId ? this.staging.sequence : 0, detail };
+  }
+}
