@@ -51,7 +51,7 @@ export interface NodeEnvironment
   rowsWritten(): number;
 }
 
-export class Node {
+export class Node implements Cache {
   readonly stored: StoredNode;
   readonly driver: Driver;
   readonly metrics = new NodeMetrics();
@@ -150,21 +150,21 @@ export class Node {
 
   /** Called after the events that fill caches. */
   limitCaches(): void {
+    if (this.driver.isActive) this.cacheLimit.enforce([this, this.requests, this.driver.raft.log], this.nowMs());
+  }
+
+  /** The memory that the state machine caches. */
+  get cachedBytes(): number {
+    return this.driver.machine.cachedBytes?.() ?? 0;
+  }
+
+  trimCache(maxBytes: number): void {
     const { driver } = this;
-    if (!driver.isActive) return;
-    const ofMachine: Cache = {
-      get cachedBytes() {
-        return driver.machine.cachedBytes?.() ?? 0;
-      },
-      trimCache: (maxBytes) => {
-        const { bytes, limit } = this.store.read(this.nowMs());
-        // The state machine may write, which needs a state and space for it.
-        if (driver.readRefusal !== null || bytes >= fullAt * limit) return;
-        const machine = driver.current(this.nowMs());
-        driver.turn(this.nowMs(), () => this.environment.storage.transaction(() => machine.trimCache?.(maxBytes)));
-      },
-    };
-    this.cacheLimit.enforce([ofMachine, this.requests, driver.raft.log], this.nowMs());
+    const { bytes, limit } = this.store.read(this.nowMs());
+    // The state machine may write, which needs a state and space for it.
+    if (driver.readRefusal !== null || bytes >= fullAt * limit) return;
+    const machine = driver.current(this.nowMs());
+    driver.turn(this.nowMs(), () => this.environment.storage.transaction(() => machine.trimCache?.(maxBytes)));
   }
 
   /** Called after the start of a node that has failed repeatedly. Until the end it only answers stale reads. */

@@ -133,6 +133,7 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
   }
 
   override async fetch(request: Request): Promise<Response> {
+    this.#timers.requestArrived();
     const path = request.url.slice(internalOrigin.length);
     const bytes = commandPaths.has(path) ? Number(request.headers.get("content-length")) : 0;
     if (bytes <= smallBytes) return await this.#serve(request, path);

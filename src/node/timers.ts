@@ -122,6 +122,7 @@ export class ObjectTimers implements Timers {
     };
     if (this.held === null) begin();
     else this.held.add(begin);
+    this.releaseIfDone();
     return () => {
       this.held?.delete(begin);
       if (timer === undefined) return;
@@ -130,12 +131,17 @@ export class ObjectTimers implements Timers {
     };
   }
 
+  /** Called when a request arrives. That is another event, so the next timer need not wait for one. */
+  requestArrived(): void {
+    if (this.held?.size === 0 && this.steps === 0 && !this.isReleasing) this.held = null;
+  }
+
   private nextEvent(): Promise<unknown> {
     return afterTimer();
   }
 
   private releaseIfDone(): void {
-    if (this.held === null || this.steps > 0 || this.isReleasing) return;
+    if (this.held === null || this.held.size === 0 || this.steps > 0 || this.isReleasing) return;
     this.isReleasing = true;
     void this.nextEvent().then(() => {
       const held = this.held ?? [];

@@ -53,3 +53,18 @@ test("a step that is canceled or throws holds up no other timer, and a timer tha
   vi.advanceTimersByTime(5);
   expect([later.mock.calls.length, canceled.mock.calls.length]).toEqual([1, 0]);
 });
+
+test("after a timer, the next one waits for another event only if no request has come since", async () => {
+  const work = vi.fn();
+  timers.start(work, 5);
+  vi.advanceTimersByTime(5);
+  timers.requestArrived();
+  timers.start(work, 5);
+  expect([vi.getTimerCount(), events.length]).toEqual([1, 0]);
+  vi.advanceTimersByTime(5);
+  timers.start(work, 5);
+  expect([vi.getTimerCount(), events.length]).toEqual([0, 1]);
+  await nextEvent();
+  vi.advanceTimersByTime(5);
+  expect(work).toHaveBeenCalledTimes(3);
+});
