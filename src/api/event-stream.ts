@@ -45,7 +45,32 @@ export function eventStreamResponse(
     "cache-control": "no-store, no-transform",
     "x-accel-buffering": "no",
   });
-  return new Response(streamOf(events, end, keepAliveMs), { headers });
+  let timer: ReturnType<typeof setInterval> | null = null;
+  const stop = (): void => {
+    if (timer !== null) clearInterval(timer);
+    end.abort();
+  };
+  const body = new ReadableStream<Uint8Array>({
+    start(controller) {
+      // Sends the first bytes at once, because the first event may take long.
+      controller.enqueue(encoder.encode(`retry: ${retryMs}\n\n`));
+      timer = setInterval(() => {
+        if ((controller.desiredSize ?? 0) > 0) controller.enqueue(comment);
+      }, keepAliveMs);
+    },
+    async pull(controller) {
+      const step = await events.next().catch(failure);
+      if (end.signal.aborted) return;
+      if (step.done !== true) {
+        controller.enqueue(step.value.length === 0 ? comment : encoder.encode(step.value.map(textOf).join("")));
+        return;
+      }
+      controller.close();
+      stop();
+    },
+    cancel: stop,
+  });
+  return new Response(body, { headers });
 }
 
 /**
@@ -108,34 +133,6 @@ export async function begun(values: EventBatches): Promise<EventBatches> {
     yield first.value;
     yield* values;
   })();
-}
-
-function streamOf(events: EventBatches, end: AbortController, keepAliveMs: number): ReadableStream<Uint8Array> {
-  let timer: ReturnType<typeof setInterval> | null = null;
-  const stop = (): void => {
-    if (timer !== null) clearInterval(timer);
-    end.abort();
-  };
-  return new ReadableStream<Uint8Array>({
-    start(controller) {
-      // Sends the first bytes at once, because the first event may take long.
-      controller.enqueue(encoder.encode(`retry: ${retryMs}\n\n`));
-      timer = setInterval(() => {
-        if ((controller.desiredSize ?? 0) > 0) controller.enqueue(comment);
-      }, keepAliveMs);
-    },
-    async pull(controller) {
-      const step = await events.next().catch(failure);
-      if (end.signal.aborted) return;
-      if (step.done !== true) {
-        controller.enqueue(step.value.length === 0 ? comment : encoder.encode(step.value.map(textOf).join("")));
-        return;
-      }
-      controller.close();
-      stop();
-    },
-    cancel: stop,
-  });
 }
 
 /** The last event of a stream that failed. A client that reconnects gets the events that it missed. */

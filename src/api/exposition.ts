@@ -14,21 +14,17 @@ const suffix = /_(?:bucket|sum|count)$/;
 /** Merges the texts. The format requires each family once, with its samples together. */
 export function mergeExpositions(texts: readonly string[]): string {
   const families = new Map<string, Family>();
-  for (const text of texts) {
-    for (const line of text.split("\n")) addLine(families, line);
+  for (const line of texts.flatMap((text) => text.split("\n"))) {
+    const [, kind = "", described] = comment.exec(line) ?? [];
+    const [sample] = sampleName.exec(line) ?? [];
+    const base = sample?.replace(suffix, "") ?? "";
+    const name = described ?? (families.has(base) ? base : sample);
+    if (name === undefined) continue;
+    const family: Family = families.get(name) ?? { comments: new Map(), samples: [] };
+    families.set(name, family);
+    if (described === undefined) family.samples.push(line);
+    else if (!family.comments.has(kind)) family.comments.set(kind, line);
   }
   const lines = [...families.values()].flatMap(({ comments, samples }) => [...comments.values(), ...samples]);
   return lines.map((line) => `${line}\n`).join("");
-}
-
-function addLine(families: Map<string, Family>, line: string): void {
-  const [, kind = "", described] = comment.exec(line) ?? [];
-  const [sample] = sampleName.exec(line) ?? [];
-  const base = sample?.replace(suffix, "") ?? "";
-  const name = described ?? (families.has(base) ? base : sample);
-  if (name === undefined) return;
-  const family: Family = families.get(name) ?? { comments: new Map(), samples: [] };
-  families.set(name, family);
-  if (described === undefined) family.samples.push(line);
-  else if (!family.comments.has(kind)) family.comments.set(kind, line);
 }

@@ -9,6 +9,8 @@ export const refuseParameter: Refuse = (name, rule, named = []) => {
   throw new ApiError("invalid_parameter", `${[name, rule, named.join(", ")].join(" ").trim()}.`);
 };
 
+type Parse<Value> = (text: string) => Value | undefined;
+
 const decoder = new TextDecoder();
 const plus = /\+/g;
 /** The length at which error messages cut an unknown name. */
@@ -74,19 +76,13 @@ export class Parameters {
   }
 
   /** Undefined unless given. Refuses a text for which `parse` returns undefined. */
-  parsed<Value>(name: string, parse: (text: string) => Value | undefined, rule: string): Value | undefined {
+  parsed<Value>(name: string, parse: Parse<Value>, rule: string): Value | undefined {
     const text = this.text(name);
     return text === undefined ? undefined : (parse(text) ?? refuseParameter(name, rule));
   }
 
   /** The same for a number from `min` to `max`. */
-  number(
-    name: string,
-    parse: (text: string) => number | undefined,
-    min: number,
-    max: number,
-    rule: string,
-  ): number | undefined {
+  number(name: string, parse: Parse<number>, min: number, max: number, rule: string): number | undefined {
     const value = this.parsed(name, parse, rule);
     return value === undefined || (value >= min && value <= max) ? value : refuseParameter(name, rule);
   }
@@ -138,9 +134,8 @@ export function decodeCursor(text: string): Uint8Array | undefined {
 
 /** The last key of the previous page, from the parameter `cursor`. Null for the first page, as for an empty cursor. */
 export function keyBeforePage(parameters: Parameters): Uint8Array | null {
-  return (parameters.text("cursor") ?? "") === ""
-    ? null
-    : (parameters.parsed("cursor", decodeCursor, cursorRule) ?? null);
+  if (parameters.text("cursor") === "") return null;
+  return parameters.parsed("cursor", decodeCursor, cursorRule) ?? null;
 }
 
 /** The number of items on a page, from the parameter `limit`. */

@@ -3,6 +3,7 @@
 import { parseLeaseId } from "../cluster/store/lease-id.ts";
 import { maxTtlMs } from "../kv/limits.ts";
 import { type LeaseId, noLease, type PutOperation } from "../kv/model.ts";
+import { bytesFromLatin1, latin1FromBytes } from "../kv/store/key-text.ts";
 
 /** Throws an error about the named value. `rule` completes the sentence, followed by the names in `named`. */
 export type Refuse = (name: string, rule: string, named?: readonly string[]) => never;
@@ -47,19 +48,9 @@ const encoder = new TextEncoder();
 export function decodePercent(text: string): Uint8Array | undefined {
   const bytes = encoder.encode(text);
   if (!text.includes("%")) return bytes;
-  let length = 0;
-  for (let at = 0; at < bytes.length; at++) {
-    let byte = bytes[at] ?? 0;
-    if (byte === 0x25) {
-      const digits = String.fromCharCode(bytes[at + 1] ?? 0, bytes[at + 2] ?? 0);
-      if (!/^[\da-f]{2}$/i.test(digits)) return undefined;
-      byte = Number.parseInt(digits, 16);
-      at += 2;
-    }
-    bytes[length] = byte;
-    length += 1;
-  }
-  return bytes.subarray(0, length);
+  if (/%(?![\da-f]{2})/i.test(text)) return undefined;
+  const decode = (_: string, digits: string): string => String.fromCharCode(Number.parseInt(digits, 16));
+  return bytesFromLatin1(latin1FromBytes(bytes).replaceAll(/%(..)/g, decode));
 }
 
 const number = String.raw`\d{1,16}(?:\.\d{1,16})?(?:e[+ ]?\d{1,2})?`;

@@ -1,13 +1,12 @@
 /** Reads the commands of a stream from JSON lines, and writes their answers. */
 
-import type { Access } from "../cluster/access/access.ts";
+import { type Access, rateOf } from "../cluster/access/access.ts";
 import { decodeLimitedStream } from "../cluster/access/access-codec.ts";
 import { encodeLine, runReads, type TxnLine, txnLineOf, unorderedRead } from "../cluster/store/batch.ts";
 import { ApiError, errorJson, notUnderstood, rateExceeded, returning, storeRefusal } from "../cluster/errors.ts";
 import { permitCommand, permitReads } from "../cluster/access/guard.ts";
 import { cancellationOf, isProbeResult, keyOfRead } from "../cluster/store/idempotency.ts";
 import { failureMessages, finalError, handlingOf } from "../cluster/routing/refusals.ts";
-import { rateOf } from "../cluster/access/request-rate.ts";
 import { isRefusal } from "../cluster/store/store.ts";
 import { isHeaderText, maxIdempotencyKeyLength, maxResponseBytes } from "../kv/limits.ts";
 import { withOrigin } from "../kv/command-codec.ts";

@@ -1,7 +1,14 @@
 /** Leases, locks and elections for other Workers. */
 
-import { acquire, type WaiterLease, renew } from "../cluster/coordination/acquire.ts";
-import { checkedName, type WaiterId, type Waiter, storedName, WaitQueue } from "../cluster/coordination/wait-queue.ts";
+import { acquire, renew } from "../cluster/coordination/acquire.ts";
+import {
+  checkedName,
+  storedName,
+  type Waiter,
+  type WaiterId,
+  type WaiterLease,
+  WaitQueue,
+} from "../cluster/coordination/wait-queue.ts";
 import { ApiError, storeRefusal } from "../cluster/errors.ts";
 import { Fields } from "../api/body/json-fields.ts";
 import { parseLeaseId } from "../cluster/store/lease-id.ts";

@@ -10,11 +10,10 @@ import {
   systemGroup,
 } from "../env.ts";
 import type { MemberSpecification } from "../protocol/calls.ts";
-import { type Access, forbidden, authorized, requireGroup } from "./access/access.ts";
+import { type Access, authorized, forbidden, rateOf, RequestRate, requireGroup } from "./access/access.ts";
 import { ApiError } from "./errors.ts";
 import type { AnswerHolder } from "../support/memory.ts";
 import type { KeepAlive } from "./routing/node-call.ts";
-import { rateOf, RequestRate } from "./access/request-rate.ts";
 import type { SentWrites } from "./routing/sent-writes.ts";
 
 export interface Target {

@@ -19,16 +19,12 @@ export class DataCenter {
   /** Never throws. */
   async find(traceUrl: string): Promise<void> {
     this.nextTryMs = Date.now() + retryMs;
-    await Promise.race([this.ask(traceUrl), pause(patienceMs)]);
-  }
-
-  private async ask(traceUrl: string): Promise<void> {
-    try {
+    const ask = async (): Promise<void> => {
       const response = await fetch(traceUrl, { signal: AbortSignal.timeout(timeoutMs) });
       this.name = /^colo=(\w{1,8})$/m.exec(await response.text())?.[1];
-    } catch {
-      // The status then has no data center.
-    }
+    };
+    // After an error the status has no data center.
+    await Promise.race([ask().catch(() => undefined), pause(patienceMs)]);
   }
 }
 

@@ -59,13 +59,13 @@ export class Node implements Cache {
   /** Takes the requests of clients. */
   readonly requests: ClientRequests;
   readonly administration: Administration;
-  private readonly environment: NodeEnvironment;
+  readonly environment: NodeEnvironment;
   private readonly peers: Peers;
   readonly events: NodeEvents;
   readonly probes = new PeerProbes(this);
   private readonly store: StoreGauge;
   readonly capacity: CapacityKeeper;
-  private readonly scheduler: Scheduler;
+  readonly scheduler: Scheduler;
   private readonly cacheLimit: CacheLimit;
   private pause: Pause | null = null;
 
@@ -81,16 +81,7 @@ export class Node implements Cache {
       (state, { bytes, limit }) => this.events.log("store", { state, bytes, limit }),
     );
     this.capacity = new CapacityKeeper(this.capacityHost());
-    this.peers = new Peers({
-      environment,
-      events: this.events,
-      metrics: this.metrics,
-      scheduler: this.scheduler,
-      driver: () => this.driver,
-      rules: () => this.rules,
-      nowMs: () => this.nowMs(),
-      answered: () => this.capacity.reclaim(),
-    });
+    this.peers = new Peers(this);
     this.driver = new Driver(options, stored, this.driverHost(), this.nowMs());
     this.requests = new ClientRequests(this);
     this.administration = new Administration({
@@ -252,17 +243,14 @@ export class Node implements Cache {
   }
 
   status(): NodeStatus {
-    const { stored, membership, pause } = this;
+    const { stored, driver, membership, pause } = this;
     const nowMs = this.nowMs();
     const store = this.store.status(nowMs);
-    return nodeStatus({ stored, driver: this.driver, membership, store, pause, failed: this.failedEntry }, nowMs);
-  }
-
-  /** The entry at which the state machine has thrown, as long as it is still ahead of this node. */
-  private get failedEntry(): FailedEntry | null {
-    const failed = this.environment.failure?.() ?? null;
-    const { log } = this.driver.raft;
-    return failed !== null && failed.index > log.appliedIndex && log.term(failed.index) === failed.term ? failed : null;
+    // The entry at which the state machine has thrown counts as long as it is still ahead of this node.
+    const failure = this.environment.failure?.() ?? null;
+    const { log } = driver.raft;
+    const isAhead = failure !== null && failure.index > log.appliedIndex && log.term(failure.index) === failure.term;
+    return nodeStatus({ stored, driver, membership, store, pause, failed: isAhead ? failure : null }, nowMs);
   }
 
   private capacityHost(): CapacityHost {
@@ -307,11 +295,7 @@ export class Node implements Cache {
   private driverHost(): DriverHost {
     const { environment } = this;
     return {
-      storage: environment.storage,
-      snapshots: environment.snapshots,
-      limits: environment.limits,
-      machine: environment.machine,
-      renewMachine: () => environment.renewMachine(),
+      ...environment,
       capacity: this.capacity,
       sendPart: (to, part) => void this.peers.sendPart(to, part),
       send: (to, messages) => this.peers.send(to, messages),
@@ -321,8 +305,6 @@ export class Node implements Cache {
       memory: isolate.memory(),
       configured: (configuration) => this.configured(configuration),
       abort: (error) => this.abort(error),
-      random: () => environment.random(),
-      replicaStorage: environment.replicaStorage,
       replicaObserver: this.events,
       observer: this.events,
       roleChanged: (change) => {

@@ -5,18 +5,17 @@ import { authorOf, logAccess } from "../../cluster/access/log.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { SentWrites } from "../../cluster/routing/sent-writes.ts";
 
-/** Null for a caller that may do everything. */
-const callers = new WeakMap<Request, Access | null>();
+/** Undefined for a caller that may do everything. */
+const callers = new WeakMap<Request, Access | undefined>();
 
 export function setCaller(request: Request, access: Access | undefined): void {
-  callers.set(request, access ?? null);
+  callers.set(request, access);
 }
 
 /** Undefined for a caller that may do everything. Throws for a request that nothing has authorized. */
 export function callerOf(request: Request): Access | undefined {
-  const access = callers.get(request);
-  if (access === undefined) throw new ApiError("unauthorized", "This request was not authorized.");
-  return access ?? undefined;
+  if (!isAuthorized(request)) throw new ApiError("unauthorized", "This request was not authorized.");
+  return callers.get(request);
 }
 
 export function isAuthorized(request: Request): boolean {
@@ -26,7 +25,7 @@ export function isAuthorized(request: Request): boolean {
 /** Whether the request was authorized, and its sender may use the group. */
 export function mayUseGroup(request: Request, group: string): boolean {
   const access = callers.get(request);
-  return access === null || (access !== undefined && hasGroup(access, group));
+  return access === undefined ? isAuthorized(request) : hasGroup(access, group);
 }
 
 const writes = new WeakMap<Request, SentWrites>();

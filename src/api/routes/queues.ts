@@ -1,18 +1,13 @@
 /** `/locks/{name}` and `/elections/{name}`: fair queues whose first waiter holds the lock or leads. */
 
-import {
-  acquire,
-  type Acquired,
-  type AcquireRequest,
-  type WaiterLease,
-  renew,
-} from "../../cluster/coordination/acquire.ts";
+import { acquire, type Acquired, type AcquireRequest, renew } from "../../cluster/coordination/acquire.ts";
 import { observe, type Observed } from "../../cluster/coordination/observe.ts";
 import {
   checkedName,
-  type WaiterId,
-  type Waiter,
   storedName,
+  type Waiter,
+  type WaiterId,
+  type WaiterLease,
   WaitQueue,
 } from "../../cluster/coordination/wait-queue.ts";
 import { ApiError, inDoubt } from "../../cluster/errors.ts";

@@ -1,5 +1,6 @@
 /** The rights of a caller: its role, its groups, and the keys that it may read and write. */
 
+import { encodeBase64Url } from "../../bytes/base64.ts";
 import { systemGroup } from "../../env.ts";
 import type { KeySpan, Origin } from "../../kv/model.ts";
 import { keysWithPrefix } from "../../kv/operations.ts";
@@ -11,6 +12,7 @@ import {
   keyRange,
   latin1FromBytes,
 } from "../../kv/store/key-text.ts";
+import { internalPath } from "../../protocol/calls.ts";
 import { callerHeader } from "../../protocol/stream.ts";
 import { ApiError, groupDeleted, type Sentence, spell } from "../errors.ts";
 import { logAccess } from "./log.ts";
@@ -166,4 +168,42 @@ export function spaceOf({ prefixes }: Pick<Grant, "prefixes">): readonly Uint8Ar
 function withCoordination(prefix: Uint8Array): readonly Uint8Array[] {
   const name = latin1FromBytes(prefix).replaceAll("%", "%25").replaceAll("/", "%2F");
   return [prefix, bytesFromLatin1(`locks/${name}`), bytesFromLatin1(`elections/${name}`)];
+}
+
+const encoder = new TextEncoder();
+
+/** The value of `internalHeader.rate`. Undefined for a caller that may send any number of requests. */
+export function rateOf({ quotas, scope }: Pick<Access, "quotas" | "scope">): string | undefined {
+  const { requestsPerSecond } = quotas;
+  return requestsPerSecond === 0 ? undefined : `${requestsPerSecond} ${encodeBase64Url(encoder.encode(scope))}`;
+}
+
+const countedPaths: ReadonlySet<string> = new Set([
+  internalPath.propose,
+  internalPath.proposeAll,
+  internalPath.query,
+  internalPath.subscribe,
+  internalPath.stream,
+]);
+
+/** A request may take several calls. Only one of them carries the rate, so that the request counts once. */
+export class RequestRate {
+  private readonly rate: string;
+  private isCounted = false;
+
+  constructor(rate: string) {
+    this.rate = rate;
+  }
+
+  /** Returns the rate if a call of this path carries it. */
+  take(path: string): string | undefined {
+    if (this.isCounted || !countedPaths.has(path)) return undefined;
+    this.isCounted = true;
+    return this.rate;
+  }
+
+  /** The node has refused the call, so it did not count. The next one carries the rate. */
+  giveBack(): void {
+    this.isCounted = false;
+  }
 }

@@ -8,18 +8,10 @@ import { type ApiError, hasCode, ignoring, storeRefusal } from "../errors.ts";
 import type { Position } from "../routing/node-call.ts";
 import type { StoreClient } from "../store/store.ts";
 import { openWatch } from "../watch/store-watch.ts";
-import type { EnterResult, Rank, Waiter, WaiterId, WaitQueue } from "./wait-queue.ts";
+import type { Contender, EnterResult, Rank, Waiter, WaiterId, WaiterLease, WaitQueue } from "./wait-queue.ts";
 import { hexOfLease } from "../store/lease-id.ts";
 
-/**
- * An existing lease, or the TTL of a new one. A waiter lasts as long as its lease. With an existing lease, a repeated request
- * finds the same waiter. A new lease is renewed meanwhile, and ends if the waiter does not become first in time.
- */
-export type WaiterLease = LeaseId | { readonly ttlMs: number };
-
-export interface AcquireRequest {
-  readonly value: Uint8Array;
-  readonly lease: WaiterLease;
+export interface AcquireRequest extends Contender {
   /** How long to wait. With 0, no waiter is added if others are in the queue. */
   readonly waitMs: number;
   /** Aborted when the client disconnects. */
@@ -59,13 +51,13 @@ export function acquire(queue: WaitQueue, request: AcquireRequest): Promise<Acqu
 }
 
 async function tryOrWait(queue: WaitQueue, request: AcquireRequest): Promise<Acquired> {
-  const { value, lease, waitMs } = request;
+  const { lease, waitMs } = request;
   for (;;) {
     const key = queue.keyOf(typeof lease === "object" ? crypto.randomUUID() : hexOfLease(lease));
     // A key with its own new lease may be sent twice: if a late attempt arrives after the waiter was removed, its key expires with
     // that lease. With an existing lease the key could stay for ever, so it needs an idempotency key.
     const once = typeof lease === "object" ? { harmless: true } : { idempotencyKey: `waiter ${crypto.randomUUID()}` };
-    const entered = await queue.enter({ key, value, lease }, waitMs === 0, once);
+    const entered = await queue.enter(key, request, waitMs === 0, once);
     const { waiter, count, position } = entered;
     if (waiter === undefined) {
       // With a lease that has ended, the client would try again for ever.
@@ -227,13 +219,7 @@ function leaseEnded(): ApiError {
   return storeRefusal({ reason: "lease_not_found" }, { isConclusive: true });
 }
 
-export interface Renewed {
-  readonly waiter: Waiter;
-  readonly ttlMs: number;
-  /** The number of earlier waiters. 0 for the first waiter. */
-  readonly ahead: number;
-  readonly position: Position;
-}
+type Renewed = Pick<Rank, "ahead" | "position"> & { readonly waiter: Waiter; readonly ttlMs: number };
 
 /** Renews the lease of a waiter, and returns its rank. Undefined if the waiter is gone. */
 export async function renew(queue: WaitQueue, by: WaiterId): Promise<Renewed | undefined> {

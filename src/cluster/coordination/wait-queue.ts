@@ -25,12 +25,16 @@ export interface Waiter {
 /** Selects a waiter by its token, or the first one with a lease. */
 export type WaiterId = { readonly token: number } | { readonly lease: LeaseId };
 
-/** A request to join the queue. A repeated request with the same key finds the same waiter. */
+/**
+ * An existing lease, or the TTL of a new one. A waiter lasts as long as its lease. With an existing lease, a repeated request
+ * finds the same waiter. A new lease is renewed meanwhile, and ends if the waiter does not become first in time.
+ */
+export type WaiterLease = LeaseId | { readonly ttlMs: number };
+
+/** A request to join the queue. */
 export interface Contender {
-  readonly key: Uint8Array;
   readonly value: Uint8Array;
-  /** An existing lease, or the TTL of a new one. */
-  readonly lease: LeaseId | { readonly ttlMs: number };
+  readonly lease: WaiterLease;
 }
 
 /** The store's revision when the queue was read or changed, and the node that responded. */
@@ -99,9 +103,15 @@ export class WaitQueue {
 
   /**
    * Adds a waiter at the end, with `alone` only to an empty queue, and counts the waiters in the same transaction. It does
-   * not look for the first waiter: every node would compare all waiters for each client that begins to wait.
+   * not look for the first waiter: every node would compare all waiters for each client that begins to wait. A repeated
+   * request with the same key finds the same waiter.
    */
-  async enter({ key, value, lease }: Contender, alone: boolean, repetition: Repetition): Promise<EnterResult> {
+  async enter(
+    key: Uint8Array,
+    { value, lease }: Contender,
+    alone: boolean,
+    repetition: Repetition,
+  ): Promise<EnterResult> {
     const put = putOperation({ key, value, ...(typeof lease === "object" ? lease : { lease }) });
     const reads = [rangeOperation(oneKey(key)), rangeOperation({ ...this.span, countOnly: true })];
     const compares = [{ ...keyHas(key, "create", 0), ...(alone && this.span) }];

@@ -348,38 +348,31 @@ export function askForLeader(
 ): Promise<Discovered> {
   const call = statusCall(target, timeoutMs);
   const members = nodes.members(target);
-  const asked = members.length;
   const isVoter = ({ role }: MemberSpecification): boolean => role === "voter";
-  const voters = members.filter(isVoter).length;
   const answered: MemberSpecification[] = [];
-  let failures = 0;
-  let deletions = 0;
-  let overloaded = false;
-  let platform: PlatformRefusal | undefined;
+  const failed: Unserved[] = [];
   return new Promise((resolve) => {
     const heard = (attempt: CallResult, member: MemberSpecification): void => {
       if (attempt.kind === "answer") answered.push(member);
-      else failures += 1;
-      if (attempt.kind === "refusal" && attempt.refusal.code === "deleted") deletions += 1;
-      overloaded ||= attempt.kind === "overloaded";
-      if (attempt.kind === "unreachable") platform ??= attempt.platform;
+      else failed.push(attempt);
       const leader = nodes.knownLeader(target);
       // If a majority of the voters knows no leader, no node leads, or one was only just elected. Learners do not count:
       // only a voter can start an election.
-      const isKnownToNone = answered.filter(isVoter).length * 2 > voters;
+      const isKnownToNone = answered.filter(isVoter).length * 2 > members.filter(isVoter).length;
       const isUseful = leader?.id !== suspect || answered.some((other) => isVoter(other) && other.id !== suspect);
-      const isGone = deletions * 2 > asked;
-      const isOver = isKnownToNone || isGone || answered.length + failures === asked;
-      if (failures === asked || isGone) nodes.view(target).forgetMembers();
+      const deletions = failed.filter((one) => one.kind === "refusal" && one.refusal.code === "deleted");
+      const isGone = deletions.length * 2 > members.length;
+      const isOver = isKnownToNone || isGone || answered.length + failed.length === members.length;
+      if (failed.length === members.length || isGone) nodes.view(target).forgetMembers();
       if (!isOver && !(leader !== undefined && isUseful)) return;
       // A new group of the same name begins on the nodes in wrangler.toml, so only they can rule it out.
       const isDeleted = isGone && leader === undefined && members === target.members;
       const failure = answered.length > 0 ? "no_leader" : "unavailable";
+      const overloaded = failed.some(({ kind }) => kind === "overloaded");
+      const [platform] = failed.flatMap((one) => (one.kind === "unreachable" ? (one.platform ?? []) : []));
       resolve({ leader, failure: isDeleted ? "group_deleted" : failure, overloaded, platform, answered });
     };
-    for (const member of members) {
-      void nodes.call(member, call).then((attempt) => heard(attempt, member));
-    }
+    for (const member of members) void nodes.call(member, call).then((attempt) => heard(attempt, member));
   });
 }
 

@@ -1,6 +1,6 @@
 /** Runs the lines of a batch, with the steps that streams share: writes through the log, and reads between them. */
 
-import type { Command, CommandResult, ReadsQuery, TxnOperation } from "../../kv/model.ts";
+import type { CommandResult, ReadsQuery, TxnOperation } from "../../kv/model.ts";
 import { hasWritten, onlyReads } from "../../kv/operations.ts";
 import { decodeAnswer, encodeQuery } from "../../kv/query-codec.ts";
 import { decodeResult } from "../../kv/result-codec.ts";
@@ -9,7 +9,14 @@ import { Deadline, mapYielding } from "../../support/time.ts";
 import type { ClusterClient, NodeAnswer } from "../cluster-client.ts";
 import { ApiError, type ErrorCode, hasCode, inDoubt, notUnderstood } from "../errors.ts";
 import { permitReads } from "../access/guard.ts";
-import { encodeKeyCheck, encodeProbe, type IdempotencyKey, isProbeResult, maxFirstLineBytes } from "./idempotency.ts";
+import {
+  encodeKeyCheck,
+  encodeProbe,
+  type IdempotencyKey,
+  isProbeResult,
+  type LineMarks,
+  maxFirstLineBytes,
+} from "./idempotency.ts";
 import { buildAt, encodeWrite, isRefusal, outcomeIn, type StoreOutcome } from "./store.ts";
 import type { Target } from "../target.ts";
 
@@ -43,7 +50,7 @@ export function encodeLine(
   { build, nowMs, txn, isRead, expired }: TxnLine,
   once: IdempotencyKey | null,
   count: number,
-  marks: Pick<Command, "isLine" | "laterKeys">,
+  marks: LineMarks,
 ): Promise<Uint8Array> {
   if (once !== null && isRead) return encodeKeyCheck(txn, once, marks);
   if (once !== null && expired !== undefined) return encodeProbe(txn, once, marks);
@@ -173,8 +180,12 @@ class Batch {
 
   private async propose(indexes: readonly number[]): Promise<void> {
     if (indexes.length === 0) return;
-    const encode = (at: number): Promise<Uint8Array> =>
-      at === indexes[0] ? this.encodeFirst(at, indexes.slice(1)) : this.encode(at, []);
+    const laterKeys = indexes.slice(1).flatMap((at) => this.lineAt(at).idempotencyKey?.key ?? []);
+    const encodeFirst = async (at: number): Promise<Uint8Array> => {
+      const command = await this.encode(at, laterKeys);
+      return command.length > maxFirstLineBytes ? await this.encode(at, []) : command;
+    };
+    const encode = (at: number): Promise<Uint8Array> => (at === indexes[0] ? encodeFirst(at) : this.encode(at, []));
     const encoded = await Promise.all(await mapYielding(indexes, encode, (_, at) => this.lineAt(at).length));
     const answers = await this.send(encoded, this.name);
     for (const [at, answer] of answers.entries()) this.results.set(indexes[at] as number, answer);
@@ -188,13 +199,6 @@ class Batch {
       const answer = this.results.get(at);
       if (answer instanceof ApiError) this.results.set(at, inDoubt(answer));
     }
-  }
-
-  /** @param later the lines that follow it */
-  private async encodeFirst(at: number, later: readonly number[]): Promise<Uint8Array> {
-    const laterKeys = later.flatMap((next) => this.lineAt(next).idempotencyKey?.key ?? []);
-    const command = await this.encode(at, laterKeys);
-    return command.length > maxFirstLineBytes ? await this.encode(at, []) : command;
   }
 
   private encode(at: number, laterKeys: readonly string[]): Promise<Uint8Array> {

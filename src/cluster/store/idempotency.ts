@@ -22,8 +22,8 @@ const probe: TxnOperation = { ...emptyTxn, success: [emptyTxn, emptyTxn] };
  * Encodes a command that does nothing, under the idempotency key of a transaction that only reads. It is refused if
  * another request has used the key, and renews the session of the key. As a line, it fixes the revision of the read.
  */
-export function encodeKeyCheck(txn: TxnOperation, once: IdempotencyKey, line: LineMarks = {}): Promise<Uint8Array> {
-  return encodeSubstitute(txn, once, { body: emptyTxn, ...line });
+export async function encodeKeyCheck(txn: TxnOperation, once: IdempotencyKey, line?: LineMarks): Promise<Uint8Array> {
+  return encodeCommand({ body: emptyTxn, ...line, idempotency: { ...once, fingerprint: await fingerprintOf(txn) } });
 }
 
 /**
@@ -32,8 +32,8 @@ export function encodeKeyCheck(txn: TxnOperation, once: IdempotencyKey, line: Li
  *
  * @param request with points in time that count from 1970
  */
-export function encodeProbe(request: CommandBody, once: IdempotencyKey, line: LineMarks = {}): Promise<Uint8Array> {
-  return encodeSubstitute(request, once, { body: probe, ...line });
+export async function encodeProbe(request: CommandBody, once: IdempotencyKey, line?: LineMarks): Promise<Uint8Array> {
+  return encodeCommand({ body: probe, ...line, idempotency: { ...once, fingerprint: await fingerprintOf(request) } });
 }
 
 /** Turns an encoded line into a probe, so that no repetition executes it. Undefined for a command that the store never executes. */
@@ -47,14 +47,6 @@ export function isProbeResult(result: CommandResult | undefined): boolean {
   if (result?.status !== "txn") return false;
   const { results } = result.txn;
   return results.length === 2 && results.every((one) => one.kind === "txn" && one.results.length === 0);
-}
-
-async function encodeSubstitute(
-  request: CommandBody,
-  once: IdempotencyKey,
-  command: Omit<Command, "idempotency">,
-): Promise<Uint8Array> {
-  return encodeCommand({ ...command, idempotency: { ...once, fingerprint: await fingerprintOf(request) } });
 }
 
 /** Identifies a request among those with the same idempotency key. Workers of all releases must compute the same one. */

@@ -167,8 +167,12 @@ export class StoreClient {
     const nowMs = Date.now();
     const body = buildAt(build, nowMs);
     if (body instanceof ApiError) return await this.recall(status, build(0), repetition, body);
-    if (body.kind === "txn" && onlyReads(body)) return await this.read(status, body, repetition);
-    return await this.propose(status, command, repetition, nowMs);
+    const once = keyOf(repetition);
+    const read = body.kind === "txn" && onlyReads(body) ? await this.read(status, body, once) : undefined;
+    if (read !== undefined) return read;
+    const bytes = await encodeWrite(build, once, {}, nowMs);
+    if (once !== null) return await this.proposeOnce(status, bytes, once);
+    return outcomeOf(status, await this.cluster.propose(this.target, bytes, repetition.harmless === true));
   }
 
   /**
@@ -206,34 +210,20 @@ export class StoreClient {
     return isUnknown ? await this.query(status, { ...query, withUpdates: false }, options) : foundIn(status, answer);
   }
 
-  /** A transaction that only reads needs no entry in the log. */
+  /** A transaction that only reads needs no entry in the log. Undefined if nodes of an earlier version do not know the query. */
   private async read<Status extends ResultKind>(
     status: Status,
     txn: TxnOperation,
-    repetition: Repetition,
-  ): Promise<StoreOutcome<Status>> {
-    const once = keyOf(repetition);
+    once: IdempotencyKey | null,
+  ): Promise<StoreOutcome<Status> | undefined> {
     const deadline = new Deadline(this.target.timeoutMs);
     if (once !== null) await this.proposeOnce("txn", await encodeKeyCheck(txn, once), once);
     const reads = { kind: "reads", reads: [{ txn, revision: 0 }], maxAnswerBytes: maxResponseBytes } as const;
     const { body, position } = await this.withTimeout(deadline.timeoutMs).ask(reads);
     const answer = decodeAnswer(body);
-    // Nodes of an earlier version do not know this query.
-    if (isRefusal(answer, "malformed")) return await this.propose(status, txn, repetition);
+    if (isRefusal(answer, "malformed")) return undefined;
     if (answer?.status !== "reads") throw notUnderstood({ position });
     return outcomeIn(status, answer.results[0], { position, ambiguous: false });
-  }
-
-  private async propose<Status extends ResultKind>(
-    status: Status,
-    command: CommandBody | BuildCommand,
-    repetition: Repetition,
-    nowMs?: number,
-  ): Promise<StoreOutcome<Status>> {
-    const once = keyOf(repetition);
-    const bytes = await encodeWrite(command, once, {}, nowMs);
-    if (once !== null) return await this.proposeOnce(status, bytes, once);
-    return outcomeOf(status, await this.cluster.propose(this.target, bytes, repetition.harmless === true));
   }
 
   /** Replicates an encoded command that has this idempotency key. */
@@ -311,11 +301,8 @@ function keyOf({ idempotencyKey = null }: Repetition): IdempotencyKey | null {
 }
 
 /** Decodes the result of a command. Throws if the store refused the command, or the result has another status. */
-export function outcomeOf<Status extends ResultKind>(
-  status: Status,
-  { body, ...facts }: NodeAnswer,
-): StoreOutcome<Status> {
-  return outcomeIn(status, decodeResult(body), facts);
+export function outcomeOf<Status extends ResultKind>(status: Status, answer: NodeAnswer): StoreOutcome<Status> {
+  return outcomeIn(status, decodeResult(answer.body), answer);
 }
 
 /** The same for a decoded result. Undefined if it was invalid. */

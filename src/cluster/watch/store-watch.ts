@@ -103,9 +103,14 @@ export class StoreWatch {
    * `ApiError` if no node serves the watch for too long.
    */
   async next(): Promise<SeenMessage | undefined> {
-    const first = this.ahead ?? (await this.read());
+    let first = this.ahead;
     this.ahead = undefined;
-    if (first?.type !== "events") return first;
+    while (first === undefined) {
+      const { done, value } = await this.stream.next();
+      if (done === true) return undefined;
+      first = this.see(value);
+    }
+    if (first.type !== "events") return first;
     const events = [...first.events];
     let { revision } = first;
     for (let bytes = this.stream.takeArrived(); bytes !== undefined; bytes = this.stream.takeArrived()) {
@@ -119,15 +124,6 @@ export class StoreWatch {
       ({ revision } = message);
     }
     return { type: "events", revision, events };
-  }
-
-  private async read(): Promise<SeenMessage | undefined> {
-    for (;;) {
-      const { done, value } = await this.stream.next();
-      if (done === true) return undefined;
-      const seen = this.see(value);
-      if (seen !== undefined) return seen;
-    }
   }
 
   /** Returns what is new in a message. Undefined if that is nothing. */

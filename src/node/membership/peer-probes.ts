@@ -30,7 +30,10 @@ export class PeerProbes {
     const { driver, membership } = this.host;
     if (membership.state.status !== "member") return;
     if (!this.removalCheck.isDue(driver.raft, this.host.nowMs())) return;
-    for (const { id } of membership.members) if (id !== driver.raft.id) void this.askAboutRemoval(id);
+    for (const { id } of membership.members.filter((member) => member.id !== driver.raft.id)) {
+      this.removalCheck.asked();
+      void this.host.probe(id).then((answer) => this.removalCheck.ended(isAnswered(answer) ? this.host.nowMs() : null));
+    }
   }
 
   /**
@@ -64,12 +67,6 @@ export class PeerProbes {
     this.peersBeingAsked.add(peer);
     await this.host.probe(peer);
     this.peersBeingAsked.delete(peer);
-  }
-
-  private async askAboutRemoval(peer: NodeId): Promise<void> {
-    this.removalCheck.asked();
-    const { result } = await this.host.probe(peer);
-    this.removalCheck.ended(result === "ok" || result === "refused" ? this.host.nowMs() : null);
   }
 }
 
@@ -135,14 +132,16 @@ export class RecoveryNotices {
 
   private async notify(id: NodeId): Promise<void> {
     this.called.add(id);
-    const { result } = await this.call(id);
+    const answer = await this.call(id);
     this.called.delete(id);
     // A node of another group evaluates the frame before it refuses it. A member of this group accepts it.
-    if (result !== "ok" && result !== "refused") return;
+    if (!isAnswered(answer)) return;
     this.untold = this.untold.filter((other) => other !== id);
     this.storage.save({ ...this.storage.read(), untold: this.untold });
   }
 }
+
+const isAnswered = ({ result }: CallAnswer): boolean => result === "ok" || result === "refused";
 
 /**
  * Two groups that can reach each other coexist for this long, plus the timeout of a lost call. Calls to a lost member

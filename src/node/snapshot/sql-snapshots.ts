@@ -4,7 +4,7 @@ import type { Exact } from "../../sql/exact.ts";
 import type { Sql, SqlRow } from "../../state-machine.ts";
 import { assert } from "../../raft/assert.ts";
 import type { Snapshot } from "../../raft/message.ts";
-import { encodePage, type RowBlock } from "./page-codec.ts";
+import { decodePage, encodePage, type RowBlock } from "./page-codec.ts";
 import {
   maxUnsavedPages,
   type OutgoingSnapshot,
@@ -89,21 +89,20 @@ export class SqlSnapshots implements SnapshotStore {
   }
 
   cutBytes(tables: readonly string[]): number {
-    return this.withRows(tables).reduce(
-      (sum, table) => sum + new TableCut(this.sql, readShape(this.sql, table)).openBytes,
-      0,
-    );
+    const cuts = this.withRows(tables).map((table) => new TableCut(this.sql, readShape(this.sql, table)));
+    return cuts.reduce((sum, { openBytes }) => sum + openBytes, 0);
   }
 
   readCut(maxBytes: number): Page {
-    const { position, tables } = this.openedCut();
+    const row = this.openedCut();
+    const tables = tablesOf(row);
     const blocks: RowBlock[] = [];
     let bytes = 0;
     const endPage = (end: PageEnd): Page => {
       this.readEnd = end;
       return { bytes: encodePage(blocks, bytes), done: end.position === tables.length };
     };
-    for (let at = position; at < tables.length; at += 1) {
+    for (let at = row.position; at < tables.length; at += 1) {
       const table = tables[at] ?? "";
       const cut = this.tableCut(table);
       const read = cut.read(maxBytes - bytes);
@@ -120,11 +119,11 @@ export class SqlSnapshots implements SnapshotStore {
   }
 
   advanceCut(checksum: number): void {
-    const { row, tables } = this.openedCut();
+    const row = this.openedCut();
     const end = this.readEnd;
     assert(end !== null, "no page was read");
     this.readEnd = null;
-    const table = tables[end.position];
+    const table = tablesOf(row)[end.position];
     if (table !== undefined && end.row !== null) this.tableCut(table).advance(end.row);
     this.opened = { ...row, sequence: row.sequence + 1, checksum, position: end.position };
     if (this.isBare) return;
@@ -162,7 +161,9 @@ export class SqlSnapshots implements SnapshotStore {
   stage({ bytes, done }: Page, checksum: number): void {
     const row = this.stagingRow();
     assert(row?.complete === 0, "no snapshot is being received");
-    this.stagings.insertPage(bytes, tablesOf(row));
+    const [blocks, tables] = [decodePage(bytes), tablesOf(row)];
+    for (const block of blocks) this.stagings.check(block, tables);
+    for (const block of blocks) this.stagings.insert(block);
     this.sql.exec(
       "UPDATE raft_staging SET sequence = sequence + 1, checksum = ?, complete = ?",
       checksum,
@@ -212,10 +213,10 @@ export class SqlSnapshots implements SnapshotStore {
     this.unsavedPages = 0;
   }
 
-  private openedCut(): { readonly row: CutRow; readonly position: number; readonly tables: readonly string[] } {
+  private openedCut(): CutRow {
     const row = this.cutRow();
     assert(row !== null, "no cut is open");
-    return { row, position: row.position, tables: tablesOf(row) };
+    return row;
   }
 
   private cutRow(): CutRow | null {

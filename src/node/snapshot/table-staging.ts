@@ -3,7 +3,7 @@
 import { insertExact, maxValues } from "../../sql/exact.ts";
 import { folded, tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
-import { decodePage, type RowBlock } from "./page-codec.ts";
+import type { RowBlock } from "./page-codec.ts";
 import { ForeignPageError, UnfitRowError } from "./snapshot-store.ts";
 import { listed, moveIndexes, quoted, readSchema, readShape, type TableShape } from "./table-shape.ts";
 
@@ -38,16 +38,6 @@ export class TableStaging {
   takeIndexes(table: string): void {
     const rows = this.sql.exec(`SELECT 1 FROM ${quoted(table)} LIMIT 1`).toArray();
     if (rows.length === 0) moveIndexes(this.sql, table, stagedPrefix + table);
-  }
-
-  /**
-   * Adds a page's rows. Adds nothing if a row belongs to a table that is not among the given ones, or has other columns
-   * than the original.
-   */
-  insertPage(page: Uint8Array, tables: readonly string[]): void {
-    const blocks = decodePage(page);
-    for (const block of blocks) this.check(block, tables);
-    for (const block of blocks) this.insert(block);
   }
 
   /** Throws an `UnfitRowError` for an invalid row, after rows before it were added. */
@@ -99,7 +89,8 @@ export class TableStaging {
     this.sql.exec(`DROP TABLE IF EXISTS ${stagedName(table)}`);
   }
 
-  private check({ table, columns }: RowBlock, tables: readonly string[]): void {
+  /** Throws a `ForeignPageError` for a table that is not among the given ones, or has other columns than the original. */
+  check({ table, columns }: RowBlock, tables: readonly string[]): void {
     if (!tables.includes(table)) throw new ForeignPageError(`this node has no table ${table}`);
     const shape = this.shapes.get(table) ?? readShape(this.sql, table);
     this.shapes.set(table, shape);

@@ -28,17 +28,13 @@ export function writeEntries(writer: ByteWriter, entries: readonly Entry[]): voi
   writer.u53(entries[0]?.index ?? 0).u32(entries.length);
   for (const entry of entries) {
     const { rules = 0 } = entry;
-    writer.u8(kinds.indexOf(entry.kind) + formOf(rules));
+    const form = rules < firstGuardedRules ? hasRules : hasGuardedRules;
+    writer.u8(kinds.indexOf(entry.kind) + (rules === 0 ? 0 : form));
     if (rules > 0) writer.u8(rules);
     writer.u53(entry.term).u53(entry.timeMs);
     if (entry.change === undefined) writer.bytes(entry.data);
     else writeChange(writer, entry.change);
   }
-}
-
-function formOf(rules: number): number {
-  if (rules === 0) return 0;
-  return rules < firstGuardedRules ? hasRules : hasGuardedRules;
 }
 
 /**
@@ -59,11 +55,8 @@ export function readEntries(reader: ByteReader): Entry[] {
     const term = reader.u53();
     const timeMs = reader.u53();
     const index = firstIndex + position;
-    if (kind === "configuration") {
-      entries.push({ index, term, kind, timeMs, data: noData, change: readChange(reader), ...ruled });
-    } else {
-      entries.push({ index, term, kind, timeMs, data: reader.bytes(), ...ruled });
-    }
+    const change = kind === "configuration" && { change: readChange(reader) };
+    entries.push({ index, term, kind, timeMs, data: change === false ? reader.bytes() : noData, ...change, ...ruled });
   }
   return entries;
 }

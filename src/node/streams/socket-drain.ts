@@ -29,11 +29,7 @@ export class SocketDrain {
 
   /** Calls `proceed` once when the socket has room, or the next time that it may have. */
   await(socket: Socket, proceed: () => void): void {
-    if (socket.pendingBytes === 0) {
-      this.waiting.delete(socket);
-      this.pacer.add(proceed);
-      return;
-    }
+    if (socket.pendingBytes === 0) return this.resume(socket, proceed);
     this.waiting.set(socket, proceed);
     // Others may have waited for so long that the next poll is far away.
     this.pollIn(firstPollMs);
@@ -47,19 +43,20 @@ export class SocketDrain {
     const atMs = this.clock.nowMs() + afterMs;
     if (atMs >= this.nextPollMs) return;
     this.nextPollMs = atMs;
-    this.clock.schedule(() => {
-      if (this.nextPollMs === atMs) this.poll();
-    }, afterMs);
+    this.clock.schedule(() => this.poll(atMs), afterMs);
   }
 
-  private poll(): void {
+  private poll(atMs: number): void {
+    if (this.nextPollMs !== atMs) return;
     this.nextPollMs = Number.POSITIVE_INFINITY;
     const ready = [...this.waiting].filter(([{ pendingBytes }]) => pendingBytes <= drainedBytes);
-    for (const [socket, proceed] of ready) {
-      this.waiting.delete(socket);
-      this.pacer.add(proceed);
-    }
+    for (const [socket, proceed] of ready) this.resume(socket, proceed);
     this.pollMs = ready.length > 0 ? firstPollMs : Math.min(2 * this.pollMs, maxPollMs);
     if (this.waiting.size > 0) this.pollIn(this.pollMs);
+  }
+
+  private resume(socket: Socket, proceed: () => void): void {
+    this.waiting.delete(socket);
+    this.pacer.add(proceed);
   }
 }

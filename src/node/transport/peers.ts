@@ -4,6 +4,7 @@ import { members } from "../../raft/configuration.ts";
 import { firstGuardedRules, type NodeId } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Message } from "../../raft/message.ts";
+import type { CapacityKeeper } from "../capacity/capacity-keeper.ts";
 import type { Driver } from "../turn/driver.ts";
 import type { GroupMembership } from "../membership/group-membership.ts";
 import type { NodeEvents } from "../metrics/node-events.ts";
@@ -30,12 +31,11 @@ export interface PeersHost {
   readonly events: NodeEvents;
   readonly metrics: NodeMetrics;
   readonly scheduler: Scheduler;
-  driver(): Driver;
+  readonly driver: Driver;
   /** The newest rules that this node's state machine knows. */
-  rules(): number;
+  readonly rules: number;
   nowMs(): number;
-  /** Called after each call that a peer has answered. */
-  answered(): void;
+  readonly capacity: Pick<CapacityKeeper, "reclaim">;
 }
 
 export class Peers {
@@ -47,15 +47,15 @@ export class Peers {
 
   constructor(host: PeersHost) {
     this.host = host;
-    this.spares = new SparePeers(() => host.driver().raft);
+    this.spares = new SparePeers(() => host.driver.raft);
     this.transport = new Transport({
       call: (to, messages) => host.environment.call(to, messages),
       hasCapacityFor: (peer) => host.environment.hasCapacityFor(peer),
-      receive: (messages) => void host.driver().receive(messages, null, host.nowMs()),
+      receive: (messages) => void host.driver.receive(messages, null, host.nowMs()),
       scheduler: host.scheduler,
       isSpare: (peer) => this.spares.includes(peer, host.nowMs()),
       waited: (messages) => this.spares.waited(messages, host.nowMs()),
-      unreachable: (peer) => host.driver().unreachable(peer, host.nowMs()),
+      unreachable: (peer) => host.driver.unreachable(peer, host.nowMs()),
       observe: (peer, answer, messages) => this.observe(peer, answer, messages),
     });
   }
@@ -83,12 +83,13 @@ export class Peers {
     const outcome = await environment.sendPart(to, part);
     this.observe(to, outcome, []);
     if (outcome.result === "ok") metrics.count("snapshot_bytes_total", { direction: "sent" }, part.page.bytes.length);
-    this.host.driver().partAnswered(part, outcome.result === "ok" ? outcome.answer : null, this.host.nowMs());
+    this.host.driver.partAnswered(part, outcome.result === "ok" ? outcome.answer : null, this.host.nowMs());
   }
 
   /** How long to leave the processor to others before the next page. Even 0 ms let all waiting events come first. */
   private pauseMs(): number {
-    const requests = this.host.driver().gate.accepted;
+    const { reads, writes } = this.host.driver.gate;
+    const requests = reads.accepted + writes.accepted;
     const isBusy = requests !== this.requestsBefore;
     this.requestsBefore = requests;
     return isBusy ? busyPauseMs : 0;
@@ -100,16 +101,16 @@ export class Peers {
    * responded: if that member runs an earlier release, it refuses the entries until it is upgraded.
    */
   agreeOnRules(): void {
-    const rules = this.host.rules();
+    const { rules } = this.host;
     if (rules === 0) return;
-    const { raft } = this.host.driver();
+    const { raft } = this.host.driver;
     const peers = members(raft.configuration).filter((id) => id !== raft.id);
     const known = peers.map((id) => this.host.environment.rulesOf(id));
     const common = Math.min(rules, ...known.map((ofPeer) => ofPeer ?? rules));
     const mayAssume = (): boolean =>
       common >= firstGuardedRules && isNew(raft.log, this.host.environment.membership.startIndex);
     raft.commonRules = !known.includes(null) || mayAssume() ? common : 0;
-    if (this.host.driver().machine.needsRules !== true) return;
+    if (this.host.driver.machine.needsRules !== true) return;
     const answered = [rules, ...known.filter((ofPeer) => ofPeer !== null).filter((ofPeer) => ofPeer > 0)];
     const lowest = Math.min(...answered);
     if (lowest >= firstGuardedRules && 2 * answered.length > raft.configuration.voters.length) {
@@ -121,7 +122,7 @@ export class Peers {
     this.host.events.called(peer, answer, messages);
     if (answer.result !== "ok") return;
     this.agreeOnRules();
-    this.host.answered();
+    this.host.capacity.reclaim();
   }
 }
 

@@ -4,8 +4,6 @@ import type { CallOutcome } from "../../protocol/calls.ts";
 import type { StateMachine } from "../../state-machine.ts";
 import { refusal } from "../refusals.ts";
 
-type Outcomes = Promise<CallOutcome | readonly CallOutcome[]>;
-
 /** An accepted request waits about this long at most. Requests that would wait longer are refused. */
 export const maxWaitMs = 500;
 /** The node always takes this many requests, however slow it is: with so few, the network or a peer is the cause. */
@@ -24,10 +22,11 @@ const windowMs = 250;
  * (CoDel, RFC 8289, section 3). After a burst or a slow request others are fast, and after an outage the next window is.
  */
 export class Admission {
-  /** How many requests were refused. */
+  /** How many requests were refused, and how many were accepted. */
   refused = 0;
+  accepted = 0;
   private limit = firstRequests;
-  private accepted = 0;
+  private open = 0;
   private nowMs = Number.NEGATIVE_INFINITY;
   /** Whether all requests of the window before this one were slow. */
   private wasSlow = false;
@@ -35,23 +34,24 @@ export class Admission {
 
   /** Whether the caller has to refuse the next request: it would wait for too long, and is not urgent. */
   refuses(isUrgent: () => boolean = () => false): boolean {
-    if (this.accepted < this.limit || isUrgent()) return false;
+    if (this.open < this.limit || isUrgent()) return false;
     this.refused += 1;
     this.window.full = true;
     return true;
   }
 
   /** Counts a request until its outcome is known. */
-  accept(outcome: Outcomes, nowMs: number): void {
+  accept(outcome: Promise<CallOutcome | readonly CallOutcome[]>, nowMs: number): void {
     this.passed(nowMs);
-    if (this.accepted === 0) {
+    if (this.open === 0) {
       // A burst may have been shorter than a window. It shows all the same that the node can do more.
       this.growIfFast();
       this.startWindow();
     }
     this.accepted += 1;
+    this.open += 1;
     const end = (ended: CallOutcome | readonly CallOutcome[]): void => {
-      this.accepted -= 1;
+      this.open -= 1;
       // How long a request without a result has waited says nothing about the others.
       if ([ended].flat().some(({ done }) => done)) this.answered(nowMs);
     };
@@ -95,11 +95,9 @@ export class Admission {
 
 /** Reads and writes wait for different things, so each have a limit of their own. */
 export class RequestGate {
-  private readonly writes = new Admission();
-  private readonly reads = new Admission();
+  readonly writes = new Admission();
+  readonly reads = new Admission();
   private readonly machine: () => Pick<StateMachine, "isUrgent">;
-  /** How many calls with reads or writes were accepted. */
-  accepted = 0;
 
   constructor(machine: () => Pick<StateMachine, "isUrgent">) {
     this.machine = machine;
@@ -112,16 +110,6 @@ export class RequestGate {
   /** A read without a query only confirms the leader, or opens a stream. It is never refused. */
   refusesRead(query: Uint8Array | null): boolean {
     return query !== null && this.reads.refuses(() => this.isUrgent(query, "query"));
-  }
-
-  acceptWrite(outcome: Outcomes, nowMs: number): void {
-    this.accepted += 1;
-    this.writes.accept(outcome, nowMs);
-  }
-
-  acceptRead(outcome: Outcomes, nowMs: number): void {
-    this.accepted += 1;
-    this.reads.accept(outcome, nowMs);
   }
 
   /** Called at each event of the node. */

@@ -196,7 +196,8 @@ export class Applier {
     const { committed } = ready;
     const mayWait =
       committed.length > 0 && onlyStoresEntries(ready) && !this.isDue(nowMs) && !this.driver.waiters.areAny;
-    if (!mayWait || !this.canHold(committed) || !committed.every((entry) => this.isLight(entry))) return false;
+    const isLight = ({ kind, data }: Entry): boolean => kind === "command" && this.workOf(data) === 0;
+    if (!mayWait || !this.canHold(committed) || !committed.every(isLight)) return false;
     if (this.changesTables(committed)) return false;
     for (const entry of committed) this.hold(entry, null, nowMs);
     return true;
@@ -356,17 +357,12 @@ export class Applier {
     return this.instance.workOf?.(command) ?? 0;
   }
 
-  private isLight({ kind, data }: Entry): boolean {
-    return kind === "command" && this.workOf(data) === 0;
-  }
-
   /** Predicts the results of commands that follow the waiting ones. Null if one of them can't be predicted. */
   private predict(entries: readonly Entry[]): readonly Uint8Array[] | null {
     const { predicted } = this;
     if (predicted?.entries.length === entries.length && predicted.entries[0] === entries[0]) return predicted.results;
-    const results = this.predictNow(entries);
-    this.predicted = { entries, results };
-    return results;
+    this.predicted = { entries, results: this.predictNow(entries) };
+    return this.predicted.results;
   }
 
   /** An error only ends the prediction, because only `apply` decides what happens to the command. */

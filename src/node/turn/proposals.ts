@@ -99,7 +99,7 @@ export class Proposals {
       return Promise.resolve(commands.map(() => refuseRest(sequence, tooManyRequests)));
     }
     const outcomes = Promise.all(commands.map((command) => this.enqueue(command, sequence, expiresAtMs, nowMs)));
-    gate.acceptWrite(outcomes, nowMs);
+    gate.writes.accept(outcomes, nowMs);
     if (this.queue.length > 0) this.callers += 1;
     if (this.isDue) this.flush(nowMs);
     else this.schedule();

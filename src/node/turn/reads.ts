@@ -100,7 +100,7 @@ export class ReadRequests {
       // The read round is under way. The disk works in the meantime, and not when the answer arrives.
       if (applier.isBehind) this.driver.turn(nowMs, () => applier.applyDeferred(nowMs));
     });
-    gate.acceptRead(outcome, nowMs);
+    gate.reads.accept(outcome, nowMs);
     return outcome;
   }
 

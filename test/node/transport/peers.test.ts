@@ -12,14 +12,14 @@ beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
 test("a page of a snapshot waits only if requests have arrived since the last one", async () => {
-  const driver = { gate: { accepted: 0 }, partAnswered: () => {} };
+  const driver = { gate: { reads: { accepted: 0 }, writes: { accepted: 0 } }, partAnswered: () => {} };
   const sendPart = vi.fn(() => Promise.resolve({ result: "unreachable", detail: "" }));
   const scheduler = new Scheduler(runtimeTimers(plainTimers, () => 0));
   const host = {
     scheduler,
     environment: { sendPart },
     events: { called: () => {} },
-    driver: () => driver,
+    driver,
     nowMs: () => 0,
   };
   const peers = new Peers(host as unknown as PeersHost);
@@ -34,7 +34,7 @@ test("a page of a snapshot waits only if requests have arrived since the last on
     return atOnce;
   };
   expect(await leavesAtOnce()).toBe(true);
-  driver.gate.accepted += 1;
+  driver.gate.writes.accepted += 1;
   expect(await leavesAtOnce()).toBe(false);
   expect(await leavesAtOnce()).toBe(true);
 });

@@ -22,7 +22,7 @@ export class FakeDriver {
       raft,
       machine,
       waiters: new Waiters(1),
-      gate: { refusesWrite: () => false, acceptWrite: () => {} } as unknown as ProposalsDriver["gate"],
+      gate: { refusesWrite: () => false, writes: { accept: () => {} } } as unknown as ProposalsDriver["gate"],
       scheduler: this.timers.scheduler,
       preparation: new Preparation(raft, applier, () => {}),
       readSteps: this.readSteps,
