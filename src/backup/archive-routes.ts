@@ -6,6 +6,7 @@ import { jsonResponse } from "../api/respond.ts";
 import { type Resource, resource } from "../api/routes/resource.ts";
 import type { GroupRegistrar } from "../cluster/groups/registrar.ts";
 import { type Backup, isWhole, lastOf } from "./archive.ts";
+import { ArchiveMemory } from "./archive-memory.ts";
 import { permittedArchive } from "./open-archive.ts";
 import { readBackupPlan } from "./plan.ts";
 import { restoreGroup } from "./restore-route.ts";
@@ -28,8 +29,14 @@ async function makeBackup({ cluster, request, target }: GroupRequest): Promise<R
   await refuseFields(request, "A backup takes no body: it always includes all keys of the group.");
   const archive = await permittedArchive(cluster, target);
   const patient = { ...target, timeoutMs: Math.max(target.timeoutMs, backupTimeoutMs) };
-  const backup = await backUp(cluster, patient, archive, readBackupPlan(target.env));
-  return jsonResponse(201, backupJson(backup), undefined);
+  const memory = new ArchiveMemory(patient.timeoutMs);
+  try {
+    await memory.reserve();
+    const backup = await backUp(cluster, patient, archive, readBackupPlan(target.env));
+    return jsonResponse(201, backupJson(backup), undefined);
+  } finally {
+    memory.release();
+  }
 }
 
 function backupJson(backup: Backup): object {

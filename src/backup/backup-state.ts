@@ -2,6 +2,7 @@
 
 import { type KeyText, latin1FromBytes } from "../kv/store/key-text.ts";
 import type { Archive, Moment } from "./archive.ts";
+import type { ArchiveMemory } from "./archive-memory.ts";
 import { type Expected, expectedOf } from "./comparison.ts";
 import type { DumpedEntry } from "./dump.ts";
 import { MomentLeases } from "./moment-leases.ts";
@@ -14,7 +15,11 @@ export interface Selection {
   readonly leaseTtlMs: number | null;
   /** Null unless the target is the system group. */
   readonly system: SystemRestore | null;
+  readonly memory: ArchiveMemory;
 }
+
+/** The memory of a `LastChange` in its map, without the key. */
+const changeBytes = 160;
 
 /** The last change of a key. */
 interface LastChange extends Expected {
@@ -31,6 +36,7 @@ export class BackupState {
   private readonly selection: Selection;
   private readonly only: KeyText;
   private readonly leases: MomentLeases;
+  private changedBytes = 0;
 
   private constructor(archive: Archive, moment: Moment, selection: Selection, leases: MomentLeases) {
     const { backup, revision } = moment;
@@ -42,13 +48,18 @@ export class BackupState {
     this.objects = [...backup.parts, ...backup.changes.filter(({ since }) => since < revision).map(({ name }) => name)];
   }
 
-  /** Throws an `ApiError` if the backup has lost an object, or one with changes is damaged. */
+  /** Throws an `ApiError` if the backup has lost an object, if one with changes is damaged, or if there is no memory for them. */
   static async open(archive: Archive, moment: Moment, selection: Selection): Promise<BackupState> {
     archive.requireParts(moment.backup);
+    const { memory } = selection;
+    await memory.reserve();
     const leases = await MomentLeases.read(archive, moment, latin1FromBytes(selection.only));
     const state = new BackupState(archive, moment, selection, leases);
     for (const object of state.objects.slice(moment.backup.parts.length)) {
-      for await (const entries of state.selected(object)) for (const entry of entries) state.addChange(entry);
+      for await (const entries of state.selected(object)) {
+        for (const entry of entries) state.addChange(entry);
+        await memory.reserve(state.changedBytes);
+      }
     }
     return state;
   }
@@ -72,7 +83,9 @@ export class BackupState {
   private addChange(entry: DumpedEntry): void {
     const { key, revision = 0 } = entry;
     this.leases.add(entry);
-    this.changed.set(latin1FromBytes(key), { ...expectedOf(this.dated(entry)), revision });
+    const text = latin1FromBytes(key);
+    if (!this.changed.has(text)) this.changedBytes += changeBytes + text.length;
+    this.changed.set(text, { ...expectedOf(this.dated(entry)), revision });
   }
 
   private async *selected(object: string): AsyncGenerator<DumpedEntry[], void> {

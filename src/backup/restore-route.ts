@@ -17,6 +17,7 @@ import { storeTarget } from "../cluster/target.ts";
 import { systemGroup } from "../env.ts";
 import { idempotencyWindowMs } from "../kv/limits.ts";
 import { type Archive, type Backup, lastOf, type Moment, type Restored } from "./archive.ts";
+import { ArchiveMemory } from "./archive-memory.ts";
 import { BackupState } from "./backup-state.ts";
 import { maxImportKeyLength } from "./import.ts";
 import { findMoment, isBeyond, type WantedMoment } from "./moment.ts";
@@ -71,27 +72,18 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   const system = SystemRestore.of(store, chosen.prefix.join() !== chosen.only.join());
   const end = new AbortController();
   const signal = AbortSignal.any([request.signal, end.signal]);
-  const options = { ...chosen, system, name, signal, once: { ...once, session: given?.session ?? "" } };
+  const memory = new ArchiveMemory(timeoutMs);
+  const options = { ...chosen, system, memory, name, signal, once: { ...once, session: given?.session ?? "" } };
   const earlier = await earlierAttempt(archive, name);
   if (epoch > (earlier?.begun.targetEpoch ?? epoch)) {
     const cause = `This restore began in a group that was deleted, and would delete the keys of the new ${into}.`;
     throw new ApiError("idempotency_key_reused", `${cause} To do that, use another Idempotency-Key.`);
   }
   const moment = earlier?.moment ?? (await requireMoment(source, store, archive, wanted, chosen.exact));
-  if (system !== null) {
-    const directory = await BackupState.open(archive, moment, { ...options, only: directoryPrefix, system: null });
-    for (const object of directory.objects) {
-      for await (const entries of directory.entriesOf(object)) system.read(entries);
-    }
-    await system.settle(dryRun ? null : options.only);
-    if (chosen.ifAbsent) {
-      const saved = await BackupState.open(archive, moment, options);
-      for (const object of saved.objects) {
-        for await (const entries of saved.entriesOf(object)) await system.spareRevoked(entries);
-      }
-    }
-  }
-  const state = await BackupState.open(archive, moment, options);
+  const state = await openState(archive, moment, options).catch((error: unknown) => {
+    memory.release();
+    throw error;
+  });
   const restore = new Restore(store, archive, state, options);
   const run = async (): Promise<object> => {
     const begun = earlier?.begun ?? (await begin(store, source, archive, moment, { ...options, epoch }, restore));
@@ -113,6 +105,7 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
     };
   };
   const result = run().finally(() => {
+    memory.release();
     if (!dryRun && cluster.lastPosition(into) !== undefined) registrar.used(into, c.env, keepAliveOf(c));
   });
   if (!acceptsEvents(headers)) return jsonResponse(200, await result, restore.position);
@@ -126,12 +119,31 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   );
 }
 
+/** For the system group, also settles the directory. */
+async function openState(archive: Archive, moment: Moment, options: RestoreOptions): Promise<BackupState> {
+  const { system, dryRun, ifAbsent } = options;
+  if (system !== null) {
+    const directory = await BackupState.open(archive, moment, { ...options, only: directoryPrefix, system: null });
+    for (const object of directory.objects) {
+      for await (const entries of directory.entriesOf(object)) system.read(entries);
+    }
+    await system.settle(dryRun ? null : options.only);
+    if (ifAbsent) {
+      const saved = await BackupState.open(archive, moment, options);
+      for (const object of saved.objects) {
+        for await (const entries of saved.entriesOf(object)) await system.spareRevoked(entries);
+      }
+    }
+  }
+  return await BackupState.open(archive, moment, options);
+}
+
 /** The archive was opened before the first answer of the group. */
 async function requireOwnGroup(store: StoreClient, archive: Archive): Promise<void> {
   if ((await readEpoch(store.cluster, store.target)) !== archive.epoch) throw groupDeleted();
 }
 
-function optionsOf(parameters: Parameters): Omit<RestoreOptions, "once" | "name" | "system" | "signal"> {
+function optionsOf(parameters: Parameters): Omit<RestoreOptions, "once" | "name" | "system" | "signal" | "memory"> {
   const [ifAbsent, exact] = [parameters.firmFlag("if_absent"), parameters.firmFlag("exact")];
   // An empty one may come from a variable that was never set.
   for (const name of parameters.has("only") || exact ? ["only", "prefix"] : []) {
