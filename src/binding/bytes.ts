@@ -2,6 +2,7 @@
 
 import { readStream } from "../api/body/body.ts";
 import { noSurrogates } from "../api/body/json-fields.ts";
+import type { RequestMemory } from "../api/body/request-memory.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { maxValueBytes } from "../kv/limits.ts";
 
@@ -28,7 +29,7 @@ export function valueFrom(value: unknown): Uint8Array {
 }
 
 /** Also reads a stream to its end, up to the maximum size of a value. */
-export async function gatheredBytes(value: unknown): Promise<Uint8Array | undefined> {
+export async function gatheredBytes(value: unknown, memory: RequestMemory): Promise<Uint8Array | undefined> {
   if (!(value instanceof ReadableStream)) return bytesFrom(value);
-  return await readStream(value as ReadableStream<Uint8Array>, "The stream ended early or could not be read.");
+  return await readStream(value as ReadableStream<Uint8Array>, "The stream ended early or could not be read.", memory);
 }

@@ -3,6 +3,7 @@
 import { WorkerEntrypoint } from "cloudflare:workers";
 import type { StoreClient } from "../cluster/store/store.ts";
 import type { Env } from "../env.ts";
+import { withMemoryFor } from "./call-memory.ts";
 import * as coordination from "./coordination.ts";
 import { withPublicErrors } from "./failure.ts";
 import { RaftObserver } from "./observer.ts";
@@ -154,7 +155,7 @@ export class Raft extends WorkerEntrypoint<Env, BindingProps> {
 
   /** Changes the leader's value. Throws `not_elected` if this candidate does not lead. */
   proclaim(name: string, waiter: types.PlaceName, value: types.Bytes): Promise<void> {
-    return this.#call((store) => coordination.proclaim(store, name, waiter, value));
+    return this.#call((store) => withMemoryFor(value, store, () => coordination.proclaim(store, name, waiter, value)));
   }
 
   /** Returns the new time to live in milliseconds. Throws `not_elected` if the candidacy has ended. */
@@ -180,7 +181,9 @@ export class Raft extends WorkerEntrypoint<Env, BindingProps> {
   // RPC reaches every method that only TypeScript calls private.
   #hold(kind: "locks" | "elections", name: string, options: types.HoldOptions): Promise<types.Held> {
     const background = (work: Promise<unknown>): void => this.ctx.waitUntil(work);
-    return this.#call((store) => coordination.hold(store, kind, name, options, background));
+    return this.#call((store) =>
+      withMemoryFor(options, store, () => coordination.hold(store, kind, name, options, background), "waiters"),
+    );
   }
 
   #call<Value>(work: (store: StoreClient) => Promise<Value>): Promise<Value> {

@@ -6,8 +6,9 @@ import { type ApiError, statusOfCode } from "../cluster/errors.ts";
 import type { SentWrites } from "../cluster/routing/sent-writes.ts";
 import type { StoreClient } from "../cluster/store/store.ts";
 import type { Env } from "../env.ts";
-import type { Item, Operation } from "../kv/model.ts";
+import type { Item } from "../kv/model.ts";
 import { deleteOperation, oneKey, putOperation, single } from "../kv/operations.ts";
+import { withMemoryFor } from "./call-memory.ts";
 import { withPublicErrors, RaftError } from "./failure.ts";
 import {
   bulkType,
@@ -81,14 +82,18 @@ export class KvNamespace extends WorkerEntrypoint<Env, KvNamespaceProps> {
       const metadata = metadataText(options ?? {});
       const contentType = expiringType(expiration);
       const ttlMs = expiration === undefined ? 0 : expiration * 1000 - nowMs;
-      await this.#change(writes, putOperation({ key, metadata, contentType, ttlMs, value: await valueBytes(value) }));
+      const store = this.#store(writes);
+      await withMemoryFor(value, store, async (memory) => {
+        const bytes = await valueBytes(value, memory);
+        await store.txn(single(putOperation({ key, metadata, contentType, ttlMs, value: bytes })));
+      });
     });
   }
 
   delete(name: string): Promise<void> {
     return call("DELETE", async (writes) => {
       const key = this.#keyOf(nameBytes("DELETE", textIn(given("delete", 1, name))));
-      await this.#change(writes, deleteOperation(oneKey(key)));
+      await this.#store(writes).txn(single(deleteOperation(oneKey(key))));
     });
   }
 
@@ -139,10 +144,6 @@ export class KvNamespace extends WorkerEntrypoint<Env, KvNamespaceProps> {
         return [name, item === null ? null : show(item, type)];
       }),
     );
-  }
-
-  async #change(writes: SentWrites, operation: Operation): Promise<void> {
-    await this.#store(writes).txn(single(operation));
   }
 
   #store(writes?: SentWrites): StoreClient {

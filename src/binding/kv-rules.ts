@@ -1,5 +1,6 @@
 /** Checks input as Workers KV does, and with its messages (tried with the KV of Miniflare 5 on 2026-11-21). */
 
+import type { RequestMemory } from "../api/body/request-memory.ts";
 import { maxMetadataBytes, maxTtlMs, maxValueBytes } from "../kv/limits.ts";
 import { gatheredBytes } from "./bytes.ts";
 import { KvError } from "./failure.ts";
@@ -151,9 +152,9 @@ export function limitOf(limit: unknown): number {
 }
 
 /** The bytes of a value. Workers KV allows 25 MiB. Here a value must fit into one command. */
-export async function valueBytes(value: unknown): Promise<Uint8Array> {
+export async function valueBytes(value: unknown, memory: RequestMemory): Promise<Uint8Array> {
   const isPrimitive = typeof value !== "object" || value === null;
-  const bytes = isPrimitive ? encoder.encode(textIn(value)) : await gatheredBytes(value);
+  const bytes = isPrimitive ? encoder.encode(textIn(value)) : await gatheredBytes(value, memory);
   if (bytes === undefined) {
     const types = "strings, ArrayBuffers, ArrayBufferViews, and ReadableStreams";
     throw new KvError(new TypeError(`KV put() accepts only ${types} as values.`));

@@ -14,6 +14,7 @@ import { isHeaderText, maxIdempotencyKeyLength } from "../kv/limits.ts";
 import type { CommandBody } from "../kv/model.ts";
 import { single } from "../kv/operations.ts";
 import { bytesFrom, gatheredBytes, valueFrom } from "./bytes.ts";
+import { withMemoryFor } from "./call-memory.ts";
 import { entryOf, resultOf, txnOf } from "./entries.ts";
 import { keyOf } from "./reading.ts";
 import type * as types from "./types.ts";
@@ -35,8 +36,10 @@ export async function put(
   value: unknown,
   options: types.PutOptions,
 ): Promise<types.PutResult> {
-  const bytes = value instanceof ReadableStream ? await gatheredBytes(value) : valueFrom(value);
-  return putResultOf(await change(store, "put", key, { value: bytes }, options));
+  return await withMemoryFor(value, store, async (memory) => {
+    const bytes = value instanceof ReadableStream ? await gatheredBytes(value, memory) : valueFrom(value);
+    return putResultOf(await change(store, "put", key, { value: bytes }, options));
+  });
 }
 
 export async function revert(
@@ -127,10 +130,12 @@ export async function transact(
   options: types.WriteOptions,
 ): Promise<types.TxnResult> {
   const idempotencyKey = idempotencyIn(argumentFields(options, ["idempotency_key"]));
-  const restNames = toRestNames(txn);
-  const build = (nowMs: number) => new OperationReader(nowMs, callerWording).txn(restNames, "");
-  const written = await store.command("txn", build, { idempotencyKey });
-  return txnOf(written.txn, written.revision);
+  return await withMemoryFor(txn, store, async () => {
+    const restNames = toRestNames(txn);
+    const build = (nowMs: number) => new OperationReader(nowMs, callerWording).txn(restNames, "");
+    const written = await store.command("txn", build, { idempotencyKey });
+    return txnOf(written.txn, written.revision);
+  });
 }
 
 /** Writes one key, if the conditions hold. */

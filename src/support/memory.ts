@@ -13,9 +13,11 @@ export const memoryLimitBytes = 80 * mebibyte;
  * between nodes belong to none: they never wait.
  */
 const maxParts = {
+  /** Arguments that have arrived and wait: of calls through a binding, and messages to a replicated object. */
+  arguments: 0.3,
   /** Bodies of requests in the Worker, with what is parsed from them. */
   bodies: 0.5,
-  /** The same for imports, which take too long to wait behind. */
+  /** The same for imports, restores and backups, which take too long to wait behind. */
   imports: 0.3,
   /** The same for requests that wait for a lock or an election, which can take any time. */
   waiters: 0.3,

@@ -85,8 +85,12 @@ export async function refuseFields(request: Request, message: string): Promise<v
 }
 
 /** Returns all bytes of a stream, up to the size of a value. */
-export function readStream(stream: ReadableStream<Uint8Array>, cause: string): Promise<Uint8Array> {
-  return gather(chunksOf(stream, cause), valueLimit);
+export function readStream(
+  stream: ReadableStream<Uint8Array>,
+  cause: string,
+  memory: RequestMemory,
+): Promise<Uint8Array> {
+  return gather(chunksOf(stream, cause, memory), valueLimit, memory);
 }
 
 /**

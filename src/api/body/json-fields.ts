@@ -15,7 +15,7 @@ import type { BodyLimit } from "./body.ts";
 type Json = Readonly<Record<string, unknown>>;
 
 /** A command has less than 2 MB, and JSON may escape a byte as six characters. */
-const maxJsonBytes = 4 * 1024 * 1024;
+export const maxJsonBytes = 4 * 1024 * 1024;
 
 const maxShownLength = 64;
 

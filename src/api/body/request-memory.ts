@@ -25,7 +25,7 @@ export function withMemory(request: Request, response: Response): Response {
   return memories.get(request)?.respond(response, request.method === "HEAD") ?? response;
 }
 
-function outOfMemory(): ApiError {
+export function outOfMemory(): ApiError {
   return new ApiError("overloaded", failureMessages.overloaded);
 }
 

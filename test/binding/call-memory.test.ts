@@ -1,0 +1,42 @@
+/** Tests that calls through a binding count in the memory of their isolate. */
+
+import { beforeEach, expect, test, vi } from "vitest";
+import { type BindingProps, openStore } from "../../src/binding/session.ts";
+import { put, transact } from "../../src/binding/writing.ts";
+import type { StoreClient } from "../../src/cluster/store/store.ts";
+import { FakeNamespace } from "../cluster/fake-namespace.ts";
+import { useBudget } from "../support/use-budget.ts";
+
+beforeEach(() => void vi.spyOn(console, "log").mockReturnValue());
+
+const large = "x".repeat(100_000);
+
+function storeOf(nodes: FakeNamespace, timeoutMs: number): StoreClient {
+  const context = { props: { timeoutMs }, waitUntil: () => undefined };
+  return openStore(nodes.env(), context as unknown as ExecutionContext<BindingProps>);
+}
+
+test.each<[string, (store: StoreClient) => Promise<unknown>]>([
+  ["text", (store) => put(store, "a", large, {})],
+  ["array of bytes", (store) => put(store, "a", new Uint8Array(large.length), {})],
+  ["stream", (store) => put(store, "a", new Blob([large]).stream(), {})],
+  ["transaction", (store) => transact(store, { success: [{ put: { key: "a", value: large } }] }, {})],
+])("a large %s waits for memory, and short calls go on", async (_, write) => {
+  const [budget, nodes] = [useBudget(), new FakeNamespace()];
+  const taken = budget.share("bodies");
+  taken.hold(budget.limitBytes, Number.POSITIVE_INFINITY);
+  const patient = storeOf(nodes, 60_000);
+  const waiting = write(patient);
+  await expect(write(storeOf(nodes, 20))).rejects.toMatchObject({ code: "overloaded", ambiguous: false });
+  expect(await put(patient, "a", "short", {})).toMatchObject({ created: true });
+  taken.release();
+  await waiting;
+  expect([budget.usedBytes("bodies"), budget.usedBytes("arguments")]).toEqual([0, 0]);
+});
+
+test("of a crowd of calls, those are refused whose arguments have no memory to wait in", async () => {
+  useBudget(1_100_000);
+  const store = storeOf(new FakeNamespace(), 60_000);
+  const calls = await Promise.allSettled(Array.from({ length: 5 }, () => put(store, "a", large, {})));
+  expect(calls.map(({ status }) => status).join()).toBe("fulfilled,fulfilled,fulfilled,rejected,rejected");
+});
