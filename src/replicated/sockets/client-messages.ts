@@ -1,5 +1,6 @@
 /** Turns what clients send over their WebSockets into calls of `onMessage`, in the order of each client. */
 
+import { isolate, smallBytes } from "../../support/memory.ts";
 import { callIdBytes, type CallResult, decodeResult, nameOfCall, type WriteCall } from "../call-codec.ts";
 import type { Live, Viewer } from "./live.ts";
 import type { Connection } from "./presence.ts";
@@ -20,6 +21,8 @@ const batchMessages = 100;
 const batchLength = 4 * maxMessageLength;
 /** The most calls to the leader at once. An object has few (`CallBudget`). */
 const maxRequests = 2;
+/** A waiting message is in memory parsed, and later as a call. */
+const messageCopies = 2;
 
 interface ClientMessage {
   readonly id: number;
@@ -29,9 +32,11 @@ interface ClientMessage {
 
 interface Inbox {
   readonly waiting: ClientMessage[];
+  /** The characters of the messages whose calls have not ended. */
+  length: number;
   /** Resolves when all messages have answers. */
   done: Promise<void> | null;
-  /** Whether a call has failed. What comes later must not pass it: the client sends everything again. */
+  /** Whether a call has failed, or a message has found no memory. What comes later must not pass it: the client sends everything again. */
   hasFailed: boolean;
 }
 
@@ -50,6 +55,9 @@ export class ClientCalls {
   private readonly inboxes = new WeakMap<Viewer, Inbox>();
   /** Where messages of clients wait for answers, by the keys of the clients. */
   private readonly busy = new Map<string, Live>();
+  private readonly share = isolate.memory().share("arguments");
+  /** The sum over all inboxes. */
+  private length = 0;
 
   constructor(host: ClientCallsHost) {
     this.host = host;
@@ -62,7 +70,7 @@ export class ClientCalls {
       live.refuse(viewer, `A message must be JSON of at most ${maxMessageLength} characters.`);
       return Promise.resolve();
     }
-    const inbox = this.inboxes.get(viewer) ?? { waiting: [], done: null, hasFailed: false };
+    const inbox = this.inboxes.get(viewer) ?? { waiting: [], length: 0, done: null, hasFailed: false };
     this.inboxes.set(viewer, inbox);
     if (inbox.hasFailed) return Promise.resolve();
     // A snapshot has replaced the state, and the answers to earlier messages are lost. The client sends all of them again.
@@ -71,15 +79,24 @@ export class ClientCalls {
       live.end(viewer);
       return Promise.resolve();
     }
-    if (inbox.waiting.push(read) > maxOpenMessages) {
+    if (inbox.length > smallBytes && isolate.memory().load("arguments") >= 1) {
+      inbox.hasFailed = true;
+      return Promise.resolve();
+    }
+    if (inbox.waiting.length >= maxOpenMessages) {
+      inbox.hasFailed = true;
       live.refuse(viewer, `More than ${maxOpenMessages} messages are waiting for a response.`);
       return Promise.resolve();
     }
+    inbox.waiting.push(read);
+    this.count(inbox, read.length);
     const { key } = viewer.request;
     this.busy.set(key, live);
     inbox.done ??= this.empty(inbox, live, viewer).finally(() => {
       inbox.done = null;
       this.busy.delete(key);
+      this.count(inbox, -inbox.length);
+      if (inbox.hasFailed) live.end(viewer);
     });
     return inbox.done;
   }
@@ -95,11 +112,20 @@ export class ClientCalls {
         live.await(viewer, nameOfCall(call.id), (result) => answerText(id, decodeResult(result)));
       }
       const length = batch.reduce((sum, message) => sum + message.length, 0);
-      if (await this.call(calls, length)) continue;
-      inbox.hasFailed = true;
-      live.end(viewer);
-      return;
+      if (!(await this.call(calls, length))) {
+        inbox.hasFailed = true;
+        waiting.length = 0;
+      }
+      this.count(inbox, -length);
     }
+  }
+
+  private count(inbox: Inbox, length: number): void {
+    inbox.length += length;
+    this.length += length;
+    if (this.length <= smallBytes) return this.share.release();
+    if (this.share.bytes === 0) this.share.keep();
+    this.share.hold(messageCopies * this.length);
   }
 
   private call(calls: readonly WriteCall[], length: number): Promise<boolean> {

@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import type { WriteCall } from "../../../src/replicated/call-codec.ts";
 import { ClientCalls } from "../../../src/replicated/sockets/client-messages.ts";
 import { type Live, Viewer } from "../../../src/replicated/sockets/live.ts";
+import { useBudget } from "../../support/use-budget.ts";
 
 const request = { id: "a", key: "k", data: "null", topics: [], isPresent: false, state: null, after: null };
 
@@ -64,4 +65,23 @@ test("the messages of many clients share few calls, and one that fails ends its 
   };
   await Promise.all(Array.from({ length: 10 }, (_, at) => send(`k${at}`)));
   expect([sizes, ended]).toEqual([[1, 1, 8], ["k5"]]);
+});
+
+test("a client whose messages find no memory is disconnected behind the earlier ones, and others go on", async () => {
+  const budget = useBudget(1_000_000);
+  const called: string[] = [];
+  const calls = new ClientCalls({
+    callAll: (made) => {
+      called.push(...made.map(({ args }) => String(args[1]).trim()));
+      return Promise.resolve(made.map(() => true));
+    },
+  });
+  const live = { await: () => {}, end: (one: Viewer) => called.push(`end ${one.request.key}`) } as unknown as Live;
+  const [fast, other] = ["fast", "other"].map((key) => {
+    const viewer = new Viewer({ ...request, key }, { pendingBytes: 0, write: () => {}, end: () => {} });
+    return (id: number) => calls.receive(live, viewer, JSON.stringify({ id, message: `${key} ${id}`.padEnd(60_000) }));
+  });
+  await Promise.all([...Array.from({ length: 20 }, (_, id) => fast?.(id)), other?.(0)].map(async (done) => await done));
+  expect(called.filter((name) => name !== "other 0")).toEqual(["fast 0", "fast 1", "fast 2", "end fast"]);
+  expect([called.includes("other 0"), budget.usedBytes("arguments")]).toEqual([true, 0]);
 });
