@@ -106,8 +106,8 @@ export class SocketConnection implements Connection {
 
   get pendingBytes(): number {
     const { owedBytes } = this;
-    const hasReadAll = this.lastPingMs !== null && this.unprovenBytes === 0;
-    return this.host.unread.isCongested(hasReadAll) ? Math.max(owedBytes, congestedBytes) : owedBytes;
+    const isCongested = this.host.unread.isCongested(this.unprovenBytes, this.lastPingMs !== null);
+    return isCongested ? Math.max(owedBytes, congestedBytes) : owedBytes;
   }
 
   private get owedBytes(): number {

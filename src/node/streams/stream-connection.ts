@@ -45,7 +45,7 @@ export class StreamConnection implements Connection {
 
   get pendingBytes(): number {
     const { unreadBytes } = this;
-    return this.host.unread.isCongested(unreadBytes === 0) ? Math.max(unreadBytes, congestedBytes) : unreadBytes;
+    return this.host.unread.isCongested(unreadBytes, true) ? Math.max(unreadBytes, congestedBytes) : unreadBytes;
   }
 
   /** Called when the reader has disconnected. The platform may never settle the last write. */

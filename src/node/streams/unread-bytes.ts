@@ -12,8 +12,11 @@ const abandonedMs = 10_000;
 
 /** Loads of the use `unread`. Clients that never send `ping` get credit below the first. */
 const creditLoad = 0.8;
-/** A client that has read everything gets messages up to this load, so that those that do not read cannot stop it. */
+/** A client with at most so much unread data gets messages beyond the full load, so that those that do not read cannot stop it. */
+const littleBytes = 64 * 1024;
+/** Up to this load if it reports what it has read, and otherwise up to the second. */
 const readerLoad = 1.5;
+const newcomerLoad = 1.25;
 /** From this load on, an object looks for pings even if it has nothing to send. */
 const watchedLoad = 0.25;
 
@@ -59,8 +62,8 @@ export class UnreadBytes {
     return Math.max(0, Math.floor(creditLoad * this.budget.allowedBytes("unread")) - usedBytes);
   }
 
-  /** Whether a connection has to wait for memory. @param hasReadAll whether its client has proved that */
-  isCongested(hasReadAll: boolean): boolean {
-    return this.budget.load("unread") >= (hasReadAll ? readerLoad : 1);
+  /** Whether a connection has to wait for memory. @param isReader whether its client reports what it has read */
+  isCongested(unreadBytes: number, isReader: boolean): boolean {
+    return this.budget.load("unread") >= (unreadBytes > littleBytes ? 1 : isReader ? readerLoad : newcomerLoad);
   }
 }

@@ -139,12 +139,19 @@ describe("in the memory of an isolate", () => {
     expect([connection.pendingBytes, budget.usedBytes("unread")]).toEqual([200 * kibi, 200 * kibi]);
   });
 
-  test("clients that do not read stop each other, but not one that has read everything", () => {
+  test("clients that do not read stop each other, then new ones, and last those that send pings", () => {
     const [deaf, fresh, reader] = [connectAnother(), connectAnother(), connectAnother(() => 1)];
     send(deaf, 1000);
-    expect([deaf, fresh, reader].map(({ pendingBytes }) => pendingBytes)).toEqual([congestedBytes, congestedBytes, 0]);
+    for (const connection of [fresh, reader]) send(connection, 1);
+    expect([deaf, fresh, reader].map(({ pendingBytes }) => pendingBytes)).toEqual([congestedBytes, kibi, kibi]);
+    send(deaf, 300);
+    expect([deaf, fresh, reader].map(({ pendingBytes }) => pendingBytes)).toEqual([
+      congestedBytes,
+      congestedBytes,
+      kibi,
+    ]);
     deaf.release();
-    expect(fresh.pendingBytes).toBe(0);
+    expect(fresh.pendingBytes).toBe(kibi);
   });
 
   test("what a client has not read still counts when it is closed as slow", () => {
