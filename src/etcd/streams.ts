@@ -2,6 +2,7 @@
 
 import type { Send } from "./method.ts";
 import { SocketInbox } from "./socket-inbox.ts";
+import { SocketPace } from "./socket-pace.ts";
 import { statusOf } from "./status.ts";
 
 /** Writes to the stream. It ends when the promise resolves. */
@@ -57,9 +58,10 @@ export function socketStream(serve: ServeSocket, protocol: string | undefined): 
   };
   server.addEventListener("close", gone);
   server.addEventListener("error", gone);
+  const pace = new SocketPace();
   const send = (text: string): Promise<void> => {
     if (!controller.signal.aborted) server.send(text);
-    return Promise.resolve();
+    return pace.sent(text.length, controller.signal);
   };
   void serve(inbox.requests(), send, controller.signal)
     .catch((error: unknown) => send(JSON.stringify(statusOf(error).streamBody())))

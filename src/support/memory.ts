@@ -29,6 +29,8 @@ const maxParts = {
   responses: 0.5,
   /** Messages of streams that their clients have not read. */
   unread: 0.5,
+  /** Recent messages of WebSockets whose clients can't prove that they read. */
+  paced: 0.3,
   /** Whatever can be read again. It never waits: its owner shrinks it (`Share.allowanceBytes`). */
   caches: 0.3,
 } as const;

@@ -2,6 +2,7 @@
 
 import { internalHeader, type MemberSpecification } from "../../protocol/calls.ts";
 import { encodeBase64Url } from "../../bytes/base64.ts";
+import { smallBytes } from "../../support/memory.ts";
 import { pause } from "../../support/time.ts";
 import { type ChunkReader, chunkReader } from "./chunk-reader.ts";
 import {
@@ -91,6 +92,9 @@ async function open<Stream>(
   }
 }
 
+/** Resolves when more of a large message may be read. The node holds it meanwhile. */
+export type Admit = () => Promise<void>;
+
 export class NodeStream {
   private readonly reader: ChunkReader;
   private readonly controller: AbortController;
@@ -107,10 +111,11 @@ export class NodeStream {
   }
 
   /** Returns the next message, "ended" after the last one, or "broken" if messages may be missing. */
-  async next(): Promise<Uint8Array | "ended" | "broken"> {
+  async next(admit?: Admit): Promise<Uint8Array | "ended" | "broken"> {
     for (;;) {
       const part = this.takeArrived();
       if (part !== undefined) return part;
+      if (this.parts.openBytes > smallBytes) await admit?.();
       const more = this.parts.ended ? "ended" : await this.read();
       if (more === null) continue;
       this.cancel();

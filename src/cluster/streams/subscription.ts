@@ -7,7 +7,7 @@ import { permitWatch } from "../access/guard.ts";
 import { ApiError } from "../errors.ts";
 import type { Position } from "../routing/node-call.ts";
 import type { Target } from "../target.ts";
-import type { NodeStream, Opened } from "./node-stream.ts";
+import type { Admit, NodeStream, Opened } from "./node-stream.ts";
 
 /** A subscription to the messages of the state machine. */
 export interface SubscribeRequest {
@@ -38,7 +38,7 @@ export interface SubscribeOptions extends SubscribeRequest {
 export interface MessageStream extends AsyncIterableIterator<Uint8Array> {
   /** The node that served the stream last, and its position when it started to. */
   readonly position: Position;
-  next(): Promise<IteratorResult<Uint8Array, undefined>>;
+  next(admit?: Admit): Promise<IteratorResult<Uint8Array, undefined>>;
   /** Returns the next message if it has already arrived. */
   takeArrived(): Uint8Array | undefined;
   /** Ends the stream, at its node as well. A waiting `next` returns the end. */
@@ -78,9 +78,9 @@ export class ResumingStream implements MessageStream {
     signal?.addEventListener("abort", () => this.stop(), { once: true });
   }
 
-  async next(): Promise<IteratorResult<Uint8Array, undefined>> {
+  async next(admit?: Admit): Promise<IteratorResult<Uint8Array, undefined>> {
     while (!this.over) {
-      const message = await this.stream.next();
+      const message = await this.stream.next(admit);
       if (message instanceof Uint8Array) {
         this.brokenSinceMs = null;
         return { done: false, value: message };
@@ -147,8 +147,8 @@ export class AuthorizedStream extends ResumingStream {
     this.authorize = () => authorized(target, async (access) => permitWatch(access, options.request));
   }
 
-  override async next(): Promise<IteratorResult<Uint8Array, undefined>> {
-    const step = super.next();
+  override async next(admit?: Admit): Promise<IteratorResult<Uint8Array, undefined>> {
+    const step = super.next(admit);
     try {
       while (!(await settlesWithin(step, maxSilenceMs))) await this.authorize();
       const message = await step;

@@ -7,6 +7,7 @@ import type { ClusterClient, MessageStream } from "../cluster-client.ts";
 import { ApiError, notUnderstood, storeRefusal } from "../errors.ts";
 import type { Position } from "../routing/node-call.ts";
 import type { ReadOptions } from "../store/store.ts";
+import type { Admit } from "../streams/node-stream.ts";
 import type { Target } from "../target.ts";
 import { idOf, type SeenMessage, WatchCursor, type WatchPoint } from "./watch-cursor.ts";
 
@@ -102,11 +103,11 @@ export class StoreWatch {
    * Returns the next message, undefined after the last. Events that have already arrived come together. Throws an
    * `ApiError` if no node serves the watch for too long.
    */
-  async next(): Promise<SeenMessage | undefined> {
+  async next(admit?: Admit): Promise<SeenMessage | undefined> {
     let first = this.ahead;
     this.ahead = undefined;
     while (first === undefined) {
-      const { done, value } = await this.stream.next();
+      const { done, value } = await this.stream.next(admit);
       if (done === true) return undefined;
       first = this.see(value);
     }

@@ -12,6 +12,7 @@ import type { Send } from "../method.ts";
 import type { event, WatchCreateRequest, WatchRequestMessage, WatchResponse } from "../messages.ts";
 import { toCount, keyValueOf } from "../operations.ts";
 import type { Sent } from "../schema.ts";
+import { WatchTurns } from "./watch-turns.ts";
 
 export const maxWatches = 1000;
 /**
@@ -43,6 +44,7 @@ export class WatchSession {
   private readonly call: Call;
   private readonly send: Send<WatchResponse>;
   private readonly watchers = new Map<bigint, Watcher>();
+  private readonly turns = new WatchTurns();
   /** The newest revision and position that any watch has reported. */
   private newest: { revision: number; position: Position } | undefined;
   private nextId = 0n;
@@ -171,21 +173,19 @@ export class WatchSession {
   }
 
   private async follow(watcher: Watcher): Promise<void> {
-    for (;;) {
-      const message = await watcher.watch.next();
-      // The watch was canceled or the client has disconnected.
-      if (this.watchers.get(watcher.id) !== watcher) return;
-      if (message === undefined) {
-        await this.end(watcher, "etcdserver: the watch was ended by the server");
-        return;
-      }
-      this.see(message.revision, watcher.watch.position);
-      if (message.type === "canceled") {
-        await this.takeCanceled(watcher, message);
-        return;
-      }
-      await this.pass(watcher, message);
+    while (this.watchers.get(watcher.id) === watcher) {
+      await this.passNext(watcher).finally(() => this.turns.end(watcher));
     }
+  }
+
+  /** A function of its own, because a loop that waits would keep its last message in memory. */
+  private async passNext(watcher: Watcher): Promise<void> {
+    const message = await watcher.watch.next(() => this.turns.take(watcher));
+    // The watch was canceled or the client has disconnected.
+    if (this.watchers.get(watcher.id) !== watcher) return;
+    if (message === undefined) return await this.end(watcher, "etcdserver: the watch was ended by the server");
+    this.see(message.revision, watcher.watch.position);
+    await (message.type === "canceled" ? this.takeCanceled(watcher, message) : this.pass(watcher, message));
   }
 
   private async pass(watcher: Watcher, message: Exclude<SeenMessage, { type: "canceled" }>): Promise<void> {

@@ -1,0 +1,24 @@
+/** Limits how many watches of one stream have a large message in memory. */
+
+/** One change can concern all watches of a stream, and each gets its own copy. */
+const maxTurns = 4;
+
+export class WatchTurns {
+  private readonly holders = new Set<object>();
+  private readonly waiting = new Map<object, () => void>();
+
+  /** Resolves when the watch may receive a large message. It keeps its turn until `end`. */
+  async take(watch: object): Promise<void> {
+    if (this.holders.has(watch) || this.holders.size < maxTurns) this.holders.add(watch);
+    else await new Promise<void>((resolve) => this.waiting.set(watch, resolve));
+  }
+
+  end(watch: object): void {
+    const [next] = this.waiting;
+    if (!this.holders.delete(watch) || next === undefined) return;
+    const [other, proceed] = next;
+    this.waiting.delete(other);
+    this.holders.add(other);
+    proceed();
+  }
+}

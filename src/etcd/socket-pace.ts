@@ -1,0 +1,30 @@
+/** Paces what the Worker sends over a WebSocket of its own. */
+
+import { isolate, smallBytes } from "../support/memory.ts";
+import { pause } from "../support/time.ts";
+
+/** The platform does not report what a client has read (workerd 1.20261023). So data counts as unread until the end of a period. */
+const periodMs = 10_000;
+/** A socket may send this much in each period, whatever others do. */
+const freeBytes = 1024 * 1024;
+const pollMs = 100;
+
+export class SocketPace {
+  private readonly budget = isolate.memory();
+  private readonly share = this.budget.share("paced");
+  private bytes = 0;
+  private endMs = 0;
+
+  /** Counts a message that was sent. Resolves when its source may produce the next one, so no message waits in memory. */
+  async sent(bytes: number, signal: AbortSignal): Promise<void> {
+    const nowMs = Date.now();
+    if (nowMs >= this.endMs) [this.bytes, this.endMs] = [0, nowMs + periodMs];
+    this.bytes += bytes;
+    this.share.hold(this.bytes > smallBytes ? this.bytes : 0, this.endMs - nowMs);
+    while (!signal.aborted && this.mustWait()) await pause(pollMs);
+  }
+
+  private mustWait(): boolean {
+    return this.bytes > freeBytes && Date.now() < this.endMs && this.budget.load("paced") >= 1;
+  }
+}

@@ -1,0 +1,52 @@
+/** Tests that the watches of one stream take turns with their large messages. */
+
+import { expect, onTestFinished, test, vi } from "vitest";
+import { encodeLengthPrefixed } from "../../src/bytes/parts.ts";
+import type { ClusterClient } from "../../src/cluster/cluster-client.ts";
+import { NodeStream } from "../../src/cluster/streams/node-stream.ts";
+import { ResumingStream, type SubscribeOptions } from "../../src/cluster/streams/subscription.ts";
+import type { StreamMethod } from "../../src/etcd/method.ts";
+import { methods } from "../../src/etcd/methods.ts";
+import type { WatchMessage } from "../../src/kv/model.ts";
+import { encodeWatchMessage } from "../../src/kv/watch-codec.ts";
+import { patience } from "../support/patience.ts";
+import { FakeWatches, putEvent } from "./fake-watches.ts";
+
+const partOf = (message: WatchMessage): Uint8Array => encodeLengthPrefixed(encodeWatchMessage(message));
+
+/** The stream of a node with one large event, which arrives in two chunks. */
+function subscribe(_: unknown, options: SubscribeOptions): Promise<ResumingStream> {
+  const event = putEvent("a", 6);
+  const item = { ...event.item, value: new Uint8Array(100_000), valueBytes: 100_000 };
+  const large = partOf({ type: "events", revision: 6, fragment: false, events: [{ ...event, item }] });
+  const chunks = [partOf({ type: "created", revision: 5 }), large.slice(0, 100), large.slice(100)];
+  const body = new ReadableStream<Uint8Array>({
+    start(controller) {
+      for (const chunk of chunks) controller.enqueue(chunk);
+    },
+  });
+  const position = { node: "n2", term: "7", index: "9", leader: "n1", generation: 0 };
+  const opened = { kind: "open", opened: new NodeStream(body, new AbortController()), position } as const;
+  return Promise.resolve(new ResumingStream(opened, options, () => Promise.reject(new Error("unexpected"))));
+}
+
+test("while the client does not read, only four of its watches read a large message from their node", async () => {
+  const end = new AbortController();
+  onTestFinished(() => end.abort());
+  const call = { ...new FakeWatches(end.signal).call, cluster: { subscribe } as unknown as ClusterClient };
+  const { promise: reading, resolve: read } = Promise.withResolvers<void>();
+  const lines = { created: 0, large: 0 };
+  const send = async (line: string): Promise<void> => {
+    lines[line.length > 1000 ? "large" : "created"] += 1;
+    if (line.length > 1000) await reading;
+  };
+  async function* requests(): AsyncGenerator {
+    for (let count = 0; count < 20; count += 1) yield { create_request: { key: "YQ==" } };
+  }
+  void (methods.get("watch") as StreamMethod).serve(call, requests(), send);
+  await vi.waitUntil(() => lines.created === 20, patience);
+  await new Promise(setImmediate);
+  expect(lines.large).toBe(4);
+  read();
+  await vi.waitUntil(() => lines.large === 20, patience);
+});
