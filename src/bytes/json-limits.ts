@@ -2,8 +2,10 @@
 
 import { stringEnd } from "./repeated-name.ts";
 
-/** A transaction with all its 8,192 operations has less than a third, without their metadata. */
-export const maxJsonValues = 500_000;
+/** A transaction with all its 8,192 operations has fewer, without their metadata. */
+export const maxJsonValues = 200_000;
+/** A number of so many digits may become a bigint, and counts as several values because that takes longer. */
+const [longDigits, valuesPerLong] = [16, 4];
 /** Far more than any valid request has, so that most mistakes get the more helpful error of their field. */
 export const maxJsonDepth = 20_000;
 /** The members of one object. Metadata can have about 200. */
@@ -26,6 +28,7 @@ export function jsonExcess(text: string): string | undefined {
     const code = text.charCodeAt(at);
     digits = code >= 0x30 && code <= 0x39 ? digits + 1 : 0;
     if (digits > maxJsonDigits) return `It has a number of more than ${maxJsonDigits} digits.`;
+    if (digits === longDigits) values += valuesPerLong - 1;
     if (code > 0x7e || (code === quote && at === stringEndAt)) return undefined;
     if (code === quote) at = (stringEndAt = stringEnd(text, at)) - 1;
     else if (code === comma) values += 1;

@@ -20,3 +20,9 @@ test("nothing within a string counts, even if it does not end", () => {
   expect(jsonExcess(`["${signs}\\\\","${"9".repeat(maxJsonDigits + 1)}`)).toBeUndefined();
   expect(jsonExcess(`["\\\\"${"[".repeat(maxJsonDepth)}`)).toContain("levels");
 });
+
+test("a number that may become a bigint counts as four values", () => {
+  const numbers = (count: number): string => `[${"1234567890123456,".repeat(count)}0]`;
+  expect(jsonExcess(numbers(maxJsonValues / 4 - 1))).toBeUndefined();
+  expect(jsonExcess(numbers(maxJsonValues / 4))).toContain("values");
+});
