@@ -14,6 +14,10 @@ export const maxJsonMembers = 4096;
 export const maxJsonDigits = 4096;
 
 const [quote, comma, colon] = [0x22, 0x2c, 0x3a];
+/** 1 for the characters that JSON can have outside its strings. */
+const isToken = Uint8Array.from({ length: 0x80 }, (_, code) =>
+  Number(/[ \t\r\n"[\]{},:\d.+\-Eaeflnrstu]/.test(String.fromCharCode(code))),
+);
 
 /**
  * A sentence about the first limit that the text exceeds. Undefined if it is within all. The text need not be valid: the search
@@ -29,7 +33,7 @@ export function jsonExcess(text: string): string | undefined {
     digits = code >= 0x30 && code <= 0x39 ? digits + 1 : 0;
     if (digits > maxJsonDigits) return `It has a number of more than ${maxJsonDigits} digits.`;
     if (digits === longDigits) values += valuesPerLong - 1;
-    if (code > 0x7e || (code === quote && at === stringEndAt)) return undefined;
+    if (isToken[code] !== 1 || (code === quote && at === stringEndAt)) return undefined;
     if (code === quote) at = (stringEndAt = stringEnd(text, at)) - 1;
     else if (code === comma) values += 1;
     else if (code === colon) {

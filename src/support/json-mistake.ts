@@ -17,13 +17,13 @@ export function jsonMistake(text: string): string {
   const { at, cause } = new JsonScanner(text).mistake();
   const { line, start } = lineAt(text, at);
   const column = `column ${at - start + 1}`;
-  return `${/[\r\n]/.test(text.trim()) ? `Line ${line}, ${column}` : `C${column.slice(1)}`}: ${cause}.`;
+  return `${["\n", "\r"].some((end) => text.trim().includes(end)) ? `Line ${line}, ${column}` : `C${column.slice(1)}`}: ${cause}.`;
 }
 
 /** The number of the line at an offset, from 1 on, and the offset of its start. Lines may end as on any system. */
 export function lineAt(text: string, offset: number): { readonly line: number; readonly start: number } {
   let [line, start] = [1, 0];
-  for (let at = text.search(/[\r\n]|$/); at < offset; at += 1) {
+  for (let at = text.slice(0, offset).search(/[\r\n]|$/); at < offset; at += 1) {
     const code = text.charCodeAt(at);
     if (code !== 0x0a && code !== 0x0d) continue;
     if (code === 0x0d || text.charCodeAt(at - 1) !== 0x0d) line += 1;

@@ -26,3 +26,9 @@ test("a number that may become a bigint counts as four values", () => {
   expect(jsonExcess(numbers(maxJsonValues / 4 - 1))).toBeUndefined();
   expect(jsonExcess(numbers(maxJsonValues / 4))).toContain("values");
 });
+
+test("the search ends at a character that no JSON has, and at no other", () => {
+  const deep = "[".repeat(maxJsonDepth + 1);
+  expect(jsonExcess(`[=${deep}`)).toBeUndefined();
+  expect(jsonExcess(`[ \t\r\n{"a":true},false,null,-1.5e+3,1E2,${deep}`)).toContain("levels");
+});
