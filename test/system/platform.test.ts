@@ -14,6 +14,8 @@ test.each([
   ["a leader whose clock stands does not read by a lease that has ended", "lease-reads read-behind", 1],
   ["five voters serve while two hang", "five-voters hang", 1],
   ["seven voters serve while three hang", "seven-voters hang", 1],
+  ["five voters serve while two begin to hang and a call to a third is lost", "five-voters hang-and-lose", 1],
+  ["seven voters serve while three begin to hang and a call to a fourth is lost", "seven-voters hang-and-lose", 1],
   ["a voter that returns completes a majority while three others hang", "seven-voters return-last", 1],
 ])("%s", { timeout: 180_000 }, async (_, steps, seed) => {
   expect((await run(seed, { plot: parsePlot(`on-network far ${steps}`, seed) })).failure).toBeNull();

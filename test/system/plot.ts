@@ -115,7 +115,7 @@ export function drawLimitPlot(random: Random): Plot {
 /** Draws stories of a group whose nodes are far apart, between requests, faults and lagging clocks. */
 export function drawPlatformPlot(random: Random): Plot {
   const settings = [`${random.pick(["five", "seven", "nine"])}-voters`, "lease-reads"].filter(() => random.chance(0.5));
-  const stories = ["outlive", "outlive", "read-behind", "stand-still", "hang"];
+  const stories = ["outlive", "outlive", "read-behind", "stand-still", "hang", "hang-and-lose"];
   if (settings.length === 0) [settings[0], stories[0]] = ["slow-steps", "read-long"];
   const between = ["lag", "lag", "put", "get", "count", "watch", "crash", "replace", "cut-off", "lose-answer", "pause"];
   const names = Array.from({ length: 2 + random.below(5) }, () => random.pick(random.chance(0.4) ? stories : between));

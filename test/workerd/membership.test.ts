@@ -233,21 +233,19 @@ describe("a removed node", () => {
 describe("a change whose leader crashes", () => {
   test("in a joint configuration is completed by the next leader", async () => {
     // The leader must get this far before it gives up because it reaches no majority.
-    const group = newGroup({ heartbeatMs: 500, electionMinMs: 2000, electionMaxMs: 3000 });
+    const group = newGroup({ ...calm, electionMinMs: 2000, electionMaxMs: 3000 });
     const client = new ApiClient(group);
     const leader = await group.leader();
     const [gone, stays] = group.followers(leader) as [string, string];
     await client.put("key", "value");
     const changes = [{ add: { id: "n4" } }, { remove: gone }];
     const cutOff = (id: string): unknown => faults.cut(group.object(leader.id), group.object(id));
-    // Calls to the node that is to come back fail at once. A lost one would hold its place among the leader's calls for seconds.
-    faults.missing.add(group.object(gone));
-    cutOff(stays);
+    for (const id of [gone, stays]) cutOff(id);
     const answer = client.call("POST", "cluster/members?timeout=3s", { changes });
     await eventually("the newcomer", async () => ((await group.status("n4")).standing === "joining" ? true : null));
     // The old voters can commit the change now, but the new ones cannot commit its end.
-    cutOff("n4");
-    faults.missing.clear();
+    faults.heal();
+    for (const id of ["n4", stays]) cutOff(id);
     await eventually("the joint configuration", async () => ((await group.status(gone)).joint ? true : null));
     await group.abort(leader.id);
     faults.heal();

@@ -9,6 +9,8 @@ const maxSilentCalls = 2;
 /** An effect and a command of the object itself, even in a group whose peers could use all calls. */
 const minOtherCalls = 2;
 const maxRemembered = 256;
+/** A call that was only slow must get its whole time when it is repeated. This is the longest timeout of a call. */
+const replaceEveryMs = 10_000;
 
 /** `silent`: the caller has given up. Any response or error is `answered`. */
 export type CallEnd = "answered" | "silent";
@@ -22,6 +24,12 @@ export interface BudgetedCall {
   start(): void;
 }
 
+interface Progress {
+  readonly startedMs: number;
+  /** Whether its end says nothing about the callee, because a later call was answered or has taken its place. */
+  isSuperseded: boolean;
+}
+
 /**
  * In the platform's queue, calls to silent peers would delay all others. So an object uses this queue instead. It keeps one call
  * for each peer that responds, and the rest goes to:
@@ -32,15 +40,19 @@ export interface BudgetedCall {
  *
  * With more than four peers, the first two take turns with the responding peers. Peers that have just stopped responding can
  * then hold all calls. If a responding peer waits for too long, the budget aborts the oldest of these calls.
+ *
+ * A lost call looks like a call to a peer that has just begun to hang. If no further call is left for such a peer, its next
+ * messages take the place of the overdue call.
  */
 export class CallBudget {
   private peers: readonly string[] = [];
   private stallMs = 0;
-  private readonly running = new Set<BudgetedCall>();
+  private readonly running = new Map<BudgetedCall, Progress>();
   private waiting: BudgetedCall[] = [];
   /** The callees that did not respond to their last call, each with a number that is higher for a later failure. */
   private readonly silent = new BoundedMap<string, number>(maxRemembered);
   private failures = 0;
+  private readonly replacedMs = new BoundedMap<string, number>(maxRemembered);
   private readonly limited = new WeakMap<DurableObjectNamespace, DurableObjectNamespace>();
   private stallTimer: ReturnType<typeof setTimeout> | null = null;
 
@@ -59,9 +71,18 @@ export class CallBudget {
     return this.maxOtherCalls - 1;
   }
 
-  /** Whether a call of the protocol to this peer would start at once. */
+  /** Returns whether a further call of the protocol to this peer can start. Aborts its newest one for that, if it is overdue. */
   hasCapacityFor(peer: string): boolean {
-    return this.mayStart({ callee: peer, abort: ignore, start: ignore });
+    if (this.mayStart({ callee: peer, abort: ignore, start: ignore })) return true;
+    const [newest, progress] =
+      [...this.running].findLast(([{ callee, abort }]) => callee === peer && abort !== undefined) ?? [];
+    const nowMs = Date.now();
+    if (progress === undefined || !this.responds(peer) || nowMs < progress.startedMs + this.stallMs) return false;
+    if (nowMs < (this.replacedMs.get(peer) ?? -Infinity) + replaceEveryMs) return false;
+    this.replacedMs.set(peer, nowMs);
+    progress.isSuperseded = true;
+    newest?.abort?.();
+    return true;
   }
 
   /** Starts a call of the protocol before it returns, if there is room. `end` must follow in any case. */
@@ -74,8 +95,9 @@ export class CallBudget {
 
   /** Called when a call has ended, or its caller no longer waits for its start. */
   end(call: BudgetedCall, how: CallEnd): void {
-    if (this.running.delete(call)) {
-      this.observe(call.callee, how);
+    if (this.running.has(call)) {
+      this.observe(call, how);
+      this.running.delete(call);
       if (this.stallTimer !== null) clearTimeout(this.stallTimer);
       this.stallTimer = null;
     } else {
@@ -117,9 +139,14 @@ export class CallBudget {
     return Math.max(minOtherCalls, maxCalls - this.peers.length);
   }
 
-  private observe(callee: string, how: CallEnd): void {
-    if (how === "answered") this.silent.delete(callee);
-    else this.silent.set(callee, (this.failures += 1));
+  private observe(call: BudgetedCall, how: CallEnd): void {
+    if (how === "answered") {
+      this.silent.delete(call.callee);
+      for (const [earlier, progress] of this.running) {
+        if (earlier === call) break;
+        progress.isSuperseded ||= earlier.callee === call.callee;
+      }
+    } else if (this.running.get(call)?.isSuperseded === false) this.silent.set(call.callee, (this.failures += 1));
   }
 
   private responds(callee: string): boolean {
@@ -128,7 +155,7 @@ export class CallBudget {
 
   private startWaiting(): void {
     for (let next = this.takeNext(); next !== undefined; next = this.takeNext()) {
-      this.running.add(next);
+      this.running.set(next, { startedMs: Date.now(), isSuperseded: false });
       next.start();
     }
     if (this.waiting.some((call) => this.isFirst(call))) this.stallTimer ??= setTimeout(this.stalled, this.stallMs);
@@ -153,7 +180,7 @@ export class CallBudget {
     const responding = this.peers.filter((peer) => this.responds(peer));
     const isSpare = free > responding.filter((peer) => !this.isCalling(peer)).length;
     const getsTurn = isSpare || this.peers.length + minOtherCalls > maxCalls;
-    const count = (counts: (other: BudgetedCall) => boolean): number => [...this.running].filter(counts).length;
+    const count = (counts: (other: BudgetedCall) => boolean): number => [...this.running.keys()].filter(counts).length;
     if (call.abort === undefined) return getsTurn && count(({ abort }) => abort === undefined) < this.maxOtherCalls;
     if (this.responds(call.callee) || responding.length === 0) return isSpare;
     const toSilent = count(({ callee, abort }) => abort !== undefined && !this.responds(callee));
@@ -168,7 +195,7 @@ export class CallBudget {
   }
 
   private isCalling(peer: string): boolean {
-    for (const { callee, abort } of this.running) if (callee === peer && abort !== undefined) return true;
+    for (const { callee, abort } of this.running.keys()) if (callee === peer && abort !== undefined) return true;
     return false;
   }
 
@@ -176,7 +203,7 @@ export class CallBudget {
   private readonly stalled = (): void => {
     this.stallTimer = null;
     if (!this.waiting.some((call) => this.isFirst(call))) return;
-    const toPeers = [...this.running].filter(({ abort }) => abort !== undefined);
+    const toPeers = [...this.running.keys()].filter(({ abort }) => abort !== undefined);
     for (const { abort } of toPeers.slice(0, -maxSilentCalls)) abort?.();
   };
 }

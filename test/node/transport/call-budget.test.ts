@@ -87,6 +87,30 @@ test("peers that have just begun to hang give way to one that waits", () => {
   expect(vi.getTimerCount()).toBe(0);
 });
 
+test("an overdue call gives its place to the next one, which gets its whole time", () => {
+  const caller = new Caller(4);
+  const [lost] = ["p0", "p1", "p1", "p2", "p2", "p3"].map((peer) => caller.call(peer));
+  vi.advanceTimersByTime(stallMs - 1);
+  expect(caller.budget.hasCapacityFor("p0")).toBe(false);
+  vi.advanceTimersByTime(1);
+  expect(caller.budget.hasCapacityFor("p0")).toBe(true);
+  const next = caller.call("p0");
+  expect(caller.running).not.toContain(lost);
+  vi.advanceTimersByTime(9999);
+  expect(caller.budget.hasCapacityFor("p0")).toBe(false);
+  expect(caller.running).toContain(next);
+});
+
+test("a peer that has answered a later call is not silent when a lost one times out", () => {
+  const caller = new Caller(6);
+  for (const peer of ["p0", "p1", "p3"]) caller.end(caller.call(peer), "silent");
+  const [, , lost, later] = ["p0", "p1", "p2", "p2"].map((peer) => caller.call(peer));
+  caller.end(later!, "answered");
+  caller.end(lost!, "silent");
+  for (const peer of ["p3", "p4", "p5", "p2"]) caller.call(peer);
+  expect(caller.callees).toContain("p2");
+});
+
 test.each([
   [2, 3],
   [4, 1],

@@ -9,6 +9,7 @@ import type { Sql, StateMachine } from "../../../src/state-machine.ts";
 import type { Random } from "../../sim/random.ts";
 import { Breach, type Promised } from "../breach.ts";
 import type { Sent } from "../client.ts";
+import type { Rule } from "../network.ts";
 import type { Intent, Reply } from "../record.ts";
 import type { SimulatedSystem } from "../simulated-system.ts";
 import { atOnce, begin, type Done, type StepKind, txnJson } from "./step-kind.ts";
@@ -204,13 +205,28 @@ async function readLong(story: Story): Promise<void> {
 }
 
 /** As many voters as the group can lose neither respond nor fail. */
-async function hang(story: Story): Promise<void> {
+async function hang(story: Story, losesCall = false): Promise<void> {
   const { system, random } = story;
   const leader = await story.settle();
+  // The writer's isolate may know an earlier leader. A write without a key that is sent to a hanging node can't be repeated.
+  await system.clientOf(0).ask(other, "PUT", "kv/written?timeout=30s", { body: "x" });
   const followers = random.shuffle((system.configuration?.voters ?? []).filter((id) => id !== leader));
   for (const id of followers.slice(0, Math.floor(followers.length / 2))) story.cut(id, system.others(id, true));
+  if (losesCall) await loseCall(story, leader, followers.at(-1) ?? leader);
   await story.keepWriting(random.pick([12_000, 24_000]), random.pick([100, 1000]));
   if (random.chance(0.5)) system.heal();
+}
+
+/** Loses one call of the leader to a follower, while the calls to others begin to hang. */
+async function loseCall(story: Story, leader: string, follower: string): Promise<void> {
+  await story.wait(story.random.below(4 * world.heartbeatMs));
+  const { rules } = story.system.network;
+  const lose: Rule = ({ from, to }) => {
+    if (from !== `default/${leader}` || to !== `default/${follower}`) return null;
+    rules.delete(lose);
+    return { kind: "lost", noticedAfterMs: null };
+  };
+  rules.add(lose);
 }
 
 /** One voter more hangs than the group can lose. The last of them returns, so each round of calls has it behind the others. */
@@ -261,5 +277,6 @@ export const platformSteps: readonly StepKind[] = [
   storyStep("stand-still", standStill),
   storyStep("read-long", readLong),
   storyStep("hang", hang),
+  storyStep("hang-and-lose", (story) => hang(story, true)),
   storyStep("return-last", returnLast),
 ];
