@@ -100,7 +100,7 @@ export class NodeLifecycle {
     if (this.ended) throw new Error("this instance has ended");
     if (this.tables.deletedEpoch !== null) return null;
     try {
-      const stored = this.tables.open().nodes.open();
+      const stored = this.tables.existing()?.nodes.open() ?? null;
       if (stored !== null) this.start(stored);
     } catch (error) {
       const reason = messageOf(error);
@@ -384,14 +384,19 @@ class NodeTables {
     return this.tables;
   }
 
-  /** Creates the record's tables if they are missing. Only the object of the record needs them. */
-  openMemberRecord(): MemberRecord {
-    return new MemberRecord(this.storage.sql);
+  /** Null if there are no tables. A question must not create any: no deletion would know of this object. */
+  existing(): Tables | null {
+    return this.tables ?? (this.deletion === null && this.has("raft_state") ? this.open() : null);
+  }
+
+  /** Null if the record has no tables, and the caller adds nothing. */
+  openMemberRecord(adds: boolean): MemberRecord | null {
+    return adds || this.has("raft_members") ? new MemberRecord(this.storage.sql) : null;
   }
 
   /** Returns the identity of the stored node, or null if there is none. */
   identity(): Identity | null {
-    return this.deletion === null ? this.open().nodes.identity() : null;
+    return this.existing()?.nodes.identity() ?? null;
   }
 
   /** Returns the epoch of the stored node, or the first one that a new node may have here. */
@@ -402,9 +407,8 @@ class NodeTables {
 
   /** The hint with which a leader has created this object, or null for none. Undefined if no leader has. */
   firstHint(): string | null | undefined {
-    const { sql } = this.storage;
-    if (sql.exec("SELECT 1 FROM sqlite_schema WHERE name = 'raft_region'").toArray().length === 0) return undefined;
-    return sql.exec<{ hint: string | null }>("SELECT hint FROM raft_region").toArray()[0]?.hint;
+    if (!this.has("raft_region")) return undefined;
+    return this.storage.sql.exec<{ hint: string | null }>("SELECT hint FROM raft_region").toArray()[0]?.hint;
   }
 
   /** Changes nothing if a hint is known. A view needs no page of its own. */
@@ -432,6 +436,10 @@ class NodeTables {
     markDeleted(this.storage.sql, epoch);
     this.deletion = epoch;
     await cleared;
+  }
+
+  private has(name: string): boolean {
+    return this.storage.sql.exec("SELECT 1 FROM sqlite_schema WHERE name = ?", name).toArray().length > 0;
   }
 }
 

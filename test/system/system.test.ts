@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { extent } from "../support/extent.ts";
 import { sampleMutants } from "../support/mutant-runner.ts";
 import { allMutants } from "./all-mutants.ts";
+import { parsePlot } from "./plot.ts";
 import { run } from "./run.ts";
 import { findInSystem } from "./search.ts";
 
@@ -20,6 +21,11 @@ test("a seed leads to the same run each time", { timeout }, async () => {
 
 test("what clients are told stays true", { timeout }, async () => {
   for (let seed = 2; seed <= lastSeed; seed += 1) expect((await run(seed)).failure).toBeNull();
+});
+
+test("an attempt to recover a deleted group leaves no tables in the objects that it asks", { timeout }, async () => {
+  const plot = parsePlot("tenant-put.1950 tenant-delete.4292 tenant-recover.9093", 82_026);
+  expect((await run(82_026, { plot })).failure).toBeNull();
 });
 
 /** The mutants that few seeds find. */

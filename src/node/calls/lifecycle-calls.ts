@@ -50,6 +50,7 @@ export class LifecycleCalls {
   async bootstrap({ group, node }: NodeName): Promise<RunningNode | string> {
     const { lifecycle, env } = this;
     if (!isGroupName(group)) return "The group's name is missing or invalid.";
+    if (!readMembers(env).some(({ id }) => id === node)) return "RAFT_MEMBERS does not list this node.";
     // Concurrent calls share one search: a second one would find the record of the first.
     this.groupSearch ??= findExistingGroup(env, group, node).finally(() => (this.groupSearch = null));
     const existing = await this.groupSearch;
@@ -59,8 +60,8 @@ export class LifecycleCalls {
     if (typeof existing === "string") return existing;
     if (lifecycle.tables.deletedEpoch !== null) return "The group was deleted.";
     const { nodes, memberships } = lifecycle.tables.open();
-    const mistake = bootstrap(nodes, memberships, env, { group, node }, existing);
-    return mistake ?? lifecycle.resume() ?? "The node could not be created.";
+    bootstrap(nodes, memberships, env, { group, node }, existing);
+    return lifecycle.resume() ?? "The node could not be created.";
   }
 
   /** Handles a leader's request to join its group, whether this object has a node or not. */
@@ -185,14 +186,15 @@ export class LifecycleCalls {
   /** Handles a call to the record of members: adds nodes and returns the earlier ones, or deletes the record. */
   async record({ headers }: Request, path: string, body: Uint8Array): Promise<Response> {
     const { tables } = this.lifecycle;
-    const record = tables.openMemberRecord();
+    const ids = identifiersIn(parseJson(body));
+    const record = tables.openMemberRecord(ids.length > 0);
     if (path === internalPath.delete) {
       // A new group of this name may have recorded its nodes since the caller has read the directory.
-      if (record.epoch <= (readEpoch(body) ?? 0)) await tables.clear();
+      if (record !== null && record.epoch <= (readEpoch(body) ?? 0)) await tables.clear();
       return answer(null, nodeless(memberRecord.node));
     }
     const epoch = Number(headers.get(internalHeader.epoch) ?? 0);
-    const before = record.add(identifiersIn(parseJson(body)), epoch);
+    const before = record?.add(ids, epoch) ?? [];
     return Response.json(before, { headers: { [internalHeader.node]: memberRecord.node } });
   }
 

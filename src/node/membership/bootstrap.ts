@@ -27,7 +27,7 @@ import type { SqlNodeStorage } from "../storage/sql-storage.ts";
 import type { Survivor } from "./recovery.ts";
 
 /**
- * Creates a node of a new group, as wrangler.toml lists it. Returns an error message if the node must not be created.
+ * Creates a node of a new group, as wrangler.toml lists it.
  * If the group already exists, the node has lost its storage: it does not participate, and refers to the members.
  *
  * @param existing the status of a member that has the group's log; null for a new group
@@ -38,11 +38,8 @@ export function bootstrap(
   env: Env,
   { group, node }: { readonly group: string; readonly node: string },
   existing: NodeStatus | null,
-): string | null {
+): void {
   const configuration = firstConfiguration(readMembers(env));
-  if (![...configuration.voters, ...configuration.learners].includes(node)) {
-    return "RAFT_MEMBERS does not list this node.";
-  }
   storage.transaction(() => {
     storage.create(newIdentity(group, node, configuration, Math.random), configuration);
     membership.create(false, configuration);
@@ -50,7 +47,6 @@ export function bootstrap(
     const reason = `${existing.id} has the log of this group: this storage was created after the original was lost`;
     membership.saveRetirement({ standing: "fenced", reason, leader: existing.leader, members: existing.members });
   });
-  return null;
 }
 
 /**
