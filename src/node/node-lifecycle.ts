@@ -275,7 +275,7 @@ export class NodeLifecycle {
       },
       call: (to, messages) => calls.call(to, messages),
       sendPart: (to, part) => calls.sendPart(to, part),
-      hasCapacityFor: (peer) => budget.hasCapacityFor(objectOf(peer)),
+      claimCapacityFor: (peer) => budget.claimCapacityFor(objectOf(peer)),
       setMembers: (ids) => budget.configure(ids.filter((id) => id !== stored.identity.node).map(objectOf), stallMs),
       rulesOf: (peer) => calls.rulesOf(peer),
       storeSize: size,

@@ -58,7 +58,7 @@ beforeEach(() => {
     clock,
     timer,
     timers: plainTimers,
-    hasCapacityFor: () => true,
+    claimCapacityFor: () => true,
     setMembers: () => {},
     random: () => 0.5,
     call: (to, messages) => Promise.resolve((peers[to] ?? obeys)(messages)),

@@ -72,7 +72,7 @@ export class CallBudget {
   }
 
   /** Returns whether a further call of the protocol to this peer can start. Aborts its newest one for that, if it is overdue. */
-  hasCapacityFor(peer: string): boolean {
+  claimCapacityFor(peer: string): boolean {
     if (this.mayStart({ callee: peer, abort: ignore, start: ignore })) return true;
     const [newest, progress] =
       [...this.running].findLast(([{ callee, abort }]) => callee === peer && abort !== undefined) ?? [];

@@ -18,8 +18,8 @@ export interface PeerEnvironment {
   readonly membership: GroupMembership;
   call(to: NodeId, messages: readonly Message[]): Promise<CallAnswer>;
   sendPart(to: NodeId, part: SnapshotPage): Promise<PartOutcome>;
-  /** Whether a further call to this peer would start at once. */
-  hasCapacityFor(peer: NodeId): boolean;
+  /** See `CallBudget.claimCapacityFor`. */
+  claimCapacityFor(peer: NodeId): boolean;
   /** Called when these nodes are the members. */
   setMembers(ids: readonly NodeId[]): void;
   /** The newest rules that a peer's state machine knows (`StateMachine.rules`). Null if it has never responded. */
@@ -50,7 +50,7 @@ export class Peers {
     this.spares = new SparePeers(() => host.driver.raft);
     this.transport = new Transport({
       call: (to, messages) => host.environment.call(to, messages),
-      hasCapacityFor: (peer) => host.environment.hasCapacityFor(peer),
+      claimCapacityFor: (peer) => host.environment.claimCapacityFor(peer),
       receive: (messages) => void host.driver.receive(messages, null, host.nowMs()),
       scheduler: host.scheduler,
       isSpare: (peer) => this.spares.includes(peer, host.nowMs()),

@@ -23,8 +23,8 @@ export interface TransportHost {
    * write.
    */
   call(to: NodeId, messages: readonly Message[]): Promise<CallAnswer>;
-  /** Whether a further call to this peer would start at once (`CallBudget`). Missing: it would. */
-  hasCapacityFor?(peer: NodeId): boolean;
+  /** Returns whether a further call to this peer can start (`CallBudget`). Missing: it can. */
+  claimCapacityFor?(peer: NodeId): boolean;
   receive(messages: readonly Message[]): void;
   readonly scheduler: Scheduler;
   /** Whether entries for this peer can wait, because the others are a majority. */
@@ -108,7 +108,7 @@ export class Transport {
   private pump(to: NodeId, line: Line): void {
     if (!line.urgent || line.calls >= maxCallsPerPeer) return;
     // Messages that wait here travel together.
-    if (line.calls > 0 && this.host.hasCapacityFor?.(to) === false) return;
+    if (line.calls > 0 && this.host.claimCapacityFor?.(to) === false) return;
     const messages = line.waiting;
     drop(line);
     line.calls += 1;

@@ -68,7 +68,7 @@ class SmallStore {
         clock,
         timer: new AlarmTimer({ setAlarm }, clock),
         timers: plainTimers,
-        hasCapacityFor: () => true,
+        claimCapacityFor: () => true,
         setMembers: () => {},
         random: () => 0.5,
         call: (_, messages) => new Promise((resolve) => void setTimeout(() => resolve(obeys(messages)), 3)),

@@ -91,13 +91,13 @@ test("an overdue call gives its place to the next one, which gets its whole time
   const caller = new Caller(4);
   const [lost] = ["p0", "p1", "p1", "p2", "p2", "p3"].map((peer) => caller.call(peer));
   vi.advanceTimersByTime(stallMs - 1);
-  expect(caller.budget.hasCapacityFor("p0")).toBe(false);
+  expect(caller.budget.claimCapacityFor("p0")).toBe(false);
   vi.advanceTimersByTime(1);
-  expect(caller.budget.hasCapacityFor("p0")).toBe(true);
+  expect(caller.budget.claimCapacityFor("p0")).toBe(true);
   const next = caller.call("p0");
   expect(caller.running).not.toContain(lost);
   vi.advanceTimersByTime(9999);
-  expect(caller.budget.hasCapacityFor("p0")).toBe(false);
+  expect(caller.budget.claimCapacityFor("p0")).toBe(false);
   expect(caller.running).toContain(next);
 });
 
