@@ -8,6 +8,7 @@ import { internalPath } from "../../../src/protocol/calls.ts";
 import type { Sql, StateMachine } from "../../../src/state-machine.ts";
 import type { Random } from "../../sim/random.ts";
 import { Breach, type Promised } from "../breach.ts";
+import { isLevel } from "../checks/group.ts";
 import type { Sent } from "../client.ts";
 import type { Rule } from "../network.ts";
 import type { Intent, Reply } from "../record.ts";
@@ -18,6 +19,7 @@ const other = { kind: "other" } as const;
 
 /** The timing `world`, except that the group becomes quiescent sooner. */
 const world = { heartbeatMs: 500, electionMinMs: 2500, electionMaxMs: 5000, idleAfterMs: 5000 };
+const callTimeoutMs = 2 * world.electionMaxMs;
 
 function setting(name: string, rest: Pick<StepKind, "adjust" | "prepare">): StepKind {
   return { name, phase: "time", weight: 0, act: () => atOnce, ...rest };
@@ -208,8 +210,14 @@ async function readLong(story: Story): Promise<void> {
 async function hang(story: Story, losesCall = false): Promise<void> {
   const { system, random } = story;
   const leader = await story.settle();
-  // The writer's isolate may know an earlier leader. A write without a key that is sent to a hanging node can't be repeated.
-  await system.clientOf(0).ask(other, "PUT", "kv/written?timeout=30s", { body: "x" });
+  // The majority must be whole first: the leader finds a peer that is back when its last call to it times out. The writer must
+  // know this leader, because a write without a key can't be repeated after a hanging node has got it.
+  const endMs = story.nowMs + callTimeoutMs;
+  do {
+    demand(story.nowMs < endMs, "a group recovers from faults", "a member that is back has not caught up");
+    await system.clientOf(0).ask(other, "PUT", "kv/written?timeout=30s", { body: "x" });
+    await story.wait(world.heartbeatMs);
+  } while (!isLevel(system));
   const followers = random.shuffle((system.configuration?.voters ?? []).filter((id) => id !== leader));
   for (const id of followers.slice(0, Math.floor(followers.length / 2))) story.cut(id, system.others(id, true));
   if (losesCall) await loseCall(story, leader, followers.at(-1) ?? leader);
