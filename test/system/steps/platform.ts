@@ -96,11 +96,11 @@ class Story {
   }
 
   /** Writes for some time. Each write must succeed soon, and the leader must stay. */
-  async keepWriting(durationMs: number, pauseMs: number): Promise<void> {
+  async keepWriting(durationMs: number, pauseMs: number, timeoutMs = 3000): Promise<void> {
     const { term } = this;
     for (const endMs = this.nowMs + durationMs; this.nowMs < endMs; await this.wait(pauseMs)) {
       const sentMs = this.nowMs;
-      const reply = await this.system.clientOf(0).ask(other, "PUT", "kv/written?timeout=3s", { body: "x" });
+      const reply = await this.system.clientOf(0).ask(other, "PUT", `kv/written?timeout=${timeoutMs}ms`, { body: "x" });
       demand(reply?.status === 200 || reply?.status === 201, "a majority serves", `at ${sentMs}: ${reply?.text}`);
     }
     demand(this.term === term, "a majority serves", `the leader of term ${term} was replaced`);
@@ -218,10 +218,13 @@ async function hang(story: Story, losesCall = false): Promise<void> {
     await system.clientOf(0).ask(other, "PUT", "kv/written?timeout=30s", { body: "x" });
     await story.wait(world.heartbeatMs);
   } while (!isLevel(system));
+  // A call is replaced once in this time, and the leader's clock says when it is overdue.
+  const standsMs = (system.deployment.object(leader).stands.at(-1)?.untilMs ?? 0) - story.nowMs;
+  if (losesCall) await story.keepWriting(Math.max(callTimeoutMs, standsMs), 1000);
   const followers = random.shuffle((system.configuration?.voters ?? []).filter((id) => id !== leader));
   for (const id of followers.slice(0, Math.floor(followers.length / 2))) story.cut(id, system.others(id, true));
   if (losesCall) await loseCall(story, leader, followers.at(-1) ?? leader);
-  await story.keepWriting(random.pick([12_000, 24_000]), random.pick([100, 1000]));
+  await story.keepWriting(random.pick([12_000, 24_000]), random.pick([100, 1000]), losesCall ? 5000 : 3000);
   if (random.chance(0.5)) system.heal();
 }
 
