@@ -27,17 +27,29 @@ const outside = {
  */
 export function enterSameWorld({ timeMs, seed, clock }: Moment): () => void {
   const chance = new Chance(seed);
-  const undo = [
-    replace(Date, "now", () => timeMs),
+  const undo: (() => void)[] = [];
+  // A library can keep one of these functions, as `uuid` does at its first use. After the call it stands for the present one.
+  const lend = (owner: object, name: string, during: (...args: never[]) => unknown): (() => void) =>
+    replace(owner, name, function (...args: unknown[]): unknown {
+      return Reflect.apply(
+        undo.length > 0 ? during : (Reflect.get(owner, name) as typeof during),
+        owner,
+        args,
+      ) as unknown;
+    });
+  undo.push(
+    lend(Date, "now", () => timeMs),
     ...(clock === undefined ? [] : [replace(globalThis, "Date", countingDate(clock))]),
-    replace(Math, "random", () => chance.number()),
-    replace(crypto, "randomUUID", () => chance.uuid()),
-    replace(crypto, "getRandomValues", <View extends ArrayBufferView | null>(view: View) => {
+    lend(Math, "random", () => chance.number()),
+    lend(crypto, "randomUUID", () => chance.uuid()),
+    lend(crypto, "getRandomValues", (view: ArrayBufferView | null) => {
       if (view !== null) chance.draw(new Uint8Array(view.buffer, view.byteOffset, view.byteLength));
       return view;
     }),
-    ...refusals.map(([name, refuse]) => replace(globalThis, name, refuse)),
-  ];
+    ...refusals.map(([name, refuse]) =>
+      typeof refuse === "function" ? lend(globalThis, name, refuse as () => never) : replace(globalThis, name, refuse),
+    ),
+  );
   return () => {
     for (const restore of undo.splice(0).toReversed()) restore();
   };

@@ -86,6 +86,13 @@ describe("the same world", () => {
     expect(inSameWorld(moment, () => [Date, new Date().constructor])).toEqual([Date, Date]);
   });
 
+  test("leaves no frozen clock or refusal in a library that has kept a function", async () => {
+    const kept = inSameWorld(moment, () => ({ now: Date.now, setTimeout }));
+    expect(kept.now()).toBeGreaterThan(moment.timeMs);
+    await new Promise((resolve) => void kept.setTimeout(resolve, 0));
+    expect(inSameWorld({ ...moment, timeMs: 5 }, kept.now)).toBe(5);
+  });
+
   test("lets nothing else in, and ends with the call", () => {
     expect(() => inSameWorld(moment, () => fetch("http://localhost"))).toThrow("can't be used in a replicated method");
     const [now, random] = [Date.now, Math.random];
