@@ -43,6 +43,8 @@ const ofParts = new RegExp(`^(?:${partNames.join("|")})$`, "i");
 
 /** The triggers with which a replicated object notes and repeats changes begin with this. */
 export const triggerPrefix = "raft_watch_on_";
+/** The keys of the rows that a class has changed. Triggers add to it while it has a first row, in a transaction that is undone. */
+export const notesTable = "raft_watch_notes";
 
 /** Whether a name is not part of the replicated state. */
 export function isLocalName(name: string): boolean {

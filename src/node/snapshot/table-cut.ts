@@ -3,6 +3,7 @@
 import { type Exact, insertExact, joined, maxValues, readExact } from "../../sql/exact.ts";
 import type { Value } from "../../sql/insert-rows.ts";
 import type { Sql } from "../../state-machine.ts";
+import { notesTable } from "./own-names.ts";
 import { compareKey, listed, quoted, type TableShape, toRead } from "./table-shape.ts";
 
 export interface CutRows {
@@ -88,8 +89,11 @@ export class TableCut {
       );
     }
     sql.exec(`CREATE TABLE ${cursor} (${defined(key)})`);
+    // The statements of a replicated class are undone, and their `rowsWritten` would count the saved rows.
+    const hasNotes = sql.exec("SELECT 1 FROM pragma_table_info(?)", notesTable).toArray().length > 0;
+    const unless = hasNotes ? `WHEN NOT EXISTS (SELECT 1 FROM ${notesTable})` : "";
     for (const { name, when, body } of this.triggers()) {
-      sql.exec(`CREATE TRIGGER ${name} ${when} ON ${quoted(this.shape.name)} BEGIN ${body} END`);
+      sql.exec(`CREATE TRIGGER ${name} ${when} ON ${quoted(this.shape.name)} ${unless} BEGIN ${body} END`);
     }
   }
 

@@ -1,7 +1,7 @@
 /** Finds the rows that statements change, whatever computes them, and records them for the other nodes. */
 
 import { readSequences, rebuilding, settingSequence } from "../../node/snapshot/definitions.ts";
-import { triggerPrefix } from "../../node/snapshot/own-names.ts";
+import { notesTable, triggerPrefix } from "../../node/snapshot/own-names.ts";
 import { cutPrefixes } from "../../node/snapshot/table-cut.ts";
 import { compareKey, listed, quoted, toRead } from "../../node/snapshot/table-shape.ts";
 import { type Exact, joined, maxValues, readExact, sizeOf } from "../../sql/exact.ts";
@@ -25,14 +25,7 @@ import {
 } from "./recorder.ts";
 import { statementsOf, type TableEdits, withoutChecks, withoutTriggers } from "./row-edits.ts";
 import { mayVary, readStatements, type Statement, variesBesideDates, withoutClock } from "./statement.ts";
-import {
-  noted,
-  notesTable,
-  readWatchedSchema,
-  triggersOn,
-  type WatchedSchema,
-  type WatchedTable,
-} from "./watched-schema.ts";
+import { noted, readWatchedSchema, triggersOn, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
 
 /** A statement that has written, with those before it. */
 interface Written {

@@ -1,7 +1,7 @@
 /** Reads the tables of a class, and derives the triggers with which a node notes and repeats changes of their rows. */
 
 import { countingTables, isVirtual, machineTables, parentsOf } from "../../node/snapshot/definitions.ts";
-import { isOwnName, triggerPrefix } from "../../node/snapshot/own-names.ts";
+import { isOwnName, notesTable, triggerPrefix } from "../../node/snapshot/own-names.ts";
 import {
   listed,
   quoted,
@@ -45,8 +45,6 @@ export interface WatchedSchema {
   readonly searches: readonly string[];
 }
 
-/** The keys of the rows that have changed. Triggers add to it while it has a first row. */
-export const notesTable = "raft_watch_notes";
 /** What has happened to a key. An update in place has a digit for each loose column instead: 1 if it has changed. */
 export const noted = { added: "+", removed: "-", inTheWay: "?" } as const;
 

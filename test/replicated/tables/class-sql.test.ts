@@ -1,0 +1,29 @@
+/** Tests what the SQL of a class sees of its node. */
+
+import { expect, test } from "vitest";
+import { ClassNode, TestClass, write } from "../class-node.ts";
+import { bySnapshot, exactRows } from "../copies.ts";
+
+class Seen extends TestClass {
+  create(): void {
+    this.sql.exec("CREATE TABLE seen (id INTEGER PRIMARY KEY, text)");
+    for (let id = 1; id <= 5; id += 1) this.add(id);
+  }
+
+  add(id: number): number {
+    return this.sql.exec("INSERT OR IGNORE INTO seen VALUES (?, zeroblob(300))", id).rowsWritten;
+  }
+}
+
+test("rowsWritten is the same while the leader sends a snapshot", () => {
+  const follower = new ClassNode(new Seen(), { isEmpty: true });
+  new ClassNode(new Seen(), { isEmpty: true }).apply(write("add", 1), {}, [follower]);
+  // It has led no call when it begins the snapshot.
+  const node = Object.assign(new ClassNode(new Seen(), { sql: follower.sql }), { index: follower.index });
+  const counts: unknown[] = [];
+  const copy = bySnapshot(node, new Seen(), () => {
+    if (counts.length === 0) counts.push(...[5, 6].map((id) => node.apply(write("add", id))));
+  });
+  expect(counts).toEqual([0, 1].map((value) => ({ kind: "returned", value })));
+  expect(exactRows(copy.sql)).toEqual(exactRows(node.sql));
+});
