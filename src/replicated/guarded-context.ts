@@ -2,6 +2,7 @@
 
 /** What a class can use of the storage. */
 export type GuardedStorage = Partial<Omit<DurableObjectStorage, "sql">> & {
+  readonly kv: SyncKvStorage;
   readonly sql: Pick<SqlStorage, "exec" | "databaseSize">;
 };
 
@@ -23,24 +24,34 @@ const advice: Readonly<Record<string, string>> = {
 };
 
 /**
- * Changes the context itself, because a constructor receives it from the platform and can keep any part of it. Returns the
- * context as it was, for the node.
+ * Changes the context and its storage themselves, because a constructor receives them from the platform and can keep any part, even
+ * before it calls `super`. Returns the context as it was, for the node.
+ *
+ * @param isClassCode whether the present code belongs to the class. Other code wraps the node, as Sentry does, and can keep notes
+ * in the node's own `kv`, which no class sees
  */
-export function guardContext(ctx: DurableObjectState, guarded: GuardedStorage): DurableObjectState {
+export function guardContext(
+  ctx: DurableObjectState,
+  guarded: GuardedStorage,
+  isClassCode: () => boolean,
+): DurableObjectState {
+  const real = ctx.storage;
   const before = new Map(
-    ["storage", "abort", "blockConcurrencyWhile", ...Object.keys(refused)].map((name) => [
+    ["abort", "blockConcurrencyWhile", ...Object.keys(refused)].map((name) => [
       name,
       Reflect.get(ctx, name) as unknown,
     ]),
   );
   const storage = new Proxy(guarded, {
     get: (own, name) => {
-      if (typeof name === "symbol" || name in own || !(name in (before.get("storage") as object))) {
+      if (typeof name === "symbol" || name in own || !(name in real)) {
         return Reflect.get(own, name) as unknown;
       }
       throw refusal(`storage.${name}`, advice[name] ?? "Keep values in tables with this.sql.");
     },
   });
+  const [sql, kv] = [divert(real.sql, guarded.sql), divert(real.kv, guarded.kv, isClassCode)];
+  before.set("storage", Object.defineProperties(divert(real, storage), { sql: { value: sql }, kv: { value: kv } }));
   Object.defineProperty(ctx, "storage", { get: () => storage, configurable: true });
   for (const [name, instead] of Object.entries(refused)) {
     const refuse = (): never => {
@@ -58,6 +69,24 @@ export function guardContext(ctx: DurableObjectState, guarded: GuardedStorage): 
       return typeof value === "function" ? (value.bind(ctx) as unknown) : value;
     },
   });
+}
+
+/** Lets the methods of an object of the platform call those of `guarded`. Returns an object that has its original members. */
+function divert(real: object, guarded: object, applies = (): boolean => true): object {
+  const original = {};
+  const members = Object.getOwnPropertyDescriptors(Object.getPrototypeOf(real) as object);
+  for (const [name, member] of Object.entries(members)) {
+    if (name === "constructor") continue;
+    if (typeof member.value !== "function") {
+      Object.defineProperty(original, name, { get: () => Reflect.get(real, name) as unknown, configurable: true });
+      continue;
+    }
+    Reflect.set(original, name, (Reflect.get(real, name) as () => unknown).bind(real));
+    const value = (...args: unknown[]): unknown =>
+      Reflect.apply(Reflect.get(applies() ? guarded : original, name) as () => unknown, guarded, args);
+    Object.defineProperty(real, name, { value, configurable: true, writable: true });
+  }
+  return original;
 }
 
 function refusal(name: string, instead: string): Error {

@@ -24,6 +24,11 @@ export function runAs<Result>(run: MethodRun, work: () => Result): Result {
   return runs === undefined ? work() : runs.run(run, work);
 }
 
+/** Whether the present code follows from code of a class. */
+export function isInRun(): boolean {
+  return runs?.getStore() !== undefined;
+}
+
 /** The state of the run to which the present code belongs. */
 export function presentState(): MethodRun["state"] {
   return runs?.getStore()?.state ?? "valid";

@@ -212,7 +212,7 @@ export class Methods {
     if (changes !== "nothing") this.counts.runs += 1;
     const run: MethodRun = { state: "valid" };
     let ending: MethodRun["state"] = "failed";
-    const leaveScope = object.enter({
+    const scope: Scope = {
       run,
       sql,
       parts,
@@ -227,7 +227,8 @@ export class Methods {
       begin: () => sql.begin(),
       attempt: (work) => sql.attempt(() => runner.attempt(work)),
       ...(command && { command }),
-    });
+    };
+    const leaveScope = object.enter(scope);
     try {
       let value: unknown;
       try {
@@ -249,6 +250,11 @@ export class Methods {
         promise.catch(() => undefined);
         this.awaiting.add(method);
         value = yield { promise, progress };
+      }
+      if (runner.canAwait && changes !== "nothing" && object.linger !== undefined) {
+        leaveWorld();
+        leaveScope();
+        yield { event: object.linger(scope) };
       }
       sql.finish();
       ending = "valid";

@@ -61,6 +61,11 @@ export interface ReplicatedClass extends Transactions {
   /** Gives the code access to what is in `scope`. Returns the function that ends it. */
   enter(scope: Scope): () => void;
   /**
+   * Gives the storage alone to the code that a method has started, until that has ended or waits for the outside. Other objects can
+   * run meanwhile, so the globals must be the real ones. Missing: no code of the class goes on.
+   */
+  readonly linger?: (scope: Scope) => Promise<void>;
+  /**
    * Waits until the code that has just returned is quiet. Returns whether it has reached for the storage meanwhile. From then on all
    * code of the class counts as async. Missing: no code of the class goes on.
    */

@@ -4,6 +4,7 @@ import { DurableObject } from "cloudflare:workers";
 import type { Env } from "../env.ts";
 import type { SqlValue } from "../state-machine.ts";
 import { log } from "../node/metrics/log-lines.ts";
+import { afterTimer } from "../support/time.ts";
 import { hasAsyncCode, noteAsyncCode } from "./async-code.ts";
 import { ClassMachine } from "./class-machine.ts";
 import { ClassObject } from "./class-object.ts";
@@ -16,7 +17,7 @@ import { effectHost } from "./effects/effect-host.ts";
 import { EffectRunner } from "./effects/effect-runner.ts";
 import { forwardedHeader } from "./forward.ts";
 import { guardContext } from "./guarded-context.ts";
-import { presentState } from "./late-code.ts";
+import { isInRun, presentState, runAs } from "./late-code.ts";
 import { liveClients } from "./sockets/live-host.ts";
 import type { CommandContext } from "./parts.ts";
 import type { Connection } from "./sockets/presence.ts";
@@ -55,6 +56,8 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   static readonly deletes: readonly string[] = [];
 
   #access: Scope | null = null;
+  /** Whether a call only waits for the rest of the code that it has started. */
+  #isLingering = false;
   /** What is wrong with the class. If the constructor threw it, callers would only see nodes that do not respond. */
   #mistake: Error | null = null;
   readonly #setup = new ConstructorSetup();
@@ -89,6 +92,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     const own = guardContext(
       ctx,
       classStorage(this.#sql, () => this.#present()),
+      () => !this.#isBuilt || this.#isClassCode(),
     );
     this.#storage = own.storage;
     this.#takeEvents(own);
@@ -152,6 +156,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
 
   /** Nodes, and this library's Worker, call it. */
   override async fetch(request: Request): Promise<Response> {
+    if (this.#access !== null) throw new Error("fetch() belongs to the node, so a method can't call it.");
     // Its fields remember the deleted object, such as a library that has created its tables once.
     if (this.#past === "erased") await this.#restart();
     if (!request.headers.has(forwardedHeader)) return await this.#node.fetch(request);
@@ -165,12 +170,22 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     const self = stubOf(namespace, this.#nodeEnv, group);
     // Requests to a node would hold all its calls, and wait for one.
     self.fetch = (next) => afterCall(() => this.#answer(next));
-    return await this.onRequest(request, self as never);
+    return await runAs({ state: "valid" }, () => this.onRequest?.(request, self as never) as Promise<Response>);
   }
 
   /** Define it to use `ctx.storage.setAlarm`. It then runs as a call, on one node. */
   override async alarm(info?: AlarmInvocationInfo): Promise<void> {
-    await this.#node.alarm(info);
+    if (!this.#isClassCode()) await this.#node.alarm(info);
+  }
+
+  /** A class can call its own `alarm()` like any method. Only the platform's event belongs to the node. */
+  readonly #alarm = (info?: AlarmInvocationInfo): unknown => {
+    const owner = this.#isClassCode() ? (Object.getPrototypeOf(this) as Replicated) : Replicated.prototype;
+    return owner.alarm.call(this, info);
+  };
+
+  #isClassCode(): boolean {
+    return this.#access !== null || isInRun();
   }
 
   override async webSocketMessage(socket: WebSocket, message: string | ArrayBuffer): Promise<void> {
@@ -263,7 +278,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
             : `Leave out ${name}() in ${this.constructor.name}, because the node needs it. Use ${taken[name]}.`,
         );
       if (name !== "alarm" && this.#defines(name)) this.#mistake ??= mistake();
-      keepHandler(this, name, () => {
+      keepHandler(this, name, name === "alarm" ? this.#alarm : Reflect.get(Replicated.prototype, name), () => {
         this.#mistake ??= mistake();
         // No call would reach the node.
         if (name === "fetch") void own.blockConcurrencyWhile(() => Promise.reject(mistake())).catch(() => undefined);
@@ -312,7 +327,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   /** Returns the scope of the present call. Without one the caller throws, and nothing may be there to catch that. */
   #reach(): Scope | null {
     // Another call can have woken it.
-    if (presentState() === "abandoned") return null;
+    if (presentState() === "abandoned" || (this.#isLingering && presentState() === "failed")) return null;
     this.#setup.isUnfinished ||= this.#isStarting && this.#access === null;
     if (this.#access !== null) this.#access.used();
     else if (this.#strays.watchers > 0) this.#strays.count += 1;
@@ -325,11 +340,18 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   async #hasGoneOn(): Promise<boolean> {
     const { count } = this.#strays;
     this.#strays.watchers += 1;
-    await quiet();
+    await afterTimer();
     this.#strays.watchers -= 1;
     if (this.#strays.count === count) return false;
     noteAsyncCode(this.constructor);
     return true;
+  }
+
+  /** Another event comes only when all microtasks have run, however many there are. */
+  async #linger(scope: Scope): Promise<void> {
+    [this.#access, this.#isLingering] = [scope, true];
+    await afterTimer();
+    [this.#access, this.#isLingering] = [null, false];
   }
 
   #present(): Scope {
@@ -418,6 +440,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
           if (scope.run.state !== "valid") shutOutLateCode(this.env as object, this);
         };
       },
+      linger: (scope) => this.#linger(scope),
       hasGoneOn: () => this.#hasGoneOn(),
       attemptAsync: (work) => this.#storage.transaction(work),
       checksMethods: checksMethods(this.#nodeEnv),
@@ -440,11 +463,11 @@ const hooks: readonly string[] = ["constructor", "onCreate", "onMigrate", "onReq
  * Gives the object the node's handler of an event. Calls `replaced` after the constructor if a field has taken its place. One that
  * wraps the handler has read it before.
  */
-function keepHandler(object: Replicated, name: string, replaced: () => void): void {
+function keepHandler(object: Replicated, name: string, handler: unknown, replaced: () => void): void {
   let isRead = false;
   const get = (): unknown => {
     isRead = true;
-    return Reflect.get(Replicated.prototype, name);
+    return handler;
   };
   const set = (value: unknown): void => void Object.defineProperty(object, name, { value, writable: true });
   Object.defineProperty(object, name, { get, set, configurable: true });

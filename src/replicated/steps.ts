@@ -8,7 +8,9 @@ type Step =
   /** `progress` grows while the code behind the promise is at work. */
   | { readonly promise: PromiseLike<unknown>; readonly progress: () => number }
   /** Lets code go on that nothing awaits, until it has stopped making progress. */
-  | { readonly progress: () => number };
+  | { readonly progress: () => number }
+  /** Waits for a later event, before which other objects can run. */
+  | { readonly event: Promise<void> };
 
 export interface Transactions {
   /** Undoes all writes of `work` if it throws. */
@@ -26,7 +28,7 @@ export class WaitsForOutside extends TypeError {}
 
 /** A library that is asynchronous in form takes some dozens of microtasks from one statement to the next. */
 const maxIdleMicrotasks = 100_000;
-/** Code that nothing awaits counts as ended after so many. Each call that can have such code pays for them. */
+/** Code that nothing awaits keeps the globals of its call for so many. Each call that can have such code pays for them. */
 const quietMicrotasks = 1000;
 
 /** Undoes all that the steps write if they throw. */
@@ -96,7 +98,7 @@ export class Runner {
       const step = next.value;
       let result: unknown;
       try {
-        if ("progress" in step) throw new MustAwait();
+        if (!("attempt" in step)) throw new MustAwait();
         result = this.attempt(() => this.now(step.attempt));
       } catch (error) {
         if (!(error instanceof MustAwait)) {
@@ -175,6 +177,7 @@ export async function quiet(progress = (): number => 0): Promise<void> {
 
 /** Also after an error, or the rest of the code would write into the next call. */
 async function waitFor(step: Exclude<Step, { attempt: unknown }>): Promise<unknown> {
+  if ("event" in step) return await step.event;
   try {
     return "promise" in step ? await settled(step.promise, step.progress) : undefined;
   } finally {

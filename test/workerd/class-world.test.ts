@@ -353,3 +353,35 @@ test("a field that would take the alarm of the node is refused, and one that wra
   await expect(lab("alarm-field", "").exec("SELECT 1")).rejects.toThrow("Define alarm() as a method");
   expect(await lab("alarm-bound", "").exec("SELECT 1")).toEqual([[1]]);
 });
+
+test("a storage that a constructor has taken before it called super is replicated, too", async () => {
+  const object = lab("early", "CREATE TABLE t (a)");
+  await object.wait(async ({ early }) => {
+    early.sql.exec("INSERT INTO t VALUES (1)");
+    early.storage.sql.exec("INSERT INTO t VALUES (2)");
+    early.kv.put("a", 1);
+    await early.storage.put("b", 2);
+  });
+  expect(await object.exec("SELECT a FROM t")).toEqual([[1], [2]]);
+  expect(await object.read(({ storage }) => Object.fromEntries(storage.kv.list()))).toEqual({ a: 1, b: 2 });
+  await expect(object.run(({ early }) => early.storage.deleteAll())).rejects.toThrow("can't be used");
+});
+
+test("a method that calls alarm() reaches that of its class, and no handler of the node", async () => {
+  const object = lab("own-alarm", "");
+  await object.wait((kept) => kept.object.alarm({ retryCount: 7, isRetry: true, scheduledTime: 0 }));
+  expect(await object.read(({ storage }) => storage.kv.get("rings"))).toEqual([7]);
+  await expect(object.wait((kept) => kept.object.fetch(new Request("http://node/")))).rejects.toThrow(
+    "belongs to the node",
+  );
+});
+
+test("work that a method does not await belongs to its call, however long it computes before it writes", async () => {
+  const object = lab("patient", "CREATE TABLE t (a)");
+  const insert = async ({ sql }: Kept): Promise<void> => {
+    for (let wait = 0; wait < 5000; wait += 1) await Promise.resolve();
+    sql.exec("INSERT INTO t VALUES (1)");
+  };
+  await object.wait((kept) => kept.ctx.waitUntil(insert(kept)));
+  expect(await object.exec("SELECT a FROM t")).toEqual([[1]]);
+});

@@ -12,6 +12,8 @@ export interface Kept {
   readonly sql: SqlStorage;
   readonly env: Readonly<Record<string, unknown>>;
   readonly stub: Pick<DurableObjectStub, "fetch">;
+  /** Taken before the call of `super`. */
+  readonly early: Pick<DurableObjectStorage, "sql" | "kv"> & { readonly storage: DurableObjectStorage };
 }
 
 type Work<Result = unknown> = (kept: Kept) => Result;
@@ -25,9 +27,10 @@ export class Lab extends Replicated {
   readonly #kept: Kept;
 
   constructor(ctx: DurableObjectState, env: Kept["env"]) {
+    const early = { storage: ctx.storage, sql: ctx.storage.sql, kv: ctx.storage.kv };
     super(ctx, env);
     const stub = (env["LAB"] as DurableObjectNamespace).getByName("other/n1");
-    this.#kept = { object: this, ctx, storage: ctx.storage, sql: ctx.storage.sql, env, stub };
+    this.#kept = { object: this, ctx, storage: ctx.storage, sql: ctx.storage.sql, env, stub, early };
     if (ctx.id.name?.startsWith("alarm-field/") === true) this.alarm = () => Promise.resolve();
     if (ctx.id.name?.startsWith("alarm-bound/") === true) this.alarm = this.alarm.bind(this);
   }
@@ -49,6 +52,7 @@ export class Lab extends Replicated {
   }
 
   override async alarm(info?: AlarmInvocationInfo): Promise<void> {
+    await super.alarm(info);
     const { storage } = this.ctx;
     if ((await storage.get("fails")) === info?.retryCount) throw new Error("not yet");
     await storage.put("rings", [...((await storage.get<unknown[]>("rings")) ?? []), info?.retryCount]);

@@ -93,10 +93,15 @@ export class WithKysely extends Replicated {
   }
 }
 
+async function afterLongWork(query: () => Promise<unknown>): Promise<void> {
+  for (let step = 0; step < 5000; step += 1) await Promise.resolve();
+  await query();
+}
+
 /** Nothing in its source shows that its methods go on. */
 export class Unawaiting extends Replicated {
   readonly db = new Kysely<Database>({ dialect: new DODialect({ ctx: this.ctx }) });
-  protected readonly start = (query: () => Promise<unknown>): void => void query().catch(() => undefined);
+  protected readonly start = (query: () => Promise<unknown>): void => void afterLongWork(query).catch(() => undefined);
 
   protected override onCreate(): void {
     this.sql.exec("CREATE TABLE pets (name)");
