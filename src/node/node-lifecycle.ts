@@ -12,7 +12,7 @@ import { AlarmTimer, MonotonicClock, type Timers } from "./timers.ts";
 import { GroupMembership } from "./membership/group-membership.ts";
 import { generationOf } from "./membership/identity.ts";
 import { MemberRecord, recordMembers } from "./membership/member-record.ts";
-import { MembershipStorage, RecoveryStorage } from "./membership/membership-storage.ts";
+import { MembershipStorage } from "./membership/membership-storage.ts";
 import { RecoveryNotices } from "./membership/peer-probes.ts";
 import { messageOf } from "./refusals.ts";
 import { defaultSnapshotLimits, fitLimits } from "./snapshot/snapshots.ts";
@@ -52,12 +52,13 @@ export type NodeName = Pick<Identity, "group" | "node">;
 
 export class NodeLifecycle {
   readonly tables: NodeTables;
+  running: RunningNode | null = null;
+  /** Whether this instance has ended itself. It must not touch its storage any more, which belongs to the next one. */
+  hasEnded = false;
   private readonly host: LifecycleHost;
-  private current: RunningNode | null = null;
   /** The settings of the group when its node began to start here. */
   private firstSettings: GroupSettings = {};
   private whyNotStarted: string | null = null;
-  private ended = false;
   /** The entry that a recovery is applying. */
   private applying: EntryId | null = null;
 
@@ -67,17 +68,8 @@ export class NodeLifecycle {
     isolate.memory().dropAll(this.name);
   }
 
-  get running(): RunningNode | null {
-    return this.current;
-  }
-
-  /** Whether this instance has ended itself. It must not touch its storage any more, which belongs to the next one. */
-  get hasEnded(): boolean {
-    return this.ended;
-  }
-
   get settings(): GroupSettings {
-    return this.current?.node.membership.settings ?? this.firstSettings;
+    return this.running?.node.membership.settings ?? this.firstSettings;
   }
 
   /** The name of the object, or its id if the caller did not use a name. */
@@ -88,16 +80,16 @@ export class NodeLifecycle {
 
   /** Returns the identity of the node, which need not run, or null if there is none. */
   identity(): Identity | null {
-    if (this.current !== null) return this.current.node.stored.identity;
-    if (this.ended) throw new Error("this instance has ended");
+    if (this.running !== null) return this.running.node.stored.identity;
+    if (this.hasEnded) throw new Error("this instance has ended");
     return this.tables.identity();
   }
 
   /** Returns the running node, or starts the stored one; null if there is none. */
   resume(): RunningNode | null {
-    if (!this.ended && this.current?.node.pauseIsOver === true) this.stop();
-    if (this.current !== null) return this.current;
-    if (this.ended) throw new Error("this instance has ended");
+    if (!this.hasEnded && this.running?.node.pauseIsOver === true) this.stop();
+    if (this.running !== null) return this.running;
+    if (this.hasEnded) throw new Error("this instance has ended");
     if (this.tables.deletedEpoch !== null) return null;
     try {
       const stored = this.tables.existing()?.nodes.open() ?? null;
@@ -108,13 +100,13 @@ export class NodeLifecycle {
       this.failedToStart(reason);
       throw error;
     }
-    return this.current;
+    return this.running;
   }
 
   /** Stops the node if there is one. */
   stop(): void {
-    this.current?.node.stop();
-    this.current = null;
+    this.running?.node.stop();
+    this.running = null;
   }
 
   /** Deletes the node with all its data, so that another one can be created. */
@@ -154,12 +146,11 @@ export class NodeLifecycle {
   /** Opens the data that a recovery changes. */
   openSurvivor(): Survivor {
     const { host } = this;
-    const { nodes, memberships, recoveries } = this.tables.open();
+    const { nodes, memberships } = this.tables.open();
     const sql = nodes.counted(host.ctx.storage.sql);
     return {
       storage: nodes,
       membership: memberships,
-      recoveries,
       snapshots: host.createSnapshots(sql),
       machine: host.createStateMachine(sql),
       applying: (entry) => (this.applying = entry),
@@ -204,7 +195,7 @@ export class NodeLifecycle {
       const entry = crash.entry?.index ?? node.stored.log.appliedIndex + 1;
       node.startPause({ reason: crash.reason, count: crash.count, entry, endsAtMs: node.nowMs() + pauseMs });
     }
-    this.current = running;
+    this.running = running;
     this.host.started(node);
   }
 
@@ -212,7 +203,7 @@ export class NodeLifecycle {
     const { host, name } = this;
     const { env, ctx, budget } = host;
     const { storage } = ctx;
-    const { nodes: sqlStorage, memberships, recoveries: recoveryStorage } = this.tables.open();
+    const { nodes: sqlStorage, memberships } = this.tables.open();
     const sql = sqlStorage.counted(storage.sql);
     const snapshots = host.createSnapshots(sql);
     const deploymentBytes = readStoreLimit(env);
@@ -235,21 +226,11 @@ export class NodeLifecycle {
       },
       listedHint: (id) => listed.get(id),
     });
-    const hintOf = (id: string): string | undefined => membership.hintOf(id);
-    const storeHeader = (): string => node.storeHeader;
-    const calls = new PeerCalls(
-      env.RAFT_NODE,
-      stored,
-      hintOf,
-      membership.frameValidator,
-      callTimeoutMs,
-      storeHeader,
-      budget,
-    );
+    const calls = new PeerCalls(env.RAFT_NODE, stored, membership, callTimeoutMs, () => node.storeHeader, budget);
     const objectOf = (id: string): string => objectName(stored.identity.group, id);
     const stallMs = Math.max(timing.electionMinMs / 2, minStallMs);
     const createMachine = (): StateMachine => host.createStateMachine(sql);
-    const node = new Node(stored, optionsOf(name, timing), {
+    const node: Node = new Node(stored, optionsOf(name, timing), {
       storage: sqlStorage,
       replicaStorage: sqlStorage,
       snapshots,
@@ -267,30 +248,25 @@ export class NodeLifecycle {
         const recorded = recordMembers(this.limitedEnv, stored.identity, [id]);
         if (hasOneFounder(membership)) await recorded;
         else recorded.catch(() => undefined);
-        const { untold } = recoveryStorage.read();
+        const { untold } = memberships.recovery();
         const answered = await calls.join(id, locationHint, { ...request, untold });
         // Ignore late answers to a stopped node: another node may be using its storage.
-        if (this.current?.calls === calls) membership.frameValidator.considerJoin(answered, id);
+        if (this.running?.calls === calls) membership.frameValidator.considerJoin(answered, id);
         return answered;
       },
-      call: (to, messages) => calls.call(to, messages),
-      sendPart: (to, part) => calls.sendPart(to, part),
+      calls,
       claimCapacityFor: (peer) => budget.claimCapacityFor(objectOf(peer)),
       setMembers: (ids) => budget.configure(ids.filter((id) => id !== stored.identity.node).map(objectOf), stallMs),
-      rulesOf: (peer) => calls.rulesOf(peer),
       storeSize: size,
-      sizeOf: (peer) => calls.sizes.of(peer, Date.now()),
-      endCalls: () => calls.end(),
       abort: (reason, entry) => {
         crashes.record(name, reason, Date.now(), entry);
-        this.ended = true;
+        this.hasEnded = true;
         ctx.abort(reason);
       },
       failure: () => {
         const { entry, reason = "" } = crashes.of(name, Date.now()) ?? {};
         return entry === undefined ? null : { ...entry, reason };
       },
-      rowsWritten: () => sqlStorage.rowsWritten,
     });
     calls.notes = {
       clock: () => node.clockHeader,
@@ -299,9 +275,9 @@ export class NodeLifecycle {
       heard: (peer, note) => node.driver.receiveNote(peer, note, node.nowMs()),
     };
     if (generationOf(stored.identity.groupId) > 0) {
-      recoveryStorage.saveMissing(members(membership.state.first).filter((id) => id !== stored.identity.node));
+      memberships.saveMissingRecovery(members(membership.first).filter((id) => id !== stored.identity.node));
     }
-    const notices = new RecoveryNotices(recoveryStorage, (peer) => calls.call(peer, []));
+    const notices = new RecoveryNotices(memberships, (peer) => calls.call(peer, []));
     return { node, calls, notices };
   }
 
@@ -332,15 +308,15 @@ function participate({ node, notices }: RunningNode, env: Env): void {
   void node.probes.learnStoragesBeforeElections();
   notices.send(node.nowMs());
   // Groups that were extended by an older version have no record yet.
-  const isMember = membership.state.status === "member";
-  if (isMember && hasOneFounder(membership) && !membership.state.first.voters.includes(identity.node)) {
+  const isMember = membership.status === "member";
+  if (isMember && hasOneFounder(membership) && !membership.first.voters.includes(identity.node)) {
     recordMembers(env, identity, [identity.node]).catch(() => undefined);
   }
 }
 
 /** Whether the group began with a single voter, which could create it again if it lost its storage. */
-function hasOneFounder({ state }: GroupMembership): boolean {
-  return state.first.voters.length === 1;
+function hasOneFounder({ first }: GroupMembership): boolean {
+  return first.voters.length === 1;
 }
 
 /** A busy laptop can take this long without any fault. */
@@ -351,23 +327,18 @@ const maxCallTimeoutMs = 10_000;
 interface Tables {
   readonly nodes: SqlNodeStorage;
   readonly memberships: MembershipStorage;
-  readonly recoveries: RecoveryStorage;
 }
 
 /** The storage of an object: a node's tables, the mark of a deleted group, a record of members, or nothing. */
 class NodeTables {
   private readonly storage: DurableObjectStorage;
   private tables: Tables | null = null;
-  private deletion: number | null;
+  /** The last epoch of this object's group that was deleted here, or null. An object with a node has none. */
+  deletedEpoch: number | null;
 
   constructor(storage: DurableObjectStorage) {
     this.storage = storage;
-    this.deletion = readDeletion(storage.sql);
-  }
-
-  /** The last epoch of this object's group that was deleted here, or null. An object with a node has none. */
-  get deletedEpoch(): number | null {
-    return this.deletion;
+    this.deletedEpoch = (this.readView("raft_state", "deleted_epoch") ?? null) as number | null;
   }
 
   /** Creates missing tables. An object without a node needs none. */
@@ -379,14 +350,13 @@ class NodeTables {
       // coalescing").
       nodes: new SqlNodeStorage(sql, (work) => work()),
       memberships: new MembershipStorage(sql),
-      recoveries: new RecoveryStorage(sql),
     };
     return this.tables;
   }
 
   /** Null if there are no tables. A question must not create any: no deletion would know of this object. */
   existing(): Tables | null {
-    return this.tables ?? (this.deletion === null && this.has("raft_state") ? this.open() : null);
+    return this.tables ?? (this.deletedEpoch === null && this.has("raft_state") ? this.open() : null);
   }
 
   /** Null if the record has no tables, and the caller adds nothing. */
@@ -402,13 +372,12 @@ class NodeTables {
   /** Returns the epoch of the stored node, or the first one that a new node may have here. */
   epoch(): number {
     const identity = this.identity();
-    return identity === null ? (this.deletion ?? -1) + 1 : epochOf(identity.groupId);
+    return identity === null ? (this.deletedEpoch ?? -1) + 1 : epochOf(identity.groupId);
   }
 
   /** The hint with which a leader has created this object, or null for none. Undefined if no leader has. */
   firstHint(): string | null | undefined {
-    if (!this.has("raft_region")) return undefined;
-    return this.storage.sql.exec<{ hint: string | null }>("SELECT hint FROM raft_region").toArray()[0]?.hint;
+    return this.readView("raft_region", "hint") as string | null | undefined;
   }
 
   /** Changes nothing if a hint is known. A view needs no page of its own. */
@@ -422,40 +391,34 @@ class NodeTables {
   async clear(): Promise<void> {
     const hint = this.firstHint();
     this.tables = null;
-    this.deletion = null;
+    this.deletedEpoch = null;
     // No other event reaches this object until then: its input gate is closed while storage operations run.
     const deleted = this.storage.deleteAll();
     if (hint !== undefined) this.keepFirstHint(hint);
     await deleted;
   }
 
-  /** Deletes everything but the mark that keeps the group from beginning here again, up to an epoch. */
+  /**
+   * Deletes everything but the mark that keeps the group from beginning here again, up to an epoch. The mark is a view, which
+   * needs no page of its own. It has the name of the table that every node has, so an earlier release, which does not know the
+   * mark, fails to start a node here.
+   */
   async erase(epoch: number): Promise<void> {
     const cleared = this.clear();
-    // The platform commits both together, because no other event comes between them.
-    markDeleted(this.storage.sql, epoch);
-    this.deletion = epoch;
+    // The platform commits both together, because no other event comes between them. The statement of a view takes no parameters.
+    this.storage.sql.exec(`CREATE VIEW raft_state AS SELECT ${Math.trunc(epoch)} AS deleted_epoch`);
+    this.deletedEpoch = epoch;
     await cleared;
   }
 
   private has(name: string): boolean {
     return this.storage.sql.exec("SELECT 1 FROM sqlite_schema WHERE name = ?", name).toArray().length > 0;
   }
-}
 
-/**
- * The mark is a view, which needs no page of its own. It has the name of the table that every node has, so an earlier
- * release, which does not know the mark, fails to start a node here.
- */
-export function markDeleted(sql: Sql, epoch: number): void {
-  // The statement of a view takes no parameters.
-  sql.exec(`CREATE VIEW raft_state AS SELECT ${Math.trunc(epoch)} AS deleted_epoch`);
-}
-
-/** Returns the last deleted epoch of this object's group, or null if the group was not deleted. */
-export function readDeletion(sql: Sql): number | null {
-  const mark = "SELECT name FROM sqlite_schema WHERE type = 'view' AND name = 'raft_state'";
-  if (sql.exec(mark).toArray().length === 0) return null;
-  const [row] = sql.exec<{ deleted_epoch: number }>("SELECT deleted_epoch FROM raft_state").toArray();
-  return row?.deleted_epoch ?? 0;
+  /** Undefined if there is no such view. */
+  private readView(view: string, column: string): unknown {
+    const { sql } = this.storage;
+    const views = sql.exec("SELECT 1 FROM sqlite_schema WHERE type = 'view' AND name = ?", view).toArray();
+    return views.length === 0 ? undefined : sql.exec(`SELECT ${column} FROM ${view}`).toArray()[0]?.[column];
+  }
 }

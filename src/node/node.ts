@@ -6,6 +6,7 @@ import { type Configuration, members } from "../raft/configuration.ts";
 import type { NodeId } from "../raft/entry.ts";
 import type { RaftOptions } from "../raft/options.ts";
 import { Administration, type AdministrationHost } from "./membership/administration.ts";
+import type { SqlNodeStorage } from "./storage/sql-storage.ts";
 import type { AlarmTimer, MonotonicClock, Timers } from "./timers.ts";
 import { ClientRequests } from "./calls/client-requests.ts";
 import type { GroupMembership, NodeView } from "./membership/group-membership.ts";
@@ -30,25 +31,18 @@ import { runtimeTimers, Scheduler } from "./turn/scheduler.ts";
 export interface NodeEnvironment
   extends
     PeerEnvironment,
-    Pick<DriverHost, "storage" | "snapshots" | "limits" | "machine" | "renewMachine" | "random" | "replicaStorage"> {
+    Pick<DriverHost, "snapshots" | "limits" | "machine" | "renewMachine" | "random" | "replicaStorage"> {
+  readonly storage: SqlNodeStorage;
   readonly clock: MonotonicClock;
   readonly timer: AlarmTimer;
   readonly timers: Timers;
   readonly join: AdministrationHost["join"];
   /** The size of this node's storage. */
   storeSize(): StoreSize;
-  /** The size of a peer's storage. Null if it is unknown. */
-  sizeOf(peer: NodeId): StoreSize | null;
-  /**
-   * Called when the node has stopped. Later answers to its calls are ignored: another node may be using this storage.
-   */
-  endCalls(): void;
   /** @param entry at which the state machine has thrown, if that is known */
   abort(reason: string, entry: EntryId | null): void;
   /** The entry at which an earlier instance has failed a short time ago. Missing or null: none. */
   failure?(): FailedEntry | null;
-  /** The number of rows that the node has written to its storage. */
-  rowsWritten(): number;
 }
 
 export class Node implements Cache {
@@ -215,11 +209,11 @@ export class Node implements Cache {
   /** Stops this node for good. */
   stop(): void {
     this.driver.stop(this.nowMs());
-    this.environment.endCalls();
+    this.environment.calls.end();
     this.cacheLimit.release();
   }
 
-  view(): Omit<NodeView, "members"> {
+  view(): NodeView {
     const { role, term, leader, log: entries } = this.driver.raft;
     return { term, leads: role === "leader", leader, appliedIndex: entries.appliedIndex };
   }
@@ -237,7 +231,7 @@ export class Node implements Cache {
     const { driver, isPaused, environment } = this;
     const { identity, incarnation } = this.stored;
     const alarmsSet = environment.timer.armed;
-    const rowsWritten = environment.rowsWritten() + alarmsSet;
+    const rowsWritten = environment.storage.rowsWritten + alarmsSet;
     const source = { driver, incarnation, rowsWritten, alarmsSet, store: this.store.status(this.nowMs()), isPaused };
     return this.metrics.text({ group: identity.group, node: identity.node }, source);
   }
@@ -266,7 +260,7 @@ export class Node implements Cache {
           (id) => id !== own && !(isBehind(id) && this.capacity.snapshotRefusal(id) !== null),
         );
       },
-      sizeOf: (peer) => environment.sizeOf(peer),
+      sizeOf: (peer) => environment.calls.sizes.of(peer, Date.now()),
       sentBytes: (peer) => this.driver.raft.leadership?.peers.get(peer)?.inflightBytes ?? 0,
       ask: (peer) => void this.probe(peer),
       leads: () => this.driver.raft.role === "leader",
@@ -318,7 +312,7 @@ export class Node implements Cache {
   private configured(configuration: Configuration): boolean {
     this.peers.configured(members(configuration));
     const mayStand = this.membership.configured(configuration);
-    this.events.configured(configuration, this.membership.state.status);
+    this.events.configured(configuration, this.membership.status);
     return mayStand;
   }
 

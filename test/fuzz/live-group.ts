@@ -129,7 +129,7 @@ export class LiveGroup {
   private states(): string[] {
     return this.system.ids.flatMap((id) => {
       const { node, sql } = this.system.deployment.object(id);
-      return node?.membership.state.status === "member" ? `${node.driver.raft.log.appliedIndex}:${storeHash(sql)}` : [];
+      return node?.membership.status === "member" ? `${node.driver.raft.log.appliedIndex}:${storeHash(sql)}` : [];
     });
   }
 }

@@ -63,7 +63,7 @@ export class SingleNode {
     const { role, term, vote, leader, quiescent, log, configuration } = raft;
     const { firstIndex, lastIndex, lastTerm, commitIndex, appliedIndex } = log;
     const logged = { firstIndex, lastIndex, lastTerm, commitIndex, appliedIndex };
-    const { status: standing } = this.object.node.membership.state;
+    const { status: standing } = this.object.node.membership;
     return JSON.stringify({ role, term, vote, leader, quiescent, logged, configuration, standing });
   }
 

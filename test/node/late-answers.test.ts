@@ -30,14 +30,14 @@ beforeEach(() => {
   stored = storage.open()!;
   const fetch = (): Promise<Response> => new Promise((resolve) => (settle = resolve));
   const namespace = { getByName: () => ({ fetch }) } as unknown as Env["RAFT_NODE"];
-  const { frameValidator: gatekeeper } = new GroupMembership(membership, stored, {
+  const belonging = new GroupMembership(membership, stored, {
     view: () => ({ term: 0, leads: false, leader: null, appliedIndex: 0 }),
     onRetired: () => {},
     onDeleted: () => {},
     invite: () => Promise.resolve(),
     listedHint: () => undefined,
   });
-  calls = new PeerCalls(namespace, stored, () => undefined, gatekeeper, 1000);
+  calls = new PeerCalls(namespace, stored, belonging, 1000);
 });
 
 function openStorage(): void {

@@ -1,6 +1,7 @@
 /** Tests a whole node with its clock, alarm and peers: its status, metrics and logs. */
 
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { PeerSizes } from "../../src/node/capacity/store-size.ts";
 import { firstRequests } from "../../src/node/turn/admission.ts";
 import { AlarmTimer, MonotonicClock } from "../../src/node/timers.ts";
 import { answerClient, type ClientCall } from "../../src/node/calls/client-calls.ts";
@@ -54,20 +55,21 @@ beforeEach(() => {
     limits: defaultSnapshotLimits,
     machine,
     renewMachine: () => machine,
-    sendPart: () => Promise.resolve({ result: "unreachable", detail: "no node responds" }),
     clock,
     timer,
     timers: plainTimers,
+    calls: {
+      call: (to, messages) => Promise.resolve((peers[to] ?? obeys)(messages)),
+      sendPart: () => Promise.resolve({ result: "unreachable", detail: "no node responds" }),
+      end: () => void (callsEnded += 1),
+      rulesOf: (peer) => rulesOfPeers[peer] ?? 0,
+      sizes: new PeerSizes(),
+    },
     claimCapacityFor: () => true,
     setMembers: () => {},
     random: () => 0.5,
-    call: (to, messages) => Promise.resolve((peers[to] ?? obeys)(messages)),
     abort: (reason) => void aborts.push(reason),
-    endCalls: () => void (callsEnded += 1),
-    rowsWritten: () => storage.rowsWritten,
-    rulesOf: (peer) => rulesOfPeers[peer] ?? 0,
     storeSize: () => ({ bytes: storeBytes, limit: 1e9 }),
-    sizeOf: () => null,
   });
 });
 

@@ -54,7 +54,7 @@ export class PlaceInGroup {
 
   /** Returns the membership status, as far as this node knows it. */
   get standing(): MembershipStatus {
-    return this.belonging.state.status;
+    return this.belonging.status;
   }
 
   /** Applies a new configuration. Returns whether this node may start elections in it. */

@@ -64,7 +64,7 @@ export class ClientRequests {
 
   /** Returns why this node refuses clients because it is not a member, or null for a member. */
   nonMemberRefusal(): (Refused & Refusal) | null {
-    const { status: standing, reason } = this.host.membership.state;
+    const { status: standing, reason } = this.host.membership;
     if (standing === "member") return null;
     const code = standing === "superseded" ? "fenced" : standing;
     return { ...refusal(code, reason ?? standing), members: this.host.membership.members };

@@ -96,9 +96,9 @@ export class LifecycleCalls {
     }
     if (decision === "replace") {
       if (before !== null) await lifecycle.clear();
-      const { nodes, memberships, recoveries } = lifecycle.tables.open();
+      const { nodes, memberships } = lifecycle.tables.open();
       join(nodes, memberships, { group, node }, request);
-      recoveries.save({ made: null, untold: readUntold(parseJson(body)) });
+      memberships.saveRecovery({ made: null, untold: readUntold(parseJson(body)) });
     }
     const hint = typeof locationHint === "string" && { locationHint };
     return this.answerStarted(({ stored }): JoinAnswer => ({ storageId: stored.identity.storageId, ...hint }));
@@ -152,7 +152,7 @@ export class LifecycleCalls {
       );
     }
     const { configuration } = node.driver.raft;
-    const before = repeatedAnswer(request, configuration, identity, lifecycle.tables.open().recoveries.read());
+    const before = repeatedAnswer(request, configuration, identity, lifecycle.tables.open().memberships.recovery());
     if (before !== null) return answerJson(before, node.answeredBy());
     if ((requestedGroup(request) ?? identity.groupId) !== identity.groupId) {
       return notConfirmed("The request names the group as it was before its recovery.", node);
@@ -218,7 +218,7 @@ function notConfirmed(message: string, node: Node): Response {
 
 function existingNodeOf({ stored, membership, driver }: Node): ExistingNode {
   const { appliedIndex, lastIndex } = driver.raft.log;
-  return { groupId: stored.identity.groupId, standing: membership.state.status, appliedIndex, lastIndex };
+  return { groupId: stored.identity.groupId, standing: membership.status, appliedIndex, lastIndex };
 }
 
 function positionOf({ stored, driver, membership }: Node): SurvivorPosition {

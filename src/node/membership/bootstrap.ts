@@ -118,7 +118,7 @@ export interface ExistingNode {
  * majority from its first entry on. Must run in a transaction.
  */
 export function found(
-  { storage, membership, recoveries, machine }: Survivor,
+  { storage, membership, machine }: Survivor,
   { group, node }: Pick<Identity, "group" | "node">,
   epoch: number,
   founding: Founding,
@@ -129,7 +129,7 @@ export function found(
   storage.restore({ index, term, timeMs: 0, configuration });
   storage.saveHardState({ term, vote: null });
   membership.create(false, configuration);
-  recoveries.save({ made: null, untold: [] });
+  membership.saveRecovery({ made: null, untold: [] });
   machine.recreated?.(index);
 }
 

@@ -15,12 +15,20 @@ import { type AppendEntries, isFromLeader, type Message } from "../../raft/messa
 import { type Frame, type FrameRefusal, FrameRefusedError } from "../transport/frame.ts";
 import { attributesOf, type HintOf, locationHintOf, memberStatuses, settingsOf } from "./attributes.ts";
 import { foundingOf, startIndexOf, supersedes } from "./identity.ts";
-import type { MembershipStorage, Retirement, StoredMembership } from "./membership-storage.ts";
+import type { MembershipStorage, Retirement } from "./membership-storage.ts";
 import type { Identity, StoredNode } from "../storage/storage.ts";
+
+/** The state of this node that the validation needs. */
+export interface NodeView {
+  readonly term: number;
+  readonly leads: boolean;
+  readonly leader: NodeId | null;
+  readonly appliedIndex: number;
+}
 
 /** The node that this membership belongs to. */
 export interface GroupMembershipHost {
-  readonly view: () => Omit<NodeView, "members">;
+  readonly view: () => NodeView;
   readonly onRetired: (retirement: Retirement) => void;
   /** Called when a peer reports that the group was deleted, up to an epoch. */
   readonly onDeleted: (epoch: number) => void;
@@ -30,40 +38,65 @@ export interface GroupMembershipHost {
   readonly listedHint: HintOf;
 }
 
+/**
+ * A node that has lost its storage has also lost its votes and acknowledgements. Under its old name it could help to
+ * elect a second leader, or to lose committed entries. So a node is identified by its name and its storage together.
+ */
 export class GroupMembership {
-  readonly state: MembershipState;
+  readonly identity: Identity;
   readonly frameValidator: FrameValidator;
+  /** The group's first configuration. */
+  readonly first: Configuration;
+  retirement: Retirement | null;
+  /** The settings of the group, in the configuration in force. */
+  settings: GroupSettings;
+  private readonly storage: MembershipStorage;
+  private readonly host: GroupMembershipHost;
   /** Null unless this group has begun in place of a deleted one. */
   private readonly founding: Founding | null;
   /** The founders to which an invitation is on its way. */
   private readonly invited = new Set<NodeId>();
-  private readonly self: NodeId;
-  private readonly peers: PeerIdentities;
-  private readonly host: GroupMembershipHost;
+  /** The storages that peers were first seen with. */
+  private readonly seen: Map<NodeId, string>;
+  private readonly joined: boolean;
+  private admitted: boolean;
+  /** Whether the configuration in force lists this very storage. */
+  private isNamed = false;
   private configuration: Configuration;
-  /** The settings of the group, in the configuration in force. */
-  settings: GroupSettings;
-  private readonly groupId: string;
 
   constructor(storage: MembershipStorage, { identity, configuration }: StoredNode, host: GroupMembershipHost) {
+    const stored = storage.read();
+    this.storage = storage;
     this.host = host;
+    this.identity = identity;
     this.configuration = configuration;
     this.settings = settingsOf(configuration);
-    this.groupId = identity.groupId;
-    this.self = identity.node;
-    this.state = new MembershipState(storage, identity, configuration, (retirement) => host.onRetired(retirement));
-    this.peers = new PeerIdentities(storage, () => this.configuration);
-    const within = (): NodeView => ({ ...host.view(), members: () => this.members });
-    this.founding = foundingOf(identity, this.state.first);
-    this.frameValidator = new FrameValidator(identity, this.state, this.peers, within, {
-      onDeleted: host.onDeleted,
-      onEarlierEpoch: (peer) => void this.invite(peer),
-    });
+    this.first = stored.firstConfiguration;
+    this.retirement = stored.retirement;
+    this.joined = stored.joined;
+    this.admitted = stored.admitted;
+    this.findOwnName();
+    this.seen = storage.peers();
+    this.founding = foundingOf(identity, this.first);
+    this.frameValidator = new FrameValidator(this, host);
+  }
+
+  get status(): MembershipStatus {
+    if (this.retirement !== null) return this.retirement.standing;
+    if (this.isNamed) return "member";
+    return this.admitted ? "removed" : "joining";
+  }
+
+  get reason(): string | null {
+    const { status, retirement } = this;
+    if (status === "member") return null;
+    if (status === "joining") return "the group has not added this node yet";
+    return retirement?.reason ?? "the group's configuration no longer lists this node";
   }
 
   /** The members of the group, as far as this node knows. */
   get members(): readonly MemberStatus[] {
-    const told = this.state.retirement?.members ?? [];
+    const told = this.retirement?.members ?? [];
     return told.length > 0 ? told : memberStatuses(this.configuration, this.host.listedHint);
   }
 
@@ -72,133 +105,104 @@ export class GroupMembership {
     return this.founding === null ? 0 : startIndexOf(this.founding);
   }
 
-  /** The members whose storages this node does not know yet. */
+  /** The members whose storages this node does not know yet. Any node with the name of one could be mistaken for it. */
   get peersWithUnknownStorage(): readonly NodeId[] {
-    return this.peers.unknown(this.self);
+    return memberIds(this.configuration).filter((id) => id !== this.identity.node && this.storageOf(id) === null);
   }
 
   /** Called when another configuration is in force. Returns whether this node may start elections in it. */
   configured(configuration: Configuration): boolean {
     this.configuration = configuration;
     this.settings = settingsOf(configuration);
-    this.state.configured(configuration);
-    this.peers.configured(configuration);
-    return this.state.status === "member";
+    this.findOwnName();
+    for (const id of this.seen.keys()) {
+      if (isMember(configuration, id)) continue;
+      // A former member may return with another storage.
+      this.seen.delete(id);
+      this.storage.forgetPeer(id);
+    }
+    return this.status === "member";
   }
 
   hintOf(id: NodeId): string | undefined {
     return locationHintOf(this.configuration, id, this.host.listedHint);
   }
 
-  /** The information that a new node needs about the group. */
-  joinRequest(appliedIndex: number, force: boolean): JoinRequest {
-    const { voters, learners } = this.state.first;
-    const { groupId } = this;
-    return { groupId, first: { voters, learners }, storageIds: this.peers.known(), appliedIndex, force };
-  }
-
-  /** A member with a known storage has taken part before. It has lost that storage, and must not begin again. */
-  private async invite(peer: NodeId): Promise<void> {
-    if (this.founding === null || this.invited.has(peer) || !this.peersWithUnknownStorage.includes(peer)) return;
-    this.invited.add(peer);
-    await this.host.invite(peer, this.founding);
-    this.invited.delete(peer);
-  }
-}
-
-/**
- * A node that has lost its storage has also lost its votes and acknowledgements. Under its old name it could help to
- * elect a second leader, or to lose committed entries. So a node is identified by its name and its storage together.
- */
-class PeerIdentities {
-  private readonly storage: MembershipStorage;
-  private readonly seen: Map<NodeId, string>;
-  private readonly configuration: () => Configuration;
-
-  /** @param configuration returns the configuration in force */
-  constructor(storage: MembershipStorage, configuration: () => Configuration) {
-    this.storage = storage;
-    this.configuration = configuration;
-    this.seen = storage.peers();
-  }
-
   /** Returns the storage by which a peer is known, or null. */
-  of(id: NodeId): string | null {
-    return attributesOf(this.configuration(), id)?.storageId ?? this.seen.get(id) ?? null;
+  storageOf(id: NodeId): string | null {
+    return attributesOf(this.configuration, id)?.storageId ?? this.seen.get(id) ?? null;
   }
 
   /** Whether a peer may use this storage: it is the known one, or the first one seen. */
   accepts(id: NodeId, storageId: string): boolean {
-    const known = this.of(id);
+    const known = this.storageOf(id);
     if (known !== null) return known === storageId;
-    if (isMember(this.configuration(), id)) {
+    if (isMember(this.configuration, id)) {
       this.seen.set(id, storageId);
       this.storage.savePeer(id, storageId);
     }
     return true;
   }
 
-  /** The members whose storage is unknown. Any node with the name of one could be mistaken for it. */
-  unknown(self: NodeId): readonly NodeId[] {
-    return memberIds(this.configuration()).filter((id) => id !== self && this.of(id) === null);
+  /** The information that a new node needs about the group. */
+  joinRequest(appliedIndex: number, force: boolean): JoinRequest {
+    const { voters, learners } = this.first;
+    const all = memberIds(this.configuration).map((id) => [id, this.storageOf(id)] as const);
+    const storageIds = Object.fromEntries(all.filter((pair): pair is [NodeId, string] => pair[1] !== null));
+    return { groupId: this.identity.groupId, first: { voters, learners }, storageIds, appliedIndex, force };
   }
 
-  /** The known storages of all members, for a node that joins. */
-  known(): Record<NodeId, string> {
-    const all = memberIds(this.configuration()).map((id) => [id, this.of(id)] as const);
-    return Object.fromEntries(all.filter((pair): pair is [NodeId, string] => pair[1] !== null));
+  /** Ends the membership for good. The first retirement counts; later ones are ignored. */
+  retire(retirement: Retirement): void {
+    if (this.retirement !== null) return;
+    this.retirement = retirement;
+    this.storage.saveRetirement(retirement);
+    this.host.onRetired(retirement);
   }
 
   /**
-   * Called when another configuration is in force. Deletes the storages of former members, which may return with
-   * another one.
+   * Called when a peer knows this node's name by another storage. If the group itself has asked this storage to join,
+   * the peer's knowledge is outdated. Otherwise this node had an earlier storage, whose votes and acknowledgements are
+   * lost.
    */
-  configured(configuration: Configuration): void {
-    for (const id of this.seen.keys()) {
-      if (isMember(configuration, id)) continue;
-      this.seen.delete(id);
-      this.storage.forgetPeer(id);
-    }
+  replaced(by: string): void {
+    const reason = `${by} knows this node by another storage: this one was created after the other was lost`;
+    if (!this.joined) this.retire({ standing: "fenced", reason, leader: null, members: [] });
   }
-}
 
-/** The state of this node that the validation needs. */
-export interface NodeView {
-  readonly term: number;
-  readonly leads: boolean;
-  readonly leader: NodeId | null;
-  readonly appliedIndex: number;
-  members(): readonly MemberStatus[];
-}
+  /**
+   * Called when a peer's object has only heard of the groups before this one. A member with a known storage has taken part
+   * before. It has lost that storage, and must not begin again.
+   */
+  async invite(peer: NodeId): Promise<void> {
+    if (this.founding === null || this.invited.has(peer) || !this.peersWithUnknownStorage.includes(peer)) return;
+    this.invited.add(peer);
+    await this.host.invite(peer, this.founding);
+    this.invited.delete(peer);
+  }
 
-/** Learns what the refusals of peers say about other groups of this name. */
-export interface EpochObserver {
-  /** Called when a peer reports that this group was deleted, up to an epoch. */
-  readonly onDeleted: (epoch: number) => void;
-  /** Called when a peer's object has only heard of the groups before this one. */
-  readonly onEarlierEpoch: (peer: NodeId) => void;
+  /** A configuration may list another storage of the same name: an earlier or a later one. */
+  private findOwnName(): void {
+    const { node, storageId } = this.identity;
+    const attributes = attributesOf(this.configuration, node);
+    const isOwn = attributes === null ? !this.joined : attributes.storageId === storageId;
+    this.isNamed = isOwn && isMember(this.configuration, node);
+    if (!this.isNamed || this.admitted) return;
+    this.admitted = true;
+    this.storage.saveAdmitted();
+  }
 }
 
 export class FrameValidator {
   private readonly identity: Identity;
-  private readonly membership: MembershipState;
-  private readonly peers: PeerIdentities;
-  private readonly view: () => NodeView;
-  private readonly host: EpochObserver;
+  private readonly membership: GroupMembership;
+  private readonly host: GroupMembershipHost;
   /** The storages of peers that are ahead of this node's configuration, until this node has caught up. */
   private readonly ahead = new Map<NodeId, string>();
 
-  constructor(
-    identity: Identity,
-    membership: MembershipState,
-    peers: PeerIdentities,
-    view: () => NodeView,
-    host: EpochObserver,
-  ) {
-    this.identity = identity;
+  constructor(membership: GroupMembership, host: GroupMembershipHost) {
+    this.identity = membership.identity;
     this.membership = membership;
-    this.peers = peers;
-    this.view = view;
     this.host = host;
   }
 
@@ -209,7 +213,7 @@ export class FrameValidator {
    */
   storageIdOf(peer: NodeId, messages: readonly Message[]): string {
     const ahead = messages.every(isReply) ? this.ahead.get(peer) : undefined;
-    return ahead ?? this.peers.of(peer) ?? "";
+    return ahead ?? this.membership.storageOf(peer) ?? "";
   }
 
   /** Throws a `FrameRefusedError` if a frame is not addressed to this node, or not from a member of its group. */
@@ -227,7 +231,7 @@ export class FrameValidator {
     }
     this.checkStanding(frame);
     this.checkMessages(frame);
-    if (this.peers.accepts(frame.from, frame.storageId)) {
+    if (this.membership.accepts(frame.from, frame.storageId)) {
       this.ahead.delete(frame.from);
     } else if (this.isAhead(frame)) {
       this.ahead.set(frame.from, frame.storageId);
@@ -249,7 +253,7 @@ export class FrameValidator {
     switch (refusal.code) {
       case "other_group":
         this.considerGroup(refusal.groupId, peer);
-        if (epochOf(refusal.groupId) < epochOf(this.identity.groupId)) this.host.onEarlierEpoch(peer);
+        if (epochOf(refusal.groupId) < epochOf(this.identity.groupId)) void this.membership.invite(peer);
         break;
       case "stranger":
         this.membership.replaced(peer);
@@ -259,7 +263,7 @@ export class FrameValidator {
         break;
       case "deleted":
         this.considerDeletion(refusal.epoch);
-        if (refusal.epoch < epochOf(this.identity.groupId)) this.host.onEarlierEpoch(peer);
+        if (refusal.epoch < epochOf(this.identity.groupId)) void this.membership.invite(peer);
         break;
       case "bad_request":
       case "joining":
@@ -285,10 +289,8 @@ export class FrameValidator {
     }
     // Its vote would count for a former node of the same name.
     if (standing === "joining" && toStorageId === "") {
-      throw refused({
-        code: "joining",
-        message: `${node} is waiting to join the group, and ${from} does not know that yet`,
-      });
+      const message = `${node} is waiting to join the group, and ${from} does not know that yet`;
+      throw refused({ code: "joining", message });
     }
   }
 
@@ -299,11 +301,10 @@ export class FrameValidator {
    * requests are refused.
    */
   private checkAsker({ from, messages }: Frame): void {
-    const view = this.view();
-    const { leads, leader, appliedIndex } = view;
+    const { leads, leader, appliedIndex } = this.host.view();
     if (!leads || leader === null) return;
     if (messages.some(({ type }) => type !== "requestVote" && type !== "readIndexRequest")) return;
-    const members = view.members();
+    const { members } = this.membership;
     if (members.some(({ id }) => id === from)) return;
     throw refused({ code: "removed", message: `${from} is not a member of the group`, appliedIndex, leader, members });
   }
@@ -317,7 +318,7 @@ export class FrameValidator {
    * Without this rule, a node could not catch up with a leader whose return it has missed.
    */
   private isAhead({ messages }: Frame): boolean {
-    const { appliedIndex } = this.view();
+    const { appliedIndex } = this.host.view();
     return (
       messages.length > 0 &&
       messages.every((message) => {
@@ -328,7 +329,7 @@ export class FrameValidator {
 
   /** An impossible number, once stored, would keep this node out of its group for good. */
   private checkMessages({ from, messages }: Frame): void {
-    const { term } = this.view();
+    const { term } = this.host.view();
     const mistake = messages.map((message) => messageError(message, term)).find((found) => found !== null);
     if (mistake !== undefined) throw refused({ code: "bad_request", message: `${from} sent ${mistake}` });
   }
@@ -351,7 +352,7 @@ export class FrameValidator {
    * node is still a member at its own index, but no longer at the leader's.
    */
   private considerRemoval({ appliedIndex, leader, members }: Extract<FrameRefusal, { code: "removed" }>): void {
-    if (this.membership.status !== "member" || appliedIndex <= this.view().appliedIndex) return;
+    if (this.membership.status !== "member" || appliedIndex <= this.host.view().appliedIndex) return;
     const reason = `the group has removed this node, according to its leader ${leader}`;
     this.membership.retire({ standing: "removed", reason, leader, members });
   }
@@ -405,92 +406,4 @@ function entriesError({ term, prevLogTerm, entries }: AppendEntries): string | n
     lastTerm = entry.term;
   }
   return lastTerm > term ? "entries of a later term than their leader's" : null;
-}
-
-/** The state of this node's membership: joining, member, removed, fenced or superseded. */
-class MembershipState {
-  private readonly storage: MembershipStorage;
-  private readonly identity: Identity;
-  private readonly stored: StoredMembership;
-  private admitted: boolean;
-  private named: boolean;
-  private retired: Retirement | null;
-  private readonly onRetired: (retirement: Retirement) => void;
-
-  constructor(
-    storage: MembershipStorage,
-    identity: Identity,
-    configuration: Configuration,
-    onRetired: (retirement: Retirement) => void,
-  ) {
-    this.storage = storage;
-    this.identity = identity;
-    this.stored = storage.read();
-    this.admitted = this.stored.admitted;
-    this.retired = this.stored.retirement;
-    this.onRetired = onRetired;
-    this.named = false;
-    this.configured(configuration);
-  }
-
-  get status(): MembershipStatus {
-    if (this.retired !== null) return this.retired.standing;
-    if (this.named) return "member";
-    return this.admitted ? "removed" : "joining";
-  }
-
-  get retirement(): Retirement | null {
-    return this.retired;
-  }
-
-  /** The group's first configuration. */
-  get first(): Configuration {
-    return this.stored.firstConfiguration;
-  }
-
-  get reason(): string | null {
-    const { status, retired } = this;
-    if (status === "member") return null;
-    if (status === "joining") return "the group has not added this node yet";
-    return retired?.reason ?? "the group's configuration no longer lists this node";
-  }
-
-  /** Called when another configuration is in force. */
-  configured(configuration: Configuration): void {
-    this.named = this.isNamedBy(configuration);
-    if (!this.named || this.admitted) return;
-    this.admitted = true;
-    this.storage.saveAdmitted();
-  }
-
-  /** Ends the membership for good. The first retirement counts; later ones are ignored. */
-  retire(retirement: Retirement): void {
-    if (this.retired !== null) return;
-    this.retired = retirement;
-    this.storage.saveRetirement(retirement);
-    this.onRetired(retirement);
-  }
-
-  /**
-   * Called when a peer knows this node's name by another storage. If the group itself has asked this storage to join,
-   * the peer's knowledge is outdated. Otherwise this node had an earlier storage, whose votes and acknowledgements are
-   * lost.
-   */
-  replaced(by: string): void {
-    if (this.stored.joined) return;
-    this.retire({
-      standing: "fenced",
-      reason: `${by} knows this node by another storage: this one was created after the other was lost`,
-      leader: null,
-      members: [],
-    });
-  }
-
-  /** A configuration may list another storage of the same name: an earlier or a later one. */
-  private isNamedBy(configuration: Configuration): boolean {
-    const { node, storageId } = this.identity;
-    if (!isMember(configuration, node)) return false;
-    const attributes = attributesOf(configuration, node);
-    return attributes === null ? !this.stored.joined : attributes.storageId === storageId;
-  }
 }

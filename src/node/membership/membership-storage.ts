@@ -26,6 +26,13 @@ export interface StoredMembership {
   readonly retirement: Retirement | null;
 }
 
+export interface StoredRecovery {
+  /** The recovery that was made on this node, with the identity of the former group. Null for none. */
+  readonly made: { readonly formerId: string; readonly answer: RecoverAnswer } | null;
+  /** Members of the former group that may not know of the recovery. */
+  readonly untold: readonly NodeId[];
+}
+
 type Row = { joined: number; first_configuration: string; admitted: number; retirement: string | null };
 
 export class MembershipStorage {
@@ -38,6 +45,9 @@ export class MembershipStorage {
       admitted INTEGER NOT NULL, retirement TEXT)`);
     sql.exec(
       "CREATE TABLE IF NOT EXISTS raft_peers (node_id TEXT PRIMARY KEY, storage_id TEXT NOT NULL) WITHOUT ROWID",
+    );
+    sql.exec(
+      "CREATE TABLE IF NOT EXISTS raft_recovery (id INTEGER PRIMARY KEY CHECK (id = 0), recovery TEXT NOT NULL)",
     );
   }
 
@@ -83,46 +93,19 @@ export class MembershipStorage {
   forgetPeers(): void {
     this.sql.exec("DELETE FROM raft_peers");
   }
-}
 
-export interface StoredRecovery {
-  /** The recovery that was made on this node, or null. */
-  readonly made: MadeRecovery | null;
-  /** Members of the former group that may not know of the recovery. */
-  readonly untold: readonly NodeId[];
-}
-
-export interface MadeRecovery {
-  /** The identity of the former group. */
-  readonly formerId: string;
-  readonly answer: RecoverAnswer;
-}
-
-const none: StoredRecovery = { made: null, untold: [] };
-
-export class RecoveryStorage {
-  private readonly sql: Sql;
-
-  constructor(sql: Sql) {
-    this.sql = sql;
-    sql.exec(
-      "CREATE TABLE IF NOT EXISTS raft_recovery (id INTEGER PRIMARY KEY CHECK (id = 0), recovery TEXT NOT NULL)",
-    );
-  }
-
-  read(): StoredRecovery {
+  recovery(): StoredRecovery {
     const [row] = this.sql.exec<{ recovery: string }>("SELECT recovery FROM raft_recovery").toArray();
-    // Only `save` writes this text.
-    return row === undefined ? none : (JSON.parse(row.recovery) as StoredRecovery);
+    // Only `saveRecovery` writes this text.
+    return row === undefined ? { made: null, untold: [] } : (JSON.parse(row.recovery) as StoredRecovery);
   }
 
-  save(recovery: StoredRecovery): void {
+  saveRecovery(recovery: StoredRecovery): void {
     this.sql.exec("INSERT OR REPLACE INTO raft_recovery VALUES (0, ?)", JSON.stringify(recovery));
   }
 
   /** Saves which members may not know of a recovery made by an earlier release, which stored nothing about it. */
-  saveMissing(untold: readonly NodeId[]): void {
-    const recovery: StoredRecovery = { made: null, untold };
-    this.sql.exec("INSERT OR IGNORE INTO raft_recovery VALUES (0, ?)", JSON.stringify(recovery));
+  saveMissingRecovery(untold: readonly NodeId[]): void {
+    this.sql.exec("INSERT OR IGNORE INTO raft_recovery VALUES (0, ?)", JSON.stringify({ made: null, untold }));
   }
 }

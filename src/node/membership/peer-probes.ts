@@ -5,7 +5,7 @@ import type { Raft } from "../../raft/raft.ts";
 import type { Driver } from "../turn/driver.ts";
 import type { CallAnswer } from "../transport/transport.ts";
 import type { GroupMembership } from "./group-membership.ts";
-import type { RecoveryStorage } from "./membership-storage.ts";
+import type { MembershipStorage } from "./membership-storage.ts";
 
 export interface PeerProbesHost {
   readonly driver: Driver;
@@ -28,7 +28,7 @@ export class PeerProbes {
   /** Asks the other members whether this node was removed, if it may have missed that. */
   checkRemoval(): void {
     const { driver, membership } = this.host;
-    if (membership.state.status !== "member") return;
+    if (membership.status !== "member") return;
     if (!this.removalCheck.isDue(driver.raft, this.host.nowMs())) return;
     for (const { id } of membership.members.filter((member) => member.id !== driver.raft.id)) {
       this.removalCheck.asked();
@@ -44,8 +44,8 @@ export class PeerProbes {
    */
   async learnStoragesBeforeElections(): Promise<void> {
     const { driver, membership } = this.host;
-    const { state, peersWithUnknownStorage, startIndex } = membership;
-    if (driver.raft.log.lastIndex > startIndex || state.status !== "member" || peersWithUnknownStorage.length === 0) {
+    const { status, peersWithUnknownStorage, startIndex } = membership;
+    if (driver.raft.log.lastIndex > startIndex || status !== "member" || peersWithUnknownStorage.length === 0) {
       return;
     }
     driver.postponeElections(true, this.host.nowMs());
@@ -110,17 +110,17 @@ const inquiryEveryMs = 60_000;
  * node starts and while clients call it, so an idle group sends none.
  */
 export class RecoveryNotices {
-  private readonly storage: RecoveryStorage;
+  private readonly storage: MembershipStorage;
   private readonly call: (to: NodeId) => Promise<CallAnswer>;
   private untold: readonly NodeId[];
   private readonly called = new Set<NodeId>();
   private lastMs = Number.NEGATIVE_INFINITY;
 
   /** @param call sends a peer an empty frame */
-  constructor(storage: RecoveryStorage, call: (to: NodeId) => Promise<CallAnswer>) {
+  constructor(storage: MembershipStorage, call: (to: NodeId) => Promise<CallAnswer>) {
     this.storage = storage;
     this.call = call;
-    this.untold = storage.read().untold;
+    this.untold = storage.recovery().untold;
   }
 
   /** Calls all members that may not know of the recovery, unless they were called a moment ago. */
@@ -137,7 +137,7 @@ export class RecoveryNotices {
     // A node of another group evaluates the frame before it refuses it. A member of this group accepts it.
     if (!isAnswered(answer)) return;
     this.untold = this.untold.filter((other) => other !== id);
-    this.storage.save({ ...this.storage.read(), untold: this.untold });
+    this.storage.saveRecovery({ ...this.storage.recovery(), untold: this.untold });
   }
 }
 

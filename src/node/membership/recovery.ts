@@ -10,13 +10,12 @@ import type { SqlNodeStorage } from "../storage/sql-storage.ts";
 import type { Identity } from "../storage/storage.ts";
 import { encodeAttributes } from "./attributes.ts";
 import { recoveredGroupId } from "./identity.ts";
-import type { MembershipStorage, RecoveryStorage, StoredRecovery } from "./membership-storage.ts";
+import type { MembershipStorage, StoredRecovery } from "./membership-storage.ts";
 
 /** The data that a recovery changes. */
 export interface Survivor {
   readonly storage: SqlNodeStorage;
   readonly membership: MembershipStorage;
-  readonly recoveries: RecoveryStorage;
   readonly snapshots: SnapshotStore;
   /** The state machine, with the state as of the last applied entry. */
   readonly machine: StateMachine;
@@ -60,7 +59,7 @@ const maxApplyBytes = 8 * 1024 * 1024;
  * changes that were not in force are dropped. Must run in a transaction.
  */
 export function recover(survivor: Survivor, now: SurvivorPosition, recorded: readonly string[] = []): RecoverAnswer {
-  const { storage, membership, recoveries, snapshots, machine } = survivor;
+  const { storage, membership, snapshots, machine } = survivor;
   const { identity, lastIndex, appliedIndex, timeMs } = now;
   const { node, storageId } = identity;
   const groupId = recoveredGroupId(identity.groupId, Math.random, now.systemMs);
@@ -90,8 +89,8 @@ export function recover(survivor: Survivor, now: SurvivorPosition, recorded: rea
   membership.forgetPeers();
   // This node may have missed changes of the members.
   const former = [...members(now.configuration), ...recorded].filter((id) => id !== node);
-  const untold = [...new Set([...former, ...recoveries.read().untold])];
-  recoveries.save({ made: { formerId: identity.groupId, answer }, untold });
+  const untold = [...new Set([...former, ...membership.recovery().untold])];
+  membership.saveRecovery({ made: { formerId: identity.groupId, answer }, untold });
   return answer;
 }
 

@@ -7,7 +7,7 @@ import { readBody, type RequestParts, requestParts, ShortBodyReaders } from "../
 import type { JoinAnswer, JoinRequest } from "../../protocol/membership.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Message } from "../../raft/message.ts";
-import type { FrameValidator } from "../membership/group-membership.ts";
+import type { GroupMembership } from "../membership/group-membership.ts";
 import { messageOf } from "../refusals.ts";
 import {
   decodeFrame,
@@ -51,8 +51,7 @@ class CallTimeoutError extends Error {
 export class PeerCalls {
   private readonly namespace: Env["RAFT_NODE"];
   private readonly stored: StoredNode;
-  private readonly hintOf: (id: NodeId) => string | undefined;
-  private readonly frameValidator: FrameValidator;
+  private readonly membership: GroupMembership;
   private readonly timeoutMs: number;
   private readonly storeHeader: () => string | null;
   private readonly budget: CallBudget;
@@ -65,15 +64,13 @@ export class PeerCalls {
   private ended = false;
 
   /**
-   * @param hintOf the location hint for creating a node's object
    * @param timeoutMs how long a call may take; later responses are useless to the protocol
    * @param storeHeader returns the header with the size of this node's storage
    */
   constructor(
     namespace: Env["RAFT_NODE"],
     stored: StoredNode,
-    hintOf: (id: NodeId) => string | undefined,
-    frameValidator: FrameValidator,
+    membership: GroupMembership,
     timeoutMs: number,
     storeHeader: () => string | null = () => null,
     budget = new CallBudget(),
@@ -82,8 +79,7 @@ export class PeerCalls {
     this.namespace = namespace;
     this.storeHeader = storeHeader;
     this.stored = stored;
-    this.hintOf = hintOf;
-    this.frameValidator = frameValidator;
+    this.membership = membership;
     this.timeoutMs = timeoutMs;
   }
 
@@ -130,14 +126,14 @@ export class PeerCalls {
   /** Reads a frame that is addressed to this node. Throws a `FrameRefusedError` for any other. */
   read(bytes: Uint8Array): Frame {
     const frame = decode(bytes, decodeFrame);
-    this.frameValidator.check(frame);
+    this.membership.frameValidator.check(frame);
     return frame;
   }
 
   /** Reads a page of a snapshot that is addressed to this node. Throws like `read`. */
   readPart(bytes: Uint8Array): SnapshotPage {
     const { frame, part } = decode(bytes, decodeSnapshotPage);
-    this.frameValidator.check(frame);
+    this.membership.frameValidator.check(frame);
     return part;
   }
 
@@ -145,12 +141,17 @@ export class PeerCalls {
   frame(to: NodeId, messages: readonly Message[]): Frame {
     const { incarnation, identity } = this.stored;
     const { groupId, storageId, node: from } = identity;
-    const toStorageId = this.frameValidator.storageIdOf(to, messages);
+    const toStorageId = this.membership.frameValidator.storageIdOf(to, messages);
     return { groupId, from, to, storageId, incarnation, toStorageId, messages };
   }
 
-  private async post(to: NodeId, path: string, body: BodyInit, hint = this.hintOf(to)): Promise<ObjectResponse> {
-    const callee = { group: this.stored.identity.group, node: to, hint, budget: this.budget };
+  private async post(to: NodeId, path: string, body: BodyInit, hint?: string): Promise<ObjectResponse> {
+    const callee = {
+      group: this.stored.identity.group,
+      node: to,
+      hint: hint ?? this.membership.hintOf(to),
+      budget: this.budget,
+    };
     const store = this.storeHeader();
     const parts = requestParts(body, this.shortBodyReaders.includes(to));
     const own = {
@@ -200,7 +201,7 @@ export class PeerCalls {
       if (by !== to) return { result: "unreachable", detail: `HTTP ${status}` };
       if (status !== 200) {
         const refusal = readFrameRefusal(body);
-        this.frameValidator.consider(refusal, to);
+        this.membership.frameValidator.consider(refusal, to);
         return this.refused(refusal);
       }
       answered = { answer: read(body), headers };
@@ -220,7 +221,7 @@ export class PeerCalls {
   }
 
   private accept(frame: Frame, from: NodeId): Frame {
-    this.frameValidator.check(frame);
+    this.membership.frameValidator.check(frame);
     if (frame.from !== from) {
       throw new FrameRefusedError({ code: "bad_request", message: `${frame.from} answered for ${from}` });
     }

@@ -11,19 +11,16 @@ import type { NodeEvents } from "../metrics/node-events.ts";
 import type { NodeMetrics } from "../metrics/node-metrics.ts";
 import type { SnapshotPage } from "../snapshot/snapshot-page.ts";
 import type { Scheduler } from "../turn/scheduler.ts";
-import type { PartOutcome } from "./peer-calls.ts";
+import type { PeerCalls } from "./peer-calls.ts";
 import { type CallAnswer, type CallFailure, SparePeers, Transport } from "./transport.ts";
 
 export interface PeerEnvironment {
   readonly membership: GroupMembership;
-  call(to: NodeId, messages: readonly Message[]): Promise<CallAnswer>;
-  sendPart(to: NodeId, part: SnapshotPage): Promise<PartOutcome>;
+  readonly calls: Pick<PeerCalls, "call" | "sendPart" | "rulesOf" | "sizes" | "end">;
   /** See `CallBudget.claimCapacityFor`. */
   claimCapacityFor(peer: NodeId): boolean;
   /** Called when these nodes are the members. */
   setMembers(ids: readonly NodeId[]): void;
-  /** The newest rules that a peer's state machine knows (`StateMachine.rules`). Null if it has never responded. */
-  rulesOf(peer: NodeId): number | null;
 }
 
 export interface PeersHost {
@@ -49,7 +46,7 @@ export class Peers {
     this.host = host;
     this.spares = new SparePeers(() => host.driver.raft);
     this.transport = new Transport({
-      call: (to, messages) => host.environment.call(to, messages),
+      call: (to, messages) => host.environment.calls.call(to, messages),
       claimCapacityFor: (peer) => host.environment.claimCapacityFor(peer),
       receive: (messages) => void host.driver.receive(messages, null, host.nowMs()),
       scheduler: host.scheduler,
@@ -72,7 +69,7 @@ export class Peers {
 
   /** Sends a peer an empty frame. */
   async probe(peer: NodeId): Promise<CallAnswer> {
-    const answer = await this.host.environment.call(peer, []);
+    const answer = await this.host.environment.calls.call(peer, []);
     this.observe(peer, answer, []);
     return answer;
   }
@@ -80,7 +77,7 @@ export class Peers {
   async sendPart(to: NodeId, part: SnapshotPage): Promise<void> {
     const { environment, metrics } = this.host;
     await new Promise((resolve) => this.host.scheduler.after(this.pauseMs(), resolve));
-    const outcome = await environment.sendPart(to, part);
+    const outcome = await environment.calls.sendPart(to, part);
     this.observe(to, outcome, []);
     if (outcome.result === "ok") metrics.count("snapshot_bytes_total", { direction: "sent" }, part.page.bytes.length);
     this.host.driver.partAnswered(part, outcome.result === "ok" ? outcome.answer : null, this.host.nowMs());
@@ -105,7 +102,7 @@ export class Peers {
     if (rules === 0) return;
     const { raft } = this.host.driver;
     const peers = members(raft.configuration).filter((id) => id !== raft.id);
-    const known = peers.map((id) => this.host.environment.rulesOf(id));
+    const known = peers.map((id) => this.host.environment.calls.rulesOf(id));
     const common = Math.min(rules, ...known.map((ofPeer) => ofPeer ?? rules));
     const mayAssume = (): boolean =>
       common >= firstGuardedRules && isNew(raft.log, this.host.environment.membership.startIndex);

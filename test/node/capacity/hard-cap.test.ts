@@ -6,6 +6,7 @@ import { KeyValueMachine } from "../../../src/kv/machine.ts";
 import { type Command, type CommandBody, type CommandResult, fingerprintBytes } from "../../../src/kv/model.ts";
 import { decodeResult } from "../../../src/kv/result-codec.ts";
 import { newestRules } from "../../../src/kv/rules.ts";
+import { PeerSizes } from "../../../src/node/capacity/store-size.ts";
 import { AlarmTimer, MonotonicClock } from "../../../src/node/timers.ts";
 import { Node } from "../../../src/node/node.ts";
 import { defaultSnapshotLimits, fitLimits } from "../../../src/node/snapshot/snapshots.ts";
@@ -64,20 +65,21 @@ class SmallStore {
         limits: fitLimits(defaultSnapshotLimits, limit),
         machine,
         renewMachine: () => machine,
-        sendPart: () => Promise.resolve({ result: "unreachable", detail: "no node responds" }),
         clock,
         timer: new AlarmTimer({ setAlarm }, clock),
         timers: plainTimers,
+        calls: {
+          call: (_, messages) => new Promise((resolve) => void setTimeout(() => resolve(obeys(messages)), 3)),
+          sendPart: () => Promise.resolve({ result: "unreachable", detail: "no node responds" }),
+          end: () => {},
+          rulesOf: () => newestRules,
+          sizes: new PeerSizes(),
+        },
         claimCapacityFor: () => true,
         setMembers: () => {},
         random: () => 0.5,
-        call: (_, messages) => new Promise((resolve) => void setTimeout(() => resolve(obeys(messages)), 3)),
         abort: (reason) => void this.aborts.push(reason),
-        endCalls: () => {},
-        rowsWritten: () => 0,
-        rulesOf: () => newestRules,
         storeSize: () => ({ bytes: sql.databaseSize, limit }),
-        sizeOf: () => null,
       },
     );
     sql.maxBytes = limit;

@@ -39,7 +39,7 @@ class Subject {
   }
 
   get standing(): string {
-    return this.belonging.state.status;
+    return this.belonging.status;
   }
 
   restart(configuration = three): void {
@@ -203,7 +203,7 @@ describe("hazard-36 a node that wrangler.toml lists", () => {
     subject.restart();
     expect(subject.standing).toBe("fenced");
     expect(subject.takes("n2")).toBe("fenced");
-    expect(subject.belonging.state.reason).toContain("n2");
+    expect(subject.belonging.reason).toContain("n2");
   });
 
   test("takes a frame that is meant for it", () => {
@@ -238,7 +238,7 @@ describe("hazard-23 the word of a leader that a node is removed", () => {
     expect(subject.standing).toBe("removed");
     expect(subject.belonging.members).toEqual(members);
     subject.restart();
-    expect(subject.belonging.state.retirement).toMatchObject({ leader: "n2", members });
+    expect(subject.belonging.retirement).toMatchObject({ leader: "n2", members });
   });
 
   test("does not when it may be that the node was added since", () => {

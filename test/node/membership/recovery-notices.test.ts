@@ -1,7 +1,7 @@
 /** Notices of a recovery: their receivers, and when they end. */
 
 import { expect, test } from "vitest";
-import { RecoveryStorage } from "../../../src/node/membership/membership-storage.ts";
+import { MembershipStorage } from "../../../src/node/membership/membership-storage.ts";
 import { RecoveryNotices } from "../../../src/node/membership/peer-probes.ts";
 import type { CallAnswer } from "../../../src/node/transport/transport.ts";
 import { NodeSql } from "../../support/node-sql.ts";
@@ -9,8 +9,8 @@ import { NodeSql } from "../../support/node-sql.ts";
 const settled = (): Promise<void> => new Promise((resolve) => void setTimeout(resolve, 0));
 
 test("each former member is called until it answers, through restarts and not all the time", async () => {
-  const storage = new RecoveryStorage(new NodeSql());
-  storage.save({ made: null, untold: ["n2", "n3", "n4"] });
+  const storage = new MembershipStorage(new NodeSql());
+  storage.saveRecovery({ made: null, untold: ["n2", "n3", "n4"] });
   const results: Record<string, CallAnswer["result"]> = { n2: "refused", n3: "timeout", n4: "ok" };
   const called: string[] = [];
   const begin = (): RecoveryNotices =>
@@ -38,10 +38,10 @@ test("each former member is called until it answers, through restarts and not al
 });
 
 test("a recovery that an earlier release made is announced once, too", () => {
-  const storage = new RecoveryStorage(new NodeSql());
-  storage.saveMissing(["n2"]);
-  expect(storage.read().untold).toEqual(["n2"]);
-  storage.save({ made: null, untold: [] });
-  storage.saveMissing(["n2"]);
-  expect(storage.read().untold).toEqual([]);
+  const storage = new MembershipStorage(new NodeSql());
+  storage.saveMissingRecovery(["n2"]);
+  expect(storage.recovery().untold).toEqual(["n2"]);
+  storage.saveRecovery({ made: null, untold: [] });
+  storage.saveMissingRecovery(["n2"]);
+  expect(storage.recovery().untold).toEqual([]);
 });

@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { generationOf, recoveredGroupId, supersedes } from "../../../src/node/membership/identity.ts";
-import { MembershipStorage, RecoveryStorage } from "../../../src/node/membership/membership-storage.ts";
+import { MembershipStorage } from "../../../src/node/membership/membership-storage.ts";
 import { isConfirmed, recover } from "../../../src/node/membership/recovery.ts";
 import { SqlSnapshots } from "../../../src/node/snapshot/sql-snapshots.ts";
 import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
@@ -37,7 +37,6 @@ function survivor(...entries: readonly Entry[]) {
   const storage = disk.storage();
   const stored = storage.open()!;
   const membership = new MembershipStorage(disk.sql);
-  const recoveries = new RecoveryStorage(disk.sql);
   const machine = new RecoverableList(disk.sql);
   membership.create(false, three);
   membership.savePeer("n2", "storage of n2");
@@ -50,7 +49,7 @@ function survivor(...entries: readonly Entry[]) {
   const { identity, configuration } = stored;
   const [appliedIndex, lastIndex] = [1, entries.length];
   const now = { identity, configuration, term: 5, appliedIndex, lastIndex, timeMs: 10 * lastIndex };
-  const parts = { storage, membership, recoveries, snapshots, machine };
+  const parts = { storage, membership, snapshots, machine };
   const recovered = (atMs = systemMs) => disk.sql.transaction(() => recover(parts, { ...now, systemMs: atMs }));
   return { disk, stored, parts, recovered };
 }
@@ -67,7 +66,7 @@ describe("a recovery", () => {
     expect(after.quiescent).toBe(false);
     expect(after.configuration).toMatchObject({ voters: ["n1"], outgoing: [], learners: [] });
     expect(new MembershipStorage(disk.sql).peers().size).toBe(0);
-    expect(parts.recoveries.read()).toEqual({ made: { formerId: "f00d", answer }, untold: ["n2", "n3"] });
+    expect(parts.membership.recovery()).toEqual({ made: { formerId: "f00d", answer }, untold: ["n2", "n3"] });
   });
 
   test("applies what may not have been committed before it raises the numbers, without the changes of members", () => {

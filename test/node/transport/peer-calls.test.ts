@@ -56,7 +56,7 @@ function nodeOf(node: string, more: Partial<Identity> = {}): StoredNode {
 function callsOf(stored: StoredNode): PeerCalls {
   const listedHint = (id: string): string | undefined => members.find((member) => member.id === id)?.locationHint;
   const belonging = membershipOf(stored, { listedHint });
-  return new PeerCalls(namespace, stored, (id) => belonging.hintOf(id), belonging.frameValidator, 1000);
+  return new PeerCalls(namespace, stored, belonging, 1000);
 }
 
 const beat: Message = {

@@ -17,7 +17,7 @@ test("a page of a snapshot waits only if requests have arrived since the last on
   const scheduler = new Scheduler(runtimeTimers(plainTimers, () => 0));
   const host = {
     scheduler,
-    environment: { sendPart },
+    environment: { calls: { sendPart } },
     events: { called: () => {} },
     driver,
     nowMs: () => 0,

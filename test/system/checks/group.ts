@@ -16,7 +16,7 @@ interface Member {
 export function membersOf(system: SimulatedSystem): readonly Member[] {
   return system.ids.flatMap((id) => {
     const node = system.node(id);
-    return node?.membership.state.status === "member" ? [{ id, node }] : [];
+    return node?.membership.status === "member" ? [{ id, node }] : [];
   });
 }
 

@@ -43,7 +43,7 @@ export async function checkRecreation(system: SimulatedSystem): Promise<void> {
   const states = (): readonly string[] =>
     system.settings.members.map(({ id }) => {
       const { node, sql } = system.deployment.objectNamed(`${tenant}/${id}`);
-      return node?.membership.state.status === "member" ? `${node.stored.identity.groupId} ${storeHash(sql)}` : id;
+      return node?.membership.status === "member" ? `${node.stored.identity.groupId} ${storeHash(sql)}` : id;
     });
   for (let waitedMs = 0; new Set(states()).size > 1 && waitedMs < withinMs; waitedMs += 1000) await system.pass(1000);
   demand(new Set(states()).size === 1, "replicas are equal", () => `the founders have ${states().join(", ")}`);

@@ -47,7 +47,7 @@ function canLose(system: SimulatedSystem, id: string): boolean {
   const nodes = system.ids.flatMap((other) => system.node(other) ?? []);
   const { voters = [], outgoing = [] } = system.configuration ?? {};
   const isWhole = nodes.every(
-    ({ membership }) => membership.state.status === "member" && membership.peersWithUnknownStorage.length === 0,
+    ({ membership }) => membership.status === "member" && membership.peersWithUnknownStorage.length === 0,
   );
   // Until a recovered group has a leader, `configuration` is that of the former group. The survivor may be the only new
   // member.
