@@ -27,7 +27,6 @@ import { groupRoutes } from "./api/routes/groups.ts";
 import { kvRoutes } from "./api/routes/kv.ts";
 import { leaseRoutes } from "./api/routes/leases.ts";
 import { memberRoutes } from "./api/routes/members.ts";
-import { sessionRoutes } from "./api/routes/sessions.ts";
 import { tokenRoutes, usageRoutes } from "./api/routes/tokens.ts";
 import { txnRoutes } from "./api/routes/txn.ts";
 import { watchRoutes } from "./api/routes/watch.ts";
@@ -91,7 +90,7 @@ export function createApp(): Hono<ApiEnvironment> {
   const { tokens } = authorizer;
   const ofDeployment = [groupRoutes(tokens), tokenRoutes(tokens), rootRoutes, probeRoutes];
   app.route("/", routesOf(cluster, ofDeployment.flat()));
-  const ofKeys = [kvRoutes, copyRoutes, txnRoutes, batchRoutes, sessionRoutes, watchRoutes, usageRoutes];
+  const ofKeys = [kvRoutes, copyRoutes, txnRoutes, batchRoutes, watchRoutes, usageRoutes];
   const ofCoordination = [leaseRoutes, lockRoutes, electionRoutes];
   const ofAdministration = [backupRoutes, archiveRoutes(registrar), clusterRoutes, memberRoutes, probeRoutes];
   const ofGroup = routesOf(cluster, [...ofKeys, ...ofCoordination, ...ofAdministration].flat());

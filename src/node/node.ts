@@ -24,7 +24,6 @@ import { type PeerEnvironment, Peers } from "./transport/peers.ts";
 import type { StoredNode } from "./storage/storage.ts";
 import { CapacityKeeper, type CapacityHost } from "./capacity/capacity-keeper.ts";
 import { encodeStoreSize, fullAt, StoreGauge, type StoreSize } from "./capacity/store-size.ts";
-import type { CallAnswer } from "./transport/transport.ts";
 import { runtimeTimers, Scheduler } from "./turn/scheduler.ts";
 
 /** The services that a node gets from its Durable Object. */
@@ -54,7 +53,7 @@ export class Node implements Cache {
   readonly requests: ClientRequests;
   readonly administration: Administration;
   readonly environment: NodeEnvironment;
-  private readonly peers: Peers;
+  readonly peers: Peers;
   readonly events: NodeEvents;
   readonly probes = new PeerProbes(this);
   private readonly store: StoreGauge;
@@ -183,11 +182,6 @@ export class Node implements Cache {
     this.limitCaches();
   }
 
-  /** Sends a peer an empty frame. */
-  probe(peer: NodeId): Promise<CallAnswer> {
-    return this.peers.probe(peer);
-  }
-
   /** The newest rules that this node's state machine knows. */
   get rules(): number {
     return this.environment.machine.rules ?? 0;
@@ -262,7 +256,7 @@ export class Node implements Cache {
       },
       sizeOf: (peer) => environment.calls.sizes.of(peer, Date.now()),
       sentBytes: (peer) => this.driver.raft.leadership?.peers.get(peer)?.inflightBytes ?? 0,
-      ask: (peer) => void this.probe(peer),
+      ask: (peer) => void this.peers.probe(peer),
       leads: () => this.driver.raft.role === "leader",
       machine: () => this.driver.machine,
       measure: () => {
@@ -292,7 +286,7 @@ export class Node implements Cache {
       ...environment,
       capacity: this.capacity,
       sendPart: (to, part) => void this.peers.sendPart(to, part),
-      send: (to, messages) => this.peers.send(to, messages),
+      send: (to, messages) => this.peers.transport.send(to, messages),
       arm: (deadlineMs) => environment.timer.arm(deadlineMs),
       toSystemMs: (timeMs) => environment.clock.toSystemMs(timeMs),
       scheduler: this.scheduler,

@@ -53,7 +53,11 @@ export class Authorizer {
     const jwt = jwtOf(request, given);
     if (settings !== undefined && jwt !== undefined) {
       // Cloudflare Access makes its header from a cookie, which a browser also sends for the pages of other origins.
-      if (given === undefined && isFromOtherOrigin(request, env)) throw otherOrigin(request);
+      if (given === undefined && isFromOtherOrigin(request, env)) {
+        logAccess({ event: "forbidden", reason: "other_origin", origin: request.headers.get("origin") });
+        const advice = "Send a token in the header Authorization, or list the origin in RAFT_ACCESS.origins.";
+        throw new ApiError("forbidden", `A page of another origin may not use your sign-in. ${advice}`);
+      }
       return await authorizeJwt(jwt, settings);
     }
     // An open server ignores the tokens of other deployments. But it must not allow everything for a mistyped one.
@@ -63,12 +67,6 @@ export class Authorizer {
     if (first !== undefined) throw unauthorized();
     return undefined;
   }
-}
-
-function otherOrigin({ headers }: Request): ApiError {
-  logAccess({ event: "forbidden", reason: "other_origin", origin: headers.get("origin") });
-  const advice = "Send a token in the header Authorization, or list the origin in RAFT_ACCESS.origins.";
-  return new ApiError("forbidden", `A page of another origin may not use your sign-in. ${advice}`);
 }
 
 const bearer = /^Bearer +(.+)$/i;

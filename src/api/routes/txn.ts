@@ -1,14 +1,23 @@
-/** `POST /txn` and `POST /compact`: single commands with a JSON body. */
+/** `/txn`, `/compact` and `/sessions`: single commands with a JSON body, and the sessions that keep their idempotency keys. */
 
+import { ApiError } from "../../cluster/errors.ts";
+import type { Found, StoreClient } from "../../cluster/store/store.ts";
+import { maxSessionTtlMs } from "../../kv/limits.ts";
 import type { GroupRequest } from "../group-request.ts";
-import { Fields, readJsonBody } from "../body/json-fields.ts";
-import { idempotencyOf } from "../headers.ts";
+import { Fields, readJsonBody, readOptionalJsonBody } from "../body/json-fields.ts";
+import { idempotencyOf, refuseIdempotency } from "../headers.ts";
 import { OperationReader } from "../operations.ts";
 import { txnJson } from "../operation-results.ts";
+import { ttlMsOf } from "../parse.ts";
 import { jsonResponse } from "../respond.ts";
 import { resource } from "./resource.ts";
 
-export const txnRoutes = [resource("/txn", { POST: transact }), resource("/compact", { POST: compact })];
+export const txnRoutes = [
+  resource("/txn", { POST: transact }),
+  resource("/compact", { POST: compact }),
+  resource("/sessions", { GET: listSessions, POST: openSession }),
+  resource("/sessions/:id", { DELETE: closeSession }),
+];
 
 /** Returns 200 even if the compares failed: see `succeeded`. */
 async function transact({ request, headers, store }: GroupRequest): Promise<Response> {
@@ -28,4 +37,38 @@ async function compact({ request, headers, store }: GroupRequest): Promise<Respo
   const body = { kind: "compact", revision: compactRevision } as const;
   const { revision, position } = await store.command("compacted", body, { idempotencyKey });
   return jsonResponse(200, { compact_revision: compactRevision, revision }, position);
+}
+
+/** The body is `{"ttl": "1h"}` or empty. A session expires when it has had no command for `ttl`. */
+async function openSession({ request, headers, store }: GroupRequest): Promise<Response> {
+  const idempotencyKey = idempotencyOf(headers);
+  const fields = new Fields(await readOptionalJsonBody(request), "", ["ttl"]);
+  const ttlMs = ttlMsOf(fields.words("ttl") ?? "1h", fields.refuse, maxSessionTtlMs);
+  const { id, position } = await store.command("session", { kind: "sessionOpen", ttlMs }, { idempotencyKey });
+  return jsonResponse(201, { id, ttl_ms: ttlMs }, position);
+}
+
+async function listSessions({ store }: GroupRequest): Promise<Response> {
+  const { sessions, position } = await visibleSessions(store);
+  const shown = sessions.map(({ id, ttlMs, remainingMs }) => ({ id, ttl_ms: ttlMs, remaining_ms: remainingMs }));
+  return jsonResponse(200, { sessions: shown }, position);
+}
+
+/** An id is never used again, so a repeated attempt does no harm. */
+async function closeSession({ c, headers, store, rest }: GroupRequest): Promise<Response> {
+  refuseIdempotency(headers, "a session can be closed only once");
+  // An id has its owner's name percent-encoded, and a client may or may not encode it again.
+  const spellings = [rest.slice("sessions/".length), c.req.param("id")];
+  const found = await visibleSessions(store);
+  const id = found.sessions.find((session) => spellings.includes(session.id))?.id;
+  if (id === undefined) throw new ApiError("not_found", "You have no such session.", { position: found.position });
+  const { position } = await store.command("timer", { kind: "trimSessions", ids: [id], upTo: 0 }, { harmless: true });
+  return jsonResponse(200, { id, closed: true }, position);
+}
+
+/** An admin sees the sessions of all callers. */
+function visibleSessions(store: StoreClient): Promise<Found<"sessions">> {
+  const { access } = store.target;
+  const owner = access === undefined || access.role === "admin" ? "" : access.origin.author;
+  return store.query("sessions", { kind: "sessions", owner });
 }

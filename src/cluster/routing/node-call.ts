@@ -133,17 +133,8 @@ export function fetchNode(member: MemberSpecification, call: NodeCall, request: 
     ...(!isRetried(call.path) && { retry: { maxRetries: 0 } }),
   });
   const { path = call.path, headers, signal = AbortSignal.timeout(Math.max(1, call.timeoutMs)), ...init } = request;
-  return stub.fetch(internalOrigin + path, {
-    method: "POST",
-    ...init,
-    headers: { ...callHeaders(member, call), ...headers },
-    signal,
-  });
-}
-
-function callHeaders(member: MemberSpecification, call: NodeCall): Record<string, string> {
   const { maxStalenessMs, minIndex } = call.bounds ?? {};
-  return {
+  const all = {
     [internalHeader.group]: call.group,
     [internalHeader.node]: member.id,
     [internalHeader.timeoutMs]: String(patienceMs(call.timeoutMs)),
@@ -155,7 +146,9 @@ function callHeaders(member: MemberSpecification, call: NodeCall): Record<string
     ...(call.suspect !== undefined && { [internalHeader.suspect]: call.suspect }),
     ...(maxStalenessMs !== undefined && { [internalHeader.maxStalenessMs]: String(maxStalenessMs) }),
     ...(minIndex !== undefined && { [internalHeader.minIndex]: String(minIndex) }),
+    ...headers,
   };
+  return stub.fetch(internalOrigin + path, { method: "POST", ...init, headers: all, signal });
 }
 
 /** How long a node may wait for the outcome of a call. */

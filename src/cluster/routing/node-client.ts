@@ -122,7 +122,12 @@ export class NodeClient {
   /** Reads the members from each status, and from refusals of nodes that were removed. */
   learn(attempt: CallResult | Opening<unknown>, { group, path }: Pick<NodeCall, "group" | "path">): void {
     if (attempt.kind === "unreachable" && attempt.error !== undefined) {
-      this.logOnce(group, attempt.error, attempt.platform?.limit ?? null);
+      // A node that the platform does not start logs nothing, and its group looks as if it had lost its majority.
+      const [reason, platform] = [attempt.error, attempt.platform?.limit ?? null];
+      // Internal errors of the platform differ in their references.
+      const text = reason.replace(/reference = \S+/, "");
+      if (!this.logged.has(text)) logAccess({ event: "call_failed", group, reason, platform });
+      this.logged.set(text, true);
     }
     if (attempt.kind === "unreachable" || attempt.kind === "overloaded" || path === memberRecord.path) return;
     const view = this.view({ group });
@@ -132,14 +137,6 @@ export class NodeClient {
     const members = attempt.kind === "refusal" ? attempt.refusal.members : status?.members;
     const { generation, index } = attempt.position;
     if (members !== undefined) view.learn({ members, index: Number(index), generation });
-  }
-
-  /** A node that the platform does not start logs nothing, and its group looks as if it had lost its majority. */
-  private logOnce(group: string, reason: string, platform: string | null): void {
-    // Internal errors of the platform differ in their references.
-    const text = reason.replace(/reference = \S+/, "");
-    if (!this.logged.has(text)) logAccess({ event: "call_failed", group, reason, platform });
-    this.logged.set(text, true);
   }
 }
 

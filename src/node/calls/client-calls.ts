@@ -157,18 +157,15 @@ export function answerBundle(
 
 /** Answers one call of a bundle as if it had come alone. */
 async function answerBundled(call: BundledCall, node: Node): Promise<CallOutcome> {
-  if (!node.requests.rates.take(call.rate, node.latestMs())) return tooFrequent;
-  const outcome = await serveBundled(call, node);
-  if (!outcome.done) node.requests.rates.giveBack(call.rate);
+  const { kind, body, timeoutMs, attempt, minIndex, rate } = call;
+  const { requests } = node;
+  if (!requests.rates.take(rate, node.latestMs())) return tooFrequent;
+  const outcome =
+    kind === "query"
+      ? await requests.query(body, { consistency: "linearizable", timeoutMs, bounds: { minIndex } })
+      : (requests.lateAttemptRefusal(attempt, timeoutMs) ?? (await propose(body, node, timeoutMs)));
+  if (!outcome.done) requests.rates.giveBack(rate);
   return outcome;
-}
-
-async function serveBundled(call: BundledCall, node: Node): Promise<CallOutcome> {
-  const { kind, body, timeoutMs, attempt, minIndex } = call;
-  if (kind === "query") {
-    return await node.requests.query(body, { consistency: "linearizable", timeoutMs, bounds: { minIndex } });
-  }
-  return node.requests.lateAttemptRefusal(attempt, timeoutMs) ?? (await propose(body, node, timeoutMs));
 }
 
 function respond(outcome: CallOutcome, node: Node, request: Headers): Response {

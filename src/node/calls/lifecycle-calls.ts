@@ -146,10 +146,8 @@ export class LifecycleCalls {
     if (outside !== null) return refuse(outside, node.answeredBy());
     const { identity } = node.stored;
     if (!isConfirmed(request, identity.node)) {
-      return notConfirmed(
-        `The request must name this node and contain the confirmation: ${recoveryConfirmation}`,
-        node,
-      );
+      const rule = "The request must name this node and contain the confirmation";
+      return notConfirmed(`${rule}: ${recoveryConfirmation}`, node);
     }
     const { configuration } = node.driver.raft;
     const before = repeatedAnswer(request, configuration, identity, lifecycle.tables.open().memberships.recovery());

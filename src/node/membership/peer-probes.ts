@@ -2,6 +2,7 @@
 
 import type { NodeId } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
+import type { Peers } from "../transport/peers.ts";
 import type { Driver } from "../turn/driver.ts";
 import type { CallAnswer } from "../transport/transport.ts";
 import type { GroupMembership } from "./group-membership.ts";
@@ -11,8 +12,7 @@ export interface PeerProbesHost {
   readonly driver: Driver;
   readonly membership: GroupMembership;
   nowMs(): number;
-  /** Sends a peer an empty frame. */
-  probe(peer: NodeId): Promise<CallAnswer>;
+  readonly peers: Pick<Peers, "probe">;
 }
 
 export class PeerProbes {
@@ -32,7 +32,9 @@ export class PeerProbes {
     if (!this.removalCheck.isDue(driver.raft, this.host.nowMs())) return;
     for (const { id } of membership.members.filter((member) => member.id !== driver.raft.id)) {
       this.removalCheck.asked();
-      void this.host.probe(id).then((answer) => this.removalCheck.ended(isAnswered(answer) ? this.host.nowMs() : null));
+      void this.host.peers
+        .probe(id)
+        .then((answer) => this.removalCheck.ended(isAnswered(answer) ? this.host.nowMs() : null));
     }
   }
 
@@ -65,7 +67,7 @@ export class PeerProbes {
 
   private async askForStorage(peer: NodeId): Promise<void> {
     this.peersBeingAsked.add(peer);
-    await this.host.probe(peer);
+    await this.host.peers.probe(peer);
     this.peersBeingAsked.delete(peer);
   }
 }

@@ -104,14 +104,16 @@ export class NodeEvents implements DriverObserver, ReplicaObserver {
     this.log("snapshot", { result: "installed", index });
   }
 
-  compared(comparison: Comparison): void {
-    const result = resultOf(comparison);
+  compared({ check, agreed, different }: Comparison): void {
+    const [withoutMajority, withMajority] =
+      different.length === 0 ? ["incomplete", "equal"] : ["disputed", "different"];
+    const result = agreed === null ? withoutMajority : withMajority;
     this.metrics.count("state_checks_total", { result });
     if (result === "incomplete") return;
-    const nodes = comparison.different.join(" ");
+    const nodes = different.join(" ");
     const finding = `${result} ${nodes}`;
     if (result !== "equal" && finding !== this.lastFinding) {
-      this.log("divergence", { state: result, nodes, entry: comparison.check.index });
+      this.log("divergence", { state: result, nodes, entry: check.index });
     }
     this.lastFinding = finding;
   }
@@ -134,11 +136,6 @@ export class NodeEvents implements DriverObserver, ReplicaObserver {
   skips(index: number): void {
     this.log("skip", { entry: index });
   }
-}
-
-function resultOf({ agreed, different }: Comparison): "equal" | "different" | "disputed" | "incomplete" {
-  if (different.length === 0) return agreed === null ? "incomplete" : "equal";
-  return agreed === null ? "disputed" : "different";
 }
 
 /** More than the misconfigured nodes that can be expected. */

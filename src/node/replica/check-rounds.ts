@@ -65,7 +65,9 @@ export class CheckRounds {
    */
   begin(nowMs: number): Check | null {
     const { leader, raft, from, agreed } = this;
-    if (this.open !== null || nowMs < this.nextAtMs || leader.quiescent || leader.peers.size === 0) return null;
+    const { endedAtMs, index, pauses } = this.last;
+    const nextAtMs = endedAtMs + pauses * (index === raft.log.lastIndex ? this.pace.pauseMs : this.pace.busyPauseMs);
+    if (this.open !== null || nowMs < nextAtMs || leader.quiescent || leader.peers.size === 0) return null;
     this.count += 1;
     this.openedAtMs = nowMs;
     this.reports.clear();
@@ -102,11 +104,6 @@ export class CheckRounds {
     const comparison = this.compare(check, version, reports);
     this.plan(comparison, [...reports.values()], own, nowMs);
     return comparison;
-  }
-
-  private get nextAtMs(): number {
-    const { endedAtMs, index, pauses } = this.last;
-    return endedAtMs + pauses * (index === this.raft.log.lastIndex ? this.pace.pauseMs : this.pace.busyPauseMs);
   }
 
   private isComplete(nowMs: number): boolean {

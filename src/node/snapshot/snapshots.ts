@@ -210,7 +210,9 @@ export class Snapshots {
     this.receiver.discardUnneeded(this.raft.minSnapshotIndex, nowMs);
     this.sender.expire(nowMs);
     this.limitCut();
-    this.measureIdleness(nowMs);
+    const { log, timing } = this.raft;
+    const sinceMs = this.idle.index === log.appliedIndex ? this.idle.sinceMs : nowMs;
+    this.idle = { index: log.appliedIndex, sinceMs, isLong: nowMs - sinceMs >= timing.electionMaxMs };
     const index = this.compaction.next(this.raft, this.sender.pinnedIndex, nowMs);
     if (index !== null) this.compactTo(index);
   }
@@ -242,12 +244,6 @@ export class Snapshots {
   private get maySendBare(): boolean {
     const { index, isLong } = this.idle;
     return this.host.snapshots.openBareCut !== undefined && isLong && index === this.raft.log.appliedIndex;
-  }
-
-  private measureIdleness(nowMs: number): void {
-    const { log, timing } = this.raft;
-    const sinceMs = this.idle.index === log.appliedIndex ? this.idle.sinceMs : nowMs;
-    this.idle = { index: log.appliedIndex, sinceMs, isLong: nowMs - sinceMs >= timing.electionMaxMs };
   }
 
   private mayEmpty(sender: NodeId, receiver: NodeId): boolean {
@@ -313,15 +309,10 @@ export class LogCompaction {
    */
   next(raft: Raft, pinnedIndex: number, nowMs: number): number | null {
     if (raft.role === "leader" && raft.term !== this.led.term) this.led = { term: raft.term, sinceMs: nowMs };
-    const { keepEntries, keepBytes } = this.limits;
+    const { keepEntries, keepBytes, maxEntries, maxBytes } = this.limits;
     if (this.addedEntries < keepEntries / checksPerLimit && this.addedBytes < keepBytes / checksPerLimit) return null;
     this.addedEntries = 0;
     this.addedBytes = 0;
-    return this.check(raft, pinnedIndex, nowMs);
-  }
-
-  private check(raft: Raft, pinnedIndex: number, nowMs: number): number | null {
-    const { keepEntries, keepBytes, maxEntries, maxBytes } = this.limits;
     const { appliedIndex } = raft.log;
     const slowest = Math.min(appliedIndex, this.slowestIndex(raft, nowMs));
     const [slowestBytes, appliedBytes] = [this.storage.bytesUpTo(slowest), this.storage.bytesUpTo(appliedIndex)];

@@ -37,7 +37,7 @@ export interface PeersHost {
 
 export class Peers {
   private readonly host: PeersHost;
-  private readonly transport: Transport;
+  readonly transport: Transport;
   private readonly spares: SparePeers;
   /** How many requests the node had accepted when it sent the last page of a snapshot. */
   private requestsBefore = 0;
@@ -55,10 +55,6 @@ export class Peers {
       unreachable: (peer) => host.driver.unreachable(peer, host.nowMs()),
       observe: (peer, answer, messages) => this.observe(peer, answer, messages),
     });
-  }
-
-  send(to: NodeId, messages: readonly Message[]): void {
-    this.transport.send(to, messages);
   }
 
   /** Called when these nodes are the members. */
