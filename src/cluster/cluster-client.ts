@@ -25,6 +25,8 @@ import {
   isOverloaded,
   type NodeAnswer,
   type NodeCall,
+  type Opened,
+  type Opening,
   type Position,
   statusIn,
   type Unserved,
@@ -39,7 +41,7 @@ import {
   sendWithOrigin,
 } from "./routing/proposals.ts";
 import { failureMessages, handlingOf } from "./routing/refusals.ts";
-import { type Opened, type Opening, openNodeSocket, openNodeStream } from "./streams/node-stream.ts";
+import { openNodeSocket, openNodeStream } from "./streams/node-stream.ts";
 import {
   AuthorizedStream,
   type MessageStream,

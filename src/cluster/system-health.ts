@@ -3,7 +3,8 @@
 import { internalPath, type NodeStatus, refusalStatus } from "../protocol/calls.ts";
 import type { ClusterClient } from "./cluster-client.ts";
 import { ApiError } from "./errors.ts";
-import { fetchNode, type NodeCall, statusIn } from "./routing/node-call.ts";
+import { type NodeCall, statusIn } from "./routing/node-call.ts";
+import { fetchNode } from "./routing/node-client.ts";
 import { askUntil, idsOf, isMajority, maxStatusMs } from "./routing/node-status.ts";
 import { StoreClient } from "./store/store.ts";
 import { type Target, within } from "./target.ts";

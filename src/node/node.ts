@@ -13,8 +13,7 @@ import type { GroupMembership, NodeView } from "./membership/group-membership.ts
 import { Driver, type DriverHost } from "./turn/driver.ts";
 import { generationOf } from "./membership/identity.ts";
 import { PeerProbes } from "./membership/peer-probes.ts";
-import { NodeEvents } from "./metrics/node-events.ts";
-import { NodeMetrics } from "./metrics/node-metrics.ts";
+import { NodeEvents, NodeMetrics } from "./metrics/node-metrics.ts";
 import type { EntryId } from "./turn/applier.ts";
 import type { AnsweredBy } from "./calls/answers.ts";
 import { type Cache, CacheLimit, isolate } from "../support/memory.ts";

@@ -1,6 +1,6 @@
 /** Runs a driver with a manual clock, peers that the test plays, and a journal of all effects. */
 
-import { ApplyDelays } from "../../src/node/metrics/node-events.ts";
+import { ApplyDelays } from "../../src/node/metrics/node-metrics.ts";
 import type { CallOutcome, ReadBounds } from "../../src/protocol/calls.ts";
 import { Driver, type DriverHost, type DriverObserver } from "../../src/node/turn/driver.ts";
 import { defaultSnapshotLimits } from "../../src/node/snapshot/snapshots.ts";

@@ -1,17 +1,12 @@
 /** The format of a call from the Worker to one node, and of its result. */
 
 import type { Env } from "../../env.ts";
-import { linesHeader } from "../../protocol/batch.ts";
 import {
   type Attempt,
   type Consistency,
-  encodeAttempt,
   internalHeader,
-  internalOrigin,
   internalPath,
-  type MemberSpecification,
   type NodeStatus,
-  objectName,
   type ReadBounds,
   type Refusal,
   refusalStatus,
@@ -69,6 +64,19 @@ export type CallResult =
 
 export type Unserved = Exclude<CallResult, { readonly kind: "answer" }>;
 
+/** A stream that a node has opened. */
+export interface Opened<Stream> {
+  readonly kind: "open";
+  readonly opened: Stream;
+  readonly position: Position;
+}
+
+/** The outcome of opening a stream at a node. */
+export type Opening<Stream> = Opened<Stream> | Unserved;
+
+/** The maximum size of one message. */
+export const maxMessageBytes = 64 * 1024 * 1024;
+
 export interface NodeCall {
   readonly env: Env;
   readonly group: string;
@@ -112,43 +120,6 @@ const retriedPaths: ReadonlySet<string> = new Set([
 /** Whether the platform retries calls of this path by itself. */
 export function isRetried(path: string): boolean {
   return retriedPaths.has(path);
-}
-
-export interface NodeRequest extends Pick<RequestInit, "method" | "body" | "signal"> {
-  /** Added to the headers of the call. */
-  readonly headers?: Readonly<Record<string, string>>;
-  /** Missing: the path of the call. */
-  readonly path?: string;
-}
-
-/**
- * Sends a request to a node's object, by default a POST that ends with the call's timeout. Each request needs a new stub, because
- * a stub that has failed once may keep failing. Without the platform's retries an error comes at once, and the caller can ask
- * another node.
- */
-export function fetchNode(member: MemberSpecification, call: NodeCall, request: NodeRequest = {}): Promise<Response> {
-  const stub = call.env.RAFT_NODE.getByName(objectName(call.group, member.id), {
-    // wrangler.toml may name regions that these types do not know.
-    ...(member.locationHint !== undefined && { locationHint: member.locationHint as DurableObjectLocationHint }),
-    ...(!isRetried(call.path) && { retry: { maxRetries: 0 } }),
-  });
-  const { path = call.path, headers, signal = AbortSignal.timeout(Math.max(1, call.timeoutMs)), ...init } = request;
-  const { maxStalenessMs, minIndex } = call.bounds ?? {};
-  const all = {
-    [internalHeader.group]: call.group,
-    [internalHeader.node]: member.id,
-    [internalHeader.timeoutMs]: String(patienceMs(call.timeoutMs)),
-    [internalHeader.consistency]: call.consistency,
-    [internalHeader.clock]: String(Date.now()),
-    ...(call.which !== undefined && { [internalHeader.attempt]: encodeAttempt(call.which) }),
-    ...(call.areLines === true && { [linesHeader]: "1" }),
-    ...(call.rate !== undefined && { [internalHeader.rate]: call.rate }),
-    ...(call.suspect !== undefined && { [internalHeader.suspect]: call.suspect }),
-    ...(maxStalenessMs !== undefined && { [internalHeader.maxStalenessMs]: String(maxStalenessMs) }),
-    ...(minIndex !== undefined && { [internalHeader.minIndex]: String(minIndex) }),
-    ...headers,
-  };
-  return stub.fetch(internalOrigin + path, { method: "POST", ...init, headers: all, signal });
 }
 
 /** How long a node may wait for the outcome of a call. */

@@ -2,7 +2,7 @@
 
 import { PartsReader } from "../../bytes/parts.ts";
 import { isIdentifier } from "../../env.ts";
-import { maxBatchBytes } from "../../protocol/batch.ts";
+import { linesHeader, maxBatchBytes } from "../../protocol/batch.ts";
 import {
   type BundledAnswer,
   type BundledCall,
@@ -12,7 +12,9 @@ import {
 } from "../../protocol/bundle.ts";
 import {
   type Consistency,
+  encodeAttempt,
   internalHeader,
+  internalOrigin,
   internalPath,
   largeAnswerBytes,
   type MemberSpecification,
@@ -27,13 +29,14 @@ import { Deadline, pause } from "../../support/time.ts";
 import { logAccess } from "../access/log.ts";
 import { ApiError } from "../errors.ts";
 import { chunkReader } from "../streams/chunk-reader.ts";
-import { maxMessageBytes, type Opening } from "../streams/node-stream.ts";
 import type { Target } from "../target.ts";
 import {
   type CallResult,
-  fetchNode,
   isBadRequest,
+  isRetried,
+  maxMessageBytes,
   type NodeCall,
+  type Opening,
   patienceMs,
   type Position,
   readAnswer,
@@ -181,6 +184,43 @@ export async function callNode(
     share?.release();
     return readError(error);
   }
+}
+
+export interface NodeRequest extends Pick<RequestInit, "method" | "body" | "signal"> {
+  /** Added to the headers of the call. */
+  readonly headers?: Readonly<Record<string, string>>;
+  /** Missing: the path of the call. */
+  readonly path?: string;
+}
+
+/**
+ * Sends a request to a node's object, by default a POST that ends with the call's timeout. Each request needs a new stub, because
+ * a stub that has failed once may keep failing. Without the platform's retries an error comes at once, and the caller can ask
+ * another node.
+ */
+export function fetchNode(member: MemberSpecification, call: NodeCall, request: NodeRequest = {}): Promise<Response> {
+  const stub = call.env.RAFT_NODE.getByName(objectName(call.group, member.id), {
+    // wrangler.toml may name regions that these types do not know.
+    ...(member.locationHint !== undefined && { locationHint: member.locationHint as DurableObjectLocationHint }),
+    ...(!isRetried(call.path) && { retry: { maxRetries: 0 } }),
+  });
+  const { path = call.path, headers, signal = AbortSignal.timeout(Math.max(1, call.timeoutMs)), ...init } = request;
+  const { maxStalenessMs, minIndex } = call.bounds ?? {};
+  const all = {
+    [internalHeader.group]: call.group,
+    [internalHeader.node]: member.id,
+    [internalHeader.timeoutMs]: String(patienceMs(call.timeoutMs)),
+    [internalHeader.consistency]: call.consistency,
+    [internalHeader.clock]: String(Date.now()),
+    ...(call.which !== undefined && { [internalHeader.attempt]: encodeAttempt(call.which) }),
+    ...(call.areLines === true && { [linesHeader]: "1" }),
+    ...(call.rate !== undefined && { [internalHeader.rate]: call.rate }),
+    ...(call.suspect !== undefined && { [internalHeader.suspect]: call.suspect }),
+    ...(maxStalenessMs !== undefined && { [internalHeader.maxStalenessMs]: String(maxStalenessMs) }),
+    ...(minIndex !== undefined && { [internalHeader.minIndex]: String(minIndex) }),
+    ...headers,
+  };
+  return stub.fetch(internalOrigin + path, { method: "POST", ...init, headers: all, signal });
 }
 
 /** The part of its time that a call may wait for the memory of its answer. It needs the rest to receive it. */

@@ -4,32 +4,18 @@ import { internalHeader, type MemberSpecification } from "../../protocol/calls.t
 import { encodeBase64Url } from "../../bytes/base64.ts";
 import { smallBytes } from "../../support/memory.ts";
 import { pause } from "../../support/time.ts";
+import { fetchNode, type NodeRequest } from "../routing/node-client.ts";
 import { type ChunkReader, chunkReader } from "./chunk-reader.ts";
 import {
-  fetchNode,
+  maxMessageBytes,
   type NodeCall,
-  type NodeRequest,
-  type Position,
+  type Opening,
   readAnswer,
   readError,
   readPosition,
   unreachable,
-  type Unserved,
 } from "../routing/node-call.ts";
 import { PartsReader } from "../../bytes/parts.ts";
-
-/** A stream that a node has opened. */
-export interface Opened<Stream> {
-  readonly kind: "open";
-  readonly opened: Stream;
-  readonly position: Position;
-}
-
-/** The outcome of opening a stream at a node. */
-export type Opening<Stream> = Opened<Stream> | Unserved;
-
-/** The maximum size of one message. */
-export const maxMessageBytes = 64 * 1024 * 1024;
 
 /** The interval of checks for silence. A node sends at least an empty part in about this time. */
 const checkIntervalMs = 10_000;

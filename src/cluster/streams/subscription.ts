@@ -5,9 +5,9 @@ import { Backoff } from "../../support/time.ts";
 import { authorized } from "../access/access.ts";
 import { permitWatch } from "../access/guard.ts";
 import { ApiError } from "../errors.ts";
-import type { Position } from "../routing/node-call.ts";
+import type { Opened, Position } from "../routing/node-call.ts";
 import type { Target } from "../target.ts";
-import type { Admit, NodeStream, Opened } from "./node-stream.ts";
+import type { Admit, NodeStream } from "./node-stream.ts";
 
 /** A subscription to the messages of the state machine. */
 export interface SubscribeRequest {

@@ -1,7 +1,7 @@
 /** Tests the measured delays of entries on one node. */
 
 import { expect, test } from "vitest";
-import { ApplyDelays } from "../../../src/node/metrics/node-events.ts";
+import { ApplyDelays } from "../../../src/node/metrics/node-metrics.ts";
 import type { Entry } from "../../../src/raft/entry.ts";
 
 function entries(first: number, last: number): Entry[] {
