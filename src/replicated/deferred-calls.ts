@@ -32,10 +32,11 @@ export function deferCalls(list: DeferredCall[], env: object, holder: object): (
 
 /** The same without a list. Stand-ins pass on their calls at once while no method runs. */
 export function replaceBindings(env: object, holder: object): () => void {
-  const undo = bindingsIn(env, holder).map(({ owner, name, value }) => {
+  const undo = bindingsIn(env, holder).map(({ owner, name }) => {
+    const value = heldIn(owner, name);
     const replacement = standIn(() => value, value);
     Reflect.set(owner, name, replacement);
-    return () => Reflect.get(owner, name) === replacement && Reflect.set(owner, name, value);
+    return () => heldIn(owner, name) === replacement && Reflect.set(owner, name, value);
   });
   return () => {
     for (const restore of undo) restore();
@@ -79,13 +80,19 @@ function presentList(): DeferredCall[] | null {
   return state === "abandoned" || (state === "failed" && current === null) ? refuseLateCode() : current;
 }
 
-function bindingsIn(env: object, holder: object): readonly { owner: object; name: string; value: unknown }[] {
+function bindingsIn(env: object, holder: object): readonly { owner: object; name: string }[] {
   const bindings = new Set(Object.values(env).filter(isBinding));
   return [env, holder].flatMap((owner) =>
     Object.entries(owner).flatMap(([name, value]: [string, unknown]) =>
-      bindings.has(value) || isStub(value) ? { owner, name, value } : [],
+      bindings.has(value) || isStub(value) ? { owner, name } : [],
     ),
   );
+}
+
+/** A proxy around the environment, such as Sentry's, wraps each binding that it returns. */
+function heldIn(owner: object, name: string): unknown {
+  const property = Object.getOwnPropertyDescriptor(owner, name);
+  return property?.get === undefined ? property?.value : property.get.call(owner);
 }
 
 /** Variables are strings or JSON. */

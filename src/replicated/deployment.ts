@@ -53,7 +53,11 @@ export function nodeEnvironment(id: DurableObjectId, env: object): Env {
   return groupEnvironment(own, env);
 }
 
-/** A binding to another Worker seems to have any method that one asks for, so only its class tells them apart. */
+/**
+ * A binding to another Worker seems to have any method that one asks for, so only its class tells them apart. A proxy around a
+ * binding, such as Sentry's, can wrap `constructor` like a method.
+ */
 function isNamespace(binding: unknown): binding is DurableObjectNamespace {
-  return typeof binding === "object" && binding?.constructor.name === "DurableObjectNamespace";
+  if (typeof binding !== "object" || binding === null) return false;
+  return (Object.getPrototypeOf(binding) as object | null)?.constructor.name === "DurableObjectNamespace";
 }
