@@ -15,11 +15,11 @@ export interface Definition {
 
 /** The ordinary tables of the state machine: all but those of the node. */
 export function machineTables(sql: Sql): readonly string[] {
-  // Only the pragma knows which tables belong to a virtual one, but it compiles all views.
-  const select = `SELECT name FROM sqlite_schema WHERE type = 'table' AND rootpage > 0
-    AND (NOT EXISTS (SELECT 1 FROM sqlite_schema WHERE type = 'table' AND rootpage = 0)
-      OR name IN (SELECT name FROM pragma_table_list WHERE schema = 'main' AND type = 'table')) ORDER BY name`;
-  const names = sql.exec<{ name: string }>(select).toArray();
+  const select = "SELECT name, rootpage FROM sqlite_schema WHERE type = 'table' ORDER BY name";
+  // Only the pragma knows which tables belong to a virtual one, but it is slow to compile, and compiles all views.
+  const ordinary = "SELECT name FROM pragma_table_list WHERE schema = 'main' AND type = 'table' ORDER BY name";
+  const all = sql.exec<{ name: string; rootpage: number }>(select).toArray();
+  const names = all.some(({ rootpage }) => rootpage === 0) ? sql.exec<{ name: string }>(ordinary).toArray() : all;
   return names.map(({ name }) => name).filter((name) => !isLocalName(name) && !name.startsWith("sqlite_"));
 }
 
