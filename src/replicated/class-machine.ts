@@ -3,7 +3,7 @@
 import { equalBytes } from "../bytes/compare.ts";
 import { MalformedError } from "../bytes/records.ts";
 import { machineTables } from "../node/snapshot/definitions.ts";
-import { digestShapes, readExactShape, readShapes, type Shape } from "../sql/digest-tables.ts";
+import { digestShapes, readExactShape, readShapes, type Shape, versionOf } from "../sql/digest-tables.ts";
 import type {
   CommittedCommand,
   DigestPart,
@@ -32,6 +32,7 @@ import {
 import { Messages } from "./sockets/messages.ts";
 import { Methods } from "./methods.ts";
 import type { Part } from "./parts.ts";
+import { isPartTable, namesPartTable, PartTables } from "./part-tables.ts";
 import { Pieces } from "./pieces.ts";
 import { PresentConnections } from "./sockets/presence.ts";
 import { changeOf, Recorder } from "./tables/recorder.ts";
@@ -48,7 +49,6 @@ export const partNumbers = { schedules: 0, effects: 1, presence: 2 } as const;
 
 /** The entries of one batch have about so many bytes at most, unless a single command has more. */
 const maxBatchBytes = 4_000_000;
-const namesPart = /replicated_(?!calls|values)/;
 const defines = /\b(?:CREATE|ALTER|DROP)\b/i;
 const nothing = encodeResult({ kind: "returned", value: undefined }, "");
 
@@ -69,6 +69,7 @@ export class ClassMachine implements StateMachine {
   private readonly sql: Sql;
   private readonly object: ReplicatedClass;
   readonly parts: Parts;
+  private readonly partTables: PartTables;
   /** By the numbers with which commands name them. */
   private readonly inOrder: readonly Part[];
   private readonly methods: Methods;
@@ -90,7 +91,7 @@ export class ClassMachine implements StateMachine {
     null;
   /** When a part has something to do. Null if their tables have changed since. Most calls leave them alone. */
   private partsDueMs: number | null = null;
-  /** The columns of all tables, for digests. Null if the definitions may have changed since. */
+  /** The columns of all tables but those of `partTables`, for digests. Null if the definitions may have changed since. */
   private shapes: readonly Shape[] | null = null;
   /** The commands that this node has proposed and that call bindings, by the index of their last entry. */
   private readonly proposed = new Map<number, Prepared>();
@@ -99,19 +100,21 @@ export class ClassMachine implements StateMachine {
 
   /** Creates the tables on a new node. */
   constructor(given: Sql, object: ReplicatedClass) {
-    createImports(given);
     const recorder = new Recorder();
     const sql = recorder.watch(given);
     this.sql = sql;
     this.object = object;
+    const partTables = new PartTables(given, sql);
+    this.partTables = partTables;
+    createImports(partTables);
     const effects = new Effects(
-      sql,
+      partTables,
       (queue) => object.makeEffects(queue),
       (id, reason) => object.effectGivenUp(id, reason),
     );
-    const messages = new Messages(sql);
-    const presence = new PresentConnections(sql, messages);
-    this.parts = { schedules: new Schedules(sql), effects, messages, presence, values: new StoredValues(sql) };
+    const messages = new Messages(partTables);
+    const presence = new PresentConnections(partTables, messages);
+    this.parts = { schedules: new Schedules(partTables), effects, messages, presence, values: new StoredValues(sql) };
     this.inOrder = [this.parts.schedules, effects, presence];
     this.capture = new RowCapture(given, recorder);
     this.runner = new Runner(
@@ -120,10 +123,10 @@ export class ClassMachine implements StateMachine {
       () => this.capture.hasHadSearches,
     );
     const { capture, runner } = this;
-    const host = { sql: given, object, parts: this.parts, recorder, capture, runner };
+    const host = { sql: given, object, parts: this.parts, partTables, recorder, capture, runner };
     this.methods = new Methods(host);
     this.results = new KeptResults(sql);
-    this.pieces = new Pieces(sql);
+    this.pieces = new Pieces(partTables);
     const { methods, results, inOrder: parts } = this;
     this.commands = new CommandRunner({ sql, object, methods, recorder, runner, results, messages, parts });
     this.state = new ClassState(host, methods);
@@ -158,7 +161,8 @@ export class ClassMachine implements StateMachine {
   /** Runs the commands one after the other, and undoes what they have changed. Returns nothing while their code may go on. */
   prepare(commands: readonly Uint8Array[], next: NextEntry): readonly (readonly Uint8Array[])[] {
     if (this.awaited?.outcome === null) return [];
-    this.capture.watch();
+    this.capture.startNoting();
+    if (this.partTables.areNeeded) this.partTables.create();
     const prepared =
       this.takeAwaited(commands, next) ?? this.preparedBefore(commands, next) ?? this.prepareNow(commands, next);
     this.keep(commands, next, prepared);
@@ -193,7 +197,7 @@ export class ClassMachine implements StateMachine {
     if (call === undefined) return encodeResult({ kind: "threw", error: unknownCall() }, "");
     const { method, args } = call;
     if (method === exportMethod) {
-      if (isHalfRestored(this.sql)) return encodeResult({ kind: "threw", error: halfRestored() }, method);
+      if (isHalfRestored(this.partTables)) return encodeResult({ kind: "threw", error: halfRestored() }, method);
       return encodeResult({ kind: "returned", value: exportRanges(this.sql, args[0] as ExportRequest) }, method);
     }
     if (!this.object.isRead(method)) return encodeResult({ kind: "notARead" }, method);
@@ -203,7 +207,10 @@ export class ClassMachine implements StateMachine {
 
   digest(from: string, work: number): DigestPart {
     this.shapes ??= this.readShapes();
-    return digestShapes(this.sql, this.shapes, from, work);
+    const shapes = [...this.shapes, ...readShapes(this.sql, this.partTables.filled())];
+    const sorted = shapes.toSorted((one, other) => (one.table < other.table ? -1 : 1));
+    // A node that has lost all rows of a table must have the same version, or it would not be compared.
+    return { ...digestShapes(this.sql, sorted, from, work), version: versionOf(this.shapes) };
   }
 
   /** Timers, results of effects, and connections that end must go on, or nothing would ever make room again. */
@@ -258,12 +265,15 @@ export class ClassMachine implements StateMachine {
 
   /** Snapshots of 75fb1e0 have changed the types and rowids of a class, which can tell. The library can't in its own tables. */
   private readShapes(): readonly Shape[] {
+    if (this.state.version === 0) return [];
     const { tables } = this.capture.watch();
-    return this.tables.toSorted().flatMap((name) => {
-      const own = tables.find((table) => table.name === name);
-      if (own === undefined) return readShapes(this.sql, [name]);
-      return readExactShape(this.sql, name, own.hasHiddenKey ? own.key[0] : undefined) ?? [];
-    });
+    return this.tables
+      .filter((name) => !isPartTable(name))
+      .flatMap((name) => {
+        const own = tables.find((table) => table.name === name);
+        if (own === undefined) return readShapes(this.sql, [name]);
+        return readExactShape(this.sql, name, own.hasHiddenKey ? own.key[0] : undefined) ?? [];
+      });
   }
 
   private readJson(method: string): string {
@@ -409,12 +419,15 @@ export class ClassMachine implements StateMachine {
   }
 
   private applyRecord(record: LogRecord, committed: CommittedCommand): Uint8Array {
+    if ("changes" in record && record.changes.some(namesPartTable)) {
+      this.partTables.create();
+      this.partsDueMs = null;
+    }
     switch (record.kind) {
       case "noMigration":
         this.state.postponeMigration(committed.timeMs);
         return nothing;
       case "migration":
-        this.partsDueMs = null;
         this.shapes = null;
         this.repeat(committed, () => this.state.migrate(record, committed.timeMs));
         return nothing;
@@ -427,7 +440,6 @@ export class ClassMachine implements StateMachine {
         if (this.capture.watch().hasForeignKeys || hasEarlierRelease(committed.rules ?? this.rules)) {
           this.repeat(committed, () => this.capture.repeat(record.changes));
         } else this.capture.repeat(record.changes);
-        if (record.changes.some(({ statement }) => namesPart.test(statement))) this.partsDueMs = null;
         // Some tables of the library are created when they are first needed.
         if (record.changes.some(({ statement }) => defines.test(statement))) this.shapes = null;
         this.finish(record, committed.index);
@@ -453,8 +465,10 @@ export class ClassMachine implements StateMachine {
   /** Returns the function that takes back what is in memory, for a transaction that is undone. */
   private save(): () => void {
     const { timeMs, version, hasOwnRowids } = this.state;
+    const { exist } = this.partTables;
     const restore = this.capture.save();
     return () => {
+      this.partTables.exist = exist;
       Object.assign(this.state, { timeMs, version, hasOwnRowids });
       restore();
     };

@@ -4,6 +4,7 @@ import type { NextEntry, Sql } from "../state-machine.ts";
 import type { MigrationRecord } from "./log-record.ts";
 import { isHalfRestored } from "./marks.ts";
 import type { Methods, MethodsHost } from "./methods.ts";
+import { namesPartTable } from "./part-tables.ts";
 import { hasCommonRowids, markRowids, shareRowids } from "./tables/common-rowids.ts";
 import { type Change, maxChangeBytes } from "./tables/recorder.ts";
 import { isStorageFailure } from "./replicated-class.ts";
@@ -99,15 +100,15 @@ export class ClassState {
    * it does.
    */
   *advance({ rules, timeMs: clusterMs }: NextEntry): Steps<MigrationRecord | null> {
-    const { object, capture } = this.host;
+    const { object, partTables } = this.host;
     const isInDeploy = hasEarlierRelease(rules);
     const common = isInDeploy || rules === maxVersion ? rules : rules - rulesBefore;
     const to = this.version === 0 ? object.version : Math.max(this.version, Math.min(common, object.version));
     if (this.hasFailedInDeploy && !isInDeploy) [this.failure, this.hasFailedInDeploy] = [null, false];
-    if ((to === this.version && !this.hasOwnRowids) || this.failure !== null || isHalfRestored(this.sql)) return null;
+    if ((to === this.version && !this.hasOwnRowids) || this.failure !== null || isHalfRestored(partTables)) return null;
     let record = this.prepared?.version === to ? this.prepared : null;
     if (record === null) record = yield* this.prepare(to, isInDeploy, clusterMs);
-    else capture.repeatMigration(record.changes);
+    else this.repeat(record.changes);
     if (record === null) return null;
     this.version = to;
     this.hasOwnRowids = false;
@@ -156,6 +157,11 @@ export class ClassState {
     return this.hasOwnRowids || (this.version > 0 && this.version < this.host.object.version);
   }
 
+  private repeat(changes: readonly Change[]): void {
+    if (changes.some(namesPartTable)) this.host.partTables.create();
+    this.host.capture.repeatMigration(changes);
+  }
+
   /** Runs the code of the class, undoes it, and repeats its record as the other nodes will. */
   private *prepare(to: number, isInDeploy: boolean, clusterMs: number): Steps<MigrationRecord | null> {
     const { sql, capture, runner } = this.host;
@@ -163,7 +169,7 @@ export class ClassState {
     try {
       const changes = yield* undone(this.change(progress, to, isInDeploy, clusterMs));
       runner.attempt(() => {
-        capture.repeatMigration(changes);
+        this.repeat(changes);
         requireCopies(sql, capture, runner);
         if (isInDeploy) requirePortable(capture.watch());
       });

@@ -7,6 +7,7 @@ import { ClassSql } from "./tables/class-sql.ts";
 import { type DeferredCall, dropCalls } from "./deferred-calls.ts";
 import { type MethodRun, runAs } from "./late-code.ts";
 import { countOrphans, refuseNewOrphans } from "./tables/orphans.ts";
+import { namesPartTable, type PartTables } from "./part-tables.ts";
 import type { Clock, CommandContext } from "./parts.ts";
 import { maxChangeBytes, type Recorder, WroteTooMuch } from "./tables/recorder.ts";
 import { differenceOf, type Run } from "./rehearsal.ts";
@@ -28,6 +29,7 @@ export interface MethodsHost {
   readonly sql: Sql;
   readonly object: ReplicatedClass;
   readonly parts: Parts;
+  readonly partTables: PartTables;
   readonly recorder: Recorder;
   readonly capture: RowCapture;
   readonly runner: Runner;
@@ -160,6 +162,7 @@ export class Methods {
     const [{ changes, result }] = runs as [Run];
     const { orphans } = invocation.sql;
     refuseNewOrphans(countOrphans(this.host.sql, orphans.keys()), orphans);
+    if (changes.some(namesPartTable)) this.host.partTables.create();
     runner.attempt(() => capture.repeat(changes));
     for (const change of changes) recorder.add(change);
     return result;
@@ -171,7 +174,7 @@ export class Methods {
     const { method, command } = invocation;
     const code = method === importMethod && command !== undefined ? this.importing(command) : object.methodOf(method);
     if (code === undefined) throw new TypeError(`There is no method ${method}() that can be called from elsewhere.`);
-    if (method !== importMethod && isHalfRestored(this.host.sql)) throw halfRestored();
+    if (method !== importMethod && isHalfRestored(this.host.partTables)) throw halfRestored();
     const { bytes } = recorder;
     let value: unknown;
     try {
@@ -190,6 +193,7 @@ export class Methods {
 
   private importing(command: CommandContext): Code {
     const run = (...pages: readonly unknown[]): number => {
+      this.host.partTables.create();
       const taken = importPages(this.host, pages as TablePage[], command);
       if (!command.isInDeploy || !isHalfRestored(this.host.sql)) return taken;
       // A leader of an earlier release would serve the half state.

@@ -60,11 +60,9 @@ export function digestShapes(
   maxWork: number,
   addRelated: AddRelated = () => {},
 ): DigestPart {
-  const version = new RowHash();
-  version.add(JSON.stringify(shapes));
   const hash = new RowHash();
   const start = decodePosition(from);
-  const end = (next: string): DigestPart => ({ version: version.value, value: hash.value, next, work });
+  const end = (next: string): DigestPart => ({ version: versionOf(shapes), value: hash.value, next, work });
   let work = 0;
   for (const shape of shapes.filter(({ table }) => table >= start.table)) {
     const { table } = shape;
@@ -85,6 +83,12 @@ export function digestShapes(
     return end(encodePosition(isStuck ? { ...next, skipped: position.skipped + read.rows.length } : next));
   }
   return end("");
+}
+
+export function versionOf(shapes: readonly Shape[]): string {
+  const version = new RowHash();
+  version.add(JSON.stringify(shapes));
+  return version.value;
 }
 
 /** In the order of their names. A table without a primary key has no order that all nodes share, and is left out. */

@@ -2,16 +2,12 @@
 
 import { isOwnName, isOwnNameIn } from "../../node/snapshot/own-names.ts";
 import { literal } from "../../node/snapshot/table-shape.ts";
-import { tokensOf } from "../../sql/tokens.ts";
+import { type Token, tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
 import { beginOf, createsTrigger, type Statement } from "./statement.ts";
 
 /** Has a row while a node repeats changes. `deleting` and `indexes` are explained in `watched-schema.ts`. */
 export const modeTable = "raft_watch_mode";
-/** The schema as a class sees it. */
-const schemaView = "raft_watch_schema";
-/** A view has no rowid, so this one has a column in its place. */
-const numberedView = "raft_watch_schema_numbered";
 
 /** The name of what a statement changes follows one of these. SQLite also takes a string there. */
 const beforeNames = new Set(
@@ -28,9 +24,6 @@ const fenced = new WeakMap<Statement, Statement>();
 
 export function createFence(sql: Sql): void {
   sql.exec(`CREATE TABLE IF NOT EXISTS ${modeTable} (deleting INTEGER, indexes INTEGER NOT NULL)`);
-  const source = `FROM sqlite_schema WHERE NOT ${isOwnNameIn("name")} AND NOT ${isOwnNameIn("tbl_name")}`;
-  sql.exec(`CREATE VIEW IF NOT EXISTS ${schemaView} AS SELECT * ${source}`);
-  sql.exec(`CREATE VIEW IF NOT EXISTS ${numberedView} AS SELECT *, rowid AS rowid ${source}`);
 }
 
 /** Returns the statement to run in place of this one. Throws an error for one that a class must not run. */
@@ -63,10 +56,27 @@ function refuseSettings({ tokens }: Statement): void {
 }
 
 /** Code that lists all tables, to empty or to compare them, must find those of the class only. */
-function withOwnSchema({ text, tokens }: Statement): string {
-  const names = tokens.filter(({ kind, value }) => kind !== "string" && /^sqlite_(?:master|schema)$/.test(value));
-  const view = tokens.some(({ kind, value }) => kind !== "string" && value === "rowid") ? numberedView : schemaView;
-  return names.reduceRight((changed, { start, end }) => changed.slice(0, start) + view + changed.slice(end), text);
+function withOwnSchema({ text, tokens, kind }: Statement): string {
+  const isSchema = (token?: Token): boolean =>
+    token?.kind !== "string" && /^sqlite_(?:master|schema)$/.test(token?.value ?? "");
+  const first = tokens.findIndex(({ key }) => !["explain", "query", "plan"].includes(key));
+  if ((kind !== "read" && kind !== "write") || !tokens.some(isSchema)) return text;
+  // A common table expression hides the table of its name, unless that follows `main.`. It has no rowid of its own.
+  const columns = tokens.some((token) => token.kind !== "string" && token.value === "rowid")
+    ? "*, rowid AS rowid"
+    : "*";
+  const own = `sqlite_schema AS (SELECT ${columns} FROM main.sqlite_schema WHERE NOT ${isOwnNameIn("name")}
+    AND NOT ${isOwnNameIn("tbl_name")}), sqlite_master AS (SELECT * FROM sqlite_schema)`;
+  const unqualified = tokens
+    .flatMap(({ value, start }, at) =>
+      value === "main" && tokens[at + 1]?.key === "." && isSchema(tokens[at + 2])
+        ? { start, end: tokens[at + 2]?.start }
+        : [],
+    )
+    .reduceRight((changed, { start, end }) => `${changed.slice(0, start)} ${changed.slice(end)}`, text);
+  const hasWith = tokens[first]?.key === "with";
+  const at = tokens[first + (hasWith ? 1 + Number(tokens[first + 1]?.key === "recursive") : 0)]?.start;
+  return `${unqualified.slice(0, at)}${hasWith ? ` ${own},` : ` WITH ${own}`} ${unqualified.slice(at)}`;
 }
 
 /** The same for `PRAGMA table_list` and its function. */

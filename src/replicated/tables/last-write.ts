@@ -12,7 +12,10 @@ export class LastWrite {
 
   constructor(sql: Sql) {
     this.sql = sql;
-    sql.exec(`CREATE TABLE IF NOT EXISTS ${table} (id INTEGER PRIMARY KEY)`);
+  }
+
+  createTable(): void {
+    this.sql.exec(`CREATE TABLE IF NOT EXISTS ${table} (id INTEGER PRIMARY KEY)`);
   }
 
   /** Call it before the library writes. */

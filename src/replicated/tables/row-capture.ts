@@ -73,6 +73,8 @@ export class RowCapture {
    */
   private only: readonly WatchedTable[] | null = null;
   private open: Open | null = null;
+  /** Whether the triggers note changes. A node that has only followed needs none of those. */
+  private isNoting = false;
 
   /** @param sql is not recorded */
   constructor(sql: Sql, recorder: Recorder) {
@@ -81,8 +83,17 @@ export class RowCapture {
     createFence(sql);
     this.lastWrite = new LastWrite(sql);
     recorder.beforeWrite = () => this.lastWrite.hold();
+  }
+
+  /** Call it before code of the class may write, outside of a transaction that is undone. */
+  startNoting(): void {
+    if (this.isNoting) return;
     const keys = Array.from({ length: 32 }, (_, at) => `k${at}`);
-    sql.exec(`CREATE TABLE IF NOT EXISTS ${notesTable} (number, what, ${keys.join(", ")})`);
+    this.sql.exec(`CREATE TABLE IF NOT EXISTS ${notesTable} (number, what, ${keys.join(", ")})`);
+    this.lastWrite.createTable();
+    this.isNoting = true;
+    this.watched = null;
+    this.watch();
   }
 
   /** Returns the tables of the class, and outside of a migration creates their triggers if these are missing. */
@@ -262,9 +273,12 @@ export class RowCapture {
   }
 
   private watchAll(schema: WatchedSchema): void {
-    const wanted = schema.tables.flatMap((table) => triggersOn(this.sql, table, schema));
+    const all = (notes: boolean): readonly string[] =>
+      schema.tables.flatMap((table) => triggersOn(this.sql, table, schema, notes));
+    const wanted = all(this.isNoting);
     const present = this.triggers([triggerPrefix]).map(({ text }) => text);
-    if (present.join() !== wanted.join()) {
+    // A leader that wakes finds its triggers before it knows that it leads.
+    if (present.join() !== wanted.join() && (this.isNoting || present.join() !== all(true).join())) {
       this.dropTriggers([triggerPrefix]);
       for (const trigger of wanted) this.sql.exec(trigger);
     }
@@ -277,7 +291,7 @@ export class RowCapture {
     const { only, sql } = this;
     if (only === null) return schema;
     const missing = changedBy(statement, schema).filter((table) => !only.includes(table));
-    for (const trigger of missing.flatMap((table) => triggersOn(sql, table, schema))) sql.exec(trigger);
+    for (const trigger of missing.flatMap((table) => triggersOn(sql, table, schema, this.isNoting))) sql.exec(trigger);
     this.only = [...only, ...missing];
     return schema;
   }

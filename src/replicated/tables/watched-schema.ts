@@ -78,13 +78,22 @@ export function readWatchedSchema(sql: Sql): WatchedSchema {
   };
 }
 
-/** Returns the statements that create the library's triggers on a table. */
-export function triggersOn(sql: Sql, table: WatchedTable, { entries, counting }: WatchedSchema): readonly string[] {
+/**
+ * Returns the statements that create the library's triggers on a table.
+ *
+ * @param notes whether they include those for the statements of the class, which only a leader runs
+ */
+export function triggersOn(
+  sql: Sql,
+  table: WatchedTable,
+  { entries, counting }: WatchedSchema,
+  notes: boolean,
+): readonly string[] {
   const searches = entries.filter((entry) => isVirtual(entry) && optionOf(entry, "content") === folded(table.name));
   const triggers = [
-    ...noting(table),
+    ...(notes ? noting(table) : []),
     ...guarding(table),
-    ...(counting.includes(table.name) ? [undoable(table)] : []),
+    ...(notes && counting.includes(table.name) ? [undoable(table)] : []),
     ...searches.flatMap((search) => indexing(sql, search, table)),
   ];
   return triggers.map((trigger, at) => `CREATE TRIGGER ${triggerPrefix}${table.number}_${at} ${trigger}`);

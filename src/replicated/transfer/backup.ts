@@ -47,7 +47,9 @@ export async function restoreObject(target: Target, bytes: Uint8Array, create: (
   await create();
   const ordered = pages.toSorted((one, other) => exportedParts.indexOf(one.table) - exportedParts.indexOf(other.table));
   const values = { table: "replicated_values", key: ["key"], columns: ["key"] };
-  const tables = [...new Map([values, ...ordered].map((page) => [page.table, page])).values()];
+  const schedules = { table: "replicated_schedules", key: ["id"], columns: ["id"] };
+  // An object that has never needed these two exports neither.
+  const tables = [...new Map([values, schedules, ...ordered].map((page) => [page.table, page])).values()];
   const empty = tables.map(({ table: name, key, columns }) => pageOf({ name, key, columns }, null, null, []));
   // The fraction tells two restores of one millisecond apart, so that only one of them goes on.
   const copy = Date.now() - Math.random();

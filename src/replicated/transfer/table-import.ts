@@ -92,8 +92,7 @@ const fullRecordBytes = 3_000_000;
 const maxDeletedBytes = 20_000_000;
 
 /**
- * Every node has this table, because snapshots hold all of them. `copy` is negative from the first change of a restore to its last.
- * Nodes of earlier releases have no other column for that.
+ * `copy` is negative from the first change of a restore to its last. Nodes of earlier releases have no other column for that.
  */
 export function createImports(sql: Sql): void {
   sql.exec(

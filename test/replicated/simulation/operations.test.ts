@@ -97,6 +97,14 @@ test.each([0, 1, 2])("nodes of both releases lead, follow and send snapshots, fr
   }
 });
 
+test("the export of an object that has never had a schedule replaces the schedules of another", async () => {
+  const exported = await use((stub) => stub.$admin.export());
+  await use((stub) => stub.later(1), "b");
+  await use((stub) => stub.$admin.restore(exported), "b");
+  await pass(70_000);
+  expect(await use((stub) => stub.count(), "b")).toBe(0);
+});
+
 /** In 75fb1e0 each node ran this statement by itself. */
 function cartOn(base: typeof Replicated) {
   return class extends base {

@@ -226,10 +226,16 @@ test("a class can drop a column while its node sends a snapshot", () => {
 
 test("a class finds only its own tables in the schema", () => {
   const node = new ClassNode(new Any(["CREATE TABLE t (a)"]));
-  expect(node.apply(write("select", "SELECT sqlite_master.name FROM sqlite_master ORDER BY rowid"))).toEqual({
-    kind: "returned",
-    value: [{ name: "t" }],
-  });
+  for (const select of [
+    "SELECT sqlite_master.name FROM sqlite_master ORDER BY rowid",
+    'SELECT name FROM"main".sqlite_schema',
+    "SELECT main.sqlite_master.name FROM main . sqlite_master",
+    "WITH s AS (SELECT name FROM sqlite_master) SELECT * FROM s",
+    "WITH RECURSIVE s AS (SELECT name FROM sqlite_schema UNION SELECT name FROM s) SELECT * FROM s",
+    "INSERT INTO t SELECT name FROM sqlite_master RETURNING a AS name",
+  ]) {
+    expect(node.apply(write("select", select))).toEqual({ kind: "returned", value: [{ name: "t" }] });
+  }
   for (const list of [
     "PRAGMA main.table_list",
     "SELECT l.name FROM pragma_table_list l WHERE schema = 'main'",
