@@ -88,7 +88,7 @@ function checkPrefix(text: string): string | undefined {
 function expiryIn(fields: Fields, before: number | null): number | null {
   const [ttl, expiresAt] = [fields.words("ttl"), fields.words("expires_at")];
   if (ttl === undefined && expiresAt === undefined) return before;
-  if (expiresAt === "never") return null;
+  if (expiresAt === "never" && ttl === undefined) return null;
   const nowMs = Date.now();
   return nowMs + Math.min(maxTtlMs, lifetimeOf({ ttl, expires_at: expiresAt }, nowMs, fields.refuse).ttlMs);
 }

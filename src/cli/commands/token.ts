@@ -107,6 +107,10 @@ export function addTokenCommand(program: Command): void {
         return await admin.rotateToken(await idOf(named, admin), { overlap, ...optionsOf(flags, context) });
       });
       await printSecret(rotated, context);
+      if (flags.overlap !== 0) {
+        const advice = "After a leak, rotate with --overlap 0s.";
+        context.output.note(`The earlier secret works until ${rotated.earlier_until}. ${advice}`, "yellow");
+      }
       requireDisconnected(rotated, `token update ${rotated.id}`);
     });
   const revoke = token
@@ -189,7 +193,7 @@ function changeOf({ role, groups, prefix, allKeys, ttl, maxKeys, maxBytes, maxRe
     role,
     groups,
     prefixes: allKeys === true ? "all" : prefix,
-    ttl: typeof ttl === "number" ? `${ttl}ms` : ttl,
+    ...(typeof ttl === "number" ? { ttl: `${ttl}ms` } : { expires_at: ttl }),
     ...(hasQuota && { quotas }),
   };
 }
