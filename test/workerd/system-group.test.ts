@@ -47,7 +47,8 @@ test("after the loss of its majority it is recovered like any group, and tokens 
   const unready = await call("GET /readyz?timeout=1500ms");
   expect([unready.status, await unready.text()]).toEqual([503, expect.stringContaining("_system")]);
   const recovery = { node: leader, confirm: recoveryConfirmation };
-  expect((await call("POST /v1/groups/_system/cluster/recover?timeout=2s", recovery)).status).toBe(200);
+  const recovered = await call("POST /v1/groups/_system/cluster/recover?timeout=2s", recovery);
+  expect([recovered.status, await recovered.text()]).toEqual([200, expect.stringContaining("can be valid again")]);
   expect((await call("PUT /v1/kv/a", {}, token)).status).toBe(201);
   expect((await call("GET /readyz")).status).toBe(200);
 });
