@@ -82,10 +82,12 @@ export class Comparison {
   }
 
   /** Throws for a repeated request that has written nothing, if the group has nothing left of the earlier one. */
-  refuseIfUndone(): void {
+  refuseIfUndone(hasDeleted = false): void {
     if (this.equal > 0 || this.differing === 0) return;
     const cause =
       "An earlier request with this Idempotency-Key has written these keys, but the group no longer has them.";
-    throw new ApiError("idempotency_key_reused", `${cause} To write them again, use another Idempotency-Key.`);
+    throw new ApiError("idempotency_key_reused", `${cause} To write them again, use another Idempotency-Key.`, {
+      isConclusive: !hasDeleted,
+    });
   }
 }

@@ -108,7 +108,7 @@ export class Restore {
       }
     }
     const remembered = begun.parts > 0 || importer.remembered > 0;
-    if (remembered && importer.done === importer.remembered) comparison.refuseIfUndone();
+    if (remembered && importer.done === importer.remembered) comparison.refuseIfUndone(importer.counts.deleted > 0);
     return { ...importer.counts, differing: comparison.differing, extra, remembered };
   }
 

@@ -96,6 +96,7 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
     if (!dryRun) await store.query("status", { kind: "status" });
     await reserveForImport(request, dump, store.target.timeoutMs);
     for await (const entries of dump.entries()) {
+      if (parameters.text("prefix") === "" && entries.some(({ prefixBytes }) => prefixBytes > 0)) throw emptyPrefix();
       if (ifAbsent) await system?.spareRevoked(entries);
       await importer.add(system === null ? entries : await system.take(entries, merged));
     }
@@ -126,6 +127,12 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
   return jsonResponse(200, body, importer.position);
 }
 
+/** It may be meant to remove the prefix of the export, or come from a variable that was never set. Both would overwrite other keys. */
+function emptyPrefix(): ApiError {
+  const advice = "Give another one, or leave it out to write the keys under their own names.";
+  return new ApiError("invalid_parameter", `prefix is empty, but the export has one. ${advice}`);
+}
+
 /** What an import has in memory beside a long line: the keys of one call to the leader, and its buffers. */
 const importBytes = 3 * 1024 * 1024;
 
@@ -147,7 +154,10 @@ function stopped(error: ApiError, imported: number, mayRepeat: boolean): ApiErro
   const advice = mayRepeat
     ? "Send the request again with the same Idempotency-Key to continue."
     : "With an Idempotency-Key a repeated request continues instead of writing them again.";
-  const said = imported === 0 ? message : `${message} ${imported} keys were already imported. ${advice}`;
+  // A repetition would be refused again, or reach a successor of the group.
+  const isFinal = code === "idempotency_key_reused" || code === "group_deleted";
+  const progress = `${imported} keys were already imported.${isFinal ? "" : ` ${advice}`}`;
+  const said = imported === 0 ? message : `${message} ${progress}`;
   const details = { ambiguous, headers, facts: { ...facts, imported }, ...(position && { position }) };
   return new ApiError(code, said, details);
 }

@@ -5,7 +5,7 @@ import { ApiError } from "../cluster/errors.ts";
 import { GroupDirectory, type GroupPage } from "../cluster/groups/directory.ts";
 import type { Ask } from "../cluster/store/past-lifetimes.ts";
 import { foundIn } from "../cluster/store/store.ts";
-import { groupTarget, systemTarget, type Target } from "../cluster/target.ts";
+import { groupTarget, storeTarget, systemTarget, type Target } from "../cluster/target.ts";
 import { type Env, systemGroup } from "../env.ts";
 import { encodeQuery } from "../kv/query-codec.ts";
 import type { MemberSpecification } from "../protocol/calls.ts";
@@ -48,6 +48,7 @@ export async function runBackups(env: Env): Promise<void> {
     try {
       const target =
         group === systemGroup ? systemTarget(env, backupTimeoutMs) : groupTarget(env, group, backupTimeoutMs);
+      await requireCreated(cluster, target, bucket);
       const archive = new Archive(bucket, group, await readEpoch(cluster, target));
       if ((await isStored(cluster, target, archive)) || (await awaitsRestore(cluster, target, archive))) continue;
       await backUp(cluster, target, archive, plan);
@@ -56,6 +57,17 @@ export async function runBackups(env: Env): Promise<void> {
     }
   }
   if (failures.length > 0) throw new Error(`backups failed: ${failures.join("; ")}`);
+}
+
+/** A mistyped name in the plan must fail, and must not create its group in a deployment that creates none by use. */
+async function requireCreated(cluster: ClusterClient, target: Target, bucket: R2Bucket): Promise<void> {
+  const { env, group } = target;
+  if (storeTarget(env, group).mustExist !== true) return;
+  const entry = await new GroupDirectory(cluster, target).find(group).catch(async (error: unknown) => {
+    // Backups must continue while the directory has no leader.
+    if ((await new Archive(bucket, group, 0).list()).length === 0) throw error;
+  });
+  if (entry?.present === null && entry.deleted === null) throw new Error("there is no such group");
 }
 
 /** The groups that the names and patterns of the plan select. */

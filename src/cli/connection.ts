@@ -194,6 +194,9 @@ function isJson(response: Response): boolean {
 function withOptions(error: RaftError): RaftError {
   const sentence = sentenceOf(error)
     .replace("accept_loss=true", "--accept-loss")
-    .replace("allow_empty=true", "--allow-empty");
+    .replace("allow_empty=true", "--allow-empty")
+    .replace("use another Idempotency-Key", "leave out --continue")
+    .replace("with its epoch,", "with --epoch")
+    .replace(" Send the request again with the same Idempotency-Key to continue.", "");
   return sentence === sentenceOf(error) ? error : new RaftError(error.code, sentence, error);
 }

@@ -11,3 +11,13 @@ test("a prefix with which a key would be too long is refused with the reason", a
   expect([response.status, error.code]).toEqual([400, "invalid_parameter"]);
   expect(error.message).toContain("2049 bytes with this prefix");
 });
+
+test("an empty prefix in place of that of an export overwrites nothing", async () => {
+  const client = new BackupClient();
+  await client.put("/v1/kv/shop/a", "old");
+  const [part, whole] = [await client.export("?prefix=shop/"), await client.export()];
+  await client.put("/v1/kv/shop/a", "new");
+  expect((await client.import(part, "?prefix=", {}, "default")).status).toBe(400);
+  expect(await client.pairs()).toEqual(["shop/a=new"]);
+  expect(await client.imported(whole, "?prefix=")).toMatchObject({ created: 1 });
+});

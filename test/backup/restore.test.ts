@@ -303,6 +303,21 @@ test("a trigger that can't list the groups backs up those that the plan names, a
   expect(await client.post("/v1/restore?into=copy")).toMatchObject({ created: 1, verified: true });
 });
 
+test("without creation by use, a trigger fails for a group that does not exist, and leaves it alone", async () => {
+  const plan = { RAFT_BACKUP_PLAN: { groups: ["shpo", "shop"] }, RAFT_ACCESS: { createGroupsByUse: false } };
+  const settings = { RAFT_BACKUPS: fakeBucket(), ...plan };
+  const client = new BackupClient(new FakeNamespace(["n1"]), settings);
+  const trigger = (): Promise<void> => runBackups(client.nodes.env(settings));
+  await client.put("/v1/groups/shop", "{}");
+  await expect(trigger()).rejects.toThrow(/^backups failed: shpo: there is no such group$/);
+  await client.put("/v1/groups/shop/kv/a", "1");
+  const find = vi.spyOn(GroupDirectory.prototype, "find").mockRejectedValue(new ApiError("no_leader", "No leader."));
+  await expect(trigger()).rejects.toThrow(/^backups failed: shpo: No leader.$/);
+  find.mockRestore();
+  expect(client.nodes.calls.filter(({ group }) => group === "shpo")).toEqual([]);
+  expect(await client.post("/v1/groups/shop/restore?into=default")).toMatchObject({ created: 1 });
+});
+
 test.each([
   ["prefix=", "invalid_parameter"],
   ["only=typo/&prefix=a/", "not_confirmed"],

@@ -184,6 +184,20 @@ test("the deletion of a misspelled group is told apart", async () => {
   expect((await raftctl.run("raftctl group delete ohter --yes")).errors).toContain("Check the spelling.");
 });
 
+test("a token loses its end, and a rotation says that the earlier secret still works", async () => {
+  await raftctl.run("raftctl token create lasting --role reader --ttl 1h");
+  expect((await raftctl.run("raftctl token update lasting --ttl never --json")).output).toContain('"expires_at":null');
+  expect((await raftctl.run("raftctl token rotate lasting")).errors).toContain("--overlap 0s");
+});
+
+test("a restore that can't be continued does not advise that", async () => {
+  await raftctl.run("raftctl --group undone put a 1 && raftctl --group undone backup undone.ndjson");
+  const restore = "raftctl restore undone.ndjson --into undone-2 --continue first";
+  const { errors } = await raftctl.run(`${restore} && raftctl --group undone-2 del a && ${restore}`);
+  expect(errors).toContain("leave out --continue");
+  expect(errors).not.toMatch(/--continue first|may have taken effect/);
+});
+
 test("--disconnect reaches the server with each change of a token", async () => {
   await raftctl.run("raftctl token create leaked --role reader --groups default");
   for (const command of ["update", "rotate", "revoke"]) {

@@ -119,8 +119,9 @@ async function reportRestore(result: ImportResult, flags: RestoreFlags, target: 
     output.note(`No backup has the state at ${flags.time}. This is the last one before it.`, "yellow");
   }
   if (result.revoked !== undefined) output.note(`Skipped ${plural(result.revoked, "revoked token")}.`, "yellow");
-  if (target.connection.group === "_system" && created > 0) {
-    output.note("Tokens that were revoked after the backup can be valid again. Check `raftctl token list`.", "yellow");
+  if (target.connection.group === "_system" && created + replaced > 0) {
+    const cause = "Tokens that were revoked, rotated or narrowed after the backup can be valid as they were.";
+    output.note(`${cause} Check \`raftctl token list\`.`, "yellow");
   }
   if (result.remembered === true) {
     output.note("An earlier attempt already wrote some keys. They were not written again.");
@@ -243,7 +244,12 @@ async function untilComplete(sendOnce: Send, id: string, isDry: boolean): Promis
       // A refusal, for example by a quota, is not retried, even if some keys were written before it.
       if (failure !== undefined && mayContinue(failure) && attempt < maxAttempts) await sleep(retryMs * attempt);
       else if (!mayHaveWritten || !(error instanceof Error)) throw error;
-      else throw new PartlyDone(failure?.code ?? "unreachable", sentenceOf(error), incomplete(id));
+      else {
+        const code = failure?.code ?? "unreachable";
+        // A repetition would be refused again, or reach a successor of the group.
+        const isFinal = code === "idempotency_key_reused" || code === "group_deleted";
+        throw new PartlyDone(code, sentenceOf(error), isFinal ? "" : incomplete(id));
+      }
     }
   }
 }
