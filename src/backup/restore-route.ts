@@ -3,7 +3,7 @@
 import { refuseFields } from "../api/body/body.ts";
 import { writesOf } from "../api/auth/caller.ts";
 import { acceptsEvents, eventStreamResponse, outcomeEvents } from "../api/event-stream.ts";
-import { type GroupRequest, keepAliveOf } from "../api/group-request.ts";
+import { type GroupRequest, keepAliveOf, tieRepetition } from "../api/group-request.ts";
 import { idempotencyOf } from "../api/headers.ts";
 import type { Parameters } from "../api/parameters.ts";
 import { parseMomentMs } from "../api/parse.ts";
@@ -57,6 +57,7 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
       `${systemGroup} can be restored only from its own backup, not from one of ${target.group}.`,
     );
   }
+  tieRepetition(headers, written);
   const store = new StoreClient(cluster, written);
   const source = new StoreClient(cluster, { ...target, timeoutMs: Math.min(target.timeoutMs, sourceTimeoutMs) });
   const { dryRun } = chosen;
@@ -77,7 +78,7 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   const earlier = await earlierAttempt(archive, name);
   if (epoch > (earlier?.begun.targetEpoch ?? epoch)) {
     const cause = `This restore began in a group that was deleted, and would delete the keys of the new ${into}.`;
-    throw new ApiError("idempotency_key_reused", `${cause} To do that, use another Idempotency-Key.`);
+    throw new ApiError("idempotency_key_reused", `${cause} To roll the new group back, use another Idempotency-Key.`);
   }
   const moment = earlier?.moment ?? (await requireMoment(source, store, archive, wanted, chosen.exact));
   const state = await openState(archive, moment, options).catch((error: unknown) => {

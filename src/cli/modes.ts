@@ -240,7 +240,7 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
       hints: groupHints,
     },
   ],
-  "group delete": [{ uses: [...deployment, "--yes"], hints: groupHints }],
+  "group delete": [{ uses: [...deployment, "--yes", "--epoch"], hints: groupHints }],
   "token show": [{ uses: [...deployment, table] }],
   "token usage": [{ uses: [...group, table] }],
   "token list": [{ uses: [...deployment, table] }],

@@ -145,6 +145,13 @@ export type GroupChange = { readonly [Name in keyof GroupSettings]?: number | nu
   readonly nodes?: readonly Omit<NewMember, "promote">[] | undefined;
 };
 
+export interface GroupDeletionOptions extends CallOptions {
+  /** Deletes only the group with this epoch. The error `not_confirmed` has it in `facts`. */
+  readonly epoch?: number | undefined;
+  /** A repetition with this key does not delete a successor of the group. */
+  readonly idempotencyKey?: string | undefined;
+}
+
 export interface GroupDeletion {
   readonly group: string;
   readonly state: "deleted" | "deleting";

@@ -95,7 +95,7 @@ export class RaftAdmin {
   }
 
   /** Permanently deletes a group with all its data. */
-  async deleteGroup(name: string, options: CallOptions = {}): Promise<types.GroupDeletion> {
+  async deleteGroup(name: string, options: types.GroupDeletionOptions = {}): Promise<types.GroupDeletion> {
     return await this.call("DELETE", `/v1/groups/${segment(name)}`, "remaining", {
       ...checked(options),
       confirm: name,

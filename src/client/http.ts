@@ -66,16 +66,20 @@ const minAttemptMs = 2000;
 /** Throws a `RaftError`. */
 export async function request(server: Server, wanted: ApiRequest, options: CallOptions): Promise<ApiResponse> {
   const deadline = new Deadline(options, server.timeoutMs + (wanted.waitMs ?? 0));
+  const startMs = Date.now();
   let ambiguous = false;
+  let sent = wanted;
   for (let attempt = 1, pauseMs = firstPauseMs; ; attempt += 1, pauseMs = Math.min(maxPauseMs, pauseMs * 2)) {
-    const outcome = await send(server, wanted, deadline);
+    const outcome = await send(server, sent, deadline);
     if (!("error" in outcome)) return { ...outcome, isRepeated: ambiguous };
-    const { error, retryMs } = outcome;
+    const { error, waitMs = 0 } = outcome;
     const mayRepeat = isTransient(error) && (wanted.repeatable || !error.ambiguous) && attempt < server.attempts;
-    const delayMs = Math.max(pauseMs, retryMs) * (0.5 + Math.random() / 2);
+    const delayMs = Math.max(pauseMs, waitMs) * (0.5 + Math.random() / 2);
     if (!mayRepeat || deadline.leftMs <= delayMs || deadline.isOver) throw withAmbiguity(error, ambiguous);
     ambiguous ||= error.ambiguous;
     await pause(delayMs, deadline.signal);
+    // With this header the server keeps the retry from a successor of its group.
+    if (ambiguous) sent = { ...wanted, headers: { ...wanted.headers, "x-raft-retry-ms": `${Date.now() - startMs}` } };
     // A busy machine ends a pause late.
     if (deadline.leftMs === 0) throw withAmbiguity(error, ambiguous);
   }
@@ -84,8 +88,7 @@ export async function request(server: Server, wanted: ApiRequest, options: CallO
 /** Marks an error as ambiguous if an earlier attempt may have taken effect. */
 export function withAmbiguity(error: RaftError, ambiguous: boolean): RaftError {
   if (!ambiguous || error.ambiguous) return error;
-  const { code, facts, cause } = error;
-  return new RaftError(code, sentenceOf(error), { ambiguous: true, facts, cause });
+  return new RaftError(error.code, sentenceOf(error), { ambiguous: true, facts: error.facts, cause: error.cause });
 }
 
 /** Reads the error of a line of a batch or a stream. A refusal before the log does not rule out an earlier attempt. */
@@ -99,7 +102,7 @@ export function lineError(json: JsonObject, isRepeated: boolean): RaftError {
 interface Failed {
   readonly error: RaftError;
   /** The server's `Retry-After`. */
-  readonly retryMs: number;
+  readonly waitMs?: number;
 }
 
 async function send(
@@ -107,8 +110,7 @@ async function send(
   wanted: ApiRequest,
   deadline: Deadline,
 ): Promise<Omit<ApiResponse, "isRepeated"> | Failed> {
-  const { method, path, query, body, writes } = wanted;
-  const waitMs = wanted.waitMs ?? 0;
+  const { method, path, query, body, writes, waitMs = 0 } = wanted;
   const leftMs = deadline.leftMs;
   const attemptMs = wanted.repeatable
     ? Math.max(waitMs + (leftMs - waitMs) / 2, Math.min(leftMs, minAttemptMs))
@@ -118,20 +120,21 @@ async function send(
   const address = addressOf(server, path, { ...query, timeout: `${timeoutMs}ms` });
   const attempt = new Limit(deadline.signal, attemptMs);
   try {
-    if (deadline.isOver) return { error: endedError(deadline.signal, false), retryMs: 0 };
+    if (deadline.isOver) return { error: endedError(deadline.signal, false) };
     const init = { method, signal: attempt.signal, body: body as BodyInit };
     const response = await fetchOnce(server, address, init, wanted);
     const text = await response.text();
     if (response.ok) return { text, headers: response.headers };
     return {
       error: refusalIn(response, text, writes),
-      retryMs: Number(response.headers.get("retry-after")) * 1000 || 0,
+      waitMs: Number(response.headers.get("retry-after")) * 1000 || 0,
     };
   } catch (error) {
     // Next.js ends the prerendering of a page with such an error, and must receive it.
     if (isObject(error) && "digest" in error) throw error;
-    if (deadline.isOver) return { error: endedError(deadline.signal, writes), retryMs: 0 };
-    return { error: unreachable(server, error, writes, attempt.isOver), retryMs: 0 };
+    return {
+      error: deadline.isOver ? endedError(deadline.signal, writes) : unreachable(server, error, writes, attempt.isOver),
+    };
   } finally {
     attempt.release();
   }
@@ -194,7 +197,7 @@ export function addressOf({ url, group }: Server, path: string, query: Query = {
   if (!URL.canParse(url) || /[?#]/.test(url)) throw invalid(`The url ${JSON.stringify(url)} is not an address.`);
   // These would be the path of another group.
   if (/^\.{0,2}$/.test(group ?? "-")) throw new RaftError("invalid_group", "A group must not be empty, . or ..");
-  const given = Object.entries(query).flatMap(([name, value]) => (value === undefined ? [] : [`${name}=${value}`]));
+  const given = Object.entries(query).flatMap(([name, value]) => (value === undefined ? [] : `${name}=${value}`));
   const scope = group === undefined ? "/v1" : `/v1/groups/${encodeURIComponent(group)}`;
   return `${url}${scope}${path}${given.length === 0 ? "" : `?${given.join("&")}`}`;
 }

@@ -359,6 +359,7 @@ export class ClusterClient {
           if (generations?.has(target.group) === false) generations.set(target.group, answer.position.generation);
           return answer;
         }
+        if (target.writes?.mayHaveEffect === true) target.writes.tie(target.group, search.passedMs);
       }
       await search.next(this.nodes.view(target).leader !== null);
     }

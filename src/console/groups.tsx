@@ -2,6 +2,7 @@
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
+import { RaftError } from "../client/index.ts";
 import { formatBytes } from "./format.ts";
 import { GroupLimits } from "./group-limits.tsx";
 import { useLoaded } from "./loading.ts";
@@ -94,9 +95,15 @@ function NewGroup({ session, done, close }: DialogOptions): VNode | null {
 
 function DeleteGroup({ session, group, done, close }: DialogOptions & { readonly group: string }): VNode | null {
   const [typed, setTyped] = useState("");
+  const [epoch, setEpoch] = useState<number | undefined>(undefined);
   const perform = async (): Promise<void> => {
     if (typed !== group) throw new Error("That is not the name of this group.");
-    await session.admin.deleteGroup(group);
+    await session.admin.deleteGroup(group, { epoch }).catch((error: unknown) => {
+      if (!(error instanceof RaftError) || error.code !== "not_confirmed") throw error;
+      setEpoch(Number(error.facts["epoch"]));
+      setTyped("");
+      throw new Error("This group has taken the name of a deleted one. To delete it too, type its name again.");
+    });
     done();
   };
   return (

@@ -64,6 +64,21 @@ test("a token of another group is no password for this one", async () => {
   expect(await status(systemGroup, await deployment.token({ role: "admin" }))).toBe(403);
 });
 
+test("no deletion ignores a body", async () => {
+  const deployment = new Deployment();
+  await deployment.call("PUT /v1/groups/shop/kv/a");
+  for (const rest of ["/kv/a", "/kv?prefix=a", "?confirm=shop"]) {
+    const { body } = await deployment.call(`DELETE /v1/groups/shop${rest}`, { dry_run: true });
+    expect([rest, body["code"]]).toEqual([rest, "invalid_body"]);
+  }
+  expect((await deployment.call("DELETE /v1/groups/shop/kv/a", {})).status).toBe(200);
+});
+
+test("a token with a lifetime is not made endless", async () => {
+  const rights = { name: "ann", role: "reader", ttl: "1h", expires_at: "never" };
+  expect((await new Deployment().call("POST /v1/tokens", rights)).status).toBe(400);
+});
+
 test("invalid names that an earlier release has registered are not listed", async () => {
   const deployment = new Deployment();
   await deployment.store("groups/present/not%20a%20name", {});

@@ -54,6 +54,18 @@ test("a write whose answers are lost takes effect once", async () => {
   expect(raft.sent.length).toBe(5);
 });
 
+test("only the retry of a write that may have taken effect says how old it is", async () => {
+  const elapsed: (string | null)[] = [];
+  const noting =
+    (middle: Middle): Middle =>
+    (proceed, address, init) => {
+      elapsed.push(new Headers(init.headers).get("x-raft-retry-ms"));
+      return middle(proceed, address, init);
+    };
+  await clientOf([noting(refused), noting(lost), noting((proceed) => proceed())]).put("a", "1");
+  expect(elapsed).toEqual([null, null, expect.stringMatching(/^[1-9]\d*$/)]);
+});
+
 test("a value that is neither text nor bytes is refused with the method for it", async () => {
   const value = { name: "Ada" } as unknown as string;
   await expect(connect().put("a", value)).rejects.toThrow("putJson");

@@ -7,6 +7,7 @@ import {
   either,
   flag,
   jsonData,
+  keyHeader,
   listOf,
   nullable,
   objectOf,
@@ -228,7 +229,11 @@ export const groupsDescription: ResourceDescription = {
     "DELETE /v1/groups/{group}": {
       id: "deleteGroup",
       summary: "Deletes a group with all its data.",
-      query: { confirm: { ...textThat("The name of the group."), required: true } },
+      query: {
+        confirm: { ...textThat("The name of the group."), required: true },
+        epoch: described(whole, "Deletes only the group with this epoch, which `not_confirmed` names."),
+      },
+      headers: keyHeader,
       answers: {
         200: answer("All data is deleted.", "GroupDeletion"),
         202: answer("The `remaining` nodes did not respond. Repeat the request to delete their data.", "GroupDeletion"),

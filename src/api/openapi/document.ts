@@ -176,6 +176,7 @@ function errorsOf(operation: Described): object {
     ...(resource.scope === "root" ? [] : groupErrors),
     // Requests that change data refuse unsupported conditions.
     ...(method === "GET" ? [] : (["invalid_header"] as const)),
+    ...(method === "DELETE" ? (["invalid_body", "too_large"] as const) : []),
     ...inputs.flatMap((input) => inputErrors[input] ?? []),
     ...errors,
   ]);

@@ -138,6 +138,9 @@ export const readDescriptions = {
 /** For requests that can't belong to a session. Clients that were generated from an earlier document name that header. */
 export const keyHeader = {
   "Idempotency-Key": textThat("The request takes effect at most once under this key, even if it is retried."),
+  "X-Raft-Retry-Ms": textThat(
+    "In a retry, the time since the first attempt. A group that was created since refuses it.",
+  ),
   "Idempotency-Session": textThat("Leave it out: this request can't belong to a session, and is refused with one."),
 };
 export const idempotencyHeaders = {

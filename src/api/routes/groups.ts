@@ -3,13 +3,13 @@
 import { failureMessages } from "../../cluster/routing/refusals.ts";
 import { internalPath, type NodeStatus } from "../../protocol/calls.ts";
 import type { ChangeRequest } from "../../protocol/membership.ts";
-import { Deadline } from "../../support/time.ts";
+import { Deadline, pause } from "../../support/time.ts";
 import type { GroupRequest } from "../group-request.ts";
 import { authorized, requireRole, requireWholeDeployment } from "../../cluster/access/access.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { createGroup, placeGroup, refuseMoves } from "../../cluster/groups/creation.ts";
-import { deleteGroup } from "../../cluster/groups/deletion.ts";
+import { closeDeletion, deleteGroup } from "../../cluster/groups/deletion.ts";
 import { GroupDirectory } from "../../cluster/groups/directory.ts";
 import { outwaitFormerAccess } from "../../cluster/groups/former-access.ts";
 import { hasWrites } from "../../cluster/groups/reconciliation.ts";
@@ -20,8 +20,10 @@ import { defaultGroup, systemTarget, type Target } from "../../cluster/target.ts
 import type { TokenDirectory } from "../../cluster/tokens/token-directory.ts";
 import { type Removal, TokenStore } from "../../cluster/tokens/token-store.ts";
 import { systemGroup } from "../../env.ts";
+import { idempotencyKeyOf } from "../headers.ts";
 import { readGroup } from "../members-request.ts";
 import { encodeCursor, keyBeforePage, pageLimit } from "../parameters.ts";
+import { parseCount } from "../parse.ts";
 import { jsonResponse } from "../respond.ts";
 import { type Resource, resource } from "./resource.ts";
 
@@ -88,9 +90,10 @@ async function putGroup(
   await authorized(target, async (access) => administered({ ...target, access }));
   // The deletion may have ended early, or an earlier release may have made it.
   const removal = again ? await removeFromTokens(cluster, tokens, target) : null;
-  if (again) {
-    await authorized(target, () => Promise.resolve());
-    if (removal !== null) await outwaitFormerAccess(cluster, target, removal.lastKey);
+  if (again) await authorized(target, () => Promise.resolve());
+  if (removal !== null) {
+    // An epoch is a second. It must be later than each write to the deleted group: see `SentWrites.tie`.
+    await Promise.all([outwaitFormerAccess(cluster, target, removal.lastKey), pause(1000 - (Date.now() % 1000))]);
   }
   const deadline = new Deadline(target.timeoutMs);
   const timed = (): Target => ({ ...target, timeoutMs: deadline.timeoutMs });
@@ -109,7 +112,10 @@ async function putGroup(
 }
 
 /** `?confirm=` repeats the name, because the data of the group can't be restored. */
-async function removeGroup({ cluster, target, parameters }: GroupRequest, tokens: TokenDirectory): Promise<Response> {
+async function removeGroup(
+  { cluster, headers, target, parameters }: GroupRequest,
+  tokens: TokenDirectory,
+): Promise<Response> {
   administered(target);
   const { group } = target;
   if (group === defaultGroup) throw new ApiError("invalid_group", "The default group can't be deleted.");
@@ -117,11 +123,13 @@ async function removeGroup({ cluster, target, parameters }: GroupRequest, tokens
   if (parameters.text("confirm") !== group) {
     throw new ApiError("not_confirmed", `This deletes all data of the group. Confirm it with ?confirm=${group}.`);
   }
+  const epoch = parameters.parsed("epoch", parseCount, "must be the epoch from a refused deletion");
   const { present, deleted } = await new GroupDirectory(cluster, target).find(group);
   const isUnknown = present === null && deleted === null && !(await hasWrites(cluster, target));
-  const remaining = await deleteGroup(cluster, target);
+  const remaining = await deleteGroup(cluster, target, { epoch, idempotencyKey: idempotencyKeyOf(headers) });
   // Until then the group's own admin may repeat the call.
   if (remaining.length === 0) await removeFromTokens(cluster, tokens, target);
+  if (remaining.length === 0) await closeDeletion(cluster, target);
   const state = remaining.length === 0 ? "deleted" : "deleting";
   const body = { group, state, remaining, ...(isUnknown && { warning: unknownGroup }) };
   return jsonResponse(remaining.length === 0 ? 200 : 202, body, undefined);

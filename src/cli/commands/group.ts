@@ -52,10 +52,11 @@ export function addGroupCommand(program: Command): void {
     .description("permanently delete a group with all its data")
     .argument("<name>")
     .option("--yes", "do not ask")
-    .action(async (name: string, { yes }: { readonly yes?: boolean }) => {
+    .option("--epoch <number>", "only the group with this epoch, which a refused deletion names", parseCount)
+    .action(async (name: string, { yes, epoch }: { readonly yes?: boolean; readonly epoch?: number }) => {
       const { connection, output } = contextOf(remove);
       await confirm(`This permanently deletes all data of the group ${name}.`, yes);
-      const request = connection.administer((admin) => admin.deleteGroup(name));
+      const request = connection.administer((admin) => admin.deleteGroup(name, { epoch }));
       const result = await showElapsed("deleting the group", request);
       if (output.isJson) await output.json(result);
       else if (result.remaining.length === 0) await output.line(`group ${name} deleted`);

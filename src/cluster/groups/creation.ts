@@ -36,7 +36,8 @@ export async function createGroup(cluster: ClusterClient, target: Target, again:
   for (;;) {
     const entry = await directory.find(group);
     const { present, deleted } = entry;
-    const { epoch = 0, formerEpoch, founding, creating = false } = present ?? {};
+    const { founding, creating = false, ...created } = { epoch: 0, ...present };
+    const { epoch } = created;
     if (deleted !== null) {
       // A deletion that follows this call's own decision is the later request.
       if (!again || hasDecided) throw groupDeleted();
@@ -52,7 +53,6 @@ export async function createGroup(cluster: ClusterClient, target: Target, again:
     } else if (founding !== undefined || creating) {
       if (founding === undefined) await continueEarlierCreation(cluster, timed, epoch);
       else await foundGroup(cluster, timed, { epoch, founding }, hasDecided);
-      const created = { epoch, ...(formerEpoch !== undefined && { formerEpoch }) };
       await directory.replace(group, entry, { ...entry, present: created });
     } else {
       // The nodes of a new group create themselves.
@@ -91,7 +91,7 @@ const skippedMs = 60_000;
 
 /** Returns a group whose epoch, generation and numbers are above those of the deleted one. */
 function successorOf(
-  { epoch: lastEpoch, generation = 0, lastIndex = 0 }: DeletedGroup,
+  { epoch: lastEpoch, generation = 0, lastIndex = 0, awaitsRepetition }: DeletedGroup,
   members: readonly MemberSpecification[],
 ): GroupEntry["present"] {
   // Times, so that nothing is used twice even if the directory was lost, or no node reported its numbers.
@@ -104,7 +104,7 @@ function successorOf(
     voters: idsOf(members, "voter"),
     learners: idsOf(members, "learner"),
   };
-  return { epoch, formerEpoch: lastEpoch, founding };
+  return { epoch, formerEpoch: lastEpoch, founding, ...(awaitsRepetition && { awaitsRepetition }) };
 }
 
 /** How long the creation waits for a founder that does not respond. */

@@ -7,34 +7,76 @@ import { epochOf, type EpochRequest, memberRecord, numbersPerMs } from "../../pr
 import { ClusterClient } from "../cluster-client.ts";
 import { ApiError, ignoring } from "../errors.ts";
 import { askStatus, idsOf, reportGroup, tellNodes } from "../routing/node-status.ts";
+import { nameOfWrite } from "../store/idempotency.ts";
 import { defaultGroup, systemTarget, type Target, within } from "../target.ts";
 import { type DeletedGroup, GroupDirectory, type GroupEntry } from "./directory.ts";
+
+/** Either field keeps a repeated deletion from a successor of its group. */
+export interface Deletion {
+  readonly epoch?: number | undefined;
+  readonly idempotencyKey?: string | null;
+}
 
 /**
  * Returns the nodes whose data may still exist. A repeated call, and `finishDeletions`, continue with them. If this isolate
  * ends at any point, the deletion is in the directory or has not begun.
  */
-export async function deleteGroup(cluster: ClusterClient, target: Target): Promise<readonly string[]> {
+export async function deleteGroup(
+  cluster: ClusterClient,
+  target: Target,
+  wanted: Deletion = {},
+): Promise<readonly string[]> {
   const directory = new GroupDirectory(cluster, target);
+  const idempotencyKey = await nameOfWrite({
+    key: wanted.idempotencyKey ?? crypto.randomUUID(),
+    session: target.group,
+  });
   for (;;) {
     const entry = await directory.find(target.group);
     if (entry.deleted !== null) return await finishDeletion(cluster, target, directory, entry);
     const found = await findNodes(cluster, target);
     const epoch = Math.max(entry.present?.epoch ?? 0, found.epoch);
+    const mayRepeat = entry.present?.awaitsRepetition === true || entry.unfinished !== null;
+    if (wanted.epoch === undefined ? mayRepeat : wanted.epoch !== epoch) throw ofSuccessor(epoch);
     const { voters = [], learners = [], generation = 0, startMs = 0 } = entry.present?.founding ?? {};
     const nodes = [...new Set([...found.nodes, ...voters, ...learners, ...(entry.unfinished?.nodes ?? [])])];
     const deleted = {
       epoch,
       generation: Math.max(generation, found.generation),
       lastIndex: Math.max(startMs * numbersPerMs, found.lastIndex),
-    };
+      awaitsRepetition: true,
+    } as const;
     const former = found.epoch === epoch ? found.voters : foundersOf(entry, target);
     const unfinished = { epoch, nodes, ...(former !== null && { voters: former }) };
     const next: GroupEntry = { present: null, deleted, unfinished };
-    if (await directory.replace(target.group, entry, next)) {
-      return await finishDeletion(cluster, target, directory, next);
+    const isDecided = await directory
+      .replace(target.group, entry, next, { idempotencyKey })
+      .catch(ignoring("idempotency_key_reused", "result_forgotten"));
+    if (isDecided === true) return await finishDeletion(cluster, target, directory, next);
+    // The key was used for this group if both requests ran at the same time, and otherwise for a predecessor.
+    if (isDecided === undefined && (await directory.find(target.group)).deleted === null) {
+      throw new ApiError("idempotency_key_reused", "This Idempotency-Key has deleted an earlier group of this name.");
     }
   }
+}
+
+function ofSuccessor(epoch: number): ApiError {
+  const cause = "This request may be meant for an earlier group of this name, which is already deleted.";
+  const advice = `To delete the present group, repeat it with its epoch, ${epoch}.`;
+  return new ApiError("not_confirmed", `${cause} ${advice}`, { facts: { epoch } });
+}
+
+/** Call it before a response reports the deletion as complete. A later deletion is then meant for the successor. */
+export async function closeDeletion(
+  cluster: ClusterClient,
+  { env, group, timeoutMs, keepAlive }: Target,
+): Promise<void> {
+  // The caller's token may have lost the group by now.
+  const directory = new GroupDirectory(cluster, { env, timeoutMs, keepAlive });
+  const entry = await directory.find(group);
+  if (entry.deleted?.awaitsRepetition !== true || entry.unfinished !== null) return;
+  const { awaitsRepetition: _, ...deleted } = entry.deleted;
+  await directory.replace(group, entry, { ...entry, deleted });
 }
 
 /** The voters of a group whose creation has not been completed. Null for any other group. */
@@ -95,7 +137,12 @@ export async function readRecord(cluster: ClusterClient, target: Target): Promis
 export async function findNodes(
   cluster: ClusterClient,
   target: Target,
-): Promise<Required<DeletedGroup> & { readonly nodes: readonly string[]; readonly voters: readonly string[] | null }> {
+): Promise<
+  Required<Omit<DeletedGroup, "awaitsRepetition">> & {
+    readonly nodes: readonly string[];
+    readonly voters: readonly string[] | null;
+  }
+> {
   const [recorded, report] = await Promise.all([
     readRecord(cluster, target),
     reportGroup(cluster, target).catch(ignoring("group_deleted")),

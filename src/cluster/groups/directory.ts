@@ -20,6 +20,8 @@ export interface GroupEntry {
     readonly epoch?: number;
     /** That of the deleted group whose name it has taken. Missing if there was none, or if that is unknown. */
     readonly formerEpoch?: number;
+    /** See `DeletedGroup`. */
+    readonly awaitsRepetition?: true;
     /** While the group is created anew after a deletion. */
     readonly founding?: Founding;
     /** In place of `founding`, if an earlier release has begun that creation. */
@@ -40,6 +42,8 @@ export interface DeletedGroup {
   readonly epoch: number;
   readonly generation?: number;
   readonly lastIndex?: number;
+  /** No request has reported the deletion as complete, so its client may repeat it. */
+  readonly awaitsRepetition?: true;
 }
 
 type Folder = keyof GroupEntry;
@@ -86,7 +90,7 @@ export class GroupDirectory {
   }
 
   /** Changes the entry of a group, unless it has changed since it was read. Returns whether it did. */
-  async replace(group: string, before: GroupEntry, after: GroupEntry): Promise<boolean> {
+  async replace(group: string, before: GroupEntry, after: GroupEntry, once = exactlyOnce()): Promise<boolean> {
     const compares = folders.map((folder): Compare => {
       const [key, value] = [directoryKey(folder, group), before[folder]];
       if (value === null) return keyHas(key, "version", 0);
@@ -99,7 +103,7 @@ export class GroupDirectory {
     // A new group of the same name must not have the users of the deleted one.
     if (after.present === null) success.push(deleteOperation(oneKey(usersKey(group))));
     // If a repeated attempt returned false, the caller would begin again, and might delete a new group of the same name.
-    const { txn } = await this.store.txn({ kind: "txn", compares, success, failure: [] }, exactlyOnce());
+    const { txn } = await this.store.txn({ kind: "txn", compares, success, failure: [] }, once);
     return txn.succeeded;
   }
 

@@ -129,7 +129,7 @@ export class LeaderSearch {
     return this.deadline.remainingMs;
   }
 
-  private get passedMs(): number {
+  get passedMs(): number {
     return this.target.timeoutMs - this.remainingMs;
   }
 

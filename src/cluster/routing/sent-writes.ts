@@ -39,6 +39,12 @@ export class SentWrites {
     return this.hadEffect || this.underWay > 0;
   }
 
+  /** Keeps a repetition from a group that was created after its first attempt. An epoch is the second of that creation. */
+  tie(group: string, elapsedMs: number): void {
+    if (this.generations.has(group)) return;
+    this.generations.set(group, Math.max(0, Math.floor((Date.now() - elapsedMs) / 1000)));
+  }
+
   /** Records a call to a node that has just left. */
   async track(path: Path, call: Promise<CallResult>): Promise<CallResult> {
     if (readingPaths.has(path)) return await call;
