@@ -35,7 +35,7 @@ export function guardContext(
   guarded: GuardedStorage,
   isClassCode: () => boolean,
 ): DurableObjectState {
-  const real = ctx.storage;
+  const real = ofPlatform(ctx).storage;
   const before = new Map(
     ["abort", "blockConcurrencyWhile", ...Object.keys(refused)].map((name) => [
       name,
@@ -87,6 +87,12 @@ function divert(real: object, guarded: object, applies = (): boolean => true): o
     Object.defineProperty(real, name, { value, configurable: true, writable: true });
   }
   return original;
+}
+
+/** Sentry derives a context from the platform's. Its storage would trace the node's statements, with timers that a call refuses. */
+function ofPlatform(ctx: DurableObjectState): DurableObjectState {
+  const base = Object.getPrototypeOf(ctx) as DurableObjectState | null;
+  return base === null || Object.hasOwn(base, "constructor") ? ctx : ofPlatform(base);
 }
 
 function refusal(name: string, instead: string): Error {

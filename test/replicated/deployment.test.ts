@@ -1,8 +1,9 @@
-/** Tests how a node finds the binding of its own class. */
+/** Tests how a node finds its binding and its storage behind the wrappers of a library. */
 
 import { expect, test } from "vitest";
 import { replaceBindings } from "../../src/replicated/deferred-calls.ts";
 import { nodeEnvironment } from "../../src/replicated/deployment.ts";
+import { guardContext } from "../../src/replicated/guarded-context.ts";
 
 class DurableObjectNamespace {
   idFromName(): object {
@@ -28,4 +29,12 @@ test("an environment whose proxy wraps each binding has its own bindings again a
   };
   replaceBindings(new Proxy(env, { get }), {})();
   expect(Object.is(env.CARTS, binding)).toBe(true);
+});
+
+test("a node uses the storage of the platform, and not the traced one of a derived context", () => {
+  const [sql, kv] = [Object.create({}) as object, Object.create({}) as object];
+  const storageOf = (name: string): object => Object.create({ sql, kv, sync: () => name }) as object;
+  const traced = { storage: { value: storageOf("traced"), configurable: true } };
+  const derived = Object.create({ storage: storageOf("own") }, traced) as never;
+  expect(guardContext(derived, {} as never, () => false).storage.sync()).toBe("own");
 });
