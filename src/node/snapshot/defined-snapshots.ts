@@ -10,6 +10,7 @@ import {
   readDefinitions,
   withoutForeignKeyChecks,
 } from "./definitions.ts";
+import { creatingNotes } from "./own-names.ts";
 import { decodePage, encodePage, type RowBlock } from "./page-codec.ts";
 import {
   ForeignPageError,
@@ -56,6 +57,8 @@ export class DefinedSnapshots implements SnapshotStore {
         WITHOUT ROWID`,
     );
     for (const row of this.definitionRows(tables)) sql.exec(`INSERT INTO ${definitionsTable} VALUES (?, ?, ?)`, ...row);
+    // The triggers of the cut read it.
+    sql.exec(creatingNotes);
     this.rows.openCut(id, peer, snapshot, [definitionsTable, ...tables]);
   }
 

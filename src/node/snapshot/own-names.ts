@@ -45,6 +45,8 @@ const ofParts = new RegExp(`^(?:${partNames.join("|")})$`, "i");
 export const triggerPrefix = "raft_watch_on_";
 /** The keys of the rows that a class has changed. Triggers add to it while it has a first row, in a transaction that is undone. */
 export const notesTable = "raft_watch_notes";
+const noteKeys = Array.from({ length: 32 }, (_, at) => `k${at}`);
+export const creatingNotes = `CREATE TABLE IF NOT EXISTS ${notesTable} (number, what, ${noteKeys.join(", ")})`;
 
 /** Whether a name is not part of the replicated state. */
 export function isLocalName(name: string): boolean {

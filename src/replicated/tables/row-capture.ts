@@ -1,7 +1,7 @@
 /** Finds the rows that statements change, whatever computes them, and records them for the other nodes. */
 
 import { readSequences, rebuilding, settingSequence } from "../../node/snapshot/definitions.ts";
-import { notesTable, triggerPrefix } from "../../node/snapshot/own-names.ts";
+import { creatingNotes, notesTable, triggerPrefix } from "../../node/snapshot/own-names.ts";
 import { cutPrefixes } from "../../node/snapshot/table-cut.ts";
 import { compareKey, listed, quoted, toRead } from "../../node/snapshot/table-shape.ts";
 import { type Exact, joined, maxValues, readExact, sizeOf } from "../../sql/exact.ts";
@@ -51,6 +51,8 @@ const fewNotes = 100;
 const maxRowid = String(2n ** 63n - 1n);
 /** One statement can count from here to the last rowid, with rows that it ignores or deletes again. */
 const highRowid = 2n ** 63n - 2n ** 32n;
+/** Begins statements of the class in the log. SQLite plans them by the triggers of their tables, so every node needs the leader's. */
+const statementsMark = "SELECT 'raft_statements'";
 const lastRowidMark = "raft_has_the_last_rowid";
 
 /**
@@ -88,8 +90,7 @@ export class RowCapture {
   /** Call it before code of the class may write, outside of a transaction that is undone. */
   startNoting(): void {
     if (this.isNoting) return;
-    const keys = Array.from({ length: 32 }, (_, at) => `k${at}`);
-    this.sql.exec(`CREATE TABLE IF NOT EXISTS ${notesTable} (number, what, ${keys.join(", ")})`);
+    this.sql.exec(creatingNotes);
     this.lastWrite.createTable();
     this.isNoting = true;
     this.watched = null;
@@ -244,6 +245,7 @@ export class RowCapture {
 
   /** Repeats the changes of a command. */
   repeat(changes: readonly Change[]): void {
+    if (changes.some(({ statement }) => statement === statementsMark)) this.startNoting();
     const { hasForeignKeys } = this.watch();
     try {
       repeat(changes, this.sql);
@@ -255,6 +257,7 @@ export class RowCapture {
 
   /** Repeats the changes of a migration, between which the triggers must follow the definitions. */
   repeatMigration(changes: readonly Change[]): void {
+    if (changes.some(({ statement }) => statement === statementsMark)) this.startNoting();
     const { sql } = this;
     try {
       for (const change of changes) {
@@ -488,7 +491,7 @@ function repeatable(last: Written | null, schema: WatchedSchema, takesDates: boo
   }
   // The triggers of the class expect their full-text indexes, which a migration otherwise builds at its end.
   const builds = schema.hasTriggers ? schema.searches.map((search) => changeOf(rebuilding(search))) : [];
-  return withoutChecks([...builds, ...changes.toReversed()], schema);
+  return withoutChecks([changeOf(statementsMark), ...builds, ...changes.toReversed()], schema);
 }
 
 function mayUseVaryingDefault({ tokens }: Statement, { tables }: WatchedSchema): boolean {
