@@ -204,7 +204,8 @@ export function fetchNode(member: MemberSpecification, call: NodeCall, request: 
     ...(member.locationHint !== undefined && { locationHint: member.locationHint as DurableObjectLocationHint }),
     ...(!isRetried(call.path) && { retry: { maxRetries: 0 } }),
   });
-  const { path = call.path, headers, signal = AbortSignal.timeout(Math.max(1, call.timeoutMs)), ...init } = request;
+  const { path = call.path, method = "POST", headers, body = null } = request;
+  const signal = request.signal ?? AbortSignal.timeout(Math.max(1, call.timeoutMs));
   const { maxStalenessMs, minIndex } = call.bounds ?? {};
   const all = {
     [internalHeader.group]: call.group,
@@ -220,7 +221,7 @@ export function fetchNode(member: MemberSpecification, call: NodeCall, request: 
     ...(minIndex !== undefined && { [internalHeader.minIndex]: String(minIndex) }),
     ...headers,
   };
-  return stub.fetch(internalOrigin + path, { method: "POST", ...init, headers: all, signal });
+  return stub.fetch(internalOrigin + path, { method, headers: all, body, signal });
 }
 
 /** The part of its time that a call may wait for the memory of its answer. It needs the rest to receive it. */
