@@ -42,13 +42,16 @@ const maxWaitingMessages = 256;
 
 /** A message that can wait does so for this long, and up to twice as long, to travel with later ones. */
 const postponeMs = 5;
+/** While further entries for a spare peer keep coming, its messages wait for up to so many such intervals. */
+const maxIntervals = 5;
 
 interface Line {
   waiting: Message[];
   /** Whether the waiting messages must leave as soon as possible. */
   urgent: boolean;
-  /** Whether they have waited for a whole interval of `sendPostponed`. */
-  overdue: boolean;
+  /** How many calls of `sendPostponed` they have seen, and at which one they leave. */
+  intervals: number;
+  dueAt: number;
   calls: number;
 }
 
@@ -63,7 +66,7 @@ export class Transport {
   }
 
   send(to: NodeId, messages: readonly Message[]): void {
-    const line = this.lines.get(to) ?? { waiting: [], urgent: false, overdue: false, calls: 0 };
+    const line = this.lines.get(to) ?? { waiting: [], urgent: false, intervals: 0, dueAt: 2, calls: 0 };
     this.lines.set(to, line);
     for (const message of messages) add(line, message);
     line.urgent ||= messages.some((message) => !this.canWait(message));
@@ -81,16 +84,16 @@ export class Transport {
     this.members = members;
   }
 
-  /** Sends what has waited for a whole interval, and schedules the next call for the rest. */
+  /** Sends what has waited long enough, and schedules the next call for the rest. */
   private readonly sendPostponed = (): void => {
     for (const [to, line] of this.lines) {
       if (line.waiting.length === 0 || line.urgent) continue;
-      if (line.overdue) {
+      line.intervals += 1;
+      if (line.intervals >= line.dueAt) {
         this.host.waited(line.waiting);
         line.urgent = true;
         this.pump(to, line);
       } else {
-        line.overdue = true;
         this.host.scheduler.after(postponeMs, this.sendPostponed);
       }
     }
@@ -136,7 +139,8 @@ export class Transport {
 function drop(line: Line): void {
   line.waiting = [];
   line.urgent = false;
-  line.overdue = false;
+  line.intervals = 0;
+  line.dueAt = 2;
 }
 
 /** A heartbeat replaces an earlier one, and any append an earlier one without entries. */
@@ -145,19 +149,22 @@ function add(line: Line, message: Message): void {
     earlier.type === message.type && (earlier.type === "heartbeat" || isEmptyAppend(earlier));
   if (line.waiting.some(isReplaced)) line.waiting = line.waiting.filter((earlier) => !isReplaced(earlier));
   line.waiting.push(message);
+  if (!isEmptyAppend(message)) line.dueAt = Math.min(line.intervals + 2, maxIntervals);
 }
 
 function isEmptyAppend(message: Message): boolean {
   return message.type === "appendEntries" && message.entries.length === 0;
 }
 
-/** How long no peer is spare after entries have waited that the others did not commit meanwhile. */
+/** How long no peer is spare after entries have waited, twice in a row, that the others did not commit meanwhile. */
 const pauseMs = 1000;
 
 /** Chooses the peers whose entries can wait a little, because a majority stores them without these peers. */
 export class SparePeers {
   private readonly raft: () => Raft | null;
   private noneUntilMs = 0;
+  /** One late commit says little: a digest or a garbage collection takes as long as the wait. */
+  private wasLate = false;
 
   /** @param raft returns null until the node has started */
   constructor(raft: () => Raft | null) {
@@ -175,10 +182,11 @@ export class SparePeers {
 
   /** Called with the messages to a spare peer that have waited. */
   waited(messages: readonly Message[], nowMs: number): void {
-    const commitIndex = this.raft()?.log.commitIndex ?? 0;
-    const isLate = (message: Message): boolean =>
-      message.type === "appendEntries" && (message.entries.at(0)?.index ?? 0) > commitIndex;
-    if (messages.some(isLate)) this.noneUntilMs = nowMs + pauseMs;
+    const [first] = messages.flatMap((message) => (message.type === "appendEntries" ? message.entries : []));
+    if (first === undefined) return;
+    const isLate = first.index > (this.raft()?.log.commitIndex ?? 0);
+    if (isLate && this.wasLate) this.noneUntilMs = nowMs + pauseMs;
+    this.wasLate = isLate;
   }
 }
 

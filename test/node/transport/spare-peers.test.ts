@@ -47,11 +47,11 @@ test("while members change, a peer is spare only if both majorities do without i
   expect(sparesOf(leader(["n2", "n3", "n4"], peers, ["n1", "n2", "n3"]))).toEqual(["n4", "n5"]);
 });
 
-test("no peer is spare for a second after the others were too slow", () => {
+test("no peer is spare for a second after the others were too slow twice in a row", () => {
   const raft = leader(["n1", "n2", "n3"], { n2: 0, n3: 0 });
   const spares = new SparePeers(() => raft);
   const entries = (index: number) => [{ type: "appendEntries", entries: [{ index }] } as unknown as AppendEntries];
-  spares.waited(entries(7), 100);
+  for (const index of [8, 7, 8]) spares.waited(entries(index), 100);
   expect(spares.includes("n3", 100)).toBe(true);
   spares.waited(entries(8), 100);
   expect([spares.includes("n3", 1099), spares.includes("n3", 1100)]).toEqual([false, true]);

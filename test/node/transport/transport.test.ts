@@ -218,8 +218,26 @@ describe("entries for a spare peer", () => {
     timers.fire();
     transport.send("b", [append(4)]);
     timers.fire();
+    expect(calls).toEqual([]);
+    timers.fire();
     expect(calls.map(rounds)).toEqual([[1, 3, 4]]);
     expect(waited).toEqual([1, 3, 4]);
+  });
+
+  test("leave after five intervals, although further ones keep coming", () => {
+    for (let round = 1; round <= 7; round += 1) {
+      transport.send("b", [append(round)]);
+      timers.fire();
+    }
+    expect(calls.map(rounds)).toEqual([[1, 2, 3, 4, 5]]);
+  });
+
+  test("do not wait longer because of a new commit index", () => {
+    transport.send("b", [append(1)]);
+    timers.fire();
+    transport.send("b", [empty(2)]);
+    timers.fire();
+    expect(calls.map(rounds)).toEqual([[1, 2]]);
   });
 
   test("leave at once with a message that can't wait, and with those of a peer that is needed again", () => {
