@@ -16,8 +16,6 @@ import type { Batch, Identity, NodeStorage, StoredNode } from "./storage.ts";
 const schemaVersion = 4;
 /** A row may hold at most 2 MB on Cloudflare, so a larger batch becomes several rows. */
 const maxRowBytes = 1024 * 1024;
-/** Not in `CREATE TABLE`: an earlier release could not create a node in a table with this column. */
-const addReplicaColumn = "ALTER TABLE raft_state ADD COLUMN replica TEXT";
 
 type StateRow = {
   schema_version: number;
@@ -76,8 +74,7 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage {
   /** Creates the storage of a new node, which has not started yet. */
   create(identity: Identity, configuration: Configuration): void {
     this.sql.exec(
-      `INSERT INTO raft_state (id, schema_version, group_name, node_id, group_id, storage_id, incarnation, configuration, term,
-        promise_ms, applied_index, first_index, previous_term, previous_time_ms) VALUES (0, ?, ?, ?, ?, ?, 0, ?, 0, 0, 0, 1, 0, 0)`,
+      "INSERT INTO raft_state VALUES (0, ?, ?, ?, ?, ?, 0, ?, 0, NULL, 0, 0, NULL, 1, 0, 0)",
       schemaVersion,
       identity.group,
       identity.node,
@@ -85,8 +82,6 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage {
       identity.storageId,
       JSON.stringify(configuration),
     );
-    // This parses all definitions again, and there are few now.
-    this.sql.exec(addReplicaColumn);
   }
 
   /** Returns the identity of the stored node without starting it, or null if there is none. */
@@ -247,7 +242,8 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage {
   /** Changes a column of the node's row, and saves the replica's record with it if that has changed. */
   private saveWithReplica(assignment: string, value: string | number | null): void {
     if (this.replica === this.savedReplica) return this.write(`UPDATE raft_state SET ${assignment}`, value);
-    if (!this.hasReplicaColumn) this.write(addReplicaColumn);
+    // Not in `CREATE TABLE`: an earlier release could not create a node in a table with this column.
+    if (!this.hasReplicaColumn) this.write("ALTER TABLE raft_state ADD COLUMN replica TEXT");
     this.hasReplicaColumn = true;
     this.write(`UPDATE raft_state SET ${assignment}, replica = ?`, value, JSON.stringify(this.replica));
     this.savedReplica = this.replica;
