@@ -199,17 +199,19 @@ export class StoredObject implements Callee {
     this.sleeping = [];
     const context = {
       id: { name: this.name },
-      storage: {
-        sql: {
+      // As on the platform, the members are those of prototypes.
+      storage: inheriting({
+        kv: inheriting({}),
+        sql: inheriting({
           databaseSize: 0,
           exec: <Row extends SqlRow>(text: string, ...values: (SqlValue | Uint8Array)[]) =>
             held(() => this.sql.exec<Row>(text, ...values)),
-        },
+        }),
         setAlarm: (atMs: number) => Promise.resolve(held(() => this.setAlarm(atMs - epochMs - instance.actor.skewMs))),
         transactionSync: <Result>(body: () => Result) => held(() => this.sql.transaction(body)),
         sync: () => Promise.resolve(),
         deleteAll: () => Promise.resolve(held(() => this.forget())),
-      },
+      }),
       abort: (reason: string) => {
         // A replicated class restarts on purpose after a deletion.
         if (reason.includes("needs a new instance")) {
@@ -265,4 +267,8 @@ export class StoredObject implements Callee {
       instance.alarm(epochMs + atMs + instance.actor.skewMs).catch(() => undefined);
     });
   }
+}
+
+function inheriting<Members extends object>(members: Members): Members {
+  return Object.create(members) as Members;
 }
