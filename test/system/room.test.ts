@@ -23,7 +23,7 @@ async function putAwkwardValues(txns: number): Promise<void> {
 }
 
 test("a leader that is too full to send a snapshot says so, and sends it when there is room", async () => {
-  group = new SmallGroup(1_150_000);
+  group = new SmallGroup(1_250_000);
   await group.ask("PUT", "kv/kept?ttl=1h", "1");
   await group.fill("fill/", 30_000);
   await group.system.pass(100);
@@ -38,7 +38,7 @@ test("a leader that is too full to send a snapshot says so, and sends it when th
 
 /** Lets the only follower that runs need a snapshot from a leader without room for a cut. Returns both followers. */
 async function stallFullLeader(): Promise<{ readonly behind: string; readonly third: string }> {
-  group = new SmallGroup(1_150_000);
+  group = new SmallGroup(1_250_000);
   await group.ask("PUT", "kv/kept?ttl=1h", "1");
   const behind = group.follower;
   group.stop(behind);
