@@ -1,6 +1,6 @@
 /** Holds back what a method calls on the Worker's bindings until its call has taken effect. */
 
-import { hideFromLateCode, presentState, refuseLateCode } from "./late-code.ts";
+import { hasOwnGetter, hideFromLateCode, presentState, refuseLateCode } from "./late-code.ts";
 
 /** One call of a binding. */
 export interface DeferredCall {
@@ -82,11 +82,13 @@ function presentList(): DeferredCall[] | null {
 
 function bindingsIn(env: object, holder: object): readonly { owner: object; name: string }[] {
   const bindings = new Set(Object.values(env).filter(isBinding));
-  return [env, holder].flatMap((owner) =>
-    Object.entries(owner).flatMap(([name, value]: [string, unknown]) =>
-      bindings.has(value) || isStub(value) ? { owner, name } : [],
-    ),
-  );
+  const fields = Object.keys(holder).filter((name) => !hasOwnGetter(holder, name));
+  const among = (owner: object, names: readonly string[]): { owner: object; name: string }[] =>
+    names.flatMap((name) => {
+      const value: unknown = Reflect.get(owner, name);
+      return bindings.has(value) || isStub(value) ? { owner, name } : [];
+    });
+  return [...among(env, Object.keys(env)), ...among(holder, fields)];
 }
 
 /** A proxy around the environment, such as Sentry's, wraps each binding that it returns. */
@@ -106,9 +108,13 @@ function isBinding(value: unknown): boolean {
 }
 
 function isStub(value: unknown): boolean {
-  if (!isBinding(value)) return false;
-  const { constructor } = (Object.getPrototypeOf(value) ?? {}) as { readonly constructor?: { readonly name: string } };
-  return ["DurableObject", "Fetcher", "LoopbackServiceStub"].includes(constructor?.name ?? "");
+  try {
+    const prototype = isBinding(value) ? (Object.getPrototypeOf(value) as object | null) : null;
+    return ["DurableObject", "Fetcher", "LoopbackServiceStub"].includes(prototype?.constructor.name ?? "");
+  } catch {
+    // A field can hold a revoked proxy, such as a draft of Immer.
+    return false;
+  }
 }
 
 /** @param known the value, if it exists already */

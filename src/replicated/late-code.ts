@@ -38,13 +38,23 @@ export function refuseLateCode(): never {
   throw new Error("The call of this replicated method has failed, so its code can't reach the outside any more.");
 }
 
+const hiding = new WeakSet<object>();
+
+/** Whether reading this property would run code of its owner, which can throw an error or write. */
+export function hasOwnGetter(owner: object, name: string): boolean {
+  const { get } = (Object.getOwnPropertyDescriptor(owner, name) ?? {}) as { readonly get?: object };
+  return get !== undefined && !hiding.has(get);
+}
+
 /** Lets the code of failed runs find another value in a property. All other code finds what it did before. */
 export function hideFromLateCode(owner: object, name: string, instead: (value: unknown) => unknown): void {
   const own = Object.getOwnPropertyDescriptor(owner, name);
   if (runs === undefined || (own !== undefined && !("value" in own))) return;
   let value: unknown = Reflect.get(owner, name);
+  const get = (): unknown => (presentState() === "valid" ? value : instead(value));
+  hiding.add(get);
   Reflect.defineProperty(owner, name, {
-    get: () => (presentState() === "valid" ? value : instead(value)),
+    get,
     set: (next: unknown) => {
       value = next;
     },

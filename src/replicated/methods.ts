@@ -210,7 +210,6 @@ export class Methods {
     const { object, parts, runner } = this.host;
     // What follows its first `await` would run outside of the call.
     if (!runner.canAwait && (code.isAsync || this.awaiting.has(method))) throw new MustAwait();
-    const leaveWorld = enterSameWorld(moment);
     let [promises, uses, hasReturned] = [0, 0, false];
     const progress = (): number => uses;
     if (changes !== "nothing") this.counts.runs += 1;
@@ -233,6 +232,7 @@ export class Methods {
       ...(command && { command }),
     };
     const leaveScope = object.enter(scope);
+    const leaveWorld = enterSameWorld(moment);
     try {
       let value: unknown;
       try {

@@ -431,9 +431,9 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       setupStatements: () => this.#setup.statements,
       mistake: () => this.#mistake,
       enter: (scope) => {
+        const stopDeferring = deferCalls(scope.deferred, this.env as object, this);
         this.#access = scope;
         if (this.#past === "none") this.#past = "used";
-        const stopDeferring = deferCalls(scope.deferred, this.env as object, this);
         return () => {
           stopDeferring();
           this.#access = null;

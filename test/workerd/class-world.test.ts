@@ -385,3 +385,17 @@ test("work that a method does not await belongs to its call, however long it com
   await object.wait((kept) => kept.ctx.waitUntil(insert(kept)));
   expect(await object.exec("SELECT a FROM t")).toEqual([[1]]);
 });
+
+test("fields that throw when they are read keep no call from running", async () => {
+  const object = lab("fields", "CREATE TABLE t (a)");
+  await object.run((kept) => {
+    const { proxy, revoke } = Proxy.revocable({}, {});
+    const count = (): unknown => kept.sql.exec("SELECT count(*) FROM later").one();
+    Object.defineProperties(kept.object, {
+      draft: { value: proxy, enumerable: true, configurable: true },
+      count: { get: count, enumerable: true, configurable: true },
+    });
+    revoke();
+  });
+  expect(await object.exec("INSERT INTO t VALUES (1) RETURNING a")).toEqual([[1]]);
+});
