@@ -3,6 +3,7 @@
 import type { GuardedStorage } from "./guarded-context.ts";
 import type { Scope } from "./replicated-class.ts";
 import type { KeyRange } from "./tables/stored-values.ts";
+import { inTurn } from "./turns.ts";
 
 type ListOptions = { readonly [Name in keyof SyncKvListOptions]?: unknown } | null;
 
@@ -33,14 +34,16 @@ export function classStorage(sql: GuardedStorage["sql"], present: () => Scope): 
     kv,
     transactionSync: <Result>(work: () => Result) => present().attempt(work),
     transaction: async (work: (transaction: object) => unknown): Promise<unknown> => {
-      const rollback = present().begin();
       present().promised();
-      try {
-        return await work({ ...storage, rollback });
-      } catch (error) {
-        rollback();
-        throw error;
-      }
+      return await inTurn(present(), async () => {
+        const rollback = present().begin();
+        try {
+          return await work({ ...storage, rollback });
+        } catch (error) {
+          rollback();
+          throw error;
+        }
+      });
     },
     sync: () => Promise.resolve(),
     get: (keys: unknown) =>

@@ -6,18 +6,25 @@ export interface MethodRun {
   state: "valid" | "failed" | "abandoned";
 }
 
-interface AsyncStorage {
-  run<Result>(value: MethodRun, work: () => Result): Result;
-  getStore(): MethodRun | undefined;
+interface AsyncStorage<Value> {
+  run<Result>(value: Value, work: () => Result): Result;
+  getStore(): Value | undefined;
 }
 
 interface NodeGlobals {
-  readonly process?: { getBuiltinModule?(name: string): { AsyncLocalStorage: new () => AsyncStorage } | undefined };
+  readonly process?: {
+    getBuiltinModule?(name: string): { AsyncLocalStorage: new <Value>() => AsyncStorage<Value> } | undefined;
+  };
 }
 
 /** An import would keep a Worker with `no_nodejs_compat` from starting. */
 const hooks = (globalThis as NodeGlobals).process?.getBuiltinModule?.("node:async_hooks");
-const runs = hooks === undefined ? undefined : new hooks.AsyncLocalStorage();
+const runs = asyncStorage<MethodRun>();
+
+/** Undefined without Node.js compatibility. */
+export function asyncStorage<Value>(): AsyncStorage<Value> | undefined {
+  return hooks === undefined ? undefined : new hooks.AsyncLocalStorage<Value>();
+}
 
 /** All code that follows from `work` belongs to this run. */
 export function runAs<Result>(run: MethodRun, work: () => Result): Result {

@@ -25,8 +25,9 @@ import { type Clients, type Code, type ReplicatedClass, type Scope, tableVersion
 import { alarmMethod } from "./schedules.ts";
 import { stubOf } from "./stub.ts";
 import { readStatements } from "./tables/statement.ts";
-import { inTurns, quiet } from "./steps.ts";
+import { quiet } from "./steps.ts";
 import { thrownText } from "./thrown-text.ts";
+import { inTurn } from "./turns.ts";
 
 /** What the static members of a subclass say. */
 interface ClassOptions {
@@ -284,9 +285,8 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
         if (name === "fetch") void own.blockConcurrencyWhile(() => Promise.reject(mistake())).catch(() => undefined);
       });
     }
-    const blockInCall = inTurns();
     const block = <Result>(callback: () => Promise<Result>): Promise<Result | undefined> => {
-      if (this.#access !== null) return blockInCall(callback);
+      if (this.#access !== null) return inTurn(this.#access, callback);
       if (this.#isBuilt || this.#defines("onCreate")) return own.blockConcurrencyWhile(callback);
       this.#setup.addCallback(callback);
       return Promise.resolve(undefined);

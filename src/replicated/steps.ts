@@ -151,22 +151,6 @@ export class Runner {
   }
 }
 
-/**
- * Returns `blockConcurrencyWhile` for use within a call. Callbacks that are passed at the same moment follow each other. One that
- * comes later may be part of another, and must not wait for it.
- */
-export function inTurns(): <Result>(work: () => Promise<Result>) => Promise<Result> {
-  let last: Promise<unknown> | null = null;
-  return (work) => {
-    const before = last;
-    last = null;
-    void Promise.resolve().then(() => (last = null));
-    const result = before === null ? work() : before.then(work, work);
-    last = Promise.resolve(result);
-    return result;
-  };
-}
-
 /** Waits with microtasks, until `progress` has stood still for long. */
 export async function quiet(progress = (): number => 0): Promise<void> {
   for (let [idle, seen] = [0, progress()]; idle < quietMicrotasks; idle += 1) {

@@ -399,3 +399,18 @@ test("fields that throw when they are read keep no call from running", async () 
   });
   expect(await object.exec("INSERT INTO t VALUES (1) RETURNING a")).toEqual([[1]]);
 });
+
+test("the transactions of a call follow each other, whenever they begin", async () => {
+  const count = lab("turns", "").wait(async ({ ctx, storage }) => {
+    const increment = async (): Promise<void> => await storage.put("n", ((await storage.get<number>("n")) ?? 0) + 1);
+    const twice = (): Promise<unknown> => Promise.all([storage.transaction(increment), storage.transaction(increment)]);
+    const late = async (): Promise<void> => {
+      await storage.get("n");
+      await ctx.blockConcurrencyWhile(increment);
+      await storage.transaction(increment);
+    };
+    await Promise.all([twice(), storage.transaction(twice), late()]);
+    return await storage.get("n");
+  });
+  expect(await count).toBe(6);
+});

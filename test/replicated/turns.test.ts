@@ -1,10 +1,11 @@
 /** Tests what takes the place of `blockConcurrencyWhile` within a call. */
 
 import { expect, test } from "vitest";
-import { inTurns } from "../../src/replicated/steps.ts";
+import { inTurn } from "../../src/replicated/turns.ts";
 
 test("callbacks that begin together do not interleave, and each can have others within it", async () => {
-  const block = inTurns();
+  const call = {};
+  const block = <Result>(work: () => Promise<Result>): Promise<Result> => inTurn(call, work);
   let count = 0;
   const increment = (): Promise<void> =>
     block(async () => {
