@@ -231,6 +231,7 @@ export class Methods {
       attempt: (work) => sql.attempt(() => runner.attempt(work)),
       ...(command && { command }),
     };
+    const refuseOtherWrites = object.watchWrites?.();
     const leaveScope = object.enter(scope);
     const leaveWorld = enterSameWorld(moment);
     try {
@@ -260,6 +261,7 @@ export class Methods {
         leaveScope();
         yield { event: object.linger(scope) };
       }
+      refuseOtherWrites?.();
       sql.finish();
       ending = "valid";
       return value;

@@ -70,6 +70,8 @@ export interface ReplicatedClass extends Transactions {
    * code of the class counts as async. Missing: no code of the class goes on.
    */
   readonly hasGoneOn?: () => Promise<boolean>;
+  /** Returns the function that throws an error if code has written past its scope since. Missing: no code can. */
+  readonly watchWrites?: () => () => void;
   /** Whether each method runs twice, and one that differs is refused. */
   readonly checksMethods: boolean;
   /** What differs from node to node, for a command that runs now. */

@@ -28,6 +28,7 @@ import { readStatements } from "./tables/statement.ts";
 import { quiet } from "./steps.ts";
 import { thrownText } from "./thrown-text.ts";
 import { inTurn } from "./turns.ts";
+import { actsBeforeSuper, UnguardedWrites } from "./unguarded-writes.ts";
 
 /** What the static members of a subclass say. */
 interface ClassOptions {
@@ -112,7 +113,8 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     this.#node = new ClassObject(ctx, this.#nodeEnv, own, (sql) => {
       const select = "SELECT 1 FROM pragma_table_info('replicated_state')";
       if (this.#past === "used" && sql.exec(select).toArray().length === 0) this.#past = "erased";
-      return new ClassMachine(sql, this.#asReplicatedClass());
+      const unguarded = actsBeforeSuper(this.constructor, Replicated) ? new UnguardedWrites(sql) : undefined;
+      return new ClassMachine(unguarded ?? sql, this.#asReplicatedClass(unguarded));
     });
     this.#restart = async () => {
       await own.storage.sync();
@@ -403,7 +405,8 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     return { run, isAsync: hasAsyncCode(this.constructor, Replicated) };
   }
 
-  #asReplicatedClass(): ReplicatedClass {
+  #asReplicatedClass(unguarded: UnguardedWrites | undefined): ReplicatedClass {
+    const attempt = <Result>(work: () => Result): Result => this.#storage.transactionSync(work);
     const { version = 1, reads = [], deletes = [] } = this.constructor as ClassOptions;
     return {
       version,
@@ -445,7 +448,8 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       attemptAsync: (work) => this.#storage.transaction(work),
       checksMethods: checksMethods(this.#nodeEnv),
       clients: this.#clients,
-      attempt: (work) => this.#storage.transactionSync(work),
+      attempt: unguarded === undefined ? attempt : (work) => unguarded.attempt(attempt, work),
+      ...(unguarded && { watchWrites: () => unguarded.watch() }),
       circumstances: () => circumstances(this.#nodeEnv),
       failed: (method, error) => this.#report("method_failed", { method, reason: thrownText(error) }),
       effectGivenUp: (effect, reason) => this.#report("effect_failed", { effect, reason }),

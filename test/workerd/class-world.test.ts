@@ -414,3 +414,18 @@ test("the transactions of a call follow each other, whenever they begin", async 
   });
   expect(await count).toBe(6);
 });
+
+test("a write with a function that a constructor has bound before it called super fails its call", async () => {
+  const object = lab("bound", "CREATE TABLE t (a); CREATE VIRTUAL TABLE f USING fts5(a, content = 't')");
+  const writes: readonly ((kept: Kept) => unknown)[] = [
+    ({ bound }) => void bound.exec("INSERT INTO t VALUES (1)"),
+    ({ bound }) => void bound.exec("CREATE TABLE other (a)"),
+    ({ bound, storage }) => storage.transactionSync(() => bound.put("a", 1)),
+  ];
+  for (const write of writes) await expect(object.run(write)).rejects.toThrow("Take it after super()");
+  await object.run(({ sql, storage }) => {
+    sql.exec("INSERT INTO t VALUES ('a') RETURNING a; INSERT INTO f (rowid, a) VALUES (1, 'a')");
+    storage.transactionSync(() => sql.exec("INSERT INTO t VALUES ('b'); INSERT INTO f (rowid, a) VALUES (2, 'b')"));
+  });
+  expect(await object.exec("SELECT a FROM t")).toEqual([["a"], ["b"]]);
+});

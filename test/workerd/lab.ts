@@ -14,6 +14,8 @@ export interface Kept {
   readonly stub: Pick<DurableObjectStub, "fetch">;
   /** Taken before the call of `super`. */
   readonly early: Pick<DurableObjectStorage, "sql" | "kv"> & { readonly storage: DurableObjectStorage };
+  /** Bound before the call of `super`. */
+  readonly bound: Pick<SqlStorage, "exec"> & Pick<SyncKvStorage, "put">;
 }
 
 type Work<Result = unknown> = (kept: Kept) => Result;
@@ -28,9 +30,10 @@ export class Lab extends Replicated {
 
   constructor(ctx: DurableObjectState, env: Kept["env"]) {
     const early = { storage: ctx.storage, sql: ctx.storage.sql, kv: ctx.storage.kv };
+    const bound = { exec: early.sql.exec.bind(early.sql), put: early.kv.put.bind(early.kv) };
     super(ctx, env);
     const stub = (env["LAB"] as DurableObjectNamespace).getByName("other/n1");
-    this.#kept = { object: this, ctx, storage: ctx.storage, sql: ctx.storage.sql, env, stub, early };
+    this.#kept = { object: this, ctx, storage: ctx.storage, sql: ctx.storage.sql, env, stub, early, bound };
     if (ctx.id.name?.startsWith("alarm-field/") === true) this.alarm = () => Promise.resolve();
     if (ctx.id.name?.startsWith("alarm-bound/") === true) this.alarm = this.alarm.bind(this);
   }
