@@ -93,7 +93,7 @@ export class ClassMachine implements StateMachine {
   private partsDueMs: number | null = null;
   /** The columns of all tables but those of `partTables`, for digests. Null if the definitions may have changed since. */
   private shapes: readonly Shape[] | null = null;
-  /** The commands that this node has proposed and that call bindings, by the index of their last entry. */
+  /** The commands that this node has proposed and that call bindings, in a deploy all, by the index of their last entry. */
   private readonly proposed = new Map<number, Prepared>();
   /** The calls of bindings whose commands are applied. */
   private readonly due: DeferredCall[] = [];
@@ -162,6 +162,7 @@ export class ClassMachine implements StateMachine {
   prepare(commands: readonly Uint8Array[], next: NextEntry): readonly (readonly Uint8Array[])[] {
     if (this.awaited?.outcome === null) return [];
     this.capture.startNoting();
+    this.capture.isInDeploy = hasEarlierRelease(next.rules);
     if (this.partTables.areNeeded) this.partTables.create();
     const prepared =
       this.takeAwaited(commands, next) ?? this.preparedBefore(commands, next) ?? this.prepareNow(commands, next);
@@ -170,7 +171,7 @@ export class ClassMachine implements StateMachine {
     this.proposed.clear();
     for (const one of prepared) {
       index += one.entries.length;
-      if (one.deferred.length > 0) this.proposed.set(index, one);
+      if (one.deferred.length > 0 || this.capture.isInDeploy) this.proposed.set(index, one);
     }
     return prepared.map(({ entries }) => entries);
   }
@@ -183,7 +184,7 @@ export class ClassMachine implements StateMachine {
       // Another leader can have replaced the entry.
       if (own !== undefined && equalBytes(own.entries.at(-1) ?? nothing, committed.command)) {
         this.due.push(...own.deferred);
-      }
+      } else if (hasEarlierRelease(committed.rules ?? this.rules)) this.capture.stopNoting();
       this.proposed.delete(committed.index);
       const record = recordIn(committed.command);
       return record === undefined ? nothing : this.applyRecord(record, committed);
@@ -360,6 +361,8 @@ export class ClassMachine implements StateMachine {
         return;
       }
       if (hasGoneOn) this.state.forgetAttempt();
+      // Entries of another leader can have come meanwhile.
+      this.capture.startNoting();
       const { lateUses } = this.methods.counts;
       const prepared = await this.runner.later(undone(this.prepareAll(awaited.commands, awaited.next)));
       // The refusal can have stopped a library for good, such as one with a chain of promises. Only a new instance has a new one.

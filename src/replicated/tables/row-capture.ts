@@ -64,6 +64,8 @@ export class RowCapture {
   hasHadSearches = false;
   /** How many records have statements that fail if they read the clock. The leader must repeat such a record before it proposes it. */
   ambiguousRecords = 0;
+  /** Whether a member may run an earlier release. It has no triggers, so it could plan statements differently. */
+  isInDeploy = false;
   readonly lastWrite: LastWrite;
   private readonly sql: Sql;
   private readonly recorder: Recorder;
@@ -75,8 +77,8 @@ export class RowCapture {
    */
   private only: readonly WatchedTable[] | null = null;
   private open: Open | null = null;
-  /** Whether the triggers note changes. A node that has only followed needs none of those. */
-  private isNoting = false;
+  /** Whether the triggers note changes. A node that has only followed needs none of those. Null: they stay as they were found. */
+  private isNoting: boolean | null = null;
 
   /** @param sql is not recorded */
   constructor(sql: Sql, recorder: Recorder) {
@@ -89,10 +91,18 @@ export class RowCapture {
 
   /** Call it before code of the class may write, outside of a transaction that is undone. */
   startNoting(): void {
-    if (this.isNoting) return;
+    if (this.isNoting === true) return;
     this.sql.exec(creatingNotes);
     this.lastWrite.createTable();
     this.isNoting = true;
+    this.watched = null;
+    this.watch();
+  }
+
+  /** Call it before the statements of a leader of an earlier release, outside of a transaction that is undone. */
+  stopNoting(): void {
+    if (this.isNoting === false) return;
+    this.isNoting = false;
     this.watched = null;
     this.watch();
   }
@@ -218,8 +228,9 @@ export class RowCapture {
     const { open, sql } = this;
     if (open === null) return [];
     const schema = this.watch();
+    const needsRows = this.isInDeploy && !onlyDeletes(open.last);
     const statements = (takesDates: boolean): readonly Change[] | null =>
-      (indexes && schema.searches.length > 0) || this.mayHaveDrawnRowids(schema)
+      needsRows || (indexes && schema.searches.length > 0) || this.mayHaveDrawnRowids(schema)
         ? null
         : repeatable(open.last, schema, takesDates);
     const instead = open.notes > manyNotes ? statements(false) : null;
@@ -228,7 +239,8 @@ export class RowCapture {
       edits === null
         ? (instead ?? statements(true))
         : [...statementsOf(edits, schema, indexes), ...this.sequences(open, edits)];
-    if (changes === null) throw open.bytes > maxChangeBytes ? new WroteTooMuch() : tooManyRows();
+    if (changes === null && open.bytes > maxChangeBytes) throw new WroteTooMuch();
+    if (changes === null) throw needsRows ? tooManyRowsInDeploy() : tooManyRows();
     if (edits === null && instead === null) this.ambiguousRecords += 1;
     for (const change of changes) this.recorder.add(change);
     sql.exec(`DELETE FROM ${notesTable}`);
@@ -278,10 +290,10 @@ export class RowCapture {
   private watchAll(schema: WatchedSchema): void {
     const all = (notes: boolean): readonly string[] =>
       schema.tables.flatMap((table) => triggersOn(this.sql, table, schema, notes));
-    const wanted = all(this.isNoting);
+    const wanted = all(this.isNoting === true);
     const present = this.triggers([triggerPrefix]).map(({ text }) => text);
     // A leader that wakes finds its triggers before it knows that it leads.
-    if (present.join() !== wanted.join() && (this.isNoting || present.join() !== all(true).join())) {
+    if (present.join() !== wanted.join() && (this.isNoting !== null || present.join() !== all(true).join())) {
       this.dropTriggers([triggerPrefix]);
       for (const trigger of wanted) this.sql.exec(trigger);
     }
@@ -294,7 +306,8 @@ export class RowCapture {
     const { only, sql } = this;
     if (only === null) return schema;
     const missing = changedBy(statement, schema).filter((table) => !only.includes(table));
-    for (const trigger of missing.flatMap((table) => triggersOn(sql, table, schema, this.isNoting))) sql.exec(trigger);
+    const triggers = missing.flatMap((table) => triggersOn(sql, table, schema, this.isNoting === true));
+    for (const trigger of triggers) sql.exec(trigger);
     this.only = [...only, ...missing];
     return schema;
   }
@@ -459,6 +472,18 @@ export class RowCapture {
     );
     return changed.flatMap(([name, last]) => settingSequence(name, last)).map((statement) => changeOf(statement));
   }
+}
+
+/** The order in which they visit their rows does not matter. */
+function onlyDeletes(last: Written | null): boolean {
+  for (let written = last; written !== null; written = written.before) {
+    if (written.statement.tokens[0]?.key !== "delete") return false;
+  }
+  return true;
+}
+
+function tooManyRowsInDeploy(): RangeError {
+  return new RangeError("So many changed rows need this release on every node. Call again when the deploy is over.");
 }
 
 function keyColumns(key: readonly string[]): string {

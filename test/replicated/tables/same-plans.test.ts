@@ -1,6 +1,9 @@
 /** Tests statements that go to the log in place of their rows: SQLite plans them by the triggers that a node has. */
 
 import { expect, test } from "vitest";
+import { decodeRecord, encodeRecord } from "../../../src/replicated/log-record.ts";
+import { changeOf, repeat } from "../../../src/replicated/tables/recorder.ts";
+import type { Sql } from "../../../src/state-machine.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
 import { exactRows } from "../copies.ts";
 
@@ -33,4 +36,49 @@ test.each(["call", "migration"])("a node that has never led gets the rowids of a
   expect(run(way === "call" ? copy : "SELECT 1")).toBe("returned");
   const [leader, follower] = nodes.map(({ sql }) => exactRows(sql).at(-1));
   expect([leader, follower]).toEqual([expect.stringMatching(/^other: 10100 /), leader]);
+});
+
+/** Without a trigger, SQLite updates the rows in the order of the index, and with one in that of their rowids. */
+const renumber =
+  "UPDATE items SET place = 1 + ifnull((SELECT place FROM items AS o WHERE o.id = items.id - 1), 0) WHERE list = 1";
+
+class Items extends Tables {
+  override create(): void {
+    this.run("CREATE TABLE items (id INTEGER PRIMARY KEY, list INTEGER, age INTEGER, place INTEGER)");
+    this.run("CREATE INDEX by_list ON items (list, age)");
+  }
+}
+
+/** A node that has led during a deploy, and the same tables without triggers, as an earlier release has them. */
+function inDeploy(count: number): readonly [ClassNode, Sql] {
+  const [node, earlier] = [
+    new ClassNode(new Items(), { isEmpty: true }),
+    new ClassNode(new Items(), { isEmpty: true }),
+  ];
+  const insert = `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${count})
+    INSERT INTO items SELECT i, 1, -i, 0 FROM n`;
+  node.apply(write("run", "SELECT 1"), { rules: 1 }, [earlier]);
+  node.apply(write("run", insert), { rules: 1 });
+  earlier.sql.exec(insert);
+  return [node, earlier.sql];
+}
+
+test.each([false, true])("a former leader repeats statements like an earlier release (restarted: %s)", (restarts) => {
+  const [led, earlier] = inDeploy(3);
+  const node = restarts ? new ClassNode(new Items(), { sql: led.sql }) : led;
+  const record = { timeMs: 0, kept: null, result: new Uint8Array(), changes: [changeOf(renumber)] };
+  for (const command of encodeRecord({ kind: "command", ...record })) {
+    node.commit({ index: led.index + 1, term: 2, timeMs: 0, command, rules: 1 });
+  }
+  earlier.exec(renumber);
+  expect(exactRows(node.sql)).toEqual(exactRows(earlier));
+});
+
+test("an earlier release gets the same rows from a large update", () => {
+  const [node, earlier] = inDeploy(10_100);
+  const { length } = node.log;
+  node.apply(write("run", renumber), { rules: 1 });
+  const records = node.log.slice(length).map(({ command }) => decodeRecord(command));
+  for (const record of records) repeat("changes" in record ? record.changes : [], earlier);
+  expect(exactRows(earlier)[1]).toBe(exactRows(node.sql)[1]);
 });
