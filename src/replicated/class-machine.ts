@@ -109,7 +109,12 @@ export class ClassMachine implements StateMachine {
     createImports(partTables);
     const effects = new Effects(
       partTables,
-      (queue) => object.makeEffects(queue),
+      // Without code that can run, no result is stored, and each effect would be made again at once.
+      (queue) =>
+        object.makeEffects({
+          targets: () => (this.refusal === null ? queue.targets() : []),
+          next: (target, after) => queue.next(target, after),
+        }),
       (id, reason) => object.effectGivenUp(id, reason),
     );
     const messages = new Messages(partTables);

@@ -6,7 +6,12 @@ import { encodePartCommand, encodeResult } from "../../../src/replicated/call-co
 import { partNumbers } from "../../../src/replicated/class-machine.ts";
 import { Context } from "../../../src/replicated/command-context.ts";
 import type { Effect, EffectResult } from "../../../src/replicated/effects/effect.ts";
-import { type Attempt, type DueEffect, encodeAttempts } from "../../../src/replicated/effects/effects.ts";
+import {
+  type Attempt,
+  type DueEffect,
+  type EffectQueue,
+  encodeAttempts,
+} from "../../../src/replicated/effects/effects.ts";
 import { Runner } from "../../../src/replicated/steps.ts";
 import { encodeValue } from "../../../src/replicated/values.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
@@ -205,4 +210,21 @@ test("a command whose methods may await takes no further results when it is full
   shop.effects.apply(new ByteReader(encodeAttempts(attempts)), context);
   runner.now(context.finish());
   expect([runs, shop.effects.next(target, 0)?.id]).toEqual([2, attempts[2]?.id]);
+});
+
+test("effects wait while a migration fails, because their results could not be stored", () => {
+  class Mistaken extends Shop {
+    override migrate(): void {
+      throw new Error("a typo");
+    }
+  }
+  const { sql, index } = new ClassNode(new Shop());
+  const targets: (readonly string[])[] = [];
+  for (const version of [1, 2]) {
+    const leader = Object.assign(new ClassNode(new Mistaken(), { sql, version }), { index: index + version });
+    leader.object.makeEffects = (queue: EffectQueue) => void targets.push(queue.targets());
+    leader.apply(write("ask", { queue: "ORDERS", message: 1 }));
+    leader.machine.publish();
+  }
+  expect(targets).toEqual([["queue ORDERS"], []]);
 });
