@@ -271,8 +271,9 @@ export interface StateMachineHooks {
    *
    * @param isNearlyFull whether even a little more is too much now, as long as `spaceCommand` can make room
    * @param openBytes the size of accepted commands that the state does not show yet. They may need the same room
+   * @param rules the version of the rules by which it would be applied
    */
-  grows?(command: Uint8Array, isNearlyFull?: boolean, openBytes?: number): boolean;
+  grows?(command: Uint8Array, isNearlyFull?: boolean, openBytes?: number, rules?: number): boolean;
 
   /**
    * Returns the most bytes that `apply` adds to the storage for a command. The leader proposes it only if they fit. Missing:

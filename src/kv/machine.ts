@@ -241,10 +241,10 @@ export class KeyValueMachine implements StateMachine {
   }
 
   /** A repeated write returns its first result, and changes nothing. */
-  grows(bytes: Uint8Array, isNearlyFull = false, openBytes = 0): boolean {
+  grows(bytes: Uint8Array, isNearlyFull = false, openBytes = 0, rules = 0): boolean {
     const command = this.decode(bytes);
     if (command === undefined || this.isKnown(command.idempotency)) return false;
-    return this.growth.grows(command, this.maxResultBytes(command), { isNearlyFull, openBytes });
+    return this.growth.grows(command, this.maxResultBytes(command), { isNearlyFull, openBytes, rules });
   }
 
   addedBytes(bytes: Uint8Array, isNext: boolean, { rules, timeMs }: LeaderView): number {

@@ -151,3 +151,14 @@ test("a full member that calls but can't be called holds up writes for a minute 
   await group.system.pass(61_000);
   expect(await put()).toMatchObject({ status: 201 });
 });
+
+test("puts that shorten values and free no page do not overfill a full store", async () => {
+  group = new SmallGroup(1_150_000);
+  // Two such values share a page.
+  await group.fill("fill/", 1900);
+  let status = 200;
+  for (let at = 0; status === 200; at += 2) ({ status } = await group.ask("PUT", `kv/fill/${at}`, "x".repeat(800)));
+  expect(status).toBe(507);
+  expect(await group.ask("DELETE", "kv?prefix=fill/")).toMatchObject({ status: 200 });
+  expect(await group.ask("PUT", "kv/again", "1")).toMatchObject({ status: 201 });
+});

@@ -11,7 +11,7 @@ import {
 } from "../model.ts";
 import { exactRules, follows } from "../rules.ts";
 import type { Commands } from "./commands.ts";
-import { detailBytesOf, indexRowBytes, tableRowBytes } from "./sizes.ts";
+import { detailBytesOf, indexRowBytes, ownPageBytes, tableRowBytes } from "./sizes.ts";
 import { rowFrameBytes } from "./history.ts";
 import { itemFrameBytes } from "./items.ts";
 import { type Content, exists, valueBytesOf } from "./key-state.ts";
@@ -33,11 +33,20 @@ interface Forecast {
   readonly freedBytes: number;
   /** The values that its puts replace. */
   readonly replacedBytes: number;
+  /** The part of them that has pages of its own. The rest leaves gaps in pages, which new rows do not use. */
+  readonly replacedPageBytes: number;
   /** The row of its idempotency key and result. */
   readonly rememberedBytes: number;
 }
 
-const nothing: Forecast = { putBytes: 0, deletionBytes: 0, freedBytes: 0, replacedBytes: 0, rememberedBytes: 0 };
+const nothing: Forecast = {
+  putBytes: 0,
+  deletionBytes: 0,
+  freedBytes: 0,
+  replacedBytes: 0,
+  replacedPageBytes: 0,
+  rememberedBytes: 0,
+};
 
 /** A lease or a session, and its entry in an index. */
 const leaseBytes = 200;
@@ -122,14 +131,20 @@ export class Growth {
   grows(
     command: Command,
     maxResultBytes: number,
-    { isNearlyFull, openBytes }: { readonly isNearlyFull: boolean; readonly openBytes: number },
+    {
+      isNearlyFull,
+      openBytes,
+      rules,
+    }: { readonly isNearlyFull: boolean; readonly openBytes: number; readonly rules: number },
   ): boolean {
     // A client may need a session to delete safely, but thousands would fill the last tenth of a small store.
     if (command.body.kind === "sessionOpen") return isNearlyFull;
     const forecast = this.forecast(command, maxResultBytes, undefined);
     if (forecast.putBytes > 0) {
-      if (openBytes + forecast.putBytes < this.reclaimableBytes()) return false;
-      const shrinks = forecast.putBytes + forecast.deletionBytes + forecast.rememberedBytes < forecast.replacedBytes;
+      const mayRaiseRevision = !isNearlyFull || !follows(rules, exactRules);
+      if (mayRaiseRevision && openBytes + forecast.putBytes < this.reclaimableBytes()) return false;
+      const freedBytes = isNearlyFull ? forecast.replacedPageBytes : forecast.replacedBytes;
+      const shrinks = forecast.putBytes + forecast.deletionBytes + forecast.rememberedBytes < freedBytes;
       return !shrinks || (isNearlyFull && this.isCompactable());
     }
     if (forecast.rememberedBytes > forecast.freedBytes + (isNearlyFull ? 0 : smallResultBytes)) return true;
@@ -173,20 +188,21 @@ export class Growth {
   }
 
   private forecastWrites(effects: TxnPlan["effects"]): Forecast {
-    let { putBytes, deletionBytes, freedBytes, replacedBytes } = nothing;
+    let { putBytes, deletionBytes, freedBytes, replacedBytes, replacedPageBytes } = nothing;
     for (const effect of effects) {
       if (effect.kind === "put") {
         const { key, content, lease, before } = effect.put;
         const indexes = Number(!exists(before)) + Number(lease.id !== noLease);
         putBytes += bytesOfPut(key.length, content, indexes);
         replacedBytes += exists(before) ? before.valueBytes : 0;
+        replacedPageBytes += exists(before) ? ownPageBytes(before.valueBytes) : 0;
         continue;
       }
       const deletion = deletionOf(statesOf(this.parts.index, effect.operation), effect.deleted);
       deletionBytes += deletion.deletionBytes;
       freedBytes += deletion.freedBytes;
     }
-    return { ...nothing, putBytes, deletionBytes, freedBytes, replacedBytes };
+    return { ...nothing, putBytes, deletionBytes, freedBytes, replacedBytes, replacedPageBytes };
   }
 
   /** Whether the leader can compact more without another revision. */

@@ -287,7 +287,7 @@ export class CapacityKeeper {
   }
 
   private grows(command: Uint8Array, isNearlyFull: boolean): boolean {
-    return this.host.machine().grows?.(command, isNearlyFull, this.openBytes) ?? true;
+    return this.host.machine().grows?.(command, isNearlyFull, this.openBytes, this.host.view().rules) ?? true;
   }
 
   private isUrgent(command: Uint8Array): boolean {
