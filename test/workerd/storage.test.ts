@@ -71,6 +71,20 @@ test("a batch costs one billed row, and so do the hard state and the applied ind
   expect(rows).toEqual({ batch: 1, next: 1, parts: 3, cut: 6, hardState: 1, applied: 1 });
 });
 
+test("a read of a part of the log leaves no cursor open, which would keep a snapshot from dropping its tables", async () => {
+  const indexes = await inObject((disk) => {
+    const storage = storageOver(disk);
+    storage.create(identity, configuration);
+    storage.open();
+    for (let index = 1; index <= 8; index += 1) save(storage, entriesFrom(index, 1, 1000));
+    disk.sql.exec("CREATE TABLE dropped (id)");
+    const read = storage.entries(2, 8, 2500);
+    disk.sql.exec("DROP TABLE dropped");
+    return read.map(({ index }) => index);
+  });
+  expect(indexes).toEqual([2, 3]);
+});
+
 test("the hash of a store is the same as in other databases", async () => {
   const hashes = await inObject((storage) => {
     const store = storeIn(storage);

@@ -221,13 +221,19 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage {
   entries(first: number, last: number, maxBytes: number): Entry[] {
     const found: Entry[] = [];
     let bytes = 0;
+    // The statement selects only the needed rows. A cursor that is not read to its end stays open until its garbage
+    // collection, and SQLite refuses to drop a table meanwhile (seen in workerd, 2026-12).
     const rows = this.sql.exec<LogRow>(
-      `SELECT * FROM raft_log WHERE last_index >= ?1 AND first_index <= ?2
-       AND first_index >= (SELECT max(first_index) FROM raft_log WHERE first_index <= ?1) ORDER BY first_index`,
+      `SELECT * FROM raft_log WHERE last_index >= ?1
+       AND first_index >= (SELECT max(first_index) FROM raft_log WHERE first_index <= ?1)
+       AND first_index <= ifnull((SELECT first_index FROM raft_log
+         WHERE first_index > ?1 AND first_index <= ?2 AND end_bytes > ?3 ORDER BY first_index LIMIT 1), ?2)
+       ORDER BY first_index`,
       first,
       last,
+      Math.min(this.bytesUpTo(first) + maxBytes, Number.MAX_SAFE_INTEGER),
     );
-    for (const row of rows) {
+    for (const row of rows.toArray()) {
       for (const entry of decodeRow(row)) {
         if (entry.index < first) continue;
         bytes += entryBytes(entry);
