@@ -147,7 +147,8 @@ export class Growth {
       const shrinks = forecast.putBytes + forecast.deletionBytes + forecast.rememberedBytes < freedBytes;
       return !shrinks || (isNearlyFull && this.isCompactable());
     }
-    if (forecast.rememberedBytes > forecast.freedBytes + (isNearlyFull ? 0 : smallResultBytes)) return true;
+    const affordableBytes = isNearlyFull ? ownPageBytes(forecast.freedBytes) : forecast.freedBytes + smallResultBytes;
+    if (forecast.rememberedBytes > affordableBytes) return true;
     return isNearlyFull && forecast.deletionBytes > 0 && this.isCompactable();
   }
 

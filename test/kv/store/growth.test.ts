@@ -218,3 +218,16 @@ test("the oldest history goes first, until none is left", () => {
   expect(commands).toBeGreaterThan(5);
   expect(commands).toBeLessThan(30);
 });
+
+test("a nearly full store remembers no deletion that only leaves a gap in a page", () => {
+  const store = new Store();
+  const once = { key: "k", session: "", fingerprint: new Uint8Array(fingerprintBytes) };
+  const sized = (key: string, length: number): Operation =>
+    putOperation({ key: bytes(key), value: new Uint8Array(length) });
+  store.run(txn(sized("short", 1900), sized("long", 9000)));
+  store.makeRoom(true);
+  expect(store.grows(txn(remove("short")), once)).toBe(false);
+  expect(store.grows(txn(remove("short")), once, true)).toBe(true);
+  expect(store.grows(txn(remove("short")), null, true)).toBe(false);
+  expect(store.grows(txn(remove("long")), once, true)).toBe(false);
+});
