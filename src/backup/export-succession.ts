@@ -2,6 +2,7 @@
 
 import type { StoreClient } from "../cluster/store/store.ts";
 import type { DumpReader } from "./dump.ts";
+import { recordPendingChanges } from "./pending-changes.ts";
 import { isUnused, raiseRevision } from "./succession.ts";
 
 /** Higher revisions can't be taken back, and the checksum that covers the revision of an export is in its last line. */
@@ -36,6 +37,8 @@ export class ExportSuccession {
     const { store, dump } = this;
     if (!this.hasBegun || !dump.isVerified || dump.revision === null) return;
     const { revision } = await store.query("status", { kind: "status" });
-    if (revision < dump.revision) await raiseRevision(store.cluster, store.target, dump.revision, false);
+    if (revision >= dump.revision) return;
+    await recordPendingChanges(store);
+    await raiseRevision(store.cluster, store.target, dump.revision, false);
   }
 }

@@ -22,6 +22,7 @@ import { BackupState } from "./backup-state.ts";
 import { maxImportKeyLength } from "./import.ts";
 import { findMoment, isBeyond, type WantedMoment } from "./moment.ts";
 import { permittedArchive, readEpoch } from "./open-archive.ts";
+import { recordPendingChanges } from "./pending-changes.ts";
 import { askLeader, hasState, type Present, readPresent } from "./present.ts";
 import { recordChanges } from "./record.ts";
 import { Restore, type RestoreOptions } from "./restore.ts";
@@ -285,7 +286,10 @@ async function begin(
   const isSource = store.target.group === source.target.group && !archive.isFormer && status.revision >= backedUp;
   // A group that is in use and takes a part of the keys does not replace the source. It keeps its history.
   const succeeds = !dryRun && !isSource && (isUnused(status) || only.length + prefix.length === 0);
-  if (succeeds && !isUnused(status)) await restore.check();
+  if (succeeds && !isUnused(status)) {
+    await restore.check();
+    await recordPendingChanges(store);
+  }
   const isRaised = !succeeds || (await succeed(store, source, archive, backup, backedUp, status.keys === 0));
   const ofTarget = { targetRevision: status.revision, targetEpoch: epoch };
   const begun = { id: backup.id, revision, timeMs, startMs, ...ofTarget, isRaised, parts: 0 };

@@ -84,6 +84,25 @@ describe("the revisions of a group in use", () => {
     }
   });
 
+  test.each(["restore", "import"])("rise only after its backup has the states before the %s", async (kind) => {
+    const client = withBucket();
+    for (let count = 0; count < 9; count += 1) await client.put("/v1/kv/a", "source");
+    await client.post("/v1/backups");
+    await client.put("/v1/groups/copy/kv/a", "old");
+    await client.post("/v1/groups/copy/backups");
+    await client.put("/v1/groups/copy/kv/a", "latest");
+    const { revision } = client.nodes.group("copy");
+    await (kind === "restore" ? client.post("/v1/restore?into=copy") : client.imported(await client.export()));
+    // A history that is limited in revisions ends like this.
+    const body = JSON.stringify({ revision: client.nodes.group("copy").revision });
+    expect((await client.send("POST", "/v1/groups/copy/compact", { body })).status).toBe(200);
+    expect(await client.post(`/v1/groups/copy/restore?into=copy&revision=${revision}`)).toHaveProperty(
+      "verified",
+      true,
+    );
+    expect(await client.pairs("copy")).toEqual(["a=latest"]);
+  });
+
   test.each([1, 600])("rise only after a whole export of %i keys", async (keys) => {
     const client = withBucket();
     await client.fill(keys);
