@@ -24,8 +24,8 @@ export class KeyValueNode extends ShippedNode {
     return isStopped ? new Response(null, { status: 503 }) : await super.fetch(request);
   }
 
-  override async alarm(): Promise<void> {
-    if (stage.faultOf(this.ctx.id.name ?? "") !== "stopped") await super.alarm();
+  override async alarm(info?: AlarmInvocationInfo): Promise<void> {
+    if (stage.faultOf(this.ctx.id.name ?? "") !== "stopped") await super.alarm(info);
   }
 }
 
