@@ -55,6 +55,11 @@ const resultBytes = 64;
 const maxTextBytes = maxContentTypeLength + maxMetadataBytes;
 /** A remembered result of this size is not worth a refusal until the store is nearly full. */
 const smallResultBytes = 8192;
+/**
+ * Scattered deletions free no page. So a nearly full store remembers only this part of what a command deletes: that fits into
+ * its last twentieth even if all keys are deleted so.
+ */
+const rememberedPart = 1 / 32;
 /** So many keys of a deletion are measured. The others count as the same. */
 const sampledKeys = 512;
 /** The most rows to look at. */
@@ -147,7 +152,9 @@ export class Growth {
       const shrinks = forecast.putBytes + forecast.deletionBytes + forecast.rememberedBytes < freedBytes;
       return !shrinks || (isNearlyFull && this.isCompactable());
     }
-    const affordableBytes = isNearlyFull ? ownPageBytes(forecast.freedBytes) : forecast.freedBytes + smallResultBytes;
+    const affordableBytes = isNearlyFull
+      ? rememberedPart * forecast.freedBytes
+      : forecast.freedBytes + smallResultBytes;
     if (forecast.rememberedBytes > affordableBytes) return true;
     return isNearlyFull && forecast.deletionBytes > 0 && this.isCompactable();
   }

@@ -224,10 +224,20 @@ test("a nearly full store remembers no deletion that only leaves a gap in a page
   const once = { key: "k", session: "", fingerprint: new Uint8Array(fingerprintBytes) };
   const sized = (key: string, length: number): Operation =>
     putOperation({ key: bytes(key), value: new Uint8Array(length) });
-  store.run(txn(sized("short", 1900), sized("long", 9000)));
+  store.run(txn(sized("short", 1900), sized("long", 30_000)));
   store.makeRoom(true);
   expect(store.grows(txn(remove("short")), once)).toBe(false);
   expect(store.grows(txn(remove("short")), once, true)).toBe(true);
   expect(store.grows(txn(remove("short")), null, true)).toBe(false);
   expect(store.grows(txn(remove("long")), once, true)).toBe(false);
+});
+
+test("a nearly full store does not remember the values of many deleted keys, which may free no page", () => {
+  const store = new Store();
+  const once = { key: "k", session: "", fingerprint: new Uint8Array(fingerprintBytes) };
+  const keys = Array.from({ length: 20 }, (_, at) => `key${at}`);
+  store.run(txn(...keys.map((key) => putOperation({ key: bytes(key), value: new Uint8Array(1900) }))));
+  store.makeRoom(true);
+  const take = txn(...keys.map((key, at) => deleteOperation(span(key), at < 10 ? "values" : "none")));
+  expect([store.grows(take, once), store.grows(take, once, true)]).toEqual([false, true]);
 });
