@@ -10,8 +10,7 @@ import type { Comparison } from "../replica/check-rounds.ts";
 import type { ReplicaObserver } from "../replica/replica.ts";
 import type { FrameRefusal } from "../transport/frame.ts";
 import type { CallFailure } from "../transport/transport.ts";
-import type { DriverObserver } from "../turn/driver-host.ts";
-import type { Driver } from "../turn/driver.ts";
+import type { Driver, DriverObserver } from "../turn/driver.ts";
 import type { StoreStatus } from "../../protocol/calls.ts";
 import { log, type LogLine } from "./log-lines.ts";
 

@@ -7,10 +7,11 @@ import type { SkippedEntries } from "../../protocol/calls.ts";
 import type { CommittedCommand, StateMachine } from "../../state-machine.ts";
 import { assert } from "../../raft/assert.ts";
 import { type Entry, firstGuardedRules } from "../../raft/entry.ts";
+import type { Raft } from "../../raft/raft.ts";
 import type { Ready } from "../../raft/ready.ts";
 import type { NodeStorage } from "../storage/storage.ts";
-import type { Turns } from "./turns.ts";
-import type { LateResult, Read } from "./waiters.ts";
+import type { Scheduler } from "./scheduler.ts";
+import type { LateResult, Waiters } from "./waiters.ts";
 
 /** The results of commands by index. */
 export type Results = ReadonlyMap<number, Uint8Array | LateResult["steps"]>;
@@ -34,9 +35,14 @@ export interface ApplierHost {
   readonly observer: ApplyObserver;
 }
 
-export interface ApplierDriver extends Turns {
+export interface ApplierDriver {
+  readonly raft: Raft;
+  readonly waiters: Waiters;
+  readonly scheduler: Scheduler;
   readonly timer: { changed(): void };
-  readonly readSteps: { serve(read: Read, nowMs: number): void; finish(late: LateResult): void };
+  readonly reads: { reached(appliedIndex: number, nowMs: number): void };
+  readonly readSteps: { finish(late: LateResult): void };
+  turn(nowMs: number, event?: () => void): unknown;
 }
 
 /** A committed command that waits to be applied with others, because each transaction takes time on the disk. */
@@ -327,7 +333,7 @@ export class Applier {
   changed(appliedIndex: number, nowMs: number): void {
     this.hasUnpublished = true;
     this.driver.timer.changed();
-    this.driver.waiters.reached(appliedIndex, (read) => this.driver.readSteps.serve(read, nowMs));
+    this.driver.reads.reached(appliedIndex, nowMs);
   }
 
   private hold(entry: Entry, result: Uint8Array | null, nowMs: number): void {

@@ -5,31 +5,66 @@ import type { Ready } from "../../raft/ready.ts";
 import type { StateMachine } from "../../state-machine.ts";
 import type { Configuration } from "../../raft/configuration.ts";
 import { assert } from "../../raft/assert.ts";
-import type { NodeId } from "../../raft/entry.ts";
+import type { Entry, NodeId } from "../../raft/entry.ts";
 import { isReply, type Message } from "../../raft/message.ts";
 import type { RaftOptions } from "../../raft/options.ts";
 import { Raft } from "../../raft/raft.ts";
+import type { RoleName } from "../../raft/role.ts";
 import type { TransferOutcome } from "../../raft/transfer.ts";
+import type { MemoryBudget } from "../../support/memory.ts";
 import { Outbox } from "../transport/transport.ts";
 import { RequestGate } from "./admission.ts";
-import { Applier, type MachineHints, type Results } from "./applier.ts";
-import type { DriverHost } from "./driver-host.ts";
+import { Applier, type ApplierHost, type ApplyObserver, type MachineHints, type Results } from "./applier.ts";
 import { Preparation } from "./preparation.ts";
 import { Proposals } from "./proposals.ts";
 import { notLeader, type Refused } from "../refusals.ts";
 import { decodeNote, emptyNote, type Skip } from "../replica/note.ts";
-import { Replica } from "../replica/replica.ts";
+import type { ReplicaStorage } from "../replica/replica-record.ts";
+import { Replica, type ReplicaObserver } from "../replica/replica.ts";
 import { Headroom } from "../capacity/headroom.ts";
 import { ReadRequests, ReadSteps } from "./reads.ts";
 import type { PageAnswer, SnapshotPage } from "../snapshot/snapshot-page.ts";
-import { Snapshots } from "../snapshot/snapshots.ts";
+import { type SnapshotObserver, Snapshots, type SnapshotsHost } from "../snapshot/snapshots.ts";
 import type { Scheduler } from "./scheduler.ts";
 import { StateMachineTimerSource } from "./state-machine-timer-source.ts";
 import type { StoredNode } from "../storage/storage.ts";
 import { type Connection, Subscriptions } from "../streams/subscriptions.ts";
 import { Waiters } from "./waiters.ts";
 
-export type { DriverHost, DriverObserver } from "./driver-host.ts";
+/** The host of a driver. On Cloudflare it is a Durable Object, in tests a simulator. */
+export interface DriverHost extends ApplierHost, SnapshotsHost {
+  /**
+   * Sends messages to a peer, which may get them late, twice or never. The host holds back what is sent after a write
+   * until that write is durable, as the output gate of a Durable Object does.
+   */
+  send(to: NodeId, messages: readonly Message[]): void;
+  /** Schedules a call of `onTimer` at the given time or later. It replaces an earlier request. */
+  arm(deadlineMs: number): void;
+  /** Converts a time of this node's clock to the system's clock. */
+  toSystemMs(timeMs: number): number;
+  readonly scheduler: Scheduler;
+  /** That of the isolate. Missing: the node has a budget of its own. */
+  readonly memory?: MemoryBudget;
+  /**
+   * Called at the start, and when another configuration is in force. Returns whether this node may start elections. It
+   * may not if the host knows that the group means another node by this name, or has removed this node.
+   */
+  configured(configuration: Configuration): boolean;
+  /** Called when the role, the term or the leader has changed. */
+  roleChanged(change: { readonly role: RoleName; readonly term: number; readonly leader: NodeId | null }): void;
+  /** Ends this instance, because its memory may no longer match its storage. */
+  abort(error: unknown): void;
+  readonly observer: DriverObserver;
+  /** Missing: what the node knows about its state's comparison with others is lost at a restart. */
+  readonly replicaStorage?: ReplicaStorage | undefined;
+  readonly replicaObserver?: ReplicaObserver;
+}
+
+/** Observes events. An observer must not change anything. */
+export interface DriverObserver extends ApplyObserver, SnapshotObserver {
+  /** Called when entries were added to this node's log in one batch. */
+  saved(entries: readonly Entry[], nowMs: number): void;
+}
 
 /** The caller asks another node, as it does after any refusal with this code. */
 const divergent: Refused = {
@@ -238,7 +273,7 @@ export class Driver {
     this.turn(nowMs, () => {
       this.configurationChanged(nowMs);
       // Reads that wait for a proof of leadership would wait in vain: the leader no longer answers this node.
-      this.waiters.refuseReads();
+      this.reads.refuseUnconfirmed();
     });
   }
 
@@ -292,6 +327,12 @@ export class Driver {
       this.arm();
       return answer;
     });
+  }
+
+  /** Ends this instance after an exception, because its memory may no longer match its storage. */
+  abort(error: unknown): never {
+    this.host.abort(error);
+    throw error;
   }
 
   /** Performs one `Ready` of the core: stores its entries, applies commands, sends messages and answers callers. */
@@ -359,8 +400,7 @@ export class Driver {
     try {
       return work();
     } catch (error) {
-      this.host.abort(error);
-      throw error;
+      return this.abort(error);
     }
   }
 
@@ -378,7 +418,7 @@ export class Driver {
     this.configurationChanged(nowMs);
     this.snapshots.endSending();
     this.subscriptions.breakOff();
-    this.waiters.refuseReads();
+    this.reads.refuseUnconfirmed();
     for (const context of this.waiters.expire(Number.POSITIVE_INFINITY)) this.raft.cancelRead(context);
     this.readSteps.stop(this.stateRefusal);
     this.proposals.stop();
@@ -402,7 +442,7 @@ export class Driver {
     if (change === this.lastChange) return;
     this.lastChange = change;
     // Waiting reads belong to the former role, term or leader.
-    this.waiters.refuseReads();
+    this.reads.refuseUnconfirmed();
     this.host.roleChanged({ role, term, leader });
   }
 }

@@ -5,10 +5,9 @@ import type { Proposal } from "../../raft/core.ts";
 import type { ConfigurationChange } from "../../raft/entry.ts";
 import { changeRefusals, notLeader, notProposed, overloaded, type Refused } from "../refusals.ts";
 import type { Capacity } from "../capacity/capacity-keeper.ts";
-import { tooManyRequests } from "./admission.ts";
-import type { MachineHints } from "./applier.ts";
+import { type RequestGate, tooManyRequests } from "./admission.ts";
+import type { ApplierDriver, MachineHints } from "./applier.ts";
 import { type Preparation, proposeEntries } from "./preparation.ts";
-import type { Turns } from "./turns.ts";
 import type { Settle } from "./waiters.ts";
 
 /** Commands that are proposed in their order: those of one call, or of all calls of a stream. */
@@ -46,11 +45,15 @@ interface QueuedProposal {
   readonly settle: Settle;
 }
 
-export interface ProposalsDriver extends Turns {
+export interface ProposalsDriver extends Pick<ApplierDriver, "raft" | "waiters" | "scheduler" | "turn"> {
+  readonly isActive: boolean;
+  readonly gate: RequestGate;
   readonly preparation: Preparation;
   readonly machine: Pick<MachineHints, "workOf" | "mustWait">;
   /** While they hold much memory, all commands with much work have to wait. */
   readonly readSteps: { readonly holdMuch: boolean };
+  wakeGroup(suspect: null, nowMs: number): void;
+  abort(error: unknown): never;
 }
 
 /**
@@ -116,8 +119,16 @@ export class Proposals {
     return this.replicate(() => this.driver.raft.proposeNoop(nowMs), expiresAtMs, nowMs);
   }
 
-  /** Proposes the queued commands in a turn. */
-  readonly flush = (nowMs: number): void => void this.driver.turn(nowMs, () => this.proposeBatch(nowMs));
+  /** Gives the queued commands to the core. The driver's turn then stores and sends them. */
+  readonly flush = (nowMs: number): void => {
+    if (!this.driver.isActive) return;
+    try {
+      this.proposeBatch(nowMs);
+    } catch (error) {
+      this.driver.abort(error);
+    }
+    this.driver.turn(nowMs);
+  };
 
   /** Called in each turn, before the core is asked what to do. */
   proposeDue(nowMs: number): void {
@@ -170,7 +181,7 @@ export class Proposals {
     });
   }
 
-  /** Must run in a turn. */
+  /** A turn must follow before any other event. */
   private proposeBatch(nowMs: number): void {
     const { raft, preparation, readSteps } = this.driver;
     this.pace.begin(raft.term, raft.log.appliedIndex, readSteps.holdMuch);

@@ -5,31 +5,57 @@ import type { Raft } from "../../raft/raft.ts";
 import type { Ready } from "../../raft/ready.ts";
 import type { StateMachine } from "../../state-machine.ts";
 import { MemoryBudget, type Share } from "../../support/memory.ts";
-import { failedRead, lostResult, noMemory, notLeader, type Refused, slowRead, tooManyReads } from "../refusals.ts";
-import { tooManyRequests } from "./admission.ts";
-import type { Applier } from "./applier.ts";
+import {
+  behindTimeout,
+  failedRead,
+  futureIndex,
+  lostResult,
+  noMemory,
+  notLeader,
+  readTimeout,
+  type Refused,
+  slowRead,
+  tooManyReads,
+} from "../refusals.ts";
+import { type RequestGate, tooManyRequests } from "./admission.ts";
+import type { Applier, ApplierDriver } from "./applier.ts";
 import type { Scheduler } from "./scheduler.ts";
-import type { Turns } from "./turns.ts";
-import type { LateResult, Read } from "./waiters.ts";
+import type { LateResult, Waiting } from "./waiters.ts";
+
+/** A read whose state is recent enough. */
+export interface Read extends Waiting {
+  /** Null if the caller only waits for the state. */
+  readonly query: Uint8Array | null;
+}
 
 type Request = Omit<Read, "settle">;
+type WaitingRead = Read & { readonly minIndex: number; readonly askedAtMs: number };
 
-export interface ReadsDriver extends Turns {
+export interface ReadsDriver extends Pick<ApplierDriver, "raft" | "waiters" | "turn"> {
+  readonly isActive: boolean;
+  readonly gate: RequestGate;
   readonly applier: Applier;
   readonly readSteps: ReadSteps;
   /** Why this node answers no reads at all; null if it does. */
   readonly readRefusal: Refused | null;
   current(nowMs: number): unknown;
+  wakeGroup(suspect: null, nowMs: number): void;
 }
 
 /** Lets each read wait until this node's state is as recent as the read requires. */
 export class ReadRequests {
   private readonly driver: ReadsDriver;
+  /** Reads that wait for the proof that their leader still led. */
+  private readonly unconfirmed: Map<number, WaitingRead>;
+  /** Reads that wait until this node has applied their `minIndex`. */
+  private readonly behind: Map<number, WaitingRead>;
   /** When the newest confirmed read arrived. The state contains everything that was committed by then. */
   private freshAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(driver: ReadsDriver) {
     this.driver = driver;
+    this.unconfirmed = driver.waiters.readList(readTimeout);
+    this.behind = driver.waiters.readList(behindTimeout);
   }
 
   /**
@@ -59,13 +85,32 @@ export class ReadRequests {
     return this.waitForLeader(request, minIndex, nowMs);
   }
 
-  /** Called when the core has confirmed reads. Answers those whose `minIndex` is applied. */
+  /**
+   * Serves the reads that the core has confirmed: this node has applied all that was committed anywhere when they arrived. No
+   * caller can have seen a higher index, so a higher `minIndex` is refused.
+   */
   confirmed({ reads }: Ready, nowMs: number): void {
-    const { raft, waiters, readSteps } = this.driver;
     for (const { context } of reads) {
-      const askedAtMs = waiters.confirmed(context, raft.log.appliedIndex, (read) => readSteps.serve(read, nowMs));
-      if (askedAtMs !== null) this.freshAtMs = Math.max(this.freshAtMs, askedAtMs);
+      const read = this.unconfirmed.get(context);
+      if (read === undefined) continue;
+      this.unconfirmed.delete(context);
+      if (read.minIndex > this.driver.raft.log.appliedIndex) read.settle(futureIndex);
+      else this.driver.readSteps.serve(read, nowMs);
+      this.freshAtMs = Math.max(this.freshAtMs, read.askedAtMs);
     }
+  }
+
+  /** Serves the reads that only waited for an index up to this one. */
+  reached(appliedIndex: number, nowMs: number): void {
+    for (const [context, read] of this.behind) {
+      if (read.minIndex <= appliedIndex && this.behind.delete(context)) this.driver.readSteps.serve(read, nowMs);
+    }
+  }
+
+  /** Refuses the reads that wait for a proof of leadership, after a change of role, term or leader. */
+  refuseUnconfirmed(): void {
+    for (const read of this.unconfirmed.values()) read.settle(notLeader);
+    this.unconfirmed.clear();
   }
 
   private serve(request: Request, nowMs: number): Promise<CallOutcome> {
@@ -75,7 +120,7 @@ export class ReadRequests {
   private waitForIndex(request: Request, minIndex: number, nowMs: number): Promise<CallOutcome> {
     const { raft, waiters } = this.driver;
     return new Promise((settle) => {
-      const context = waiters.addBehind({ ...request, minIndex, askedAtMs: nowMs, settle });
+      const context = waiters.addRead(this.behind, { ...request, minIndex, askedAtMs: nowMs, settle });
       this.driver.turn(nowMs, () => {
         if (!this.isOutOfTouch(nowMs)) return;
         // The leader may be quiescent without this node. A read index request wakes it, and it sends the missing
@@ -93,9 +138,9 @@ export class ReadRequests {
     if (raft.leader === null) return Promise.resolve(notLeader);
     if (gate.refusesRead(request.query)) return Promise.resolve(tooManyRequests);
     const outcome = new Promise<CallOutcome>((settle) => {
-      const context = waiters.addRead({ ...request, minIndex, askedAtMs: nowMs, settle });
+      const context = waiters.addRead(this.unconfirmed, { ...request, minIndex, askedAtMs: nowMs, settle });
       this.driver.turn(nowMs, () => {
-        if (!raft.readIndex(context, nowMs)) waiters.refuseReads();
+        if (!raft.readIndex(context, nowMs)) this.refuseUnconfirmed();
       });
       // The read round is under way. The disk works in the meantime, and not when the answer arrives.
       if (applier.isBehind) this.driver.turn(nowMs, () => applier.applyDeferred(nowMs));

@@ -2,23 +2,18 @@
 
 import type { CallOutcome } from "../../protocol/calls.ts";
 import type { LateSteps } from "../../state-machine.ts";
-import { behindTimeout, commandTimeout, futureIndex, notLeader, readTimeout, superseded } from "../refusals.ts";
+import { commandTimeout, type Refused, superseded } from "../refusals.ts";
 
 export type Settle = (outcome: CallOutcome) => void;
 
-interface Proposed {
-  readonly term: number;
-  readonly proposedAtMs: number;
+export interface Waiting {
   readonly expiresAtMs: number;
   readonly settle: Settle;
 }
 
-/** A read whose state is recent enough. */
-export interface Read {
-  /** Null if the caller only waits for the state. */
-  readonly query: Uint8Array | null;
-  readonly expiresAtMs: number;
-  readonly settle: Settle;
+interface Proposed extends Waiting {
+  readonly term: number;
+  readonly proposedAtMs: number;
 }
 
 /** The result of an applied command, which is read in steps. */
@@ -26,11 +21,6 @@ export interface LateResult {
   readonly steps: LateSteps;
   readonly index: number;
   readonly settle: Settle;
-}
-
-interface Reading extends Read {
-  readonly minIndex: number;
-  readonly askedAtMs: number;
 }
 
 interface Condition {
@@ -42,10 +32,7 @@ interface Condition {
 export class Waiters {
   /** By index. Several proposals wait at one index if this node has led in more than one term. */
   private readonly proposals = new Map<number, readonly Proposed[]>();
-  /** Reads that wait for the proof that their leader still led. */
-  private readonly reads = new Map<number, Reading>();
-  /** Reads that wait until this node has applied their `minIndex`. */
-  private readonly behind = new Map<number, Reading>();
+  private readonly readLists: { readonly reads: Map<number, Waiting>; readonly timeout: Refused }[] = [];
   private conditions: readonly Condition[] = [];
   private nextRead: number;
   private earliestMs = Number.POSITIVE_INFINITY;
@@ -71,7 +58,7 @@ export class Waiters {
 
   /** Whether any caller waits for a command or a read. */
   get areAny(): boolean {
-    return this.proposals.size + this.reads.size + this.behind.size > 0;
+    return this.proposals.size > 0 || this.readLists.some(({ reads }) => reads.size > 0);
   }
 
   /** Whether a caller waits for the entry with this index and term. */
@@ -79,14 +66,20 @@ export class Waiters {
     return this.proposals.get(index)?.some((proposal) => proposal.term === term) ?? false;
   }
 
-  /** Adds a read that waits for its confirmation. Returns its number. */
-  addRead(read: Reading): number {
-    return this.add(this.reads, read);
+  /** Returns a list of reads by their numbers. A read that is still in it at its deadline ends with `timeout`. */
+  readList<Read extends Waiting>(timeout: Refused): Map<number, Read> {
+    const reads = new Map<number, Read>();
+    this.readLists.push({ reads, timeout });
+    return reads;
   }
 
-  /** Adds a read that only waits for an index. Returns its number, which is unique among all reads. */
-  addBehind(read: Reading): number {
-    return this.add(this.behind, read);
+  /** Adds a read to a `readList`. Returns its number, which is unique among all reads. */
+  addRead<Read extends Waiting>(list: Map<number, Read>, read: Read): number {
+    const context = this.nextRead;
+    this.nextRead += 1;
+    list.set(context, read);
+    this.earliestMs = Math.min(this.earliestMs, read.expiresAtMs);
+    return context;
   }
 
   /**
@@ -107,35 +100,6 @@ export class Waiters {
   }
 
   /**
-   * Serves a confirmed read: this node has applied all that was committed anywhere when the read arrived. No caller
-   * can have seen a higher index, so a higher `minIndex` is refused. Returns when the read arrived, or null if it no
-   * longer waits.
-   */
-  confirmed(context: number, appliedIndex: number, serve: (read: Read) => void): number | null {
-    const read = this.reads.get(context);
-    if (read === undefined) return null;
-    this.reads.delete(context);
-    if (read.minIndex > appliedIndex) read.settle(futureIndex);
-    else serve(read);
-    return read.askedAtMs;
-  }
-
-  /** Serves the reads that only waited for an index up to this one. */
-  reached(appliedIndex: number, serve: (read: Read) => void): void {
-    for (const [context, read] of this.behind) {
-      if (read.minIndex > appliedIndex) continue;
-      this.behind.delete(context);
-      serve(read);
-    }
-  }
-
-  /** Refuses the reads that wait for a proof of leadership, after a change of role, term or leader. */
-  refuseReads(): void {
-    for (const read of this.reads.values()) read.settle(notLeader);
-    this.reads.clear();
-  }
-
-  /**
    * Ends the calls whose deadline is over, and returns the numbers of their reads. Their proposals stay in the log, so
    * the outcome of these is unknown.
    */
@@ -148,11 +112,10 @@ export class Waiters {
       if (left.length === 0) this.proposals.delete(index);
       else if (left.length < waiting.length) this.proposals.set(index, left);
     }
-    for (const [context, read] of this.reads) {
-      if (this.isOver(read, readTimeout, nowMs) && this.reads.delete(context)) over.push(context);
-    }
-    for (const [context, read] of this.behind) {
-      if (this.isOver(read, behindTimeout, nowMs) && this.behind.delete(context)) over.push(context);
+    for (const { reads, timeout } of this.readLists) {
+      for (const [context, read] of reads) {
+        if (this.isOver(read, timeout, nowMs) && reads.delete(context)) over.push(context);
+      }
     }
     return over;
   }
@@ -175,16 +138,8 @@ export class Waiters {
     this.conditions = this.conditions.filter((condition) => !condition.check(condition.expiresAtMs <= nowMs));
   }
 
-  private add(waiting: Map<number, Reading>, read: Reading): number {
-    const context = this.nextRead;
-    this.nextRead += 1;
-    waiting.set(context, read);
-    this.earliestMs = Math.min(this.earliestMs, read.expiresAtMs);
-    return context;
-  }
-
   /** Ends a call if its deadline is over. Otherwise its deadline counts towards the earliest one. */
-  private isOver({ expiresAtMs, settle }: Proposed | Reading, outcome: CallOutcome, nowMs: number): boolean {
+  private isOver({ expiresAtMs, settle }: Waiting, outcome: CallOutcome, nowMs: number): boolean {
     const over = expiresAtMs <= nowMs;
     if (over) settle(outcome);
     else this.earliestMs = Math.min(this.earliestMs, expiresAtMs);

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { Applier, type ApplierDriver } from "../../../src/node/turn/applier.ts";
-import type { DriverHost } from "../../../src/node/turn/driver-host.ts";
+import type { DriverHost } from "../../../src/node/turn/driver.ts";
 import { type LateResult, Waiters } from "../../../src/node/turn/waiters.ts";
 import type { CallOutcome } from "../../../src/protocol/calls.ts";
 import type { Entry } from "../../../src/raft/entry.ts";

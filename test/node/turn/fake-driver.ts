@@ -12,6 +12,7 @@ import { unlimitedCapacity } from "../unlimited-capacity.ts";
 export class FakeDriver {
   readonly timers = new ManualTimers();
   readonly readSteps = { holdMuch: false };
+  readonly aborts: unknown[] = [];
   readonly proposals: Proposals;
   /** While false, only `flush` takes a turn, so that commands collect. */
   takesTurns = false;
@@ -27,10 +28,16 @@ export class FakeDriver {
       preparation: new Preparation(raft, applier, () => {}),
       readSteps: this.readSteps,
       isActive: true,
-      turn: (_, event) => this.takesTurns && event?.(),
+      turn: (_, event) => event?.(),
+      abort: (error) => {
+        this.aborts.push(error);
+        throw error;
+      },
       wakeGroup: () => {},
     };
     this.proposals = new Proposals(driver, unlimitedCapacity);
+    const { flush } = this.proposals;
+    Object.assign(this.proposals, { flush: (nowMs: number) => this.takesTurns && flush(nowMs) });
   }
 
   flush(nowMs = 0): void {

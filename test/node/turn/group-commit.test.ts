@@ -96,3 +96,14 @@ test("as many bytes are queued as may be uncommitted, and one command whatever i
   driver.timers.fire();
   expect(proposed).toEqual(["longer than the limit", "123456", "1234"]);
 });
+
+test("an exception while commands are proposed ends the instance", () => {
+  const broken = new Error("broken");
+  Object.defineProperty(log, "appliedIndex", {
+    get: () => {
+      throw broken;
+    },
+  });
+  expect(() => call("a")).toThrow(broken);
+  expect(driver.aborts).toEqual([broken]);
+});

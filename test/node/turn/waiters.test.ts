@@ -2,17 +2,26 @@
 
 import type { CallOutcome } from "../../../src/protocol/calls.ts";
 import { beforeEach, describe, expect, test } from "vitest";
-import { type Read, Waiters } from "../../../src/node/turn/waiters.ts";
+import { type Read, ReadRequests, type ReadsDriver } from "../../../src/node/turn/reads.ts";
+import type { Ready } from "../../../src/raft/ready.ts";
+import { Waiters } from "../../../src/node/turn/waiters.ts";
 
 const bytes = (...values: readonly number[]): Uint8Array => Uint8Array.from(values);
 
 let waiters: Waiters;
+let reads: ReadRequests;
+const log = { appliedIndex: 0 };
+/** The result that the state has for each read. */
+let state: Uint8Array;
 /** What every caller got, in order. */
 let answers: { readonly caller: string; readonly outcome: CallOutcome }[];
 
 beforeEach(() => {
   waiters = new Waiters(1);
   answers = [];
+  const serve = ({ query, settle: end }: Read): void =>
+    end({ done: true, result: bytes(...query!, ...state), index: log.appliedIndex });
+  reads = new ReadRequests({ waiters, raft: { log }, readSteps: { serve } } as unknown as ReadsDriver);
 });
 
 function settle(caller: string): (outcome: CallOutcome) => void {
@@ -27,17 +36,23 @@ function applied(index: number, term: number, result: number): number | null {
   return waiters.applied(index, term, (end) => end({ done: true, result: bytes(result), index }));
 }
 
-function reading(caller: string, minIndex: number, expiresAtMs = 1000): Parameters<Waiters["addRead"]>[0] {
+function reading(caller: string, minIndex: number, expiresAtMs = 1000): Read & { minIndex: number; askedAtMs: number } {
   return { query: bytes(1), minIndex, askedAtMs: 5, expiresAtMs, settle: settle(caller) };
 }
 
 function read(caller: string, expiresAtMs = 1000): number {
-  return waiters.addRead(reading(caller, 0, expiresAtMs));
+  return waiters.addRead(reads["unconfirmed"], reading(caller, 0, expiresAtMs));
 }
 
-/** Answers a read with these bytes at once. */
-function answering(index: number, ...values: readonly number[]): (read: Read) => void {
-  return ({ query, settle: end }) => end({ done: true, result: bytes(...query!, ...values), index });
+/** Confirms a read when the state is at this index and has these bytes. */
+function confirm(context: number, index: number, ...values: readonly number[]): void {
+  [log.appliedIndex, state] = [index, bytes(...values)];
+  reads.confirmed({ reads: [{ context, index }] } as unknown as Ready, 0);
+}
+
+function reach(index: number): void {
+  [log.appliedIndex, state] = [index, bytes()];
+  reads.reached(index, 0);
 }
 
 /** Code and ambiguity of each answer, `done` for those that have a result. */
@@ -100,7 +115,7 @@ describe("a proposal", () => {
 
   test("outlives the leadership: its entry may yet be committed", () => {
     propose("a", 7, 2);
-    waiters.refuseReads();
+    reads.refuseUnconfirmed();
     expect(ends()).toEqual([]);
     applied(7, 2, 1);
     expect(ends()).toEqual(["a done"]);
@@ -117,70 +132,71 @@ describe("a proposal", () => {
 describe("a read", () => {
   test("is answered from the state at the moment of its confirmation, once", () => {
     const context = read("a");
-    waiters.confirmed(context, 9, answering(9, 5));
-    waiters.confirmed(context, 10, answering(10, 6));
+    confirm(context, 9, 5);
+    confirm(context, 10, 6);
     expect(answers).toEqual([{ caller: "a", outcome: { done: true, result: bytes(1, 5), index: 9 } }]);
   });
 
   test("has a unique number", () => {
     const contexts = ["a", "b", "c"].map((caller) => read(caller));
     expect(new Set(contexts).size).toBe(3);
-    waiters.confirmed(contexts[1]!, 1, answering(1));
+    confirm(contexts[1]!, 1);
     expect(ends()).toEqual(["b done"]);
   });
 
   test("whose time is over was simply not answered", () => {
     const context = read("a", 100);
     waiters.expire(100);
-    waiters.confirmed(context, 1, answering(1));
+    confirm(context, 1);
     expect(ends()).toEqual(["a timeout"]);
   });
 
   test("is refused when the node stops leading", () => {
     read("a");
     read("b");
-    waiters.refuseReads();
-    waiters.refuseReads();
+    reads.refuseUnconfirmed();
+    reads.refuseUnconfirmed();
     expect(ends()).toEqual(["a not_leader", "b not_leader"]);
   });
 
   test("is not confirmed by an unknown context", () => {
     read("a");
-    waiters.confirmed(99, 1, answering(1));
+    confirm(99, 1);
     expect(ends()).toEqual([]);
   });
 });
 
 describe("a read that must see an index", () => {
   test("waits until this node has applied it", () => {
-    waiters.addBehind(reading("a", 7));
-    waiters.reached(6, answering(6));
+    waiters.addRead(reads["behind"], reading("a", 7));
+    reach(6);
     expect(ends()).toEqual([]);
-    waiters.reached(8, answering(8));
-    waiters.reached(9, answering(9));
+    reach(8);
+    reach(9);
     expect(answers).toEqual([{ caller: "a", outcome: { done: true, result: bytes(1), index: 8 } }]);
   });
 
   test("is refused when the proof of leadership shows that no caller can have seen it", () => {
-    const context = waiters.addRead(reading("a", 7));
-    expect(waiters.confirmed(context, 6, answering(6))).toBe(5);
+    const context = waiters.addRead(reads["unconfirmed"], reading("a", 7));
+    confirm(context, 6);
+    expect(reads["freshAtMs"]).toBe(5);
     expect(ends()).toEqual(["a future_index"]);
-    const next = waiters.addRead(reading("b", 7));
-    waiters.confirmed(next, 7, answering(7));
+    const next = waiters.addRead(reads["unconfirmed"], reading("b", 7));
+    confirm(next, 7);
     expect(ends()).toEqual(["a future_index", "b done"]);
   });
 
   test("waits on when this node stops leading: it needs no leader here any more", () => {
-    waiters.addBehind(reading("a", 7));
-    waiters.refuseReads();
+    waiters.addRead(reads["behind"], reading("a", 7));
+    reads.refuseUnconfirmed();
     expect(ends()).toEqual([]);
   });
 
   test("was not answered when its time is over", () => {
-    waiters.addBehind(reading("a", 7, 100));
+    waiters.addRead(reads["behind"], reading("a", 7, 100));
     expect(waiters.deadlineMs).toBe(100);
     waiters.expire(100);
-    waiters.reached(7, answering(7));
+    reach(7);
     expect(ends()).toEqual(["a timeout"]);
   });
 });
@@ -188,7 +204,7 @@ describe("a read that must see an index", () => {
 test("reads of another incarnation have other names", () => {
   const names = [1, 2, 3].flatMap((incarnation) => {
     const incarnate = new Waiters(incarnation);
-    return Array.from({ length: 50 }, () => incarnate.addRead(reading("a", 0)));
+    return Array.from({ length: 50 }, () => incarnate.addRead(new Map(), reading("a", 0)));
   });
   expect(new Set(names).size).toBe(150);
   expect(names.every((name) => Number.isSafeInteger(name))).toBe(true);
@@ -202,10 +218,10 @@ describe("the deadline", () => {
   test("is infinite again when all calls are answered, so that an idle node stays idle", () => {
     propose("a", 1, 1, 300);
     const context = read("b", 200);
-    waiters.addBehind(reading("c", 1, 100));
+    waiters.addRead(reads["behind"], reading("c", 1, 100));
     applied(1, 1, 0);
-    waiters.confirmed(context, 1, answering(1));
-    waiters.reached(1, answering(1));
+    confirm(context, 1);
+    reach(1);
     expect(ends()).toHaveLength(3);
     expect(waiters.deadlineMs).toBe(Number.POSITIVE_INFINITY);
   });
