@@ -11,12 +11,16 @@ import {
   type RequestedChange,
 } from "../../protocol/membership.ts";
 import { Deadline, pause } from "../../support/time.ts";
+import { maxRecordAgeMs } from "../access/record-cache.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { ApiError, groupDeleted, ignoring, sentenceOf } from "../errors.ts";
 import { statusIn } from "../routing/node-call.ts";
 import { askUntil, idsOf, isMajority } from "../routing/node-status.ts";
 import { failureMessages } from "../routing/refusals.ts";
-import { type Target, within } from "../target.ts";
+import { readTimeMs } from "../store/past-lifetimes.ts";
+import { StoreClient } from "../store/store.ts";
+import { systemTarget, type Target, within } from "../target.ts";
+import { usersKey } from "../users/record.ts";
 import { finishDeletion } from "./deletion.ts";
 import { type DeletedGroup, GroupDirectory, type GroupEntry } from "./directory.ts";
 import { readLife } from "./reconciliation.ts";
@@ -225,4 +229,26 @@ function nextChanges(
   if (wanted.some(({ id }) => presentOf(id)?.promoting === true)) return [];
   const others = mode === "add" ? [] : members.filter(({ id }) => !wanted.some((one) => one.id === id));
   return others.length === 0 ? null : others.map(({ id }) => ({ action: "remove", id }));
+}
+
+/**
+ * Waits until no isolate remembers a token or user of a deleted group, which would open its successor.
+ *
+ * @param tokenKey that of the most recently changed token that has lost the group. Null for none
+ */
+export async function outwaitFormerAccess(
+  cluster: ClusterClient,
+  { env, group, timeoutMs, keepAlive }: Target,
+  tokenKey: Uint8Array | null,
+): Promise<void> {
+  const store = new StoreClient(cluster, systemTarget(env, timeoutMs, keepAlive));
+  const lastChanges = [usersKey(group), ...(tokenKey === null ? [] : [tokenKey])].map(async (key) => {
+    const { items } = await store.query("history", { kind: "history", key, before: 0, limit: 1, withValues: false });
+    return items.flatMap(({ update }) => update?.timeMs ?? []);
+  });
+  const timesMs = (await Promise.all(lastChanges)).flat();
+  if (timesMs.length === 0) return;
+  // The cluster time is never faster than a clock, so the wait is never too short.
+  const nowMs = await readTimeMs(store.ask, 0);
+  await pause(Math.max(0, Math.min(maxRecordAgeMs, Math.max(...timesMs) + maxRecordAgeMs - nowMs)));
 }
