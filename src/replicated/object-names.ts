@@ -1,5 +1,6 @@
 /** Finds the group of a replicated object, whose name can be any text. */
 
+import { encodeHex, sha256 } from "../bytes/digest.ts";
 import { isIdentifier } from "../env.ts";
 
 const prefix = "sha256.";
@@ -13,9 +14,5 @@ export function plainGroupOf(name: string): string | null {
 
 export async function groupOf(name: string): Promise<string> {
   // JSON keeps texts apart that UTF-8 would not.
-  const hash = async (): Promise<string> => {
-    const digest = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(JSON.stringify(name)));
-    return prefix + Array.from(new Uint8Array(digest, 0, 28), (byte) => byte.toString(16).padStart(2, "0")).join("");
-  };
-  return plainGroupOf(name) ?? (await hash());
+  return plainGroupOf(name) ?? prefix + encodeHex((await sha256(JSON.stringify(name))).subarray(0, 28));
 }

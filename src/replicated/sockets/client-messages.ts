@@ -1,5 +1,6 @@
 /** Turns what clients send over their WebSockets into calls of `onMessage`, in the order of each client. */
 
+import { sha256 } from "../../bytes/digest.ts";
 import { isolate, smallBytes } from "../../support/memory.ts";
 import { callIdBytes, type CallResult, decodeResult, nameOfCall, type WriteCall } from "../call-codec.ts";
 import type { Live, Viewer } from "./live.ts";
@@ -39,8 +40,6 @@ interface Inbox {
   /** Whether a call has failed, or a message has found no memory. What comes later must not pass it: the client sends everything again. */
   hasFailed: boolean;
 }
-
-const encoder = new TextEncoder();
 
 interface WaitingCalls {
   readonly calls: readonly WriteCall[];
@@ -171,9 +170,9 @@ function readMessage(text: string): ClientMessage | undefined {
 
 /** A client that repeats a message uses the same id again. No other client knows its key. */
 async function callOf({ request }: Viewer, { id, message }: ClientMessage): Promise<WriteCall> {
-  const digest = await crypto.subtle.digest("SHA-256", encoder.encode(`${request.key}:${id}`));
+  const digest = await sha256(`${request.key}:${id}`);
   const connection: Connection = { id: request.id, data: JSON.parse(request.data) as unknown };
-  const callId = new Uint8Array(digest).slice(0, callIdBytes);
+  const callId = digest.slice(0, callIdBytes);
   return { method: "onMessage", args: [connection, message], id: callId, keptMs };
 }
 

@@ -1,5 +1,6 @@
 /** Connects clients of a Worker to the copy of a replicated object that is nearest to it. */
 
+import { encodeHex, sha256 } from "../../bytes/digest.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import type { Target } from "../../cluster/target.ts";
 import { encodeLiveRequest, type LiveRequest } from "./live-request.ts";
@@ -20,7 +21,6 @@ export interface ConnectOptions {
 
 /** The platform stores so much for a WebSocket that hibernates. */
 const maxRequestBytes = 14_000;
-const encoder = new TextEncoder();
 
 /** Answers a request of `durable-raft/live`, or any other request with that module. */
 export async function connectTo(target: Target, request: Request, options: ConnectOptions): Promise<Response> {
@@ -61,6 +61,5 @@ async function requestOf(parameters: URLSearchParams, options: ConnectOptions): 
 
 /** Others see it, and must not be able to speak for this client. */
 async function publicId(key: string): Promise<string> {
-  const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", encoder.encode(`id:${key}`)));
-  return Array.from(digest.subarray(0, 8), (byte) => byte.toString(16).padStart(2, "0")).join("");
+  return encodeHex((await sha256(`id:${key}`)).subarray(0, 8));
 }

@@ -1,6 +1,7 @@
 /** Exports a replicated object as bytes while it serves, and restores it from them. */
 
 import { equalBytes } from "../../bytes/compare.ts";
+import { sha256 } from "../../bytes/digest.ts";
 import { ByteWriter } from "../../bytes/records.ts";
 import type { Target } from "../../cluster/target.ts";
 import { encodeTimer } from "../call-codec.ts";
@@ -89,14 +90,14 @@ async function readAll(
 
 async function encodeExport(content: Content): Promise<Uint8Array> {
   const bytes = encodeValue(content, "");
-  const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", bytes));
+  const digest = await sha256(bytes);
   return new ByteWriter(bytes.length + 64).u8(format).raw(digest).raw(bytes).finish();
 }
 
 async function decodeExport(bytes: Uint8Array): Promise<Content> {
   if (!(bytes instanceof Uint8Array)) throw new TypeError("restore() takes the Uint8Array that export() has returned.");
   const content = bytes.subarray(1 + digestBytes);
-  const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", content));
+  const digest = await sha256(content);
   if (bytes[0] === format && equalBytes(digest, bytes.subarray(1, 1 + digestBytes))) {
     return decodeValue(content) as Content;
   }
