@@ -317,6 +317,6 @@ function checkParameter(name: string, value: unknown): void {
 /** Encodes a name for a path. URLs resolve `.` and `..`, which would call another route. */
 function segment(name: string): string {
   checkArguments({ name });
-  if (/^\.{0,2}$/.test(name)) throw new RaftError("not_found", `Nothing has the name ${JSON.stringify(name)}.`);
+  if (/^\.{0,2}$/.test(name)) throw new RaftError("not_found", `The name ${JSON.stringify(name)} is unknown.`);
   return encodeURIComponent(name);
 }

@@ -181,5 +181,5 @@ function waiterQuery(waiter: PlaceName): Record<string, string> {
   const { token, lease } = Object(waiter) as Partial<WaiterJson>;
   if (token !== undefined) return { token: String(token) };
   if (lease !== undefined) return { lease };
-  throw invalid("Name the place with { token } or { lease }.");
+  throw invalid("Pass { token } or { lease } to name the holder.");
 }

@@ -114,7 +114,7 @@ export async function whileHeld<Result>(
       }
       if (Date.now() < endMs) continue;
       const ahead = waiter?.ahead ?? null;
-      throw new RaftError(words[kind].behind, "Another client was first.", { facts: { ahead } });
+      throw new RaftError(words[kind].behind, "Another client is ahead.", { facts: { ahead } });
     }
   });
 }

@@ -146,6 +146,6 @@ function checkOperation(operation: unknown): void {
   // A bound without a value may come from a variable that was never set, and deletes to the end of the store.
   const { start, end } = { start: "", end: "", ...(operation as { readonly delete?: object }).delete };
   if (![start, end].some(Boolean)) return;
-  if ([start, end].includes(undefined as never)) warn("An undefined start or end of a deletion is no bound.");
+  if ([start, end].includes(undefined as never)) warn("An undefined start or end leaves a deletion open.");
   else checkArguments({ start, end });
 }

@@ -14,7 +14,7 @@ export function refusal(code: RefusalCode, message: string, ambiguous = false): 
 export const notLeader = refusal("not_leader", "this node is not the leader");
 export const overloaded = refusal("overloaded", "too many bytes are waiting to be committed");
 
-export const noMemory = refusal("no_memory", "other large calls have the memory of this node");
+export const noMemory = refusal("no_memory", "other large calls are using the memory of this node");
 
 /** Other commands took so long that this one was not proposed before its deadline. */
 export const notProposed = refusal("timeout", "not proposed in time, because other commands took too long");

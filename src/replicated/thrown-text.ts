@@ -5,6 +5,6 @@ export function thrownText(thrown: unknown): string {
   try {
     return String(thrown);
   } catch {
-    return "A value that has no text was thrown.";
+    return "The thrown value can't be converted to a string.";
   }
 }

@@ -240,7 +240,7 @@ async function shareOfAnswer(bytes: number, path: NodeCall["path"], deadline: De
 }
 
 function noMemory(headers: Headers): CallResult {
-  const message = "other large answers have the memory of this Worker";
+  const message = "other large responses are using the memory of this Worker";
   const refusal = { code: "no_memory", message, ambiguous: false } as const;
   return { kind: "refusal", refusal, position: readPosition(headers) };
 }

@@ -286,7 +286,7 @@ const refusalsOfKeys: ReadonlySet<string> = new Set(["idempotency_key_reused", "
 
 /** The error for a read that could miss an earlier write of its own sequence, or see a later one. */
 export function unorderedRead(code: ErrorCode): ApiError {
-  return new ApiError(code, "This read must keep its place among the writes, and the revision of one is unknown.");
+  return new ApiError(code, "This read can't be ordered, because a neighbouring write has no known revision.");
 }
 
 function resultOf(answer: Pick<LineResult, "result"> | ApiError | undefined): CommandResult | undefined {
