@@ -1,5 +1,6 @@
 /** Reads which groups the Worker's triggers back up, and for how long. */
 
+import { ApiError } from "../cluster/errors.ts";
 import { type Env, isIdentifier } from "../env.ts";
 import { isObject } from "../protocol/json.ts";
 
@@ -14,21 +15,25 @@ export interface BackupPlan {
 
 const defaultDays = { copyEveryDays: 1, keepDays: 30 } as const;
 
-/** Throws an `Error` that names the mistake. */
+/** Throws `misconfigured`, and names the mistake. */
 export function readBackupPlan(env: Pick<Env, "RAFT_BACKUP_PLAN">): BackupPlan {
   const given = env.RAFT_BACKUP_PLAN ?? {};
-  if (!isObject(given)) throw new Error("RAFT_BACKUP_PLAN must be a table");
+  if (!isObject(given)) throw mistake("RAFT_BACKUP_PLAN must be a table");
   const { groups = ["default"], ...days } = given;
   const isName = (name: unknown): name is string =>
     typeof name === "string" && (name === "*" || isIdentifier(name.replace(/\*$/, "")));
   if (!Array.isArray(groups) || !groups.every(isName)) {
-    throw new Error('RAFT_BACKUP_PLAN.groups must be a list of names of groups, such as "shop" or "tenant-*"');
+    throw mistake('RAFT_BACKUP_PLAN.groups must be a list of names of groups, such as "shop" or "tenant-*"');
   }
   for (const [name, value] of Object.entries(days)) {
-    if (!(name in defaultDays)) {
-      throw new Error(`RAFT_BACKUP_PLAN.${name} is unknown. Use groups, copyEveryDays or keepDays`);
+    if (!Object.hasOwn(defaultDays, name)) {
+      throw mistake(`RAFT_BACKUP_PLAN.${name} is unknown. Use groups, copyEveryDays or keepDays`);
     }
-    if (typeof value !== "number" || !(value > 0)) throw new Error(`RAFT_BACKUP_PLAN.${name} must be a number above 0`);
+    if (typeof value !== "number" || !(value > 0)) throw mistake(`RAFT_BACKUP_PLAN.${name} must be a number above 0`);
   }
   return { ...defaultDays, ...days, groups };
+}
+
+function mistake(message: string): ApiError {
+  return new ApiError("misconfigured", message);
 }
