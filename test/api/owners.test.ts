@@ -3,6 +3,7 @@
 import { beforeEach, expect, test, vi } from "vitest";
 import { minOwnedLimit } from "../../src/kv/limits.ts";
 import { trimRules } from "../../src/kv/rules.ts";
+import { patience } from "../support/patience.ts";
 import { TestClient } from "./client.ts";
 
 interface Reply {
@@ -98,4 +99,34 @@ test("a session is listed and closed by its owner and by an admin alone", async 
   expect(await statuses(a, `DELETE sessions/${one}`, `DELETE sessions/${one}`)).toEqual([200, 404]);
   expect(await statuses(admin, `DELETE sessions/${encodeURIComponent(other)}`)).toEqual([200]);
   expect(await listed(admin)).toEqual([]);
+});
+
+test.each([
+  ["revoked", "DELETE", undefined, 401],
+  ["narrowed", "PATCH", { prefixes: ["other/"] }, 403],
+])("a waiter whose token is %s leaves the queue, unless it has its client's lease", async (_, method, change, code) => {
+  const { body: token } = await admin("POST tokens", { name: "a", role: "writer" });
+  const caller = callerWith(String(token["token"]));
+  const queue = async (): Promise<Reply["body"]> => (await admin("GET locks/l")).body;
+  const { body: holder } = await admin("POST locks/l");
+  const own = caller("POST locks/l?ttl=1h&wait=60s");
+  await vi.waitFor(async () => expect(await queue()).toHaveProperty("waiting", 1), patience);
+  await caller("POST leases?ttl=1h&id=7");
+  const leased = caller("POST locks/l?lease=7&wait=60s");
+  await vi.waitFor(async () => expect(await queue()).toHaveProperty("waiting", 2), patience);
+  await admin(`${method} tokens/${String(token["id"])}`, change);
+  await admin(`DELETE locks/l?token=${String(holder["token"])}`);
+  expect((await own).status).toBe(code);
+  await vi.waitFor(async () => expect(await queue()).toMatchObject({ holder: { lease: "7" }, waiting: 0 }), patience);
+  expect((await leased).status).toBe(code);
+  expect(await queue()).toHaveProperty("holder.lease", "7");
+});
+
+test("a waiter whose token is revoked leaves at its next renewal", async () => {
+  const { body: token } = await admin("POST tokens", { name: "a", role: "writer" });
+  await admin("POST locks/l?ttl=1h");
+  const waiter = callerWith(String(token["token"]))("POST locks/l?ttl=2s&wait=60s");
+  await vi.waitFor(async () => expect((await admin("GET locks/l")).body).toHaveProperty("waiting", 1), patience);
+  await admin(`DELETE tokens/${String(token["id"])}`);
+  expect((await waiter).status).toBe(401);
 });

@@ -61,7 +61,7 @@ export interface Access extends Grant {
    *
    * @param maxAgeMs how old the caller's record may be
    */
-  renew?(maxAgeMs?: number): Promise<Access>;
+  readonly renew?: ((maxAgeMs?: number) => Promise<Access>) | undefined;
 }
 
 /** How old a record may be when a connection opens. So a client that was disconnected can't come back with its former rights. */

@@ -42,7 +42,7 @@ const timeIsOver = new Error("the wait has timed out");
 export function acquire(queue: WaitQueue, request: AcquireRequest): Promise<Acquired> {
   const acquiring = tryOrWait(queue, request).then((acquired) => {
     const isAbandoned = request.signal?.aborted === true && typeof request.lease === "object";
-    if (acquired.held && isAbandoned) request.background(queue.leave(acquired.waiter).catch(() => undefined));
+    if (acquired.held && isAbandoned) request.background(queue.abandon(acquired.waiter));
     return acquired;
   });
   // The platform ends the work of a client that has disconnected, even before it could remove the waiter.
@@ -169,7 +169,7 @@ async function awaitTurn(
   const over = new AbortController();
   const timer = setTimeout(() => over.abort(timeIsOver), request.waitMs);
   const signals = request.signal === undefined ? [over.signal] : [over.signal, request.signal];
-  const stopRenewing = keepRenewing(store, waiter, request.lease, () => over.abort(leaseEnded()));
+  const stopRenewing = keepRenewing(store, waiter, request.lease, (reason) => over.abort(reason));
   let isKept = !isOwn;
   // The client leaves the queue in any case, and a busy group should not hear from it again.
   const asEntered = (error: unknown): Acquired => {
@@ -193,19 +193,24 @@ async function awaitTurn(
   } finally {
     clearTimeout(timer);
     stopRenewing();
-    if (!isKept) request.background(queue.leave(waiter).catch(() => undefined));
+    if (!isKept) request.background(queue.abandon(waiter));
   }
 }
 
 /** Renews a waiter's own lease while it waits. A client that uses an existing lease renews that itself. */
-function keepRenewing(store: StoreClient, waiter: Waiter, lease: WaiterLease, onEnd: () => void): () => void {
+function keepRenewing(
+  store: StoreClient,
+  waiter: Waiter,
+  lease: WaiterLease,
+  onEnd: (reason: unknown) => void,
+): () => void {
   if (typeof lease !== "object") return () => undefined;
   const renewOnce = async (): Promise<void> => {
-    // Leases do not expire without a leader, so there is time to try again.
-    const isAlive = await isRenewed(store, waiter).catch(() => true);
-    if (!isAlive) onEnd();
+    if (!(await isRenewed(store, waiter))) onEnd(leaseEnded());
   };
-  const timer = setInterval(() => void renewOnce(), lease.ttlMs / renewals);
+  // After other errors there is time to try again, because leases do not expire without a leader.
+  const endIfDenied = (error: unknown): unknown => hasCode(error, "unauthorized", "forbidden") && onEnd(error);
+  const timer = setInterval(() => void renewOnce().catch(endIfDenied), lease.ttlMs / renewals);
   return () => clearInterval(timer);
 }
 

@@ -6,7 +6,7 @@ import { isUnknownQuery } from "../../kv/query-codec.ts";
 import type { Item, KeySpan, LeaseId, Operation, RangeOperation, TxnOperation } from "../../kv/model.ts";
 import { deleteOperation, keyHas, oneKey, putOperation, rangeOperation, single } from "../../kv/operations.ts";
 import type { Position } from "../routing/node-call.ts";
-import { foundIn, type Repetition, type StoreClient, type StoreOutcome } from "../store/store.ts";
+import { foundIn, type Repetition, StoreClient, type StoreOutcome } from "../store/store.ts";
 
 /** A waiter in the queue. The waiter with the lowest token is first: it holds the lock, or leads. */
 export interface Waiter {
@@ -186,6 +186,15 @@ export class WaitQueue {
     const deletion = ifExists(waiter, deleteOperation(oneKey(waiter.key)));
     const { txn, ambiguous, revision, position } = await this.store.txn(deletion, { harmless: true });
     return { existed: txn.succeeded || ambiguous, revision, position };
+  }
+
+  /** Deletes a waiter that only this request knows. Uses the rights with which the request began, which may have ended since. */
+  async abandon(waiter: Waiter): Promise<void> {
+    const { cluster, target } = this.store;
+    const access = target.access && { ...target.access, expiresAtMs: null, renew: undefined };
+    await new WaitQueue(new StoreClient(cluster, { ...target, access }), this.name)
+      .leave(waiter)
+      .catch(() => undefined);
   }
 
   private async read(operation: RangeOperation): Promise<QueueRank> {
