@@ -4,7 +4,7 @@ import type { Bytes, Compare, GetOperation, Operation, PutOperation, Span } from
 import { textOf } from "./bytes.ts";
 import { CliError, exitCode } from "./exit.ts";
 import { splitWords, unquote, type Word } from "./txn-words.ts";
-import { isFlag, parseSwitch } from "./words.ts";
+import { isFlag, mistypedDash, nameBehindDash, parseSwitch } from "./words.ts";
 
 export interface Request {
   readonly operation: Operation;
@@ -144,6 +144,7 @@ function partsOf(line: string, words: readonly Word[], known: readonly string[],
   const flags = new Map<string, string>();
   for (let word = left.shift(); word !== undefined; word = left.shift()) {
     const [, flag = word.bytes, value] = /^(--[^=]+)=([^]*)$/.exec(word.bytes) ?? [];
+    refuseMistypedFlag(word, known, takesQuoted);
     if (word.bytes === "--") {
       operands.push(...left.splice(0).map(({ bytes }) => bytes));
     } else if (known.includes(`${flag}=`)) {
@@ -168,6 +169,15 @@ function partsOf(line: string, words: readonly Word[], known: readonly string[],
     }
   }
   return { line, operands, flags };
+}
+
+/** In a range, any word with a typographic dash may be a misspelled flag. */
+function refuseMistypedFlag({ bytes, isQuoted }: Word, known: readonly string[], takesQuoted: boolean): void {
+  const text = Buffer.from(bytes, "latin1").toString();
+  const name = nameBehindDash(text);
+  if (name === undefined) return;
+  const isKnown = known.includes(`--${name}`) || known.includes(`--${name}=`);
+  if (!takesQuoted || (isKnown && !isQuoted)) throw mistypedDash(text);
 }
 
 function refuseBoth({ line, flags }: Parts, first: string, second: string): void {

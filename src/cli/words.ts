@@ -14,6 +14,33 @@ export function isFlag(word: string): boolean {
   return /^-./s.test(word) && !/^-(?:\d+|\d*\.\d+)(?:e[+-]?\d+)?$/.test(word);
 }
 
+/** Word processors and web pages replace `--` with other dashes, and put invisible characters before it. */
+const dashes = /^(?!-+(?:[\0-\x7f]|$))[\s\p{Cf}]*[\p{Pd}\u2212]+/u;
+
+/** The name of the option that a word may stand for, such as `prefix` for `—prefix`. Undefined unless it has such a dash. */
+export function nameBehindDash(word: string): string | undefined {
+  return dashes.test(word)
+    ? word
+        .replace(dashes, "")
+        .replace(/=.*/s, "")
+        .replaceAll(/\p{Pd}/gu, "-")
+    : undefined;
+}
+
+export function mistypedDash(word: string): CliError {
+  const hint = "Type an option with plain hyphens. An argument that begins like this must follow --.";
+  return new CliError(
+    `${JSON.stringify(word)} begins with a typographic dash or an invisible character.`,
+    exitCode.usage,
+    hint,
+  );
+}
+
+function isMistypedOption(command: Command, word: string): boolean {
+  const name = nameBehindDash(word);
+  return name !== undefined && (findOption(command, `--${name}`) ?? findOption(command, `-${name}`)) !== undefined;
+}
+
 /** Spells `--prefix=true` as commander knows it. Throws if a flag can be meant for something else. */
 export function prepareWords(program: Command, given: readonly string[]): string[] {
   const left = [...given];
@@ -21,8 +48,11 @@ export function prepareWords(program: Command, given: readonly string[]): string
   const operands: string[] = [];
   let command = program;
   let asksVersion = false;
+  let dashed: string | undefined;
   for (let word = left.shift(); word !== undefined; word = left.shift()) {
+    if (isMistypedOption(command, word)) throw mistypedDash(word);
     if (!isFlag(word)) {
+      if (nameBehindDash(word) !== undefined) dashed = word;
       const next = command.commands.find((one) => [one.name(), ...one.aliases()].includes(word));
       if (next === undefined || operands.length > 0) operands.push(word);
       else command = next;
@@ -46,6 +76,8 @@ export function prepareWords(program: Command, given: readonly string[]): string
     else if (isOn) words.push(flag);
     if (option?.required === true && value === undefined) words.push(...takeValue(command, option, left));
   }
+  // Even a misspelled option must not become the bound of a range.
+  if (dashed !== undefined && command.name() === "del" && operands.length > 1) throw mistypedDash(dashed);
   // It would print the version of raftctl and succeed, without running the command.
   if (asksVersion && operands.length > 0) {
     throw new CliError("--version prints the version of raftctl, and takes no arguments.", exitCode.usage);
@@ -58,7 +90,7 @@ function takeValue(command: Command, { long }: Option, left: string[]): string[]
   const [next = ""] = left;
   // Other words that begin with a dash can be values, such as tokens.
   const isOption = /^(?:--|-h|--[a-z][a-z\d]*(?:-[a-z\d]+)*)(?:=|$)/.test(next) || isShortForm(command, next);
-  if (!isOption) return left.splice(0, 1);
+  if (!isOption && !isMistypedOption(command, next)) return left.splice(0, 1);
   const hint = `If ${next} is the value, write ${long}=${next}`;
   throw new CliError(`${long} needs a value, but is followed by ${next}.`, exitCode.usage, hint);
 }

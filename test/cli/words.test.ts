@@ -1,0 +1,29 @@
+/** Tests that an option with a typographic dash is not taken for an argument. */
+
+import { expect, test } from "vitest";
+import { CliError } from "../../src/cli/exit.ts";
+import { createProgram } from "../../src/cli/program.ts";
+import { prepareWords } from "../../src/cli/words.ts";
+
+const prepare = (line: string): string[] => prepareWords(createProgram(), line.split(" "));
+
+test.each([
+  "del a —prefix",
+  "rm –prefix a",
+  "del a —prefx",
+  "del a \u2212\u2212from\u2011key",
+  "del a \u200B--prefix",
+  "del a \u00A0--prefix",
+  "put a —ttl=5s",
+  "backup —list",
+  "restore file --prefix —dry-run",
+])("%s is refused", (line) => {
+  expect(() => prepare(line)).toThrow(CliError);
+});
+
+test.each(["put a —Ada", "put a -- —ttl", "del —a", "del -- a —prefix", "del -5 -3", "put a —"])(
+  "%s is kept",
+  (line) => {
+    expect(prepare(line)).toEqual(line.split(" "));
+  },
+);
