@@ -4,6 +4,7 @@ import { mkdirSync, openSync, writeSync } from "node:fs";
 import { dirname, relative, resolve } from "node:path";
 import { listenForKeys } from "./lib/start-keys.ts";
 import { readClusterStatus } from "./lib/cluster-status.ts";
+import { readDeployment } from "./lib/deployment.ts";
 import type { LocalCluster } from "./lib/local-cluster.ts";
 import { parseRoleChange } from "./lib/node-log.ts";
 import { describeNodes, warnOfEvenVoters } from "./lib/start-messages.ts";
@@ -27,14 +28,18 @@ async function run({ nodes, port, statePath, fresh, regions, network, demo }: St
   if (fresh) forgetState(statePath);
   const members = attempt(() => chooseMembers(statePath, nodes, regions || network), 2);
   const log = openLog(resolve(statePath, "nodes.log"));
+  const { token } = readDeployment();
   // Miniflare takes a second to load, and a wrong option does not need it.
   const { startLocalCluster } = await import("./lib/local-cluster.ts");
   const cluster = await startLocalCluster({
     entry: network ? "scripts/network/worker.ts" : "scripts/live/worker.ts",
     objects: { PLAIN_OBJECT: "PlainObject" },
     withConsole: true,
-    // Between regions, the timing for one machine would depose healthy leaders.
-    ...((regions || network) && { variables: { RAFT_PROFILE: "world", LIVE_REGIONS: !network } }),
+    variables: {
+      ...(token !== undefined && { API_TOKEN: token }),
+      // Between regions, the timing for one machine would depose healthy leaders.
+      ...((regions || network) && { RAFT_PROFILE: "world", LIVE_REGIONS: !network }),
+    },
     statePath,
     port,
     onLog: log.write,
@@ -57,7 +62,7 @@ async function untilLed(cluster: LocalCluster): Promise<void> {
       () => false,
     );
     if (isLed) return;
-    const nodes = describeNodes(await readClusterStatus(cluster.url)).join("\n  ");
+    const nodes = describeNodes(await readClusterStatus(cluster.url, cluster.headers)).join("\n  ");
     if (nodes !== printed) {
       console.log(`
   No leader on ${cluster.url.origin} yet:
@@ -104,7 +109,7 @@ function openLog(path: string): { readonly write: (line: string) => void; readon
 }
 
 async function printWelcome(cluster: LocalCluster, statePath: string, demo: boolean): Promise<void> {
-  const status = await readClusterStatus(cluster.url);
+  const status = await readClusterStatus(cluster.url, cluster.headers);
   const { leader, term } = status;
   const leadership = leader === null ? "no leader at the moment" : `${leader} leads in term ${term}`;
   const { href: base } = cluster.url;
@@ -112,9 +117,9 @@ async function printWelcome(cluster: LocalCluster, statePath: string, demo: bool
   console.log(`
   ${count} ${count === 1 ? "node" : "nodes"} on ${cluster.url.origin}, ${leadership}
 
-  curl -X PUT ${base}v1/kv/greeting --data-binary 'hello'
-  curl ${base}v1/kv/greeting
-  curl ${base}v1/cluster
+  curl -X PUT ${base}v1/kv/greeting --data-binary 'hello'${credentialOf(cluster)}
+  curl ${base}v1/kv/greeting${credentialOf(cluster)}
+  curl ${base}v1/cluster${credentialOf(cluster)}
 
   ${demo ? `A tour of two minutes: ${base}#/live?tour=1` : `In a browser: ${base}`}
 
@@ -124,13 +129,19 @@ async function printWelcome(cluster: LocalCluster, statePath: string, demo: bool
   if (warning !== null) console.log(`  ${warning}\n`);
 }
 
-function printNetworkHelp({ url: { href: base } }: LocalCluster): void {
+function printNetworkHelp(cluster: LocalCluster): void {
+  const { href: base } = cluster.url;
   console.log(`  The rules of Cloudflare's network are in force. Requests enter in weur, unless they name a region:
 
-  curl ${base}v1/kv/greeting -H 'X-Network-Region: apac'
-  curl ${base}live/network
-  curl -X PUT ${base}live/network -d '{"regions": {"weur": "sick"}}'
+  curl ${base}v1/kv/greeting -H 'X-Network-Region: apac'${credentialOf(cluster)}
+  curl ${base}live/network${credentialOf(cluster)}
+  curl -X PUT ${base}live/network -d '{"regions": {"weur": "sick"}}'${credentialOf(cluster)}
 `);
+}
+
+/** The end of a printed command. It names the token, so that the secret stays out of the terminal. */
+function credentialOf({ headers }: LocalCluster): string {
+  return "authorization" in headers ? ' -H "Authorization: Bearer $API_TOKEN"' : "";
 }
 
 /** The path as a user would type it here. */

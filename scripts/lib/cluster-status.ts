@@ -16,8 +16,8 @@ export interface ClusterStatus {
   }[];
 }
 
-export async function readClusterStatus(url: URL): Promise<ClusterStatus> {
-  const response = await fetch(new URL("/v1/cluster", url));
+export async function readClusterStatus(url: URL, headers: Record<string, string> = {}): Promise<ClusterStatus> {
+  const response = await fetch(new URL("/v1/cluster", url), { headers });
   if (!response.ok) throw new Error(`/v1/cluster returned ${response.status}: ${await response.text()}`);
   return response.json<ClusterStatus>();
 }

@@ -14,8 +14,10 @@ export interface Deployment {
   readonly compatibilityDate: string;
   readonly compatibilityFlags: readonly string[];
   readonly members: readonly MemberSpecification[];
-  /** `[vars]`, as the Worker's environment contains them. */
+  /** `[vars]`, as the Worker's environment contains them, but without `API_TOKEN`: tests and benchmarks send none. */
   readonly variables: Readonly<Record<string, unknown>>;
+  /** `API_TOKEN`, if `[vars]` has it. */
+  readonly token: string | undefined;
 }
 
 /** The part of wrangler.toml that is used here. */
@@ -29,13 +31,15 @@ interface WranglerConfig {
 export function readDeployment(): Deployment {
   // Wrangler could read it too, but takes more than a second to load.
   const config = parse(readFileSync(resolve(projectPath, "wrangler.toml"), "utf8")) as WranglerConfig;
-  const { name, compatibility_date: compatibilityDate, vars: variables = {} } = config;
+  const { name, compatibility_date: compatibilityDate, vars = {} } = config;
+  const { API_TOKEN: token, ...variables } = vars;
+  if (token !== undefined && typeof token !== "string") throw new Error("API_TOKEN in wrangler.toml must be a string");
   const { compatibility_flags: compatibilityFlags = [] } = config;
   if (name === undefined || compatibilityDate === undefined) {
     throw new Error("wrangler.toml must have a name and a compatibility_date");
   }
   const members = readMembers({ RAFT_MEMBERS: variables["RAFT_MEMBERS"] });
-  return { name, compatibilityDate, compatibilityFlags, variables, members };
+  return { name, compatibilityDate, compatibilityFlags, variables, members, token };
 }
 
 /** The regions of wrangler.toml come first. */

@@ -31,6 +31,8 @@ export interface LocalClusterOptions {
 export interface LocalCluster {
   readonly url: URL;
   readonly members: readonly MemberSpecification[];
+  /** The header Authorization, if the variables have an `API_TOKEN`. */
+  readonly headers: Record<string, string>;
   /** The object of a node, for calls like the Worker's. */
   object(node: string, group?: string): Promise<DurableObjectStub>;
   /** The address of a Worker: a companion by its name, or the cluster's own. */
@@ -74,15 +76,18 @@ export async function startLocalCluster(options: LocalClusterOptions): Promise<L
     throw error;
   });
   const url = await miniflare.unsafeGetDirectURL(name);
+  const token = (options.variables?.["API_TOKEN"] as string | undefined)?.trim() ?? "";
+  const headers = token === "" ? {} : { authorization: `Bearer ${token}` };
   return {
     url,
+    headers,
     members,
     object: async (node, group = "default") => {
       const objects = await miniflare.getDurableObjectNamespace(objectBinding);
       return objects.getByName(objectName(group, node)) as unknown as DurableObjectStub;
     },
     addressOf: (workerName = name) => miniflare.unsafeGetDirectURL(workerName),
-    untilReady: (timeoutMs) => untilReady(url, timeoutMs),
+    untilReady: (timeoutMs) => untilReady(url, headers, timeoutMs),
     stop: async () => {
       await miniflare.dispose();
       unlockState();
@@ -90,18 +95,19 @@ export async function startLocalCluster(options: LocalClusterOptions): Promise<L
   };
 }
 
-async function untilReady(url: URL, timeoutMs: number): Promise<void> {
+async function untilReady(url: URL, headers: LocalCluster["headers"], timeoutMs: number): Promise<void> {
   const signal = AbortSignal.timeout(timeoutMs);
-  for (let answer = await askReady(url, signal); answer !== "ready"; answer = await askReady(url, signal)) {
+  const ask = (): Promise<string> => askReady(url, { headers, signal });
+  for (let answer = await ask(); answer !== "ready"; answer = await ask()) {
     if (signal.aborted) throw new Error(`no leader served within ${timeoutMs / 1000} s: ${answer}`);
     await sleep(50);
   }
 }
 
 /** Returns `ready`, or the reason why not. `/readyz` would also create the system group, which few local clusters need. */
-async function askReady(url: URL, signal: AbortSignal): Promise<string> {
+async function askReady(url: URL, init: RequestInit): Promise<string> {
   try {
-    const response = await fetch(new URL("/v1/groups/default/readyz", url), { signal });
+    const response = await fetch(new URL("/v1/groups/default/readyz", url), init);
     const text = await response.text();
     return response.ok ? "ready" : text;
   } catch (error) {

@@ -4,7 +4,7 @@ import type { LocalCluster } from "./local-cluster.ts";
 
 const interrupt = "\u0003";
 
-export function listenForKeys({ url, members }: LocalCluster): void {
+export function listenForKeys({ url, headers, members }: LocalCluster): void {
   const { stdin } = process;
   if (!stdin.isTTY) return;
   const stopped = new Set<string>();
@@ -16,13 +16,19 @@ export function listenForKeys({ url, members }: LocalCluster): void {
     if (id === undefined) return;
     const stops = !stopped.delete(id);
     if (stops) stopped.add(id);
-    void tell(url, id, stops);
+    void tell({ url, headers }, id, stops);
   });
   console.log(`  The keys 1 to ${members.length} stop a node and start it again.\n`);
 }
 
-async function tell(url: URL, id: string, stops: boolean): Promise<void> {
+async function tell(
+  { url, headers }: Pick<LocalCluster, "url" | "headers">,
+  id: string,
+  stops: boolean,
+): Promise<void> {
   const body = JSON.stringify({ fault: stops ? "stopped" : null });
-  const response = await fetch(new URL(`/live/nodes/default/${id}`, url), { method: "POST", body }).catch(() => null);
+  const response = await fetch(new URL(`/live/nodes/default/${id}`, url), { method: "POST", headers, body }).catch(
+    () => null,
+  );
   console.log(response?.ok === true ? `${id} is ${stops ? "stopped" : "started"}` : `${id} did not obey`);
 }

@@ -9,10 +9,10 @@ export class StartProcess {
   private readonly child: ChildProcess;
   private readonly exited: Promise<number | null>;
 
-  constructor(words: readonly string[]) {
+  constructor(words: readonly string[], cwd = projectPath) {
     // As npm runs it, without npm's own half second.
     this.child = spawn(process.execPath, ["scripts/start.ts", ...words], {
-      cwd: projectPath,
+      cwd,
       detached: true,
       stdio: ["ignore", "pipe", "pipe"],
     });

@@ -1,11 +1,12 @@
 /** Tests `npm start` as a user runs it in a fresh clone. */
 
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { recoveryConfirmation } from "../../src/protocol/membership.ts";
+import { projectPath } from "../support/source-tree.ts";
 import { StartProcess } from "./start-process.ts";
 
 let folder: string;
@@ -37,6 +38,25 @@ test("--network places the nodes in regions, and prints commands that work", asy
     faults: { regions: { weur: "sick" } },
     objects: { "default/n1": "weur", "default/n5": "apac" },
   });
+  await process.kill("SIGINT");
+});
+
+test("requires the API_TOKEN of wrangler.toml, and prints commands that send it", async () => {
+  const clone = join(folder, "clone");
+  for (const name of ["scripts", "src", "package.json"]) {
+    cpSync(join(projectPath, name), join(clone, name), { recursive: true });
+  }
+  symlinkSync(join(projectPath, "node_modules"), join(clone, "node_modules"));
+  const settings = readFileSync(join(projectPath, "wrangler.toml"), "utf8");
+  writeFileSync(join(clone, "wrangler.toml"), settings.replace(/^\[vars\]$/m, '$&\nAPI_TOKEN = "of-this-test"'));
+  const process = new StartProcess(["--port", "0"], clone);
+  started.push(process);
+  expect((await fetch(`${await process.ready()}/v1/cluster`)).status).toBe(401);
+  const commands = process.output.split("\n").filter((line) => line.trim().startsWith("curl "));
+  const run = (command: string): string =>
+    execFileSync("sh", ["-c", `API_TOKEN=of-this-test; ${command} -sS`], { encoding: "utf8" });
+  expect(commands.map(run)[1]).toBe("hello");
+  expect(process.output).not.toContain("of-this-test");
   await process.kill("SIGINT");
 });
 
