@@ -1,5 +1,6 @@
 /** Measures how fast watches, streams and `live` deliver to a reader that takes everything at once. */
 
+import { EventEmitter, once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect, type ConnectOptions, type RaftClient } from "../../src/client/index.ts";
 import { live } from "../../src/live/index.ts";
@@ -125,8 +126,12 @@ async function readStream(load: Load): Promise<Spent> {
   return stop();
 }
 
-async function say(address: string, load: Load): Promise<void> {
+/** @param before gets the number of messages that there will be after the next request */
+async function say(address: string, load: Load, before?: (said: number) => Promise<void>): Promise<void> {
+  let said = 0;
   for (const count of partsOf(load)) {
+    said += count;
+    await before?.(said);
     const { status } = await fetch(`${address}/${count}/${load.valueBytes}`);
     if (status !== 204) throw new Error(`the object responded with ${status}`);
   }
@@ -156,11 +161,17 @@ async function catchUpLive(load: Load): Promise<Spent> {
 async function followLive(load: Load): Promise<Spent> {
   const address = `${load.url}/speaker/${load.name}`;
   const [begun, done] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const arrivals = new EventEmitter();
   let seen = 0;
+  // An object does not wait for its readers. One that falls behind by more than it keeps misses messages, however fast it reads.
+  const untilKept = async (said: number): Promise<void> => {
+    if (said - seen > keptMessages) await once(arrivals, `${said - keptMessages}`);
+  };
   const connection = live(address, {
     onState: (_, { missed }) => (missed ? done.reject(new Error("messages were missed")) : begun.resolve()),
     onMessage: () => {
       seen += 1;
+      arrivals.emit(`${seen}`);
       if (seen === load.count) done.resolve();
     },
   });
@@ -168,7 +179,7 @@ async function followLive(load: Load): Promise<Spent> {
     await begun.promise;
     await sleep(pauseMs);
     const stop = startClocks();
-    await Promise.all([say(address, load), done.promise]);
+    await Promise.all([say(address, load, untilKept), done.promise]);
     return stop();
   } finally {
     connection.close();
