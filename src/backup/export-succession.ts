@@ -1,8 +1,9 @@
 /** Raises the revisions of a group above those of the export that an administrator imports. */
 
+import { ignoring } from "../cluster/errors.ts";
 import type { StoreClient } from "../cluster/store/store.ts";
 import type { DumpReader } from "./dump.ts";
-import { recordPendingChanges } from "./pending-changes.ts";
+import { backUpPendingChanges } from "./pending-changes.ts";
 import { isUnused, raiseRevision } from "./succession.ts";
 
 /** Higher revisions can't be taken back, and the checksum that covers the revision of an export is in its last line. */
@@ -32,13 +33,18 @@ export class ExportSuccession {
     if (isUnused(status) && status.revision < dump.revision) await raiseRevision(store.cluster, store.target, 0, true);
   }
 
-  /** Call it when the whole dump is written. */
-  async finish(): Promise<void> {
+  /** Call it when the whole dump is written. Returns false if the revisions have to stay below those of the export. */
+  async finish(): Promise<boolean> {
     const { store, dump } = this;
-    if (!this.hasBegun || !dump.isVerified || dump.revision === null) return;
+    if (!this.hasBegun || !dump.isVerified || dump.revision === null) return true;
     const { revision } = await store.query("status", { kind: "status" });
-    if (revision >= dump.revision) return;
-    await recordPendingChanges(store);
-    await raiseRevision(store.cluster, store.target, dump.revision, false);
+    if (revision >= dump.revision) return true;
+    // A file must be restorable while the bucket fails. Then the history may have the only copy of the latest states.
+    const tryBackup = (): Promise<true | undefined> =>
+      backUpPendingChanges(store).then(() => true, ignoring("unavailable"));
+    if ((await tryBackup()) !== true) return false;
+    const isRaised = await raiseRevision(store.cluster, store.target, dump.revision, false);
+    await tryBackup();
+    return isRaised;
   }
 }

@@ -1,24 +1,37 @@
-/** Records the changes of a group that its backup lacks, before higher revisions end its history. */
+/** Backs up the changes of a group around a raise of its revisions, which can end its history. */
 
+import { ApiError } from "../cluster/errors.ts";
 import type { StoreClient } from "../cluster/store/store.ts";
-import { Archive } from "./archive.ts";
+import { Archive, lastOf } from "./archive.ts";
 import { readEpoch } from "./open-archive.ts";
-import { readPresent } from "./present.ts";
-import { recordChanges } from "./record.ts";
+import { askLeader, hasState } from "./present.ts";
+import { backUp } from "./schedule.ts";
+
+/** Copies all keys only if the history lacks changes, and deletes no backup. */
+const withoutPlan = { copyEveryDays: Number.POSITIVE_INFINITY, keepDays: Number.POSITIVE_INFINITY };
 
 /**
- * Keeps the states since the last trigger restorable, so that a restore into the wrong group can be undone. Does nothing for
- * a group without a backup.
+ * Brings the backup of a group up to date. Does nothing for a group without one. Throws an `ApiError` if that fails.
+ *
+ * Call it before a raise, so that a restore into the wrong group can be undone. Call it again afterwards: a write may have come
+ * in between, and the next trigger can't continue a backup whose last revision is compacted.
  */
-export async function recordPendingChanges(store: StoreClient): Promise<void> {
-  // A file must be restorable while the bucket fails.
-  await record(store).catch(() => {});
-}
-
-async function record({ cluster, target }: StoreClient): Promise<void> {
+export async function backUpPendingChanges(store: StoreClient): Promise<void> {
+  const { cluster, target } = store;
   const bucket = target.env.RAFT_BACKUPS;
   if (bucket === undefined) return;
-  const archive = new Archive(bucket, target.group, await readEpoch(cluster, target));
-  const newest = (await archive.list()).find(({ after }) => after === null);
-  if (newest !== undefined) await recordChanges(cluster, target, archive, newest, await readPresent(cluster, target));
+  try {
+    const archive = new Archive(bucket, target.group, await readEpoch(cluster, target));
+    const newest = (await archive.list()).find(({ after }) => after === null);
+    if (newest === undefined) return;
+    const last = lastOf(newest);
+    const { revision } = await store.query("status", { kind: "status" });
+    // The backup may be that of a lost group of this name. It must stay the newest one until it is restored.
+    const isOwn = revision >= last.revision && (await hasState(askLeader(cluster, target), last));
+    if (isOwn) await backUp(cluster, target, archive, withoutPlan);
+  } catch (error) {
+    if (error instanceof ApiError) throw error;
+    const sentence = `The bucket failed while the latest changes of ${target.group} were backed up.`;
+    throw new ApiError("unavailable", `${sentence} Repeat the request.`);
+  }
 }

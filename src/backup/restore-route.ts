@@ -22,7 +22,7 @@ import { BackupState } from "./backup-state.ts";
 import { maxImportKeyLength } from "./import.ts";
 import { findMoment, isBeyond, type WantedMoment } from "./moment.ts";
 import { permittedArchive, readEpoch } from "./open-archive.ts";
-import { recordPendingChanges } from "./pending-changes.ts";
+import { backUpPendingChanges } from "./pending-changes.ts";
 import { askLeader, hasState, type Present, readPresent } from "./present.ts";
 import { recordChanges } from "./record.ts";
 import { Restore, type RestoreOptions } from "./restore.ts";
@@ -65,6 +65,9 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   // From the first answer of a group on, the writes of a request can't reach a successor.
   await store.query("status", { kind: "status" });
   const epoch = given === null || dryRun ? 0 : await readEpoch(cluster, written);
+  // The nodes refuse only commands of a retry. It must neither set up a successor, nor take the backups of one.
+  const isSuccessor = (group: string, of: number): boolean => of > (target.writes?.generations.get(group) ?? of);
+  if (isSuccessor(into, epoch) || (!archive.isFormer && isSuccessor(target.group, archive.epoch))) throw groupDeleted();
   // In a successor of its target a repetition begins anew, unless it would delete keys. Then it must find the first attempt.
   const epochs = [archive.epoch, chosen.exact ? 0 : epoch];
   const name = given === null || dryRun ? null : await nameOfRestore(store, epochs, parameters, given);
@@ -286,11 +289,13 @@ async function begin(
   const isSource = store.target.group === source.target.group && !archive.isFormer && status.revision >= backedUp;
   // A group that is in use and takes a part of the keys does not replace the source. It keeps its history.
   const succeeds = !dryRun && !isSource && (isUnused(status) || only.length + prefix.length === 0);
-  if (succeeds && !isUnused(status)) {
+  const hasHistory = succeeds && !isUnused(status);
+  if (hasHistory) {
     await restore.check();
-    await recordPendingChanges(store);
+    await backUpPendingChanges(store);
   }
   const isRaised = !succeeds || (await succeed(store, source, archive, backup, backedUp, status.keys === 0));
+  if (hasHistory) await backUpPendingChanges(store);
   const ofTarget = { targetRevision: status.revision, targetEpoch: epoch };
   const begun = { id: backup.id, revision, timeMs, startMs, ...ofTarget, isRaised, parts: 0 };
   if (name !== null) await archive.putRestored(name, begun);

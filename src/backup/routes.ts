@@ -1,6 +1,5 @@
 /** `GET /export` and `POST /import`: all keys of a group as lines of JSON. */
 
-import { textChunks } from "../api/body/body-text.ts";
 import { bodyCopies, memoryOf } from "../api/body/request-memory.ts";
 import type { GroupRequest } from "../api/group-request.ts";
 import { idempotencyOf } from "../api/headers.ts";
@@ -8,7 +7,7 @@ import type { Parameters } from "../api/parameters.ts";
 import { parseTtlMs } from "../api/parse.ts";
 import { headersWith, jsonResponse, uncached } from "../api/respond.ts";
 import { inGroup, resource, streamResource } from "../api/routes/resource.ts";
-import { ApiError } from "../cluster/errors.ts";
+import { ApiError, hasCode } from "../cluster/errors.ts";
 import { StoreClient } from "../cluster/store/store.ts";
 import type { Target } from "../cluster/target.ts";
 import { maxTtlMs } from "../kv/limits.ts";
@@ -19,6 +18,7 @@ import { exportBytes, exportFormat, RevisionReader } from "./export.ts";
 import { ExportSuccession } from "./export-succession.ts";
 import { Importer, maxImportKeyLength } from "./import.ts";
 import { SystemRestore } from "./system-restore.ts";
+import { Upload } from "./upload.ts";
 
 const notText =
   "The body must be UTF-8. Save it as UTF-8, and send it again. " +
@@ -70,7 +70,8 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
   const once = idempotencyOf(headers, maxImportKeyLength);
   const [dryRun, ifAbsent] = [parameters.firmFlag("dry_run"), parameters.firmFlag("if_absent")];
   const prefix = parameters.firmBound("prefix");
-  const dump = new DumpReader(textChunks(request, notText), Date.now(), parameters.firmFlag("accept_loss"));
+  const upload = new Upload(request);
+  const dump = new DumpReader(upload.text(notText), Date.now(), parameters.firmFlag("accept_loss"));
   const store = new StoreClient(cluster, target).withTimeout(Math.max(target.timeoutMs, pageTimeoutMs));
   const comparison = new Comparison(Date.now());
   const succession = dryRun || prefix !== null ? null : ExportSuccession.of(store, dump);
@@ -91,6 +92,7 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
     },
   });
   const merged = dryRun ? null : new Uint8Array(0);
+  let isRaised: boolean;
   try {
     // From the first answer of a group on, the writes of a request can't reach a successor. So it comes before all waits.
     if (!dryRun) await store.query("status", { kind: "status" });
@@ -102,8 +104,10 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
     }
     await system?.settle(merged);
     await importer.flush();
-    await succession?.finish();
+    isRaised = (await succession?.finish()) ?? true;
   } catch (error) {
+    // A client that sends too slowly gets `overloaded`, and must not be waited for.
+    if (!hasCode(error, "overloaded")) await upload.discardRest();
     throw error instanceof ApiError && !dryRun ? stopped(error, importer.done, once !== null) : error;
   }
   const remembered = importer.remembered > 0;
@@ -120,6 +124,7 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
     ...(differing > 0 && { differing }),
     ...system?.revokedJson,
     ...(remembered && { remembered }),
+    ...(!isRaised && { revision_raised: false }),
     ...(losses.length > 0 && { losses }),
     content,
     ...(dryRun && { dry_run: true }),

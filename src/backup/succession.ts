@@ -2,6 +2,7 @@
 
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { placeGroup } from "../cluster/groups/creation.ts";
+import { SentWrites } from "../cluster/routing/sent-writes.ts";
 import { type Found, outcomeIn } from "../cluster/store/store.ts";
 import type { Target } from "../cluster/target.ts";
 import { encodeCommand } from "../kv/command-codec.ts";
@@ -61,8 +62,10 @@ export async function raiseRevision(
 ): Promise<boolean> {
   const revision = Math.min(maxRaisedRevision, Math.max(reached, isEmpty ? Date.now() * numbersPerMs : 0));
   const command = encodeCommand({ body: { kind: "raise", revision }, idempotency: null });
-  // It changes no key, so it does not make a later error of the request ambiguous.
-  const answer = await cluster.propose({ ...target, writes: undefined }, command, true);
+  // It changes no key, so it does not make a later error of the request ambiguous. It must still not reach a successor.
+  const writes = new SentWrites();
+  for (const [group, generation] of target.writes?.generations ?? []) writes.generations.set(group, generation);
+  const answer = await cluster.propose({ ...target, writes }, command, true);
   const result = decodeResult(answer.body);
   if (result?.status === "refused" && result.refusal.reason === "malformed") return false;
   outcomeIn("timer", result, answer);

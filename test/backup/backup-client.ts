@@ -1,5 +1,6 @@
 /** Exports and imports over fake nodes, as a client would request them. */
 
+import { onTestFinished } from "vitest";
 import { TestClient } from "../api/client.ts";
 
 export type Json = Readonly<Record<string, unknown>>;
@@ -42,6 +43,12 @@ export class BackupClient extends TestClient {
   /** The keys of a group as `key=value`. */
   async pairs(group = "default"): Promise<string[]> {
     return (await this.entries(group)).map(({ key, value }) => `${String(key)}=${String(value)}`);
+  }
+
+  /** Runs the clock of a group until the test ends. A backup of revisions without changes waits for a progress message. */
+  runClock(group: string): void {
+    const timer = setInterval(() => this.nodes.group(group).tick(1000), 10);
+    onTestFinished(() => clearInterval(timer));
   }
 
   /** Writes `count` keys with this prefix, a hundred in each transaction. */

@@ -1,7 +1,8 @@
 /** A restore or an import into a group that is in use disturbs no more than it must. */
 
-import { describe, expect, test, vi } from "vitest";
+import { afterEach, describe, expect, test, vi } from "vitest";
 import { ClusterClient } from "../../src/cluster/cluster-client.ts";
+import { decodeCommand } from "../../src/kv/command-codec.ts";
 import { maxKeyBytes } from "../../src/kv/limits.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
 import { BackupClient } from "./backup-client.ts";
@@ -92,6 +93,7 @@ describe("the revisions of a group in use", () => {
     await client.post("/v1/groups/copy/backups");
     await client.put("/v1/groups/copy/kv/a", "latest");
     const { revision } = client.nodes.group("copy");
+    client.runClock("copy");
     await (kind === "restore" ? client.post("/v1/restore?into=copy") : client.imported(await client.export()));
     // A history that is limited in revisions ends like this.
     const body = JSON.stringify({ revision: client.nodes.group("copy").revision });
@@ -171,3 +173,69 @@ test.each(["restore", "import"])(
     expect(await (await client.send("POST", path, sent)).json()).toMatchObject({ created: 600, verified: true });
   },
 );
+
+describe("a raise that ends the history of a group with a backup", () => {
+  afterEach(() => void vi.restoreAllMocks());
+
+  /** `meanwhile` runs just before the raise. */
+  async function prepare(
+    bucket: R2Bucket,
+    meanwhile?: (client: BackupClient) => Promise<unknown>,
+  ): Promise<BackupClient> {
+    const client = withBucket(bucket);
+    for (let count = 0; count < 9; count += 1) await client.put("/v1/kv/a", "source");
+    await client.post("/v1/backups");
+    await client.put("/v1/groups/copy/kv/a", "old");
+    await client.post("/v1/groups/copy/backups");
+    await client.put("/v1/groups/copy/kv/a", "latest");
+    const { propose } = ClusterClient.prototype;
+    vi.spyOn(ClusterClient.prototype, "propose").mockImplementation(async function (this: ClusterClient, ...given) {
+      if (decodeCommand(given[1])?.body.kind !== "raise") return await propose.apply(this, given);
+      await meanwhile?.(client);
+      const answer = await propose.apply(this, given);
+      const body = JSON.stringify({ revision: client.nodes.group("copy").revision });
+      await client.send("POST", "/v1/groups/copy/compact", { body });
+      return answer;
+    });
+    return client;
+  }
+
+  test("loses no write that comes just before it", async () => {
+    const client = await prepare(fakeBucket(), (own) => own.put("/v1/groups/copy/kv/a", "racing"));
+    expect(await client.post("/v1/restore?into=copy")).toHaveProperty("verified", true);
+    await client.post(`/v1/groups/copy/restore?into=copy&revision=${client.group.revision}`);
+    expect(await client.pairs("copy")).toEqual(["a=racing"]);
+  });
+
+  test("leaves the states after an import restorable", async () => {
+    const client = await prepare(fakeBucket());
+    await client.imported(await client.export());
+    await client.put("/v1/groups/copy/kv/a", "wanted");
+    const { revision } = client.nodes.group("copy");
+    await client.put("/v1/groups/copy/kv/a", "mistake");
+    await client.post("/v1/groups/copy/backups");
+    await client.post(`/v1/groups/copy/restore?into=copy&revision=${revision}`);
+    expect(await client.pairs("copy")).toEqual(["a=wanted"]);
+  });
+
+  test.each(["restore", "import"])("waits for a repetition of the %s if the bucket fails", async (kind) => {
+    const bucket = fakeBucket();
+    const client = await prepare(bucket);
+    const { revision } = client.nodes.group("copy");
+    const headers = { "idempotency-key": "first" };
+    const send = async (): Promise<unknown> =>
+      await (kind === "restore"
+        ? client.post("/v1/restore?into=copy", headers)
+        : client.imported(await client.export(), "", headers));
+    const failing = vi.spyOn(bucket, "put").mockRejectedValue(new Error("internal error"));
+    expect(await send()).toMatchObject(
+      kind === "restore" ? { error: { code: "unavailable", ambiguous: false } } : { revision_raised: false },
+    );
+    expect(await client.pairs("copy")).toEqual([kind === "restore" ? "a=latest" : "a=source"]);
+    failing.mockRestore();
+    expect(await send()).toHaveProperty("verified", true);
+    expect(client.nodes.group("copy").revision).toBeGreaterThanOrEqual(client.group.revision);
+    await client.post(`/v1/groups/copy/restore?into=copy&revision=${revision}`);
+    expect(await client.pairs("copy")).toEqual(["a=latest"]);
+  });
+});

@@ -179,6 +179,7 @@ describe("a restore", () => {
     await client.put("/v1/groups/copy/kv/own", "1");
     await client.post("/v1/groups/copy/backups");
     for (let at = 0; at < 9; at += 1) await client.put("/v1/kv/a/1", "later");
+    client.runClock("copy");
     await client.post("/v1/restore?into=copy");
     const revisions = (await client.entries("copy", "?prefix=a/")).map((entry) => entry["create_revision"]);
     expect(revisions).toEqual([client.group.revision + 1, client.group.revision + 1]);

@@ -59,7 +59,7 @@ const schemas = {
     verified: truth,
     ...optional({ differing: whole, revoked: whole, remembered: truth, losses: listOf(text) }),
     content: text,
-    "dry_run?": truth,
+    ...optional({ revision_raised: truth, dry_run: truth }),
   }),
 };
 
