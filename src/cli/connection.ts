@@ -16,6 +16,8 @@ const defaultTimeoutMs = 10_000;
 /** Transient connection errors. Others, such as certificate errors, are permanent. */
 const transientCodes = /^(?:ECONNRESET|EPIPE|ETIMEDOUT|EAI_AGAIN|UND_ERR_\w+)$/;
 
+type HeaderList = Readonly<Record<string, string>>;
+
 export class Connection {
   readonly settings: Settings;
   readonly timeoutMs: number;
@@ -27,6 +29,8 @@ export class Connection {
   private isForeign = false;
   private isOurs = false;
   private speaksEtcd: boolean;
+  /** The time of the first request that may write. */
+  private firstWriteMs: number | undefined;
 
   constructor(settings: Settings, timeoutMs = defaultTimeoutMs) {
     this.settings = settings;
@@ -68,10 +72,10 @@ export class Connection {
     }
   }
 
-  /** Runs `action` with the routes that only durable-raft has. */
-  async administer<Result>(action: (admin: RaftAdmin) => Promise<Result>): Promise<Result> {
+  /** Runs `action` with the routes that only durable-raft has. Its requests get these further headers. */
+  async administer<Result>(action: (admin: RaftAdmin) => Promise<Result>, headers?: HeaderList): Promise<Result> {
     try {
-      return await action(this.admin());
+      return await action(this.admin(headers));
     } catch (error) {
       throw this.explain(error);
     }
@@ -82,8 +86,18 @@ export class Connection {
     return { url, token, group, timeoutMs: this.timeoutMs };
   }
 
-  private admin(): RaftAdmin {
-    return new RaftAdmin(connect({ ...this.options, fetch: (input, init) => this.fetchFromRaft(input, init) }));
+  private admin(headers: HeaderList = {}): RaftAdmin {
+    const fetch: ConnectOptions["fetch"] = (input, init) => this.fetchFromRaft(input, withHeaders(init, headers));
+    return new RaftAdmin(connect({ ...this.options, fetch }));
+  }
+
+  /** Keeps the retries and the later steps of a command from a group that was deleted and created again since its first step. */
+  private tied(init: RequestInit): RequestInit {
+    if ((init.method ?? "GET") === "GET") return init;
+    const { firstWriteMs } = this;
+    this.firstWriteMs ??= Date.now();
+    if (firstWriteMs === undefined) return init;
+    return withHeaders(init, { "x-raft-retry-ms": `${Math.max(0, Date.now() - firstWriteMs)}` });
   }
 
   /** Checks that there is a server, before a call that would wait for one. */
@@ -117,7 +131,7 @@ export class Connection {
 
   private async fetch(input: string, init: RequestInit): Promise<Response> {
     try {
-      const response = await fetchWithServiceToken(input, init);
+      const response = await fetchWithServiceToken(input, this.tied(init));
       this.hasResponded = true;
       // After a response of durable-raft, such a page is a proxy's, and the action must not run again.
       this.isForeign = !this.isOurs && response.status === 404 && !isJson(response);
@@ -179,6 +193,10 @@ export class Connection {
       return false;
     }
   }
+}
+
+function withHeaders(init: RequestInit, headers: HeaderList): RequestInit {
+  return { ...init, headers: { ...Object.fromEntries(new Headers(init.headers)), ...headers } };
 }
 
 /** No call of raftctl asks for the raw value of a key, which could be HTML. */

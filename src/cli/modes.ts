@@ -161,6 +161,7 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
       when: (given) => isFormat("csv")(given) && (given.operands[0] ?? "-") === "-",
       uses: exporting.filter((flag) => flag !== "--json"),
     },
+    { name: "to a file", when: hasOperands(1), uses: [...exporting, "--allow-empty"] },
     { uses: exporting },
   ],
   backup: [

@@ -3,13 +3,13 @@
 import { spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { createServer, type IncomingMessage } from "node:http";
+import { createServer, type IncomingMessage, request as httpRequest } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { type LocalCluster, startLocalCluster } from "../../scripts/lib/local-cluster.ts";
-import { connect, type RaftClient } from "../../src/client/index.ts";
+import { connect, RaftAdmin, type RaftClient } from "../../src/client/index.ts";
 import { maxKeyBytes } from "../../src/kv/limits.ts";
 import { Raftctl } from "../support/raftctl.ts";
 
@@ -161,6 +161,60 @@ test("an empty backup replaces a file with keys only on request", async () => {
   const line = "raftctl backup kept.ndjson --prefix kpet/";
   expect([(await raftctl.run(line)).code, textIn("kept.ndjson")]).toEqual([3, expect.stringContaining("kept/1")]);
   expect((await raftctl.run(`${line} --allow-empty && ${line}`)).code).toBe(0);
+});
+
+test.each(["csv", "json", "ndjson"])(
+  "an export as %s that is empty or fails leaves a file with keys",
+  async (format) => {
+    await raft.put(`${format}/1`, "1");
+    const line = `raftctl export kept.${format} --prefix ${format}/`;
+    await raftctl.run(line);
+    const before = textIn(`kept.${format}`);
+    const failing = `raftctl put ${format}/2 1 --metadata '[9007199254740993]' && ${line}`;
+    expect([(await raftctl.run(`${line} --group defualt`)).code, (await raftctl.run(failing)).code]).toEqual([3, 1]);
+    expect([before, textIn(`kept.${format}`)]).toEqual([expect.stringContaining(`${format}/1`), before]);
+    expect((await raftctl.run(`${line} --group defualt --allow-empty && ${line} --group defualt`)).code).toBe(0);
+  },
+);
+
+test.each([
+  ["its first line", "", '{"key":"a","vaule":"1"}\n', "vaule"],
+  ["its group", "--into 'no name'", "", "group name"],
+])("a large restore that is refused for %s gets the reason", async (_, options, start, reason) => {
+  writeFileSync(join(folder, "large"), start + `{"key":"a","value":"${"x".repeat(1000)}"}\n`.repeat(20_000));
+  const { code, errors } = await raftctl.run(`raftctl restore large ${options}`);
+  expect([code, errors]).toEqual([1, expect.stringContaining(reason)]);
+});
+
+test.concurrent.for([
+  ["of-file", "restore of-file.ndjson --into of-file"],
+  ["of-bucket", "--group before-of-bucket restore --into of-bucket"],
+] as const)("the retry of a restore %s spares a successor of its group", async ([group, command], context) => {
+  const source = `raftctl --group before-${group}`;
+  await raftctl.run(`${source} put k 1 && ${source} backup && ${source} backup ${group}.ndjson`);
+  const admin = new RaftAdmin(connect({ url: cluster.url.origin, timeoutMs: 30_000 }));
+  let isReplaced = false;
+  const proxy = createServer((request, response) => {
+    const { url = "", method, headers } = request;
+    if (isReplaced || url.includes("dry_run")) {
+      const forwarded = httpRequest(cluster.url.origin + url, { method, headers }, (answer) => {
+        answer.pipe(response.writeHead(answer.statusCode!, answer.headers));
+      });
+      return void request.pipe(forwarded);
+    }
+    isReplaced = true;
+    void admin
+      .deleteGroup(group)
+      .then(() => admin.putGroup(group, {}, { recreate: true, timeoutMs: 30_000 }))
+      .finally(() => request.socket.destroy());
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  context.onTestFinished(() => void proxy.close());
+  const url = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+  const { code, errors } = await raftctl.run(`RAFT_URL=${url} raftctl ${command}`);
+  expect([code, errors]).toEqual([6, expect.stringContaining("deleted")]);
+  expect(await connect({ url: cluster.url.origin, group }).getText("k")).toBeNull();
+  expect((await raftctl.run(`raftctl ${command}`)).code).toBe(0);
 });
 
 test("empty input empties a key, with a warning", async () => {

@@ -1,12 +1,11 @@
 /** Writes a backup to a file, and uploads it for a restore. */
 
-import { createReadStream, readFileSync, statSync } from "node:fs";
+import { createReadStream, statSync } from "node:fs";
 import { pipeline, Readable } from "node:stream";
 import { createGzip, gunzipSync } from "node:zlib";
 import { type ImportOptions, type ImportResult, RaftError } from "../../client/index.ts";
 import type { Context } from "../context.ts";
-import { CliError, exitCode } from "../exit.ts";
-import { isStandard, writePath } from "../files/paths.ts";
+import { refuseEmptying, writePath } from "../files/paths.ts";
 import { formatBytes } from "../terminal/format.ts";
 import { Progress } from "../terminal/progress.ts";
 
@@ -63,10 +62,7 @@ export async function save(
       if (!(error instanceof TypeError)) throw error;
     }
     end = endOf(tail.toString("utf8"));
-    if (end.keys === 0 && flags.allowEmpty !== true && mayHaveKeys(path)) {
-      const sentence = `${path} was not replaced, because ${connection.name} has no such keys.`;
-      throw new CliError(sentence, exitCode.unmet, "Check the names, or add --allow-empty.");
-    }
+    if (end.keys === 0 && flags.allowEmpty !== true) refuseEmptying(path, connection.name, isEmptyBackup);
   }
   async function* written(): AsyncGenerator<Uint8Array, void> {
     // The reader of the last stream gets the errors of all.
@@ -86,17 +82,8 @@ export async function save(
 /** Longer than the last line of an export. */
 const tailBytes = 4096;
 
-/** False for a missing file, an empty backup, and a pipe or a device. */
-function mayHaveKeys(path: string): boolean {
-  const file = isStandard(path, "output") ? undefined : statSync(path, { throwIfNoEntry: false });
-  if (file?.isFile() !== true || file.size === 0) return false;
-  if (file.size > tailBytes) return true;
-  try {
-    const bytes = readFileSync(path);
-    return endOf((path.endsWith(".gz") ? gunzipSync(bytes) : bytes).toString("utf8")).keys > 0;
-  } catch {
-    return true;
-  }
+function isEmptyBackup(bytes: Buffer): boolean {
+  return endOf((bytes[0] === 0x1f ? gunzipSync(bytes) : bytes).toString("utf8")).keys === 0;
 }
 
 function endOf(tail: string): End {
@@ -125,15 +112,18 @@ export async function send(
   options: ImportOptions,
   { connection }: Context,
 ): Promise<ImportResult> {
-  const progress = new Progress(verb, statSync(path).size, formatBytes);
+  const { size } = statSync(path);
+  const progress = new Progress(verb, size, formatBytes);
   let bytes = 0;
   const body = createReadStream(path).on("data", (chunk) => {
     bytes += chunk.length;
     progress.update(bytes);
   });
+  // The server reads a body of known length before it refuses it. Otherwise `fetch` reports only a broken connection.
+  const headers = { "content-length": `${size}` };
   try {
     // The types of Node, the web and Workers each declare a ReadableStream of their own.
-    return await connection.administer((admin) => admin.importKeys(Readable.toWeb(body) as never, options));
+    return await connection.administer((admin) => admin.importKeys(Readable.toWeb(body) as never, options), headers);
   } finally {
     body.destroy();
     progress.end();

@@ -127,7 +127,8 @@ async function reportRestore(result: ImportResult, flags: RestoreFlags, target: 
     output.note("An earlier attempt already wrote some keys. They were not written again.");
   }
   if (result.revision_raised === false) {
-    output.note("The nodes run an earlier release, so fencing tokens may be lower than those of the source.", "yellow");
+    const cause = "the nodes run an earlier release, or the bucket fails. Repeat the restore later.";
+    output.note(`Fencing tokens may be lower than those of the source, because ${cause}`, "yellow");
   }
   if (extra > 0) output.note(`The group also has ${plural(extra, "key")} that the backup does not have.`, "yellow");
   const isWrong = flags.keepExisting !== true && (differing > 0 || (flags.exact === true && extra > 0));
@@ -211,7 +212,7 @@ function interruptible(
 /** The server detects a damaged file only at its end, so a dry run comes first. */
 async function restoreFromFile(path: string, flags: RestoreFlags, context: Context): Promise<Send> {
   const options = { ...importOptionsOf(flags), accept_loss: flags.acceptLoss };
-  const plan = await send(path, "checked", { ...options, dry_run: true }, context);
+  const plan = await untilComplete(() => send(path, "checked", { ...options, dry_run: true }, context), "", true);
   if (flags.dryRun === true) return async () => plan;
   return interruptible(flags, context.output, (id, signal) =>
     send(path, "restored", { ...options, idempotencyKey: id, signal }, context),
@@ -243,6 +244,8 @@ async function untilComplete(sendOnce: Send, id: string, isDry: boolean): Promis
       mayHaveWritten ||= !isDry && (failure?.ambiguous === true || Number(failure?.facts["imported"]) > 0);
       // A refusal, for example by a quota, is not retried, even if some keys were written before it.
       if (failure !== undefined && mayContinue(failure) && attempt < maxAttempts) await sleep(retryMs * attempt);
+      // A dry run writes nothing, wherever its connection breaks.
+      else if (isDry && failure?.ambiguous === true) throw new RaftError(failure.code, sentenceOf(failure));
       else if (!mayHaveWritten || !(error instanceof Error)) throw error;
       else {
         const code = failure?.code ?? "unreachable";

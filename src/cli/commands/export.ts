@@ -4,7 +4,7 @@ import { type Command, Option } from "commander";
 import { jsonOf, toBytes } from "../bytes.ts";
 import { type Context, contextOf, parseCount, show } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
-import { isStandard, writePath } from "../files/paths.ts";
+import { isStandard, refuseEmptying, writePath } from "../files/paths.ts";
 import { type Format, formatOf } from "../files/read-file.ts";
 import { csvLine, safeCell, safeJson } from "../files/safe-cell.ts";
 import { exportHeader } from "../files/table.ts";
@@ -16,6 +16,7 @@ interface ExportFlags {
   readonly format?: Exclude<Format, "env" | "tsv">;
   readonly prefix: string;
   readonly revision?: number;
+  readonly allowEmpty?: boolean;
 }
 
 export function addExportCommand(program: Command): void {
@@ -32,6 +33,7 @@ export function addExportCommand(program: Command): void {
     )
     .option("--prefix <text>", "only keys with this prefix", "")
     .option("--revision <number>", "the state at this revision", parseCount)
+    .option("--allow-empty", "replace the file even if the export has no keys")
     .action(async (given: string | undefined, flags: ExportFlags) => {
       const path = given ?? "-";
       const format = flags.format ?? formatOf(path) ?? (isStandard(path, "output") ? "ndjson" : undefined);
@@ -63,6 +65,9 @@ async function exportTo(
         yield writer.line(copy, keys);
         keys += 1;
         progress.update(keys);
+      }
+      if (keys === 0 && flags.allowEmpty !== true) {
+        refuseEmptying(path, connection.name, (content) => content.toString() === writer.start + writer.end);
       }
       yield writer.end;
     }

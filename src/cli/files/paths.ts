@@ -49,6 +49,26 @@ export async function writePath(path: string, chunks: Chunks, mode = 0o666): Pro
   }
 }
 
+/** A backup or an export without keys is shorter. */
+const maxEmptyBytes = 4096;
+
+/**
+ * Throws if content without keys would replace a file that may have some, as after a mistyped group or prefix.
+ *
+ * @param isEmpty whether the content of a short file has no keys. It may throw for one of another kind
+ */
+export function refuseEmptying(path: string, source: string, isEmpty: (content: Buffer) => boolean): void {
+  const file = isStandard(path, "output") ? undefined : statOf(path);
+  if (file?.isFile() !== true || file.size === 0) return;
+  try {
+    if (file.size <= maxEmptyBytes && isEmpty(fs.readFileSync(path))) return;
+  } catch {
+    // It may have keys.
+  }
+  const sentence = `${path} was not replaced, because ${source} has no such keys.`;
+  throw new CliError(sentence, exitCode.unmet, "Check the names, or add --allow-empty.");
+}
+
 async function writeNamed(path: string, chunks: Chunks, mode: number): Promise<void> {
   const present = writable(path);
   if (present !== undefined && !present.isFile()) {
