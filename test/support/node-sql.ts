@@ -34,14 +34,19 @@ const platformLimits = {
 export class NodeSql implements Sql {
   private readonly database = new DatabaseSync(":memory:", { limits: platformLimits });
   private readonly statements = new Map<string, StatementSync>();
+  /** Cursors with unread rows. workerd keeps their statements active until its garbage collection (2026-12). */
+  readonly openCursors = new Set<object>();
 
   exec<Row extends SqlRow>(text: string, ...bindings: (SqlValue | Uint8Array)[]): SqlCursor<Row> {
+    const active = this.openCursors.size > 0 && /^\s*DROP\b/i.test(text) ? this.beginRead() : null;
     try {
       return this.run(text, bindings);
     } catch (error) {
       const code = codes[((error as { errcode?: number }).errcode ?? 0) & 0xff];
       if (error instanceof Error && code !== undefined) error.message += `: ${code}`;
       throw error;
+    } finally {
+      active?.return?.();
     }
   }
 
@@ -84,7 +89,14 @@ export class NodeSql implements Sql {
     const isRead = text.startsWith("SELECT");
     const before = isRead ? 0 : this.totalChanges();
     const rows = allRows(statement, values, isRead).map((row) => rowOf(row) as Row);
-    return new Cursor(rows, isRead ? 0 : this.totalChanges() - before);
+    return new Cursor(rows, isRead ? 0 : this.totalChanges() - before, this.openCursors);
+  }
+
+  /** Stands in for the open cursors, whose rows are already read: SQLite drops no table or index beside an active statement. */
+  private beginRead(): Iterator<unknown> {
+    const rows = this.prepare("SELECT name FROM sqlite_schema").iterate();
+    rows.next();
+    return rows;
   }
 
   /** Counts changed rows of tables, without their indexes. */
@@ -109,26 +121,36 @@ export class NodeSql implements Sql {
 class Cursor<Row extends SqlRow> implements SqlCursor<Row> {
   readonly rowsWritten: number;
   private readonly rows: Row[];
+  private readonly open: Set<object>;
+  private position = 0;
 
-  constructor(rows: Row[], rowsWritten: number) {
+  constructor(rows: Row[], rowsWritten: number, open: Set<object>) {
     this.rows = rows;
     this.rowsWritten = rowsWritten;
+    this.open = open;
+    if (rows.length > 0) open.add(this);
   }
 
   get columnNames(): string[] {
     return Object.keys(this.rows[0] ?? {});
   }
 
-  raw(): Iterable<SqlValue[]> {
-    return this.rows.map((row) => Object.values(row));
+  *raw(): Iterable<SqlValue[]> {
+    for (const row of this) yield Object.values(row);
   }
 
   toArray(): Row[] {
-    return this.rows;
+    this.open.delete(this);
+    return this.rows.slice(this.position);
   }
 
-  [Symbol.iterator](): Iterator<Row> {
-    return this.rows[Symbol.iterator]();
+  /** Like the platform's, it ends the statement with the last row, and not when a loop is left early. */
+  *[Symbol.iterator](): Iterator<Row> {
+    while (this.position < this.rows.length) {
+      this.position += 1;
+      if (this.position === this.rows.length) this.open.delete(this);
+      yield this.rows[this.position - 1]!;
+    }
   }
 }
 

@@ -130,6 +130,7 @@ export class StoredObject implements Callee {
   crash(): void {
     this.instance?.end();
     this.instance = null;
+    this.sql.openCursors.clear();
   }
 
   /** Starts another instance. The current one continues until it uses the storage. */
