@@ -271,9 +271,9 @@ export interface StateMachineHooks {
    *
    * @param isNearlyFull whether even a little more is too much now, as long as `spaceCommand` can make room
    * @param openBytes the size of accepted commands that the state does not show yet. They may need the same room
-   * @param rules the version of the rules by which it would be applied
+   * @returns in place of true also a text that tells the caller what to do
    */
-  grows?(command: Uint8Array, isNearlyFull?: boolean, openBytes?: number, rules?: number): boolean;
+  grows?(command: Uint8Array, isNearlyFull?: boolean, openBytes?: number, view?: LeaderView): boolean | string;
 
   /**
    * Returns the most bytes that `apply` adds to the storage for a command. The leader proposes it only if they fit. Missing:
@@ -346,4 +346,6 @@ export interface LeaderView {
   readonly timeMs: number;
   /** The rules by which the next command is applied (`StateMachine.rules`). */
   readonly rules: number;
+  /** For `grows` and `spaceCommand`: whether a member's last room is at stake, which is for commands that leave nothing behind. */
+  readonly isInReserve?: boolean;
 }

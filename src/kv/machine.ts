@@ -241,10 +241,12 @@ export class KeyValueMachine implements StateMachine {
   }
 
   /** A repeated write returns its first result, and changes nothing. */
-  grows(bytes: Uint8Array, isNearlyFull = false, openBytes = 0, rules = 0): boolean {
+  grows(bytes: Uint8Array, isNearlyFull = false, openBytes = 0, view?: LeaderView): boolean | string {
     const command = this.decode(bytes);
-    if (command === undefined || this.isKnown(command.idempotency)) return false;
-    return this.growth.grows(command, this.maxResultBytes(command), { isNearlyFull, openBytes, rules });
+    if (command === undefined) return false;
+    if (view?.isInReserve === true && this.deduplicator.forgottenLines(command, view.timeMs).length > 0) return true;
+    if (this.isKnown(command.idempotency, view?.timeMs)) return false;
+    return this.growth.grows(command, this.maxResultBytes(command), { rules: 0, ...view, isNearlyFull, openBytes });
   }
 
   addedBytes(bytes: Uint8Array, isNext: boolean, { rules, timeMs }: LeaderView): number {

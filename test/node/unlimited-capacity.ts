@@ -8,6 +8,7 @@ export const unlimitedCapacity: Capacity = {
   proposed: () => {},
   whenFull: () => undefined,
   limitBytes: () => Number.POSITIVE_INFINITY,
+  logBytes: () => Number.POSITIVE_INFINITY,
   shrank: () => {},
   freeBytesWhenFull: () => Number.POSITIVE_INFINITY,
   freeBytes: () => Number.POSITIVE_INFINITY,

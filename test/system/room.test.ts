@@ -1,6 +1,7 @@
 /** What only one node stores gives way on a small disk: snapshots in transfer, the log, and a state that is behind. */
 
 import { afterEach, expect, test, vi } from "vitest";
+import { RaftClient } from "../../src/client/index.ts";
 import { SqlSnapshots } from "../../src/node/snapshot/sql-snapshots.ts";
 import { recoveryConfirmation } from "../../src/protocol/membership.ts";
 import { ids, SmallGroup } from "./small-group.ts";
@@ -161,4 +162,34 @@ test("puts that shorten values and free no page do not overfill a full store", a
   expect(status).toBe(507);
   expect(await group.ask("DELETE", "kv?prefix=fill/")).toMatchObject({ status: 200 });
   expect(await group.ask("PUT", "kv/again", "1")).toMatchObject({ status: 201 });
+});
+
+/** Returns a client of a full store whose disks are used to this share. */
+async function clientAt(share: number): Promise<RaftClient> {
+  group = new SmallGroup(4_000_000);
+  await group.fill("small/", 10, 5);
+  await group.fill("fill/", 100_000);
+  await group.system.pass(3000);
+  for (const id of ids) group.object(id).resize(Math.round(group.object(id).sql.databaseSize / share));
+  await group.ask("GET", "kv/small/0?timeout=20s");
+  const fetch = async (url: string, { method = "GET", body, headers }: RequestInit): Promise<Response> => {
+    const key = new Headers(headers).get("idempotency-key") ?? "";
+    const { text, status } = await group.ask(method, url.split("/v1/")[1]!, body as string, { "idempotency-key": key });
+    return new Response(text, { status, headers: { "content-type": "application/json" } });
+  };
+  return new RaftClient({ fetch, timeoutMs: Infinity });
+}
+
+test("the client, which adds idempotency keys, deletes small keys from a store that is 96% full", async () => {
+  const client = await clientAt(0.96);
+  expect(await client.delete("small/0")).toMatchObject({ deleted: 1 });
+  expect(await client.take("small/1")).toMatchObject({ key: "small/1" });
+  expect(await client.deleteMany({ prefix: "small/" })).toMatchObject({ deleted: 3 });
+});
+
+test("in the reserve the client is told to delete more at once, and that makes room", async () => {
+  const client = await clientAt(0.98);
+  await expect(client.delete("small/0")).rejects.toThrow("Delete more keys at once");
+  await client.deleteMany({ prefix: "fill/" });
+  await client.put("again", "1");
 });

@@ -38,9 +38,14 @@ export class SmallGroup {
     Object.assign(this.object(id), { isDown: false, alarmLagMs: 0 });
   }
 
-  async ask(method: string, path: string, body: string | object = ""): Promise<Reply> {
+  async ask(
+    method: string,
+    path: string,
+    body: string | object = "",
+    headers: Record<string, string> = {},
+  ): Promise<Reply> {
     const sent = method === "GET" ? {} : { body: typeof body === "string" ? body : JSON.stringify(body) };
-    const asked = this.system.clientOf(0).ask({ kind: "other" }, method, path, sent);
+    const asked = this.system.clientOf(0).ask({ kind: "other" }, method, path, { ...sent, headers });
     if (!(await this.system.until(begin(asked), 200_000))) throw new Error("there is no answer");
     return (await asked)!;
   }

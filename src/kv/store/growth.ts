@@ -1,5 +1,6 @@
 /** Estimates what a command adds to the storage, for a leader that has to decide whether it fits. */
 
+import type { LeaderView } from "../../state-machine.ts";
 import { maxContentTypeLength, maxKeyBytes, maxMetadataBytes, maxValueBytes } from "../limits.ts";
 import {
   type Command,
@@ -11,7 +12,7 @@ import {
 } from "../model.ts";
 import { exactRules, follows } from "../rules.ts";
 import type { Commands } from "./commands.ts";
-import { detailBytesOf, indexRowBytes, ownPageBytes, tableRowBytes } from "./sizes.ts";
+import { detailBytesOf, indexRowBytes, tableRowBytes } from "./sizes.ts";
 import { rowFrameBytes } from "./history.ts";
 import { itemFrameBytes } from "./items.ts";
 import { type Content, exists, valueBytesOf } from "./key-state.ts";
@@ -29,12 +30,10 @@ interface Forecast {
   readonly putBytes: number;
   /** The rows of its deletions. */
   readonly deletionBytes: number;
-  /** At least what a compaction frees after its deletions. */
-  readonly freedBytes: number;
+  /** At least the size of the keys that it deletes, with their values. */
+  readonly deletedBytes: number;
   /** The values that its puts replace. */
   readonly replacedBytes: number;
-  /** The part of them that has pages of its own. The rest leaves gaps in pages, which new rows do not use. */
-  readonly replacedPageBytes: number;
   /** The row of its idempotency key and result. */
   readonly rememberedBytes: number;
 }
@@ -42,9 +41,8 @@ interface Forecast {
 const nothing: Forecast = {
   putBytes: 0,
   deletionBytes: 0,
-  freedBytes: 0,
+  deletedBytes: 0,
   replacedBytes: 0,
-  replacedPageBytes: 0,
   rememberedBytes: 0,
 };
 
@@ -53,13 +51,13 @@ const leaseBytes = 200;
 /** The result of a command or an operation, without items. */
 const resultBytes = 64;
 const maxTextBytes = maxContentTypeLength + maxMetadataBytes;
-/** A remembered result of this size is not worth a refusal until the store is nearly full. */
+/** A remembered result of this size is not worth a refusal. */
 const smallResultBytes = 8192;
 /**
- * Scattered deletions free no page. So a nearly full store remembers only this part of what a command deletes: that fits into
- * its last twentieth even if all keys are deleted so.
+ * Clients add idempotency keys by themselves, so their large deletions must pass in the reserve, too. No key is put there. So even
+ * if no deletion frees a page, all of them together take less than this part of the store.
  */
-const rememberedPart = 1 / 32;
+const rememberedPart = 1 / 128;
 /** So many keys of a deletion are measured. The others count as the same. */
 const sampledKeys = 512;
 /** The most rows to look at. */
@@ -70,6 +68,17 @@ const copiedKeyBytes = 3 * indexRowBytes(maxKeyBytes);
 const worstCopy = 5;
 /** The copies of the remembered results that one command deletes. */
 const copiedResultBytes = 16 * 1024 * 1024;
+
+const rememberedAdvice =
+  "There is no room to remember the result of this request for its Idempotency-Key or session. " +
+  "Delete more keys at once and ask for no values, or send a deletion without either";
+const waitAdvice = "This request waits until earlier deletions have freed their space: repeat it after a moment";
+
+/** How full the fullest member would be with all that a command adds. */
+interface Fullness extends Pick<LeaderView, "rules" | "isInReserve"> {
+  readonly isNearlyFull: boolean;
+  readonly openBytes: number;
+}
 
 /** No outcome of a logged command depends on these numbers. */
 export class Growth {
@@ -129,34 +138,23 @@ export class Growth {
   }
 
   /**
-   * Whether a full store refuses a command: it puts a key, grants a lease, or has a large result to remember. A deletion
-   * adds a row as well, but compaction then frees more than that. So it does after a put that shortens a value enough. A nearly
-   * full store accepts only commands that free space.
+   * Whether a full store refuses a command, or the advice for its caller if it does. What a command frees depends on the pages that
+   * its rows share, so that counts only until the store is nearly full. From then on the measured size decides.
    */
-  grows(
-    command: Command,
-    maxResultBytes: number,
-    {
-      isNearlyFull,
-      openBytes,
-      rules,
-    }: { readonly isNearlyFull: boolean; readonly openBytes: number; readonly rules: number },
-  ): boolean {
-    // A client may need a session to delete safely, but thousands would fill the last tenth of a small store.
-    if (command.body.kind === "sessionOpen") return isNearlyFull;
+  grows(command: Command, maxResultBytes: number, fullness: Fullness): boolean | string {
+    const { isNearlyFull, isInReserve = false, openBytes, rules } = fullness;
+    // A client may need a session to delete safely.
+    if (command.body.kind === "sessionOpen") return isInReserve;
     const forecast = this.forecast(command, maxResultBytes, undefined);
-    if (forecast.putBytes > 0) {
+    const { putBytes, deletionBytes, deletedBytes, replacedBytes, rememberedBytes: remembered } = forecast;
+    if (putBytes > 0) {
       const mayRaiseRevision = !isNearlyFull || !follows(rules, exactRules);
-      if (mayRaiseRevision && openBytes + forecast.putBytes < this.reclaimableBytes()) return false;
-      const freedBytes = isNearlyFull ? forecast.replacedPageBytes : forecast.replacedBytes;
-      const shrinks = forecast.putBytes + forecast.deletionBytes + forecast.rememberedBytes < freedBytes;
-      return !shrinks || (isNearlyFull && this.isCompactable());
+      if (mayRaiseRevision && openBytes + putBytes < this.reclaimableBytes()) return false;
+      return isNearlyFull || putBytes + deletionBytes + remembered >= replacedBytes;
     }
-    const affordableBytes = isNearlyFull
-      ? rememberedPart * forecast.freedBytes
-      : forecast.freedBytes + smallResultBytes;
-    if (forecast.rememberedBytes > affordableBytes) return true;
-    return isNearlyFull && forecast.deletionBytes > 0 && this.isCompactable();
+    const affordableBytes = (isNearlyFull ? rememberedPart : 1) * deletedBytes + (isInReserve ? 0 : smallResultBytes);
+    if (remembered > affordableBytes) return rememberedAdvice;
+    return isNearlyFull && deletionBytes > 0 && this.isCompactable() && waitAdvice;
   }
 
   private forecast(command: Command, maxResultBytes: number, rules: number | undefined): Forecast {
@@ -196,21 +194,20 @@ export class Growth {
   }
 
   private forecastWrites(effects: TxnPlan["effects"]): Forecast {
-    let { putBytes, deletionBytes, freedBytes, replacedBytes, replacedPageBytes } = nothing;
+    let { putBytes, deletionBytes, deletedBytes, replacedBytes } = nothing;
     for (const effect of effects) {
       if (effect.kind === "put") {
         const { key, content, lease, before } = effect.put;
         const indexes = Number(!exists(before)) + Number(lease.id !== noLease);
         putBytes += bytesOfPut(key.length, content, indexes);
         replacedBytes += exists(before) ? before.valueBytes : 0;
-        replacedPageBytes += exists(before) ? ownPageBytes(before.valueBytes) : 0;
         continue;
       }
       const deletion = deletionOf(statesOf(this.parts.index, effect.operation), effect.deleted);
       deletionBytes += deletion.deletionBytes;
-      freedBytes += deletion.freedBytes;
+      deletedBytes += deletion.deletedBytes;
     }
-    return { ...nothing, putBytes, deletionBytes, freedBytes, replacedBytes, replacedPageBytes };
+    return { ...nothing, putBytes, deletionBytes, deletedBytes, replacedBytes };
   }
 
   /** Whether the leader can compact more without another revision. */
@@ -287,15 +284,15 @@ interface DeletedKey {
   readonly valueBytes: number;
 }
 
-/** Measures the first keys of a deletion, and takes the others to be like them. Only the first ones count as freed. */
-function deletionOf(states: Iterable<DeletedKey>, count: number): Pick<Forecast, "deletionBytes" | "freedBytes"> {
-  let [sampled, deletionBytes, freedBytes] = [0, 0, 0];
+/** Measures the first keys of a deletion, and takes the others to be like them. As deleted, the others count without keys and values. */
+function deletionOf(states: Iterable<DeletedKey>, count: number): Pick<Forecast, "deletionBytes" | "deletedBytes"> {
+  let [sampled, deletionBytes, deletedBytes] = [0, 0, 0];
   for (const { key, valueBytes } of states) {
     deletionBytes += tableRowBytes(key.length);
-    freedBytes += 2 * (rowFrameBytes + key.length) + valueBytes;
+    deletedBytes += 2 * (rowFrameBytes + key.length) + valueBytes;
     sampled += 1;
     if (sampled === sampledKeys) break;
   }
   const scale = sampled < sampledKeys ? 1 : count / sampled;
-  return { deletionBytes: deletionBytes * scale, freedBytes };
+  return { deletionBytes: deletionBytes * scale, deletedBytes: deletedBytes + (scale - 1) * sampled * rowFrameBytes };
 }

@@ -59,11 +59,6 @@ export function indexRowBytes(bytes: number): number {
   return size > maxLocalBytes ? size + pageBytes : Math.ceil(1.5 * size);
 }
 
-/** At least this much of a value is in pages of its own. The rest shares a page with other rows. */
-export function ownPageBytes(valueBytes: number): number {
-  return Math.max(0, valueBytes - pageBytes);
-}
-
 /** Limits the size of an answer. Once it is exceeded, the answer is invalid and must be refused. */
 export class AnswerBudget {
   /** False if texts count by their characters, as they do for commands before `exactRules`. */

@@ -41,11 +41,12 @@ export class SpareData {
   }
 
   /** Old revisions matter less than new writes, whatever the retention says. Idempotency keys and sessions are next. */
-  next(isFull: boolean, { timeMs, rules }: LeaderView): CommandBody | null {
+  next(isFull: boolean, { timeMs, rules, isInReserve }: LeaderView): CommandBody | null {
     if (this.compaction.isPending) return null;
     const { revision, compactRevision, sizeBytes } = this.parts.meta;
     const isLastResort = isFull && revision - compactRevision < fewRevisions;
-    if (isLastResort && rules >= trimRules && this.deduplicator.trimmableBytes(timeMs) > smallPart * sizeBytes) {
+    const keptBytes = isInReserve === true ? 0 : smallPart * sizeBytes;
+    if (isLastResort && rules >= trimRules && this.deduplicator.trimmableBytes(timeMs) > keptBytes) {
       return { kind: "trimIdempotency" };
     }
     const oldest = Math.max(compactRevision, 1);

@@ -4,16 +4,23 @@ import type { Entry, NodeId } from "../../raft/entry.ts";
 import type { LeaderView } from "../../state-machine.ts";
 import { refusal, type Refused } from "../refusals.ts";
 import type { MachineHints } from "../turn/applier.ts";
-import { fullAt, isFarFromFull, shortAt, type StoreSize } from "./store-size.ts";
+import {
+  fullAt,
+  isFarFromFull,
+  type Mark,
+  nearlyFull,
+  reaches,
+  reserve,
+  shortAt,
+  type StoreSize,
+} from "./store-size.ts";
 
 /** The same with what the state machine is still going to write (`StateMachine.deferredBytes`). */
 const fullLaterAt = 0.93;
-/** From this share on, only urgent commands may add even a little, until there is room again. */
-const nearlyFullAt = 0.95;
-/** From this share on, urgent commands are checked like all others. */
-const lastResortAt = 0.97;
 /** A command that makes room needs no more. It is proposed at any size, because a limit can be lowered below the size. */
 const small = { commandBytes: 8 * 1024, addedBytes: 256 * 1024 } as const;
+
+const logShareInReserve = 1 / 256;
 
 /** For pages that SQLite splits, and for the node's own row. */
 const spareBytes = 16 * 1024;
@@ -75,8 +82,8 @@ const pauseMs = { short: 1000, full: 250, awaited: 60, far: 100 } as const;
 const farFromShortAt = shortAt / 2;
 /** How long the leader continues to make room after it has refused a command. */
 const refusalCountsMs = 5000;
-/** How often the leader asks a full peer for its size. A quiescent group has no other calls. */
-const askEveryMs = 500;
+/** How often the leader asks a full peer for its size. A quiescent group has no other calls. A command that waits sees two answers. */
+const askEveryMs = 100;
 
 /**
  * Each command counts with the most that it can add, whichever commands come before it, until the leader has applied it and
@@ -159,7 +166,7 @@ export class CapacityKeeper {
     const fullest = nowMs - this.refusedMs < refusalCountsMs ? Math.max(used, fullAt) : used;
     if (fullest < farFromShortAt) this.nextReclaimMs = nowMs + pauseMs.far;
     if (fullest < shortAt) return;
-    const command = host.machine().spaceCommand?.(fullest >= fullAt, host.view()) ?? null;
+    const command = host.machine().spaceCommand?.(fullest >= fullAt, this.viewWith(small.commandBytes)) ?? null;
     if (command === null) return;
     this.spaceCommand = command;
     const isAwaited = nowMs - this.awaitedMs < pauseMs.full;
@@ -173,6 +180,14 @@ export class CapacityKeeper {
   /** What this node may store. */
   limitBytes(): number {
     return this.host.ownSize().limit;
+  }
+
+  /** The most that this node's log may take. Commands that add nothing to the state are accepted at any size. */
+  logBytes(machine: MachineHints): number {
+    const size = this.host.ownSize();
+    const isShort = size.bytes >= shortAt * size.limit && size.bytes <= size.limit;
+    const isInReserve = isShort && reaches(reserve, size, small.commandBytes + (machine.deferredBytes?.() ?? 0));
+    return isInReserve ? logShareInReserve * size.limit : Number.POSITIVE_INFINITY;
   }
 
   /** Called when much was deleted, so that the next page of a snapshot meets the new size. */
@@ -229,11 +244,11 @@ export class CapacityKeeper {
     this.measure();
     if (this.fullMember(most) === undefined) return most;
     const isUrgent = this.isUrgent(command);
-    if (isUrgent && this.filledTo(lastResortAt, most) === undefined && !this.grows(command, false)) return most;
+    if (isUrgent && !this.fillsTo(reserve, most) && this.adviceOn(command, null) === null) return most;
     if (mayWait && !isUrgent && this.host.nowMs() < this.nextCheckMs) return this.hold("usual");
     // Any earlier entry can change what the command does, also one that only deletes.
     if (!this.isEmptyBatch || appliedIndex < lastIndex) {
-      return this.filledTo(nearlyFullAt, most) === undefined && !this.grows(command, false) ? most : this.hold("all");
+      return !this.fillsTo(nearlyFull, most) && this.adviceOn(command, most) === null ? most : this.hold("all");
     }
     const bytes = Math.min(most, this.bytesOf(command, true));
     const full = this.fullMember(bytes);
@@ -246,10 +261,10 @@ export class CapacityKeeper {
   /** Checks the next command, which leaves a member full. */
   private verdictWhenFull(command: Uint8Array, bytes: number, full: MemberSize, mayWait: boolean): Verdict {
     const { host } = this;
-    const grows = this.grows(command, false);
-    const isNearlyFull = this.filledTo(nearlyFullAt, bytes) !== undefined;
-    const fitsAtAll = !isNearlyFull || (command.length <= small.commandBytes && bytes <= small.addedBytes);
-    if (!grows && fitsAtAll && !(isNearlyFull && this.grows(command, true))) return bytes;
+    const fits =
+      (command.length <= small.commandBytes && bytes <= small.addedBytes) || !this.fillsTo(nearlyFull, bytes);
+    const advice = this.adviceOn(command, bytes) ?? (fits ? null : deleteKeys);
+    if (advice === null) return bytes;
     this.askAgain(full.node);
     // A command of this size may need room that old data takes, although the members are not full without it.
     if (bytes < fullAt * full.limit) {
@@ -258,7 +273,6 @@ export class CapacityKeeper {
       void Promise.resolve().then(() => this.reclaim());
       if (mayWait && this.isFreeingSpace()) return this.awaitSpace();
     }
-    const advice = grows || !fitsAtAll ? deleteKeys : repeatLater;
     const stored = `${full.node} stores ${megabytes(full.bytes)} of ${megabytes(full.limit)}`;
     return refusal("store_full", `The store is full: ${stored}. ${advice}.`);
   }
@@ -286,8 +300,15 @@ export class CapacityKeeper {
     );
   }
 
-  private grows(command: Uint8Array, isNearlyFull: boolean): boolean {
-    return this.host.machine().grows?.(command, isNearlyFull, this.openBytes, this.host.view().rules) ?? true;
+  /** Null if a full store accepts the command. @param bytes what it adds, or null to check it as if there were room for that */
+  private adviceOn(command: Uint8Array, bytes: number | null): string | null {
+    const isNearlyFull = bytes !== null && this.fillsTo(nearlyFull, bytes);
+    const grows = this.host.machine().grows?.(command, isNearlyFull, this.openBytes, this.viewWith(bytes ?? 0)) ?? true;
+    return typeof grows === "string" ? grows : grows ? deleteKeys : null;
+  }
+
+  private viewWith(bytes: number): LeaderView {
+    return { ...this.host.view(), isInReserve: this.fillsTo(reserve, bytes) };
   }
 
   private isUrgent(command: Uint8Array): boolean {
@@ -333,10 +354,10 @@ export class CapacityKeeper {
     });
   }
 
-  /** A member that so many more bytes would fill to a share of its limit, now or later. */
-  private filledTo(share: number, bytes: number): MemberSize | undefined {
+  /** Whether so many more bytes would fill a member up to a mark, now or later. */
+  private fillsTo(mark: Mark, bytes: number): boolean {
     const growth = this.openBytes + bytes + (this.host.machine().deferredBytes?.() ?? 0);
-    return this.sizes().find(({ bytes: stored, limit }) => stored + growth >= share * limit);
+    return this.sizes().some((size) => reaches(mark, size, growth));
   }
 
   private sizes(): readonly MemberSize[] {
@@ -364,8 +385,6 @@ function stagingRefusal(node: NodeId, { bytes, limit }: StoreSize, snapshotBytes
 }
 
 const deleteKeys = "Delete keys, a part at a time if there are many: writes are accepted again when there is room";
-/** For a deletion, which needs a little room itself. */
-const repeatLater = "This request waits until earlier deletions have freed their space: repeat it after a moment";
 
 function megabytes(bytes: number): string {
   return `${(bytes / 1_000_000).toFixed(1)} MB`;

@@ -37,6 +37,7 @@ export class Headroom {
   freeSpaceFor({ entries, committed, snapshot }: Ready): void {
     if (snapshot !== null || entries.length + committed.length === 0) return;
     const { raft, applier, snapshots, capacity } = this;
+    if (!applier.isEmptied) snapshots.compaction.limitBytes = capacity.logBytes(applier.machine);
     const leads = raft.role === "leader";
     if ((leads && !snapshots.hasCut) || capacity.freeBytes() === Number.POSITIVE_INFINITY) return;
     const { addedBytes, copiedBytes } = this.growthBy([...applier.waiting, ...committed]);

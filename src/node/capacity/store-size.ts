@@ -12,6 +12,18 @@ export const shortAt = 0.8;
  */
 export const fullAt = 0.9;
 
+/** The room that is left at a mark: this share of the limit, and in a small store at least these bytes. */
+export type Mark = { readonly share: number; readonly bytes: number };
+
+/** From here on, a command is not accepted for what it is expected to free. */
+export const nearlyFull: Mark = { share: 0.05, bytes: 90_000 };
+/** This room is only for commands that leave nothing behind. It holds the rows of one step of a deletion. */
+export const reserve: Mark = { share: 0.03, bytes: 80_000 };
+
+export function reaches(mark: Mark, { bytes, limit }: StoreSize, moreBytes: number): boolean {
+  return limit - bytes - moreBytes <= Math.max(mark.share * limit, mark.bytes);
+}
+
 /** More than a node writes between two measurements of its storage. */
 const marginBytes = 64 * 1024 * 1024;
 

@@ -285,6 +285,8 @@ const checksPerLimit = 16;
 
 /** Decides which of the oldest log entries a node may delete. */
 export class LogCompaction {
+  /** The most bytes to keep, if that is less than the limits allow. */
+  limitBytes = Number.POSITIVE_INFINITY;
   private readonly storage: NodeStorage;
   private readonly limits: LogLimits;
   private addedEntries = Number.POSITIVE_INFINITY;
@@ -309,7 +311,9 @@ export class LogCompaction {
    */
   next(raft: Raft, pinnedIndex: number, nowMs: number): number | null {
     if (raft.role === "leader" && raft.term !== this.led.term) this.led = { term: raft.term, sinceMs: nowMs };
-    const { keepEntries, keepBytes, maxEntries, maxBytes } = this.limits;
+    const { keepEntries, maxEntries } = this.limits;
+    const keepBytes = Math.min(this.limits.keepBytes, this.limitBytes);
+    const maxBytes = Math.min(this.limits.maxBytes, this.limitBytes);
     if (this.addedEntries < keepEntries / checksPerLimit && this.addedBytes < keepBytes / checksPerLimit) return null;
     this.addedEntries = 0;
     this.addedBytes = 0;

@@ -3,7 +3,13 @@
 import { expect, test } from "vitest";
 import { encodeCommand } from "../../../src/kv/command-codec.ts";
 import { KeyValueMachine } from "../../../src/kv/machine.ts";
-import { type CommandBody, fingerprintBytes, type Idempotency, type Operation } from "../../../src/kv/model.ts";
+import {
+  type Command,
+  type CommandBody,
+  fingerprintBytes,
+  type Idempotency,
+  type Operation,
+} from "../../../src/kv/model.ts";
 import {
   allKeys,
   deleteOperation,
@@ -27,6 +33,8 @@ const ifThere = (key: string, success: readonly Operation[], failure: readonly O
   failure,
 });
 const txn = (...success: Operation[]): CommandBody => ({ kind: "txn", compares: [], success, failure: [] });
+
+type Level = "full" | "nearly full" | "reserve";
 
 const hour = 3_600_000;
 
@@ -76,8 +84,13 @@ class Store {
     return Number(this.sql.exec(`SELECT count(*) AS count FROM ${table}`).toArray()[0]?.["count"]);
   }
 
-  grows(body: CommandBody, idempotency: Idempotency | null = null, isNearlyFull = false, openBytes = 0): boolean {
-    return this.machine.grows(encodeCommand({ body, idempotency }), isNearlyFull, openBytes);
+  grows(body: CommandBody, idempotency: Idempotency | null = null, level: Level = "full", openBytes = 0): boolean {
+    return this.verdict({ body, idempotency }, level, openBytes) !== false;
+  }
+
+  verdict(command: Command, level: Level, openBytes = 0): boolean | string {
+    const view = { timeMs: this.passedMs + this.index, rules: 0, isInReserve: level === "reserve" };
+    return this.machine.grows(encodeCommand(command), level !== "full", openBytes, view);
   }
 }
 
@@ -96,7 +109,7 @@ test("puts and new leases enlarge the store, everything else does not", () => {
     { kind: "sessionOpen", ttlMs: 1000 },
   ];
   for (const body of others) expect(store.grows(body)).toBe(false);
-  const refusedLater = others.filter((body) => store.grows(body, null, true));
+  const refusedLater = others.filter((body) => store.grows(body, null, "reserve"));
   expect(refusedLater).toEqual([{ kind: "sessionOpen", ttlMs: 1000 }]);
   expect(store.machine.grows(bytes("?"))).toBe(false);
 });
@@ -106,6 +119,7 @@ test("a put that frees more than it adds does not enlarge the store", () => {
   const sized = (length: number): Operation => putOperation({ key: bytes("a"), value: new Uint8Array(length) });
   store.run(txn(sized(1000)));
   expect([10, 998, 1000].map((length) => store.grows(txn(sized(length))))).toEqual([false, true, true]);
+  expect(store.grows(txn(sized(10)), null, "nearly full")).toBe(true);
   expect(store.grows(txn(sized(10), putOperation({ key: bytes("b"), value: new Uint8Array(1000) })))).toBe(true);
 });
 
@@ -138,7 +152,7 @@ test("after a deletion of everything at once, a write passes that lets compactio
   expect(store.grows(txn(large("d")))).toBe(false);
   expect(store.grows(txn(large("d"), large("e"), large("f")))).toBe(true);
   // Two others that were accepted just now need the same room.
-  expect(store.grows(txn(large("d")), null, false, 2100)).toBe(true);
+  expect(store.grows(txn(large("d")), null, "full", 2100)).toBe(true);
   store.run(txn(large("d")));
   expect(store.grows(txn(large("e")))).toBe(true);
   const before = store.rows;
@@ -173,8 +187,8 @@ test("near the limit, deletions wait for the compaction of those before, and nev
   for (const part of parts) {
     const deletion = txn(deleteOperation(keysWithPrefix(bytes(part))));
     expect(store.grows(deletion)).toBe(false);
-    if (store.grows(deletion, null, true)) store.makeRoom();
-    expect(store.grows(deletion, null, true)).toBe(false);
+    if (store.grows(deletion, null, "nearly full")) store.makeRoom();
+    expect(store.grows(deletion, null, "nearly full")).toBe(false);
     store.run(deletion);
     most = Math.max(most, store.rows);
   }
@@ -208,6 +222,8 @@ test("idempotency keys go when the store is full and they take much of it, after
   store.pass(hour);
   store.makeRoom(true);
   expect(store.keys).toBe(10);
+  const inReserve = store.machine.spaceCommand(true, { timeMs: 2 * hour, rules: newestRules, isInReserve: true });
+  expect(inReserve).toEqual(encodeCommand({ body: { kind: "trimIdempotency" }, idempotency: null }));
 });
 
 test("the oldest history goes first, until none is left", () => {
@@ -219,25 +235,33 @@ test("the oldest history goes first, until none is left", () => {
   expect(commands).toBeLessThan(30);
 });
 
-test("a nearly full store remembers no deletion that only leaves a gap in a page", () => {
+test("the fuller a store is, the less it remembers of a deletion, and it says so", () => {
   const store = new Store();
   const once = { key: "k", session: "", fingerprint: new Uint8Array(fingerprintBytes) };
-  const sized = (key: string, length: number): Operation =>
-    putOperation({ key: bytes(key), value: new Uint8Array(length) });
-  store.run(txn(sized("short", 1900), sized("long", 30_000)));
-  store.makeRoom(true);
-  expect(store.grows(txn(remove("short")), once)).toBe(false);
-  expect(store.grows(txn(remove("short")), once, true)).toBe(true);
-  expect(store.grows(txn(remove("short")), null, true)).toBe(false);
-  expect(store.grows(txn(remove("long")), once, true)).toBe(false);
-});
-
-test("a nearly full store does not remember the values of many deleted keys, which may free no page", () => {
-  const store = new Store();
-  const once = { key: "k", session: "", fingerprint: new Uint8Array(fingerprintBytes) };
-  const keys = Array.from({ length: 20 }, (_, at) => `key${at}`);
+  const keys = Array.from({ length: 100 }, (_, at) => `key${at}`);
   store.run(txn(...keys.map((key) => putOperation({ key: bytes(key), value: new Uint8Array(1900) }))));
   store.makeRoom(true);
-  const take = txn(...keys.map((key, at) => deleteOperation(span(key), at < 10 ? "values" : "none")));
-  expect([store.grows(take, once), store.grows(take, once, true)]).toEqual([false, true]);
+  const refusedAt = (body: CommandBody, idempotency: Idempotency | null): Level[] =>
+    (["full", "nearly full", "reserve"] as const).filter((level) => store.grows(body, idempotency, level));
+  const take = txn(...keys.slice(0, 20).map((key, at) => deleteOperation(span(key), at < 10 ? "values" : "none")));
+  expect(refusedAt(take, once)).toEqual(["nearly full", "reserve"]);
+  expect(refusedAt(take, null)).toEqual([]);
+  expect(refusedAt(txn(remove("key0")), once)).toEqual(["reserve"]);
+  expect(refusedAt(txn(deleteOperation(allKeys)), once)).toEqual([]);
+  store.run(txn(remove("key99")));
+  expect(store.verdict({ body: take, idempotency: once }, "nearly full")).toContain("no room to remember the result");
+  expect(store.verdict({ body: take, idempotency: null }, "nearly full")).toContain("after a moment");
+});
+
+test("a repeated first line does not use the reserve for the keys of forgotten lines", () => {
+  const store = new Store();
+  const once = (key: string): Idempotency => ({ key, session: "", fingerprint: new Uint8Array(fingerprintBytes) });
+  for (const key of ["first", "last"]) store.run(txn(put("a")), once(key));
+  const command: Command = {
+    body: txn(put("a")),
+    idempotency: once("first"),
+    isLine: true,
+    laterKeys: ["forgotten", "last"],
+  };
+  expect([store.verdict(command, "nearly full"), store.verdict(command, "reserve")]).toEqual([false, true]);
 });

@@ -89,19 +89,28 @@ test("what the state machine is still going to write counts, too", () => {
 
 test("from 95% on, the state machine may refuse what adds only a little, unless it is urgent", () => {
   machine = { grows: (_, isNearlyFull) => isNearlyFull === true, isUrgent: (command) => command === remove };
-  own = { bytes: 94_000, limit: 100_000 };
+  own = { bytes: 9_400_000, limit: 10_000_000 };
   expect(check(put)).toBe(20);
-  own = { bytes: 96_000, limit: 100_000 };
+  own = { bytes: 9_600_000, limit: 10_000_000 };
   expect([check(put), check(remove)]).toMatchObject([full, 22]);
-  own = { bytes: 99_000, limit: 100_000 };
+  own = { bytes: 9_900_000, limit: 10_000_000 };
   expect(check(remove)).toMatchObject(full);
 });
 
-test("a deletion that is refused gets no advice to delete keys", () => {
-  machine = { grows: (command, isNearlyFull) => command === put || isNearlyFull === true };
+test.each([
+  [10_000_000, 300_000],
+  [1_000_000, 80_000],
+])("a store of %i bytes has a reserve of %i, which counts with what a command adds", (limit, reserveBytes) => {
+  machine = { grows: (...given) => given[3]?.isInReserve === true };
+  own = { bytes: limit - reserveBytes - 21, limit };
+  expect([check(put), check(remove)]).toMatchObject([20, full]);
+});
+
+test("the state machine's advice replaces the one to delete keys", () => {
+  machine = { grows: (command) => command === put || "Repeat it" };
   own = { bytes: 96_000, limit: 100_000 };
   expect(check(put)).toMatchObject({ message: expect.stringContaining("Delete keys") as string });
-  expect(check(remove)).toMatchObject({ message: expect.stringMatching(/repeat it after a moment\.$/) as string });
+  expect(check(remove)).toMatchObject({ message: expect.stringMatching(/MB\. Repeat it\.$/) as string });
 });
 
 test("a state machine that does not say what enlarges it gets no command when a store is full", () => {

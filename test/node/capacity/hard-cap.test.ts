@@ -11,6 +11,7 @@ import { AlarmTimer, MonotonicClock } from "../../../src/node/timers.ts";
 import { Node } from "../../../src/node/node.ts";
 import { defaultSnapshotLimits, fitLimits } from "../../../src/node/snapshot/snapshots.ts";
 import { SqlSnapshots } from "../../../src/node/snapshot/sql-snapshots.ts";
+import { FullStoreLoad, times } from "../../kv/store/full-store-load.ts";
 import { RandomLog } from "../../kv/store/random-log.ts";
 import { put, range, remove, txn } from "../../kv/store/requests.ts";
 import { Random } from "../../sim/random.ts";
@@ -33,19 +34,37 @@ afterEach(() => {
 
 type Outcome = CommandResult | "store_full";
 
+const unreachable = { result: "unreachable", detail: "no node responds" } as const;
 const plain = (body: CommandBody): Command => ({ body, idempotency: null });
-const times = <Item>(count: number, make: (at: number) => Item): Item[] =>
-  Array.from({ length: count }, (_, at) => make(at));
 
 /** The leader of a key-value store whose disk ends at its limit. Its peers answer after a while. */
 class SmallStore {
-  private readonly node: Node;
+  /** Whether one of the followers is down, so that the leader keeps its log. */
+  hasSilentPeer = false;
+  private readonly disk = new Disk(threeVoters);
+  private readonly limit: number;
+  private node: Node;
   private readonly aborts: string[] = [];
   private alarm: ReturnType<typeof setTimeout> | undefined;
 
   constructor(limit: number) {
+    this.limit = limit;
+    this.node = this.newNode();
+    this.disk.sql.maxBytes = limit;
+  }
+
+  get bytes(): number {
+    return this.disk.sql.databaseSize;
+  }
+
+  async restart(): Promise<void> {
+    this.node = this.newNode();
+    await this.pass(10_000);
+  }
+
+  private newNode(): Node {
     vi.clearAllTimers();
-    const disk = new Disk(threeVoters);
+    const { disk, limit } = this;
     const { sql } = disk;
     const [storage, machine, clock] = [disk.storage(), new KeyValueMachine(sql), new MonotonicClock()];
     const setAlarm = (atMs: number): Promise<void> => {
@@ -54,7 +73,7 @@ class SmallStore {
       return Promise.resolve();
     };
     const stored = storage.open()!;
-    this.node = new Node(
+    return new Node(
       stored,
       { ...options, heartbeatMs: 1000, electionMinMs: 4000, electionMaxMs: 8000 },
       {
@@ -69,8 +88,11 @@ class SmallStore {
         timer: new AlarmTimer({ setAlarm }, clock),
         timers: plainTimers,
         calls: {
-          call: (_, messages) => new Promise((resolve) => void setTimeout(() => resolve(obeys(messages)), 3)),
-          sendPart: () => Promise.resolve({ result: "unreachable", detail: "no node responds" }),
+          call: async (peer, messages) => {
+            await new Promise((resolve) => void setTimeout(resolve, 3));
+            return this.hasSilentPeer && peer === "n3" ? unreachable : obeys(messages);
+          },
+          sendPart: () => Promise.resolve(unreachable),
           end: () => {},
           rulesOf: () => newestRules,
           sizes: new PeerSizes(),
@@ -82,7 +104,6 @@ class SmallStore {
         storeSize: () => ({ bytes: sql.databaseSize, limit }),
       },
     );
-    sql.maxBytes = limit;
   }
 
   static async start(limit: number): Promise<SmallStore> {
@@ -160,6 +181,49 @@ test("random batches never fill the disk, and one deletion makes room", { timeou
   }
   expect(refusals).toBeGreaterThan(seeds * 10);
 });
+
+/** Fills a store, and repeats each series of commands for as long as the store accepts it and grows. */
+async function overfill(seed: number, trace: string[]): Promise<void> {
+  const random = new Random(seed);
+  const limit = random.pick([1_000_000, 1_500_000, 3_000_000]);
+  const [store, load] = [await SmallStore.start(limit), new FullStoreLoad(random)];
+  const isAccepted = async (commands: readonly Command[]): Promise<boolean> => {
+    const results = (await store.send(commands)).filter((outcome) => outcome !== "store_full");
+    for (const result of results) load.answered(result);
+    return results.length === commands.length;
+  };
+  trace.push(JSON.stringify({ seed, limit, ...load.shape }));
+  for (let round = 0; round < 8; round += 1) {
+    if (store.bytes < 0.8 * limit) {
+      for (const bytes of [limit / 20, limit / 100]) while (await isAccepted(load.fill(bytes)));
+    }
+    const { name, next } = load.series();
+    const count = random.pick([1, 4, 16, 16]);
+    store.hasSilentPeer = random.chance(0.2);
+    trace.push(`at ${store.bytes}: ${count} times ${name}${store.hasSilentPeer ? ", with a silent peer" : ""}`);
+    for (let [most, idle, refused] = [store.bytes, 0, 0]; idle < 16 && refused < 2;) {
+      refused = (await isAccepted(times(count, next))) ? 0 : refused + 1;
+      idle = store.bytes > most ? 0 : idle + Math.sqrt(count);
+      most = Math.max(most, store.bytes);
+    }
+    if (random.chance(0.15)) await store.restart();
+    await store.pass(random.pick([0, 0, 0, 3000, 125_000]));
+  }
+  trace.push(`at ${store.bytes}: the end`);
+  await store.pass(3000);
+  expect(await store.run(txn([remove("", "\0")]))).toMatchObject({ status: "txn" });
+  await store.pass(125_000);
+  expect(await store.takes(20_000)).toBe(true);
+}
+
+test.each(times(extent({ share: 3, all: 100 }), (at) => at + 1))(
+  "no series of commands overfills a full store, and a plain deletion makes room (seed %i)",
+  { timeout: 300_000 },
+  async (seed) => {
+    const trace: string[] = [];
+    await expect(overfill(seed, trace).catch((error: unknown) => [...trace, error])).resolves.toBeUndefined();
+  },
+);
 
 test("puts that keep a large value count with it, even if the same batch brings it", async () => {
   const store = await SmallStore.start(10_000_000);
