@@ -38,8 +38,8 @@ export type Event =
   | { readonly type: "part"; readonly from: NodeId; readonly to: NodeId; readonly part: SnapshotPage }
   | { readonly type: "answer"; readonly to: NodeId; readonly part: SnapshotPage; readonly answer: PageAnswer };
 
-/** How a message is delivered. Undefined: once. The sender notices the loss of a page or of its answer. */
-export type Delivery = "lost" | "twice" | undefined;
+/** How a message is delivered. Undefined: once; `held`: when the test calls `arrive`. The sender notices the loss of a page or of its answer. */
+export type Delivery = "lost" | "twice" | "held" | undefined;
 
 export interface GroupOptions {
   readonly learners?: readonly NodeId[];
@@ -202,7 +202,7 @@ export class SnapshotGroup {
       const delivery = this.delivery(event);
       if (delivery === "twice") this.arrive(event);
       if (delivery === "lost") this.lose(event);
-      else this.arrive(event);
+      else if (delivery !== "held") this.arrive(event);
     }
   }
 
@@ -238,7 +238,7 @@ export class SnapshotGroup {
     }
   }
 
-  private arrive(event: Event): void {
+  arrive(event: Event): void {
     const { driver, isOld } = this.node(event.to);
     if (driver === null) return this.lose(event);
     if (event.type === "messages") {

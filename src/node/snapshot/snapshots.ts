@@ -2,6 +2,7 @@
 
 import type { StateMachine } from "../../state-machine.ts";
 import { assert } from "../../raft/assert.ts";
+import { isVoter } from "../../raft/configuration.ts";
 import { type Entry, entryBytes, type NodeId } from "../../raft/entry.ts";
 import type { InstallSnapshot, Snapshot } from "../../raft/message.ts";
 import type { Raft } from "../../raft/raft.ts";
@@ -88,6 +89,8 @@ export class Snapshots {
   private readonly yielding = new Set<NodeId>();
   /** The peers whose states differ from the majority's or are deleted, each with the time of the last attempt to rebuild it. */
   private readonly divergent = new Map<NodeId, number>();
+  /** When a voter last had to wait for the transfer to another peer. */
+  private voterWaitedMs = Number.NEGATIVE_INFINITY;
   /** The room that this node had when it was first full during the present cut. */
   private firstLeft = Number.POSITIVE_INFINITY;
   /** The last applied entry, since when it is the last one, and whether that is longer than an election takes. */
@@ -110,11 +113,15 @@ export class Snapshots {
 
   /** Sends the snapshot of the message. Its state is still the present one, so it must be preserved now. */
   send(message: InstallSnapshot, tables: readonly string[]): void {
-    const { log } = this.raft;
+    const { log, configuration, leadership, timing } = this.raft;
+    const { to } = message;
     assert(message.snapshot.index === log.appliedIndex, "the snapshot must be of the current state");
     // If another transfer is running, this peer waits. The core asks again when it hears from the peer.
-    const fits = this.refusal(message.to) === null;
-    if (!fits || !this.sender.begin(message, tables, () => this.cutFits())) this.raft.reportSnapshot(message.to, false);
+    const [votes, heardMs] = [isVoter(configuration, to), leadership?.peers.get(to)?.lastContactMs ?? 0];
+    const mayBegin = (votes || heardMs - this.voterWaitedMs >= timing.electionMinMs) && this.refusal(to) === null;
+    if (mayBegin && this.sender.begin(message, tables, () => this.cutFits())) return;
+    if (mayBegin && votes) this.voterWaitedMs = heardMs;
+    this.raft.reportSnapshot(to, false);
   }
 
   /** Records whether a peer waits to be rebuilt. Returns whether to call `rebuild` now. */

@@ -376,6 +376,29 @@ test("two followers that need a state get it one after the other", () => {
   expect(receivers.filter((to, position) => to !== receivers[position - 1])).toHaveLength(2);
 });
 
+test("a voter gets its snapshot before the learners that wait with it", () => {
+  const learners = ["l1", "l2", "l3"];
+  const group = new SnapshotGroup([...learners, "n1", "n2", "n3"], {}, { learners });
+  group.elect("n1");
+  group.pass(100);
+  for (const id of [...learners, "n3"]) group.node(id).crash();
+  group.write("n1", ...words("a", 20));
+  group.pass(400);
+  group.write("n1", ...words("b", 20));
+  const held: Event[] = [];
+  // A transfer takes longer than a heartbeat.
+  group.delivery = (event) => (event.type === "part" && held.push(event) > 0 ? "held" : undefined);
+  for (const id of learners) group.node(id).start();
+  group.pass(60);
+  group.node("n3").start();
+  for (let round = 0; round < 100; round += 1) {
+    group.pass(30);
+    for (const event of held.splice(0)) group.arrive(event);
+  }
+  expectEqual(group);
+  expect([...new Set(group.arrived.map(({ message }) => message.to))].indexOf("n3")).toBe(1);
+});
+
 describe("the log", () => {
   test("keeps entries for the slowest live follower, within the limits", () => {
     const group = new SnapshotGroup();
