@@ -276,7 +276,7 @@ export class ClusterClient {
   /** Every call to a group passes here. */
   private authorized<Value>(target: Target, work: (access: Access | undefined) => Promise<Value>): Promise<Value> {
     if (target.authorize !== undefined) return target.authorize().then(() => authorized(target, work));
-    if (target.mustExist !== true) return authorized(target, work);
+    if (target.mustExist !== true) return target.access === undefined ? work(undefined) : authorized(target, work);
     return authorized(target, (access) => this.groups.require(target).then(() => work(access)));
   }
 

@@ -1,6 +1,5 @@
 /** Lets the state machine compute the effects of commands before the leader proposes them (`StateMachine.prepare`). */
 
-import type { Proposal } from "../../raft/core.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Applier } from "./applier.ts";
 
@@ -64,16 +63,6 @@ export class Preparation {
       this.onReady();
     };
   }
-}
-
-/** Proposes the entries of one command. Returns the position of the last one, without which the others have no effect. */
-export function proposeEntries(entries: readonly Uint8Array[], propose: (entry: Uint8Array) => Proposal): Proposal {
-  let proposal: Proposal = { accepted: false, reason: "not_leader" };
-  for (const entry of entries) {
-    proposal = propose(entry);
-    if (!proposal.accepted) break;
-  }
-  return proposal;
 }
 
 /**

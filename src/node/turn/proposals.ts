@@ -7,7 +7,7 @@ import { changeRefusals, notLeader, notProposed, overloaded, type Refused } from
 import type { Capacity } from "../capacity/capacity-keeper.ts";
 import { type RequestGate, tooManyRequests } from "./admission.ts";
 import type { ApplierDriver, MachineHints } from "./applier.ts";
-import { type Preparation, proposeEntries } from "./preparation.ts";
+import type { Preparation } from "./preparation.ts";
 import type { Settle } from "./waiters.ts";
 
 /** Commands that are proposed in their order: those of one call, or of all calls of a stream. */
@@ -309,6 +309,16 @@ export class Proposals {
     const { commitIndex, lastIndex } = this.driver.raft.log;
     return this.leads && (this.pace.isBusy || this.isHeldUp || commitIndex < lastIndex);
   }
+}
+
+/** Proposes the entries of one command. Returns the position of the last one, without which the others have no effect. */
+export function proposeEntries(entries: readonly Uint8Array[], propose: (entry: Uint8Array) => Proposal): Proposal {
+  let proposal: Proposal = { accepted: false, reason: "not_leader" };
+  for (const entry of entries) {
+    proposal = propose(entry);
+    if (!proposal.accepted) break;
+  }
+  return proposal;
 }
 
 /** Records the refusal of a command behind which later ones of its sequence may be waiting, and returns it. */

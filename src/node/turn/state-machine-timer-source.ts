@@ -6,7 +6,8 @@
 import type { StateMachine } from "../../state-machine.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Capacity } from "../capacity/capacity-keeper.ts";
-import { type Preparation, proposeEntries } from "./preparation.ts";
+import type { Preparation } from "./preparation.ts";
+import { proposeEntries } from "./proposals.ts";
 
 /**
  * Long work is divided into many timer commands, and requests are served in between. A workerd process that runs all
