@@ -13,7 +13,8 @@ const usage = `npm run simulate:system -- [--seed N] [--seeds N] [--minutes N] [
   --trace    print each event
   --known    repeat the runs that have broken a promise before
   --mutants  install the deliberate bugs with this text in their names, and count the seeds until each is found
-  --free     with --mutants: let the seeds draw the steps`;
+  --free     with --mutants: let the seeds draw the steps
+  --mechanisms  count what each mechanism for load with this text in its name saves; "" for all`;
 
 const { values } = parseArgs({
   options: {
@@ -25,6 +26,7 @@ const { values } = parseArgs({
     network: { type: "boolean", default: false },
     known: { type: "boolean", default: false },
     mutants: { type: "string" },
+    mechanisms: { type: "string" },
     free: { type: "boolean", default: false },
     help: { type: "boolean", default: false },
   },
@@ -37,7 +39,14 @@ const { allMutants } = await import("../test/system/all-mutants.ts");
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 if (values.help) print(usage);
-else if (values.mutants !== undefined) {
+else if (values.mechanisms !== undefined) {
+  const { countBothWays, countedMechanisms } = await import("../test/system/mechanisms.ts");
+  const only = values.mechanisms;
+  for (const mechanism of countedMechanisms.filter(({ name }) => name.includes(only))) {
+    const [present, removed] = await countBothWays(mechanism);
+    print(`${mechanism.name}: ${present}, and ${removed} without (${mechanism.counted})`);
+  }
+} else if (values.mutants !== undefined) {
   const only = values.mutants;
   const chosen = allMutants.filter(({ name }) => name.includes(only));
   const limits = { maxSeconds: Number(values.minutes ?? 2) * 60 };

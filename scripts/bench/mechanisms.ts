@@ -3,12 +3,14 @@
 import { bundleWorker } from "../lib/bundle.ts";
 import { readDeployment } from "../lib/deployment.ts";
 import { type LocalWorker, startWorkers } from "../lib/local-worker.ts";
+import { type ChoreFigures, chores, measureChore } from "./chores.ts";
 import { sendAll } from "./load.ts";
 import type { Options } from "./options.ts";
-import { rest } from "./requests.ts";
+import { batch, rest } from "./requests.ts";
 import { figuresOf, measureInTurn, type RoundSettings } from "./rounds.ts";
 import { deleteFolder, newFolder } from "./scratch.ts";
-import { formatTable } from "./tables.ts";
+import { quantile } from "./statistics.ts";
+import { formatNumber, formatTable } from "./tables.ts";
 
 export interface Mechanism {
   readonly name: string;
@@ -16,12 +18,15 @@ export interface Mechanism {
   readonly removal: readonly [RegExp, string];
   /** The loads under which it should help. */
   readonly loads: readonly (keyof typeof loads)[];
+  /** The long work beside which it should help other requests. */
+  readonly chore?: keyof typeof chores;
 }
 
 const keys = 1000;
 const loads = {
   "PUT, 1 connection": { connections: 1, request: rest.put(100, keys) },
   "PUT, 128 connections": { connections: 128, request: rest.put(100, keys) },
+  "batches of 100 puts, 4 connections": { connections: 4, request: batch(100, 100, 100 * keys) },
   "GET, 1 connection": { connections: 1, request: rest.get(keys) },
   "GET, 128 connections": { connections: 128, request: rest.get(keys) },
 } as const;
@@ -49,9 +54,13 @@ export const mechanisms: readonly Mechanism[] = [
   {
     name: "appended rows",
     removal: [/ append\(row\d*\) \{\s*this\.rows\.push\(row\d*\);/, "$& this.write();"],
-    loads: ["PUT, 128 connections"],
+    loads: ["PUT, 128 connections", "batches of 100 puts, 4 connections"],
   },
-  { name: "lagging index", removal: [/maxRecentKeys: 4096/, "maxRecentKeys: 0"], loads: ["PUT, 128 connections"] },
+  {
+    name: "lagging index",
+    removal: [/maxRecentKeys: 4096/, "maxRecentKeys: 0"],
+    loads: ["PUT, 128 connections", "batches of 100 puts, 4 connections"],
+  },
   {
     name: "value cache",
     removal: [/row\d*\.value\.byteLength > maxValueBytes\d*/, "true"],
@@ -61,6 +70,30 @@ export const mechanisms: readonly Mechanism[] = [
     name: "short bodies",
     removal: [/function isShort\(body\d*\) \{/, "$& return false;"],
     loads: ["PUT, 1 connection", "GET, 1 connection"],
+  },
+  {
+    name: "pause of watches",
+    removal: [/if \(tookMs < 1\)/, "if (true)"],
+    loads: [],
+    chore: "500 watches of the written key",
+  },
+  {
+    name: "pause of timer commands",
+    removal: [/this\.pauseTerm = term;/, "this.pauseTerm = -1;"],
+    loads: [],
+    chore: "a deletion of 10,000 keys",
+  },
+  {
+    name: "pause of lock waiters",
+    removal: [/\(ahead - 1\) \* minTurnMs/, "0"],
+    loads: [],
+    chore: "500 clients that begin to wait for a lock",
+  },
+  {
+    name: "pause of snapshot pages",
+    removal: [/isBusy \? busyPauseMs : 0/, "0"],
+    loads: [],
+    chore: "a snapshot of 8 MB",
   },
 ];
 
@@ -78,13 +111,18 @@ export async function measureMechanisms({ only, settings }: Options): Promise<vo
     console.error(mechanism.name);
     lines.push(...(await measure(mechanism, script, settings)));
   }
-  const head = ["without", "load", "time for a request", "processor time"];
+  const head = ["without", "load", "time for a request", "processor time", "longest request", "long work"];
   console.log(formatTable({ title: "Mechanisms", head, lines }));
 }
 
 async function measure(mechanism: Mechanism, script: string, settings: RoundSettings): Promise<string[][]> {
   const statePath = newFolder();
-  const workers = [workerOf("with", script), workerOf("without", withoutMechanism(script, mechanism))];
+  // With a short log, a new node needs a snapshot.
+  const hasShortLog = mechanism.chore !== undefined;
+  const workers = [
+    workerOf("with", script, hasShortLog),
+    workerOf("without", withoutMechanism(script, mechanism), hasShortLog),
+  ];
   const miniflare = await startWorkers(workers, { statePath });
   try {
     const sides = await Promise.all(
@@ -99,6 +137,9 @@ async function measure(mechanism: Mechanism, script: string, settings: RoundSett
       const processor = (removed.processorMs ?? Number.NaN) / (present.processorMs ?? Number.NaN);
       lines.push([mechanism.name, load, changeOf(present.perSecond / removed.perSecond), changeOf(processor)]);
     }
+    if (mechanism.chore !== undefined) {
+      lines.push([mechanism.name, mechanism.chore, ...(await compareBeside(mechanism.chore, sides, settings))]);
+    }
     return lines;
   } finally {
     await miniflare.dispose();
@@ -106,7 +147,34 @@ async function measure(mechanism: Mechanism, script: string, settings: RoundSett
   }
 }
 
-function workerOf(name: string, script: string): LocalWorker {
+/** Returns the medians of the rounds, with and without the mechanism. */
+async function compareBeside(
+  chore: keyof typeof chores,
+  sides: readonly { readonly origin: string }[],
+  { rounds }: RoundSettings,
+): Promise<string[]> {
+  const measured = sides.map(({ origin }) => ({ origin, all: [] as ChoreFigures[] }));
+  for (let round = 0; round < rounds; round += 1) {
+    for (const { origin, all } of measured) all.push(await measureChore(chores[chore], origin));
+    const means = measured.map(({ all }) => `${formatNumber(all[round]?.meanMs ?? Number.NaN)} ms`);
+    console.error(`  round ${round + 1}: ${means.join(" -> ")}`);
+  }
+  const compare = (figure: keyof ChoreFigures): string =>
+    measured
+      .map(
+        ({ all }) =>
+          `${formatNumber(
+            quantile(
+              all.map((one) => one[figure]),
+              0.5,
+            ),
+          )} ms`,
+      )
+      .join(" -> ");
+  return [compare("meanMs"), "", compare("longestMs"), compare("tookMs")];
+}
+
+function workerOf(name: string, script: string, hasShortLog: boolean): LocalWorker {
   const { compatibilityDate, compatibilityFlags, members, variables } = readDeployment();
   return {
     name,
@@ -115,7 +183,13 @@ function workerOf(name: string, script: string): LocalWorker {
     compatibilityDate,
     compatibilityFlags,
     objects: { RAFT_NODE: "KeyValueNode" },
-    variables: { ...variables, RAFT_PROFILE: "laptop", RAFT_OPEN: "loopback", RAFT_MEMBERS: members },
+    variables: {
+      ...variables,
+      RAFT_PROFILE: "laptop",
+      RAFT_OPEN: "loopback",
+      RAFT_MEMBERS: members,
+      ...(hasShortLog && { RAFT_LOG: { keepBytes: 1024 * 1024 } }),
+    },
   };
 }
 

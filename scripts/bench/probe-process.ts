@@ -39,5 +39,6 @@ async function repeat(method: "PUT" | "GET"): Promise<void> {
 }
 
 function send(message: ProbeMessage): void {
-  if (process.connected) process.send?.(message);
+  // The benchmark may disconnect at any moment. With a callback, that is no uncaught error.
+  if (process.connected) process.send?.(message, () => undefined);
 }
