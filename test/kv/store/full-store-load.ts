@@ -11,23 +11,66 @@ import {
 import type { Random } from "../../sim/random.ts";
 import { put, range, remove, txn } from "./requests.ts";
 
-/** Commands of one kind and size. */
-export interface Series {
-  readonly name: string;
-  readonly next: () => Command;
-}
+const kinds = [
+  "delete",
+  "take",
+  "read and delete",
+  "delete ranges",
+  "shorten",
+  "move",
+  "read",
+  "refused",
+  "renew",
+  "revoke",
+  "grant",
+  "open sessions",
+  "compact",
+] as const;
 
 /** Rows that are tiny, share a page, just exceed what a page of an index or a table holds, or have pages of their own. */
 const keySizes = [8, 8, 8, 100, 480, 1000, 2048];
-const valueSizes = [0, 100, 900, 1300, 1900, 2100, 4000, 4200, 8300, 30_000];
+const valueSizes = [0, 100, 900, 1300, 1300, 1900, 1900, 2100, 4000, 4200, 8300, 30_000];
 
 export function times<Item>(count: number, make: (at: number) => Item): Item[] {
   return Array.from({ length: count }, (_, at) => make(at));
 }
 
+/** What the store is filled with. */
+function drawShape(random: Random) {
+  return {
+    keyBytes: random.pick(keySizes),
+    valueBytes: random.pick(valueSizes),
+    metadataBytes: random.pick([0, 0, 0, 80, 1000]),
+    lifetime: random.pick(["none", "none", "none", "ttl", "few leases", "many leases"] as const),
+    authorBytes: random.pick([0, 0, 8, 256]),
+    isShuffled: random.chance(0.5),
+  };
+}
+
+function drawSeries(random: Random) {
+  return {
+    kind: random.pick([...kinds, "take", "shorten"] as const),
+    /** The keys or leases of a command, and how far they are apart. */
+    count: random.pick([1, 1, 4, 20, 60]),
+    stride: random.pick([1, 2, 2, 3, 7919]),
+    /** The share of the keys whose values are in the result, and the share of a value that a put leaves. */
+    returned: random.pick([0, 0.1, 0.5, 1]),
+    left: random.pick([0, 0.1, 0.4, 0.45]),
+    once: random.pick(["plain", "plain", "key", "key", "line", "session", "first line"] as const),
+    keyLength: random.pick([8, 36, 250]),
+    /** How many commands are sent together. */
+    together: random.pick([1, 4, 16, 16]),
+    hasSilentPeer: random.chance(0.2),
+  };
+}
+
+type Drawn = ReturnType<typeof drawSeries>;
+/** Replaces what would be drawn. */
+export type Given = Partial<ReturnType<typeof drawShape> & Drawn>;
+
 export class FullStoreLoad {
-  /** What the store is filled with. */
-  readonly shape;
+  readonly shape: ReturnType<typeof drawShape>;
+  private readonly given: Given;
   private readonly random: Random;
   private readonly sessions: string[] = [];
   private keys = 0;
@@ -35,25 +78,23 @@ export class FullStoreLoad {
   private commands = 0;
   private revision = 1;
 
-  constructor(random: Random) {
+  constructor(random: Random, given: Given) {
     this.random = random;
-    this.shape = {
-      keyBytes: random.pick(keySizes),
-      valueBytes: random.pick(valueSizes),
-      metadataBytes: random.pick([0, 0, 0, 80, 1000]),
-      lifetime: random.pick(["none", "none", "none", "ttl", "few leases", "many leases"] as const),
-      authorBytes: random.pick([0, 0, 8, 256]),
-      isShuffled: random.chance(0.5),
-    };
+    this.given = given;
+    this.shape = { ...drawShape(random), ...given };
   }
 
   /** Commands that add about so many bytes. */
   fill(bytes: number): Command[] {
     const { keyBytes, valueBytes, metadataBytes, lifetime } = this.shape;
     const count = Math.min(120, Math.ceil(bytes / (100 + 2 * keyBytes + valueBytes + metadataBytes)));
-    const wanted = lifetime === "many leases" ? count : lifetime === "few leases" ? 3 - this.leases : 0;
+    // A series may have revoked the earlier ones.
+    const wanted = lifetime === "many leases" ? count : lifetime === "few leases" ? 3 : 0;
+    if (lifetime === "few leases") this.leases = 0;
     const grants = times(wanted, (): CommandBody => ({ kind: "leaseGrant", id: `${++this.leases}`, ttlMs: 3_600_000 }));
-    const puts = times(count, () => this.put(this.keys++, valueBytes));
+    const puts = times(count, () =>
+      this.put(this.keys++, valueBytes, wanted > 0 ? { lease: `${this.leases - (this.keys % wanted)}` } : {}),
+    );
     const session: CommandBody[] = this.sessions.length < 2 ? [{ kind: "sessionOpen", ttlMs: 3_600_000 }] : [];
     return [...session, ...grants, txn(puts)].map((body) => this.signed(body));
   }
@@ -63,13 +104,14 @@ export class FullStoreLoad {
     if (result.status === "session") this.sessions.push(result.id);
   }
 
-  series(): Series {
+  /** Commands of one kind and size. */
+  series(): Drawn & { readonly next: () => Command } {
     const { random } = this;
-    const bodies = this.bodies();
-    const once = random.pick(["plain", "key", "key", "line", "session", "first line"] as const);
-    const keyLength = random.pick([8, 36, 250]);
+    const drawn = { ...drawSeries(random), ...this.given };
+    const { once, keyLength } = drawn;
+    const nextBody = this.bodies(drawn);
     const next = (): Command => {
-      const command = this.signed(bodies.next());
+      const command = this.signed(nextBody());
       if (once === "plain") return command;
       const keyAt = (number: number): string => `${(number * 7919) % 100_003}/${number}`.padEnd(keyLength, "i");
       const session = once === "session" ? random.pick(this.sessions) : "";
@@ -80,21 +122,18 @@ export class FullStoreLoad {
       const isFirst = once === "first line" && this.commands % 2 === 0;
       return { ...command, idempotency, isLine: true, ...(isFirst && { laterKeys }) };
     };
-    return { name: `${bodies.name}, ${once} of ${keyLength}`, next };
+    return { ...drawn, next };
   }
 
-  private bodies(): { readonly name: string; readonly next: () => CommandBody } {
+  private bodies({ kind, count, stride, returned: share, left }: Drawn): () => CommandBody {
     const { random, shape } = this;
-    const count = random.pick([1, 1, 4, 20, 60]);
-    const stride = random.pick([1, 2, 2, 3, 7919]);
     let last = random.below(stride);
     const number = (): number => (last += stride) % Math.max(1, this.keys);
     const lease = (): string => `${1 + (number() % Math.max(1, this.leases))}`;
     const each = (make: (number: number, at: number) => Operation[]) => (): CommandBody =>
       txn([...new Set(times(count, number))].flatMap(make));
-    const returned = random.pick([0, 1, count / 2, count]);
-    const shorter = Math.floor(shape.valueBytes * random.pick([0, 0.1, 0.4, 0.45]));
-    const kinds: Record<string, () => CommandBody> = {
+    const [returned, shorter] = [share * count, Math.floor(left * shape.valueBytes)];
+    const makers: Record<Drawn["kind"], () => CommandBody> = {
       delete: each((key) => [remove(this.key(key))]),
       take: each((key, at) => [remove(this.key(key), null, { previous: at < returned ? "values" : "none" })]),
       "read and delete": each((key, at) => [...(at < returned ? [range(this.key(key))] : []), remove(this.key(key))]),
@@ -109,8 +148,7 @@ export class FullStoreLoad {
       "open sessions": () => ({ kind: "sessionOpen", ttlMs: 60_000 }),
       compact: () => ({ kind: "compact", revision: this.revision }),
     };
-    const [kind, next] = random.pick(Object.entries(kinds));
-    return { name: `${kind} ${count} by ${stride} (${returned}, ${shorter})`, next };
+    return makers[kind];
   }
 
   private signed(body: CommandBody): Command {

@@ -11,7 +11,7 @@ import { AlarmTimer, MonotonicClock } from "../../../src/node/timers.ts";
 import { Node } from "../../../src/node/node.ts";
 import { defaultSnapshotLimits, fitLimits } from "../../../src/node/snapshot/snapshots.ts";
 import { SqlSnapshots } from "../../../src/node/snapshot/sql-snapshots.ts";
-import { FullStoreLoad, times } from "../../kv/store/full-store-load.ts";
+import { FullStoreLoad, type Given, times } from "../../kv/store/full-store-load.ts";
 import { RandomLog } from "../../kv/store/random-log.ts";
 import { put, range, remove, txn } from "../../kv/store/requests.ts";
 import { Random } from "../../sim/random.ts";
@@ -182,26 +182,28 @@ test("random batches never fill the disk, and one deletion makes room", { timeou
   expect(refusals).toBeGreaterThan(seeds * 10);
 });
 
+type Case = Given & { readonly limit?: number; readonly rounds?: number };
+
 /** Fills a store, and repeats each series of commands for as long as the store accepts it and grows. */
-async function overfill(seed: number, trace: string[]): Promise<void> {
+async function overfill(seed: number, given: Case, trace: string[]): Promise<void> {
   const random = new Random(seed);
-  const limit = random.pick([1_000_000, 1_500_000, 3_000_000]);
-  const [store, load] = [await SmallStore.start(limit), new FullStoreLoad(random)];
+  const { limit = random.pick([1_000_000, 1_500_000, 3_000_000]), rounds = 8 } = given;
+  const [store, load] = [await SmallStore.start(limit), new FullStoreLoad(random, given)];
   const isAccepted = async (commands: readonly Command[]): Promise<boolean> => {
     const results = (await store.send(commands)).filter((outcome) => outcome !== "store_full");
     for (const result of results) load.answered(result);
     return results.length === commands.length;
   };
   trace.push(JSON.stringify({ seed, limit, ...load.shape }));
-  for (let round = 0; round < 8; round += 1) {
+  for (let round = 0; round < rounds; round += 1) {
     if (store.bytes < 0.8 * limit) {
       for (const bytes of [limit / 20, limit / 100]) while (await isAccepted(load.fill(bytes)));
     }
-    const { name, next } = load.series();
-    const count = random.pick([1, 4, 16, 16]);
-    store.hasSilentPeer = random.chance(0.2);
-    trace.push(`at ${store.bytes}: ${count} times ${name}${store.hasSilentPeer ? ", with a silent peer" : ""}`);
-    for (let [most, idle, refused] = [store.bytes, 0, 0]; idle < 16 && refused < 2;) {
+    const series = load.series();
+    const { together: count, next } = series;
+    store.hasSilentPeer = series.hasSilentPeer;
+    trace.push(`at ${store.bytes}: ${JSON.stringify(series)}`);
+    for (let [most, idle, refused] = [store.bytes, 0, 0]; idle < 32 && refused < 2;) {
       refused = (await isAccepted(times(count, next))) ? 0 : refused + 1;
       idle = store.bytes > most ? 0 : idle + Math.sqrt(count);
       most = Math.max(most, store.bytes);
@@ -216,14 +218,39 @@ async function overfill(seed: number, trace: string[]): Promise<void> {
   expect(await store.takes(20_000)).toBe(true);
 }
 
-test.each(times(extent({ share: 3, all: 100 }), (at) => at + 1))(
+/** Returns the steps that led to a failure. */
+async function failureOf(seed: number, given: Case = {}): Promise<readonly unknown[]> {
+  const trace: string[] = [];
+  return await overfill(seed, given, trace).then(
+    () => [],
+    (error: unknown) => [...trace, error],
+  );
+}
+
+test.each(times(extent({ share: 2, all: 100 }), (at) => at + 1))(
   "no series of commands overfills a full store, and a plain deletion makes room (seed %i)",
   { timeout: 300_000 },
-  async (seed) => {
-    const trace: string[] = [];
-    await expect(overfill(seed, trace).catch((error: unknown) => [...trace, error])).resolves.toBeUndefined();
-  },
+  async (seed) => expect(await failureOf(seed)).toEqual([]),
 );
+
+/** Two such values share a page, so to delete every second one frees none. */
+const scattered = {
+  keyBytes: 8,
+  valueBytes: 1900,
+  metadataBytes: 0,
+  lifetime: "none",
+  authorBytes: 0,
+  stride: 2,
+} as const;
+
+test.each<[string, Case]>([
+  ["shortened values", { kind: "shorten", left: 0.4, once: "plain", count: 4 }],
+  ["deletions that return values", { kind: "take", returned: 0.5, once: "key", count: 20 }],
+  ["reads in the log while a follower is down", { kind: "read", once: "plain", count: 60, hasSilentPeer: true }],
+])("a full store survives %s", { timeout: 60_000 }, async (_, given) => {
+  const calm = { limit: 1_500_000, rounds: 1, together: 16, hasSilentPeer: false };
+  expect(await failureOf(1, { ...scattered, ...calm, ...given })).toEqual([]);
+});
 
 test("puts that keep a large value count with it, even if the same batch brings it", async () => {
   const store = await SmallStore.start(10_000_000);
