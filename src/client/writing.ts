@@ -146,6 +146,6 @@ function checkOperation(operation: unknown): void {
   // A bound without a value may come from a variable that was never set, and deletes to the end of the store.
   const { start, end } = { start: "", end: "", ...(operation as { readonly delete?: object }).delete };
   if (![start, end].some(Boolean)) return;
-  if ([start, end].includes(undefined as never)) warn("An undefined start or end leaves a deletion open.");
+  if ([start, end].includes(undefined as never)) warn("A deletion with an undefined start or end has no bound.");
   else checkArguments({ start, end });
 }
