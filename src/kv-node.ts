@@ -8,6 +8,8 @@ import type { GroupSettings } from "./protocol/membership.ts";
 import type { MessageReader } from "./protocol/stream.ts";
 import type { Sql, StateMachine } from "./state-machine.ts";
 import { ReplicatedObject } from "./node/replicated-object.ts";
+import type { SnapshotStore } from "./node/snapshot/snapshot-store.ts";
+import { SqlSnapshots } from "./node/snapshot/sql-snapshots.ts";
 
 /** Null if the group has no setting of its own. */
 function retentionOf({ keepRevisions, keepMs }: GroupSettings): Retention | null {
@@ -22,6 +24,10 @@ export class KeyValueNode extends ReplicatedObject {
       retentionNow: () => retentionOf(this.groupSettings) ?? ofDeployment,
       graceMs: clockMarginMsOf(readTiming(this.env)),
     });
+  }
+
+  protected override createSnapshots(sql: Sql): SnapshotStore {
+    return new SqlSnapshots(sql);
   }
 
   protected override createMessageReader(name: string): MessageReader {

@@ -9,7 +9,7 @@ export type SqlRow = Record<string, SqlValue>;
 /** The result of a statement: rows, read lazily, and their cost. The shape of Cloudflare's `SqlStorageCursor`. */
 export interface SqlCursor<Row extends SqlRow> extends Iterable<Row> {
   toArray(): Row[];
-  /** Rows written so far, as Cloudflare bills them: one for each changed row of a table or an index. */
+  /** Rows written so far: one for each changed row of a table or an index. */
   readonly rowsWritten: number;
 }
 
@@ -101,7 +101,7 @@ export interface StateMachine extends StateMachineHooks {
    * The newest version of the rules that this code knows. Missing: 0. Raise it when `apply` will reach another state or
    * result than the released code, and continue to apply commands with a lower `CommittedCommand.rules` by the old
    * rules. During a deploy, old and new nodes apply the same log. So the leader uses new rules only after the code of
-   * every member knows them.
+   * every member knows them. An integer from 0 to 255.
    */
   readonly rules?: number;
 

@@ -229,13 +229,16 @@ export class NodeLifecycle {
     const calls = new PeerCalls(env.RAFT_NODE, stored, membership, callTimeoutMs, () => node.storeHeader, budget);
     const objectOf = (id: string): string => objectName(stored.identity.group, id);
     const stallMs = Math.max(timing.electionMinMs / 2, minStallMs);
-    const createMachine = (): StateMachine => host.createStateMachine(sql);
+    const create = (own: Sql): StateMachine => host.createStateMachine(own);
+    const createMachine = (): StateMachine => snapshots.createMachine?.(create) ?? create(sql);
+    const machine = createMachine();
+    requireUsable(machine, stored.log.lastIndex === 0 ? snapshots : null);
     const node: Node = new Node(stored, optionsOf(name, timing), {
       storage: sqlStorage,
       replicaStorage: sqlStorage,
       snapshots,
       limits: fitLimits({ ...defaultSnapshotLimits, ...readLogLimits(env) }, size().limit),
-      machine: createMachine(),
+      machine,
       renewMachine: createMachine,
       clock,
       timer: new AlarmTimer(storage, clock),
@@ -421,4 +424,11 @@ class NodeTables {
     const views = sql.exec("SELECT 1 FROM sqlite_schema WHERE type = 'view' AND name = ?", view).toArray();
     return views.length === 0 ? undefined : sql.exec(`SELECT ${column} FROM ${view}`).toArray()[0]?.[column];
   }
+}
+
+/** @param snapshots those of a node without data. One that has data goes on, and names the problem when a peer needs a snapshot */
+function requireUsable({ rules = 0 }: StateMachine, snapshots: SnapshotStore | null): void {
+  if (rules !== (rules & 0xff)) throw new Error(`rules must be an integer from 0 to 255, not ${rules}`);
+  const refusal = snapshots?.refusal?.() ?? null;
+  if (refusal !== null) throw new Error(refusal);
 }

@@ -74,7 +74,7 @@ function peerStatus({ driver }: DescribedNode, nowMs: number): Pick<NodeStatus, 
   if (leadership === null) return {};
   const { firstIndex, lastIndex } = raft.log;
   const problemOf = (id: string): { readonly problem?: string } => {
-    const problem = driver.snapshots.refusal(id);
+    const problem = driver.snapshots.refusal(id) ?? driver.snapshots.refused.get(id) ?? null;
     return problem === null ? {} : { problem };
   };
   const peers = [...leadership.peers].map(([id, { matchIndex, state, lastContactMs, roundTrips }]) => ({

@@ -20,7 +20,7 @@ import { NodeLifecycle, type RunningNode } from "./node-lifecycle.ts";
 import { messageOf, noMemory } from "./refusals.ts";
 import { encodePageAnswer } from "./snapshot/snapshot-page.ts";
 import type { SnapshotStore } from "./snapshot/snapshot-store.ts";
-import { SqlSnapshots } from "./snapshot/sql-snapshots.ts";
+import { MachineSnapshots } from "./snapshot/machine-snapshots.ts";
 import { CommandSockets } from "./streams/command-sockets.ts";
 import { Subscribers } from "./streams/subscribers.ts";
 import { CallBudget } from "./transport/call-budget.ts";
@@ -86,7 +86,7 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
 
   /** Stores the snapshots of the state machine's tables. */
   protected createSnapshots(sql: Sql): SnapshotStore {
-    return new SqlSnapshots(sql);
+    return new MachineSnapshots(sql, (work) => this.ctx.storage.transactionSync(work));
   }
 
   /**

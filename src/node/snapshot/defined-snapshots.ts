@@ -20,21 +20,21 @@ import {
   type Staging,
 } from "./snapshot-store.ts";
 import { SqlSnapshots } from "./sql-snapshots.ts";
-import { dropAll, quoted } from "./table-shape.ts";
+import { dropAll, quoted, readSchema, type SchemaEntry } from "./table-shape.ts";
 import { hasForeignKeys, stagedPrefix, TableStaging } from "./table-staging.ts";
 
 /** The first table of each snapshot. */
-const definitionsTable = "snapshot_definitions";
+export const definitionsTable = "snapshot_definitions";
 /** That table and its cut take four pages of the database. */
 const emptyDefinitionsBytes = 4 * 4096;
 
 export class DefinedSnapshots implements SnapshotStore {
-  private readonly sql: Sql;
+  protected readonly sql: Sql;
   /** Sends the rows. */
-  private readonly rows: SqlSnapshots;
+  protected readonly rows: SqlSnapshots;
   private readonly stagings: TableStaging;
   private readonly transaction: (work: () => void) => void;
-  /** The definitions of a bare cut, which has no table for them. They begin its first page. */
+  /** The definitions of a cut that has no table for them. They begin its first page. */
   private bareDefinitions: RowBlock | null = null;
 
   /** @param transaction runs work in a transaction, in which alone SQLite defers the checks of foreign keys */
@@ -65,8 +65,7 @@ export class DefinedSnapshots implements SnapshotStore {
   openBareCut(id: string, peer: string, snapshot: Snapshot, tables: readonly string[]): void {
     this.closeCut();
     this.rows.openBareCut(id, peer, snapshot, tables);
-    const columns = ["name", "definition", "indexes"];
-    this.bareDefinitions = { table: definitionsTable, columns, rows: this.definitionRows(tables) };
+    this.describe(tables);
   }
 
   cutBytes(tables: readonly string[]): number {
@@ -129,7 +128,7 @@ export class DefinedSnapshots implements SnapshotStore {
     // A foreign key can refer to a unique index, and triggers must not see the rows arrive.
     const isIndex = (statement: string): boolean => /^CREATE (?:UNIQUE )?INDEX\b/.test(statement);
     const replace = (): void => {
-      dropDefinitions(sql);
+      dropDefinitions(sql, this.schema(staged.map(({ table }) => table)));
       for (const { table, definition } of staged) if (!hasForeignKeys(definition)) this.stagings.rename(table);
       for (const { table, definition } of children) sql.exec(`CREATE TABLE ${quoted(table)} ${definition}`);
       for (const statement of statements.filter(isIndex)) sql.exec(statement);
@@ -146,13 +145,23 @@ export class DefinedSnapshots implements SnapshotStore {
     this.sql.exec("DELETE FROM raft_staging");
   }
 
+  protected describe(tables: readonly string[]): void {
+    const columns = ["name", "definition", "indexes"];
+    this.bareDefinitions = { table: definitionsTable, columns, rows: this.definitionRows(tables) };
+  }
+
+  /** What a snapshot defines or replaces. @param _arriving the tables of one that was received */
+  protected schema(_arriving?: readonly string[]): readonly SchemaEntry[] {
+    return readSchema(this.sql);
+  }
+
   private definitionRows(tables: readonly string[]): readonly (readonly string[])[] {
-    const all = readDefinitions(this.sql, tables);
+    const all = readDefinitions(this.sql, tables, this.schema());
     return all.map(({ table, definition, indexes }) => [table, definition, JSON.stringify(indexes)]);
   }
 
   /** The tables that are being filled. */
-  private staged(): Definition[] {
+  protected staged(): Definition[] {
     const [row] = this.sql.exec<{ tables: string }>("SELECT tables FROM raft_staging").toArray();
     return JSON.parse(row?.tables ?? "[]") as Definition[];
   }

@@ -27,13 +27,18 @@ export function isVirtual({ type, sql }: SchemaEntry): boolean {
   return type === "table" && sql.startsWith("CREATE VIRTUAL");
 }
 
+/** Returns the value of an option of a virtual table, as SQLite compares names. */
+export function optionOf({ sql }: SchemaEntry, option: string): string | undefined {
+  const tokens = tokensOf(sql);
+  return tokens.find((_, at) => tokens[at - 1]?.key === "=" && tokens[at - 2]?.key === option)?.value;
+}
+
 /** A virtual table is a full-text index of an ordinary one, so each node can build it. */
 export function rebuilding(name: string): string {
   return `INSERT INTO ${quoted(name)} (${quoted(name)}) VALUES ('rebuild')`;
 }
 
-export function readDefinitions(sql: Sql, tables: readonly string[]): readonly Definition[] {
-  const schema = readSchema(sql);
+export function readDefinitions(sql: Sql, tables: readonly string[], schema = readSchema(sql)): readonly Definition[] {
   const rest = [
     ...schema.filter(isVirtual).flatMap((entry) => [entry.sql, rebuilding(entry.name)]),
     ...["view", "trigger"].flatMap((kind) => schema.filter(({ type }) => type === kind).map((entry) => entry.sql)),
@@ -94,8 +99,7 @@ export function withoutForeignKeyChecks(sql: Sql, work: () => void): void {
 }
 
 /** Drops all tables, views and triggers of the state machine. Foreign keys must not be checked meanwhile. */
-export function dropDefinitions(sql: Sql): void {
-  const schema = readSchema(sql);
+export function dropDefinitions(sql: Sql, schema = readSchema(sql)): void {
   dropAll(sql, [triggerPrefix]);
   for (const entry of schema.toReversed()) {
     if (["trigger", "view"].includes(entry.type) || isVirtual(entry)) {

@@ -2,6 +2,7 @@
 
 import type { NodeId } from "../../raft/entry.ts";
 import type { Snapshot } from "../../raft/message.ts";
+import type { Sql, StateMachine } from "../../state-machine.ts";
 
 /** A state that is preserved while commands are applied, until a peer has all of it. */
 export interface OutgoingSnapshot {
@@ -48,9 +49,13 @@ export class UnfitRowError extends Error {
 
 /**
  * The state machine's part of snapshots. All methods that write run in transactions. There is at most one outgoing and
- * one incoming snapshot. Both survive a restart of the node, so a crash on either side loses no page that arrived.
+ * one incoming snapshot. Both may survive a restart of the node, so that a crash loses no page that arrived.
  */
 export interface SnapshotStore {
+  /** Creates the state machine over the SQL that it has to use. Missing: any SQL will do. */
+  createMachine?(create: (sql: Sql) => StateMachine): StateMachine;
+  /** Returns why no snapshot can be made of the present tables, or null. */
+  refusal?(): string | null;
   /** Returns the outgoing snapshot, or null. */
   cut(): OutgoingSnapshot | null;
   /**
@@ -91,5 +96,5 @@ export interface SnapshotStore {
   /** Deletes the incoming snapshot, if there is one. */
   discardStaging(): void;
   /** Deletes all rows of the state machine's tables, which a snapshot is going to replace. Missing: that is impossible. */
-  emptyState?(tables: readonly string[]): void;
+  readonly emptyState?: ((tables: readonly string[]) => void) | undefined;
 }

@@ -84,6 +84,8 @@ export class Snapshots {
   private readonly raft: Raft;
   private readonly sender: SnapshotSender;
   readonly receiver: SnapshotReceiver;
+  /** Why peers have refused their last page. */
+  readonly refused = new Map<NodeId, string>();
   private readonly state: ReplacedState;
   /** The peers of this release, which delete their state if a snapshot does not fit beside it. */
   private readonly yielding = new Set<NodeId>();
@@ -154,14 +156,14 @@ export class Snapshots {
   }
 
   /**
-   * Returns why a peer or this node has no room for a snapshot, or null if both have. If the peer has received a part, that
+   * Returns why a peer can get no snapshot, usually for lack of room, or null if it can. If the peer has received a part, that
    * part is in its size, and the rest fits: it had room for all when the transfer began.
    */
   refusal(peer: NodeId): string | null {
     const { host, raft, sender } = this;
     if (sender.hasSentTo(peer)) return null;
     const yields = this.yielding.has(peer) && this.mayEmpty(raft.id, peer);
-    const refusal = yields ? null : host.capacity.snapshotRefusal(peer);
+    const refusal = host.snapshots.refusal?.() ?? (yields ? null : host.capacity.snapshotRefusal(peer));
     if (refusal !== null || sender.canContinue(peer) || this.cutFits()) return refusal;
     return this.maySendBare ? null : `no room for a snapshot: ${raft.id} is too full to send one. Delete keys`;
   }
@@ -175,6 +177,8 @@ export class Snapshots {
   answered(part: SnapshotPage, answer: PageAnswer | null, nowMs: number): void {
     for (const message of answer?.messages ?? []) this.raft.step(message, nowMs);
     const { to } = part.message;
+    if (answer?.result === "refused") this.refused.set(to, `it refuses the snapshot: ${answer.detail}`);
+    else this.refused.delete(to);
     const state = this.raft.leadership?.peers.get(to)?.state;
     const wanted = state === "snapshot" || (state !== undefined && this.isDivergent(to));
     const sending = this.sender.answered(part, answer, wanted, nowMs);

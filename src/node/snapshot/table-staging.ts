@@ -94,11 +94,9 @@ export class TableStaging {
     if (!tables.includes(table)) throw new ForeignPageError(`this node has no table ${table}`);
     const shape = this.shapes.get(table) ?? readShape(this.sql, table);
     this.shapes.set(table, shape);
-    // Earlier releases send no rowids, and the primary key first.
-    const named = shape.columns.slice(1);
-    if (shape.hasHiddenKey && columns.length === named.length && named.every((name) => columns.includes(name))) return;
-    const known = shape.columns;
-    if (columns.length !== known.length || columns.some((column, position) => column !== known[position])) {
+    // Earlier releases send no rowids. The order depends on whether a column was added later.
+    const known = shape.columns.slice(Number(shape.hasHiddenKey && columns.length < shape.columns.length));
+    if (columns.length !== known.length || !known.every((name) => columns.includes(name))) {
       throw new ForeignPageError(
         `the table ${table} has the columns ${known.join(", ")} here, not ${columns.join(", ")}`,
       );

@@ -1,7 +1,7 @@
 /** Refuses tables that not every node could keep, before they reach the log. */
 
 import { DefinedSnapshots } from "../../node/snapshot/defined-snapshots.ts";
-import { isVirtual, machineTables } from "../../node/snapshot/definitions.ts";
+import { isVirtual, machineTables, optionOf } from "../../node/snapshot/definitions.ts";
 import { TableCut } from "../../node/snapshot/table-cut.ts";
 import { listed, quoted, type SchemaEntry } from "../../node/snapshot/table-shape.ts";
 import { simpleConfiguration } from "../../raft/configuration.ts";
@@ -12,7 +12,7 @@ import { isStorageFailure } from "../replicated-class.ts";
 import type { RowCapture } from "./row-capture.ts";
 import type { Statement } from "./statement.ts";
 import type { Runner } from "../steps.ts";
-import { optionOf, refuseShadowNames, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
+import { refuseShadowNames, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
 
 /** All objects of a class have the same definitions, so an isolate rehearses them once. */
 const rehearsed = new BoundedMap<string, true>(100);

@@ -1,6 +1,6 @@
 /** Reads the tables of a class, and derives the triggers with which a node notes and repeats changes of their rows. */
 
-import { countingTables, isVirtual, machineTables, parentsOf } from "../../node/snapshot/definitions.ts";
+import { countingTables, isVirtual, machineTables, optionOf, parentsOf } from "../../node/snapshot/definitions.ts";
 import { isOwnName, notesTable, triggerPrefix } from "../../node/snapshot/own-names.ts";
 import {
   listed,
@@ -106,12 +106,6 @@ export function refersToItself({ name, parents }: WatchedTable): boolean {
 /** The tables that refer to this one, whose name is as SQLite compares it. */
 export function childrenOf(parent: string, { tables }: WatchedSchema): readonly WatchedTable[] {
   return tables.filter(({ parents }) => parents.includes(parent));
-}
-
-/** Returns the value of an option of a virtual table, as SQLite compares names. */
-export function optionOf({ sql }: SchemaEntry, option: string): string | undefined {
-  const tokens = tokensOf(sql);
-  return tokens.find((_, at) => tokens[at - 1]?.key === "=" && tokens[at - 2]?.key === option)?.value;
 }
 
 /** SQLite takes a table with such a name for a part of the full-text index, although the index has none. No copy would have it. */

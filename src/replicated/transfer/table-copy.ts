@@ -1,13 +1,13 @@
 /** Copies the tables of a plain object while it serves, range by range, and then again what has changed. */
 
 import { afterTimer, pause } from "../../support/time.ts";
-import { isVirtual, machineTables } from "../../node/snapshot/definitions.ts";
+import { isVirtual, machineTables, optionOf } from "../../node/snapshot/definitions.ts";
 import { readSchema, readShape, type TableShape } from "../../node/snapshot/table-shape.ts";
 import type { Sql } from "../../state-machine.ts";
 import { orderedBy } from "./key-ranges.ts";
 import type { TablePage } from "./table-import.ts";
 import { digestOf, type Page, pageOf, readPage, type Row } from "./table-pages.ts";
-import { optionOf, refuseShadowNames } from "../tables/watched-schema.ts";
+import { refuseShadowNames } from "../tables/watched-schema.ts";
 
 /** A part of a table as it was sent. */
 interface Range {

@@ -294,7 +294,7 @@ describe("a staging", () => {
     ["a table that is not here", [{ table: "none", columns: ["a"], rows: [[1]] }], ForeignPageError],
     ["a table that is here and is not sent", [{ table: "raft_cut", columns: ["id"], rows: [[1]] }], ForeignPageError],
     ["other columns", [{ table: "one", columns: ["key", "value"], rows: [] }], ForeignPageError],
-    ["another order of columns", [{ table: "one", columns: ["value", "key", "more"], rows: [] }], ForeignPageError],
+    ["a column twice", [{ table: "one", columns: ["key", "key", "more"], rows: [] }], ForeignPageError],
   ] as const)("takes no page with %s", (_, blocks, failure) => {
     const node = newNode();
     node.store.beginStaging("cut", snapshot, tables);

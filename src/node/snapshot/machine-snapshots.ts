@@ -1,0 +1,142 @@
+/** Stores the snapshots of a user's state machine, and keeps them from changing what its commands do. */
+
+import { assert } from "../../raft/assert.ts";
+import type { Snapshot } from "../../raft/message.ts";
+import { folded } from "../../sql/tokens.ts";
+import type { Sql, SqlRow, SqlValue, StateMachine } from "../../state-machine.ts";
+import { messageOf } from "../refusals.ts";
+import { DefinedSnapshots, definitionsTable } from "./defined-snapshots.ts";
+import { countingTables, isVirtual, machineTables, optionOf } from "./definitions.ts";
+import { decodePage } from "./page-codec.ts";
+import type { Page } from "./snapshot-store.ts";
+import { quoted, readSchema, readShape, type SchemaEntry } from "./table-shape.ts";
+import { hasForeignKeys } from "./table-staging.ts";
+
+/** Counts the rows that the open cut has saved. */
+const counter = '"raft_cut_ (saved)"';
+
+/**
+ * Rows alone go into the receiver's own tables, which earlier releases understand. The definitions come along if the rows are
+ * not the whole state.
+ */
+export class MachineSnapshots extends DefinedSnapshots {
+  private machine: Pick<StateMachine, "tables" | "changesTables"> = { tables: [] };
+  private isCounting = false;
+
+  /** No transfer outlives its instance, because the state machine of the next one may change the tables when it starts. */
+  constructor(sql: Sql, transaction: (work: () => void) => void) {
+    super(sql, transaction);
+    this.closeCut();
+    this.discardStaging();
+  }
+
+  createMachine(create: (sql: Sql) => StateMachine): StateMachine {
+    const machine = create({ exec: (statement, ...bindings) => this.exec(statement, bindings) });
+    this.machine = machine;
+    return machine;
+  }
+
+  refusal(): string | null {
+    const ordinary = machineTables(this.sql).map(folded);
+    try {
+      for (const table of this.tables()) {
+        assert(ordinary.includes(folded(table)), `${table} is missing, or not an ordinary table`);
+        readShape(this.sql, table);
+      }
+      return null;
+    } catch (error) {
+      return `the tables of the state machine can't be copied to other nodes: ${messageOf(error)}`;
+    }
+  }
+
+  override openCut(id: string, peer: string, snapshot: Snapshot): void {
+    const { sql } = this;
+    this.closeCut();
+    this.describe(this.tables());
+    this.rows.openCut(id, peer, snapshot, this.tables());
+    const select = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name GLOB 'raft_cut_*'";
+    const sides = sql.exec<{ name: string }>(select).toArray();
+    sql.exec(`CREATE TABLE ${counter} AS SELECT 0 AS count`);
+    for (const { name } of sides) {
+      const body = `UPDATE ${counter} SET count = count + 1;`;
+      sql.exec(`CREATE TRIGGER ${quoted(`${name} (count)`)} AFTER INSERT ON ${quoted(name)} BEGIN ${body} END`);
+    }
+    this.isCounting = true;
+  }
+
+  override openBareCut(id: string, peer: string, snapshot: Snapshot): void {
+    super.openBareCut(id, peer, snapshot, this.tables());
+  }
+
+  override cutBytes(): number {
+    return super.cutBytes(this.tables());
+  }
+
+  override closeCut(): void {
+    this.isCounting = false;
+    super.closeCut();
+  }
+
+  /** The first page shows whether the definitions come along. */
+  override stage(page: Page, checksum: number): void {
+    const staging = this.staging();
+    if (staging?.sequence === 0 && decodePage(page.bytes)[0]?.table !== definitionsTable) {
+      this.rows.beginStaging(staging.cutId, staging.snapshot, this.tables());
+    }
+    if (this.stagesRows) this.rows.stage(page, checksum);
+    else super.stage(page, checksum);
+  }
+
+  override installStaging(): void {
+    if (this.stagesRows) this.rows.installStaging();
+    else super.installStaging();
+  }
+
+  override discardStaging(): void {
+    if (this.stagesRows) this.rows.discardStaging();
+    super.discardStaging();
+  }
+
+  /** Triggers and foreign keys could refuse the deletion. */
+  get emptyState(): (() => void) | undefined {
+    return this.areRowsAll ? () => this.rows.emptyState(this.tables()) : undefined;
+  }
+
+  protected override describe(tables: readonly string[]): void {
+    if (!this.areRowsAll) super.describe(tables);
+  }
+
+  /** Other tables stay as each node has them. */
+  protected override schema(arriving: readonly string[] = []): readonly SchemaEntry[] {
+    const names = [...this.machine.tables, ...arriving].map(folded);
+    const nameOf = (entry: SchemaEntry): string => (isVirtual(entry) ? optionOf(entry, "content") : entry.name) ?? "";
+    return readSchema(this.sql).filter((entry) => entry.type !== "table" || names.includes(folded(nameOf(entry))));
+  }
+
+  private get areRowsAll(): boolean {
+    const schema = this.schema();
+    const isPlain = (entry: SchemaEntry): boolean =>
+      entry.type === "index" || (entry.type === "table" && !isVirtual(entry) && !hasForeignKeys(entry.sql));
+    return this.machine.changesTables === undefined && schema.every(isPlain) && countingTables(schema).length === 0;
+  }
+
+  private get stagesRows(): boolean {
+    return typeof this.staged()[0] === "string";
+  }
+
+  /** A command may still have to create some of them. */
+  private tables(): readonly string[] {
+    const { tables, changesTables } = this.machine;
+    return tables.filter((table) => changesTables === undefined || readSchema(this.sql, table).length > 0);
+  }
+
+  /** `rowsWritten` must be the same as at the other nodes. Each saved row has added 2 to it: itself, and the counter. */
+  private exec<Row extends SqlRow>(statement: string, bindings: readonly (SqlValue | Uint8Array)[]) {
+    const { sql } = this;
+    if (!this.isCounting) return sql.exec<Row>(statement, ...bindings);
+    const saved = (): number => sql.exec<{ count: number }>(`SELECT count FROM ${counter}`).toArray()[0]?.count ?? 0;
+    const before = saved();
+    const cursor = sql.exec<Row>(statement, ...bindings);
+    return Object.defineProperty(cursor, "rowsWritten", { value: cursor.rowsWritten - 2 * (saved() - before) });
+  }
+}
