@@ -1,6 +1,7 @@
 /** The faults of groups under test, set by tests and applied by their nodes in the same isolate. */
 
 import type { Env } from "../../src/env.ts";
+import type { StateMachine } from "../../src/state-machine.ts";
 
 export interface Activity {
   calls: number;
@@ -19,6 +20,8 @@ class Faults {
   readonly broken = new Set<string>();
   /** Every state machine throws at a command that contains this text. */
   poison: string | null = null;
+  /** Replaces members of the state machines of numbers that start. */
+  members: Partial<StateMachine> = {};
   private readonly failing = new Set<string>();
   private readonly spoiling = new Set<string>();
   /** Each call in these groups is made twice, the second time after the response to the first. */
@@ -102,6 +105,7 @@ class Faults {
     this.broken.clear();
     this.refusesSnapshots.clear();
     this.poison = null;
+    this.members = {};
     this.refusedCalls = 0;
   }
 }

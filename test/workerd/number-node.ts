@@ -33,7 +33,7 @@ export class NumberNode extends ReplicatedObject {
       if (faults.takeSpoil(this.ctx.id.name ?? "")) sql.exec("INSERT INTO children VALUES (404)");
       return results;
     };
-    return machine;
+    return Object.assign(machine, faults.members);
   }
 }
 

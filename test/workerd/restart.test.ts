@@ -4,6 +4,7 @@ import { abortAllDurableObjects, evictDurableObject, reset, runInDurableObject }
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { readMembers } from "../../src/env.ts";
 import { faults } from "./faults.ts";
+import { NumberGroup } from "./number-node.ts";
 import { brisk, eventually, TestGroup } from "./test-group.ts";
 
 afterEach(async () => {
@@ -150,4 +151,24 @@ test("a node that cannot start logs the reason once", async () => {
   const reason = expect.stringContaining("storage of schema 1") as string;
   expect(told).toEqual([{ event: "start_failed", group: group.name, node: id, reason }]);
   log.mockRestore();
+});
+
+test.each([
+  [{ rules: 256 }, "rules must be an integer from 0 to 255"],
+  [{ tables: ["mistyped"] }, "mistyped is missing, or not an ordinary table"],
+])("a new node does not start with a state machine that has %j", async (members, reason) => {
+  faults.members = members;
+  await expect(new NumberGroup().status("n1")).rejects.toThrow(reason);
+});
+
+test("a node with data starts although its tables can't be copied", async () => {
+  const group = new NumberGroup();
+  await group.add((await group.leader()).id, 1);
+  await eventually("all nodes have the entry", async () => {
+    const statuses = await Promise.all(group.ids.map((id) => group.status(id)));
+    return statuses.every(({ log }) => log.appliedIndex > 0) ? true : null;
+  });
+  faults.members = { tables: ["mistyped"] };
+  for (const id of group.ids) await group.abort(id);
+  await expect(group.add((await group.leader()).id, 2)).resolves.toBeGreaterThan(0);
 });
