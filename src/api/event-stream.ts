@@ -125,16 +125,6 @@ async function* failing(error: ApiError): EventBatches {
   throw error;
 }
 
-/** Waits for the first value, so that an error before it becomes an error response. */
-export async function begun(values: EventBatches): Promise<EventBatches> {
-  const first = await values.next();
-  return (async function* () {
-    if (first.done === true) return;
-    yield first.value;
-    yield* values;
-  })();
-}
-
 /** The last event of a stream that failed. A client that reconnects gets the events that it missed. */
 function failure(error: unknown): { readonly done: false; readonly value: readonly ServerSentEvent[] } {
   const data = errorJson(error instanceof ApiError ? error : internalError(error, "GET"));

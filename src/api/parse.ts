@@ -1,6 +1,5 @@
 /** Parses numbers, times, lifetimes of keys and percent-encoded bytes. */
 
-import { parseLeaseId } from "../cluster/store/lease-id.ts";
 import { maxTtlMs } from "../kv/limits.ts";
 import { type LeaseId, noLease, type PutOperation } from "../kv/model.ts";
 import { bytesFromLatin1, latin1FromBytes } from "../kv/store/key-text.ts";
@@ -28,9 +27,10 @@ export function parseInt64(text: string): string | undefined {
   return value !== undefined && BigInt.asIntN(64, value) === value ? value.toString() : undefined;
 }
 
-/** Undefined if it is invalid. */
+/** Undefined if it is invalid, or 0. */
 export function parseLease(text: string): LeaseId | undefined {
-  return parseLeaseId(parseInt64(text) ?? "");
+  const id = parseInt64(text);
+  return id === noLease ? undefined : id;
 }
 
 /** A whole number from 0 to 2^53 - 1. Undefined if it is invalid. */

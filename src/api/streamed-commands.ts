@@ -71,17 +71,11 @@ interface Settled extends Step {
   readonly lost?: StreamedAnswers["lost"];
 }
 
-/** A message whose commands are proposed, and not answered yet. */
-interface OpenMessage {
-  readonly settled: Promise<readonly Settled[]>;
-  readonly hasWrites: boolean;
-}
-
 class StreamOrder {
   /** The latest revision that an answered command has seen or written. */
   revision = 0;
-  /** In their order. The first one is being answered. */
-  readonly open: OpenMessage[] = [];
+  /** The messages whose commands are proposed and not answered yet, in their order. The first one is being answered. */
+  readonly open: { readonly settled: Promise<readonly Settled[]>; readonly hasWrites: boolean }[] = [];
   /** One for each write that the node has refused before the log could decide it; see `cancellationOf`. */
   private readonly cancellations: Uint8Array[] = [];
   /** Whether a command has neither a result nor a final refusal. No later one may be proposed. */
@@ -153,6 +147,7 @@ export class StreamReader implements MessageReader {
   readonly name: string;
   endsAtMs: number;
   readonly session: string;
+  readonly isRepeatable: boolean;
   /** The rights of a limited client. */
   readonly access: Access | null;
   readonly order = new StreamOrder();
@@ -163,14 +158,11 @@ export class StreamReader implements MessageReader {
   constructor(opening: string) {
     const limited = decodeLimitedStream(opening);
     this.session = limited?.session ?? opening;
+    this.isRepeatable = this.session !== "";
     this.access = limited?.access ?? null;
     this.endsAtMs = limited?.endsAtMs ?? Number.POSITIVE_INFINITY;
     // Other clients can't close the streams of this one.
     this.name = this.session === "" ? "" : `${limited?.access.scope ?? ""}\n${this.session}`;
-  }
-
-  get isRepeatable(): boolean {
-    return this.session !== "";
   }
 
   resumed(): void {
@@ -205,6 +197,7 @@ interface Read {
 }
 
 class MessageCommands implements StreamedCommands {
+  readonly count: number;
   private readonly lines: readonly Line[];
   private readonly stream: StreamReader;
   private node: StreamNode | null = null;
@@ -215,12 +208,9 @@ class MessageCommands implements StreamedCommands {
   private confirmed: Promise<number | ApiError> | null = null;
 
   constructor(lines: readonly Line[], stream: StreamReader) {
+    this.count = lines.length;
     this.lines = lines;
     this.stream = stream;
-  }
-
-  get count(): number {
-    return this.lines.length;
   }
 
   async start(node: StreamNode): Promise<void> {

@@ -11,8 +11,7 @@ import {
 } from "../cluster/coordination/wait-queue.ts";
 import { ApiError, storeRefusal } from "../cluster/errors.ts";
 import { Fields } from "../api/body/json-fields.ts";
-import { parseLeaseId } from "../cluster/store/lease-id.ts";
-import { parseTtlMs } from "../api/parse.ts";
+import { parseLease, parseTtlMs } from "../api/parse.ts";
 import type { StoreClient } from "../cluster/store/store.ts";
 import type { LeaseId } from "../kv/model.ts";
 import { maxTtlMs } from "../kv/limits.ts";
@@ -143,7 +142,7 @@ function leaseOf(lease: unknown): LeaseId {
 function leaseIn(fields: Fields, name: string): LeaseId | undefined {
   const digits = fields.int64(name);
   if (digits === undefined) return undefined;
-  return parseLeaseId(digits) ?? fields.refuse(name, "must be a lease id: a 64-bit integer in decimal digits, not 0");
+  return parseLease(digits) ?? fields.refuse(name, "must be a lease id: a 64-bit integer in decimal digits, not 0");
 }
 
 function ttlIn(fields: Fields): number | undefined {

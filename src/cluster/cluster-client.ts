@@ -53,7 +53,6 @@ import {
 import type { Target } from "./target.ts";
 
 export type { NodeAnswer } from "./routing/node-call.ts";
-export type { NodeAttempt } from "./routing/node-client.ts";
 export type { BatchAnswer } from "./routing/proposals.ts";
 export type { MessageStream, SubscribeOptions, SubscribeRequest } from "./streams/subscription.ts";
 
@@ -100,7 +99,7 @@ function endOf({ expiresAtMs }: Access, maxMs: number): number {
 /** Each method that reaches a group refuses what the target's access does not allow. */
 export class ClusterClient {
   private readonly nodes = new NodeClient();
-  private readonly groups = new KnownGroups((target, query) => this.query(target, query));
+  private readonly groups = new KnownGroups();
 
   /** The position of the group in the last response to this isolate, without the node that returned it. */
   lastPosition(group: string): Position | undefined {
@@ -277,7 +276,7 @@ export class ClusterClient {
   private authorized<Value>(target: Target, work: (access: Access | undefined) => Promise<Value>): Promise<Value> {
     if (target.authorize !== undefined) return target.authorize().then(() => authorized(target, work));
     if (target.mustExist !== true) return target.access === undefined ? work(undefined) : authorized(target, work);
-    return authorized(target, (access) => this.groups.require(target).then(() => work(access)));
+    return authorized(target, (access) => this.groups.require(target, this).then(() => work(access)));
   }
 
   /** For a connection, which outlives the check. */

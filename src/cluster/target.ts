@@ -13,6 +13,7 @@ import type { MemberSpecification } from "../protocol/calls.ts";
 import { type Access, authorized, forbidden, rateOf, RequestRate, requireGroup } from "./access/access.ts";
 import { ApiError } from "./errors.ts";
 import type { AnswerHolder } from "../support/memory.ts";
+import { Deadline } from "../support/time.ts";
 import type { KeepAlive } from "./routing/node-call.ts";
 import type { SentWrites } from "./routing/sent-writes.ts";
 
@@ -131,4 +132,10 @@ function readOnce<Value>(known: WeakMap<object, Value>, source: object, read: ()
 /** The same target, with a timeout of at most `limitMs`. */
 export function within(target: Target, limitMs: number): Target {
   return { ...target, timeoutMs: Math.min(target.timeoutMs, limitMs) };
+}
+
+/** For steps that share the target's timeout, which starts now. The result returns the target with the time that is left. */
+export function countdown(target: Target): () => Target {
+  const deadline = new Deadline(target.timeoutMs);
+  return () => ({ ...target, timeoutMs: deadline.timeoutMs });
 }

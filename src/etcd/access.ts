@@ -1,6 +1,6 @@
 /** Identifies the caller of etcd's API: a token of the deployment or of a user, in each form that etcd's clients send. */
 
-import { apiToken, type Authorizer, closedReason, isOpen, jwtOf, jwtSettingsIn } from "../api/auth/auth.ts";
+import { apiToken, type Authorizer, closedReason, isOpen, jwtOf } from "../api/auth/auth.ts";
 import type { Access } from "../cluster/access/access.ts";
 import type { Target } from "../cluster/target.ts";
 import { readUserToken } from "../cluster/users/password.ts";
@@ -28,7 +28,7 @@ export async function identify(
   const given = tokenOf(request.headers);
   requireUsable(request, env);
   if (apiToken(env) !== undefined) {
-    const hasJwt = jwtSettingsIn(env) !== undefined && jwtOf(request, given) !== undefined;
+    const hasJwt = (env.RAFT_JWT ?? null) !== null && jwtOf(request, given) !== undefined;
     if (given === undefined && !hasJwt) return null;
   }
   const user = given === undefined ? undefined : readUserToken(given);

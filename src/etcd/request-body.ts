@@ -23,7 +23,7 @@ export async function* readDocuments(request: Request): AsyncGenerator {
   // The request's own memory ends when its response begins.
   const memory = new RequestMemory();
   try {
-    for await (const chunk of textChunks(request, undefined, memory)) yield* reader.parse(chunk, memory);
+    for await (const chunk of textChunks(request, memory)) yield* reader.parse(chunk, memory);
     reader.end();
   } catch (error) {
     refuse(error);

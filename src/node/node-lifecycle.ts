@@ -7,7 +7,7 @@ import { members } from "../raft/configuration.ts";
 import { defaultOptions, type RaftOptions } from "../raft/options.ts";
 import type { Sql, StateMachine } from "../state-machine.ts";
 import { isolate } from "../support/memory.ts";
-import { callFounder } from "./membership/bootstrap.ts";
+import { callFounder, type Tables } from "./membership/bootstrap.ts";
 import { AlarmTimer, MonotonicClock, type Timers } from "./timers.ts";
 import { GroupMembership } from "./membership/group-membership.ts";
 import { generationOf } from "./membership/identity.ts";
@@ -27,7 +27,7 @@ import { Node } from "./node.ts";
 import { type Crash, crashes, isStorageFull, pauseMsAfter, shortenLog, storeSizeOf } from "./capacity/crash-history.ts";
 import type { SnapshotStore } from "./snapshot/snapshot-store.ts";
 import { literal } from "./snapshot/table-shape.ts";
-import type { Identity, StoredNode } from "./storage/storage.ts";
+import type { Identity, NodeName, StoredNode } from "./storage/storage.ts";
 import { closeCodes } from "./streams/socket-connection.ts";
 
 export interface RunningNode {
@@ -47,8 +47,6 @@ export interface LifecycleHost {
   /** Called for each node that has started. */
   started(node: Node): void;
 }
-
-export type NodeName = Pick<Identity, "group" | "node">;
 
 export class NodeLifecycle {
   readonly tables: NodeTables;
@@ -92,7 +90,7 @@ export class NodeLifecycle {
     if (this.hasEnded) throw new Error("this instance has ended");
     if (this.tables.deletedEpoch !== null) return null;
     try {
-      const stored = this.tables.existing()?.nodes.open() ?? null;
+      const stored = this.tables.existing()?.storage.open() ?? null;
       if (stored !== null) this.start(stored);
     } catch (error) {
       const reason = messageOf(error);
@@ -146,11 +144,10 @@ export class NodeLifecycle {
   /** Opens the data that a recovery changes. */
   openSurvivor(): Survivor {
     const { host } = this;
-    const { nodes, memberships } = this.tables.open();
-    const sql = nodes.counted(host.ctx.storage.sql);
+    const tables = this.tables.open();
+    const sql = tables.storage.counted(host.ctx.storage.sql);
     return {
-      storage: nodes,
-      membership: memberships,
+      ...tables,
       snapshots: host.createSnapshots(sql),
       machine: host.createStateMachine(sql),
       applying: (entry) => (this.applying = entry),
@@ -203,7 +200,7 @@ export class NodeLifecycle {
     const { host, name } = this;
     const { env, ctx, budget } = host;
     const { storage } = ctx;
-    const { nodes: sqlStorage, memberships } = this.tables.open();
+    const { storage: sqlStorage, membership: memberships } = this.tables.open();
     const sql = sqlStorage.counted(storage.sql);
     const snapshots = host.createSnapshots(sql);
     const deploymentBytes = readStoreLimit(env);
@@ -327,11 +324,6 @@ const minStallMs = 250;
 const minCallTimeoutMs = 1000;
 const maxCallTimeoutMs = 10_000;
 
-interface Tables {
-  readonly nodes: SqlNodeStorage;
-  readonly memberships: MembershipStorage;
-}
-
 /** The storage of an object: a node's tables, the mark of a deleted group, a record of members, or nothing. */
 class NodeTables {
   private readonly storage: DurableObjectStorage;
@@ -351,8 +343,8 @@ class NodeTables {
       // A turn has no `await` in it, so the platform commits its writes together or, when the turn aborts the object,
       // loses them together. A savepoint inside it would only cost time (Durable Objects docs, "Automatic write
       // coalescing").
-      nodes: new SqlNodeStorage(sql, (work) => work()),
-      memberships: new MembershipStorage(sql),
+      storage: new SqlNodeStorage(sql, (work) => work()),
+      membership: new MembershipStorage(sql),
     };
     return this.tables;
   }
@@ -369,7 +361,7 @@ class NodeTables {
 
   /** Returns the identity of the stored node, or null if there is none. */
   identity(): Identity | null {
-    return this.existing()?.nodes.identity() ?? null;
+    return this.existing()?.storage.identity() ?? null;
   }
 
   /** Returns the epoch of the stored node, or the first one that a new node may have here. */

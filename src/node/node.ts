@@ -1,8 +1,8 @@
 /** A running node: connects the driver with its storage, clock, alarm, peers, metrics and log. */
 
-import { type FailedEntry, type NodeStatus, objectName } from "../protocol/calls.ts";
+import { type FailedEntry, type NodeStatus, objectName, type SkippedEntries } from "../protocol/calls.ts";
 import type { RecoverAnswer } from "../protocol/membership.ts";
-import { type Configuration, members } from "../raft/configuration.ts";
+import { type Configuration, isJoint, members } from "../raft/configuration.ts";
 import type { NodeId } from "../raft/entry.ts";
 import type { RaftOptions } from "../raft/options.ts";
 import { Administration, type AdministrationHost } from "./membership/administration.ts";
@@ -18,7 +18,7 @@ import type { EntryId } from "./turn/applier.ts";
 import type { AnsweredBy } from "./calls/answers.ts";
 import { type Cache, CacheLimit, isolate } from "../support/memory.ts";
 import type { Retirement } from "./membership/membership-storage.ts";
-import { nodeStatus, type Pause } from "./node-status.ts";
+import { dataCenter } from "./data-center.ts";
 import { type PeerEnvironment, Peers } from "./transport/peers.ts";
 import type { StoredNode } from "./storage/storage.ts";
 import { CapacityKeeper, type CapacityHost } from "./capacity/capacity-keeper.ts";
@@ -41,6 +41,16 @@ export interface NodeEnvironment
   abort(reason: string, entry: EntryId | null): void;
   /** The entry at which an earlier instance has failed a short time ago. Missing or null: none. */
   failure?(): FailedEntry | null;
+}
+
+/** Why a node takes no part in its group, and until when. */
+interface Pause {
+  readonly reason: string;
+  /** The entry at which it has failed if that is known, or else the first one that is not applied. */
+  readonly entry: number;
+  /** How many instances have failed in a row. */
+  readonly count: number;
+  readonly endsAtMs: number;
 }
 
 export class Node implements Cache {
@@ -233,11 +243,46 @@ export class Node implements Cache {
     const { stored, driver, membership, pause } = this;
     const nowMs = this.nowMs();
     const store = this.store.status(nowMs);
+    const { raft } = driver;
     // The entry at which the state machine has thrown counts as long as it is still ahead of this node.
-    const failure = this.environment.failure?.() ?? null;
-    const { log } = driver.raft;
-    const isAhead = failure !== null && failure.index > log.appliedIndex && log.term(failure.index) === failure.term;
-    return nodeStatus({ stored, driver, membership, store, pause, failed: isAhead ? failure : null }, nowMs);
+    const failed = this.environment.failure?.() ?? null;
+    const isAhead =
+      failed !== null && failed.index > raft.log.appliedIndex && raft.log.term(failed.index) === failed.term;
+    const { divergence, skips, isEmptied } = driver.replica;
+    const { group, groupId, storageId } = stored.identity;
+    const { firstIndex, lastIndex, lastTerm, commitIndex, appliedIndex } = raft.log;
+    const { heartbeatMs, electionMinMs, electionMaxMs } = raft.timing;
+    const { leaseReads, maxClockDriftMs } = raft.options;
+    return {
+      id: raft.id,
+      group,
+      role: raft.role,
+      term: raft.term,
+      leader: raft.leader,
+      log: { firstIndex, lastIndex, lastTerm, commitIndex, appliedIndex },
+      quiescent: raft.quiescent,
+      timing: { heartbeatMs, electionMinMs, electionMaxMs },
+      ...(leaseReads && { lease: { maxClockDriftMs, remainingMs: Math.ceil(raft.leadership?.leaseMs(nowMs) ?? 0) } }),
+      lastContactMs: passedMs(raft.lastContactMs, nowMs),
+      members: membership.members,
+      joint: isJoint(raft.configuration),
+      standing: membership.status,
+      standingReason: membership.reason,
+      groupId,
+      generation: generationOf(groupId),
+      storageId,
+      settings: membership.settings,
+      store,
+      ...(pause !== null && {
+        paused: { reason: pause.reason, entry: pause.entry, remainingMs: Math.max(0, pause.endsAtMs - nowMs) },
+      }),
+      ...(isAhead && { failed }),
+      ...(skips.length > 0 && { skipped: skips.map(entriesOf) }),
+      ...(divergence !== null && { divergence }),
+      ...(isEmptied && { isEmptied }),
+      ...(dataCenter.name !== undefined && { dataCenter: dataCenter.name }),
+      ...peerStatus(driver, nowMs),
+    };
   }
 
   private capacityHost(): CapacityHost {
@@ -303,7 +348,8 @@ export class Node implements Cache {
   }
 
   private configured(configuration: Configuration): boolean {
-    this.peers.configured(members(configuration));
+    this.peers.transport.configured(members(configuration));
+    this.environment.setMembers(members(configuration));
     const mayStand = this.membership.configured(configuration);
     this.events.configured(configuration, this.membership.status);
     return mayStand;
@@ -323,3 +369,34 @@ export class Node implements Cache {
 const spaceTimeoutMs = 10_000;
 /** How much of the log a new leader reads to count what its predecessors have proposed. */
 const countedBytes = 1024 * 1024;
+
+/** Only the leader knows how far its peers are. */
+function peerStatus(driver: Driver, nowMs: number): Pick<NodeStatus, "peers"> {
+  const { raft } = driver;
+  const { leadership } = raft;
+  if (leadership === null) return {};
+  const { firstIndex, lastIndex } = raft.log;
+  const problemOf = (id: string): { readonly problem?: string } => {
+    const problem = driver.snapshots.refusal(id) ?? driver.snapshots.refused.get(id) ?? null;
+    return problem === null ? {} : { problem };
+  };
+  const peers = [...leadership.peers].map(([id, { matchIndex, state, lastContactMs, roundTrips }]) => ({
+    id,
+    matchIndex,
+    state,
+    lagEntries: lastIndex - matchIndex,
+    lastContactMs: passedMs(lastContactMs, nowMs),
+    roundTripMs: roundTrips.p99Ms,
+    // The next entry for the peer is no longer in the log, or the peer waits to be rebuilt.
+    ...((matchIndex + 1 < firstIndex || driver.snapshots.isDivergent(id)) && problemOf(id)),
+  }));
+  return { peers };
+}
+
+function entriesOf({ index, term, lastIndex }: SkippedEntries): SkippedEntries {
+  return { index, term, ...(lastIndex !== undefined && { lastIndex }) };
+}
+
+function passedMs(sinceMs: number | null, nowMs: number): number | null {
+  return sinceMs === null ? null : Math.max(0, nowMs - sinceMs);
+}

@@ -4,7 +4,7 @@ import { beforeEach, expect, test } from "vitest";
 import type { Env } from "../../src/env.ts";
 import { GroupMembership } from "../../src/node/membership/group-membership.ts";
 import { join } from "../../src/node/membership/bootstrap.ts";
-import { newIdentity, recoveredGroupId } from "../../src/node/membership/identity.ts";
+import { firstGroupId, newIdentity, recoveredGroupId } from "../../src/node/membership/identity.ts";
 import { MembershipStorage } from "../../src/node/membership/membership-storage.ts";
 import type { FrameRefusal } from "../../src/node/transport/frame.ts";
 import { PeerCalls } from "../../src/node/transport/peer-calls.ts";
@@ -25,7 +25,7 @@ let settle: (response: Response) => void;
 beforeEach(() => {
   sql = new NodeSql();
   openStorage();
-  storage.create(newIdentity("g", "n1", first, Math.random), first);
+  storage.create(newIdentity({ group: "g", node: "n1" }, firstGroupId("g", first)), first);
   membership.create(false, first);
   stored = storage.open()!;
   const fetch = (): Promise<Response> => new Promise((resolve) => (settle = resolve));
@@ -69,7 +69,7 @@ test("a node that joins anew is not removed because the one before it was", asyn
   const { voters, learners } = first;
   const { groupId } = stored.identity;
   const request = { groupId, first: { voters, learners }, storageIds: {}, appliedIndex: 9, force: false };
-  join(storage, membership, { group: "g", node: "n1" }, request);
+  join({ storage, membership }, { group: "g", node: "n1" }, request);
   refuse({ code: "removed", message: "n1 is not a member of the group", appliedIndex: 9, leader: "n2", members: [] });
   expect(await call).toMatchObject({ result: "unreachable" });
   expect(membership.read()).toMatchObject({ joined: true, retirement: null });

@@ -1,7 +1,7 @@
 /** A node with its disk, clock and alarm, and its present instance. */
 
 import type { JoinRequest } from "../../src/protocol/membership.ts";
-import { joiningIdentity, newIdentity } from "../../src/node/membership/identity.ts";
+import { firstGroupId, newIdentity } from "../../src/node/membership/identity.ts";
 import type { CallAnswer } from "../../src/node/transport/transport.ts";
 import { KeyValueMachine } from "../../src/kv/machine.ts";
 import { simpleConfiguration } from "../../src/raft/configuration.ts";
@@ -149,7 +149,7 @@ export class SimulatedNode {
     this.loseConnections();
     this.end(0);
     this.alarm.clear();
-    const identity = joiningIdentity("default", this.id, groupId, () => this.setup.random.nodes.next());
+    const identity = newIdentity({ group: "default", node: this.id }, groupId, () => this.setup.random.nodes.next());
     const configuration = simpleConfiguration(first.voters, first.learners);
     this.found({ identity, configuration, joined: true, storageIds, retirement: null });
     return this.resume();
@@ -258,7 +258,9 @@ export class SimulatedNode {
     const { settings, random } = this.setup;
     const configuration = simpleConfiguration(settings.voters, settings.learners);
     return firstOf(
-      newIdentity("default", this.id, configuration, () => random.nodes.next()),
+      newIdentity({ group: "default", node: this.id }, firstGroupId("default", configuration), () =>
+        random.nodes.next(),
+      ),
       configuration,
     );
   }

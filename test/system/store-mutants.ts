@@ -6,7 +6,7 @@ import type { KeyRange } from "../../src/kv/store/key-text.ts";
 import { positionOf } from "../../src/kv/watch/history-position.ts";
 import { WatchHub } from "../../src/kv/watch/watch-hub.ts";
 import { LifecycleCalls } from "../../src/node/calls/lifecycle-calls.ts";
-import type { NodeName } from "../../src/node/node-lifecycle.ts";
+import type { NodeName } from "../../src/node/storage/storage.ts";
 import { parseJson } from "../../src/protocol/json.ts";
 import type { FoundRequest } from "../../src/protocol/membership.ts";
 import { patchMethod } from "../sim/patch.ts";

@@ -14,11 +14,6 @@ import { ApiError } from "../../cluster/errors.ts";
 import { unauthorized } from "./caller.ts";
 import { authorizeJwt } from "./jwt.ts";
 
-/** Undefined if the deployment accepts no JSON Web Tokens. */
-export function jwtSettingsIn(env: Env): unknown {
-  return env.RAFT_JWT ?? undefined;
-}
-
 /** Create one per isolate, because it remembers tokens. */
 export class Authorizer {
   readonly tokens: TokenDirectory;
@@ -49,7 +44,7 @@ export class Authorizer {
     }
     const token = given === undefined ? undefined : readToken(given);
     if (token !== undefined) return await this.tokens.authorize(token, { env, keepAlive });
-    const settings = jwtSettingsIn(env);
+    const settings = env.RAFT_JWT ?? undefined;
     const jwt = jwtOf(request, given);
     if (settings !== undefined && jwt !== undefined) {
       // Cloudflare Access makes its header from a cookie, which a browser also sends for the pages of other origins.

@@ -1,7 +1,7 @@
 /** Reads the text of request bodies, whole or while it arrives, however it is compressed and encoded. */
 
 import { concatenate } from "../../bytes/records.ts";
-import { type BodyLimit, chunksOf, endedEarly, gather, readBody, unreadable } from "./body.ts";
+import { type BodyLimit, chunksOf, endedEarly, gather, peek, readBody, unreadable } from "./body.ts";
 import { type Compression, decompress } from "./decompress.ts";
 import { bodyCopies, memoryOf, type RequestMemory } from "./request-memory.ts";
 import { ApiError } from "../../cluster/errors.ts";
@@ -125,34 +125,26 @@ function mistakeIn(bytes: Uint8Array, unicode: Unicode): string {
   return `The body must be UTF-8, but line ${line} is not. Save it as UTF-8, or name its charset in Content-Type.`;
 }
 
+/** Yields the body as text, without a byte order mark at its start. Its first bytes show compression and UTF-16. */
+export async function* textChunks({ headers, body }: Request, memory: RequestMemory): AsyncGenerator<string, void> {
+  const isDeflate = declaresDeflate(headers);
+  if (body !== null) yield* decodedChunks(body as ReadableStream<Uint8Array>, isDeflate, undefined, memory);
+}
+
 /**
- * Yields the body as text, without a byte order mark at its start. Its first bytes show compression and UTF-16.
+ * The same for the bytes of a file.
  *
  * @param refusal the error message for bytes that are not text. Missing: they are replaced
  */
-export async function* textChunks(
-  request: Request,
-  refusal?: string,
-  memory = memoryOf(request),
-): AsyncGenerator<string, void> {
-  const { headers, body } = request;
-  const isDeflate = declaresDeflate(headers);
-  if (body === null) return;
-  yield* decodedChunks(body as ReadableStream<Uint8Array>, isDeflate, refusal, memory);
-}
-
-/** The same for the bytes of a file. */
 export async function* decodedChunks(
   body: ReadableStream<Uint8Array>,
   isDeflate = false,
   refusal?: string,
   memory?: RequestMemory,
 ): AsyncGenerator<string, void> {
-  const sent = withStart(chunksOf(body, endedEarly, memory));
-  const first = await sent.next();
-  if (first.done === true) return;
-  const compression = compressionOf(first.value, isDeflate);
-  const whole = startingWith(first.value, sent);
+  const [first, whole] = await peek(withStart(chunksOf(body, endedEarly, memory)));
+  if (first === undefined) return;
+  const compression = compressionOf(first, isDeflate);
   let decoder: TextDecoder | undefined;
   for await (const chunk of compression === undefined ? whole : withStart(decompress(whole, compression, memory))) {
     decoder ??= new TextDecoder(unicodeOf(chunk), { fatal: refusal !== undefined, ignoreBOM: false });
@@ -178,12 +170,4 @@ async function* withStart(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uin
     if (joined.length >= 2) yield joined;
   }
   if (start.length > 0) yield start;
-}
-
-async function* startingWith(
-  first: Uint8Array,
-  rest: AsyncGenerator<Uint8Array, void>,
-): AsyncGenerator<Uint8Array, void> {
-  yield first;
-  yield* rest;
 }

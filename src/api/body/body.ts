@@ -54,12 +54,7 @@ export async function discardBody(request: Request): Promise<void> {
   const length = Number(headers.get("content-length") ?? 0);
   if (body === null || bodyUsed || length < 1 || length > maxDiscardedBytes || headers.has("expect")) return;
   const reader = (body as ReadableStream<Uint8Array>).getReader();
-  const read = (): Promise<boolean> =>
-    reader.read().then(
-      ({ done }) => done,
-      () => true,
-    );
-  while (!(await read()));
+  while (!(await reader.read().catch(() => ({ done: true }))).done);
 }
 
 /** Refuses a compressed value, because values are stored as they are sent. */
@@ -141,6 +136,17 @@ export async function* chunksOf(
     // The sender may only notice when it has sent everything. That is harmless.
     void reader.cancel().catch(() => undefined);
   }
+}
+
+/** Waits for the first value, so that an error before it is thrown here. Returns it, and all values including that one. */
+export async function peek<T>(values: AsyncGenerator<T, void>): Promise<[T | undefined, AsyncGenerator<T, void>]> {
+  const first = await values.next();
+  if (first.done === true) return [undefined, values];
+  const all = async function* (): AsyncGenerator<T, void> {
+    yield first.value;
+    yield* values;
+  };
+  return [first.value, all()];
 }
 
 function plainReader(stream: ReadableStream<Uint8Array>): ChunkReader {

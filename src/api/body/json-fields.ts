@@ -10,7 +10,6 @@ import { readText } from "./body-text.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { isObject } from "../../protocol/json.ts";
 import { parseCount, parseInt64 } from "../parse.ts";
-import type { BodyLimit } from "./body.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 
@@ -156,19 +155,19 @@ export class Fields {
 
 /** Parses the body. Refuses an empty one, which a failed command before `curl --data-binary @-` leaves. */
 export async function readJsonBody(request: Request): Promise<unknown> {
-  const text = await readText(request, jsonLimit(maxJsonBytes));
+  const text = await readJsonText(request, maxJsonBytes);
   if (text.trim() === "") throw new ApiError("invalid_body", "The body must be a JSON object, but it is empty.");
   return parseJsonText(text, "The body");
 }
 
 /** Parses the body. An empty one counts as an empty object. */
 export async function readOptionalJsonBody(request: Request, maxBytes = maxJsonBytes): Promise<unknown> {
-  const text = await readText(request, jsonLimit(maxBytes));
+  const text = await readJsonText(request, maxBytes);
   return text.trim() === "" ? {} : parseJsonText(text, "The body");
 }
 
-function jsonLimit(maxBytes: number): BodyLimit {
-  return { maxBytes, message: `The JSON body must be at most ${maxBytes} bytes long.` };
+function readJsonText(request: Request, maxBytes: number): Promise<string> {
+  return readText(request, { maxBytes, message: `The JSON body must be at most ${maxBytes} bytes long.` });
 }
 
 export function parseJsonText(text: string, what: string): unknown {

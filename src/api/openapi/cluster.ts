@@ -29,37 +29,35 @@ const forceParameter = {
 const role = oneOf("voter", "learner");
 const newMember = { id: text, "role?": role, "location_hint?": text };
 
-const clusterSchemas = {
-  Cluster: objectOf({
-    group: text,
-    quiescent: truth,
-    leader: nullable(text),
-    term: nullable(whole),
-    commit_index: nullable(whole),
-    joint: truth,
-    group_id: nullable(text),
-    nodes: listOf("Node"),
-  }),
-  Node: described(
-    objectOf({ id: text, member: role, location_hint: nullable(text), reachable: truth }),
-    "Reachable nodes have more fields: see docs/api.md.",
-  ),
-  Leadership: objectOf({ group: text, leader: text, term: whole }),
-  SkippedEntry: objectOf({ group: text, entry: whole, "through?": whole, nodes: listOf(text) }),
-  Recovery: objectOf({
-    group: text,
-    node: text,
-    group_id: text,
-    last_index: whole,
-    newly_committed: whole,
-    warning: text,
-  }),
-};
-
 export const clusterDescription: ResourceDescription = {
   name: "cluster",
   description: "The nodes of a group and their leader.",
-  schemas: clusterSchemas,
+  schemas: {
+    Cluster: objectOf({
+      group: text,
+      quiescent: truth,
+      leader: nullable(text),
+      term: nullable(whole),
+      commit_index: nullable(whole),
+      joint: truth,
+      group_id: nullable(text),
+      nodes: listOf("Node"),
+    }),
+    Node: described(
+      objectOf({ id: text, member: role, location_hint: nullable(text), reachable: truth }),
+      "Reachable nodes have more fields: see docs/api.md.",
+    ),
+    Leadership: objectOf({ group: text, leader: text, term: whole }),
+    SkippedEntry: objectOf({ group: text, entry: whole, "through?": whole, nodes: listOf(text) }),
+    Recovery: objectOf({
+      group: text,
+      node: text,
+      group_id: text,
+      last_index: whole,
+      newly_committed: whole,
+      warning: text,
+    }),
+  },
   operations: {
     "GET /cluster": {
       id: "describeCluster",
@@ -96,30 +94,6 @@ export const clusterDescription: ResourceDescription = {
   },
 };
 
-const memberSchemas = {
-  Members: objectOf({
-    group: text,
-    leader: nullable(text),
-    term: whole,
-    index: whole,
-    joint: truth,
-    members: listOf("Member"),
-  }),
-  Member: objectOf({
-    id: text,
-    role,
-    promoting: truth,
-    location_hint: nullable(text),
-    "lag?": whole,
-    "last_contact_ms?": nullable(whole),
-  }),
-  NewMember: objectOf({ ...newMember, "promote?": truth }),
-  MemberChange: either(
-    objectOf({ add: "NewMember" }),
-    ...["remove", "promote", "demote"].map((action) => objectOf({ [action]: text })),
-  ),
-};
-
 const changeErrors = [
   ...(["invalid_change", "member_exists", "role_unchanged", "unknown_node", "change_pending", "joint_change"] as const),
   ...(["transferring", "no_voters", "too_many_members", "two_voters", "quorum_at_risk", "not_caught_up"] as const),
@@ -139,7 +113,29 @@ const oneMember = (id: string, summary: string): OperationDescription => ({
 export const membersDescription: ResourceDescription = {
   name: "members",
   description: "The members of a group.",
-  schemas: memberSchemas,
+  schemas: {
+    Members: objectOf({
+      group: text,
+      leader: nullable(text),
+      term: whole,
+      index: whole,
+      joint: truth,
+      members: listOf("Member"),
+    }),
+    Member: objectOf({
+      id: text,
+      role,
+      promoting: truth,
+      location_hint: nullable(text),
+      "lag?": whole,
+      "last_contact_ms?": nullable(whole),
+    }),
+    NewMember: objectOf({ ...newMember, "promote?": truth }),
+    MemberChange: either(
+      objectOf({ add: "NewMember" }),
+      ...["remove", "promote", "demote"].map((action) => objectOf({ [action]: text })),
+    ),
+  },
   operations: {
     "GET /cluster/members": {
       id: "listMembers",
@@ -164,29 +160,6 @@ export const membersDescription: ResourceDescription = {
 const state = { state: oneOf("active", "idle", "unreachable"), leader: nullable(text), bytes: nullable(whole) };
 const settings = { keep_revisions: nullable(whole), keep_seconds: nullable(whole), max_bytes: nullable(whole) };
 
-const groupSchemas = {
-  Groups: objectOf({
-    groups: listOf(objectOf({ group: text, ...optional(state) })),
-    cursor: nullable(text),
-  }),
-  Group: objectOf({
-    group: text,
-    ...state,
-    ...settings,
-    nodes: listOf(objectOf({ id: text, role, location_hint: nullable(text) })),
-  }),
-  GroupChange: described(
-    objectOf(optional({ nodes: listOf(objectOf(newMember)), ...settings })),
-    "A missing field changes nothing, and null resets a setting to the deployment's.",
-  ),
-  GroupDeletion: objectOf({
-    group: text,
-    state: oneOf("deleted", "deleting"),
-    remaining: listOf(text),
-    "warning?": text,
-  }),
-};
-
 /** Errors of requests to the directory, which is a group itself. */
 const directoryErrors = ["overloaded", "no_leader", "timeout", "unavailable", "misconfigured"] as const;
 
@@ -194,7 +167,28 @@ export const groupsDescription: ResourceDescription = {
   name: "groups",
   description: "The groups of a deployment.",
   scope: "root",
-  schemas: groupSchemas,
+  schemas: {
+    Groups: objectOf({
+      groups: listOf(objectOf({ group: text, ...optional(state) })),
+      cursor: nullable(text),
+    }),
+    Group: objectOf({
+      group: text,
+      ...state,
+      ...settings,
+      nodes: listOf(objectOf({ id: text, role, location_hint: nullable(text) })),
+    }),
+    GroupChange: described(
+      objectOf(optional({ nodes: listOf(objectOf(newMember)), ...settings })),
+      "A missing field changes nothing, and null resets a setting to the deployment's.",
+    ),
+    GroupDeletion: objectOf({
+      group: text,
+      state: oneOf("deleted", "deleting"),
+      remaining: listOf(text),
+      "warning?": text,
+    }),
+  },
   operations: {
     "GET /v1/groups": {
       id: "listGroups",

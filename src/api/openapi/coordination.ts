@@ -191,13 +191,8 @@ export const electionsDescription: ResourceDescription = {
       ...acquiring("The candidate is now the leader.", "not_elected"),
     },
     "POST /elections/{name}/proclaim": {
-      ...ofWaiter(
-        "proclaim",
-        "Changes the leader's value.",
-        ok("The leader.", "ValuedPlace"),
-        "not_elected",
-        ...capacityErrors,
-      ),
+      ...ofWaiter("proclaim", "Changes the leader's value.", ok("The leader.", "ValuedPlace")),
+      errors: ["not_elected", ...capacityErrors],
       headers: keyHeader,
       body: binaryBody,
     },

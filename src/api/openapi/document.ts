@@ -1,6 +1,6 @@
 /** Builds the OpenAPI document from the descriptions of the resources. */
 
-import { backupDescription } from "./backup.ts";
+import { backupDescription, tokensDescription, usageDescription } from "./administration.ts";
 import {
   clusterDescription,
   groupsDescription,
@@ -20,7 +20,6 @@ import {
   text,
   truth,
 } from "./schema.ts";
-import { tokensDescription, usageDescription } from "./tokens.ts";
 import { streamDescription, txnDescription } from "./txn.ts";
 import { type ErrorCode, statusOfCode } from "../../cluster/errors.ts";
 

@@ -58,27 +58,6 @@ const revisionErrors = ["compacted", "future_revision"] as const;
 const positive = { ...whole, minimum: 1 };
 const pageLimit = { ...positive, maximum: 1000 };
 
-const schemas = {
-  Item: objectOf({ ...key, ...item, ...revisions, ...optional(update) }),
-  History: objectOf({
-    items: listOf(objectOf({ type: oneOf("put", "delete"), ...key, ...change })),
-    cursor: nullable(text),
-    revision: whole,
-  }),
-  Written: objectOf({ ...key, revision: whole, ...revisions, ...lease, ...warning }),
-  Deleted: objectOf({ ...key, revision: whole, ...revisions, "previous?": "Item", ...warning }),
-  Number: objectOf({ ...key, value: textThat("Decimal digits."), revision: whole, ...revisions, ...warning }),
-  Page: objectOf({
-    items: listOf("Item"),
-    "common_prefixes?": listOf(objectOf({ prefix: text, "prefix_encoding?": { const: "base64" } })),
-    cursor: nullable(text),
-    revision: whole,
-  }),
-  Deletion: objectOf({ deleted: whole, revision: whole }),
-  KeyName: either(text, objectOf(key)),
-  Found: objectOf({ items: listOf(nullable("Item")), revision: whole }),
-};
-
 const conditionHeaders = {
   "If-Match": textThat("The `ETag` that the key must have, or `*` for any existing key."),
   "If-None-Match": textThat("In a write `*`: the key must not exist. In a read: the `ETag`s of cached copies."),
@@ -102,7 +81,26 @@ const lifetimeDescriptions = {
 export const kvDescription: ResourceDescription = {
   name: "keys",
   description: "Keys and values.",
-  schemas,
+  schemas: {
+    Item: objectOf({ ...key, ...item, ...revisions, ...optional(update) }),
+    History: objectOf({
+      items: listOf(objectOf({ type: oneOf("put", "delete"), ...key, ...change })),
+      cursor: nullable(text),
+      revision: whole,
+    }),
+    Written: objectOf({ ...key, revision: whole, ...revisions, ...lease, ...warning }),
+    Deleted: objectOf({ ...key, revision: whole, ...revisions, "previous?": "Item", ...warning }),
+    Number: objectOf({ ...key, value: textThat("Decimal digits."), revision: whole, ...revisions, ...warning }),
+    Page: objectOf({
+      items: listOf("Item"),
+      "common_prefixes?": listOf(objectOf({ prefix: text, "prefix_encoding?": { const: "base64" } })),
+      cursor: nullable(text),
+      revision: whole,
+    }),
+    Deletion: objectOf({ deleted: whole, revision: whole }),
+    KeyName: either(text, objectOf(key)),
+    Found: objectOf({ items: listOf(nullable("Item")), revision: whole }),
+  },
   operations: {
     "GET /kv/{key}": {
       id: "getKey",

@@ -57,41 +57,6 @@ function txnFields<Field>(...fields: readonly Field[]): Record<string, Field> {
   return Object.fromEntries(fields.map((field, at) => [names[at] ?? "", field]));
 }
 
-const schemas = {
-  Txn: options(txnFields(listOf("Compare"), listOf("Operation"), listOf("Operation"))),
-  Compare: {
-    ...options({
-      ...span,
-      exists: truth,
-      target: oneOf("value", "version", "create_revision", "mod_revision", "lease"),
-      op: oneOf("=", "!=", "<", ">"),
-      to: either(text, { type: "integer" }),
-      encoding,
-    }),
-    description: "Either `exists`, or `target` with `to`. It must hold for all selected keys.",
-  },
-  Operation: either(
-    objectOf({ put }),
-    objectOf({ get }),
-    objectOf({ delete: options({ ...span, previous: truth }) }),
-    objectOf({ increment: objectOf({ ...keyName, ...optional({ by: int64, ttl: time, min: int64, max: int64 }) }) }),
-    objectOf({ txn: "Txn" }),
-  ),
-  OperationResult: either(
-    objectOf({
-      put: objectOf({ ...keyName, created: truth, ...revisions, "lease?": text, "previous?": "Item" }),
-    }),
-    objectOf({ get: objectOf({ items: listOf("Item"), count: whole, more: truth }) }),
-    objectOf({ delete: objectOf({ deleted: whole, "previous?": listOf("Item") }) }),
-    objectOf({ increment: objectOf({ ...keyName, value: text, created: truth, ...revisions }) }),
-    objectOf({ txn: objectOf({ succeeded: truth, results: listOf("OperationResult") }) }),
-  ),
-  TxnResult: objectOf({ succeeded: truth, results: listOf("OperationResult"), revision: whole }),
-  LineResult: either({ allOf: [schemaOf("OperationResult"), objectOf({ revision: whole })] }, "Error"),
-  Compaction: objectOf({ compact_revision: whole, revision: whole }),
-  Session: objectOf({ id: text, ttl_ms: whole }),
-};
-
 const ndjson = (name: string) => ({
   "application/x-ndjson": { schema: described(schemaOf(name), "One JSON object per line.") },
 });
@@ -99,7 +64,40 @@ const ndjson = (name: string) => ({
 export const txnDescription: ResourceDescription = {
   name: "transactions",
   description: "Transactions, batches, compaction and sessions.",
-  schemas,
+  schemas: {
+    Txn: options(txnFields(listOf("Compare"), listOf("Operation"), listOf("Operation"))),
+    Compare: {
+      ...options({
+        ...span,
+        exists: truth,
+        target: oneOf("value", "version", "create_revision", "mod_revision", "lease"),
+        op: oneOf("=", "!=", "<", ">"),
+        to: either(text, { type: "integer" }),
+        encoding,
+      }),
+      description: "Either `exists`, or `target` with `to`. It must hold for all selected keys.",
+    },
+    Operation: either(
+      objectOf({ put }),
+      objectOf({ get }),
+      objectOf({ delete: options({ ...span, previous: truth }) }),
+      objectOf({ increment: objectOf({ ...keyName, ...optional({ by: int64, ttl: time, min: int64, max: int64 }) }) }),
+      objectOf({ txn: "Txn" }),
+    ),
+    OperationResult: either(
+      objectOf({
+        put: objectOf({ ...keyName, created: truth, ...revisions, "lease?": text, "previous?": "Item" }),
+      }),
+      objectOf({ get: objectOf({ items: listOf("Item"), count: whole, more: truth }) }),
+      objectOf({ delete: objectOf({ deleted: whole, "previous?": listOf("Item") }) }),
+      objectOf({ increment: objectOf({ ...keyName, value: text, created: truth, ...revisions }) }),
+      objectOf({ txn: objectOf({ succeeded: truth, results: listOf("OperationResult") }) }),
+    ),
+    TxnResult: objectOf({ succeeded: truth, results: listOf("OperationResult"), revision: whole }),
+    LineResult: either({ allOf: [schemaOf("OperationResult"), objectOf({ revision: whole })] }, "Error"),
+    Compaction: objectOf({ compact_revision: whole, revision: whole }),
+    Session: objectOf({ id: text, ttl_ms: whole }),
+  },
   operations: {
     "POST /txn": {
       id: "transact",

@@ -5,7 +5,7 @@ import { isHeaderText, maxIdempotencyKeyLength } from "../../kv/limits.ts";
 import { mapYielding } from "../../support/time.ts";
 import type { GroupRequest } from "../group-request.ts";
 import { linesOf, type NumberedLine, readText } from "../body/body-text.ts";
-import { type BatchLine, runBatch } from "../../cluster/store/batch.ts";
+import { Batch, type BatchLine } from "../../cluster/store/batch.ts";
 import { nameOfWrite } from "../../cluster/store/idempotency.ts";
 import type { StoreOutcome } from "../../cluster/store/store.ts";
 import { ApiError, errorJson } from "../../cluster/errors.ts";
@@ -35,7 +35,7 @@ async function writeAll({ cluster, request, headers, target }: GroupRequest): Pr
   const keyOf = (at: number) => idempotency && { ...idempotency, key: `${idempotency.key}/${at + 1}` };
   const batch = lines.map((line, at) => ({ ...line, idempotencyKey: keyOf(at) }));
   const name = idempotency === null ? undefined : await nameOfWrite(idempotency);
-  const answers = await runBatch(cluster, target, batch, name);
+  const answers = await new Batch(cluster, target, batch, name).run();
   const positions = answers.flatMap(({ position }) => position ?? []);
   const last = positions.toSorted((one, other) => Number(one.index) - Number(other.index)).at(-1);
   const all = headersWith(last, { "content-type": "application/x-ndjson", "cache-control": uncached });

@@ -1,13 +1,12 @@
 /** `/groups`: lists, creates, changes and deletes groups. */
 
-import { failureMessages } from "../../cluster/routing/refusals.ts";
 import { internalPath, type NodeStatus } from "../../protocol/calls.ts";
 import type { ChangeRequest } from "../../protocol/membership.ts";
-import { Deadline, pause } from "../../support/time.ts";
+import { pause } from "../../support/time.ts";
 import type { GroupRequest } from "../group-request.ts";
 import { authorized, requireRole, requireWholeDeployment } from "../../cluster/access/access.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
-import { ApiError } from "../../cluster/errors.ts";
+import { ApiError, groupDeleted } from "../../cluster/errors.ts";
 import { createGroup, outwaitFormerAccess, placeGroup, refuseMoves } from "../../cluster/groups/creation.ts";
 import { closeDeletion, deleteGroup } from "../../cluster/groups/deletion.ts";
 import { GroupDirectory } from "../../cluster/groups/directory.ts";
@@ -15,7 +14,7 @@ import { hasWrites } from "../../cluster/groups/reconciliation.ts";
 import { permitWhole } from "../../cluster/access/guard.ts";
 import { authorOf, logAccess } from "../../cluster/access/log.ts";
 import { readMemberStatus, reportGroup } from "../../cluster/routing/node-status.ts";
-import { defaultGroup, systemTarget, type Target } from "../../cluster/target.ts";
+import { countdown, defaultGroup, systemTarget, type Target } from "../../cluster/target.ts";
 import type { TokenDirectory } from "../../cluster/tokens/token-directory.ts";
 import { type Removal, TokenStore } from "../../cluster/tokens/token-store.ts";
 import { systemGroup } from "../../env.ts";
@@ -64,7 +63,7 @@ async function describeGroup({ cluster, target }: GroupRequest): Promise<Respons
   const { group } = target;
   if (group !== defaultGroup && group !== systemGroup) {
     const { present, deleted } = await new GroupDirectory(cluster, target).find(group);
-    if (deleted !== null) throw new ApiError("group_deleted", failureMessages.group_deleted);
+    if (deleted !== null) throw groupDeleted();
     if (present === null) {
       throw new ApiError("not_found", "There is no such group. A group is created on first use, or with PUT.");
     }
@@ -94,8 +93,7 @@ async function putGroup(
     // An epoch is a second. It must be later than each write to the deleted group: see `SentWrites.tie`.
     await Promise.all([outwaitFormerAccess(cluster, target, removal.lastKey), pause(1000 - (Date.now() % 1000))]);
   }
-  const deadline = new Deadline(target.timeoutMs);
-  const timed = (): Target => ({ ...target, timeoutMs: deadline.timeoutMs });
+  const timed = countdown(target);
   // After a deletion that has come meanwhile, tokens still name the group. This call gets 410, and its repetition removes them.
   if (target.group !== systemGroup) await createGroup(cluster, target, removal !== null);
   const { status } = await cluster.leaderStatus(timed());

@@ -14,11 +14,10 @@ import { ApiError, inDoubt } from "../../cluster/errors.ts";
 import type { StoreOutcome } from "../../cluster/store/store.ts";
 import { keyJson, valueJson } from "../../kv/item-json.ts";
 import { writesOf } from "../auth/caller.ts";
-import { readBody, refuseCompression } from "../body/body.ts";
+import { peek, readBody, refuseCompression } from "../body/body.ts";
 import { memoryOf } from "../body/request-memory.ts";
 import {
   acceptsEvents,
-  begun,
   type EventBatches,
   eventStreamResponse,
   lastEventIdOf,
@@ -267,7 +266,8 @@ async function showElection({ name, queue }: QueueRequest): Promise<Response> {
 async function observeElection({ cluster, headers, store, queue, parameters }: QueueRequest): Promise<Response> {
   const ended = new AbortController();
   const lastId = lastEventIdOf(headers, parameters);
-  const events = await begun(eventsOf(observe(queue, ended.signal), lastId));
+  // An error before the first event becomes an error response.
+  const [, events] = await peek(eventsOf(observe(queue, ended.signal), lastId));
   return eventStreamResponse(events, ended, cluster.lastPosition(store.target.group));
 }
 

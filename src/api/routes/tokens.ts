@@ -2,6 +2,7 @@
 
 import { noQuotas, requireWholeDeployment, spaceOf } from "../../cluster/access/access.ts";
 import { authorOf, logAccess } from "../../cluster/access/log.ts";
+import { StoreClient } from "../../cluster/store/store.ts";
 import { defaultGroup, groupTarget, systemTargetFor, type Target } from "../../cluster/target.ts";
 import { disconnectToken } from "../../cluster/tokens/disconnection.ts";
 import { digestOf, drawId, drawSecret, isTokenId, writeToken } from "../../cluster/tokens/secret.ts";
@@ -14,7 +15,7 @@ import {
   TokenStore,
   unknownToken,
 } from "../../cluster/tokens/token-store.ts";
-import { UserStore } from "../../cluster/users/user-store.ts";
+import { pageOfUsers } from "../../cluster/users/user-store.ts";
 import { callerOf, writesOf } from "../auth/caller.ts";
 import { type ApiContext, type GroupRequest, keepAliveOf, type RouteCall, timeoutMsOf } from "../group-request.ts";
 import { Fields, readJsonBody, readOptionalJsonBody } from "../body/json-fields.ts";
@@ -176,8 +177,8 @@ async function stored(secret: string): Promise<StoredSecret> {
 
 /** The users of etcd's API in all groups, which sign in without a token. */
 async function listUsers({ cluster, target, parameters }: GroupRequest): Promise<Response> {
-  const store = new UserStore(cluster, administeredSystem(target));
-  const { groups, next } = await store.list(keyBeforePage(parameters));
+  const store = new StoreClient(cluster, administeredSystem(target));
+  const { groups, next } = await pageOfUsers(store, keyBeforePage(parameters));
   const users = groups.flatMap(({ group, enabled, users: all }) =>
     all.map(({ name, roles, createdBy = null }) => ({ group, name, roles, enabled, created_by: createdBy })),
   );

@@ -9,7 +9,6 @@ import type { Position } from "../routing/node-call.ts";
 import type { StoreClient } from "../store/store.ts";
 import { openWatch } from "../watch/store-watch.ts";
 import type { Contender, EnterResult, Rank, Waiter, WaiterId, WaiterLease, WaitQueue } from "./wait-queue.ts";
-import { hexOfLease } from "../store/lease-id.ts";
 
 export interface AcquireRequest extends Contender {
   /** How long to wait. With 0, no waiter is added if others are in the queue. */
@@ -53,7 +52,8 @@ export function acquire(queue: WaitQueue, request: AcquireRequest): Promise<Acqu
 async function tryOrWait(queue: WaitQueue, request: AcquireRequest): Promise<Acquired> {
   const { lease, waitMs } = request;
   for (;;) {
-    const key = queue.keyOf(typeof lease === "object" ? crypto.randomUUID() : hexOfLease(lease));
+    // As in etcd, the key ends with the lease's id in hexadecimal digits.
+    const key = queue.keyOf(typeof lease === "object" ? crypto.randomUUID() : BigInt(lease).toString(16));
     // A key with its own new lease may be sent twice: if a late attempt arrives after the waiter was removed, its key expires with
     // that lease. With an existing lease the key could stay for ever, so it needs an idempotency key.
     const once = typeof lease === "object" ? { harmless: true } : { idempotencyKey: `waiter ${crypto.randomUUID()}` };

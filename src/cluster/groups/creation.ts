@@ -10,7 +10,7 @@ import {
   regionConflict,
   type RequestedChange,
 } from "../../protocol/membership.ts";
-import { Deadline, pause } from "../../support/time.ts";
+import { pause } from "../../support/time.ts";
 import { maxRecordAgeMs } from "../access/record-cache.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { ApiError, groupDeleted, ignoring, sentenceOf } from "../errors.ts";
@@ -19,7 +19,7 @@ import { askUntil, idsOf, isMajority } from "../routing/node-status.ts";
 import { failureMessages } from "../routing/refusals.ts";
 import { readTimeMs } from "../store/past-lifetimes.ts";
 import { StoreClient } from "../store/store.ts";
-import { systemTarget, type Target, within } from "../target.ts";
+import { countdown, systemTarget, type Target, within } from "../target.ts";
 import { usersKey } from "../users/record.ts";
 import { finishDeletion } from "./deletion.ts";
 import { type DeletedGroup, GroupDirectory, type GroupEntry } from "./directory.ts";
@@ -32,8 +32,7 @@ import { readLife } from "./reconciliation.ts";
  */
 export async function createGroup(cluster: ClusterClient, target: Target, again: boolean): Promise<void> {
   const { group } = target;
-  const deadline = new Deadline(target.timeoutMs);
-  const timed = (): Target => ({ ...target, timeoutMs: deadline.timeoutMs });
+  const timed = countdown(target);
   const briefly = (): Target => within(timed(), formerMs);
   const directory = new GroupDirectory(cluster, target);
   let hasDecided = false;
@@ -196,9 +195,9 @@ export async function placeGroup(
   wanted: readonly MemberSpecification[],
   mode: "add" | "replace",
 ): Promise<NodeStatus> {
-  const deadline = new Deadline(target.timeoutMs);
+  const remaining = countdown(target);
   for (;;) {
-    const timed = { ...target, timeoutMs: deadline.timeoutMs };
+    const timed = remaining();
     const { status } = await cluster.leaderStatus(timed);
     const changes = nextChanges(status, wanted, mode);
     if (changes === null) return status;

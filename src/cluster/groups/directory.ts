@@ -109,32 +109,25 @@ export class GroupDirectory {
 
   /** Adds groups in use, except those that are known or deleted. */
   async register(groups: readonly string[]): Promise<void> {
-    const missing = await this.missing(groups.filter(isIdentifier));
+    const valid = groups.filter(isIdentifier);
+    const keysOf = (group: string): Uint8Array[] => [directoryKey("present", group), directoryKey("deleted", group)];
+    const query = { kind: "getMany", keys: valid.flatMap(keysOf), withValues: false } as const;
+    // A stale read does not wake the system group.
+    const { items } = await this.store.query("many", query, { consistency: "stale" });
+    const missing = valid.filter((_, at) => (items[2 * at] ?? items[2 * at + 1] ?? null) === null);
     if (missing.length === 0) return;
     const add = (group: string): Operation => {
-      const present = directoryKey("present", group);
-      const compares = [present, deletedKey(group)].map((key) => keyHas(key, "version", 0));
-      return { kind: "txn", compares, success: [putOperation({ key: present, value: encodeJson({}) })], failure: [] };
+      const compares = keysOf(group).map((key) => keyHas(key, "version", 0));
+      const put = putOperation({ key: directoryKey("present", group), value: encodeJson({}) });
+      return { kind: "txn", compares, success: [put], failure: [] };
     };
     await this.store.txn({ kind: "txn", compares: [], success: missing.map(add), failure: [] }, { harmless: true });
   }
 
-  /** The groups that are neither known nor deleted, as far as any node knows: this does not wake the system group. */
-  private async missing(groups: readonly string[]): Promise<readonly string[]> {
-    const keys = groups.flatMap((group) => [directoryKey("present", group), directoryKey("deleted", group)]);
-    const query = { kind: "getMany", keys, withValues: false } as const;
-    const { items } = await this.store.query("many", query, { consistency: "stale" });
-    return groups.filter((_, at) => (items[2 * at] ?? items[2 * at + 1] ?? null) === null);
-  }
-
   private async stored(folder: Folder, after: string | null, limit: number): Promise<GroupPage> {
     const prefix = directoryKey(folder, "");
-    const query = listQuery({
-      prefix,
-      after: after === null ? null : directoryKey(folder, after),
-      limit,
-      keysOnly: true,
-    });
+    const last = after === null ? null : directoryKey(folder, after);
+    const query = listQuery({ prefix, after: last, limit, keysOnly: true });
     // Only a cron trigger reads this folder. It need not wake the system group each time.
     const consistency = folder === "unfinished" ? "stale" : "linearizable";
     const { items, next } = await this.store.query("list", query, { consistency });
@@ -155,9 +148,4 @@ export function addToEntries(entries: Map<string, GroupEntry>, key: Uint8Array, 
   if (!Number.isSafeInteger(json["epoch"] ?? (folder === "present" ? 0 : null))) return false;
   entries.set(group, { present: null, deleted: null, unfinished: null, ...entries.get(group), [folder]: json });
   return true;
-}
-
-/** Exists for a group that was deleted. */
-export function deletedKey(group: string): Uint8Array {
-  return directoryKey("deleted", group);
 }

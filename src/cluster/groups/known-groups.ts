@@ -16,24 +16,18 @@ export function directoryKey(folder: "present" | "deleted" | "unfinished", group
   return encoder.encode(`groups/${folder}/${group}`);
 }
 
-type Read = (target: Target, query: Uint8Array) => Promise<NodeAnswer>;
+type Reader = { query(target: Target, query: Uint8Array): Promise<NodeAnswer> };
 
 export class KnownGroups {
-  private readonly read: Read;
   /** A name never leaves the directory. The nodes of a deleted group refuse its requests themselves. */
   private readonly known = new BoundedMap<string, true>(maxGroups);
 
-  /** @param read makes a linearizable read */
-  constructor(read: Read) {
-    this.read = read;
-  }
-
   /** Throws `group_not_found` without a call to a node of the group, because that call would create it. */
-  async require({ group, env, timeoutMs, keepAlive }: Target): Promise<void> {
+  async require({ group, env, timeoutMs, keepAlive }: Target, cluster: Reader): Promise<void> {
     if (this.known.has(group)) return;
     const keys = [directoryKey("present", group), directoryKey("deleted", group)];
     const query = encodeQuery({ kind: "getMany", keys, withValues: false });
-    const answer = decodeAnswer((await this.read(systemTarget(env, timeoutMs, keepAlive), query)).body);
+    const answer = decodeAnswer((await cluster.query(systemTarget(env, timeoutMs, keepAlive), query)).body);
     if (answer?.status !== "many") throw notUnderstood();
     if (answer.items.every((item) => item === null)) {
       throw new ApiError("group_not_found", `There is no group ${group}. PUT /v1/groups/${group} creates it.`);

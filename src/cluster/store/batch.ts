@@ -5,7 +5,7 @@ import { hasWritten, onlyReads } from "../../kv/operations.ts";
 import { decodeAnswer, encodeQuery } from "../../kv/query-codec.ts";
 import { decodeResult } from "../../kv/result-codec.ts";
 import { maxBatchAnswerBytes } from "../../protocol/batch.ts";
-import { Deadline, mapYielding } from "../../support/time.ts";
+import { mapYielding } from "../../support/time.ts";
 import type { ClusterClient, NodeAnswer } from "../cluster-client.ts";
 import { ApiError, type ErrorCode, hasCode, inDoubt, notUnderstood } from "../errors.ts";
 import { permitReads } from "../access/guard.ts";
@@ -18,7 +18,7 @@ import {
   maxFirstLineBytes,
 } from "./idempotency.ts";
 import { buildAt, encodeWrite, isRefusal, outcomeIn, type StoreOutcome } from "./store.ts";
-import type { Target } from "../target.ts";
+import { countdown, type Target } from "../target.ts";
 
 /** A full store answers a repeated command of this size. It may refuse a longer one although it has decided it. */
 const shortCommandBytes = 4096;
@@ -104,34 +104,23 @@ interface LineResult extends Omit<NodeAnswer, "body"> {
   readonly result: CommandResult | undefined;
 }
 
-/** @param name see `nameOfWrite`. Undefined for a batch without an idempotency key */
-export async function runBatch(
-  cluster: ClusterClient,
-  target: Target,
-  lines: readonly BatchLine[],
-  name: string | undefined,
-): Promise<readonly (StoreOutcome<"txn"> | ApiError)[]> {
-  return await new Batch(cluster, target, lines, name).run();
-}
-
 type Line = BatchLine & TxnLine;
 
-class Batch {
+export class Batch {
   private readonly cluster: ClusterClient;
-  private readonly target: Target;
+  /** Returns the target with the time that is left. */
+  private readonly target: () => Target;
   private readonly lines: readonly Line[];
-  /** Undefined for a batch without an idempotency key, which is never repeated. */
+  /** See `nameOfWrite`. Undefined for a batch without an idempotency key, which is never repeated. */
   private readonly name: string | undefined;
-  private readonly deadline: Deadline;
   private readonly results = new Map<number, LineResult | ApiError>();
 
   constructor(cluster: ClusterClient, target: Target, lines: readonly BatchLine[], name: string | undefined) {
     const nowMs = Date.now();
     this.cluster = cluster;
-    this.target = target;
     this.lines = lines.map((line) => ({ ...line, ...txnLineOf(line.build, nowMs) }));
     this.name = name;
-    this.deadline = new Deadline(target.timeoutMs);
+    this.target = countdown(target);
   }
 
   async run(): Promise<readonly (StoreOutcome<"txn"> | ApiError)[]> {
@@ -170,7 +159,7 @@ class Batch {
       const { build, idempotencyKey: once } = this.lineAt(at);
       return once === null ? [] : encodeProbe(build(0), once);
     });
-    const { answers } = await this.cluster.proposeLines(this.remainingTarget, await Promise.all(probes), name);
+    const { answers } = await this.cluster.proposeLines(this.target(), await Promise.all(probes), name);
     return answers.some((answer) => {
       if (answer instanceof ApiError) throw answer;
       const result = decodeResult(answer.body);
@@ -203,7 +192,7 @@ class Batch {
 
   private encode(at: number, laterKeys: readonly string[]): Promise<Uint8Array> {
     const line = this.lineAt(at);
-    const { access } = this.target;
+    const { access } = this.target();
     // A probe does not show which keys the result has.
     if (access !== undefined && line.expired !== undefined) permitReads(access, line.txn);
     const once = line.idempotencyKey;
@@ -211,7 +200,7 @@ class Batch {
   }
 
   private async send(commands: readonly Uint8Array[], name?: string): Promise<readonly (LineResult | ApiError)[]> {
-    const { cluster, remainingTarget: target } = this;
+    const [{ cluster }, target] = [this, this.target()];
     const { answers } = await (name === undefined
       ? cluster.proposeAll(target, commands, false)
       : cluster.proposeLines(target, commands, name));
@@ -233,7 +222,7 @@ class Batch {
   private async query(reads: ReadsQuery["reads"]): Promise<readonly (LineResult | ApiError)[]> {
     try {
       const query = encodeQuery({ kind: "reads", reads, maxAnswerBytes: maxBatchAnswerBytes });
-      const { body, position } = await this.cluster.query(this.remainingTarget, query);
+      const { body, position } = await this.cluster.query(this.target(), query);
       const answer = decodeAnswer(body);
       // Nodes of an earlier version do not know this query.
       if (answer?.status === "refused") return await this.send(await Promise.all(reads.map(encodeRead)));
@@ -274,10 +263,6 @@ class Batch {
     return found instanceof ApiError
       ? found.code !== "store_full" || found.ambiguous
       : found?.result?.status === "refused";
-  }
-
-  private get remainingTarget(): Target {
-    return { ...this.target, timeoutMs: this.deadline.timeoutMs };
   }
 }
 

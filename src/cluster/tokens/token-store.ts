@@ -4,7 +4,7 @@ import { encodeJson, isObject, parseJson } from "../../protocol/json.ts";
 import { type Access, accessTo, type Quotas, type Role, roles } from "../access/access.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { ApiError, ignoring, notUnderstood } from "../errors.ts";
-import { deletedKey } from "../groups/directory.ts";
+import { directoryKey } from "../groups/known-groups.ts";
 import type { Position } from "../routing/node-call.ts";
 import { exactlyOnce, StoreClient } from "../store/store.ts";
 import type { Target } from "../target.ts";
@@ -148,7 +148,7 @@ export class TokenStore {
    * @returns null unless the group is deleted
    */
   async removeGroup(group: string, changed: (id: string, record: TokenRecord) => void): Promise<Removal | null> {
-    const query = { kind: "getMany", keys: [deletedKey(group)], withValues: false } as const;
+    const query = { kind: "getMany", keys: [directoryKey("deleted", group)], withValues: false } as const;
     const [deletion = null] = (await this.store.query("many", query)).items;
     if (deletion === null) return null;
     let last: { readonly id: string | null; readonly revision: number } = { id: null, revision: 0 };

@@ -4,18 +4,19 @@ import type { Access } from "../access/access.ts";
 import { ApiError } from "../errors.ts";
 import { logAccess } from "../access/log.ts";
 import { type LookupContext, RecordCache } from "../access/record-cache.ts";
+import { StoreClient } from "../store/store.ts";
 import type { Target } from "../target.ts";
 import { digestOf, equalDigests } from "../tokens/secret.ts";
 import { checkPassword, type UserToken, writeUserToken } from "./password.ts";
 import { accessOfUser, type GroupUsers, scopeOfUser } from "./record.ts";
-import { UserStore } from "./user-store.ts";
+import { findUsers } from "./user-store.ts";
 
 /** Before a user is refused, the isolate reads the record again unless it is younger. The user may be a new one. */
 const refusalAgeMs = 1000;
 
 export class UserDirectory extends RecordCache<GroupUsers> {
   protected override async readRecord(system: Target, group: string): Promise<GroupUsers | undefined> {
-    return (await new UserStore(this.cluster, system).find(group)).users;
+    return (await findUsers(new StoreClient(this.cluster, system), group)).users;
   }
 
   protected override bytesOf(users: GroupUsers): number {

@@ -1,61 +1,57 @@
-/** Stores the users and roles of each group in the system group. */
+/** Stores the users and roles of each group in the system group, which is the `store` of each function. */
 
 import { encodeJson } from "../../protocol/json.ts";
-import type { ClusterClient } from "../cluster-client.ts";
 import { groupDeleted, notUnderstood } from "../errors.ts";
-import { deletedKey } from "../groups/directory.ts";
-import { StoreClient } from "../store/store.ts";
-import type { Target } from "../target.ts";
+import { directoryKey } from "../groups/known-groups.ts";
+import type { StoreClient } from "../store/store.ts";
 import { conditional, keyHas, listQuery, putOperation } from "../../kv/operations.ts";
 import { decodeUsers, type GroupUsers, noUsers, usersKey } from "./record.ts";
 
 const pageGroups = 100;
 
-/** All methods throw an `ApiError` if the system group does not respond. */
-export class UserStore {
-  private readonly store: StoreClient;
+/** Throws `group_deleted` for a deleted group. `users` is undefined for a group that never had any. */
+export async function findUsers(
+  store: StoreClient,
+  group: string,
+): Promise<{ users: GroupUsers | undefined; revision: number }> {
+  const keys = [usersKey(group), directoryKey("deleted", group)];
+  const { items, position } = await store.query("many", { kind: "getMany", keys, withValues: true });
+  const [item = null, deleted = null] = items;
+  if (deleted !== null) throw groupDeleted();
+  if (item === null) return { users: undefined, revision: 0 };
+  const users = decodeUsers(item.value ?? new Uint8Array(0));
+  if (users === undefined) throw notUnderstood({ position });
+  return { users, revision: item.modRevision };
+}
 
-  /** @param target the system group */
-  constructor(cluster: ClusterClient, target: Target) {
-    this.store = new StoreClient(cluster, target);
-  }
+/** The users of some groups, in the order of the groups. `next` is the `after` of the next page, or null. */
+export async function pageOfUsers(
+  store: StoreClient,
+  after: Uint8Array | null,
+): Promise<{ groups: (GroupUsers & { group: string })[]; next: Uint8Array | null }> {
+  const prefix = usersKey("");
+  const { items, next } = await store.query("list", listQuery({ prefix, after, limit: pageGroups }));
+  const groups = items.flatMap(({ key, value }) => {
+    const users = value === null ? undefined : decodeUsers(value);
+    return users === undefined ? [] : [{ ...users, group: new TextDecoder().decode(key.subarray(prefix.length)) }];
+  });
+  return { groups, next };
+}
 
-  /** Throws `group_deleted` for a deleted group. `users` is undefined for a group that never had any. */
-  async find(group: string): Promise<{ users: GroupUsers | undefined; revision: number }> {
-    const keys = [usersKey(group), deletedKey(group)];
-    const { items, position } = await this.store.query("many", { kind: "getMany", keys, withValues: true });
-    const [item = null, deleted = null] = items;
-    if (deleted !== null) throw groupDeleted();
-    if (item === null) return { users: undefined, revision: 0 };
-    const users = decodeUsers(item.value ?? new Uint8Array(0));
-    if (users === undefined) throw notUnderstood({ position });
-    return { users, revision: item.modRevision };
-  }
-
-  /** The users of some groups, in the order of the groups. `next` is the `after` of the next page, or null. */
-  async list(
-    after: Uint8Array | null,
-  ): Promise<{ groups: (GroupUsers & { group: string })[]; next: Uint8Array | null }> {
-    const prefix = usersKey("");
-    const { items, next } = await this.store.query("list", listQuery({ prefix, after, limit: pageGroups }));
-    const groups = items.flatMap(({ key, value }) => {
-      const users = value === null ? undefined : decodeUsers(value);
-      return users === undefined ? [] : [{ ...users, group: new TextDecoder().decode(key.subarray(prefix.length)) }];
-    });
-    return { groups, next };
-  }
-
-  /** Does nothing if `edit` returns what it was given. */
-  async change(group: string, edit: (before: GroupUsers) => GroupUsers): Promise<void> {
-    for (;;) {
-      const { users: before = noUsers, revision } = await this.find(group);
-      const after = edit(before);
-      if (after === before) return;
-      const key = usersKey(group);
-      const put = putOperation({ key, value: encodeJson({ ...after, revision: before.revision + 1 }) });
-      const compares = [keyHas(key, "mod", revision), keyHas(deletedKey(group), "version", 0)];
-      const { txn } = await this.store.txn(conditional(put, compares, key));
-      if (txn.succeeded) return;
-    }
+/** Does nothing if `edit` returns what it was given. */
+export async function editUsers(
+  store: StoreClient,
+  group: string,
+  edit: (before: GroupUsers) => GroupUsers,
+): Promise<void> {
+  for (;;) {
+    const { users: before = noUsers, revision } = await findUsers(store, group);
+    const after = edit(before);
+    if (after === before) return;
+    const key = usersKey(group);
+    const put = putOperation({ key, value: encodeJson({ ...after, revision: before.revision + 1 }) });
+    const compares = [keyHas(key, "mod", revision), keyHas(directoryKey("deleted", group), "version", 0)];
+    const { txn } = await store.txn(conditional(put, compares, key));
+    if (txn.succeeded) return;
   }
 }

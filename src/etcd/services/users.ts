@@ -13,7 +13,8 @@ import {
   type User,
   type UserRole,
 } from "../../cluster/users/record.ts";
-import { UserStore } from "../../cluster/users/user-store.ts";
+import { StoreClient } from "../../cluster/store/store.ts";
+import { editUsers } from "../../cluster/users/user-store.ts";
 import { maxAuthorLength, maxKeyBytes } from "../../kv/limits.ts";
 import { bytesFromLatin1, latin1FromBytes } from "../../kv/store/key-text.ts";
 import { encodeJson } from "../../protocol/json.ts";
@@ -41,7 +42,7 @@ export async function changeUsers(
   // First, so that a group exists before it has users.
   const response = await onlyHeader(call);
   try {
-    await new UserStore(call.cluster, system).change(group, (before) => {
+    await editUsers(new StoreClient(call.cluster, system), group, (before) => {
       const after = edit(before);
       if (encodeJson(after).length <= maxUsersBytes || after === before) return after;
       throw new StatusError("resourceExhausted", "etcdserver: the group has too many users and roles");

@@ -12,7 +12,7 @@ import {
 } from "../../protocol/calls.ts";
 import type { ResponseParts } from "../../protocol/short-body.ts";
 import { isolate } from "../../support/memory.ts";
-import type { Identity } from "../storage/storage.ts";
+import type { NodeName } from "../storage/storage.ts";
 import type { FrameRefusal } from "../transport/frame.ts";
 
 /** The state of the responding node, which every response carries. */
@@ -52,7 +52,7 @@ export function refuse(refusal: Refusal | (FrameRefusal & { ambiguous: false }),
 }
 
 /** Refuses a call to a group that was deleted up to this epoch. */
-export function refuseDeleted({ group, node }: Pick<Identity, "group" | "node">, epoch: number): Response {
+export function refuseDeleted({ group, node }: NodeName, epoch: number): Response {
   const message = `the group ${group} was deleted`;
   return refuse({ code: "deleted", message, ambiguous: false, epoch }, nodeless(node));
 }

@@ -151,18 +151,13 @@ export class ClientRequests {
   }
 }
 
-interface Bucket {
-  /** How many requests may come at once. */
-  readonly tokens: number;
-  readonly atMs: number;
-}
-
 /** The most callers whose requests are counted. */
 const maxBuckets = 10_000;
 
 /** Limits how many requests a second each caller may send to this node. */
 export class RequestRates {
-  private readonly buckets = new BoundedMap<string, Bucket>(maxBuckets);
+  /** `tokens` is how many requests may come at once. */
+  private readonly buckets = new BoundedMap<string, { readonly tokens: number; readonly atMs: number }>(maxBuckets);
 
   /**
    * Counts a request. Returns false if its caller has sent too many within a second.

@@ -1,6 +1,7 @@
 /** Refuses an attempt of a write that was sent before a later attempt was taken. */
 
 import type { Attempt } from "../../protocol/calls.ts";
+import type { Raft } from "../../raft/raft.ts";
 import { refusal, type Refused } from "../refusals.ts";
 
 /** The number of writes whose last attempt a leader remembers. */
@@ -14,11 +15,7 @@ interface Taken extends Pick<Attempt, "request" | "number"> {
   readonly lastIndex: number;
 }
 
-/** The last and the applied index of the leader's log. */
-export interface LogPosition {
-  readonly lastIndex: number;
-  readonly appliedIndex: number;
-}
+type LogPosition = Pick<Raft["log"], "lastIndex" | "appliedIndex">;
 
 /**
  * The Worker repeats a write after an attempt with an unknown outcome, and so does a client. The caller gets the

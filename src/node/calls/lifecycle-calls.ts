@@ -2,7 +2,7 @@
 
 import { type Env, identifiersIn, isGroupName, isIdentifier, readMembers } from "../../env.ts";
 import { internalHeader, internalPath, type SkipAnswer } from "../../protocol/calls.ts";
-import { parseJson } from "../../protocol/json.ts";
+import { fieldsIn, parseJson } from "../../protocol/json.ts";
 import {
   epochOf,
   type JoinAnswer,
@@ -30,9 +30,10 @@ import {
   joinRefusal,
   readUntold,
 } from "../membership/bootstrap.ts";
-import { isConfirmed, recover, repeatedAnswer, requestedGroup, type SurvivorPosition } from "../membership/recovery.ts";
+import { isConfirmed, recover, repeatedAnswer, type SurvivorPosition } from "../membership/recovery.ts";
 import type { Node } from "../node.ts";
-import type { NodeLifecycle, NodeName, RunningNode } from "../node-lifecycle.ts";
+import type { NodeLifecycle, RunningNode } from "../node-lifecycle.ts";
+import type { NodeName } from "../storage/storage.ts";
 import { crashes } from "../capacity/crash-history.ts";
 
 export class LifecycleCalls {
@@ -59,8 +60,7 @@ export class LifecycleCalls {
     if (running !== null) return running;
     if (typeof existing === "string") return existing;
     if (lifecycle.tables.deletedEpoch !== null) return "The group was deleted.";
-    const { nodes, memberships } = lifecycle.tables.open();
-    bootstrap(nodes, memberships, env, { group, node }, existing);
+    bootstrap(lifecycle.tables.open(), env, { group, node }, existing);
     return lifecycle.resume() ?? "The node could not be created.";
   }
 
@@ -96,9 +96,9 @@ export class LifecycleCalls {
     }
     if (decision === "replace") {
       if (before !== null) await lifecycle.clear();
-      const { nodes, memberships } = lifecycle.tables.open();
-      join(nodes, memberships, { group, node }, request);
-      memberships.saveRecovery({ made: null, untold: readUntold(parseJson(body)) });
+      const tables = lifecycle.tables.open();
+      join(tables, { group, node }, request);
+      tables.membership.saveRecovery({ made: null, untold: readUntold(parseJson(body)) });
     }
     const hint = typeof locationHint === "string" && { locationHint };
     return this.answerStarted(({ stored }): JoinAnswer => ({ storageId: stored.identity.storageId, ...hint }));
@@ -150,9 +150,10 @@ export class LifecycleCalls {
       return notConfirmed(`${rule}: ${recoveryConfirmation}`, node);
     }
     const { configuration } = node.driver.raft;
-    const before = repeatedAnswer(request, configuration, identity, lifecycle.tables.open().memberships.recovery());
+    const { groupId: named } = fieldsIn(request);
+    const before = repeatedAnswer(named, configuration, identity, lifecycle.tables.open().membership.recovery());
     if (before !== null) return answerJson(before, node.answeredBy());
-    if ((requestedGroup(request) ?? identity.groupId) !== identity.groupId) {
+    if (typeof named === "string" && named !== identity.groupId) {
       return notConfirmed("The request names the group as it was before its recovery.", node);
     }
     if (node.driver.replica.isEmptied) {

@@ -12,19 +12,12 @@ import {
 } from "../../protocol/membership.ts";
 import { members, simpleConfiguration } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
-import type { Identity } from "../storage/storage.ts";
+import type { NodeName } from "../storage/storage.ts";
 import { callObject } from "../transport/peer-calls.ts";
-import {
-  firstConfiguration,
-  foundedGroupId,
-  joiningIdentity,
-  newIdentity,
-  startIndexOf,
-  supersedes,
-} from "./identity.ts";
-import type { MembershipStorage } from "./membership-storage.ts";
-import type { SqlNodeStorage } from "../storage/sql-storage.ts";
+import { firstConfiguration, firstGroupId, foundedGroupId, newIdentity, startIndexOf, supersedes } from "./identity.ts";
 import type { Survivor } from "./recovery.ts";
+
+export type Tables = Pick<Survivor, "storage" | "membership">;
 
 /**
  * Creates a node of a new group, as wrangler.toml lists it.
@@ -33,15 +26,14 @@ import type { Survivor } from "./recovery.ts";
  * @param existing the status of a member that has the group's log; null for a new group
  */
 export function bootstrap(
-  storage: SqlNodeStorage,
-  membership: MembershipStorage,
+  { storage, membership }: Tables,
   env: Env,
-  { group, node }: { readonly group: string; readonly node: string },
+  name: NodeName,
   existing: NodeStatus | null,
 ): void {
   const configuration = firstConfiguration(readMembers(env));
   storage.transaction(() => {
-    storage.create(newIdentity(group, node, configuration, Math.random), configuration);
+    storage.create(newIdentity(name, firstGroupId(name.group, configuration)), configuration);
     membership.create(false, configuration);
     if (existing === null) return;
     const reason = `${existing.id} has the log of this group: this storage was created after the original was lost`;
@@ -53,15 +45,10 @@ export function bootstrap(
  * Creates a node that waits to become a member. It starts with the group's first configuration, and gets the rest from
  * the log or a snapshot. It starts no election until the group has added this very storage as a member.
  */
-export function join(
-  storage: SqlNodeStorage,
-  membership: MembershipStorage,
-  { group, node }: { readonly group: string; readonly node: string },
-  request: JoinRequest,
-): void {
+export function join({ storage, membership }: Tables, name: NodeName, request: JoinRequest): void {
   const first = simpleConfiguration(request.first.voters, request.first.learners);
   storage.transaction(() => {
-    storage.create(joiningIdentity(group, node, request.groupId, Math.random), first);
+    storage.create(newIdentity(name, request.groupId), first);
     membership.create(true, first);
     for (const [id, storageId] of Object.entries(request.storageIds)) membership.savePeer(id, storageId);
   });
@@ -119,13 +106,13 @@ export interface ExistingNode {
  */
 export function found(
   { storage, membership, machine }: Survivor,
-  { group, node }: Pick<Identity, "group" | "node">,
+  name: NodeName,
   epoch: number,
   founding: Founding,
 ): void {
   const configuration = simpleConfiguration(founding.voters, founding.learners);
   const [index, term] = [startIndexOf(founding), 1];
-  storage.create(joiningIdentity(group, node, foundedGroupId(group, epoch, founding), Math.random), configuration);
+  storage.create(newIdentity(name, foundedGroupId(name.group, epoch, founding)), configuration);
   storage.restore({ index, term, timeMs: 0, configuration });
   storage.saveHardState({ term, vote: null });
   membership.create(false, configuration);
@@ -138,11 +125,7 @@ export function found(
  * So a new group may only begin when every other voter has confirmed that it has none. Returns the founding, which is the same
  * on every node, or the reason why there must be none.
  */
-export async function foundAfterAsking(
-  env: Env,
-  { group, node }: Pick<Identity, "group" | "node">,
-  epoch: number,
-): Promise<Founding | string> {
+export async function foundAfterAsking(env: Env, { group, node }: NodeName, epoch: number): Promise<Founding | string> {
   const configuration = firstConfiguration(readMembers(env));
   const { voters, learners } = configuration;
   const asked = voters.filter((id) => id !== node);

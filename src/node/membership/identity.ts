@@ -3,7 +3,7 @@
 import type { MemberSpecification } from "../../protocol/calls.ts";
 import { epochOf, type Founding, numbersPerMs } from "../../protocol/membership.ts";
 import { type Configuration, simpleConfiguration } from "../../raft/configuration.ts";
-import type { Identity } from "../storage/storage.ts";
+import type { Identity, NodeName } from "../storage/storage.ts";
 
 /** The first configuration of a group, with the nodes that wrangler.toml lists. */
 export function firstConfiguration(members: readonly MemberSpecification[]): Configuration {
@@ -12,15 +12,15 @@ export function firstConfiguration(members: readonly MemberSpecification[]): Con
   return simpleConfiguration(ids("voter"), ids("learner"));
 }
 
-/** Returns the identity of a node in a new group. */
-export function newIdentity(group: string, node: string, configuration: Configuration, random: () => number): Identity {
-  return { group, node, groupId: groupId(group, configuration), storageId: drawId(random) };
+/** Returns the identity of a node with a new storage. */
+export function newIdentity({ group, node }: NodeName, groupId: string, random = Math.random): Identity {
+  return { group, node, groupId, storageId: drawId(random) };
 }
 
 /** Returns the id of a group that replaces a deleted one. With the first configuration it contains the whole founding. */
 export function foundedGroupId(group: string, epoch: number, founding: Founding): string {
   const start = founding.startMs.toString(16).padStart(startDigits, "0");
-  return `${start}${groupId(group, founding).slice(startDigits)}.${founding.generation}.${epoch}`;
+  return `${start}${firstGroupId(group, founding).slice(startDigits)}.${founding.generation}.${epoch}`;
 }
 
 /** Returns the founding of a group. Null for the first group of a name, and for a recovered one. */
@@ -37,11 +37,6 @@ export function startIndexOf({ startMs }: Founding): number {
 
 /** Enough for the milliseconds until the year 2527. */
 const startDigits = 11;
-
-/** Returns the identity of a node that joins an existing group. */
-export function joiningIdentity(group: string, node: string, joinedId: string, random: () => number): Identity {
-  return { group, node, groupId: joinedId, storageId: drawId(random) };
-}
 
 /**
  * Returns the identity of a recovered group. Its generation is the time of the recovery, in seconds since 1970, and
@@ -79,7 +74,7 @@ export function drawId(random: () => number): string {
 }
 
 /** Nodes that were configured with different members get different group ids, so that they do not form one group. */
-function groupId(group: string, { voters, learners }: Pick<Configuration, "voters" | "learners">): string {
+export function firstGroupId(group: string, { voters, learners }: Pick<Configuration, "voters" | "learners">): string {
   const text = JSON.stringify([group, voters.toSorted(), learners.toSorted()]);
   return fnv1a(text, 0x811c_9dc5) + fnv1a(text, 0x01b3_5d2f);
 }

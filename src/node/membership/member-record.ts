@@ -50,14 +50,14 @@ export async function recordMembers(
 ): Promise<readonly NodeId[]> {
   const request = { headers: { [internalHeader.epoch]: String(epochOf(groupId)) }, body: JSON.stringify(ids) };
   const { node, path } = memberRecord;
-  const response = await callObject(env.RAFT_NODE, { group, node }, path, recordTimeoutMs, request);
+  const response = await callObject(env.RAFT_NODE, { group, node }, path, callTimeoutMs, request);
   const recorded = response.status === 200 ? parseJson(response.body) : null;
   if (!Array.isArray(recorded)) throw new Error(`the member record does not respond: HTTP ${response.status}`);
   // Only `MemberRecord` writes this response.
   return recorded as readonly NodeId[];
 }
 
-const recordTimeoutMs = 5000;
+const callTimeoutMs = 5000;
 
 /**
  * Returns the status of a member that has the group's log, or null for a new group. If a node that may have the log
@@ -85,7 +85,7 @@ export async function findExistingGroup(env: Env, group: string, node: NodeId): 
 
 /** Returns null for an object without a node. */
 async function askStatus(env: Env, group: string, node: NodeId): Promise<NodeStatus | null> {
-  const { status, by, body } = await callObject(env.RAFT_NODE, { group, node }, internalPath.status, statusTimeoutMs);
+  const { status, by, body } = await callObject(env.RAFT_NODE, { group, node }, internalPath.status, callTimeoutMs);
   if (status === refusalStatus) {
     if ((parseJson(body) as Partial<Refusal> | null | undefined)?.code === "deleted") throw new Error("it was deleted");
     return null;
@@ -94,5 +94,3 @@ async function askStatus(env: Env, group: string, node: NodeId): Promise<NodeSta
   // Only nodes set that header.
   return parseJson(body) as NodeStatus;
 }
-
-const statusTimeoutMs = 5000;

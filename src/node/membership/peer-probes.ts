@@ -50,9 +50,10 @@ export class PeerProbes {
     if (driver.raft.log.lastIndex > startIndex || status !== "member" || peersWithUnknownStorage.length === 0) {
       return;
     }
-    driver.postponeElections(true, this.host.nowMs());
+    const postpone = (is: boolean, nowMs: number) => driver.turn(nowMs, () => driver.raft.postponeElections(is, nowMs));
+    postpone(true, this.host.nowMs());
     await Promise.all(peersWithUnknownStorage.map((id) => this.askForStorage(id)));
-    driver.postponeElections(false, this.host.nowMs());
+    postpone(false, this.host.nowMs());
   }
 
   /**

@@ -97,22 +97,18 @@ export function recover(survivor: Survivor, now: SurvivorPosition, recorded: rea
 /**
  * Returns the answer of an earlier recovery if the request repeats it, because the first answer was lost or the call
  * arrived twice. Returns null for a new recovery. A node that is the only member of its group has nothing to recover.
+ *
+ * @param named the group that the request wants to recover
  */
 export function repeatedAnswer(
-  request: unknown,
+  named: unknown,
   configuration: Configuration,
   { groupId }: Identity,
   { made }: StoredRecovery,
 ): RecoverAnswer | null {
   if (made?.answer.groupId !== groupId) return null;
   const isAlone = members(configuration).length === 1;
-  return isAlone || requestedGroup(request) === made.formerId ? made.answer : null;
-}
-
-/** Returns the group that the request wants to recover, if it names one. */
-export function requestedGroup(request: unknown): string | null {
-  const { groupId } = fieldsIn(request);
-  return typeof groupId === "string" ? groupId : null;
+  return isAlone || named === made.formerId ? made.answer : null;
 }
 
 /**

@@ -295,14 +295,9 @@ export class NodeEvents implements DriverObserver, ReplicaObserver {
 /** More than the misconfigured nodes that can be expected. */
 const maxRefusalsRemembered = 100;
 
-interface Stored {
-  readonly firstIndex: number;
-  readonly atMs: number;
-}
-
 export class ApplyDelays {
   /** Batches that are not completely applied, in the order of the log. */
-  private readonly batches: Stored[] = [];
+  private readonly batches: { readonly firstIndex: number; readonly atMs: number }[] = [];
 
   /** Called when entries are being stored. They replace all entries from the first one's index on. */
   saved(entries: readonly Entry[], nowMs: number): void {

@@ -49,7 +49,7 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage {
   private savedReplica = firstRecord;
   private hasReplicaColumn = false;
   private readonly sql: Sql;
-  private readonly runTransaction: <T>(work: () => T) => T;
+  transaction: <T>(work: () => T) => T;
   private lastIndex = 0;
   /** The `end_bytes` of the last row, where the next one begins. */
   private endBytes = 0;
@@ -59,7 +59,7 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage {
   /** @param transaction runs the work in a transaction, and undoes its writes if it throws */
   constructor(sql: Sql, transaction: <T>(work: () => T) => T) {
     this.sql = sql;
-    this.runTransaction = transaction;
+    this.transaction = transaction;
     sql.exec(`CREATE TABLE IF NOT EXISTS raft_state (
       id INTEGER PRIMARY KEY CHECK (id = 0), schema_version INTEGER NOT NULL, group_name TEXT NOT NULL,
       node_id TEXT NOT NULL, group_id TEXT NOT NULL, storage_id TEXT NOT NULL, incarnation INTEGER NOT NULL,
@@ -134,10 +134,6 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage {
         return cursor;
       },
     };
-  }
-
-  transaction<T>(work: () => T): T {
-    return this.runTransaction(work);
   }
 
   saveHardState({ term, vote, promiseMs = 0 }: HardState): void {

@@ -16,6 +16,8 @@ export interface Identity {
   readonly storageId: string;
 }
 
+export type NodeName = Pick<Identity, "group" | "node">;
+
 /** The state from which a node starts. */
 export interface StoredNode {
   readonly identity: Identity;

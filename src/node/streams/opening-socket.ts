@@ -3,9 +3,7 @@
 import type { HibernatableSocket } from "./socket-connection.ts";
 
 /** The part of a `WebSocket` that is not accepted yet. */
-interface NewSocket extends HibernatableSocket {
-  accept(): void;
-}
+type NewSocket = HibernatableSocket & Pick<WebSocket, "accept">;
 
 /**
  * A stream may end as it begins, for example because its start was compacted. A socket that was accepted for hibernation

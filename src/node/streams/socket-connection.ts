@@ -53,7 +53,7 @@ export interface SocketHost {
   /** When the connection ends in place of the next message, in milliseconds since 1970. Missing: never. */
   readonly endsAtMs?: number | undefined;
   /** Called when the connection has failed. */
-  onGone(): void;
+  readonly onGone: () => void;
   /** Called when a message was sent and the resumption was stored. */
   onKept?(): void;
 }

@@ -1,10 +1,9 @@
 /** Notices when WebSockets have room for more messages. */
 
 import type { Pacer, PacerClock } from "./pacer.ts";
+import type { Connection } from "./subscriptions.ts";
 
-interface Socket {
-  readonly pendingBytes: number;
-}
+type Socket = Pick<Connection, "pendingBytes">;
 
 /** A socket has room for more when at most this much is pending. */
 const drainedBytes = 512 * 1024;

@@ -15,10 +15,8 @@ const drainedBytes = 256 * 1024;
 
 const emptyPart = encodeLengthPrefixed(new Uint8Array(0));
 
-export interface StreamHost extends Pick<SocketHost, "drain" | "unread"> {
-  /** Called when the reader has disconnected or the stream has ended. */
-  readonly onGone: () => void;
-}
+/** `onGone` is also called when the stream has ended. */
+export type StreamHost = Pick<SocketHost, "drain" | "unread" | "onGone">;
 
 export class StreamConnection implements Connection {
   readonly pacer: Pacer;

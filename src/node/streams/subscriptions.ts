@@ -130,8 +130,7 @@ export class Subscriptions {
     // A new subscriber must not be notified of earlier changes.
     this.publish();
     this.pacer = connection.pacer;
-    subscriber.begin(this.machine, request);
-    if (subscriber.isServed) {
+    if (subscriber.begin(this.machine, request)) {
       this.all.add(subscriber);
       if (connection.keep === undefined) this.streams.add(subscriber);
     }
@@ -198,16 +197,14 @@ class Subscriber {
     this.host = host;
   }
 
-  get isServed(): boolean {
-    return this.subscription !== null;
-  }
-
-  begin(machine: StateMachine, request: Uint8Array): void {
+  /** Returns whether the subscriber is served. */
+  begin(machine: StateMachine, request: Uint8Array): boolean {
     const sink = new SubscriptionSink(this);
     this.sink = sink;
     const subscription = machine.subscribe?.(request, sink) ?? null;
     // It may have ended as soon as it began.
     this.subscription = sink.open ? subscription : null;
+    return this.subscription !== null;
   }
 
   /** Continues with another state machine. The former one may still have messages to send, so its sink closes last. */

@@ -2,6 +2,7 @@
 
 import { ByteReader, ByteWriter, MalformedError } from "../../bytes/records.ts";
 import type { MemberStatus } from "../../protocol/calls.ts";
+import { fieldsIn, parseJson } from "../../protocol/json.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Message } from "../../raft/message.ts";
 import { readConfiguration, readEntries, writeConfiguration, writeEntries } from "../storage/entry-codec.ts";
@@ -224,12 +225,7 @@ export class FrameRefusedError extends Error {
 
 /** Reads a peer's refusal. One of an unknown version becomes a `bad_request` with its text. */
 export function readFrameRefusal(body: Uint8Array): FrameRefusal {
-  const text = new TextDecoder().decode(body);
-  try {
-    const refusal = JSON.parse(text) as Partial<FrameRefusal> | null;
-    if (typeof refusal?.code === "string" && typeof refusal.message === "string") return refusal as FrameRefusal;
-  } catch {
-    // The response is not from a node, or from one of another version.
-  }
-  return { code: "bad_request", message: text.slice(0, 300) };
+  const refusal = fieldsIn(parseJson(body));
+  if (typeof refusal["code"] === "string" && typeof refusal["message"] === "string") return refusal as FrameRefusal;
+  return { code: "bad_request", message: new TextDecoder().decode(body).slice(0, 300) };
 }

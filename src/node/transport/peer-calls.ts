@@ -146,12 +146,8 @@ export class PeerCalls {
   }
 
   private async post(to: NodeId, path: string, body: BodyInit, hint?: string): Promise<ObjectResponse> {
-    const callee = {
-      group: this.stored.identity.group,
-      node: to,
-      hint: hint ?? this.membership.hintOf(to),
-      budget: this.budget,
-    };
+    const { group } = this.stored.identity;
+    const callee = { group, node: to, hint: hint ?? this.membership.hintOf(to), budget: this.budget };
     const store = this.storeHeader();
     const parts = requestParts(body, this.shortBodyReaders.includes(to));
     const own = {

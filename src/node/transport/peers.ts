@@ -56,12 +56,6 @@ export class Peers {
     });
   }
 
-  /** Called when these nodes are the members. */
-  configured(ids: readonly NodeId[]): void {
-    this.transport.configured(ids);
-    this.host.environment.setMembers(ids);
-  }
-
   /** Sends a peer an empty frame. */
   async probe(peer: NodeId): Promise<CallAnswer> {
     const answer = await this.host.environment.calls.call(peer, []);

@@ -7,11 +7,9 @@ import { majority } from "../../raft/quorum.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Scheduler } from "../turn/scheduler.ts";
 
-/** The outcome of a call, as named in metrics and the log. */
-export type CallResult = "ok" | "refused" | "unreachable" | "timeout" | "malformed";
-
 export interface CallFailure {
-  readonly result: Exclude<CallResult, "ok">;
+  /** As named in metrics and the log. */
+  readonly result: "refused" | "unreachable" | "timeout" | "malformed";
   readonly detail: string;
 }
 

@@ -277,11 +277,6 @@ export class Driver {
     });
   }
 
-  /** Postpones this node's elections, or ends the postponement. */
-  postponeElections(postponed: boolean, nowMs: number): void {
-    this.turn(nowMs, () => this.raft.postponeElections(postponed, nowMs));
-  }
-
   /** Stops this node for good, because its storage is about to become another node's. */
   stop(nowMs: number): void {
     this.current(nowMs);

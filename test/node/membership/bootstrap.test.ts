@@ -22,7 +22,7 @@ describe("a node that is asked to join", () => {
     const sql = new NodeSql();
     const storage = new SqlNodeStorage(sql, (work) => sql.transaction(work));
     const membership = new MembershipStorage(sql);
-    join(storage, membership, { group: "g", node: "n4" }, request);
+    join({ storage, membership }, { group: "g", node: "n4" }, request);
     const stored = storage.open()!;
     expect(stored.identity).toMatchObject({ group: "g", node: "n4", groupId: "f00d" });
     expect(stored.identity.storageId).toMatch(/^[0-9a-f]{16}$/);

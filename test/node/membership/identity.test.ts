@@ -4,6 +4,7 @@ import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   firstConfiguration,
+  firstGroupId,
   foundedGroupId,
   foundingOf,
   newIdentity,
@@ -27,7 +28,7 @@ const founding = {
 };
 
 function groupId(group: string, list: readonly MemberSpecification[], node = "n1", chance = 0.5): string {
-  return newIdentity(group, node, firstConfiguration(list), () => chance).groupId;
+  return newIdentity({ group, node }, firstGroupId(group, firstConfiguration(list)), () => chance).groupId;
 }
 
 test("the first configuration has the listed nodes in their roles", () => {
@@ -94,7 +95,7 @@ describe("the identity of a group", () => {
 describe("the identity of a storage", () => {
   test("is drawn anew each time", () => {
     const numbers = [0.1, 0.2, 0.3, 0.4];
-    const draw = (): string => newIdentity("g", "n1", firstConfiguration(members), () => numbers.shift()!).storageId;
+    const draw = (): string => newIdentity({ group: "g", node: "n1" }, "f00d", () => numbers.shift()!).storageId;
     expect(draw()).not.toBe(draw());
   });
 
@@ -102,7 +103,7 @@ describe("the identity of a storage", () => {
     const chance = fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true });
     fc.assert(
       fc.property(chance, (drawn) => {
-        const { storageId } = newIdentity("g", "n1", firstConfiguration(members), () => drawn);
+        const { storageId } = newIdentity({ group: "g", node: "n1" }, "f00d", () => drawn);
         expect(storageId).toMatch(/^[0-9a-f]{16}$/);
       }),
     );

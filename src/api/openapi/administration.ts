@@ -1,0 +1,247 @@
+/** Describes the administration of callers and of backups for the OpenAPI document. */
+
+import {
+  answer,
+  described,
+  either,
+  flag,
+  idempotencyHeaders,
+  jsonData,
+  listOf,
+  nullable,
+  objectOf,
+  ok,
+  oneOf,
+  optional,
+  type ResourceDescription,
+  text,
+  textThat,
+  truth,
+  whole,
+} from "./schema.ts";
+
+const limit = nullable(whole);
+const moment = nullable({ type: "string", format: "date-time" });
+const quotas = { keys: limit, bytes: limit, requests_per_second: limit };
+const identity = { name: textThat("The author of what the token writes."), role: oneOf("reader", "writer", "admin") };
+const rights = {
+  groups: described(listOf(text), 'Names of groups, or their beginnings and a "*". Default: all.'),
+  prefixes: described(listOf(text), "The beginnings of the keys that it may use. Default: all keys."),
+  expires_at: moment,
+  quotas: objectOf(quotas),
+};
+const occasional = {
+  created_by: textThat("The admin that created it, unless that was `API_TOKEN`."),
+  deleted_groups: described(listOf(text), "Groups that it could use until they were deleted."),
+  warning: textThat("After a change: rights that are seldom what was meant."),
+  unreached: described(listOf(text), "After `disconnect`: nodes and groups that may still have connections."),
+};
+const shown = { id: text, ...identity, ...rights, created_at: text, ...optional(occasional) };
+const changeParameters = { disconnect: flag("Also ends the token's open connections.") };
+const wanted = {
+  ...rights,
+  prefixes: either(rights.prefixes, oneOf("all")),
+  ttl: textThat("In place of `expires_at`: `30d`."),
+  quotas: objectOf(optional(quotas)),
+};
+
+const user = objectOf({ group: text, name: text, roles: listOf(text), enabled: truth, created_by: nullable(text) });
+
+const example = { name: "team-a", role: "writer", prefixes: ["team-a/"], quotas: { keys: 10_000 } };
+
+export const tokensDescription: ResourceDescription = {
+  name: "tokens",
+  description: "Who may use the API, for which groups and keys. All but `/v1/token` need an admin of all groups.",
+  scope: "root",
+  schemas: {
+    Token: objectOf(shown),
+    NewToken: described(
+      objectOf({ token: text, ...shown }),
+      "`token` is what clients send. It is not stored, and never shown again.",
+    ),
+  },
+  operations: {
+    "GET /v1/token": {
+      id: "whoAmI",
+      summary: "Shows what the sender of the request may do.",
+      query: null,
+      answers: ok("`id` is null for `API_TOKEN`.", { type: "object" }),
+    },
+    "GET /v1/tokens": {
+      id: "listTokens",
+      summary: "Lists tokens, without their secrets.",
+      query: {
+        limit: described(whole, "The most tokens of a page. Default: 100."),
+        cursor: textThat("The `cursor` of the page before."),
+      },
+      answers: ok("A page.", objectOf({ tokens: listOf("Token"), cursor: nullable(text) })),
+    },
+    "POST /v1/tokens": {
+      id: "createToken",
+      summary: "Creates a token.",
+      body: jsonData(objectOf({ ...identity, ...optional(wanted) }), example),
+      answers: { 201: answer("The token.", "NewToken") },
+    },
+    "GET /v1/tokens/{token}": {
+      id: "showToken",
+      summary: "Shows a token, without its secret.",
+      answers: ok("The token.", "Token"),
+    },
+    "PATCH /v1/tokens/{token}": {
+      id: "changeToken",
+      summary: "Changes what a token may do. What the body leaves out stays as it is.",
+      query: changeParameters,
+      body: jsonData(objectOf(optional({ ...identity, ...wanted })), example),
+      answers: ok("The token.", "Token"),
+    },
+    "DELETE /v1/tokens/{token}": {
+      id: "deleteToken",
+      summary: "Revokes a token.",
+      query: changeParameters,
+      answers: ok("It is deleted.", { type: "object" }),
+    },
+    "GET /v1/users": {
+      id: "listUsers",
+      summary: "Lists the users of etcd's API in all groups.",
+      query: { cursor: textThat("The `cursor` of the page before.") },
+      answers: ok("A page.", objectOf({ users: listOf(user), cursor: nullable(text) })),
+    },
+    "POST /v1/tokens/{token}/rotate": {
+      id: "rotateToken",
+      summary: "Gives a token another secret. The earlier ones work until the overlap is over.",
+      query: changeParameters,
+      body: { ...jsonData(objectOf({ "overlap?": text }), { overlap: "1h" }), required: false },
+      answers: ok("The token.", "NewToken"),
+    },
+  },
+};
+
+export const usageDescription: ResourceDescription = {
+  name: "usage",
+  description: "How much of a group a caller uses.",
+  operations: {
+    "GET /usage": {
+      id: "showUsage",
+      summary: "Counts the keys that the caller may use, regardless of their author.",
+      query: { token: textThat("The id of another token, for an admin of all groups.") },
+      answers: ok(
+        "`bytes` are those of keys and values.",
+        objectOf({ group: text, keys: whole, bytes: whole, quotas: objectOf(quotas), revision: whole }),
+      ),
+    },
+  },
+};
+
+const lines = (description: string) => ({ "application/x-ndjson": { schema: { type: "string", description } } });
+
+const backup = {
+  id: text,
+  time: text,
+  revision: whole,
+  until: text,
+  until_revision: whole,
+  until_keys: nullable(whole),
+  keys: whole,
+  content: text,
+  bytes: whole,
+  complete: truth,
+};
+const counts = { created: whole, replaced: whole, skipped: whole, expired: whole };
+
+const ifAbsent = flag("`true`: leaves existing keys as they are.");
+const former = flag("`true`: the backups of deleted groups that had this name.");
+
+export const backupDescription: ResourceDescription = {
+  name: "backups",
+  description: "Exports, imports, and backups in the bucket of the deployment.",
+  schemas: {
+    Backup: objectOf(backup),
+    Restored: objectOf({
+      backup: text,
+      revision: whole,
+      time: text,
+      "content?": text,
+      from: text,
+      into: text,
+      ...counts,
+      deleted: whole,
+      ...optional({ verified: truth, differing: whole, extra: whole, revoked: whole, remembered: truth }),
+      ...optional({ revision_raised: truth, dry_run: truth }),
+    }),
+    Import: objectOf({
+      format: nullable(oneOf("export", "lines", "workers-kv", "consul", "etcd")),
+      keys: whole,
+      ...counts,
+      "deleted?": whole,
+      verified: truth,
+      ...optional({ differing: whole, revoked: whole, remembered: truth, losses: listOf(text) }),
+      content: text,
+      ...optional({ revision_raised: truth, dry_run: truth }),
+    }),
+  },
+  operations: {
+    "GET /export": {
+      id: "exportKeys",
+      summary: "Returns all keys at one revision, as one JSON object per line.",
+      description: "The last line has `end` if the export is complete, and otherwise `error`.",
+      query: {
+        prefix: textThat("Only keys with this prefix."),
+        revision: described(whole, "The keys at this revision. Default: the latest."),
+        summary: flag("`true`: only the first and the last line."),
+      },
+      answers: { 200: { description: "The keys.", content: lines("One JSON object per line.") } },
+      errors: ["compacted", "future_revision"],
+    },
+    "POST /import": {
+      id: "importKeys",
+      summary: "Writes the keys of an export, or of a dump of Workers KV, Consul or etcd.",
+      description: "With an `Idempotency-Key`, a repeated request continues where the earlier one stopped.",
+      query: {
+        prefix: textThat("The prefix of the new keys, in place of the one that the export selected."),
+        if_absent: ifAbsent,
+        dry_run: flag("`true`: checks everything and writes nothing."),
+        lease_ttl: textThat("Time to live of leases whose dump does not say it, as in etcd's."),
+        accept_loss: flag("`true`: imports a dump that shows signs of loss."),
+      },
+      headers: idempotencyHeaders,
+      body: { required: true, content: lines("An export or a dump.") },
+      answers: ok("What became of the keys.", "Import"),
+      errors: ["store_full", "too_many_leases"],
+    },
+    "GET /backups": {
+      id: "listBackups",
+      summary: "Lists the backups of the group, the newest first.",
+      query: { former },
+      answers: ok("The backups.", objectOf({ backups: listOf("Backup") })),
+    },
+    "POST /backups": {
+      id: "makeBackup",
+      summary: "Backs up what has changed in the group, and all keys if that is due.",
+      answers: { 201: answer("The backup is complete.", "Backup") },
+    },
+    "POST /restore": {
+      id: "restore",
+      summary: "Writes a backup of the group to a group, and compares the two.",
+      description: "With an `Idempotency-Key`, a repeated request continues where the earlier one stopped.",
+      query: {
+        into: { ...textThat("The group to write to, best a new one."), required: true },
+        time: textThat("Restores the state at this time, in RFC 3339."),
+        revision: described(whole, "Restores the state at this revision."),
+        only: textThat("Only keys with this prefix."),
+        prefix: textThat("The prefix of the new keys, in place of `only`."),
+        exact: flag("`true`: deletes the keys below the prefix that the state lacks."),
+        allow_empty: flag("`true`: lets `exact` delete keys if the state has none."),
+        lease_ttl: textThat("Time to live of leases whose backup does not say it."),
+        former,
+        if_absent: ifAbsent,
+        dry_run: flag("`true`: checks the backup and writes nothing."),
+      },
+      headers: {
+        ...idempotencyHeaders,
+        Accept: textThat("`text/event-stream` returns a stream that ends with `restored` or `failure`."),
+      },
+      answers: ok("What became of the keys.", "Restored"),
+      errors: ["not_found", "not_confirmed", "invalid_body", "store_full", "too_many_leases"],
+    },
+  },
+};
