@@ -39,6 +39,9 @@ export interface ReplicaHost {
   peerIs(peer: NodeId, state: PeerState, nowMs: number): void;
 }
 
+/** Each call between the nodes carries them. */
+const maxPastSkips = 32;
+
 /** The newest check that this node knows. */
 interface Asked {
   readonly check: Check;
@@ -118,10 +121,7 @@ export class Replica {
   turn(nowMs: number): void {
     const { raft, applier } = this.host;
     const { skips } = this.record;
-    // A peer that still needs a deleted entry receives a snapshot.
-    if (skips.some((skip) => lastOf(skip) < raft.log.firstIndex)) {
-      this.remember({ skips: skips.filter((skip) => lastOf(skip) >= raft.log.firstIndex) });
-    }
+    if (!skips.every((skip) => this.isKept(skip))) this.remember({ skips: skips.filter((skip) => this.isKept(skip)) });
     const { leadership } = raft;
     if (leadership === null || !applier.has("digest")) return;
     if (this.rounds?.leader !== leadership) this.rounds = new CheckRounds(raft, leadership, this.record, nowMs);
@@ -146,8 +146,9 @@ export class Replica {
     const { index, isDecided } = skip;
     const { raft, observer } = this.host;
     const known = this.record.skips.find((other) => isSame(other, skip));
-    if (lastOf(skip) < raft.log.firstIndex || (known !== undefined && (known.isDecided || !isDecided))) return;
-    const hasApplied = this.hasApplied(skip);
+    const isPast = lastOf(skip) < raft.log.firstIndex;
+    if (!this.isKept(skip) || (!isDecided && (isPast || known !== undefined)) || known?.isDecided === true) return;
+    const hasApplied = !isPast && this.hasApplied(skip);
     if (hasApplied && (!isDecided || !isAmong({ index, term: raft.log.term(index) ?? 0 }, [skip]))) return;
     this.save({ skips: [...this.record.skips.filter((other) => other !== known), skip] });
     if (known === undefined) observer?.skips(index);
@@ -194,6 +195,12 @@ export class Replica {
   private announce(): void {
     this.host.raft.suspend(this.isSuspended, this.isEmptied && !this.isDivergent);
     this.host.applier.isEmptied = this.isEmptied;
+  }
+
+  /** A peer that was away can have the entry in its own log, after all others have deleted it from theirs. */
+  private isKept(skip: Skip): boolean {
+    const later = this.record.skips.filter(({ index }) => index > skip.index);
+    return lastOf(skip) >= this.host.raft.log.firstIndex || later.length < maxPastSkips;
   }
 
   private get leading(): CheckRounds | null {

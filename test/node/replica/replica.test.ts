@@ -236,6 +236,18 @@ describe("a skipped entry", () => {
     expect(statesOf(group).slice(1)).toEqual(["before after", "before after"]);
   });
 
+  test("is skipped by a node that returns with it after the others have deleted it from their logs", () => {
+    const { group, entry } = stored();
+    group.node("n3").crash();
+    for (const id of ["n1", "n2"]) group.node(id).running.skip({ ...entry, isDecided: true }, group.nowMs);
+    group.pass(2000);
+    for (const id of ["n1", "n2"]) group.node(id).running.snapshots.compactTo(entry.index + 1);
+    group.pass(100);
+    group.node("n3").start();
+    group.pass(2000);
+    expect(statesOf(group)).toEqual(Array(3).fill("before after"));
+  });
+
   test("has a node rebuilt that has applied it, even without digests", () => {
     const { group, entry } = stored();
     expect(group.node("n1").running.replica.hasApplied(entry)).toBe(true);
