@@ -122,7 +122,7 @@ function applyUncommitted({ storage, machine, applying }: Survivor, appliedIndex
     for (const entry of entries) {
       if (entry.kind !== "command" || isAmong(entry, storage.replica.skips)) continue;
       applying?.({ index: entry.index, term: entry.term });
-      machine.apply([commandOf(entry)]);
+      machine.apply([commandOf(entry)], () => {});
       applying?.(null);
     }
     first += entries.length;
