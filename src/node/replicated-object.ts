@@ -86,7 +86,12 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
 
   /** Stores the snapshots of the state machine's tables. */
   protected createSnapshots(sql: Sql): SnapshotStore {
-    return new MachineSnapshots(sql, (work) => this.ctx.storage.transactionSync(work));
+    const { ctx } = this;
+    return new MachineSnapshots(
+      sql,
+      (work) => ctx.storage.transactionSync(work),
+      (reason) => ctx.abort(reason),
+    );
   }
 
   /**

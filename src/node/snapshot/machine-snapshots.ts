@@ -6,7 +6,15 @@ import { folded } from "../../sql/tokens.ts";
 import type { Sql, SqlRow, SqlValue, StateMachine } from "../../state-machine.ts";
 import { messageOf } from "../refusals.ts";
 import { DefinedSnapshots, definitionsTable } from "./defined-snapshots.ts";
-import { countingTables, isVirtual, machineTables, optionOf } from "./definitions.ts";
+import {
+  countingTables,
+  dropDefinitions,
+  isVirtual,
+  machineTables,
+  optionOf,
+  readDefinitions,
+  withoutForeignKeyChecks,
+} from "./definitions.ts";
 import { decodePage } from "./page-codec.ts";
 import type { Page } from "./snapshot-store.ts";
 import { quoted, readSchema, readShape, type SchemaEntry } from "./table-shape.ts";
@@ -14,6 +22,8 @@ import { hasForeignKeys } from "./table-staging.ts";
 
 /** Counts the rows that the open cut has saved. */
 const counter = '"raft_cut_ (saved)"';
+/** The limits that a statement can exceed only because of the triggers of a cut. */
+const limitOfCut = /too many levels of trigger recursion|SQLITE_TOOBIG|SQLITE_FULL/;
 
 /**
  * Rows alone go into the receiver's own tables, which earlier releases understand. The definitions come along if the rows are
@@ -22,10 +32,12 @@ const counter = '"raft_cut_ (saved)"';
 export class MachineSnapshots extends DefinedSnapshots {
   private machine: Pick<StateMachine, "tables" | "changesTables"> = { tables: [] };
   private isCounting = false;
+  private readonly abort: (reason: string) => void;
 
   /** No transfer outlives its instance, because the state machine of the next one may change the tables when it starts. */
-  constructor(sql: Sql, transaction: (work: () => void) => void) {
+  constructor(sql: Sql, transaction: (work: () => void) => void, abort: (reason: string) => void) {
     super(sql, transaction);
+    this.abort = abort;
     this.closeCut();
     this.discardStaging();
   }
@@ -88,8 +100,11 @@ export class MachineSnapshots extends DefinedSnapshots {
   }
 
   override installStaging(): void {
-    if (this.stagesRows) this.rows.installStaging();
-    else super.installStaging();
+    if (this.stagesRows && this.areRowsAll) return this.rows.installStaging();
+    // The sender runs other code, so this node has to keep its own definitions.
+    const own = this.stagesRows ? readDefinitions(this.sql, this.tables(), this.schema()) : this.staged();
+    this.sql.exec("UPDATE raft_staging SET tables = ?", JSON.stringify(own));
+    super.installStaging();
   }
 
   override discardStaging(): void {
@@ -97,9 +112,11 @@ export class MachineSnapshots extends DefinedSnapshots {
     super.discardStaging();
   }
 
-  /** Triggers and foreign keys could refuse the deletion. */
-  get emptyState(): (() => void) | undefined {
-    return this.areRowsAll ? () => this.rows.emptyState(this.tables()) : undefined;
+  /** Triggers and foreign keys could refuse to delete the rows. */
+  emptyState(): void {
+    const [{ sql }, schema] = [this, this.schema()];
+    withoutForeignKeyChecks(sql, () => dropDefinitions(sql, schema));
+    for (const entry of schema) sql.exec(entry.sql);
   }
 
   protected override describe(tables: readonly string[]): void {
@@ -109,25 +126,29 @@ export class MachineSnapshots extends DefinedSnapshots {
   /** Other tables stay as each node has them. */
   protected override schema(arriving: readonly string[] = []): readonly SchemaEntry[] {
     const names = [...this.machine.tables, ...arriving].map(folded);
-    const nameOf = (entry: SchemaEntry): string => (isVirtual(entry) ? optionOf(entry, "content") : entry.name) ?? "";
-    return readSchema(this.sql).filter((entry) => entry.type !== "table" || names.includes(folded(nameOf(entry))));
+    const isListed = (entry: SchemaEntry): boolean =>
+      names.includes(folded(isVirtual(entry) ? (optionOf(entry, "content") ?? "") : entry.tbl_name));
+    return readSchema(this.sql).filter((entry) => ["view", "trigger"].includes(entry.type) || isListed(entry));
   }
 
   private get areRowsAll(): boolean {
     const schema = this.schema();
-    const isPlain = (entry: SchemaEntry): boolean =>
-      entry.type === "index" || (entry.type === "table" && !isVirtual(entry) && !hasForeignKeys(entry.sql));
-    return this.machine.changesTables === undefined && schema.every(isPlain) && countingTables(schema).length === 0;
+    const isPlain = (entry: SchemaEntry): boolean => ["table", "index"].includes(entry.type) && !isVirtual(entry);
+    const refers = readSchema(this.sql).some((entry) => hasForeignKeys(entry.sql));
+    const isFixed = this.machine.changesTables === undefined;
+    return isFixed && !refers && schema.every(isPlain) && countingTables(schema).length === 0;
   }
 
   private get stagesRows(): boolean {
     return typeof this.staged()[0] === "string";
   }
 
-  /** A command may still have to create some of them. */
+  /** A command may still have to create some of them. Definitions need the names in the case in which SQLite has them. */
   private tables(): readonly string[] {
     const { tables, changesTables } = this.machine;
-    return tables.filter((table) => changesTables === undefined || readSchema(this.sql, table).length > 0);
+    if (this.areRowsAll) return tables;
+    const names = new Map(readSchema(this.sql).map(({ name }) => [folded(name), name]));
+    return tables.flatMap((table) => names.get(folded(table)) ?? (changesTables === undefined ? table : []));
   }
 
   /** `rowsWritten` must be the same as at the other nodes. Each saved row has added 2 to it: itself, and the counter. */
@@ -136,7 +157,13 @@ export class MachineSnapshots extends DefinedSnapshots {
     if (!this.isCounting) return sql.exec<Row>(statement, ...bindings);
     const saved = (): number => sql.exec<{ count: number }>(`SELECT count FROM ${counter}`).toArray()[0]?.count ?? 0;
     const before = saved();
-    const cursor = sql.exec<Row>(statement, ...bindings);
-    return Object.defineProperty(cursor, "rowsWritten", { value: cursor.rowsWritten - 2 * (saved() - before) });
+    try {
+      const cursor = sql.exec<Row>(statement, ...bindings);
+      return Object.defineProperty(cursor, "rowsWritten", { value: cursor.rowsWritten - 2 * (saved() - before) });
+    } catch (error) {
+      // The state machine could catch it. The next instance has no cut, and applies the command as all other nodes do.
+      if (limitOfCut.test(messageOf(error))) this.abort(`a snapshot is in the way of a command: ${messageOf(error)}`);
+      throw error;
+    }
   }
 }

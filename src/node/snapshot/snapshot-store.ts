@@ -96,5 +96,5 @@ export interface SnapshotStore {
   /** Deletes the incoming snapshot, if there is one. */
   discardStaging(): void;
   /** Deletes all rows of the state machine's tables, which a snapshot is going to replace. Missing: that is impossible. */
-  readonly emptyState?: ((tables: readonly string[]) => void) | undefined;
+  emptyState?(tables: readonly string[]): void;
 }

@@ -13,7 +13,12 @@ const snapshot = { index: 7, term: 2, timeMs: 1000, configuration: simpleConfigu
 const plain = "CREATE TABLE IF NOT EXISTS t (id INTEGER PRIMARY KEY, v UNIQUE)";
 
 function start(statements: readonly string[], members: Partial<StateMachine> = {}, database = new NodeSql()) {
-  const store = new MachineSnapshots(database, (work) => database.transaction(work));
+  const aborts: string[] = [];
+  const store = new MachineSnapshots(
+    database,
+    (work) => database.transaction(work),
+    (reason) => aborts.push(reason),
+  );
   let sql: Sql = database;
   const create = (given: Sql): StateMachine => {
     sql = given;
@@ -30,7 +35,7 @@ function start(statements: readonly string[], members: Partial<StateMachine> = {
       return String(error);
     }
   };
-  return { database, store, run };
+  return { database, store, run, aborts };
 }
 
 type Node = ReturnType<typeof start>;
@@ -56,6 +61,10 @@ function copy(from: Node, to: Node): void {
 const schemas: Readonly<Record<string, { statements: string[]; tables: string[]; reads?: string[] }>> = {
   "plain tables": { statements: [plain], tables: ["t"] },
   AUTOINCREMENT: { statements: ["CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT, v UNIQUE)"], tables: ["t"] },
+  "a name in another case": {
+    statements: ["CREATE TABLE T (id INTEGER PRIMARY KEY AUTOINCREMENT, v UNIQUE)"],
+    tables: ["t"],
+  },
   "foreign keys, a trigger and a view": {
     statements: [
       plain,
@@ -81,7 +90,7 @@ const statements = fc.array(statement, { maxLength: 20, size: "max" });
 describe("a snapshot of a user's state machine", () => {
   test.each(Object.entries(schemas))("changes no result with %s", (_, { statements: schema, tables, reads = [] }) => {
     fc.assert(
-      fc.property(statements, statements, (before, after) => {
+      fc.property(statements, statements, fc.boolean(), (before, after, isEmptied) => {
         const [sender, receiver, other] = [
           start(schema, { tables }),
           start(schema, { tables }),
@@ -93,6 +102,7 @@ describe("a snapshot of a user's state machine", () => {
         const step = (): void => void results.push(...later.slice(results.length, results.length + 3).map(sender.run));
         sender.store.openCut("cut", "n2", snapshot);
         step();
+        if (isEmptied) receiver.database.transaction(() => receiver.store.emptyState());
         transfer(sender.store, receiver, step);
         while (results.length < later.length) step();
         const expected = later.map(other.run);
@@ -126,6 +136,32 @@ describe("a snapshot of a user's state machine", () => {
     expect(receiver.run("SELECT v, note FROM search('words'), local")).toMatchObject({
       rows: [{ v: "some words", note: "mine" }],
     });
+  });
+
+  test.each([
+    ["a view", ["CREATE VIEW more AS SELECT * FROM t"], "more"],
+    ["a reference from another table", ["CREATE TABLE more (id REFERENCES t)", "INSERT INTO more VALUES (1)"], "t"],
+    ["a full-text index", ["CREATE VIRTUAL TABLE more USING fts5(v, content = 't')"], "more('new')"],
+  ])("is installed at a node that alone has %s", (_, additions, source) => {
+    const sender = start([plain, "INSERT INTO t VALUES (1, 'new')"]);
+    const receiver = start([plain, "INSERT INTO t VALUES (1, 'old')", ...additions]);
+    copy(sender, receiver);
+    expect(receiver.run(`SELECT v FROM ${source}`)).toMatchObject({ rows: [{ v: "new" }] });
+  });
+
+  test("ends the instance if a cascade fails only because of it", () => {
+    const begin = () => {
+      const node = start(["CREATE TABLE t (id INTEGER PRIMARY KEY, parent REFERENCES t ON DELETE CASCADE)"]);
+      for (let id = 1; id <= 10; id += 1) node.run(`INSERT INTO t VALUES (${id}, nullif(${id - 1}, 0))`);
+      return node;
+    };
+    const [sender, other] = [begin(), begin()];
+    sender.store.openCut("cut", "n2", snapshot);
+    expect(other.run("DELETE FROM t WHERE id = 1")).toMatchObject({ rows: [] });
+    sender.run("INSERT INTO t VALUES (1, NULL)");
+    expect(sender.aborts).toEqual([]);
+    sender.run("DELETE FROM t WHERE id = 1");
+    expect(sender.aborts).toEqual([expect.stringContaining("too many levels")]);
   });
 
   test("has rows alone for plain tables, as earlier releases expect", () => {
