@@ -215,15 +215,18 @@ describe("without a majority for any state, nothing is replaced", () => {
 
 describe("a skipped entry", () => {
   /** n1 has applied "bad" and the word after it. The others have only stored them. */
-  function stored(): { readonly group: SnapshotGroup; readonly entry: { index: number; term: number } } {
-    const group = new SnapshotGroup(undefined, { keepEntries: 1000, maxEntries: 1000 });
+  function stored(ids = ["n1", "n2", "n3"]): {
+    readonly group: SnapshotGroup;
+    readonly entry: { index: number; term: number };
+  } {
+    const group = new SnapshotGroup(ids, { keepEntries: 1000, maxEntries: 1000 });
     group.elect("n1");
     group.write("n1", "before");
     group.pass(100);
     const { log, term } = group.node("n1").running.raft;
     const entry = { index: log.lastIndex + 1, term };
     group.write("n1", "bad", "after");
-    for (const id of ["n2", "n3"]) group.node(id).start();
+    for (const id of ids.slice(1)) group.node(id).start();
     return { group, entry };
   }
 
@@ -237,15 +240,16 @@ describe("a skipped entry", () => {
   });
 
   test("is skipped by a node that returns with it after the others have deleted it from their logs", () => {
-    const { group, entry } = stored();
-    group.node("n3").crash();
-    for (const id of ["n1", "n2"]) group.node(id).running.skip({ ...entry, isDecided: true }, group.nowMs);
+    const staying = ["n2", "n3", "n4"];
+    const { group, entry } = stored(["n1", ...staying, "n5"]);
+    for (const id of ["n1", "n5"]) group.node(id).crash();
+    for (const id of staying) group.node(id).running.skip({ ...entry, isDecided: true }, group.nowMs);
     group.pass(2000);
-    for (const id of ["n1", "n2"]) group.node(id).running.snapshots.compactTo(entry.index + 1);
+    for (const id of staying) group.node(id).running.snapshots.compactTo(entry.index);
     group.pass(100);
-    group.node("n3").start();
+    group.node("n5").start();
     group.pass(2000);
-    expect(statesOf(group)).toEqual(Array(3).fill("before after"));
+    expect(statesOf(group).slice(1)).toEqual(Array(4).fill("before after"));
   });
 
   test("has a node rebuilt that has applied it, even without digests", () => {
