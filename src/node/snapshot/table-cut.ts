@@ -195,10 +195,13 @@ export class TableCut {
       .map((conflict) => this.saveRow("t.", `FROM ${quoted(shape.name)} AS t WHERE ${conflict} AND`))
       .join(" ");
     const save = `${this.saveRow("OLD.", "WHERE")} `;
+    // A cascade can change the row under its new key before the triggers after the update run.
+    const isKey = shape.key.map((column) => `NEW.${quoted(column)} IS NOT NULL AND `).join("");
+    const markEarly = /\breferences\b/i.test(shape.definition) ? ` ${this.markNew(isKey)}` : "";
     return [
       { name: name("before_insert"), when: "BEFORE INSERT", body: inTheWay },
       { name: name("after_insert"), when: "AFTER INSERT", body: this.markNew() },
-      { name: name("before_update"), when: "BEFORE UPDATE", body: save + inTheWay },
+      { name: name("before_update"), when: "BEFORE UPDATE", body: save + inTheWay + markEarly },
       { name: name("after_update"), when: "AFTER UPDATE", body: this.markNew() },
       { name: name("before_delete"), when: "BEFORE DELETE", body: save },
     ];
@@ -210,10 +213,10 @@ export class TableCut {
     return this.sides.map(save).join(" ");
   }
 
-  private markNew(): string {
+  private markNew(condition = ""): string {
     const { key } = this.shape;
     const mark = (side: Side): string =>
-      `INSERT INTO ${side.table} (${listed(key)}, raft_absent) SELECT ${listed(key, "NEW.")}, 1 WHERE ${this.isOpen(side, "NEW.")};`;
+      `INSERT INTO ${side.table} (${listed(key)}, raft_absent) SELECT ${listed(key, "NEW.")}, 1 WHERE ${condition}${this.isOpen(side, "NEW.")};`;
     return this.sides.map(mark).join(" ");
   }
 

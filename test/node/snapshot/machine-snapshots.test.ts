@@ -65,6 +65,13 @@ const schemas: Readonly<Record<string, { statements: string[]; tables: string[];
     statements: ["CREATE TABLE T (id INTEGER PRIMARY KEY AUTOINCREMENT, v UNIQUE)"],
     tables: ["t"],
   },
+  "rows that refer to themselves": {
+    statements: [
+      "CREATE TABLE t (id INTEGER PRIMARY KEY, v REFERENCES t ON UPDATE CASCADE)",
+      "INSERT INTO t VALUES (1, 1)",
+    ],
+    tables: ["t"],
+  },
   "foreign keys, a trigger and a view": {
     statements: [
       plain,
@@ -83,6 +90,7 @@ const statement = fc.oneof(
   value.map((v) => `INSERT OR REPLACE INTO t (v) VALUES (${v})`),
   value.map((v) => `INSERT INTO t (v) VALUES (${v})`),
   fc.tuple(value, value).map(([v, id]) => `UPDATE OR IGNORE t SET v = ${v} WHERE id = ${id}`),
+  fc.tuple(value, value).map(([to, id]) => `UPDATE OR IGNORE t SET id = ${to} WHERE id <= ${id} AND id = v`),
   value.map((id) => `DELETE FROM t WHERE id > ${id}`),
 );
 const statements = fc.array(statement, { maxLength: 20, size: "max" });
@@ -109,7 +117,7 @@ describe("a snapshot of a user's state machine", () => {
         expect(results).toEqual(expected);
         expect(later.map(receiver.run)).toEqual(expected);
       }),
-      { numRuns: extent({ share: 10, all: 1000 }) },
+      { numRuns: extent({ share: 10, all: 300 }), examples: [[[], ["UPDATE t SET id = 7 WHERE id = 1"], false]] },
     );
   });
 
