@@ -129,7 +129,9 @@ export interface Restored {
   readonly targetRevision: number;
   /** Missing in the record of an earlier release. */
   readonly targetEpoch?: number;
-  /** False if the revisions of its target could not be raised. */
+  /** The revision that its target must reach before keys are written. Missing in the record of an earlier release. */
+  readonly raisedTo?: number;
+  /** Whether its target is known to have reached it. */
   readonly isRaised: boolean;
   /** The number of objects that are written. */
   readonly parts: number;

@@ -40,11 +40,11 @@ export class ExportSuccession {
     const { revision } = await store.query("status", { kind: "status" });
     if (revision >= dump.revision) return true;
     // A file must be restorable while the bucket fails. Then the history may have the only copy of the latest states.
-    const tryBackup = (): Promise<true | undefined> =>
-      backUpPendingChanges(store).then(() => true, ignoring("unavailable"));
-    if ((await tryBackup()) !== true) return false;
+    const tryBackup = (): Promise<boolean | undefined> => backUpPendingChanges(store).catch(ignoring("unavailable"));
+    const hasBackup = await tryBackup();
+    if (hasBackup === undefined) return false;
     const isRaised = await raiseRevision(store.cluster, store.target, dump.revision, false);
-    await tryBackup();
+    if (hasBackup) await tryBackup();
     return isRaised;
   }
 }

@@ -11,24 +11,26 @@ import { backUp } from "./schedule.ts";
 const withoutPlan = { copyEveryDays: Number.POSITIVE_INFINITY, keepDays: Number.POSITIVE_INFINITY };
 
 /**
- * Brings the backup of a group up to date. Does nothing for a group without one. Throws an `ApiError` if that fails.
+ * Brings the backup of a group up to date. Returns false for a group without one. Throws an `ApiError` if that fails.
  *
- * Call it before a raise, so that a restore into the wrong group can be undone. Call it again afterwards: a write may have come
- * in between, and the next trigger can't continue a backup whose last revision is compacted.
+ * Call it before a raise, so that a restore into the wrong group can be undone. If it returned true, call it again
+ * afterwards: a write may have come in between, and the next trigger can't continue a backup whose last revision is compacted.
+ * After a raise, it can no longer recognize the backup of a lost group.
  */
-export async function backUpPendingChanges(store: StoreClient): Promise<void> {
+export async function backUpPendingChanges(store: StoreClient): Promise<boolean> {
   const { cluster, target } = store;
   const bucket = target.env.RAFT_BACKUPS;
-  if (bucket === undefined) return;
+  if (bucket === undefined) return false;
   try {
     const archive = new Archive(bucket, target.group, await readEpoch(cluster, target));
     const newest = (await archive.list()).find(({ after }) => after === null);
-    if (newest === undefined) return;
+    if (newest === undefined) return false;
     const last = lastOf(newest);
     const { revision } = await store.query("status", { kind: "status" });
     // The backup may be that of a lost group of this name. It must stay the newest one until it is restored.
     const isOwn = revision >= last.revision && (await hasState(askLeader(cluster, target), last));
     if (isOwn) await backUp(cluster, target, archive, withoutPlan);
+    return isOwn;
   } catch (error) {
     if (error instanceof ApiError) throw error;
     const sentence = `The bucket failed while the latest changes of ${target.group} were backed up.`;

@@ -28,7 +28,7 @@ import { recordChanges } from "./record.ts";
 import { Restore, type RestoreOptions } from "./restore.ts";
 import { leaseTtlMsOf } from "./routes.ts";
 import { backupTimeoutMs } from "./schedule.ts";
-import { adoptSetup, isUnused, raiseRevision } from "./succession.ts";
+import { adoptSetup, isUnused, raisedRevision, raiseRevision } from "./succession.ts";
 import { SystemRestore } from "./system-restore.ts";
 
 /** The parameters that identify a restore. */
@@ -59,6 +59,8 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
     );
   }
   tieRepetition(headers, written);
+  // Only a retry has any yet. The generation that nodes report may be below the epoch of a restored directory.
+  const firstAttempts = new Map(target.writes?.generations);
   const store = new StoreClient(cluster, written);
   const source = new StoreClient(cluster, { ...target, timeoutMs: Math.min(target.timeoutMs, sourceTimeoutMs) });
   const { dryRun } = chosen;
@@ -66,7 +68,7 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   await store.query("status", { kind: "status" });
   const epoch = given === null || dryRun ? 0 : await readEpoch(cluster, written);
   // The nodes refuse only commands of a retry. It must neither set up a successor, nor take the backups of one.
-  const isSuccessor = (group: string, of: number): boolean => of > (target.writes?.generations.get(group) ?? of);
+  const isSuccessor = (group: string, of: number): boolean => of > (firstAttempts.get(group) ?? of);
   if (isSuccessor(into, epoch) || (!archive.isFormer && isSuccessor(target.group, archive.epoch))) throw groupDeleted();
   // In a successor of its target a repetition begins anew, unless it would delete keys. Then it must find the first attempt.
   const epochs = [archive.epoch, chosen.exact ? 0 : epoch];
@@ -91,7 +93,7 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   });
   const restore = new Restore(store, archive, state, options);
   const run = async (): Promise<object> => {
-    const begun = earlier?.begun ?? (await begin(store, source, archive, moment, { ...options, epoch }, restore));
+    const begun = await begin(store, source, archive, moment, { ...options, epoch, earlier: earlier?.begun }, restore);
     const { differing, extra, remembered, ...counts } = await restore.run(begun);
     const { backup, revision, timeMs } = moment;
     const isCopy = revision === backup.revision && options.only.length === 0;
@@ -280,40 +282,51 @@ async function begin(
   source: StoreClient,
   archive: Archive,
   { backup, revision, timeMs }: Moment,
-  { name, dryRun, only, prefix, epoch }: RestoreOptions & { readonly epoch: number },
+  {
+    name,
+    dryRun,
+    only,
+    prefix,
+    epoch,
+    earlier,
+  }: RestoreOptions & { readonly epoch: number; readonly earlier: Restored | undefined },
   restore: Restore,
 ): Promise<Restored> {
   const startMs = Date.now();
   const status = await store.query("status", { kind: "status" });
+  if (earlier !== undefined && status.revision >= (earlier.raisedTo ?? 0)) {
+    return { ...earlier, isRaised: earlier.isRaised || earlier.raisedTo !== undefined };
+  }
   const backedUp = Math.max(...(await archive.list()).map((one) => lastOf(one).revision));
   const isSource = store.target.group === source.target.group && !archive.isFormer && status.revision >= backedUp;
   // A group that is in use and takes a part of the keys does not replace the source. It keeps its history.
   const succeeds = !dryRun && !isSource && (isUnused(status) || only.length + prefix.length === 0);
   const hasHistory = succeeds && !isUnused(status);
-  if (hasHistory) {
-    await restore.check();
-    await backUpPendingChanges(store);
-  }
-  const isRaised = !succeeds || (await succeed(store, source, archive, backup, backedUp, status.keys === 0));
-  if (hasHistory) await backUpPendingChanges(store);
-  const ofTarget = { targetRevision: status.revision, targetEpoch: epoch };
-  const begun = { id: backup.id, revision, timeMs, startMs, ...ofTarget, isRaised, parts: 0 };
-  if (name !== null) await archive.putRestored(name, begun);
-  return begun;
+  if (hasHistory) await restore.check();
+  const hasBackup = hasHistory && (await backUpPendingChanges(store));
+  const isEmpty = status.keys === 0;
+  const raisedTo = succeeds ? await revisionAbove(source, archive, backedUp, isEmpty) : 0;
+  const ofTarget = { targetRevision: status.revision, targetEpoch: epoch, raisedTo };
+  const begun = earlier ?? { id: backup.id, revision, timeMs, startMs, ...ofTarget, isRaised: !succeeds, parts: 0 };
+  // After the raise, the same parameters may name another state or none.
+  if (name !== null && earlier === undefined) await archive.putRestored(name, begun);
+  if (!succeeds) return { ...begun, isRaised: true };
+  const setup = isEmpty ? await archive.setup(backup.id) : null;
+  if (setup !== null) await adoptSetup(store.cluster, store.target, setup);
+  const isRaised = await raiseRevision(store.cluster, store.target, raisedTo, isEmpty);
+  if (hasBackup) await backUpPendingChanges(store);
+  return { ...begun, isRaised };
 }
 
-async function succeed(
-  { cluster, target }: StoreClient,
+/** The revision that a target must reach to replace the source. */
+async function revisionAbove(
   source: StoreClient,
   archive: Archive,
-  backup: Backup,
   backedUp: number,
   isEmpty: boolean,
-): Promise<boolean> {
-  const setup = isEmpty ? await archive.setup(backup.id) : null;
-  if (setup !== null) await adoptSetup(cluster, target, setup);
+): Promise<number> {
   const present = isEmpty || archive.isFormer ? null : await unlessLost(source.query("status", { kind: "status" }));
-  return await raiseRevision(cluster, target, Math.max(backedUp, present?.revision ?? 0), isEmpty);
+  return raisedRevision(Math.max(backedUp, present?.revision ?? 0), isEmpty);
 }
 
 /** Null if the source of a restore does not answer. */

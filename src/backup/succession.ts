@@ -60,7 +60,7 @@ export async function raiseRevision(
   reached: number,
   isEmpty: boolean,
 ): Promise<boolean> {
-  const revision = Math.min(maxRaisedRevision, Math.max(reached, isEmpty ? Date.now() * numbersPerMs : 0));
+  const revision = raisedRevision(reached, isEmpty);
   const command = encodeCommand({ body: { kind: "raise", revision }, idempotency: null });
   // It changes no key, so it does not make a later error of the request ambiguous. It must still not reach a successor.
   const writes = new SentWrites();
@@ -70,6 +70,11 @@ export async function raiseRevision(
   if (result?.status === "refused" && result.refusal.reason === "malformed") return false;
   outcomeIn("timer", result, answer);
   return true;
+}
+
+/** The revision that `raiseRevision` gives a group now. */
+export function raisedRevision(reached: number, isEmpty: boolean): number {
+  return Math.min(maxRaisedRevision, Math.max(reached, isEmpty ? Date.now() * numbersPerMs : 0));
 }
 
 /** Whether a group has neither keys nor a history that higher revisions could end. */
