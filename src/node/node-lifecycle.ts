@@ -202,11 +202,12 @@ export class NodeLifecycle {
     const { storage } = ctx;
     const { storage: sqlStorage, membership: memberships } = this.tables.open();
     const sql = sqlStorage.counted(storage.sql);
-    const snapshots = host.createSnapshots(sql);
     const deploymentBytes = readStoreLimit(env);
     const size = storeSizeOf(name, storage.sql, () =>
       Math.min(deploymentBytes, membership.settings.maxBytes ?? Infinity),
     );
+    // After the measurement, because it may delete what has filled the disk.
+    const snapshots = host.createSnapshots(sql);
     const stored =
       crash?.isFull === true ? { ...opened, log: shortenLog(sqlStorage, snapshots, opened.log, crash) } : opened;
     const timing = readTiming(env);
