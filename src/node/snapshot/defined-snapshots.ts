@@ -35,7 +35,7 @@ export class DefinedSnapshots implements SnapshotStore {
   private readonly stagings: TableStaging;
   private readonly transaction: (work: () => void) => void;
   /** The definitions of a cut that has no table for them. They begin its first page. */
-  private bareDefinitions: RowBlock | null = null;
+  protected bareDefinitions: RowBlock | null = null;
 
   /** @param transaction runs work in a transaction, in which alone SQLite defers the checks of foreign keys */
   constructor(sql: Sql, transaction = (work: () => void): void => work()) {
@@ -123,16 +123,17 @@ export class DefinedSnapshots implements SnapshotStore {
     // The outgoing snapshot belongs to the replaced state.
     this.closeCut();
     const staged = this.staged();
-    const children = parentsFirst(staged).filter(({ definition }) => hasForeignKeys(definition));
+    const referring = staged.filter(({ definition }) => hasForeignKeys(definition));
     const statements = staged.flatMap(({ indexes }) => indexes);
     // A foreign key can refer to a unique index, and triggers must not see the rows arrive.
     const isIndex = (statement: string): boolean => /^CREATE (?:UNIQUE )?INDEX\b/.test(statement);
     const replace = (): void => {
       dropDefinitions(sql, this.schema(staged.map(({ table }) => table)));
       for (const { table, definition } of staged) if (!hasForeignKeys(definition)) this.stagings.rename(table);
-      for (const { table, definition } of children) sql.exec(`CREATE TABLE ${quoted(table)} ${definition}`);
+      // In the sender's order, by which SQLite runs the actions of foreign keys.
+      for (const { table, definition } of referring) sql.exec(`CREATE TABLE ${quoted(table)} ${definition}`);
       for (const statement of statements.filter(isIndex)) sql.exec(statement);
-      for (const { table } of children) this.stagings.fill(table);
+      for (const { table } of parentsFirst(referring)) this.stagings.fill(table);
     };
     this.transaction(() => withoutForeignKeyChecks(sql, replace));
     for (const statement of statements) if (!isIndex(statement)) sql.exec(statement);

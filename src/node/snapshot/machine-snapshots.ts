@@ -51,7 +51,9 @@ export class MachineSnapshots extends DefinedSnapshots {
   refusal(): string | null {
     const ordinary = machineTables(this.sql).map(folded);
     try {
-      for (const table of this.tables()) {
+      const { tables, changesTables } = this.machine;
+      // A command may still have to create some of them.
+      for (const table of tables.filter((one) => changesTables === undefined || readSchema(this.sql, one).length > 0)) {
         assert(ordinary.includes(folded(table)), `${table} is missing, or not an ordinary table`);
         readShape(this.sql, table);
       }
@@ -86,7 +88,8 @@ export class MachineSnapshots extends DefinedSnapshots {
 
   override closeCut(): void {
     this.isCounting = false;
-    super.closeCut();
+    this.bareDefinitions = null;
+    this.rows.closeCut();
   }
 
   /** The first page shows whether the definitions come along. */
@@ -143,12 +146,10 @@ export class MachineSnapshots extends DefinedSnapshots {
     return typeof this.staged()[0] === "string";
   }
 
-  /** A command may still have to create some of them. Definitions need the names in the case in which SQLite has them. */
+  /** Definitions need those that exist, in the order and the case in which SQLite has them. */
   private tables(): readonly string[] {
-    const { tables, changesTables } = this.machine;
-    if (this.areRowsAll) return tables;
-    const names = new Map(readSchema(this.sql).map(({ name }) => [folded(name), name]));
-    return tables.flatMap((table) => names.get(folded(table)) ?? (changesTables === undefined ? table : []));
+    if (this.areRowsAll) return this.machine.tables;
+    return this.schema().flatMap((entry) => (entry.type === "table" && !isVirtual(entry) ? entry.name : []));
   }
 
   /** `rowsWritten` must be the same as at the other nodes. Each saved row has added 2 to it: itself, and the counter. */

@@ -157,6 +157,19 @@ describe("a snapshot of a user's state machine", () => {
     expect(receiver.run(`SELECT v FROM ${source}`)).toMatchObject({ rows: [{ v: "new" }] });
   });
 
+  test("keeps the order in which foreign keys act", () => {
+    const schema = [
+      plain,
+      "CREATE TABLE notes (t REFERENCES t ON DELETE RESTRICT, o REFERENCES orders ON DELETE CASCADE)",
+      "CREATE TABLE orders (id INTEGER PRIMARY KEY, t REFERENCES t ON DELETE CASCADE)",
+    ];
+    const tables = ["t", "orders", "notes"];
+    const [sender, receiver] = [start(schema, { tables }), start(schema, { tables })];
+    for (const table of tables) sender.run(`INSERT INTO ${table} VALUES (1, 1)`);
+    copy(sender, receiver);
+    expect(receiver.run("DELETE FROM t")).toEqual(sender.run("DELETE FROM t"));
+  });
+
   test("ends the instance if a cascade fails only because of it", () => {
     const begin = () => {
       const node = start(["CREATE TABLE t (id INTEGER PRIMARY KEY, parent REFERENCES t ON DELETE CASCADE)"]);
