@@ -142,18 +142,29 @@ const partDigits = 6;
 /** The number of digits of 2^53, so that names have the order of revisions. */
 const revisionDigits = 16;
 
+/** The group whose backups an archive shows. */
+export interface Owner {
+  /** A group that takes the name of a deleted one has a higher one. */
+  readonly epoch: number;
+  /** If it is given, the archive shows the backups of the groups before. */
+  readonly formerEpoch?: number | undefined;
+  /** False if the epoch may be too low. The archive then deletes no backup. */
+  readonly isCertain: boolean;
+}
+
 export class Archive {
-  /** Of the group. A group that takes the name of a deleted one has a higher one. */
+  /** See `Owner.epoch`. */
   readonly epoch: number;
   /** Whether it shows the backups of deleted groups with this name instead of the group's own. */
   readonly isFormer: boolean;
   /** Of the last of the groups before. */
   private readonly formerEpoch: number;
+  private readonly isCertain: boolean;
   private readonly bucket: R2Bucket;
   private readonly folder: string;
 
-  /** @param formerEpoch if it is given, the archive shows the backups of the groups before */
-  constructor(bucket: R2Bucket, group: string, epoch: number, formerEpoch?: number) {
+  constructor(bucket: R2Bucket, group: string, { epoch, formerEpoch, isCertain }: Owner) {
+    this.isCertain = isCertain;
     this.epoch = epoch;
     this.isFormer = formerEpoch !== undefined;
     this.formerEpoch = formerEpoch ?? 0;
@@ -163,7 +174,9 @@ export class Archive {
 
   /** All backups, the newest first. */
   async list(): Promise<readonly Backup[]> {
-    return (await this.listAll()).filter(({ epoch, timeMs }) => this.shows(epoch, timeMs));
+    const all = await this.listAll();
+    const ownEpoch = this.ownEpochIn(all);
+    return all.filter(({ epoch, timeMs }) => this.shows(epochOfBackup(epoch, timeMs), ownEpoch));
   }
 
   /** Whether the bucket has later changes than those of a moment, which can't be restored because an object is missing. */
@@ -177,7 +190,7 @@ export class Archive {
     const copies = (await this.listAll()).filter(({ after }) => after === null);
     return later.some((changes) => {
       const copy = copies.find(({ id }) => id === this.idOf(changes.name));
-      if (copy === undefined) return this.shows(null, changes.timeMs);
+      if (copy === undefined) return this.shows(epochOfBackup(null, changes.timeMs), this.ownEpochIn(copies));
       return copy.id === backup.id && changes.revision > lastOf(copy).revision;
     });
   }
@@ -187,8 +200,13 @@ export class Archive {
     return epochOfBackup(epoch, timeMs) < this.formerEpoch;
   }
 
-  private shows(epoch: number | null, timeMs: number): boolean {
-    const isOwn = epochOfBackup(epoch, timeMs) >= this.epoch;
+  /** A backup proves that all groups with a lower epoch were deleted, even if the directory and the nodes have lost that. */
+  private ownEpochIn(all: readonly Backup[]): number {
+    return all.reduce((highest, { epoch }) => Math.max(highest, epoch ?? 0), this.epoch);
+  }
+
+  private shows(epoch: number, ownEpoch: number): boolean {
+    const isOwn = epoch >= ownEpoch;
     return isOwn !== this.isFormer;
   }
 
@@ -196,11 +214,13 @@ export class Archive {
     return name.slice(this.folder.length).split("/", 1)[0] ?? "";
   }
 
-  /** An id that sorts like the time, and after all others. */
-  async newId(timeMs: number): Promise<string> {
-    const [newest] = await this.listAll();
+  /** Identifies a new copy. Its id sorts like the time, and after all others. */
+  async next(timeMs: number): Promise<Pick<Backup, "id" | "epoch">> {
+    const all = await this.listAll();
+    const [newest] = all;
     const newestMs = Date.parse(newest?.id.replace(/^(.{4})(..)(..)T(..)(..)/, "$1-$2-$3T$4:$5:") ?? "") || 0;
-    return new Date(Math.max(timeMs, newestMs + 1000)).toISOString().replaceAll(/[-:]|\.\d+/g, "");
+    const id = new Date(Math.max(timeMs, newestMs + 1000)).toISOString().replaceAll(/[-:]|\.\d+/g, "");
+    return { id, epoch: this.ownEpochIn(all) };
   }
 
   /** Throws an `ApiError` if a part of the copy is missing. */
@@ -302,7 +322,9 @@ export class Archive {
     await this.deleteAll(names);
   }
 
+  /** Keeps a backup that may be one of a deleted group. */
   async delete(id: string): Promise<void> {
+    if (!this.isCertain) return;
     const names: string[] = [];
     for await (const { key } of this.objects(`${this.folder}${id}/`)) names.push(key);
     // The first part last, so that an interrupted deletion is found again.

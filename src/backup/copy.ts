@@ -18,12 +18,11 @@ export async function newCopy(
 ): Promise<Backup> {
   const empty = { keys: 0, content: "0", after: null, bytes: 0, parts: [], changes: [], renewals: [] };
   return {
-    id: await archive.newId(timeMs),
+    ...(await archive.next(timeMs)),
     revision,
     timeMs,
     lagMs,
     stampMs,
-    epoch: archive.epoch,
     beginsHistory,
     ...empty,
   };

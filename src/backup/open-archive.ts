@@ -2,14 +2,13 @@
 
 import { authorized, requireRole, requireWholeDeployment } from "../cluster/access/access.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
-import { ApiError } from "../cluster/errors.ts";
+import { ApiError, returning } from "../cluster/errors.ts";
 import { GroupDirectory } from "../cluster/groups/directory.ts";
 import { permitWhole } from "../cluster/access/guard.ts";
-import { readMemberStatus } from "../cluster/routing/node-status.ts";
+import { readLife } from "../cluster/groups/reconciliation.ts";
 import { defaultGroup, type Target } from "../cluster/target.ts";
 import { systemGroup } from "../env.ts";
-import { epochOf } from "../protocol/membership.ts";
-import { Archive } from "./archive.ts";
+import { Archive, type Owner } from "./archive.ts";
 
 /**
  * Throws for a caller that may not use the backups, which have all keys of their group.
@@ -18,20 +17,32 @@ import { Archive } from "./archive.ts";
  */
 export async function permittedArchive(cluster: ClusterClient, target: Target, isFormer = false): Promise<Archive> {
   const { env, group } = target;
-  await authorized(target, async (access) => {
+  const mayUseFormer = await authorized(target, async (access) => {
     requireRole(access, "admin", "use backups");
     permitWhole(access);
     if (isFormer) requireWholeDeployment(access);
+    return access === undefined || access.groups.includes("*");
   });
   if (env.RAFT_BACKUPS === undefined) {
     throw new ApiError("misconfigured", "wrangler.toml has no bucket with the binding RAFT_BACKUPS.");
   }
   // If the predecessor is unknown, no backup counts as one of it.
-  const { epoch, formerEpoch = epoch, isDeleted } = await readLastGroup(cluster, target);
-  if (!isFormer) return new Archive(env.RAFT_BACKUPS, group, epoch);
+  const { epoch, formerEpoch = epoch, isDeleted, isCertain } = await readLastGroup(cluster, target);
+  if (!isCertain && !mayUseFormer) {
+    const sentence =
+      "The directory or the nodes of this group do not respond, so its backups can't be told from those of a deleted group.";
+    throw new ApiError("unavailable", `${sentence} Repeat the request, or ask an administrator of all groups.`);
+  }
+  if (!isFormer) return new Archive(env.RAFT_BACKUPS, group, { epoch, isCertain });
   // Until a new group takes the name, all backups are of former ones.
-  if (isDeleted === true) return new Archive(env.RAFT_BACKUPS, group, Number.POSITIVE_INFINITY, epoch);
-  return new Archive(env.RAFT_BACKUPS, group, epoch, formerEpoch);
+  const former = isDeleted ? { epoch: Number.POSITIVE_INFINITY, formerEpoch: epoch } : { epoch, formerEpoch };
+  return new Archive(env.RAFT_BACKUPS, group, { ...former, isCertain });
+}
+
+/** The backups of the last group with this name, for the Worker's own use. */
+export async function openArchive(cluster: ClusterClient, target: Target, bucket: R2Bucket): Promise<Archive> {
+  const { epoch, isCertain } = await readLastGroup(cluster, target);
+  return new Archive(bucket, target.group, { epoch, isCertain });
 }
 
 /** The epoch of the last group with this name, which may be deleted. */
@@ -39,23 +50,24 @@ export async function readEpoch(cluster: ClusterClient, target: Target): Promise
   return (await readLastGroup(cluster, target)).epoch;
 }
 
-async function readLastGroup(
-  cluster: ClusterClient,
-  target: Target,
-): Promise<{ readonly epoch: number; readonly formerEpoch?: number | undefined; readonly isDeleted?: boolean }> {
+/** The directory is behind after its forced recovery, and the nodes are in a new deployment. So the higher epoch counts. */
+async function readLastGroup(cluster: ClusterClient, target: Target): Promise<Owner & { readonly isDeleted: boolean }> {
   // These two can't be deleted.
-  if (target.group === defaultGroup || target.group === systemGroup) return { epoch: 0 };
-  try {
-    const { present, deleted } = await new GroupDirectory(cluster, target).find(target.group);
-    return {
-      epoch: present?.epoch ?? deleted?.epoch ?? 0,
-      formerEpoch: present?.formerEpoch,
-      isDeleted: deleted !== null,
-    };
-  } catch (error) {
+  if (target.group === defaultGroup || target.group === systemGroup)
+    return { epoch: 0, isCertain: true, isDeleted: false };
+  const [entry, life] = await Promise.all([
+    new GroupDirectory(cluster, target).find(target.group).catch(returning()),
+    readLife(cluster, target).catch(returning()),
+  ]);
+  const ofNodes = life instanceof ApiError ? -1 : life.epoch;
+  if (entry instanceof ApiError) {
     // Backups must continue while the directory has no leader.
-    const status = error instanceof ApiError ? await readMemberStatus(cluster, target) : null;
-    if (status === null) throw error;
-    return { epoch: epochOf(status.groupId) };
+    if (ofNodes < 0) throw entry;
+    return { epoch: ofNodes, isCertain: false, isDeleted: false };
   }
+  const { present, deleted } = entry;
+  const listed = present?.epoch ?? deleted?.epoch ?? 0;
+  if (ofNodes > listed) return { epoch: ofNodes, isCertain: true, isDeleted: false };
+  const isCertain = ofNodes >= 0 || (deleted !== null && !(life instanceof ApiError) && life.hasDeleted);
+  return { epoch: listed, formerEpoch: present?.formerEpoch, isCertain, isDeleted: deleted !== null };
 }

@@ -2,8 +2,8 @@
 
 import { ApiError } from "../cluster/errors.ts";
 import type { StoreClient } from "../cluster/store/store.ts";
-import { Archive, lastOf } from "./archive.ts";
-import { readEpoch } from "./open-archive.ts";
+import { lastOf } from "./archive.ts";
+import { openArchive } from "./open-archive.ts";
 import { askLeader, hasState } from "./present.ts";
 import { backUp } from "./schedule.ts";
 
@@ -22,7 +22,7 @@ export async function backUpPendingChanges(store: StoreClient): Promise<boolean>
   const bucket = target.env.RAFT_BACKUPS;
   if (bucket === undefined) return false;
   try {
-    const archive = new Archive(bucket, target.group, await readEpoch(cluster, target));
+    const archive = await openArchive(cluster, target, bucket);
     const newest = (await archive.list()).find(({ after }) => after === null);
     if (newest === undefined) return false;
     const last = lastOf(newest);

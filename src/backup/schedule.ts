@@ -11,7 +11,7 @@ import { encodeQuery } from "../kv/query-codec.ts";
 import type { MemberSpecification } from "../protocol/calls.ts";
 import { Archive, type Backup, isWhole, lastOf } from "./archive.ts";
 import { completeCopy, newCopy } from "./copy.ts";
-import { readEpoch } from "./open-archive.ts";
+import { openArchive } from "./open-archive.ts";
 import { type BackupPlan, readBackupPlan } from "./plan.ts";
 import { askLeader, hasState, type Present, readPresent } from "./present.ts";
 import { recordChanges } from "./record.ts";
@@ -49,7 +49,7 @@ export async function runBackups(env: Env): Promise<void> {
       const target =
         group === systemGroup ? systemTarget(env, backupTimeoutMs) : groupTarget(env, group, backupTimeoutMs);
       await requireCreated(cluster, target, bucket);
-      const archive = new Archive(bucket, group, await readEpoch(cluster, target));
+      const archive = await openArchive(cluster, target, bucket);
       if ((await isStored(cluster, target, archive)) || (await awaitsRestore(cluster, target, archive))) continue;
       await backUp(cluster, target, archive, plan);
     } catch (error) {
@@ -65,7 +65,7 @@ async function requireCreated(cluster: ClusterClient, target: Target, bucket: R2
   if (storeTarget(env, group).mustExist !== true) return;
   const entry = await new GroupDirectory(cluster, target).find(group).catch(async (error: unknown) => {
     // Backups must continue while the directory has no leader.
-    if ((await new Archive(bucket, group, 0).list()).length === 0) throw error;
+    if ((await new Archive(bucket, group, { epoch: 0, isCertain: false }).list()).length === 0) throw error;
   });
   if (entry?.present === null && entry.deleted === null) throw new Error("there is no such group");
 }

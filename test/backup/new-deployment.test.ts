@@ -1,4 +1,4 @@
-/** A deployment that has only the bucket of a lost one. */
+/** Backups when the directory or the nodes know less than the bucket, as in a new deployment. */
 
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { ClusterClient } from "../../src/cluster/cluster-client.ts";
@@ -8,6 +8,8 @@ import { decodeCommand } from "../../src/kv/command-codec.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
 import { BackupClient } from "./backup-client.ts";
 import { fakeBucket } from "./fake-bucket.ts";
+
+const withoutRetention = { copyEveryDays: 1e-9, keepDays: 1e-9 };
 
 let bucket: R2Bucket;
 
@@ -21,9 +23,9 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
-function deploy(): BackupClient {
+function deploy(plan = {}): BackupClient {
   vi.setSystemTime(Date.now() + 60_000);
-  const client = new BackupClient(new FakeNamespace(["n1"]), { RAFT_BACKUPS: bucket });
+  const client = new BackupClient(new FakeNamespace(["n1"]), { RAFT_BACKUPS: bucket, RAFT_BACKUP_PLAN: plan });
   client.nodes.group("shop").timeMs = Date.now();
   return client;
 }
@@ -110,4 +112,65 @@ test("a restore that was interrupted before its raise makes up for it", async ()
   spy.mockRestore();
   expect(await restore()).toHaveProperty("verified", true);
   expect(client.nodes.group("shop").revision).toBeGreaterThan(1e15);
+});
+
+describe("the backups of a deleted group", () => {
+  const epoch = Math.floor(Date.now() / 1000);
+  const noLeader = new ApiError("no_leader", "No leader.");
+
+  async function adminOfShop(client: BackupClient): Promise<Record<string, string>> {
+    const body = JSON.stringify({ name: "tenant", role: "admin", groups: ["shop"] });
+    const { token } = await (await client.send("POST", "/v1/tokens", { body })).json<{ token: string }>();
+    return { authorization: `Bearer ${token}` };
+  }
+
+  /** Each case returns the number of backups that the successor's administrator sees, or the code of the refusal. */
+  const cases: Readonly<Record<string, (client: BackupClient) => Promise<number | string>>> = {
+    "the directory has lost the recreation": async (client) => {
+      client.nodes.group("shop").groupId = `f00d.${epoch}.${epoch}`;
+      list({ present: {} });
+      return 0;
+    },
+    "the directory still calls the name deleted": async (client) => {
+      client.nodes.group("shop").groupId = `f00d.${epoch}.${epoch}`;
+      list({ deleted: { epoch: 0 } });
+      return 0;
+    },
+    "only the bucket knows of the recreation": async () => {
+      list({ present: { epoch } });
+      await backUp(deploy(), "new");
+      list({});
+      return 1;
+    },
+    "the directory does not respond": async () => {
+      vi.spyOn(GroupDirectory.prototype, "find").mockRejectedValue(noLeader);
+      return "unavailable";
+    },
+    "the nodes report no status": async () => {
+      vi.spyOn(ClusterClient.prototype, "callAll").mockResolvedValue([]);
+      return "unavailable";
+    },
+    "the name was used before the directory was restored": async (client) => {
+      await client.imported(JSON.stringify({ key: "groups/deleted/shop", value: '{"epoch":0}' }), "", {}, "_system");
+      return 0;
+    },
+  };
+
+  test.each(Object.entries(cases))("are neither shown to its successor nor deleted if %s", async (_, arrange) => {
+    await backUp(deploy(), "secret");
+    const names = (await bucket.list({})).objects.map(({ key }) => key);
+    const client = deploy(withoutRetention);
+    await client.put("/v1/groups/shop/kv/a", "new");
+    const tenant = await adminOfShop(client);
+    const expected = await arrange(client);
+    const { backups, error } = await (
+      await client.get("/v1/groups/shop/backups", tenant)
+    ).json<{ backups?: unknown[]; error?: { code: string } }>();
+    expect(backups?.length ?? error?.code).toBe(expected);
+    for (let count = 0; count < 2; count += 1) {
+      vi.setSystemTime(Date.now() + 60_000);
+      await backUp(client, "new");
+    }
+    expect((await bucket.list({})).objects.map(({ key }) => key)).toEqual(expect.arrayContaining(names));
+  });
 });

@@ -50,6 +50,7 @@ export class FakeGroup {
   index = 1;
   /** The number of recoveries before this group. */
   generation = 0;
+  groupId = "f00d";
   /** Cluster time. */
   timeMs = 1_700_000_000_000;
   leader: string | null = "n1";
@@ -291,7 +292,7 @@ export class FakeGroup {
       joint: false,
       standing: "member",
       standingReason: null,
-      groupId: "f00d",
+      groupId: this.groupId,
       generation: 0,
       storageId: `storage of ${id}`,
       ...(this.failed !== undefined && { failed: this.failed }),

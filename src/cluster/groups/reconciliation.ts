@@ -2,7 +2,7 @@
 
 import { epochOf } from "../../protocol/membership.ts";
 import type { ClusterClient } from "../cluster-client.ts";
-import { ApiError, ignoring } from "../errors.ts";
+import { ApiError, ignoring, returning } from "../errors.ts";
 import { reportGroup } from "../routing/node-status.ts";
 import { StoreClient } from "../store/store.ts";
 import { type Target, within } from "../target.ts";
@@ -33,8 +33,10 @@ export async function reconcile(cluster: ClusterClient, target: Target, saved: G
 async function confirmed(cluster: ClusterClient, target: Target, saved: GroupEntry): Promise<GroupEntry> {
   const savedEpoch = Math.floor(stageOf(saved) / 2);
   const { epoch, hasDeleted } = await readLife(cluster, target);
-  const formerEpoch = epoch <= savedEpoch ? saved.present?.formerEpoch : undefined;
-  const present = { epoch: Math.max(epoch, savedEpoch), ...(formerEpoch !== undefined && { formerEpoch }) };
+  // A group that runs under a deleted name is a successor, and must not have the backups of the deleted one.
+  const own = saved.present ? savedEpoch : Math.max(savedEpoch + 1, Math.floor(Date.now() / 1000));
+  const formerEpoch = saved.present ? saved.present.formerEpoch : savedEpoch;
+  const present = epoch > savedEpoch ? { epoch } : { epoch: own, ...(formerEpoch !== undefined && { formerEpoch }) };
   const living = { present, deleted: null, unfinished: null };
   const deleted = { present: null, deleted: { ...saved.deleted, epoch: savedEpoch }, unfinished: null };
   // Such a deletion is of an earlier group than the one on the nodes.
@@ -65,10 +67,7 @@ const maxCheckMs = 3000;
 /** The directory learns of a group only a moment after its first use. True if the group does not respond. */
 export async function hasWrites(cluster: ClusterClient, target: Target): Promise<boolean> {
   const store = new StoreClient(cluster, within(target, maxCheckMs));
-  try {
-    return (await store.query("status", { kind: "status" })).revision > 1;
-  } catch (error) {
-    if (error instanceof ApiError && error.code !== "group_not_found") return true;
-    throw error;
-  }
+  const status = await store.query("status", { kind: "status" }).catch(returning());
+  if (status instanceof ApiError && status.code === "group_not_found") throw status;
+  return status instanceof ApiError || status.revision > 1;
 }
