@@ -52,20 +52,26 @@ export async function copy(
   const name = isPrefix ? checked(from as { readonly prefix: Bytes }, ["prefix"], true).prefix : from;
   const names = { [isPrefix ? "prefix" : "key"]: encoded(name), to: encoded(to), key_encoding: "base64" };
   let done: CopyResult = { keys: 0, skipped: 0, expired: 0, revision: 0 };
+  const startMs = Date.now();
   for (let [cursor, count]: [string | null, number] = ["", 1]; cursor !== null; count += 1) {
     // The revision is text, because JSON has null for NaN, and null means the latest.
     const wanted = {
       method: "POST",
       path,
+      startMs: cursor ? startMs : undefined,
       body: jsonText({ ...names, existing, revision: revision === undefined ? undefined : String(revision), cursor }),
     } as const;
     const once = idempotencyKey === undefined ? {} : { idempotencyKey: `${idempotencyKey}/${count}` };
     const page: PageJson = await api
       .write(wanted, { ...call, ...once }, (text) => jsonWith<PageJson>(text, "keys", "cursor", "revision"))
       .catch(after(done.keys));
-    const [keys, skipped, expired] = [done.keys + page.keys, done.skipped + page.skipped, done.expired + page.expired];
-    done = { keys, skipped, expired, revision: page.revision };
-    ({ cursor } = page);
+    done = {
+      keys: done.keys + page.keys,
+      skipped: done.skipped + page.skipped,
+      expired: done.expired + page.expired,
+      revision: page.revision,
+    };
+    cursor = page.cursor;
     onProgress?.(done);
   }
   return done;
@@ -81,7 +87,9 @@ function encoded(key: unknown): string {
 function after(keys: number): (error: unknown) => never {
   return (error) => {
     if (keys === 0 || !(error instanceof RaftError)) throw error;
-    const sentence = `${sentenceOf(error)} Keys done so far: ${keys}. Repeat the call to continue.`;
+    // A repetition would reach a successor of the group.
+    const advice = error.code === "group_deleted" ? "" : " Repeat the call to continue.";
+    const sentence = `${sentenceOf(error)} Keys done so far: ${keys}.${advice}`;
     throw new RaftError(error.code, sentence, { ambiguous: true, facts: { ...error.facts, keys }, cause: error });
   };
 }

@@ -39,11 +39,9 @@ export function sentenceOf({ code, message }: RaftError): string {
   return message.slice(code.length + 2);
 }
 
-/** Codes of transient errors, after which another attempt may succeed. */
-const transientCodes = ["unreachable", "timeout", "unavailable", "no_leader", "overloaded"];
-
+/** Whether another attempt may succeed. */
 export function isTransient({ code }: RaftError): boolean {
-  return transientCodes.includes(code);
+  return ["unreachable", "timeout", "unavailable", "no_leader", "overloaded"].includes(code);
 }
 
 /** Whether the client has lost its access, so that it can neither renew a lock nor see its release. */
@@ -69,8 +67,10 @@ export function endedError(signal: AbortSignal | undefined, ambiguous: boolean):
  *
  * @param rename translates the field names in a message. `String` keeps those of the API
  */
-export function errorOf(json: Readonly<Record<string, unknown>>, rename = inCallerNames): RaftError {
-  const { code, message, ambiguous, ...facts } = json;
+export function errorOf(
+  { code, message, ambiguous, ...facts }: Readonly<Record<string, unknown>>,
+  rename = inCallerNames,
+): RaftError {
   const sentence = code === "invalid_body" ? rename(String(message)) : String(message);
   return new RaftError(String(code), sentence, { ambiguous: ambiguous === true, facts });
 }

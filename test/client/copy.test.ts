@@ -1,12 +1,11 @@
 /** `copy` and `move` follow the pages of a prefix. */
 
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { connect, type RaftClient } from "../../src/client/index.ts";
 import { maxCopiedKeys } from "../../src/cluster/copy/copy-page.ts";
 import { TestClient } from "../api/client.ts";
 
-async function withTwoPages(): Promise<RaftClient> {
-  const worker = new TestClient();
+async function withTwoPages(worker = new TestClient()): Promise<RaftClient> {
   const raft = connect({
     fetch: (url, init) => worker.send(init.method ?? "GET", url.slice(url.indexOf("/v1")), init),
   });
@@ -34,6 +33,21 @@ test("the error of a later page says that a part is done, and the same call cont
   });
   await raft.delete("b/1250");
   expect(await raft.copy({ prefix: "a/" }, "b/")).toMatchObject({ keys: 1, skipped: maxCopiedKeys });
+});
+
+test.each(["copy", "move"] as const)("a later page of a %s does not reach a successor of the group", async (method) => {
+  vi.useFakeTimers({ toFake: ["Date"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const worker = new TestClient();
+  const raft = await withTwoPages(worker);
+  const recreate = (): void => {
+    vi.setSystemTime(Date.now() + 2000);
+    const epoch = Math.floor(Date.now() / 1000);
+    Object.assign(worker.group, { generation: epoch, groupId: `f00d.${epoch}.${epoch}` });
+  };
+  const call = raft[method]({ prefix: "a/" }, "b/", { onProgress: recreate });
+  await expect(call).rejects.toThrow(/^group_deleted: .* Keys done so far: \d+\.$/);
+  expect(await raft.get("b/1250")).toBeNull();
 });
 
 test("a source or an option of another kind is refused before anything is sent", async () => {
