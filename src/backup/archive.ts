@@ -2,6 +2,7 @@
 
 import { decodedChunks } from "../api/body/body-text.ts";
 import { decodeBase64Url, encodeBase64Url } from "../bytes/base64.ts";
+import { logAccess } from "../cluster/access/log.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { type DumpedEntry, DumpReader } from "./dump.ts";
 import type { ImportCounts } from "./import.ts";
@@ -279,7 +280,7 @@ export class Archive {
 
   /** Throws an `ApiError` if the object is gone. */
   async body(name: string): Promise<ReadableStream<Uint8Array>> {
-    const stream: ReadableStream<Uint8Array> | null = (await this.bucket.get(name))?.body ?? null;
+    const stream: ReadableStream<Uint8Array> | null = (await this.bucket.get(name).catch(bucketFailed))?.body ?? null;
     if (stream === null) throw lost(name);
     return stream;
   }
@@ -294,23 +295,23 @@ export class Archive {
 
   /** The nodes and settings of the group when the backup was last continued. Null for a backup of an earlier release. */
   async setup(id: string): Promise<GroupSetup | null> {
-    const found = await this.bucket.get(`${this.folder}${id}/settings.json`);
+    const found = await this.bucket.get(`${this.folder}${id}/settings.json`).catch(bucketFailed);
     return found === null ? null : await found.json<GroupSetup>();
   }
 
   async putSetup(id: string, setup: GroupSetup): Promise<void> {
     const text = JSON.stringify(setup);
-    if (text !== JSON.stringify(await this.setup(id))) await this.bucket.put(`${this.folder}${id}/settings.json`, text);
+    if (text !== JSON.stringify(await this.setup(id))) await this.put(`${this.folder}${id}/settings.json`, text);
   }
 
   /** The progress of a restore. Null for a new one. */
   async restored(name: string): Promise<Restored | null> {
-    const found = await this.bucket.get(`${this.folder}restores/${name}.json`);
+    const found = await this.bucket.get(`${this.folder}restores/${name}.json`).catch(bucketFailed);
     return found === null ? null : await found.json<Restored>();
   }
 
   async putRestored(name: string, restored: Restored): Promise<void> {
-    await this.bucket.put(`${this.folder}restores/${name}.json`, JSON.stringify(restored));
+    await this.put(`${this.folder}restores/${name}.json`, JSON.stringify(restored));
   }
 
   /** Deletes the records of restores that began before a time. */
@@ -338,7 +339,7 @@ export class Archive {
   /** An object with keys never changes, so two calls can't mix their states in one backup. */
   private async putNew(name: string, bytes: Uint8Array, customMetadata: Record<string, string>): Promise<void> {
     const httpMetadata = { contentType: "application/gzip" };
-    const stored = await this.bucket.put(name, bytes, {
+    const stored = await this.put(name, bytes, {
       onlyIf: { etagDoesNotMatch: "*" },
       customMetadata,
       httpMetadata,
@@ -346,20 +347,26 @@ export class Archive {
     if (stored === null) throw new ApiError("overloaded", "Another backup of this group is in progress.");
   }
 
+  private put(name: string, value: Uint8Array | string, options?: R2PutOptions): Promise<R2Object | null> {
+    return this.bucket.put(name, value, options).catch(bucketFailed);
+  }
+
   private async deleteAll(names: readonly string[]): Promise<void> {
     for (let from = 0; from < names.length; from += maxDeleted) {
-      await this.bucket.delete(names.slice(from, from + maxDeleted));
+      await this.bucket.delete(names.slice(from, from + maxDeleted)).catch(bucketFailed);
     }
   }
 
   private async *objects(prefix: string): AsyncGenerator<R2Object, void> {
     let cursor: string | undefined;
     do {
-      const page = await this.bucket.list({
-        prefix,
-        include: ["customMetadata"],
-        ...(cursor !== undefined && { cursor }),
-      });
+      const page = await this.bucket
+        .list({
+          prefix,
+          include: ["customMetadata"],
+          ...(cursor !== undefined && { cursor }),
+        })
+        .catch(bucketFailed);
       yield* page.objects;
       cursor = page.truncated ? page.cursor : undefined;
     } while (cursor !== undefined);
@@ -372,6 +379,12 @@ const maxDeleted = 1000;
 /** An epoch is the second at which the group was created. */
 function epochOfBackup(epoch: number | null, timeMs: number): number {
   return epoch ?? timeMs / 1000;
+}
+
+/** The client gets no details of the platform, so the log has them. */
+function bucketFailed(error: unknown): never {
+  logAccess({ event: "bucket_failed", reason: String(error) });
+  throw new ApiError("unavailable", "The bucket of the backups failed. Repeat the request.");
 }
 
 function lost(name: string): ApiError {

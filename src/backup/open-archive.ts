@@ -53,8 +53,9 @@ export async function readEpoch(cluster: ClusterClient, target: Target): Promise
 /** The directory is behind after its forced recovery, and the nodes are in a new deployment. So the higher epoch counts. */
 async function readLastGroup(cluster: ClusterClient, target: Target): Promise<Owner & { readonly isDeleted: boolean }> {
   // These two can't be deleted.
-  if (target.group === defaultGroup || target.group === systemGroup)
+  if (target.group === defaultGroup || target.group === systemGroup) {
     return { epoch: 0, isCertain: true, isDeleted: false };
+  }
   const [entry, life] = await Promise.all([
     new GroupDirectory(cluster, target).find(target.group).catch(returning()),
     readLife(cluster, target).catch(returning()),

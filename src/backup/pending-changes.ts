@@ -1,6 +1,5 @@
 /** Backs up the changes of a group around a raise of its revisions, which can end its history. */
 
-import { ApiError } from "../cluster/errors.ts";
 import type { StoreClient } from "../cluster/store/store.ts";
 import { lastOf } from "./archive.ts";
 import { openArchive } from "./open-archive.ts";
@@ -21,19 +20,13 @@ export async function backUpPendingChanges(store: StoreClient): Promise<boolean>
   const { cluster, target } = store;
   const bucket = target.env.RAFT_BACKUPS;
   if (bucket === undefined) return false;
-  try {
-    const archive = await openArchive(cluster, target, bucket);
-    const newest = (await archive.list()).find(({ after }) => after === null);
-    if (newest === undefined) return false;
-    const last = lastOf(newest);
-    const { revision } = await store.query("status", { kind: "status" });
-    // The backup may be that of a lost group of this name. It must stay the newest one until it is restored.
-    const isOwn = revision >= last.revision && (await hasState(askLeader(cluster, target), last));
-    if (isOwn) await backUp(cluster, target, archive, withoutPlan);
-    return isOwn;
-  } catch (error) {
-    if (error instanceof ApiError) throw error;
-    const sentence = `The bucket failed while the latest changes of ${target.group} were backed up.`;
-    throw new ApiError("unavailable", `${sentence} Repeat the request.`);
-  }
+  const archive = await openArchive(cluster, target, bucket);
+  const newest = (await archive.list()).find(({ after }) => after === null);
+  if (newest === undefined) return false;
+  const last = lastOf(newest);
+  const { revision } = await store.query("status", { kind: "status" });
+  // The backup may be that of a lost group of this name. It must stay the newest one until it is restored.
+  const isOwn = revision >= last.revision && (await hasState(askLeader(cluster, target), last));
+  if (isOwn) await backUp(cluster, target, archive, withoutPlan);
+  return isOwn;
 }

@@ -472,3 +472,11 @@ test("a rollback with the Idempotency-Key of another restore is a restore of its
   }
   expect(await client.pairs()).toEqual(["a/1=old", "b/1=old"]);
 });
+
+test.each(["put", "get", "list"] as const)("a failure of the bucket's %s is reported as an outage", async (method) => {
+  const { client, bucket } = await backedUp();
+  await client.put("/v1/kv/later", "1");
+  vi.spyOn(bucket, method).mockRejectedValue(new Error("internal error"));
+  const answers = [await client.post("/v1/backups"), await client.post("/v1/restore?into=copy", once)];
+  for (const answer of answers) expect(answer).toMatchObject({ error: { code: "unavailable" } });
+});

@@ -12,6 +12,7 @@ export interface AccessLine {
     | "claim_ignored"
     | "administered"
     | "group_not_listed"
+    | "bucket_failed"
     | "call_failed"
     | "internal_error";
   readonly [field: string]: string | number | null;
