@@ -81,7 +81,8 @@ function describe(error: unknown): { readonly message: string; readonly hint: st
   const message = sentenceOf(error);
   if (!(error instanceof RaftError)) return { message, hint: "" };
   if (error instanceof PartlyDone) return { message, hint: error.hint };
-  if (error.ambiguous) {
+  // After a deletion, a read and a repetition would reach a successor of the group.
+  if (error.ambiguous && error.code !== "group_deleted") {
     const doubt = message.includes("may have taken effect") ? "" : "The write may have taken effect. ";
     return { message, hint: `${doubt}Read the key before you repeat the command.` };
   }

@@ -11,6 +11,8 @@ test.each([
   "del a —prefix",
   "rm –prefix a",
   "del a —prefx",
+  "del a \u30FCprefix",
+  "del a \u2500prefix",
   "del a \u2212\u2212from\u2011key",
   "del a \u200B--prefix",
   "del a \u00A0--prefix",

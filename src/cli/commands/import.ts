@@ -211,7 +211,12 @@ function errorOf(failures: readonly Failure[], share: string, hasStored: boolean
   if (!hasStored && !mayHaveMore) return error instanceof RaftError ? new RaftError(error.code, sentence) : error;
   const outcome = `${mayHaveMore ? "At least " : ""}${share} had been stored in ${connection.name}.`;
   const code = error instanceof RaftError ? error.code : "failed";
-  return new PartlyDone(code, sentence, `${outcome} Fix the cause, and repeat the command.`);
+  // A repetition would reach a successor of the group.
+  return new PartlyDone(
+    code,
+    sentence,
+    code === "group_deleted" ? outcome : `${outcome} Fix the cause, and repeat the command.`,
+  );
 }
 
 function* requestsOf(records: readonly FileRecord[], maxWrites: number): Generator<FileRecord[], void> {
