@@ -52,13 +52,11 @@ export async function copy(
   const name = isPrefix ? checked(from as { readonly prefix: Bytes }, ["prefix"], true).prefix : from;
   const names = { [isPrefix ? "prefix" : "key"]: encoded(name), to: encoded(to), key_encoding: "base64" };
   let done: CopyResult = { keys: 0, skipped: 0, expired: 0, revision: 0 };
-  const startMs = Date.now();
   for (let [cursor, count]: [string | null, number] = ["", 1]; cursor !== null; count += 1) {
     // The revision is text, because JSON has null for NaN, and null means the latest.
     const wanted = {
       method: "POST",
       path,
-      startMs: cursor ? startMs : undefined,
       body: jsonText({ ...names, existing, revision: revision === undefined ? undefined : String(revision), cursor }),
     } as const;
     const once = idempotencyKey === undefined ? {} : { idempotencyKey: `${idempotencyKey}/${count}` };

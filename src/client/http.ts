@@ -49,8 +49,6 @@ export interface ApiRequest {
   readonly isCacheable?: boolean;
   /** How long the server waits on purpose. */
   readonly waitMs?: number | undefined;
-  /** For a later step of a call: when the first one began. */
-  readonly startMs?: number | undefined;
 }
 
 export interface ApiResponse {
@@ -68,12 +66,11 @@ const minAttemptMs = 2000;
 /** Throws a `RaftError`. */
 export async function request(server: Server, wanted: ApiRequest, options: CallOptions): Promise<ApiResponse> {
   const deadline = new Deadline(options, server.timeoutMs + (wanted.waitMs ?? 0));
-  const startMs = wanted.startMs ?? Date.now();
+  const startMs = Date.now();
   let ambiguous = false;
+  let sent = wanted;
   for (let attempt = 1, pauseMs = firstPauseMs; ; attempt += 1, pauseMs = Math.min(maxPauseMs, pauseMs * 2)) {
-    // With this header the server keeps a retry or a later step from a successor of its group.
-    const age = (ambiguous || wanted.startMs !== undefined) && { "x-raft-retry-ms": `${Date.now() - startMs}` };
-    const outcome = await send(server, { ...wanted, headers: { ...wanted.headers, ...age } }, deadline);
+    const outcome = await send(server, sent, deadline);
     if (!("error" in outcome)) return { ...outcome, isRepeated: ambiguous };
     const { error, waitMs = 0 } = outcome;
     const mayRepeat = isTransient(error) && (wanted.repeatable || !error.ambiguous) && attempt < server.attempts;
@@ -81,6 +78,8 @@ export async function request(server: Server, wanted: ApiRequest, options: CallO
     if (!mayRepeat || deadline.leftMs <= delayMs || deadline.isOver) throw withAmbiguity(error, ambiguous);
     ambiguous ||= error.ambiguous;
     await pause(delayMs, deadline.signal);
+    // With this header the server keeps the retry from a successor of its group.
+    if (ambiguous) sent = { ...wanted, headers: { ...wanted.headers, "x-raft-retry-ms": `${Date.now() - startMs}` } };
     // A busy machine ends a pause late.
     if (deadline.leftMs === 0) throw withAmbiguity(error, ambiguous);
   }

@@ -157,6 +157,7 @@ describe.each(["copy", "move"])("a %s", (verb) => {
     [{ key: "a/1", to: "a/1", existing: "replace" }, "invalid_body"],
     [{ prefix: "a/", to: "a/old/" }, "invalid_body"],
     [{ prefix: "a/", to: "b/", cursor: "AXg" }, "invalid_body"],
+    [{ prefix: "a/", to: "b/", cursor: "AXg.0" }, "invalid_body"],
     [{ prefix: "a/", to: "b/", revision: 0 }, "invalid_body"],
     [{ prefix: "a/a/", to: "a/" }, "invalid_key"],
     [{ prefix: "a/", to: "b".repeat(maxKeyBytes) }, "invalid_key"],

@@ -1,6 +1,6 @@
 /** `copy` and `move` follow the pages of a prefix. */
 
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { connect, type RaftClient } from "../../src/client/index.ts";
 import { maxCopiedKeys } from "../../src/cluster/copy/copy-page.ts";
 import { TestClient } from "../api/client.ts";
@@ -36,12 +36,9 @@ test("the error of a later page says that a part is done, and the same call cont
 });
 
 test.each(["copy", "move"] as const)("a later page of a %s does not reach a successor of the group", async (method) => {
-  vi.useFakeTimers({ toFake: ["Date"] });
-  onTestFinished(() => void vi.useRealTimers());
   const worker = new TestClient();
   const raft = await withTwoPages(worker);
   const recreate = (): void => {
-    vi.setSystemTime(Date.now() + 2000);
     const epoch = Math.floor(Date.now() / 1000);
     Object.assign(worker.group, { generation: epoch, groupId: `f00d.${epoch}.${epoch}` });
   };

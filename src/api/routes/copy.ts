@@ -19,16 +19,16 @@ export const copyRoutes = [
 ];
 
 async function copyKeys({ request, headers, store }: GroupRequest, moves: boolean): Promise<Response> {
-  const idempotencyKey = idempotencyOf(headers);
-  const copy = readCopy(await readJsonBody(request), moves);
-  const { txn, revision, position } = await copyPage(store, copy, idempotencyKey);
+  const { generation, ...copy } = readCopy(await readJsonBody(request), moves);
+  if (generation !== undefined) store.target.writes?.generations.set(store.target.group, generation);
+  const { txn, revision, position } = await copyPage(store, copy, idempotencyOf(headers));
   const { copied, skipped, expired, next } = tallyOf(txn);
-  const cursor = next === null ? null : encodeCursor(next);
+  const cursor = next === null ? null : `${encodeCursor(next)}.${position.generation}`;
   return jsonResponse(200, { keys: copied, skipped, expired, cursor, revision }, position);
 }
 
-/** The binding reads its arguments with it, too. */
-export function readCopy(body: unknown, moves: boolean, wording?: Wording): Copy {
+/** The binding reads its arguments with it, too. The generation in a cursor keeps its page from a successor. */
+export function readCopy(body: unknown, moves: boolean, wording?: Wording): Copy & { readonly generation?: number } {
   const fields: Fields = new Fields(body, "", moves ? moveFields : [...moveFields, "revision"], wording);
   const isPrefix = fields.has("prefix");
   if (isPrefix === fields.has("key")) fields.refuseAll("must have either key or prefix");
@@ -40,13 +40,13 @@ export function readCopy(body: unknown, moves: boolean, wording?: Wording): Copy
     fields.refuse("to", moves ? rule : `${rule}, unless revision is given`);
   }
   const existing = fields.choice("existing", existingChoices) ?? "refuse";
-  return { from, to, isPrefix, moves, revision, existing, after: readCursor(fields, isPrefix ? from : null) };
+  return { from, to, isPrefix, moves, revision, existing, ...readCursor(fields, isPrefix ? from : null) };
 }
 
-function readCursor(fields: Fields, prefix: Uint8Array | null): Uint8Array | null {
-  const text = fields.text("cursor") ?? "";
-  if (text === "") return null;
-  const key = decodeCursor(text);
-  if (prefix !== null && key !== undefined && equalBytes(key.subarray(0, prefix.length), prefix)) return key;
+function readCursor(fields: Fields, prefix: Uint8Array | null): { after: Uint8Array | null; generation?: number } {
+  if ((fields.text("cursor") ?? "") === "") return { after: null };
+  const [, text = "", digits] = /^(.+)\.(\d{1,15})$/.exec(fields.text("cursor") ?? "") ?? [];
+  const [after, generation] = [decodeCursor(text), Number(digits)];
+  if (prefix && after && equalBytes(after.subarray(0, prefix.length), prefix)) return { after, generation };
   return fields.refuse("cursor", "must come from an earlier page of this prefix");
 }
