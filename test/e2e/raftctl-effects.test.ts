@@ -217,6 +217,38 @@ test.concurrent.for([
   expect((await raftctl.run(`raftctl ${command}`)).code).toBe(0);
 });
 
+test.for(["import many.ndjson", "mv --prefix k/ j/"])(
+  "%s advises no repetition after a deletion",
+  async (command, context) => {
+    const lines = Array.from({ length: 3000 }, (_, at) => JSON.stringify({ key: `k/${at}`, value: "1" }));
+    writeFileSync(join(folder, "many.ndjson"), lines.join("\n"));
+    await raftctl.run("raftctl --group many import many.ndjson");
+    let writes = 0;
+    const proxy = createServer((request, response) => {
+      const { url = "", method, headers } = request;
+      if (method === "POST" && /\/(?:batch|move)/.test(url)) writes += 1;
+      if (writes > 1) {
+        const error = { code: "group_deleted", message: "This group was deleted.", ambiguous: false };
+        return void request
+          .resume()
+          .on("end", () =>
+            response.writeHead(410, { "content-type": "application/json" }).end(JSON.stringify({ error })),
+          );
+      }
+      const forwarded = httpRequest(cluster.url.origin + url, { method, headers }, (answer) => {
+        answer.pipe(response.writeHead(answer.statusCode!, answer.headers));
+      });
+      request.pipe(forwarded);
+    });
+    await once(proxy.listen(0, "127.0.0.1"), "listening");
+    context.onTestFinished(() => void proxy.close());
+    const url = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+    const { code, errors } = await raftctl.run(`RAFT_URL=${url} raftctl --group many ${command}`);
+    expect([code, errors]).toEqual([6, expect.stringContaining("deleted")]);
+    expect(errors).not.toMatch(/repeat/i);
+  },
+);
+
 test("empty input empties a key, with a warning", async () => {
   await raft.put("precious", "1");
   const { code, errors } = await raftctl.run("raftctl put blank </dev/null && raftctl put precious </dev/null");
