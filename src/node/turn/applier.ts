@@ -260,8 +260,12 @@ export class Applier {
 
   /** Whether these entries will change the definitions of tables. */
   changesTables(committed: readonly Entry[]): boolean {
-    const machine = this.instance;
-    return machine.changesTables?.(this.commandsIn(committed)) === true;
+    try {
+      return this.instance.changesTables?.(this.commandsIn(committed)) === true;
+    } catch {
+      // `apply` is going to meet the same command, and its failure names the entry.
+      return true;
+    }
   }
 
   /**

@@ -125,6 +125,16 @@ describe("a follower whose log ends before the leader's begins", () => {
     expect(leftBehind(group)).toEqual([]);
   });
 
+  test("gets its snapshot although the leader's `changesTables` throws", () => {
+    const group = behind();
+    Object.assign(group.node("n1").running.machine, { changesTables: () => JSON.parse("") as boolean });
+    group.write("n1", "unreadable");
+    delete group.node("n1").running.machine.changesTables;
+    group.node("n3").start();
+    group.pass(500);
+    expectEqual(group);
+  });
+
   test("hazard-19 hazard-31 knows its members and its state after a restart from the snapshot alone, twice", () => {
     const group = behind();
     group.node("n3").start();
