@@ -6,15 +6,7 @@ import { folded } from "../../sql/tokens.ts";
 import type { Sql, SqlRow, SqlValue, StateMachine } from "../../state-machine.ts";
 import { messageOf } from "../refusals.ts";
 import { DefinedSnapshots, definitionsTable } from "./defined-snapshots.ts";
-import {
-  countingTables,
-  dropDefinitions,
-  isVirtual,
-  machineTables,
-  optionOf,
-  readDefinitions,
-  withoutForeignKeyChecks,
-} from "./definitions.ts";
+import { countingTables, isVirtual, machineTables, optionOf, readDefinitions } from "./definitions.ts";
 import { decodePage } from "./page-codec.ts";
 import type { Page } from "./snapshot-store.ts";
 import { quoted, readSchema, readShape, type SchemaEntry } from "./table-shape.ts";
@@ -22,12 +14,12 @@ import { hasForeignKeys } from "./table-staging.ts";
 
 /** Counts the rows that the open cut has saved. */
 const counter = '"raft_cut_ (saved)"';
-/** The limits that a statement can exceed only because of the triggers of a cut. */
-const limitOfCut = /too many levels of trigger recursion|SQLITE_TOOBIG|SQLITE_FULL/;
+/** The errors that the triggers of a cut can't cause, and after which they leave the same rows. */
+const commonError = /constraint failed|syntax error|no such |already exists/;
 
 /**
  * Rows alone go into the receiver's own tables, which earlier releases understand. The definitions come along if the rows are
- * not the whole state.
+ * not the whole state. The state is never emptied, because a state machine may not be able to start without its rows.
  */
 export class MachineSnapshots extends DefinedSnapshots {
   private machine: Pick<StateMachine, "tables" | "changesTables"> = { tables: [] };
@@ -115,13 +107,6 @@ export class MachineSnapshots extends DefinedSnapshots {
     super.discardStaging();
   }
 
-  /** Triggers and foreign keys could refuse to delete the rows. */
-  emptyState(): void {
-    const [{ sql }, schema] = [this, this.schema()];
-    withoutForeignKeyChecks(sql, () => dropDefinitions(sql, schema));
-    for (const entry of schema) sql.exec(entry.sql);
-  }
-
   protected override describe(tables: readonly string[]): void {
     if (!this.areRowsAll) super.describe(tables);
   }
@@ -148,14 +133,14 @@ export class MachineSnapshots extends DefinedSnapshots {
 
   /** Definitions need those that exist, in the order and the case in which SQLite has them. */
   private tables(): readonly string[] {
-    if (this.areRowsAll) return this.machine.tables;
+    if (this.areRowsAll) return [...new Map(this.machine.tables.map((table) => [folded(table), table])).values()];
     return this.schema().flatMap((entry) => (entry.type === "table" && !isVirtual(entry) ? entry.name : []));
   }
 
   /** `rowsWritten` must be the same as at the other nodes. Each saved row has added 2 to it: itself, and the counter. */
   private exec<Row extends SqlRow>(statement: string, bindings: readonly (SqlValue | Uint8Array)[]) {
     const { sql } = this;
-    if (!this.isCounting) return sql.exec<Row>(statement, ...bindings);
+    if (!this.isCounting || /^\s*SELECT\b[^;]*$/i.test(statement)) return sql.exec<Row>(statement, ...bindings);
     const saved = (): number => sql.exec<{ count: number }>(`SELECT count FROM ${counter}`).toArray()[0]?.count ?? 0;
     const before = saved();
     try {
@@ -163,7 +148,8 @@ export class MachineSnapshots extends DefinedSnapshots {
       return Object.defineProperty(cursor, "rowsWritten", { value: cursor.rowsWritten - 2 * (saved() - before) });
     } catch (error) {
       // The state machine could catch it. The next instance has no cut, and applies the command as all other nodes do.
-      if (limitOfCut.test(messageOf(error))) this.abort(`a snapshot is in the way of a command: ${messageOf(error)}`);
+      if (!commonError.test(messageOf(error)))
+        this.abort(`a statement has failed during a snapshot: ${messageOf(error)}`);
       throw error;
     }
   }

@@ -56,10 +56,11 @@ export class TableStaging {
   /** Replaces the original table. Its indexes are built, which takes time in proportion to the rows. */
   install(table: string): void {
     const { sql } = this;
-    const statements = readSchema(sql, table).filter(({ type }) => type !== "table");
+    const entries = readSchema(sql, table);
     sql.exec(`DROP TABLE ${quoted(table)}`);
-    this.rename(table);
-    for (const statement of statements) sql.exec(statement.sql);
+    // The original's name can have another case.
+    this.rename(entries.find(({ type }) => type === "table")?.name ?? table);
+    for (const entry of entries) if (entry.type !== "table") sql.exec(entry.sql);
   }
 
   /** Makes the copy the table of this name, which must not exist. For a table with foreign keys, call `fill` instead. */

@@ -60,6 +60,7 @@ function copy(from: Node, to: Node): void {
 
 const schemas: Readonly<Record<string, { statements: string[]; tables: string[]; reads?: string[] }>> = {
   "plain tables": { statements: [plain], tables: ["t"] },
+  "a name twice": { statements: [plain], tables: ["t", "T"] },
   AUTOINCREMENT: { statements: ["CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT, v UNIQUE)"], tables: ["t"] },
   "a name in another case": {
     statements: ["CREATE TABLE T (id INTEGER PRIMARY KEY AUTOINCREMENT, v UNIQUE)"],
@@ -98,7 +99,7 @@ const statements = fc.array(statement, { maxLength: 20, size: "max" });
 describe("a snapshot of a user's state machine", () => {
   test.each(Object.entries(schemas))("changes no result with %s", (_, { statements: schema, tables, reads = [] }) => {
     fc.assert(
-      fc.property(statements, statements, fc.boolean(), (before, after, isEmptied) => {
+      fc.property(statements, statements, (before, after) => {
         const [sender, receiver, other] = [
           start(schema, { tables }),
           start(schema, { tables }),
@@ -110,14 +111,13 @@ describe("a snapshot of a user's state machine", () => {
         const step = (): void => void results.push(...later.slice(results.length, results.length + 3).map(sender.run));
         sender.store.openCut("cut", "n2", snapshot);
         step();
-        if (isEmptied) receiver.database.transaction(() => receiver.store.emptyState());
         transfer(sender.store, receiver, step);
         while (results.length < later.length) step();
         const expected = later.map(other.run);
         expect(results).toEqual(expected);
         expect(later.map(receiver.run)).toEqual(expected);
       }),
-      { numRuns: extent({ share: 10, all: 300 }), examples: [[[], ["UPDATE t SET id = 7 WHERE id = 1"], false]] },
+      { numRuns: extent({ share: 10, all: 300 }), examples: [[[], ["UPDATE t SET id = 7 WHERE id = 1"]]] },
     );
   });
 
@@ -183,6 +183,21 @@ describe("a snapshot of a user's state machine", () => {
     expect(sender.aborts).toEqual([]);
     sender.run("DELETE FROM t WHERE id = 1");
     expect(sender.aborts).toEqual([expect.stringContaining("too many levels")]);
+  });
+
+  test.each([
+    ["an index computed too early", "INSERT OR IGNORE INTO t (v) VALUES ('{}'), ('{')"],
+    ["rows that other nodes keep", "INSERT OR IGNORE INTO t VALUES (2, '{}'), ('x', '{}')"],
+  ])("ends the instance after a failure with %s", (_, text) => {
+    const sender = start([
+      "CREATE TABLE t (id INTEGER PRIMARY KEY, v CHECK (json_valid(v)))",
+      "CREATE UNIQUE INDEX mail ON t (v ->> 'mail')",
+      "INSERT INTO t VALUES (1, '{}')",
+    ]);
+    sender.store.openCut("cut", "n2", snapshot);
+    expect(sender.run("SELECT json('{')")).toContain("malformed JSON");
+    sender.run(text);
+    expect(sender.aborts).toHaveLength(1);
   });
 
   test("has rows alone for plain tables, as earlier releases expect", () => {
