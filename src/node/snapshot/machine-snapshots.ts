@@ -148,8 +148,8 @@ export class MachineSnapshots extends DefinedSnapshots {
       return Object.defineProperty(cursor, "rowsWritten", { value: cursor.rowsWritten - 2 * (saved() - before) });
     } catch (error) {
       // The state machine could catch it. The next instance has no cut, and applies the command as all other nodes do.
-      if (!commonError.test(messageOf(error)))
-        this.abort(`a statement has failed during a snapshot: ${messageOf(error)}`);
+      const reason = messageOf(error);
+      if (!commonError.test(reason)) this.abort(`a statement has failed during a snapshot: ${reason}`);
       throw error;
     }
   }

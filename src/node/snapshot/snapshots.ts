@@ -177,7 +177,7 @@ export class Snapshots {
   answered(part: SnapshotPage, answer: PageAnswer | null, nowMs: number): void {
     for (const message of answer?.messages ?? []) this.raft.step(message, nowMs);
     const { to } = part.message;
-    if (answer?.result === "refused") this.refused.set(to, `it refuses the snapshot: ${answer.detail}`);
+    if (answer !== null && answer.detail !== "") this.refused.set(to, `it refuses the snapshot: ${answer.detail}`);
     else this.refused.delete(to);
     const state = this.raft.leadership?.peers.get(to)?.state;
     const wanted = state === "snapshot" || (state !== undefined && this.isDivergent(to));

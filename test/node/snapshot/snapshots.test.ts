@@ -132,6 +132,7 @@ describe("a follower whose log ends before the leader's begins", () => {
     delete group.node("n1").running.machine.changesTables;
     group.node("n3").start();
     group.pass(500);
+    expect(group.node("n3").words()).toContain("unreadable");
     expectEqual(group);
   });
 
