@@ -39,6 +39,9 @@ export interface SenderLimits {
 /** Pages are small, because reads and writes wait while one is made. */
 export const defaultSenderLimits: SenderLimits = { maxPageBytes: 256 * 1024, cutIdleMs: 30_000 };
 
+/** After so many failed pages in a row, another peer may have its turn. */
+const maxFailures = 16;
+
 /** The state of the transfer after an answer; `over` if it had already ended. */
 export type Sending = "sending" | "delivered" | "failed" | "over";
 
@@ -55,6 +58,8 @@ export class SnapshotSender {
   private underWay: SnapshotPage | null = null;
   private idleSinceMs: number;
   private isBare = false;
+  /** The pages that have failed in a row. */
+  private failures = 0;
 
   constructor(host: TransferHost, log: Raft["log"], nowMs: number) {
     this.host = host;
@@ -86,6 +91,7 @@ export class SnapshotSender {
    */
   begin(message: InstallSnapshot, tables: readonly string[], cutFits: () => boolean): boolean {
     if (this.underWay !== null) return false;
+    if (this.failures >= maxFailures || this.cut?.peer !== message.to) this.failures = 0;
     if (!this.canContinue(message.to)) {
       const { snapshots } = this.host;
       const id = drawId(() => this.host.random());
@@ -96,6 +102,12 @@ export class SnapshotSender {
     }
     this.sendPage(message);
     return true;
+  }
+
+  /** The peer that was sent a page since this time, and whether so many have failed that others should have their turn. */
+  receiverSince(sinceMs: number): { readonly peer: NodeId; readonly isFailing: boolean } | null {
+    if (this.cut === null || this.idleSinceMs < sinceMs) return null;
+    return { peer: this.cut.peer, isFailing: this.failures >= maxFailures };
   }
 
   /** Whether a peer has received a part of a snapshot that this node can continue to send. */
@@ -112,6 +124,7 @@ export class SnapshotSender {
     if (part !== this.underWay) return "over";
     this.underWay = null;
     this.idleSinceMs = nowMs;
+    this.failures = answer?.result === "staged" ? 0 : this.failures + 1;
     if (answer?.result === "staged") return this.staged(part, answer.sequence, wanted);
     if (answer?.result === "installed" || answer?.result === "corrupt") this.close();
     return answer?.result === "installed" ? "delivered" : "failed";

@@ -121,7 +121,7 @@ export class Snapshots {
     // If another transfer is running, this peer waits. The core asks again when it hears from the peer.
     const [votes, heardMs] = [isVoter(configuration, to), leadership?.peers.get(to)?.lastContactMs ?? 0];
     const mayBegin = (votes || heardMs - this.voterWaitedMs >= timing.electionMinMs) && this.refusal(to) === null;
-    if (mayBegin && this.sender.begin(message, tables, () => this.cutFits())) return;
+    if (mayBegin && this.hasTurn(to, heardMs) && this.sender.begin(message, tables, () => this.cutFits())) return;
     if (mayBegin && votes) this.voterWaitedMs = heardMs;
     this.raft.reportSnapshot(to, false);
   }
@@ -139,7 +139,7 @@ export class Snapshots {
     const state = leadership?.peers.get(peer)?.state ?? "snapshot";
     if (state === "snapshot" || this.sender.isSending || nowMs - triedAtMs < timing.heartbeatMs) return false;
     this.divergent.set(peer, nowMs);
-    return this.refusal(peer) === null;
+    return this.hasTurn(peer, nowMs) && this.refusal(peer) === null;
   }
 
   /** Whether a peer has said that it waits to be rebuilt. */
@@ -240,6 +240,15 @@ export class Snapshots {
     log.compactTo(index);
     storage.transaction(() => storage.compactTo(point));
     observer.compacted(count);
+  }
+
+  /** A transfer keeps its turn through failed pages, or two peers could restart each other's for ever. Only a learner yields to a voter. */
+  private hasTurn(peer: NodeId, nowMs: number): boolean {
+    const { configuration, timing } = this.raft;
+    const last = this.sender.receiverSince(nowMs - 2 * timing.electionMaxMs);
+    if (last === null) return true;
+    if (last.isFailing) return last.peer !== peer;
+    return last.peer === peer || (isVoter(configuration, peer) && !isVoter(configuration, last.peer));
   }
 
   private cutFits(): boolean {

@@ -410,6 +410,43 @@ test("a voter gets its snapshot before the learners that wait with it", () => {
   expect([...new Set(group.arrived.map(({ message }) => message.to))].indexOf("n3")).toBe(1);
 });
 
+describe("two peers that need a snapshot", () => {
+  function twoBehind(): SnapshotGroup {
+    const group = new SnapshotGroup(["n1", "n2", "n3", "n4", "n5"]);
+    group.elect("n1");
+    group.pass(100);
+    for (const id of ["n4", "n5"]) group.node(id).crash();
+    group.write("n1", ...words("a", 20));
+    group.pass(400);
+    group.write("n1", ...words("b", 20));
+    for (const id of ["n4", "n5"]) group.node(id).start();
+    return group;
+  }
+
+  test("get one each, although the receiver is away for a moment at every third page", () => {
+    const group = twoBehind();
+    let pages = 0;
+    const away = { node: "", untilMs: 0 };
+    group.delivery = ({ type, to }) => {
+      if (type === "part" && (pages += 1) % 3 === 0) Object.assign(away, { node: to, untilMs: group.nowMs + 120 });
+      return to === away.node && group.nowMs < away.untilMs ? "lost" : undefined;
+    };
+    group.pass(5000);
+    expectEqual(group);
+    expect(new Set(group.arrived.map(({ cutId }) => cutId)).size).toBe(2);
+  });
+
+  test.each(["is down", "gets no more pages"])("do not wait for good for the first if it %s", (fault) => {
+    const group = twoBehind();
+    group.delivery = (event) =>
+      event.type === "part" && event.to === "n4" && event.part.sequence > 1 ? "lost" : undefined;
+    group.pass(100);
+    if (fault === "is down") group.node("n4").crash();
+    group.pass(5000);
+    expect(group.node("n5").words()).toBe(group.node("n1").words());
+  });
+});
+
 describe("the log", () => {
   test("keeps entries for the slowest live follower, within the limits", () => {
     const group = new SnapshotGroup();
