@@ -88,13 +88,14 @@ export class MachineSnapshots extends DefinedSnapshots {
   override stage(page: Page, checksum: number): void {
     const staging = this.staging();
     if (staging?.sequence === 0 && decodePage(page.bytes)[0]?.table !== definitionsTable) {
-      this.rows.beginStaging(staging.cutId, staging.snapshot, this.tables());
+      this.rows.beginStaging(staging.cutId, staging.snapshot, this.tables(), false);
     }
     if (this.stagesRows) this.rows.stage(page, checksum);
     else super.stage(page, checksum);
   }
 
   override installStaging(): void {
+    this.closeCut();
     if (this.stagesRows && this.areRowsAll) return this.rows.installStaging();
     // The sender runs other code, so this node has to keep its own definitions.
     const own = this.stagesRows ? readDefinitions(this.sql, this.tables(), this.schema()) : this.staged();

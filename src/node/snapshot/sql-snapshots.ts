@@ -148,11 +148,12 @@ export class SqlSnapshots implements SnapshotStore {
     return row === null ? null : { cutId: row.cut_id, complete: row.complete === 1, ...progressOf(row) };
   }
 
-  beginStaging(cutId: string, snapshot: Snapshot, tables: readonly string[]): void {
+  /** @param movesIndexes whether commands do the same without the indexes of tables that are empty now */
+  beginStaging(cutId: string, snapshot: Snapshot, tables: readonly string[], movesIndexes = true): void {
     this.discardStaging();
     for (const table of tables) {
       this.stagings.create(table);
-      this.stagings.takeIndexes(table);
+      if (movesIndexes) this.stagings.takeIndexes(table);
     }
     const described = [JSON.stringify(snapshot), JSON.stringify(tables)];
     this.sql.exec("INSERT INTO raft_staging VALUES (0, ?, ?, ?, 0, 0, 0)", cutId, ...described);

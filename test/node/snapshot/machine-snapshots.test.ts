@@ -200,6 +200,22 @@ describe("a snapshot of a user's state machine", () => {
     expect(sender.aborts).toHaveLength(1);
   });
 
+  test("leaves a receiver as it is until the end, also one that was sending", () => {
+    const schema = [
+      plain,
+      "CREATE TABLE empty (v)",
+      "CREATE INDEX by_v ON empty (v)",
+      "INSERT INTO t VALUES (1, 1), (2, 2), (3, 3)",
+    ];
+    const tables = ["t", "empty"];
+    const [sender, receiver] = [start(schema, { tables }), start(schema, { tables })];
+    for (const { store } of [sender, receiver]) store.openCut("cut", "n2", snapshot);
+    const reads: unknown[] = [];
+    transfer(sender.store, receiver, () => reads.push(receiver.run("SELECT v FROM empty INDEXED BY by_v")));
+    expect(reads[0]).toMatchObject({ rows: [] });
+    expect(receiver.run("DELETE FROM t")).toMatchObject({ rowsWritten: 3 });
+  });
+
   test("has rows alone for plain tables, as earlier releases expect", () => {
     const [sender, receiver] = [start([plain]), start([plain])];
     sender.run("INSERT INTO t VALUES (1, 'a')");
