@@ -37,6 +37,17 @@ test("a leader that is too full to send a snapshot says so, and sends it when th
   expect(await group.ask("GET", "kv/kept?node=n4")).toMatchObject({ status: 200, text: "1" });
 });
 
+test("a lease can be ended in the reserve", async () => {
+  group = new SmallGroup(1_250_000);
+  await group.ask("POST", "leases?ttl=1h&id=7");
+  await group.fill("fill/", 30_000);
+  await group.system.pass(5000);
+  for (const id of ids) group.object(id).resize(group.object(id).sql.databaseSize + 30_000);
+  await group.system.pass(1000);
+  expect(await group.ask("POST", "sessions", {})).toMatchObject({ status: 507 });
+  expect(await group.ask("DELETE", "leases/7")).toMatchObject({ status: 200 });
+});
+
 /** Lets the only follower that runs need a snapshot from a leader without room for a cut. Returns both followers. */
 async function stallFullLeader(): Promise<{ readonly behind: string; readonly third: string }> {
   group = new SmallGroup(1_250_000);

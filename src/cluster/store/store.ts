@@ -140,9 +140,16 @@ export class StoreClient {
   }
 
   /** Also deletes the lease's keys. Another client may then grant the id, so a repetition must not be executed. */
-  revokeLease(id: LeaseId, idempotencyKey: IdempotencyKey | null = null): Promise<StoreOutcome<"revoked">> {
-    const repetition = idempotencyKey === null ? exactlyOnce() : { idempotencyKey };
-    return this.command("revoked", { kind: "leaseRevoke", id }, repetition);
+  async revokeLease(id: LeaseId, idempotencyKey: IdempotencyKey | null = null): Promise<StoreOutcome<"revoked">> {
+    const body = { kind: "leaseRevoke", id } as const;
+    try {
+      return await this.command("revoked", body, idempotencyKey === null ? exactlyOnce() : { idempotencyKey });
+    } catch (error) {
+      // A full store may have no room for the Worker's key. Without one there is a single attempt.
+      const isFull = error instanceof ApiError && error.code === "store_full" && !error.ambiguous;
+      if (!isFull || idempotencyKey !== null) throw error;
+      return await this.command("revoked", body);
+    }
   }
 
   /** Returns the new time to live of each lease in the order of the ids, null for an unknown lease. */

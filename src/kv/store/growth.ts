@@ -48,6 +48,8 @@ const nothing: Forecast = {
 
 /** A lease or a session, and its entry in an index. */
 const leaseBytes = 200;
+/** A renewal moves that entry, and can leave so much of a page empty. */
+const renewalBytes = 32;
 /** The result of a command or an operation, without items. */
 const resultBytes = 64;
 const maxTextBytes = maxContentTypeLength + maxMetadataBytes;
@@ -72,6 +74,7 @@ const copiedResultBytes = 16 * 1024 * 1024;
 const rememberedAdvice =
   "There is no room to remember the result of this request for its Idempotency-Key or session. " +
   "Delete more keys at once and ask for no values, or send a deletion without either";
+const renewalAdvice = "There is no room to renew so many leases. End some of them, or delete keys";
 const waitAdvice = "This request waits until earlier deletions have freed their space: repeat it after a moment";
 
 /** How full the fullest member would be with all that a command adds. */
@@ -145,6 +148,7 @@ export class Growth {
     const { isNearlyFull, isInReserve = false, openBytes, rules } = fullness;
     // A client may need a session to delete safely.
     if (command.body.kind === "sessionOpen") return isInReserve;
+    if (command.body.kind === "leaseKeepAlive" && isInReserve && this.hasManyLeases()) return renewalAdvice;
     const forecast = this.forecast(command, maxResultBytes, undefined);
     const { putBytes, deletionBytes, deletedBytes, replacedBytes, rememberedBytes: remembered } = forecast;
     if (putBytes > 0) {
@@ -208,6 +212,12 @@ export class Growth {
       deletedBytes += deletion.deletedBytes;
     }
     return { ...nothing, putBytes, deletionBytes, deletedBytes, replacedBytes };
+  }
+
+  /** Whether renewals could take much of the reserve, which is 3% of a store and at least 80 kB. */
+  private hasManyLeases(): boolean {
+    const { leases, sizeBytes } = this.parts.meta;
+    return leases * renewalBytes > Math.max(16_000, sizeBytes / 100);
   }
 
   /** Whether the leader can compact more without another revision. */

@@ -114,6 +114,14 @@ test("puts and new leases enlarge the store, everything else does not", () => {
   expect(store.machine.grows(bytes("?"))).toBe(false);
 });
 
+test("renewals of many leases do not use the reserve", () => {
+  const store = new Store();
+  for (let id = 1; id <= 600; id += 1) store.run({ kind: "leaseGrant", id: `${id}`, ttlMs: hour });
+  const renewal: Command = { body: { kind: "leaseKeepAlive", ids: ["1"] }, idempotency: null };
+  expect(store.verdict(renewal, "nearly full")).toBe(false);
+  expect(store.verdict(renewal, "reserve")).toContain("no room to renew");
+});
+
 test("a put that frees more than it adds does not enlarge the store", () => {
   const store = new Store();
   const sized = (length: number): Operation => putOperation({ key: bytes("a"), value: new Uint8Array(length) });
