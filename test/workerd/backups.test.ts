@@ -71,7 +71,7 @@ describe("a backup", () => {
     await worker.fill(10);
     for (const writes of [0, 1, 1]) {
       worker.writes = writes;
-      expect((await worker.fetch("POST", "backups")).status).toBe(500);
+      expect((await worker.fetch("POST", "backups")).status).toBe(503);
       await worker.fetch("PUT", "kv/later", "1");
     }
     expect(await worker.backups()).toMatchObject([{ complete: false }]);
@@ -83,7 +83,7 @@ describe("a backup", () => {
     await worker.fetch("DELETE", "kv/later");
     const headers = { "idempotency-key": "r" };
     worker.writes = 0;
-    expect((await worker.fetch("POST", "restore?into=copy", null, headers)).status).toBe(500);
+    expect((await worker.fetch("POST", "restore?into=copy", null, headers)).status).toBe(503);
     // The progress of a restore need not be stored.
     worker.writes = 1;
     const restored = { created: 11, replaced: 0, verified: true };
