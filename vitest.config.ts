@@ -20,6 +20,8 @@ const slow = [
   "test/replicated/tables/row-capture.test.ts",
   "test/model/**",
   "test/api/{walk,lost-answers}.test.ts",
+  "test/api/auth/jwt.test.ts",
+  "test/kv/store/long-keys.test.ts",
   "test/node/capacity/hard-cap.test.ts",
 ];
 const isQuick = process.env["DURABLE_RAFT_TESTS"] === "quick";

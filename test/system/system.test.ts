@@ -11,7 +11,7 @@ import { findInSystem } from "./search.ts";
 /** Long enough for a busy machine, because an interrupted run would leave virtual time installed for other tests. */
 const timeout = 180_000;
 /** The last seed of the runs without a mutant. */
-const lastSeed = extent({ share: 4, all: 6 });
+const lastSeed = extent({ share: 3, all: 6 });
 
 test("a seed leads to the same run each time", { timeout }, async () => {
   const [one, other] = [await run(1), await run(1)];

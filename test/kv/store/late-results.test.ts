@@ -9,6 +9,7 @@ import { countedStore } from "./counted-rows.ts";
 import { Expectations } from "./expectations.ts";
 import { TestStore, tinyIndex } from "./harness.ts";
 import { put, range, remove, txn } from "./requests.ts";
+import { extent } from "../../support/extent.ts";
 
 type Steps = Iterator<unknown, Uint8Array, void>;
 
@@ -114,7 +115,7 @@ describe("a result with many items", () => {
         proceed(Number.POSITIVE_INFINITY);
         expect(late).toEqual([]);
       }),
-      { numRuns: 150 },
+      { numRuns: extent({ share: 50, all: 150 }) },
     );
   }, 60_000);
 });

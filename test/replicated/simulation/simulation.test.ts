@@ -8,7 +8,7 @@ import { run } from "./run.ts";
 
 /** Long enough for a busy machine, because an interrupted run would leave virtual time installed for other tests. */
 const timeout = 180_000;
-const seeds = extent({ share: 4, all: 8 });
+const seeds = extent({ share: 2, all: 8 });
 /** So few take a small part of their time. */
 const perTest = 4;
 const firstSeeds = Array.from({ length: Math.ceil(seeds / perTest) }, (_, at) => 1 + at * perTest);
