@@ -16,12 +16,14 @@ const simulated = [
 
 /** The unit tests that `npm test` without arguments leaves out. vitest's `--exclude` does not reach a project. */
 const slow = [
-  "test/sim/{mutation,lease}.test.ts",
-  "test/replicated/tables/row-capture.test.ts",
+  "test/sim/{mutation,lease,overload}.test.ts",
+  "test/sim/scenarios/restarts.test.ts",
+  "test/replicated/{tables/row-capture,sockets/live,transfer/table-copy}.test.ts",
   "test/model/**",
-  "test/api/{walk,lost-answers}.test.ts",
-  "test/api/auth/jwt.test.ts",
-  "test/kv/store/long-keys.test.ts",
+  "test/linearizability/definition.test.ts",
+  "test/api/{walk,lost-answers,copy,auth/jwt,coordination/many-waiters}.test.ts",
+  "test/backup/{restore,histories}.test.ts",
+  "test/kv/store/{long-keys,late-results,bounded-commands,large-deletions,watch-model,steps,growth}.test.ts",
   "test/node/capacity/hard-cap.test.ts",
 ];
 const isQuick = process.env["DURABLE_RAFT_TESTS"] === "quick";
