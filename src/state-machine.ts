@@ -202,7 +202,7 @@ export interface Subscription {
 
 /**
  * The hooks by which the key-value store and replicated classes stay fast and within their storage under load. All are optional,
- * and a state machine is correct without any.
+ * and most state machines need none.
  */
 export interface StateMachineHooks {
   /**
@@ -218,7 +218,7 @@ export interface StateMachineHooks {
    * code, clock and randomness, and let `apply` repeat it on every node. All else that it writes must be undone when it
    * returns. The entries can still be lost with their leader. Missing: the log stores commands as they are.
    *
-   * @param next the place of the first entry
+   * @param next the index and time of the first entry
    */
   prepare?(commands: readonly Uint8Array[], next: NextEntry): readonly (readonly Uint8Array[])[];
 

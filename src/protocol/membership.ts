@@ -75,8 +75,8 @@ export interface JoinAnswer {
  */
 export function regionConflict(node: string, first: string | null | undefined, wanted?: string | null): string | null {
   if (first === undefined || typeof wanted !== "string" || wanted === first) return null;
-  const place = first === null ? "has no region of its own" : `is in ${first}`;
-  return `${node} ${place}, and an object never moves. Choose a new id for a node in ${wanted}.`;
+  const region = first === null ? "was created without a region" : `is in ${first}`;
+  return `${node} ${region}, and an object never moves. Choose a new id for a node in ${wanted}.`;
 }
 
 /** The body of a refused `join` call. */

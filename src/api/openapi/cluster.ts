@@ -225,7 +225,7 @@ export const groupsDescription: ResourceDescription = {
       summary: "Deletes a group with all its data.",
       query: {
         confirm: { ...textThat("The name of the group."), required: true },
-        epoch: described(whole, "Deletes only the group with this epoch, which `not_confirmed` names."),
+        epoch: described(whole, "Deletes the group only if it has this epoch, as reported by `not_confirmed`."),
       },
       headers: keyHeader,
       answers: {

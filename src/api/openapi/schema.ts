@@ -139,9 +139,9 @@ export const readDescriptions = {
 export const keyHeader = {
   "Idempotency-Key": textThat("The request takes effect at most once under this key, even if it is retried."),
   "X-Raft-Retry-Ms": textThat(
-    "In a retry, the time since the first attempt. A group that was created since refuses it.",
+    "In a retry: milliseconds since the first attempt. A group created after that attempt refuses the retry.",
   ),
-  "Idempotency-Session": textThat("Leave it out: this request can't belong to a session, and is refused with one."),
+  "Idempotency-Session": textThat("Not supported here: a request with this header is refused."),
 };
 export const idempotencyHeaders = {
   ...keyHeader,

@@ -120,7 +120,7 @@ async function removeGroup(
   if (parameters.text("confirm") !== group) {
     throw new ApiError("not_confirmed", `This deletes all data of the group. Confirm it with ?confirm=${group}.`);
   }
-  const epoch = parameters.parsed("epoch", parseCount, "must be the epoch from a refused deletion");
+  const epoch = parameters.parsed("epoch", parseCount, "must be the epoch that a refused deletion reported");
   const { present, deleted } = await new GroupDirectory(cluster, target).find(group);
   const isUnknown = present === null && deleted === null && !(await hasWrites(cluster, target));
   const remaining = await deleteGroup(cluster, target, { epoch, idempotencyKey: idempotencyKeyOf(headers) });

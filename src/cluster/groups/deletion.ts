@@ -55,14 +55,14 @@ export async function deleteGroup(
     if (isDecided === true) return await finishDeletion(cluster, target, directory, next);
     // The key was used for this group if both requests ran at the same time, and otherwise for a predecessor.
     if (isDecided === undefined && (await directory.find(target.group)).deleted === null) {
-      throw new ApiError("idempotency_key_reused", "This Idempotency-Key has deleted an earlier group of this name.");
+      throw new ApiError("idempotency_key_reused", "This Idempotency-Key was used to delete an earlier group.");
     }
   }
 }
 
 function ofSuccessor(epoch: number): ApiError {
   const cause = "This request may be meant for an earlier group of this name, which is already deleted.";
-  const advice = `To delete the present group, repeat it with its epoch, ${epoch}.`;
+  const advice = `To delete the current group, repeat the request with its epoch, ${epoch}.`;
   return new ApiError("not_confirmed", `${cause} ${advice}`, { facts: { epoch } });
 }
 

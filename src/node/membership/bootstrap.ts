@@ -36,7 +36,7 @@ export function bootstrap(
     storage.create(newIdentity(name, firstGroupId(name.group, configuration)), configuration);
     membership.create(false, configuration);
     if (existing === null) return;
-    const reason = `${existing.id} has the log of this group: this storage was created after the original was lost`;
+    const reason = `${existing.id} already has the log of this group: this storage was created after the original was lost`;
     membership.saveRetirement({ standing: "fenced", reason, leader: existing.leader, members: existing.members });
   });
 }

@@ -150,7 +150,7 @@ export class MachineSnapshots extends DefinedSnapshots {
     } catch (error) {
       // The state machine could catch it. The next instance has no cut, and applies the command as all other nodes do.
       const reason = messageOf(error);
-      if (!commonError.test(reason)) this.abort(`a statement has failed during a snapshot: ${reason}`);
+      if (!commonError.test(reason)) this.abort(`a statement failed during a snapshot: ${reason}`);
       throw error;
     }
   }
