@@ -53,8 +53,9 @@ export function createApp(): Hono<ApiEnvironment> {
     if (status >= 400) await discardBody(c.req.raw);
     // A group also exists if it has answered with an error, such as that of a missing key.
     const isServed = status < 400 || c.res.headers.has("x-raft-served-by");
-    if (!isServed || !isOfGroup(c.req.path)) return;
-    const { group } = splitPath(c.req.path);
+    const { group, rest } = splitPath(c.req.path);
+    // Without a rest, the path is about the group as a whole.
+    if (!isServed || !c.req.path.startsWith("/v1/") || rest === "") return;
     // Some routes succeed without a token, and some without a call to a node.
     const isUsed = mayUseGroup(c.req.raw, group) && cluster.lastPosition(group) !== undefined;
     if (isUsed) registrar.used(group, c.env, keepAliveOf(c));
@@ -70,22 +71,18 @@ export function createApp(): Hono<ApiEnvironment> {
     setCaller(raw, await authorizer.authorize(raw, bearerOf(raw), c.env, keepAliveOf(c)));
     await next();
     const { group, rest } = splitPath(c.req.path);
-    const isMissing = c.res.status === 405 || (c.res.status === 404 && c.error === undefined);
-    if (!isMissing && isAdministration(raw.method, rest)) logAdministration(raw, group, c.res.status);
-  });
-  app.use(async (c, next) => {
-    await next();
-    // The headers of an upgraded connection can't be changed.
-    const isOwn = c.res.status !== 101;
-    // The bookmark belongs to another group.
+    const { status } = c.res;
+    const isMissing = status === 405 || (status === 404 && c.error === undefined);
+    if (!isMissing && isAdministration(raw.method, rest)) logAdministration(raw, group, status);
+    // The bookmark belongs to another group, and the headers of an upgraded connection can't be changed.
     const isForeign = c.error instanceof ApiError && c.error.code === "future_index";
-    if (isOwn && !isForeign) keepBookmark(c.req.raw, c.res);
+    if (status !== 101 && !isForeign) keepBookmark(raw, c.res);
   });
-  app.use(async (c, next) => {
+  app.use((c, next) => {
     // Ignoring a condition could lose data.
-    const isRead = c.req.method === "GET" || c.req.method === "HEAD";
-    if (!isRead && !isOfKeys(c.req.path)) refuseConditions(c.req.raw.headers);
-    await next();
+    const { method } = c.req;
+    if (method !== "GET" && method !== "HEAD" && !isOfKeys(c.req.path)) refuseConditions(c.req.raw.headers);
+    return next();
   });
   const { tokens } = authorizer;
   const ofDeployment = [groupRoutes(tokens), tokenRoutes(tokens), rootRoutes, probeRoutes];
@@ -110,11 +107,6 @@ export function createApp(): Hono<ApiEnvironment> {
 
 const misplaced =
   "The API's paths begin with /v1/. To serve it below another path, use hono's mount(), which removes that path.";
-
-/** Whether a path is one of a group, and not about the group as a whole. */
-function isOfGroup(path: string): boolean {
-  return path.startsWith("/v1/") && splitPath(path).rest !== "";
-}
 
 /** Only keys have an ETag. */
 function isOfKeys(path: string): boolean {

@@ -1,5 +1,6 @@
 /** Parses numbers, times, lifetimes of keys and percent-encoded bytes. */
 
+import { encodeText } from "../bytes/records.ts";
 import { maxTtlMs } from "../kv/limits.ts";
 import { type LeaseId, noLease, type PutOperation } from "../kv/model.ts";
 import { bytesFromLatin1, latin1FromBytes } from "../kv/store/key-text.ts";
@@ -39,14 +40,12 @@ export function parseCount(text: string): number | undefined {
   return Number.isSafeInteger(count) && count >= 0 ? count : undefined;
 }
 
-const encoder = new TextEncoder();
-
 /**
  * Decodes arbitrary bytes; `decodeURIComponent` accepts UTF-8 only. Undefined if a `%` is not followed by two
  * hexadecimal digits.
  */
 export function decodePercent(text: string): Uint8Array | undefined {
-  const bytes = encoder.encode(text);
+  const bytes = encodeText(text);
   if (!text.includes("%")) return bytes;
   if (/%(?![\da-f]{2})/i.test(text)) return undefined;
   const decode = (_: string, digits: string): string => String.fromCharCode(Number.parseInt(digits, 16));

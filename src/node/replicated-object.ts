@@ -21,6 +21,7 @@ import { messageOf, noMemory } from "./refusals.ts";
 import { encodePageAnswer } from "./snapshot/snapshot-page.ts";
 import type { SnapshotStore } from "./snapshot/snapshot-store.ts";
 import { MachineSnapshots } from "./snapshot/machine-snapshots.ts";
+import type { NodeName } from "./storage/storage.ts";
 import { CommandSockets } from "./streams/command-sockets.ts";
 import { Subscribers } from "./streams/subscribers.ts";
 import { CallBudget } from "./transport/call-budget.ts";
@@ -162,10 +163,11 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
     if (body === null) return badRequest("The body can't be read.", null);
     const { RAFT_TRACE_URL: traceUrl } = this.env;
     if (path === internalPath.status && traceUrl !== undefined && dataCenter.isDue) await dataCenter.find(traceUrl);
-    const mistake = this.misaddressed(request);
+    const { headers } = request;
+    const addressed = addressedNode(headers);
+    const mistake = this.misaddressed(request, addressed);
     if (mistake !== null) return badRequest(mistake, this.lifecycle.resume()?.node.answeredBy() ?? null);
     const { lifecycle, lifecycleCalls, subscribers, commands } = this;
-    const addressed = addressedNode(request.headers);
     if (addressed.node === memberRecord.node) return await lifecycleCalls.record(request, path, body);
     if (path === internalPath.join) return await lifecycleCalls.join(addressed, body);
     if (path === internalPath.delete) return await lifecycleCalls.delete(addressed, body);
@@ -175,11 +177,11 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
     const running = lifecycle.resume() ?? (await lifecycleCalls.bootstrap(addressed));
     if (typeof running === "string") return badRequest(running, null);
     const { node, notices } = running;
-    node.observeClock(request.headers.get(internalHeader.clock));
+    node.observeClock(headers.get(internalHeader.clock));
     if (path === internalPath.raft || path === internalPath.snapshot) {
       // Without this node's name in the response, the peer counts it as unreachable.
       if (node.isPaused) return new Response("This node is paused.", { status: 503 });
-      return answerPeer(path === internalPath.raft ? takeFrame : takePage, body, running, request.headers);
+      return answerPeer(path === internalPath.raft ? takeFrame : takePage, body, running, headers);
     }
     // Before any other work, which may reach the entry.
     if (path === internalPath.skip) return lifecycleCalls.skip(body, node);
@@ -206,17 +208,18 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
   }
 
   /** Returns why a call is invalid or addressed to another node, or null if it is correct. */
-  private misaddressed(request: Request): string | null {
+  private misaddressed({ method, headers }: Request, { group, node }: NodeName): string | null {
     // A WebSocket can only be opened by a GET request.
-    const opensSocket = request.headers.has(internalHeader.subscription);
-    const isGet = request.method === "GET" && (opensSocket || request.headers.has(internalHeader.shortBody));
-    if (request.method !== "POST" && !isGet) return "Internal calls are POST requests.";
-    const { group, node } = addressedNode(request.headers);
-    // Two objects that act as one node would have two votes. The name is missing if the call came from another process
-    // of a local cluster (seen in workerd, 2026-11).
-    const name = this.ctx.id.name ?? null;
+    const isGet =
+      method === "GET" && (headers.has(internalHeader.shortBody) || headers.has(internalHeader.subscription));
+    if (method !== "POST" && !isGet) return "Internal calls are POST requests.";
     const identity = node === memberRecord.node ? null : this.lifecycle.identity();
-    if (identity === null) return name === null || name === objectName(group, node) ? null : `This object is ${name}.`;
+    if (identity === null) {
+      // Two objects that act as one node would have two votes. The name is missing if the call came from another process
+      // of a local cluster (seen in workerd, 2026-11).
+      const name = this.ctx.id.name ?? null;
+      return name === null || name === objectName(group, node) ? null : `This object is ${name}.`;
+    }
     if (group !== identity.group) return `This node belongs to the group ${identity.group}.`;
     return node === identity.node ? null : `This is the node ${identity.node}.`;
   }
@@ -277,6 +280,6 @@ function answerPeer(take: Take, request: Uint8Array, running: RunningNode, reque
 const alarmRetryMs = 60_000;
 
 /** The group and the node that a call addresses; empty strings for missing headers. */
-function addressedNode(headers: Headers): { readonly group: string; readonly node: string } {
+function addressedNode(headers: Headers): NodeName {
   return { group: headers.get(internalHeader.group) ?? "", node: headers.get(internalHeader.node) ?? "" };
 }

@@ -111,9 +111,10 @@ export async function isFromFirstAdmin(request: Request, env: Env): Promise<bool
  * that a browser gives to every page: so the page must be the server's own, or a listed one.
  */
 export function isOpen(request: Request, env: Env): boolean {
-  if (env.RAFT_OPEN !== "loopback" || !loopback.test(request.url) || isFromOtherOrigin(request, env)) return false;
-  // A proxy on this machine may have replaced the host of a page from elsewhere.
+  if (env.RAFT_OPEN !== "loopback" || !loopback.test(request.url)) return false;
   const origin = request.headers.get("origin");
+  if (isFromOtherOrigin(request, env, origin)) return false;
+  // A proxy on this machine may have replaced the host of a page from elsewhere.
   return origin === null || loopback.test(origin) || isListedOrigin(origin, env);
 }
 
@@ -141,9 +142,9 @@ const localOnly =
  * change neither header. Images, scripts and links have `Sec-Fetch-Site` but no `Origin`, and Chromium's WebSockets have
  * `Origin` alone. `Sec-Fetch-Site` comes first, because it stays true behind a proxy that changes the host.
  */
-function isFromOtherOrigin({ headers, url }: Request, env: Env): boolean {
-  const [site, origin] = [headers.get("sec-fetch-site"), headers.get("origin")];
-  if (site === null ? origin === null || origin === new URL(url).origin : ownSites.has(site)) return false;
+function isFromOtherOrigin(request: Request, env: Env, origin = request.headers.get("origin")): boolean {
+  const site = request.headers.get("sec-fetch-site");
+  if (site === null ? origin === null || origin === new URL(request.url).origin : ownSites.has(site)) return false;
   return !isListedOrigin(origin, env);
 }
 

@@ -199,29 +199,28 @@ export interface NodeRequest extends Pick<RequestInit, "method" | "body" | "sign
  * another node.
  */
 export function fetchNode(member: MemberSpecification, call: NodeCall, request: NodeRequest = {}): Promise<Response> {
-  const stub = call.env.RAFT_NODE.getByName(objectName(call.group, member.id), {
-    // wrangler.toml may name regions that these types do not know.
-    ...(member.locationHint !== undefined && { locationHint: member.locationHint as DurableObjectLocationHint }),
-    ...(!isRetried(call.path) && { retry: { maxRetries: 0 } }),
-  });
+  const options: DurableObjectNamespaceGetDurableObjectOptions = isRetried(call.path)
+    ? {}
+    : { retry: { maxRetries: 0 } };
+  // wrangler.toml may name regions that these types do not know.
+  if (member.locationHint !== undefined) options.locationHint = member.locationHint as DurableObjectLocationHint;
+  const stub = call.env.RAFT_NODE.getByName(objectName(call.group, member.id), options);
   const { path = call.path, method = "POST", headers, body = null } = request;
   const signal = request.signal ?? AbortSignal.timeout(Math.max(1, call.timeoutMs));
   const { maxStalenessMs, minIndex } = call.bounds ?? {};
-  const all = {
-    [internalHeader.group]: call.group,
-    [internalHeader.node]: member.id,
-    [internalHeader.timeoutMs]: String(patienceMs(call.timeoutMs)),
-    [internalHeader.consistency]: call.consistency,
-    [internalHeader.clock]: String(Date.now()),
-    ...(call.which !== undefined && { [internalHeader.attempt]: encodeAttempt(call.which) }),
-    ...(call.areLines === true && { [linesHeader]: "1" }),
-    ...(call.rate !== undefined && { [internalHeader.rate]: call.rate }),
-    ...(call.suspect !== undefined && { [internalHeader.suspect]: call.suspect }),
-    ...(maxStalenessMs !== undefined && { [internalHeader.maxStalenessMs]: String(maxStalenessMs) }),
-    ...(minIndex !== undefined && { [internalHeader.minIndex]: String(minIndex) }),
-    ...headers,
-  };
-  return stub.fetch(internalOrigin + path, { method, headers: all, body, signal });
+  const all: Record<string, string> = {};
+  all[internalHeader.group] = call.group;
+  all[internalHeader.node] = member.id;
+  all[internalHeader.timeoutMs] = String(patienceMs(call.timeoutMs));
+  all[internalHeader.consistency] = call.consistency;
+  all[internalHeader.clock] = String(Date.now());
+  if (call.which !== undefined) all[internalHeader.attempt] = encodeAttempt(call.which);
+  if (call.areLines === true) all[linesHeader] = "1";
+  if (call.rate !== undefined) all[internalHeader.rate] = call.rate;
+  if (call.suspect !== undefined) all[internalHeader.suspect] = call.suspect;
+  if (maxStalenessMs !== undefined) all[internalHeader.maxStalenessMs] = String(maxStalenessMs);
+  if (minIndex !== undefined) all[internalHeader.minIndex] = String(minIndex);
+  return stub.fetch(internalOrigin + path, { method, headers: Object.assign(all, headers), body, signal });
 }
 
 /** The part of its time that a call may wait for the memory of its answer. It needs the rest to receive it. */

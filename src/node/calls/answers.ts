@@ -64,13 +64,13 @@ export function badRequest(message: string, by: AnsweredBy | null): Response {
 
 /** Encodes the node's state as the headers of a response. */
 export function headersOf({ node, term, index, leader, generation }: AnsweredBy): Record<string, string> {
-  const headers = {
-    [internalHeader.node]: node,
-    [internalHeader.term]: String(term),
-    [internalHeader.index]: String(index),
-    ...(generation > 0 && { [internalHeader.generation]: String(generation) }),
-  };
-  return leader === null ? headers : { ...headers, [internalHeader.leader]: leader };
+  const headers: Record<string, string> = {};
+  headers[internalHeader.node] = node;
+  headers[internalHeader.term] = String(term);
+  headers[internalHeader.index] = String(index);
+  if (generation > 0) headers[internalHeader.generation] = String(generation);
+  if (leader !== null) headers[internalHeader.leader] = leader;
+  return headers;
 }
 
 /** Streams the outcomes of the calls of a bundle. */

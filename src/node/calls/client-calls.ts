@@ -53,9 +53,9 @@ async function serve({ request, path, body, subscribers, commands }: ClientCall,
     case internalPath.proposeAll:
       return await takeBatch(body, node, timeoutMs, headers.has(linesHeader));
     case internalPath.subscribe:
-      return await subscribers.open(request, body, node, freshnessOf(headers));
+      return await subscribers.open(request, body, node, freshnessOf(headers, timeoutMs));
     case internalPath.stream:
-      return await commands.open(request, node, freshnessOf(headers));
+      return await commands.open(request, node, freshnessOf(headers, timeoutMs));
     case internalPath.disconnect: {
       const caller = parseJson(body);
       if (typeof caller !== "string") return badRequest("The body does not name a caller.", node.answeredBy());
@@ -64,7 +64,7 @@ async function serve({ request, path, body, subscribers, commands }: ClientCall,
       return answer(null, node.answeredBy());
     }
     case internalPath.query:
-      return respond(await node.requests.query(body, freshnessOf(headers)), node, headers);
+      return respond(await node.requests.query(body, freshnessOf(headers, timeoutMs)), node, headers);
     case internalPath.confirm: {
       const refused = await node.requests.catchUpWith({ consistency: "linearizable", timeoutMs, bounds: {} });
       return refused === null ? answer(null, node.answeredBy()) : refuse(refused, node.answeredBy());
@@ -173,7 +173,7 @@ function respond(outcome: CallOutcome, node: Node, request: Headers): Response {
   if (!outcome.done) return refuse(outcome, by);
   const large = resultParts(outcome.result, node.object);
   const { body, headers } = large.body === outcome.result ? responseParts(outcome.result, request) : large;
-  return new Response(body, { headers: { ...headersOf({ ...by, index: outcome.index }), ...headers } });
+  return new Response(body, { headers: Object.assign(headersOf({ ...by, index: outcome.index }), headers) });
 }
 
 const defaultTimeoutMs = 10_000;
@@ -184,9 +184,9 @@ function timeoutMsOf(headers: Headers): number {
   return Number.isFinite(given) && given > 0 ? given : defaultTimeoutMs;
 }
 
-function freshnessOf(headers: Headers): Freshness {
+function freshnessOf(headers: Headers, timeoutMs: number): Freshness {
   const consistency = headers.get(internalHeader.consistency) === "stale" ? "stale" : "linearizable";
   const maxStalenessMs = Number(headers.get(internalHeader.maxStalenessMs) ?? Number.POSITIVE_INFINITY);
   const minIndex = Number(headers.get(internalHeader.minIndex) ?? 0);
-  return { consistency, bounds: { maxStalenessMs, minIndex }, timeoutMs: timeoutMsOf(headers) };
+  return { consistency, bounds: { maxStalenessMs, minIndex }, timeoutMs };
 }
