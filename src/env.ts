@@ -233,7 +233,7 @@ export function readHistoryLimit(env: Pick<Env, "RAFT_HISTORY">): Retention {
 
 /** What the platform allows an object to store. */
 export const defaultStoreBytes = 10_000_000_000;
-/** A smaller store would have no room for a single large command. */
+/** A smaller store would have no space for a single large command. */
 export const minStoreBytes = 1_000_000;
 
 /** How many bytes a node may store. Throws an `Error` that names the mistake. */

@@ -134,7 +134,7 @@ export interface StateMachine extends StateMachineHooks {
   /**
    * The command that the leader proposes when that time has come. The leader proposes it once, until it is applied.
    *
-   * @param whenFull only given while a storage is full. If the command would enlarge the state, return one that makes room
+   * @param whenFull only given while a storage is full. If the command would enlarge the state, return one that frees space
    * @param rules by which the command will be applied (`StateMachine.rules`)
    */
   timerCommand?(whenFull?: LeaderView, rules?: number): Uint8Array;
@@ -177,7 +177,7 @@ export interface Sink {
   /** Ends the stream. Call nothing after it. */
   end(): void;
   /**
-   * Calls `proceed` once when the connection has room for more messages, in an event of its own. So a long stream flows
+   * Calls `proceed` once when the connection has drained, in an event of its own. So a long stream flows
    * as fast as its reader takes it, in pieces that leave time for commands. Without this method, continue in `tick`.
    */
   onRoom?(proceed: () => void): void;
@@ -269,8 +269,8 @@ export interface StateMachineHooks {
    * Returns whether a command may enlarge the state. The leader asks while a node's storage is nearly full, and refuses
    * such commands. It may look at the state, which can be a few commands behind. Missing: every command may.
    *
-   * @param isNearlyFull whether even a little more is too much now, as long as `spaceCommand` can make room
-   * @param openBytes the size of accepted commands that the state does not show yet. They may need the same room
+   * @param isNearlyFull whether even a little more is too much now, as long as `spaceCommand` can free space
+   * @param openBytes the size of accepted commands that the state does not show yet. They may need the same space
    * @returns in place of true also a text that tells the caller what to do
    */
   grows?(command: Uint8Array, isNearlyFull?: boolean, openBytes?: number, view?: LeaderView): boolean | string;
@@ -301,14 +301,14 @@ export interface StateMachineHooks {
 
   /**
    * Returns a command that deletes the least needed data, or null if there is none. The leader proposes it, again and
-   * again, while a node's storage is short of room.
+   * again, while a node's storage is short of space.
    *
    * @param isFull whether the leader refuses commands that enlarge the state, so that there is more reason to delete
    */
   spaceCommand?(isFull?: boolean, view?: LeaderView): Uint8Array | null;
 
   /**
-   * Returns true while a subscriber's connection had no room for messages that are still to come. The node then
+   * Returns true while a subscriber's connection was too full for messages that are still to come. The node then
    * continues to call `tick`.
    */
   hasPendingMessages?(): boolean;
@@ -327,7 +327,7 @@ export interface StateMachineHooks {
   owesMessages?(): boolean;
 }
 
-/** The place in the log of the next entry. */
+/** The position in the log of the next entry. */
 export interface NextEntry extends Pick<CommittedCommand, "index" | "timeMs"> {
   /** How many steps a command with several of them may take, so that the leader sends heartbeats in time. */
   readonly most: number;
@@ -346,6 +346,6 @@ export interface LeaderView {
   readonly timeMs: number;
   /** The rules by which the next command is applied (`StateMachine.rules`). */
   readonly rules: number;
-  /** For `grows` and `spaceCommand`: whether a member's last room is at stake, which is for commands that leave nothing behind. */
+  /** For `grows` and `spaceCommand`: whether a member's reserve is at stake, which is for commands that leave nothing behind. */
   readonly isInReserve?: boolean;
 }

@@ -365,7 +365,7 @@ export class Node implements Cache {
   }
 }
 
-/** How long the leader waits for a command that makes room, before it proposes another one. */
+/** How long the leader waits for a command that frees space, before it proposes another one. */
 const spaceTimeoutMs = 10_000;
 /** How much of the log a new leader reads to count what its predecessors have proposed. */
 const countedBytes = 1024 * 1024;

@@ -58,7 +58,7 @@ export const answerCopies = 3;
 /** The interval at which a kept share is renewed, and the time after which it lapses without that. */
 const renewalMs = 500;
 const leaseMs = 5000;
-/** A share that waits looks again after this time for each place in the queue, and loses its place if it stops looking. */
+/** A share that waits checks again after this time for each position in the queue, and loses its own if it stops checking. */
 const pollMs = 4;
 const maxPollMs = 250;
 const waitingLeaseMs = 1500;

@@ -164,7 +164,7 @@ test("a member that is too small for its snapshot does not keep the others from 
   Object.assign(away, { isDown: false, alarmLagMs: 0 }).resize(1_000_000);
   await ask("PUT", "kv/k");
   await system.pass(3000);
-  expect((await ask("GET", "cluster")).text).toContain("no room for a snapshot");
+  expect((await ask("GET", "cluster")).text).toContain("no space for a snapshot");
   expect(await ask("PUT", "kv/new", { body: "1" })).toMatchObject({ status: 201 });
 });
 

@@ -72,7 +72,7 @@ export class RequestMemory implements AnswerHolder {
   async receive(chunk: Promise<Uint8Array | undefined>): Promise<Uint8Array | undefined> {
     if (this.body === null) return await chunk;
     const received = await new Promise<Uint8Array | undefined>((resolve, reject) => {
-      const message = "The body arrives too slowly, while other requests wait for its memory.";
+      const message = "The body is arriving too slowly, and other requests are waiting for its memory.";
       this.wait = { sinceMs: Date.now(), giveUp: () => reject(new ApiError("overloaded", message)) };
       chunk.then(resolve, reject);
     });

@@ -19,7 +19,7 @@ import { inGroup, resource, streamResource } from "./resource.ts";
 /** JSON takes more bytes than the encoded commands. */
 const maxBodyBytes = 2 * maxBatchBytes;
 const limits = `A batch must have at most ${maxBatchCommands} lines and ${maxBodyBytes} bytes.`;
-/** Leaves room for the number of the line, which is appended to the batch's key. */
+/** Leaves space for the number of the line, which is appended to the batch's key. */
 const maxKeyLength = maxIdempotencyKeyLength - 5;
 
 export const batchRoutes = [resource("/batch", { POST: writeAll }), streamResource("/stream", inGroup(openStream))];

@@ -164,7 +164,7 @@ export function spaceOf({ prefixes }: Pick<Grant, "prefixes">): readonly Uint8Ar
   return prefixes.flatMap(withCoordination);
 }
 
-/** Adds the prefixes of the places in the locks and elections whose names begin with this one, as in `storedName`. */
+/** Adds the prefixes of the waiters in the locks and elections whose names begin with this one, as in `storedName`. */
 function withCoordination(prefix: Uint8Array): readonly Uint8Array[] {
   const name = latin1FromBytes(prefix).replaceAll("%", "%25").replaceAll("/", "%2F");
   return [prefix, bytesFromLatin1(`locks/${name}`), bytesFromLatin1(`elections/${name}`)];

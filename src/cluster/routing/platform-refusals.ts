@@ -11,7 +11,12 @@ export interface PlatformRefusal {
 const refusals: readonly (readonly [RegExp, PlatformRefusal["limit"], string, boolean])[] = [
   [/spending cap/i, "spending_limit", "the account has reached its spending limit for Durable Objects", true],
   [/Durable Objects free tier/i, "quota", "the account has used up a daily quota of the Free plan", true],
-  [/too many (?:subrequests|API requests)/i, "subrequests", "this request has used up [limits] subrequests", true],
+  [
+    /too many (?:subrequests|API requests)/i,
+    "subrequests",
+    "this request has used up its subrequests, which [limits] in wrangler.toml sets",
+    true,
+  ],
   // The calls of an object count from its newest request, so its next call may begin a new chain.
   [/subrequest depth limit/i, "depth", "the request has passed through too many Workers and objects", false],
   [/exceeded its memory limit/i, "memory", "the node's isolate exceeded its memory limit and was reset", false],

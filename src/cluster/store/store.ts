@@ -145,7 +145,7 @@ export class StoreClient {
     try {
       return await this.command("revoked", body, idempotencyKey === null ? exactlyOnce() : { idempotencyKey });
     } catch (error) {
-      // A full store may have no room for the Worker's key. Without one there is a single attempt.
+      // A full store may have no space for the Worker's key. Without one there is a single attempt.
       const isFull = error instanceof ApiError && error.code === "store_full" && !error.ambiguous;
       if (!isFull || idempotencyKey !== null) throw error;
       return await this.command("revoked", body);

@@ -72,9 +72,9 @@ const worstCopy = 5;
 const copiedResultBytes = 16 * 1024 * 1024;
 
 const rememberedAdvice =
-  "There is no room to remember the result of this request for its Idempotency-Key or session. " +
+  "There is no space to remember the result of this request for its Idempotency-Key or session. " +
   "Delete more keys at once without returning their values, or send the deletion without an Idempotency-Key";
-const renewalAdvice = "There is no room to renew so many leases. Revoke some of them, or delete keys";
+const renewalAdvice = "There is no space to renew so many leases. Revoke some of them, or delete keys";
 const waitAdvice = "This request waits until earlier deletions have freed their space: repeat it after a moment";
 
 /** How full the fullest member would be with all that a command adds. */

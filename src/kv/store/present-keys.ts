@@ -31,7 +31,7 @@ const isIncluded = "k.position NOT IN (SELECT value FROM json_each(?))";
 const filters = `k.mod_revision >= ? AND k.mod_revision <= ? AND k.create_revision >= ? AND k.create_revision <= ?`;
 const numberedFilters = "k.mod_revision BETWEEN ?6 AND ?7 AND k.create_revision BETWEEN ?8 AND ?9";
 
-/** A place in a queue, and the one before it. */
+/** A waiter in a queue, and the one before it. */
 const rankedKeys = 2;
 const newestFirst = compareStates({ field: "createRevision", descending: true });
 

@@ -42,7 +42,7 @@ export class RecentKeys {
   private readonly keys = new Memtable();
   private isRead = false;
   /** The keys whose rows in the table are not known yet. */
-  private readonly unplaced = new Set<KeyText>();
+  private readonly unlocated = new Set<KeyText>();
   /** The sum of the lengths of the keys. */
   private length = 0;
   /** The size on the disk of the rows that are, or may be, missing from the table. */
@@ -91,7 +91,7 @@ export class RecentKeys {
     this.isRead = true;
     this.keys.load(states);
     for (const key of this.keys.names) {
-      this.unplaced.add(key);
+      this.unlocated.add(key);
       this.length += key.length;
       this.newRowBytes += indexRowBytes(key.length);
     }
@@ -110,7 +110,7 @@ export class RecentKeys {
   /** The same with what the table has of these keys. */
   placedRange(range: KeyRange): RecentKey[] {
     const { memory } = this;
-    if (this.unplaced.size > 0) this.place();
+    if (this.unlocated.size > 0) this.locate();
     return memory.range(range);
   }
 
@@ -150,8 +150,8 @@ export class RecentKeys {
     return taken.map(({ state, rowPosition }) => {
       this.length -= state.key.length;
       if (rowPosition === 0) this.newRowBytes -= indexRowBytes(state.key.length);
-      const isUnplaced = this.unplaced.delete(state.key);
-      return { state, isNew: rowPosition === 0 && !isUnplaced };
+      const isUnlocated = this.unlocated.delete(state.key);
+      return { state, isNew: rowPosition === 0 && !isUnlocated };
     });
   }
 
@@ -160,15 +160,15 @@ export class RecentKeys {
     return this.keys;
   }
 
-  private place(): void {
+  private locate(): void {
     for (const row of this.sql.exec<TableRow>(tableRowsStatement, this.meta.mergedPosition)) {
       const key = latin1FromBytes(row.key);
-      if (!this.unplaced.delete(key)) continue;
-      this.keys.place(key, row.version > 0, row.position);
+      if (!this.unlocated.delete(key)) continue;
+      this.keys.locate(key, row.version > 0, row.position);
       this.newRowBytes -= indexRowBytes(key.length);
     }
     // The others are not in the table.
-    this.unplaced.clear();
+    this.unlocated.clear();
   }
 }
 
@@ -226,7 +226,7 @@ export class Memtable {
   }
 
   /** Sets what the table has of a key. The order of the keys stays the same. */
-  place(key: KeyText, isIndexed: boolean, rowPosition: number): void {
+  locate(key: KeyText, isIndexed: boolean, rowPosition: number): void {
     const recent = this.keys.get(key);
     if (recent !== undefined) this.keys.set(key, { ...recent, isIndexed, rowPosition });
   }

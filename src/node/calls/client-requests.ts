@@ -113,7 +113,7 @@ export class ClientRequests {
     if (stop >= 0) refuseRest(sequence, commandTooLarge);
     const { stoppedBy } = sequence;
     const outcomes = await proposed;
-    // A write may have left a storage short of room.
+    // A write may have left a storage short of space.
     this.host.capacity.reclaim();
     this.host.limitCaches();
     for (const outcome of outcomes) this.count(outcome);
@@ -144,7 +144,7 @@ export class ClientRequests {
     return this.nonMemberRefusal() ?? this.host.driver.mayServe();
   }
 
-  /** Counts the requests that get no answer for lack of time or room. */
+  /** Counts the requests that get no answer for lack of time or space. */
   private count(outcome: CallOutcome): void {
     if (outcome.done || (outcome.code !== "overloaded" && outcome.code !== "store_full")) return;
     this.host.metrics.count("requests_refused_total", { reason: outcome.code });

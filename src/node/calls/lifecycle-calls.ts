@@ -157,7 +157,7 @@ export class LifecycleCalls {
       return notConfirmed("The request names the group as it was before its recovery.", node);
     }
     if (node.driver.replica.isEmptied) {
-      return notConfirmed("This node has deleted its data to make room for a snapshot. Recover another one.", node);
+      return notConfirmed("This node has deleted its data to free space for a snapshot. Recover another one.", node);
     }
     lifecycle.stop();
     const recovered = lifecycle.rewrite(() => recover(lifecycle.openSurvivor(), positionOf(node), readUntold(request)));

@@ -17,7 +17,7 @@ import {
 
 /** The same with what the state machine is still going to write (`StateMachine.deferredBytes`). */
 const fullLaterAt = 0.93;
-/** A command that makes room needs no more. It is proposed at any size, because a limit can be lowered below the size. */
+/** A command that frees space needs no more. It is proposed at any size, because a limit can be lowered below the size. */
 const small = { commandBytes: 8 * 1024, addedBytes: 256 * 1024 } as const;
 
 const logShareInReserve = 1 / 256;
@@ -40,7 +40,7 @@ export interface CapacityHost {
   /** Only measures it. */
   refreshSize(): void;
   readonly id: NodeId;
-  /** The other members, learners included. Not those that get no entries, because they have no room for their snapshot. */
+  /** The other members, learners included. Not those that get no entries, because they have no space for their snapshot. */
   peers(): readonly NodeId[];
   /** Null if it is unknown. */
   sizeOf(peer: NodeId): StoreSize | null;
@@ -70,7 +70,7 @@ interface OpenCommand {
 
 /** After so many commands the leader measures its storage again. */
 const maxOpenCommands = 4096;
-/** While the state machine makes room, a command that waits for it is checked this often. */
+/** While the state machine frees space, a command that waits for it is checked this often. */
 const checkEveryMs = 25;
 /** The log and the state each store a command. */
 const copies = 2;
@@ -80,7 +80,7 @@ const stagingStopsAt = 0.97;
 const pauseMs = { short: 1000, full: 250, awaited: 60, far: 100 } as const;
 /** Below this share, the next check can wait a little. */
 const farFromShortAt = shortAt / 2;
-/** How long the leader continues to make room after it has refused a command. */
+/** How long the leader continues to free space after it has refused a command. */
 const refusalCountsMs = 5000;
 /** How often the leader asks a full peer for its size. A quiescent group has no other calls. A command that waits sees two answers. */
 const askEveryMs = 100;
@@ -104,7 +104,7 @@ export class CapacityKeeper {
   private waiting: "none" | "usual" | "all" = "none";
   private isEmptyBatch = true;
   private nextCheckMs = Number.NEGATIVE_INFINITY;
-  /** The command that makes room, until its outcome is known. */
+  /** The command that frees space, until its outcome is known. */
   private spaceCommand: Uint8Array | null = null;
   private nextReclaimMs = Number.NEGATIVE_INFINITY;
   /** Until then the sizes of peers may not show the effect of the last such command. */
@@ -128,9 +128,9 @@ export class CapacityKeeper {
     this.isEmptyBatch = true;
   }
 
-  /** @param mayWait whether its caller has the time to wait until the state machine has made room */
+  /** @param mayWait whether its caller has the time to wait until the state machine has freed space */
   check(command: Uint8Array, mayWait: boolean): Verdict {
-    // No command passes one that waits, because it could be a later attempt of it. Urgent ones must not wait for room.
+    // No command passes one that waits, because it could be a later attempt of it. Urgent ones must not wait for space.
     const isOwn = command === this.spaceCommand;
     if (this.waiting === "all" || (this.waiting === "usual" && !isOwn && !this.isUrgent(command))) return "later";
     const verdict = isOwn ? 0 : this.verdictOn(command, mayWait);
@@ -155,7 +155,7 @@ export class CapacityKeeper {
   }
 
   /**
-   * Called often. A leader lets the state machine delete data while a member's storage is short of room, or was too small
+   * Called often. A leader lets the state machine delete data while a member's storage is short of space, or was too small
    * for a command just now.
    */
   reclaim(): void {
@@ -219,14 +219,14 @@ export class CapacityKeeper {
     return (from?.bytes ?? 0) <= (to?.limit ?? Number.POSITIVE_INFINITY);
   }
 
-  /** Returns why a peer has no room for a snapshot of this node's state, or null if it has. */
+  /** Returns why a peer has no space for a snapshot of this node's state, or null if it has. */
   snapshotRefusal(peer: NodeId): string | null {
     const size = this.host.sizeOf(peer);
     return size === null ? null : stagingRefusal(peer, size, this.host.ownSize().bytes);
   }
 
   /**
-   * Returns why this node has no room for a snapshot of a peer's state, or null if it has. Without a peer, for the next
+   * Returns why this node has no space for a snapshot of a peer's state, or null if it has. Without a peer, for the next
    * page of a snapshot: peers of earlier releases do not send their size.
    */
   stagingRefusal(sender: NodeId | null): string | null {
@@ -266,10 +266,10 @@ export class CapacityKeeper {
     const advice = this.adviceOn(command, bytes) ?? (fits ? null : deleteKeys);
     if (advice === null) return bytes;
     this.askAgain(full.node);
-    // A command of this size may need room that old data takes, although the members are not full without it.
+    // A command of this size may need space that old data takes, although the members are not full without it.
     if (bytes < fullAt * full.limit) {
       this.refusedMs = host.nowMs();
-      // The command that makes room needs a turn of its own.
+      // The command that frees space needs a turn of its own.
       void Promise.resolve().then(() => this.reclaim());
       if (mayWait && this.isFreeingSpace()) return this.awaitSpace();
     }
@@ -300,7 +300,7 @@ export class CapacityKeeper {
     );
   }
 
-  /** Null if a full store accepts the command. @param bytes what it adds, or null to check it as if there were room for that */
+  /** Null if a full store accepts the command. @param bytes what it adds, or null to check it as if there were space for that */
   private adviceOn(command: Uint8Array, bytes: number | null): string | null {
     const isNearlyFull = bytes !== null && this.fillsTo(nearlyFull, bytes);
     const grows = this.host.machine().grows?.(command, isNearlyFull, this.openBytes, this.viewWith(bytes ?? 0)) ?? true;
@@ -381,7 +381,7 @@ export class CapacityKeeper {
 function stagingRefusal(node: NodeId, { bytes, limit }: StoreSize, snapshotBytes: number): string | null {
   if (bytes + snapshotBytes <= limit) return null;
   const needed = `${node} stores ${megabytes(bytes)} of ${megabytes(limit)}, and the snapshot up to ${megabytes(snapshotBytes)}`;
-  return `no room for a snapshot: ${needed}. Delete keys, or remove the node and add it again, which deletes its old state`;
+  return `no space for a snapshot: ${needed}. Delete keys, or remove the node and add it again, which deletes its old state`;
 }
 
 const deleteKeys = "Delete keys, a part at a time if there are many: writes are accepted again when there is room";

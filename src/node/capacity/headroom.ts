@@ -1,4 +1,4 @@
-/** Keeps a node's own writes within its storage: what the node can do without gives way before the work that needs the room. */
+/** Keeps a node's own writes within its storage: what the node can do without gives way before the work that needs the space. */
 
 import { type Entry, entryBytes } from "../../raft/entry.ts";
 import type { AppendEntries } from "../../raft/message.ts";

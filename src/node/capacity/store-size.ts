@@ -12,12 +12,12 @@ export const shortAt = 0.8;
  */
 export const fullAt = 0.9;
 
-/** The room that is left at a mark: this share of the limit, and in a small store at least these bytes. */
+/** The space that is left at a mark: this share of the limit, and in a small store at least these bytes. */
 export type Mark = { readonly share: number; readonly bytes: number };
 
 /** From here on, a command is not accepted for what it is expected to free. */
 export const nearlyFull: Mark = { share: 0.05, bytes: 90_000 };
-/** This room is only for commands that leave nothing behind. It holds the rows of one step of a deletion. */
+/** This space is only for commands that leave nothing behind. It holds the rows of one step of a deletion. */
 export const reserve: Mark = { share: 0.03, bytes: 80_000 };
 
 export function reaches(mark: Mark, { bytes, limit }: StoreSize, moreBytes: number): boolean {
@@ -104,7 +104,7 @@ const slack = 0.02;
 /** How long a size is valid. SQLite takes a tenth of a millisecond to compute it, and every message carries it. */
 const validMs = { farFromFull: 100, otherwise: 25 } as const;
 
-/** Reads the size of this node's storage, and reports when it gets short of room. */
+/** Reads the size of this node's storage, and reports when it gets short of space. */
 export class StoreGauge {
   private readonly measure: () => StoreSize;
   private readonly onLevel: (level: Level, size: StoreSize) => void;

@@ -35,7 +35,7 @@ const counted = {
   membership_changes_refused_total: "Changes of the members that this node did not make, by reason.",
   transfers_total: "Transfers of leadership that this leader began, by how they ended.",
   frames_refused_total: "Frames of peers that this node refused, by reason.",
-  requests_refused_total: "Reads and writes of clients that this node refused for lack of time or room, by reason.",
+  requests_refused_total: "Reads and writes of clients that this node refused for lack of time or space, by reason.",
   snapshots_sent_total:
     "Snapshots whose sending has ended, by peer and result. A failed one resumes at a later heartbeat.",
   snapshots_installed_total: "Snapshots that have replaced this node's state.",

@@ -9,7 +9,7 @@ export interface ReplicaRecord {
   readonly unchecked: string | null;
   /** The last time that this state differed from the majority's: after which entry, and whether it was replaced since. */
   readonly divergence: { readonly index: number; readonly isRebuilt: boolean } | null;
-  /** Whether the state was deleted to make room for the snapshot that is to replace it. */
+  /** Whether the state was deleted to free space for the snapshot that is to replace it. */
   readonly isEmptied?: boolean;
   /** Those whose entries are still in the log. */
   readonly skips: readonly Skip[];

@@ -163,7 +163,7 @@ export class Replica {
   /** Takes the state out of use, and calls `remove` in the transaction that records this. */
   empty(remove: () => void, nowMs: number): void {
     const { applier, storage } = this.host;
-    // The core counts them as applied. They need no room once the state is gone.
+    // The core counts them as applied. They need no space once the state is gone.
     applier.isEmptied = true;
     applier.applyDeferred(nowMs, true);
     this.record = { ...this.record, isEmptied: true };

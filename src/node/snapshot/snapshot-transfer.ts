@@ -73,7 +73,7 @@ export class SnapshotSender {
     return this.underWay !== null;
   }
 
-  /** Whether changes of the state take room in a cut. */
+  /** Whether changes of the state take space in a cut. */
   get isPreserving(): boolean {
     return this.cut !== null && !this.isBare;
   }
@@ -87,7 +87,7 @@ export class SnapshotSender {
    * Starts or resumes sending a snapshot to the receiver of the message. Returns false if another transfer is running.
    *
    * @param message with the snapshot of the present state
-   * @param cutFits whether this node has room to preserve its state. Otherwise a cut is bare (`SnapshotStore.openBareCut`)
+   * @param cutFits whether this node has space to preserve its state. Otherwise a cut is bare (`SnapshotStore.openBareCut`)
    */
   begin(message: InstallSnapshot, tables: readonly string[], cutFits: () => boolean): boolean {
     if (this.underWay !== null) return false;
@@ -262,7 +262,7 @@ export class SnapshotReceiver {
 
   /**
    * Deletes a staged snapshot if this node has reached its state from the log, or if its sender no longer continues it.
-   * Otherwise the rest of an interrupted transfer could take the room that the next one needs.
+   * Otherwise the rest of an interrupted transfer could take the space that the next one needs.
    */
   discardUnneeded(minIndex: number, nowMs: number): void {
     if (this.staging === null) return;
@@ -284,7 +284,7 @@ export class SnapshotReceiver {
     const { capacity, limits } = this.host;
     // A page that is longer than the limit has a single row.
     const neededBytes = page.bytes.length + worstSlack * Math.min(page.bytes.length, limits.maxPageBytes);
-    const refusal = neededBytes <= capacity.freeBytes() ? capacity.stagingRefusal(null) : "no room for the next page";
+    const refusal = neededBytes <= capacity.freeBytes() ? capacity.stagingRefusal(null) : "no space for the next page";
     if (refusal !== null) {
       this.discard();
       return this.answer("refused", cutId, refusal);

@@ -93,7 +93,7 @@ export class Snapshots {
   private readonly divergent = new Map<NodeId, number>();
   /** When a voter last had to wait for the transfer to another peer. */
   private voterWaitedMs = Number.NEGATIVE_INFINITY;
-  /** The room that this node had when it was first full during the present cut. */
+  /** The space that this node had when it was first full during the present cut. */
   private firstLeft = Number.POSITIVE_INFINITY;
   /** The last applied entry, since when it is the last one, and whether that is longer than an election takes. */
   private idle: { readonly index: number; readonly sinceMs: number; readonly isLong: boolean };
@@ -156,8 +156,8 @@ export class Snapshots {
   }
 
   /**
-   * Returns why a peer can get no snapshot, usually for lack of room, or null if it can. If the peer has received a part, that
-   * part is in its size, and the rest fits: it had room for all when the transfer began.
+   * Returns why a peer can get no snapshot, usually for lack of space, or null if it can. If the peer has received a part, that
+   * part is in its size, and the rest fits: it had space for all when the transfer began.
    */
   refusal(peer: NodeId): string | null {
     const { host, raft, sender } = this;
@@ -165,10 +165,10 @@ export class Snapshots {
     const yields = this.yielding.has(peer) && this.mayEmpty(raft.id, peer);
     const refusal = host.snapshots.refusal?.() ?? (yields ? null : host.capacity.snapshotRefusal(peer));
     if (refusal !== null || sender.canContinue(peer) || this.cutFits()) return refusal;
-    return this.maySendBare ? null : `no room for a snapshot: ${raft.id} is too full to send one. Delete keys`;
+    return this.maySendBare ? null : `no space for a snapshot: ${raft.id} is too full to send one. Delete keys`;
   }
 
-  /** Ends a running transfer, because its tables are about to change or its room is needed. The peer gets a later snapshot. */
+  /** Ends a running transfer, because its tables are about to change or its space is needed. The peer gets a later snapshot. */
   endSending(): void {
     this.sender.end();
   }
@@ -258,7 +258,7 @@ export class Snapshots {
   }
 
   /**
-   * A leader that needs this peer for a majority commits nothing, so no deletion can make room for a cut. But then its state
+   * A leader that needs this peer for a majority commits nothing, so no deletion can free space for a cut. But then its state
    * does not change either, and needs no preserving. In a group that commits, each entry would end such a transfer.
    */
   private get maySendBare(): boolean {
@@ -287,8 +287,8 @@ export class Snapshots {
   }
 
   /**
-   * A cut keeps the log and every row that is deleted, so nothing frees room while it is open. A full node gives it up when
-   * half of its room is used, and the peer gets a snapshot of a later state.
+   * A cut keeps the log and every row that is deleted, so nothing frees space while it is open. A full node gives it up when
+   * half of its space is used, and the peer gets a snapshot of a later state.
    */
   private limitCut(): void {
     const left = this.hasCut ? this.host.capacity.freeBytesWhenFull() : Number.POSITIVE_INFINITY;

@@ -48,7 +48,7 @@ export function requestKept(socket: HibernatableSocket): Uint8Array | null {
 
 export interface SocketHost {
   readonly unread: UnreadBytes;
-  /** Notices when there is room for more. */
+  /** Notices when the socket has drained. */
   readonly drain: SocketDrain;
   /** When the connection ends in place of the next message, in milliseconds since 1970. Missing: never. */
   readonly endsAtMs?: number | undefined;

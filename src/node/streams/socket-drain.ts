@@ -1,11 +1,11 @@
-/** Notices when WebSockets have room for more messages. */
+/** Notices when WebSockets have drained. */
 
 import type { Pacer, PacerClock } from "./pacer.ts";
 import type { Connection } from "./subscriptions.ts";
 
 type Socket = Pick<Connection, "pendingBytes">;
 
-/** A socket has room for more when at most this much is pending. */
+/** A socket has drained when at most this much is pending. */
 const drainedBytes = 512 * 1024;
 
 /** A client that reads sends a ping for each pong, which takes a round trip. */
@@ -26,7 +26,7 @@ export class SocketDrain {
     this.pacer = pacer;
   }
 
-  /** Calls `proceed` once when the socket has room, or the next time that it may have. */
+  /** Calls `proceed` once when the socket has drained, or the next time that it may have. */
   await(socket: Socket, proceed: () => void): void {
     if (socket.pendingBytes === 0) return this.resume(socket, proceed);
     this.waiting.set(socket, proceed);

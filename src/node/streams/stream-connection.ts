@@ -10,7 +10,7 @@ import { congestedBytes } from "./unread-bytes.ts";
 /** A stream without messages for this long sends an empty part, which shows its reader that the node is alive. */
 export const keepAliveMs = 10_000;
 
-/** A stream has room for more when its reader has not yet taken at most this much. */
+/** A stream has drained when its reader has not yet taken at most this much. */
 const drainedBytes = 256 * 1024;
 
 const emptyPart = encodeLengthPrefixed(new Uint8Array(0));

@@ -214,7 +214,7 @@ export class Subscribers {
 
   /**
    * Checks the time regularly while streams are open, which keep the object in memory anyway. WebSockets alone do not
-   * start the timer unless they have pending messages: a client's `ping` makes room for them, but wakes no node.
+   * start the timer unless they have pending messages: a client's `ping` lets them through, but wakes no node.
    */
   private scheduleTick(): void {
     const isNeeded = this.streams.size > 0 || this.running()?.driver.subscriptions.hasPendingMessages === true;

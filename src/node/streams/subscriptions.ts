@@ -18,7 +18,7 @@ export interface Connection {
   keep?(resumption: Uint8Array): void;
   /** Called regularly. */
   tick?(nowMs: number): void;
-  /** Calls `proceed` once when there is room for more messages, in an event of its own. */
+  /** Calls `proceed` once when the connection has drained, in an event of its own. */
   onRoom?(proceed: () => void): void;
   /** Calls `receive` with the subscriber's messages, in place of an earlier function. */
   onMessage?(receive: (message: string | ArrayBuffer) => Promise<void>): void;

@@ -18,7 +18,7 @@ export type CallEnd = "answered" | "silent";
 export interface BudgetedCall {
   /** The name of the called object. Empty for any other service. */
   readonly callee: string;
-  /** Present for a call of the protocol. Makes the call fail, because its place is needed. */
+  /** Present for a call of the protocol. Makes the call fail, because its slot is needed. */
   readonly abort?: () => void;
   /** Makes the call. */
   start(): void;
@@ -26,7 +26,7 @@ export interface BudgetedCall {
 
 interface Progress {
   readonly startedMs: number;
-  /** Whether its end says nothing about the callee, because a later call was answered or has taken its place. */
+  /** Whether its end says nothing about the callee, because a later call was answered or has taken its slot. */
   isSuperseded: boolean;
 }
 
@@ -85,7 +85,7 @@ export class CallBudget {
     return true;
   }
 
-  /** Starts a call of the protocol before it returns, if there is room. `end` must follow in any case. */
+  /** Starts a call of the protocol before it returns, if a slot is free. `end` must follow in any case. */
   add(call: BudgetedCall): void {
     this.waiting.push(call);
     // A search for a leader calls all nodes at once. The budget chooses when it has seen them all.
@@ -106,7 +106,7 @@ export class CallBudget {
     if (this.waiting.length > 0) this.startWaiting();
   }
 
-  /** Makes a call that is not part of the protocol when there is room. Rejects with the signal's reason if that comes first. */
+  /** Makes a call that is not part of the protocol when a slot is free. Rejects with the signal's reason if that comes first. */
   async run<Result>(callee: string, make: () => Promise<Result>, signal?: AbortSignal | null): Promise<Result> {
     signal?.throwIfAborted();
     const { promise, resolve, reject } = Promise.withResolvers<void>();
@@ -123,7 +123,7 @@ export class CallBudget {
     }
   }
 
-  /** Returns a namespace whose calls of `fetch` take their place in this budget. It has no other method than `getByName`. */
+  /** Returns a namespace whose calls of `fetch` take slots of this budget. It has no other method than `getByName`. */
   limit(namespace: DurableObjectNamespace): DurableObjectNamespace {
     const getByName = (name: string, options?: DurableObjectNamespaceGetDurableObjectOptions): object => ({
       fetch: (input: RequestInfo, init?: RequestInit) =>

@@ -275,7 +275,7 @@ export async function callObject(
   let timer = setTimeout(call.abort, timeoutMs);
   try {
     budget?.add(call);
-    // A call that has room must leave before the write of this turn.
+    // A call that has a slot must leave before the write of this turn.
     if (!hasStarted) {
       await turn.promise;
       // Its turn comes when a call of the same round times out. With only the rest of its time, its peer could never respond.

@@ -72,7 +72,7 @@ const divergent: Refused = {
   message: "this node's state differs from the majority's, and is being rebuilt",
 };
 
-const emptied: Refused = { ...notLeader, message: "this node has deleted its state to make room for a snapshot" };
+const emptied: Refused = { ...notLeader, message: "this node has deleted its state to free space for a snapshot" };
 
 export class Driver {
   readonly raft: Raft;

@@ -15,7 +15,7 @@ export interface CommandSequence {
   /** Why one of them was not proposed. No later one is proposed then, so a client can repeat them in their order. */
   refusal: Refused | null;
   /**
-   * Whether that includes a refusal for lack of room or for load. The log has not decided such a command, so in a
+   * Whether that includes a refusal for lack of space or for load. The log has not decided such a command, so in a
    * repetition of the sequence it would take effect after the later ones.
    */
   readonly stopsAtRefusal?: boolean;
@@ -61,7 +61,7 @@ export interface ProposalsDriver extends Pick<ApplierDriver, "raft" | "waiters" 
  * network would delay it.
  */
 const maxWaitMs = 5;
-/** How long a command waits at most for the state machine to make room, and for no more than half of its time. */
+/** How long a command waits at most for the state machine to free space, and for no more than half of its time. */
 const maxSpaceWaitMs = 2000;
 
 /**
@@ -78,7 +78,7 @@ export class Proposals {
   /** How many calls have added to the queue since the last batch, and before that batch. */
   private callers = 0;
   private lastCallers = 0;
-  /** Whether a command had to wait for room or for a backlog when commands were last proposed. */
+  /** Whether a command had to wait for space or for a backlog when commands were last proposed. */
   private isHeldUp = false;
 
   constructor(driver: ProposalsDriver, capacity: Capacity) {

@@ -119,7 +119,7 @@ test("renewals of many leases do not use the reserve", () => {
   for (let id = 1; id <= 600; id += 1) store.run({ kind: "leaseGrant", id: `${id}`, ttlMs: hour });
   const renewal: Command = { body: { kind: "leaseKeepAlive", ids: ["1"] }, idempotency: null };
   expect(store.verdict(renewal, "nearly full")).toBe(false);
-  expect(store.verdict(renewal, "reserve")).toContain("no room to renew");
+  expect(store.verdict(renewal, "reserve")).toContain("no space to renew");
 });
 
 test("a put that frees more than it adds does not enlarge the store", () => {
@@ -257,7 +257,7 @@ test("the fuller a store is, the less it remembers of a deletion, and it says so
   expect(refusedAt(txn(remove("key0")), once)).toEqual(["reserve"]);
   expect(refusedAt(txn(deleteOperation(allKeys)), once)).toEqual([]);
   store.run(txn(remove("key99")));
-  expect(store.verdict({ body: take, idempotency: once }, "nearly full")).toContain("no room to remember the result");
+  expect(store.verdict({ body: take, idempotency: once }, "nearly full")).toContain("no space to remember the result");
   expect(store.verdict({ body: take, idempotency: null }, "nearly full")).toContain("after a moment");
 });
 

@@ -218,11 +218,11 @@ test("from four fifths on, the leader asks the state machine for room, one comma
 test("a node gets no snapshot for which it has no room", () => {
   own = { bytes: 60_000, limit: 100_000 };
   peers = { n2: { bytes: 50_000, limit: 100_000 }, n3: { bytes: 10_000, limit: 100_000 } };
-  expect(keeper.snapshotRefusal("n2")).toContain("no room for a snapshot: n2 stores");
+  expect(keeper.snapshotRefusal("n2")).toContain("no space for a snapshot: n2 stores");
   expect(keeper.snapshotRefusal("n3")).toBeNull();
   expect(keeper.stagingRefusal("n2")).toContain("n1 stores");
   expect(keeper.stagingRefusal("n3")).toBeNull();
   expect(keeper.stagingRefusal(null)).toBeNull();
   own = { bytes: 98_000, limit: 100_000 };
-  expect(keeper.stagingRefusal(null)).toContain("no room");
+  expect(keeper.stagingRefusal(null)).toContain("no space");
 });
