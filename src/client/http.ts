@@ -3,7 +3,7 @@
 import { invalid } from "./arguments.ts";
 import { endedError, errorOf, isTransient, RaftError, sentenceOf } from "./errors.ts";
 import { isObject, type JsonObject } from "./json.ts";
-import { Limit, pause, timeoutOf } from "./limit.ts";
+import { backoffMs, Limit, pause, timeoutOf } from "./limit.ts";
 
 /** Options of every call. */
 export interface CallOptions {
@@ -69,12 +69,12 @@ export async function request(server: Server, wanted: ApiRequest, options: CallO
   const startMs = Date.now();
   let ambiguous = false;
   let sent = wanted;
-  for (let attempt = 1, pauseMs = firstPauseMs; ; attempt += 1, pauseMs = Math.min(maxPauseMs, pauseMs * 2)) {
+  for (let attempt = 1; ; attempt += 1) {
     const outcome = await send(server, sent, deadline);
     if (!("error" in outcome)) return { ...outcome, isRepeated: ambiguous };
-    const { error, waitMs = 0 } = outcome;
+    const { error, waitMs } = outcome;
     const mayRepeat = isTransient(error) && (wanted.repeatable || !error.ambiguous) && attempt < server.attempts;
-    const delayMs = Math.max(pauseMs, waitMs) * (0.5 + Math.random() / 2);
+    const delayMs = backoffMs(attempt - 1, firstPauseMs, maxPauseMs, waitMs);
     if (!mayRepeat || deadline.leftMs <= delayMs || deadline.isOver) throw withAmbiguity(error, ambiguous);
     ambiguous ||= error.ambiguous;
     await pause(delayMs, deadline.signal);

@@ -57,3 +57,8 @@ export async function pause(ms: number, signal: AbortSignal | undefined): Promis
   const limit = new Limit(signal, ms);
   if (!limit.isOver) await new Promise((resolve) => limit.signal.addEventListener("abort", resolve));
 }
+
+/** The pause before the next attempt, which doubles with each retry. Jitter keeps clients from returning together. */
+export function backoffMs(retries: number, firstMs: number, maxMs: number, minMs = 0): number {
+  return Math.max(Math.min(firstMs * 2 ** retries, maxMs), minMs) * (0.5 + Math.random() / 2);
+}

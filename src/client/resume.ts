@@ -3,7 +3,7 @@
 import { addressOf, fetchOnce, type Query, refusalIn, type Server, unexpected, unreachable } from "./http.ts";
 import { endedError, isTransient, RaftError } from "./errors.ts";
 import { readEvents, type ServerEvent } from "./events.ts";
-import { Limit, pause } from "./limit.ts";
+import { backoffMs, Limit, pause } from "./limit.ts";
 
 const firstPauseMs = 100;
 const maxPauseMs = 10_000;
@@ -23,11 +23,11 @@ export async function* resume<Message>(
   beginning.signal.addEventListener("abort", end.abort);
   let failure: RaftError | undefined;
   try {
-    for (let pauseMs = firstPauseMs; !signal.aborted; pauseMs = Math.min(maxPauseMs, pauseMs * 2)) {
+    for (let retries = 0; !signal.aborted; retries += 1) {
       try {
         for await (const message of open()) {
           beginning.release();
-          pauseMs = firstPauseMs;
+          retries = 0;
           yield message;
         }
       } catch (error) {
@@ -36,7 +36,7 @@ export async function* resume<Message>(
         failure = error instanceof RaftError ? error : unexpected(false, error);
         if (!isTransient(failure)) throw failure;
       }
-      await pause(pauseMs * (0.5 + Math.random() / 2), signal);
+      await pause(backoffMs(retries, firstPauseMs, maxPauseMs), signal);
     }
     if (beginning.isOver) throw failure ?? endedError(undefined, false);
   } finally {
