@@ -72,6 +72,11 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
     this.commands = new CommandSockets({ ctx, subscribers: this.subscribers, running, createReader });
   }
 
+  /** Creates the state machine over this node's SQL storage. It may create its tables here. */
+  protected abstract createStateMachine(sql: Sql): StateMachine;
+
+  // The next four members are hooks of the key-value store and of replicated classes. Other state machines need none of them.
+
   /** The settings of this object's group. A state machine that depends on them reads them each time, as they can change. */
   protected get groupSettings(): GroupSettings {
     return this.lifecycle.settings;
@@ -81,9 +86,6 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
   protected get leads(): boolean {
     return this.running?.node.driver.raft.role === "leader";
   }
-
-  /** Creates the state machine over this node's SQL storage. It may create its tables here. */
-  protected abstract createStateMachine(sql: Sql): StateMachine;
 
   /** Stores the snapshots of the state machine's tables. */
   protected createSnapshots(sql: Sql): SnapshotStore {
