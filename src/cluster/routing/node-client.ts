@@ -62,7 +62,6 @@ export class NodeClient {
   private readonly views = new BoundedMap<string, GroupView>(maxGroups);
   /** The errors of stubs that this isolate has logged. */
   private readonly logged = new BoundedMap<string, true>(maxLoggedErrors);
-  private readonly bundler = new CallBundler();
 
   view({ group }: Pick<Target, "group">): GroupView {
     return this.views.ensure(group, () => new GroupView());
@@ -105,7 +104,7 @@ export class NodeClient {
     const startMs = Date.now();
     // A request that waited for its next answer while it holds the last one could wait for itself.
     call.memory?.holdAnswer(undefined);
-    const attempt = await this.bundler.call(member, call);
+    const attempt = await this.view(call).bundler.call(member, call);
     if (attempt.kind === "answer" && attempt.share !== undefined) {
       if (call.memory === undefined) attempt.share.release();
       else call.memory.holdAnswer(attempt.share);
@@ -261,6 +260,8 @@ const maxBundledBytes = 64 * 1024;
  * 2026-12). A call that may take longer goes alone, because the request that sends the others' calls may be over by then.
  */
 const maxBundledMs = 25_000;
+/** Reads and writes have a lane each, at every node of a group that has led. */
+const maxLanes = 16;
 /** How long an object that runs an earlier release gets no bundles. */
 const unsupportedMs = 60_000;
 
@@ -272,7 +273,6 @@ export interface WaitingCall {
 
 /** The calls of one kind to one object. */
 interface Lane {
-  readonly name: string;
   /** The last request that was sent, until its response arrives. */
   latest: { readonly sentAtMs: number } | null;
   waiting: WaitingCall[];
@@ -288,18 +288,16 @@ interface Lane {
  * alive, and each caller has its own timer. If a bundle is lost, each caller gets `unreachable`, as for a lost call.
  */
 export class CallBundler {
-  private readonly lanes = new BoundedMap<string, Lane>(maxGroups);
-  /** Until when an object gets no bundles. */
-  private readonly unsupported = new BoundedMap<string, number>(maxGroups);
+  private readonly lanes = new BoundedMap<string, Lane>(maxLanes);
+  /** Until when a node gets no bundles. */
+  private readonly unsupported = new Map<string, number>();
   private readonly readers = new ShortBodyReaders();
 
   async call(member: MemberSpecification, call: NodeCall): Promise<CallResult> {
-    const object = objectName(call.group, member.id);
-    if (call.keepAlive === undefined || !isBundled(call) || Date.now() < (this.unsupported.get(object) ?? 0)) {
+    if (call.keepAlive === undefined || !isBundled(call) || Date.now() < (this.unsupported.get(member.id) ?? 0)) {
       return callNode(member, call, this.readers);
     }
-    const name = `${call.path} ${object}`;
-    const lane = this.lanes.ensure(name, () => ({ name, latest: null, waiting: [], sender: null }));
+    const lane = this.lanes.ensure(`${call.path} ${member.id}`, () => ({ latest: null, waiting: [], sender: null }));
     const nowMs = Date.now();
     const isBusy = lane.latest !== null && nowMs - lane.latest.sentAtMs < maxBusyMs;
     if (!isBusy && lane.waiting.length === 0) {
@@ -326,8 +324,7 @@ export class CallBundler {
       return await request();
     } finally {
       if (lane.latest === own) lane.latest = null;
-      if (lane.sender !== null) lane.sender.wake();
-      else if (lane.latest === null && this.lanes.get(lane.name) === lane) this.lanes.delete(lane.name);
+      lane.sender?.wake();
     }
   }
 
@@ -350,7 +347,7 @@ export class CallBundler {
 
   private async send(member: MemberSpecification, call: NodeCall, calls: readonly WaitingCall[]): Promise<void> {
     const unanswered = await sendBundle(member, call, calls);
-    if (isBadRequest(unanswered)) this.unsupported.set(objectName(call.group, member.id), Date.now() + unsupportedMs);
+    if (isBadRequest(unanswered)) this.unsupported.set(member.id, Date.now() + unsupportedMs);
     for (const { settle } of calls) settle(unanswered);
   }
 }
@@ -436,6 +433,7 @@ const recordPauseMs = 5000;
 
 /** Holds all that this isolate knows of one group. */
 export class GroupView {
+  readonly bundler = new CallBundler();
   /** From the last response. */
   position: Position | undefined;
   /** Null if no leader was named, or the named one has failed since. */
