@@ -2,8 +2,8 @@
 
 import { assert } from "../../raft/assert.ts";
 import type { Snapshot } from "../../raft/message.ts";
-import { folded } from "../../sql/tokens.ts";
-import type { Sql, SqlRow, SqlValue, StateMachine } from "../../state-machine.ts";
+import { folded, tokensOf } from "../../sql/tokens.ts";
+import type { Sql, SqlCursor, SqlRow, SqlValue, StateMachine } from "../../state-machine.ts";
 import { messageOf } from "../refusals.ts";
 import { DefinedSnapshots, definitionsTable } from "./defined-snapshots.ts";
 import { countingTables, isVirtual, machineTables, optionOf, readDefinitions } from "./definitions.ts";
@@ -14,6 +14,8 @@ import { hasForeignKeys } from "./table-staging.ts";
 
 /** Counts the rows that the open cut has saved. */
 const counter = '"raft_cut_ (saved)"';
+/** No other statement runs the triggers of a cut. `replace` is also a function, but the statement has `into`. */
+const writingWords: ReadonlySet<string> = new Set(["into", "update", "delete", "drop", "alter"]);
 /** The errors that the triggers of a cut can't cause, and after which they leave the same rows. */
 const commonError = /constraint failed|syntax error|no such |already exists/;
 
@@ -139,9 +141,19 @@ export class MachineSnapshots extends DefinedSnapshots {
   }
 
   /** `rowsWritten` must be the same as at the other nodes. Each saved row has added 2 to it: itself, and the counter. */
-  private exec<Row extends SqlRow>(statement: string, bindings: readonly (SqlValue | Uint8Array)[]) {
+  private exec<Row extends SqlRow>(statement: string, bindings: readonly (SqlValue | Uint8Array)[]): SqlCursor<Row> {
     const { sql } = this;
-    if (!this.isCounting || /^\s*SELECT\b[^;]*$/i.test(statement)) return sql.exec<Row>(statement, ...bindings);
+    const tokens = this.isCounting ? tokensOf(statement) : [];
+    if (!tokens.some(({ key }) => writingWords.has(key))) return sql.exec<Row>(statement, ...bindings);
+    // The cursor counts the rows of the last statement only. A new trigger has semicolons of its own, but it ends the cut.
+    const last = tokens.findLast(({ key }, at) => key !== ";" && tokens[at - 1]?.key === ";");
+    if (last !== undefined && !/\bCREATE\s+TRIGGER\b/i.test(statement)) {
+      this.exec(
+        statement.slice(0, tokens.findLast(({ key, end }) => key !== ";" && end <= last.start)?.end),
+        [],
+      ).toArray();
+      return this.exec<Row>(statement.slice(last.start), bindings);
+    }
     const saved = (): number => sql.exec<{ count: number }>(`SELECT count FROM ${counter}`).toArray()[0]?.count ?? 0;
     const before = saved();
     try {

@@ -106,8 +106,11 @@ export class TableCut {
     const [first = [], ...others] = this.sides.map((side, at) => {
       const columns = at === 0 ? side.columns : side.columns.slice(shape.key.length);
       // A subquery renames a column such as `true`, and the platform takes an unknown name in quotes for a text.
-      const wanted = columns.map((column, at) => `t.${quoted(column)} AS raft_value_${at}`);
-      const read = toRead(shape, columns).map(({ affinity }, at) => ({ name: `raft_value_${at}`, affinity }));
+      const wanted = columns.map((column, position) => `t.${quoted(column)} AS raft_value_${position}`);
+      const read = toRead(shape, columns).map(({ affinity }, position) => ({
+        name: `raft_value_${position}`,
+        affinity,
+      }));
       const { statement, values } = this.selection(side, wanted.join(", "));
       return readExact(this.sql, read, `FROM (${statement})`, [...values, count]);
     });

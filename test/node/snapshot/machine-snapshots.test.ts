@@ -200,6 +200,15 @@ describe("a snapshot of a user's state machine", () => {
     expect(sender.aborts).toHaveLength(1);
   });
 
+  test("adds nothing to the count of a text with several statements, and lets any read fail", () => {
+    const sender = start([plain, "INSERT INTO t VALUES (1, 1), (2, 2), (3, 3)"]);
+    sender.store.openCut("cut", "n2", snapshot);
+    const counted = sender.run("UPDATE t SET v = ';' WHERE id = 1; /* ; */ DELETE FROM t WHERE id > 1;");
+    expect(counted).toMatchObject({ rowsWritten: 2 });
+    expect(sender.run("WITH bad AS (SELECT json('{') AS v) SELECT v FROM bad;")).toContain("malformed JSON");
+    expect(sender.aborts).toEqual([]);
+  });
+
   test("leaves a receiver as it is until the end, also one that was sending", () => {
     const schema = [
       plain,
