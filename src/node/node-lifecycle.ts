@@ -15,7 +15,7 @@ import { MemberRecord, recordMembers } from "./membership/member-record.ts";
 import { MembershipStorage } from "./membership/membership-storage.ts";
 import { RecoveryNotices } from "./membership/peer-probes.ts";
 import { messageOf } from "./refusals.ts";
-import { defaultSnapshotLimits, fitLimits } from "./snapshot/snapshots.ts";
+import { defaultSnapshotLimits } from "./snapshot/snapshots.ts";
 import { SqlNodeStorage } from "./storage/sql-storage.ts";
 import type { CallBudget } from "./transport/call-budget.ts";
 import { PeerCalls } from "./transport/peer-calls.ts";
@@ -203,9 +203,11 @@ export class NodeLifecycle {
     const { storage: sqlStorage, membership: memberships } = this.tables.open();
     const sql = sqlStorage.counted(storage.sql);
     const deploymentBytes = readStoreLimit(env);
-    const size = storeSizeOf(name, storage.sql, () =>
-      Math.min(deploymentBytes, membership.settings.maxBytes ?? Infinity),
-    );
+    const size = storeSizeOf(name, storage.sql, () => {
+      // A node that is behind may have missed a raise of the group's limit, which it needs for its snapshot.
+      const leader = calls.sizes.of(this.running?.node.driver.raft.leader ?? "", Date.now());
+      return Math.min(deploymentBytes, Math.max(membership.settings.maxBytes ?? Infinity, leader?.limit ?? 0));
+    });
     // After the measurement, because it may delete what has filled the disk.
     const snapshots = host.createSnapshots(sql);
     const stored =
@@ -235,7 +237,7 @@ export class NodeLifecycle {
       storage: sqlStorage,
       replicaStorage: sqlStorage,
       snapshots,
-      limits: fitLimits({ ...defaultSnapshotLimits, ...readLogLimits(env) }, size().limit),
+      limits: { ...defaultSnapshotLimits, ...readLogLimits(env) },
       machine,
       renewMachine: createMachine,
       clock,

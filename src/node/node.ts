@@ -23,6 +23,7 @@ import { type PeerEnvironment, Peers } from "./transport/peers.ts";
 import type { StoredNode } from "./storage/storage.ts";
 import { CapacityKeeper, type CapacityHost } from "./capacity/capacity-keeper.ts";
 import { encodeStoreSize, fullAt, StoreGauge, type StoreSize } from "./capacity/store-size.ts";
+import { fitLimits } from "./snapshot/snapshots.ts";
 import { runtimeTimers, Scheduler } from "./turn/scheduler.ts";
 
 /** The services that a node gets from its Durable Object. */
@@ -329,6 +330,7 @@ export class Node implements Cache {
     return {
       ...environment,
       capacity: this.capacity,
+      limits: fitLimits(environment.limits, () => this.capacity.limitBytes()),
       sendPart: (to, part) => void this.peers.sendPart(to, part),
       send: (to, messages) => this.peers.transport.send(to, messages),
       arm: (deadlineMs) => environment.timer.arm(deadlineMs),

@@ -37,6 +37,29 @@ test("a leader that is too full to send a snapshot says so, and sends it when th
   expect(await group.ask("GET", "kv/kept?node=n4")).toMatchObject({ status: 200, text: "1" });
 });
 
+test("the log follows a limit that is lowered while the group runs", async () => {
+  group = new SmallGroup(9_000_000_000);
+  const put = () => group.ask("PUT", "kv/k", "x".repeat(20_000));
+  for (let count = 0; count < 100; count += 1) await put();
+  await group.ask("PUT", "groups/default", { max_bytes: 2_000_000 });
+  await group.system.pass(3000);
+  for (let count = 0; count < 150; count += 1) expect((await put()).status).toBe(200);
+});
+
+test("a node that has missed a raise of the limit gets its snapshot", async () => {
+  group = new SmallGroup(9_000_000_000);
+  await group.ask("PUT", "groups/default", { max_bytes: 2_000_000 });
+  await group.fill("before/", 50_000);
+  const away = group.follower;
+  group.stop(away);
+  await group.ask("PUT", "groups/default", { max_bytes: 20_000_000 });
+  await group.system.pass(61_000);
+  await group.fill("after/", 50_000, 60);
+  group.resume(away);
+  group.stop(group.system.leader!);
+  expect(await group.ask("PUT", "kv/k?timeout=60s", "1", { "idempotency-key": "k" })).toMatchObject({ status: 201 });
+});
+
 test("a lease can be ended in the reserve", async () => {
   group = new SmallGroup(1_250_000);
   await group.ask("POST", "leases?ttl=1h&id=7");

@@ -384,7 +384,7 @@ function stagingRefusal(node: NodeId, { bytes, limit }: StoreSize, snapshotBytes
   return `no space for a snapshot: ${needed}. Delete keys, or remove the node and add it again, which deletes its old state`;
 }
 
-const deleteKeys = "Delete keys, a part at a time if there are many: writes are accepted again when there is room";
+const deleteKeys = "Delete keys, a part at a time if there are many: writes are accepted again when there is space";
 
 function megabytes(bytes: number): string {
   return `${(bytes / 1_000_000).toFixed(1)} MB`;

@@ -42,16 +42,17 @@ export const defaultSnapshotLimits: SnapshotLimits = {
   ...defaultSenderLimits,
 };
 
-/** Keeps the log and the pages of a snapshot within a part of a small storage, so that the state has the rest. */
-export function fitLimits(limits: SnapshotLimits, storeBytes: number): SnapshotLimits {
-  const fit = (name: keyof SnapshotLimits, parts: number): number =>
-    Math.min(limits[name], Math.ceil(storeBytes / parts));
-  return {
-    ...limits,
+/** Keeps the log and the pages of a snapshot within a part of a small storage, whose limit can change at any time. */
+export function fitLimits(limits: SnapshotLimits, storeBytes: () => number): SnapshotLimits {
+  const fit = (name: keyof SnapshotLimits, parts: number): PropertyDescriptor => ({
+    get: () => Math.min(limits[name], Math.ceil(storeBytes() / parts)),
+  });
+  const parts = {
     keepBytes: fit("keepBytes", 16),
     maxBytes: fit("maxBytes", 4),
     maxPageBytes: fit("maxPageBytes", 128),
   };
+  return Object.defineProperties({ ...limits }, parts);
 }
 
 /** The state that a snapshot replaces. */
@@ -311,6 +312,8 @@ export class LogCompaction {
   private readonly limits: LogLimits;
   private addedEntries = Number.POSITIVE_INFINITY;
   private addedBytes = 0;
+  /** `keepBytes` at the last check. */
+  private allowedBytes = 0;
   private led = { term: 0, sinceMs: 0 };
 
   constructor(storage: NodeStorage, limits: LogLimits) {
@@ -331,12 +334,12 @@ export class LogCompaction {
    */
   next(raft: Raft, pinnedIndex: number, nowMs: number): number | null {
     if (raft.role === "leader" && raft.term !== this.led.term) this.led = { term: raft.term, sinceMs: nowMs };
-    const { keepEntries, maxEntries } = this.limits;
-    const keepBytes = Math.min(this.limits.keepBytes, this.limitBytes);
+    const { keepEntries, maxEntries, keepBytes: allowedBytes } = this.limits;
+    const keepBytes = Math.min(allowedBytes, this.limitBytes);
     const maxBytes = Math.min(this.limits.maxBytes, this.limitBytes);
-    if (this.addedEntries < keepEntries / checksPerLimit && this.addedBytes < keepBytes / checksPerLimit) return null;
-    this.addedEntries = 0;
-    this.addedBytes = 0;
+    const isDue = this.addedEntries >= keepEntries / checksPerLimit || this.addedBytes >= keepBytes / checksPerLimit;
+    if (!isDue && allowedBytes >= this.allowedBytes) return null;
+    [this.addedEntries, this.addedBytes, this.allowedBytes] = [0, 0, allowedBytes];
     const { appliedIndex } = raft.log;
     const slowest = Math.min(appliedIndex, this.slowestIndex(raft, nowMs));
     const [slowestBytes, appliedBytes] = [this.storage.bytesUpTo(slowest), this.storage.bytesUpTo(appliedIndex)];

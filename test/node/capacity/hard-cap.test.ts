@@ -9,7 +9,7 @@ import { newestRules } from "../../../src/kv/rules.ts";
 import { PeerSizes } from "../../../src/node/capacity/store-size.ts";
 import { AlarmTimer, MonotonicClock } from "../../../src/node/timers.ts";
 import { Node } from "../../../src/node/node.ts";
-import { defaultSnapshotLimits, fitLimits } from "../../../src/node/snapshot/snapshots.ts";
+import { defaultSnapshotLimits } from "../../../src/node/snapshot/snapshots.ts";
 import { SqlSnapshots } from "../../../src/node/snapshot/sql-snapshots.ts";
 import { FullStoreLoad, type Given, times } from "../../kv/store/full-store-load.ts";
 import { RandomLog } from "../../kv/store/random-log.ts";
@@ -81,7 +81,7 @@ class SmallStore {
         join: () => Promise.reject(new Error("no node responds")),
         storage,
         snapshots: new SqlSnapshots(sql),
-        limits: fitLimits(defaultSnapshotLimits, limit),
+        limits: defaultSnapshotLimits,
         machine,
         renewMachine: () => machine,
         clock,
