@@ -17,8 +17,9 @@ const txnFields = ["if", "success", "failure", "then", "else"];
 export async function transact(api: Api, txn: Txn, options: WriteOptions & CallOptions): Promise<TxnResult> {
   const { idempotencyKey } = checked(options, writeOptions);
   const writes = hasWrites(checked(txn, txnFields, true));
+  // The request may wait for earlier calls, while the caller uses its arrays and buffers again.
+  const wanted = { method: "POST", path: "/txn", body: jsonText(toApi(txn)), writes } as const;
   const request = async (left: CallOptions): Promise<TxnResult> => {
-    const wanted = { method: "POST", path: "/txn", body: jsonText(toApi(txn)), writes } as const;
     const decode = (text: string): TxnResult => {
       const json = jsonWith<TxnJson & { readonly revision: number }>(text, "succeeded", "revision");
       return { ...txnResultOf(json), revision: json.revision };

@@ -63,6 +63,20 @@ test("a write whose answer was lost may have taken effect, if its session has en
   raft.close();
 });
 
+test("a call that waits for its turn sends the arguments that it was given", async () => {
+  const bodies: unknown[] = [];
+  const fetch = async (_: string, { body }: RequestInit) => {
+    bodies.push(body);
+    return Response.json({ succeeded: true, results: [{ put: {} }], revision: 2 });
+  };
+  stubSocket(() => null);
+  const raft = connect({ stream: true, fetch });
+  const buffer = new Uint8Array(1);
+  await Promise.all([1, 2].map((byte) => raft.put("a", buffer.fill(byte), { idempotencyKey: `key ${byte}` })));
+  expect(new Set(bodies).size).toBe(2);
+  raft.close();
+});
+
 test("a write that only an earlier connection sent may have taken effect, too", async () => {
   stubFetch(() => new Response(null, { status: 500 }));
   // The first message has one write, and all others two. The second connection sends pairs only, so the last write of the
