@@ -223,6 +223,14 @@ test("a moved key has the renewal that its own lease got during the move", async
 });
 
 describe("a copy from a past revision", () => {
+  test("or a revert brings back the largest value with its lifetime", async () => {
+    await client.put("/v1/kv/a?ttl=3h", new Uint8Array(1024 * 1024));
+    const { revision } = client.group;
+    await client.delete("/v1/kv/a");
+    expect((await client.send("POST", `/v1/kv/a?revert=${revision}`)).status).toBe(201);
+    expect(await lifetimeOf("a")).toMatchObject({ remaining_ms: 3 * hourMs });
+  });
+
   test.each(["copy", "revert"])("or a revert joins no later lease with the same id: %s", async (verb) => {
     await client.send("POST", "/v1/leases?ttl=5h&id=7");
     await fill({ a: "1" }, { lease: "7" });

@@ -1,5 +1,6 @@
 /** Puts back the value that a key had at an earlier revision. */
 
+import { maxValueBytes } from "../../kv/limits.ts";
 import {
   type Compare,
   type Item,
@@ -103,7 +104,9 @@ function reverted(written: StoreOutcome<"txn">, conditions: KeyConditions): KeyW
 /** A key keeps its lease if it is still the one of then, or if the lifetime of then is unknown. */
 function restore({ key, value, contentType, metadata, lease }: Item, lifetime: PastLifetime | null): TxnOperation {
   const put = putOperation({ key, value: value ?? new Uint8Array(0), contentType, metadata });
-  if (lifetime !== null && lease === noLease) return single(put);
+  // A command can't hold a large value twice.
+  const isPlain = lease === noLease || put.value.length > maxValueBytes / 2;
+  if (lifetime !== null && isPlain) return single({ ...put, ...lifetime });
   const keeps: Compare =
     lifetime === null
       ? { ...oneKey(key), target: "version", result: "greater", operand: 0 }
