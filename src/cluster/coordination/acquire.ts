@@ -87,10 +87,9 @@ async function settle(
     if (!txn.succeeded) return undefined;
   }
   if (count === 1) return { held: true, waiter, revision, position };
-  if (request.waitMs === 0) return await checkFirst(queue, waiter);
-  // An earlier waiter may be the first one by now, however many others there are.
-  const ahead = isNew ? count - 1 : 1;
-  return await awaitTurn(queue, { held: false, waiter, ahead, position }, request);
+  const last = { held: false, waiter, ahead: count - 1, position } as const;
+  const ranked = isNew && request.waitMs > 0 ? last : await checkFirst(queue, waiter);
+  return ranked?.held === false && request.waitMs > 0 ? await awaitTurn(queue, { ...ranked, waiter }, request) : ranked;
 }
 
 /** The pause after a watch has ended without an event. */
@@ -154,8 +153,10 @@ async function unlessAborted<Value>(promise: Promise<Value>, signal: AbortSignal
 
 /** Checks whether a waiter is first now. Undefined if the waiter is gone. */
 async function checkFirst(queue: WaitQueue, waiter: Waiter): Promise<Acquired | undefined> {
-  const { waiter: present, ahead, revision, position } = await queue.rank(waiter.token);
-  if (present === undefined) return undefined;
+  const { waiter: present, before, ahead, revision, position } = await queue.rank(waiter.token);
+  // A waiter that shares its token needs one of its own.
+  if (before?.token === waiter.token) return await queue.leave(waiter).then(() => undefined);
+  if (present === undefined || !equalBytes(present.key, waiter.key)) return undefined;
   return ahead === 0 ? { held: true, waiter, revision, position } : { held: false, waiter, ahead, position };
 }
 

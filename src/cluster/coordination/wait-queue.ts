@@ -140,7 +140,9 @@ export class WaitQueue {
     const { range, revision } = isKnown ? foundIn("range", { body, position }) : await this.store.range(upToToken);
     const [newest, ...others] = range.items.map(waiterOf);
     const waiter = newest?.token === token ? newest : undefined;
-    const ahead = isKnown ? range.count : range.items.length - (waiter === undefined ? 0 : 1);
+    // Keys that were written together, as by a restore, have the same token. None of them is first.
+    const tied = Number(others[0]?.token === token);
+    const ahead = isKnown ? range.count + tied : range.items.length - (waiter === undefined ? 0 : 1);
     return { waiter, before: waiter === undefined ? newest : others[0], ahead, revision, position };
   }
 

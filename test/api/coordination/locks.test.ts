@@ -36,6 +36,18 @@ test("a free lock is acquired at once, a held one is refused, and a released one
   expect(again.body["token"]).toBeGreaterThan(Number(token));
 });
 
+test.each(["", "&wait=100ms"])("of waiters that were written together one holds it at a time %s", async (wait) => {
+  const app = new StoreApp();
+  for (const id of [1, 2, 3]) await app.call("POST", `leases?ttl=1h&id=${id}`);
+  const puts = ["1", "2", "3"].map((lease) => ({ put: { key: `locks/deploy/${lease}`, value: "", lease } }));
+  expect(await app.call("POST", "txn", `{"then":${JSON.stringify(puts)}}`)).toMatchObject({ status: 200 });
+  const statuses = [];
+  for (const id of [1, 2, 3]) statuses.push((await app.call("POST", `locks/deploy?lease=${id}${wait}`)).status);
+  expect(statuses).toEqual([409, 409, 201]);
+  const { queue } = (await held(app)) as { queue: { token: number }[] };
+  expect(new Set(queue.map(({ token }) => token)).size).toBe(2);
+});
+
 test("waiting clients get it in their order of arrival, with increasing tokens", async () => {
   const app = new StoreApp();
   const first = await app.call("POST", "locks/deploy");
