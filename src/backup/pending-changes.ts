@@ -1,9 +1,8 @@
 /** Backs up the changes of a group around a raise of its revisions, which can end its history. */
 
 import type { StoreClient } from "../cluster/store/store.ts";
-import { lastOf } from "./archive.ts";
 import { openArchive } from "./open-archive.ts";
-import { askLeader, hasState } from "./present.ts";
+import { hasLastState } from "./own-state.ts";
 import { backUp } from "./schedule.ts";
 
 /** Copies all keys only if the history lacks changes, and deletes no backup. */
@@ -23,10 +22,8 @@ export async function backUpPendingChanges(store: StoreClient): Promise<boolean>
   const archive = await openArchive(cluster, target, bucket);
   const newest = (await archive.list()).find(({ after }) => after === null);
   if (newest === undefined) return false;
-  const last = lastOf(newest);
-  const { revision } = await store.query("status", { kind: "status" });
   // The backup may be that of a lost group of this name. It must stay the newest one until it is restored.
-  const isOwn = revision >= last.revision && (await hasState(askLeader(cluster, target), last));
+  const isOwn = (await hasLastState(cluster, target, archive, newest)) !== false;
   if (isOwn) await backUp(cluster, target, archive, withoutPlan);
   return isOwn;
 }

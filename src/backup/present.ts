@@ -6,7 +6,6 @@ import { type Ask, readTimeMs } from "../cluster/store/past-lifetimes.ts";
 import { foundIn, StoreClient } from "../cluster/store/store.ts";
 import type { Target } from "../cluster/target.ts";
 import { encodeQuery, isUnknownQuery } from "../kv/query-codec.ts";
-import type { Backup } from "./archive.ts";
 
 export interface Present {
   readonly revision: number;
@@ -38,19 +37,8 @@ export function askLeader(cluster: ClusterClient, target: Target): Ask {
   return (query) => cluster.query(target, encodeQuery(query));
 }
 
-/**
- * Whether a state of a backup is one of this group's history. A group of the same name in another deployment has the same
- * revisions, and its changes would make a state that never existed. True if the backup or the nodes can't tell.
- */
-export async function hasState(
-  ask: Ask,
-  { revision, stampMs }: Pick<Backup, "revision" | "stampMs">,
-): Promise<boolean> {
-  return stampMs === null || [null, stampMs].includes(await readStampMs(ask, revision));
-}
-
 /** -1 for a future revision. Null for a compacted one, and for nodes of an earlier release. */
-async function readStampMs(ask: Ask, revision: number): Promise<number | null> {
+export async function readStampMs(ask: Ask, revision: number): Promise<number | null> {
   const answer = await ask({ kind: "times", first: revision, limit: 1 });
   if (isUnknownQuery(answer.body)) return null;
   try {

@@ -15,7 +15,8 @@ import { type Archive, type Backup, lastOf } from "./archive.ts";
 import { CompressedExport } from "./compressed-export.ts";
 import { entryOf, lifetimeOf } from "./entry.ts";
 import { RevisionReader } from "./export.ts";
-import { askLeader, hasState, type Present } from "./present.ts";
+import { hasLastState } from "./own-state.ts";
+import { askLeader, type Present } from "./present.ts";
 import { recordRenewals } from "./renewals.ts";
 
 /** The last revisions may have no events. Then only a progress message ends the changes. */
@@ -33,7 +34,7 @@ export async function recordChanges(
   present: Present,
 ): Promise<boolean> {
   const { revision: since } = lastOf(backup);
-  if (!(await hasState(askLeader(cluster, target), lastOf(backup)))) return false;
+  if ((await hasLastState(cluster, target, archive, backup)) !== true) return false;
   if (present.revision < since) return false;
   // They come first, so that each recorded state has its renewals although the platform ends this call.
   await recordRenewals(askLeader(cluster, target), archive, backup, present);

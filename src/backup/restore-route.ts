@@ -22,8 +22,9 @@ import { BackupState } from "./backup-state.ts";
 import { maxImportKeyLength } from "./import.ts";
 import { findMoment, isBeyond, type WantedMoment } from "./moment.ts";
 import { permittedArchive, readEpoch } from "./open-archive.ts";
+import { hasLastState } from "./own-state.ts";
 import { backUpPendingChanges } from "./pending-changes.ts";
-import { askLeader, hasState, type Present, readPresent } from "./present.ts";
+import { type Present, readPresent } from "./present.ts";
 import { recordChanges } from "./record.ts";
 import { Restore, type RestoreOptions } from "./restore.ts";
 import { leaseTtlMsOf } from "./routes.ts";
@@ -261,7 +262,8 @@ async function catchUp(
 ): Promise<boolean> {
   if (await recordChanges(cluster, target, archive, backup, present)) return true;
   const last = lastOf(backup);
-  if (present.revision <= last.revision || !(await hasState(askLeader(cluster, target), last))) return false;
+  if (present.revision <= last.revision) return false;
+  if ((await hasLastState(cluster, target, archive, backup)) === false) return false;
   throw noStateAfter(last, "because the history was compacted before a backup read it");
 }
 

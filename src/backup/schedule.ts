@@ -12,8 +12,9 @@ import type { MemberSpecification } from "../protocol/calls.ts";
 import { Archive, type Backup, isWhole, lastOf } from "./archive.ts";
 import { completeCopy, newCopy } from "./copy.ts";
 import { openArchive } from "./open-archive.ts";
+import { hasLastState } from "./own-state.ts";
 import { type BackupPlan, readBackupPlan } from "./plan.ts";
-import { askLeader, hasState, type Present, readPresent } from "./present.ts";
+import { askLeader, type Present, readPresent, readStampMs } from "./present.ts";
 import { recordChanges } from "./record.ts";
 import { hasNewRenewals, renewalsIntactUntilMs } from "./renewals.ts";
 import { readSetup } from "./succession.ts";
@@ -99,8 +100,10 @@ async function isStored(cluster: ClusterClient, target: Target, archive: Archive
   const isAt = async (member: MemberSpecification): Promise<boolean> => {
     const ask: Ask = (query) =>
       cluster.queryNodes(target, { query: encodeQuery(query), members: [member], consistency: "stale", once: true });
-    const { revision } = foundIn("status", await ask({ kind: "status" }));
-    return revision === last.revision && (await hasState(ask, last)) && !(await hasNewRenewals(ask, newest));
+    const { revision, keys } = foundIn("status", await ask({ kind: "status" }));
+    if (revision !== last.revision || keys !== (last.keys ?? keys)) return false;
+    const isOther = last.stampMs !== null && ![null, last.stampMs].includes(await readStampMs(ask, revision));
+    return !isOther && !(await hasNewRenewals(ask, newest));
   };
   const answers = await Promise.all(cluster.members(target).map((member) => isAt(member).catch(() => false)));
   return answers.every(Boolean);
@@ -136,7 +139,8 @@ export async function backUp(
     present.timeMs - copied.timeMs >= copyEveryDays * dayMs ||
     changedKeys > maxChangedKeys
   ) {
-    const begins = copied !== undefined && !isRecorded && !(await hasState(askLeader(cluster, target), lastOf(copied)));
+    const begins =
+      copied !== undefined && !isRecorded && (await hasLastState(cluster, target, archive, copied)) === false;
     await completeCopy(cluster, target, archive, await newCopy(archive, present, begins), present);
   }
   const backups = await archive.list();
@@ -160,8 +164,8 @@ async function newestCopy(
   if (newest === undefined) return undefined;
   if (newest.after === null) return newest;
   try {
-    const isOwn = await hasState(askLeader(cluster, target), newest);
-    if (isOwn) return await completeCopy(cluster, target, archive, newest, present);
+    const isOwn = await hasLastState(cluster, target, archive, { ...newest, changes: [] });
+    if (isOwn === true) return await completeCopy(cluster, target, archive, newest, present);
   } catch (error) {
     if (!(error instanceof ApiError) || !["compacted", "future_revision"].includes(error.code)) throw error;
   }

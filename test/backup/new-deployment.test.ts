@@ -114,6 +114,58 @@ test("a restore that was interrupted before its raise makes up for it", async ()
   expect(client.nodes.group("shop").revision).toBeGreaterThan(1e15);
 });
 
+describe("a backup whose last revision has no time to compare", () => {
+  const path = "/v1/groups/shop";
+
+  async function raise(client: BackupClient): Promise<void> {
+    for (let count = 0; count < 5; count += 1) await client.put("/v1/groups/source/kv/a", "1");
+    await client.imported(await client.export("", "source"), "", {}, "shop");
+  }
+
+  /** Lists the objects as an earlier release has stored them. */
+  function dropStamps(): void {
+    const { list: listAll } = bucket;
+    vi.spyOn(bucket, "list").mockImplementation(async (options) => {
+      const page = await listAll(options);
+      for (const { customMetadata } of page.objects) delete customMetadata?.["stamp"];
+      return page;
+    });
+  }
+
+  /** Writes a key before the backed-up revision, and one after it. Returns the number of copies. */
+  async function run(cause: string, isLost: boolean): Promise<number> {
+    const begin = async (key: string): Promise<BackupClient> => {
+      const client = deploy();
+      client.runClock("shop");
+      await client.put(`${path}/kv/${key}`, "1");
+      if (cause === "a raise") await raise(client);
+      return client;
+    };
+    const first = await begin("old");
+    await first.post(`${path}/backups`);
+    if (cause === "an earlier release") dropStamps();
+    const client = isLost ? await begin("new") : first;
+    await client.put(`${path}/kv/later`, "1");
+    const body = JSON.stringify({ revision: client.nodes.group("shop").revision });
+    if (cause === "a compaction") await client.send("POST", `${path}/compact`, { body });
+    await client.post(`${path}/backups`);
+    expect(await client.post(`${path}/restore?into=check`)).toHaveProperty("verified", true);
+    expect(await client.pairs("check")).toEqual(await client.pairs("shop"));
+    return (await (await client.get(`${path}/backups`)).json<{ backups: unknown[] }>()).backups.length;
+  }
+
+  test.each(["a raise", "an earlier release", "a compaction"])(
+    "gets no changes of another group after %s",
+    async (cause) => {
+      expect(await run(cause, true)).toBe(2);
+    },
+  );
+
+  test.each(["a raise", "an earlier release"])("is continued by its own group after %s", async (cause) => {
+    expect(await run(cause, false)).toBe(1);
+  });
+});
+
 describe("the backups of a deleted group", () => {
   const epoch = Math.floor(Date.now() / 1000);
   const noLeader = new ApiError("no_leader", "No leader.");
