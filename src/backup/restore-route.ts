@@ -73,7 +73,7 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   if (isSuccessor(into, epoch) || (!archive.isFormer && isSuccessor(target.group, archive.epoch))) throw groupDeleted();
   // In a successor of its target a repetition begins anew, unless it would delete keys. Then it must find the first attempt.
   const epochs = [archive.epoch, chosen.exact ? 0 : epoch];
-  const name = given === null || dryRun ? null : await nameOfRestore(store, epochs, parameters, given);
+  const name = given === null || dryRun ? null : await nameOfRestore(source, epochs, parameters, given);
   // With the keys of another restore, its commands would be refused after `exact` has deleted keys.
   const once = { key: `restore ${name ?? crypto.randomUUID()}` };
   if (into === target.group && !archive.isFormer) await requireOwnGroup(store, archive);
@@ -176,7 +176,7 @@ function wantedMomentOf(parameters: Parameters): WantedMoment {
   throw new ApiError("invalid_parameter", "time must be in RFC 3339, such as 2030-01-31T18:00:00Z.");
 }
 
-/** Differs for another request, another caller, and other epochs of the source and the target. */
+/** Differs for another request, source or caller, and for other epochs of the source and the target. */
 async function nameOfRestore(
   { target }: StoreClient,
   epochs: readonly number[],
@@ -184,7 +184,7 @@ async function nameOfRestore(
   once: IdempotencyKey,
 ): Promise<string> {
   const request = known.map((name) => parameters.bytes(name)?.join());
-  const all = [...request, ...epochs, target.access?.scope ?? "", once.key];
+  const all = [target.group, ...request, ...epochs, target.access?.scope ?? "", once.key];
   return await nameOfWrite({ ...once, key: JSON.stringify(all) });
 }
 

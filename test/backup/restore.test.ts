@@ -142,6 +142,17 @@ describe("a restore", () => {
     },
   );
 
+  test("from another group is a new restore, although it has the same Idempotency-Key", async () => {
+    const { client } = await backedUp();
+    for (const group of ["one", "two"]) {
+      await client.put(`/v1/groups/${group}/kv/${group}`, "1");
+      await client.post(`/v1/groups/${group}/backups`);
+      const answer = await client.post(`/v1/groups/${group}/restore?into=check&exact=true`, { "idempotency-key": "1" });
+      expect(answer).toHaveProperty("verified", true);
+      expect(await client.pairs("check")).toEqual([`${group}=1`]);
+    }
+  });
+
   test("refuses options in a body, and an empty prefix", async () => {
     const { client } = await backedUp();
     await client.put("/v1/kv/a/1", "new");
