@@ -68,8 +68,10 @@ function statementOf({ table, columns, insertion }: RowTarget, courses: readonly
 
 function courseOf(rows: readonly (readonly Value[])[], column: number): Course {
   const first = rows[0]?.[column];
-  if (rows.every((row) => row[column] === first)) return "same";
-  return typeof first === "number" && rows.every((row, above) => row[column] === first + above) ? "rising" : "free";
+  if (rows.every((row) => Object.is(row[column], first))) return "same";
+  return typeof first === "number" && rows.every((row, above) => Object.is(row[column], first + above))
+    ? "rising"
+    : "free";
 }
 
 /** Inserts the rows of several writes together, before any other statement can read their table. */

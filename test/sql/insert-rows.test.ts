@@ -16,3 +16,14 @@ test("tables with the same name can have other columns in another database", () 
   });
   expect(stored).toEqual([[{ id: "a", note: "b" }], [{ id: "b", note: "a" }]]);
 });
+
+test.each([[[0, -0]], [[-0, 1]]])("zeros keep their signs in %o", (values) => {
+  const sql = new NodeSql();
+  sql.exec("CREATE TABLE items (value)");
+  insertRows(
+    sql,
+    { table: "items", columns: ["value"], insertion: "INSERT" },
+    values.map((value) => [value]),
+  );
+  expect(Array.from(sql.exec("SELECT value FROM items"), (row) => row["value"])).toEqual(values);
+});
