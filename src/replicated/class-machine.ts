@@ -40,6 +40,7 @@ import type { Parts, ReplicatedClass } from "./replicated-class.ts";
 import { RowCapture } from "./tables/row-capture.ts";
 import { Schedules } from "./schedules.ts";
 import { MustAwait, quiet, Runner, type Steps, undone } from "./steps.ts";
+import { forgetStatistics } from "./tables/statistics.ts";
 import { StoredValues } from "./tables/stored-values.ts";
 import { exportMethod, exportRanges, type ExportRequest } from "./transfer/table-export.ts";
 import { createImports, halfRestored } from "./transfer/table-import.ts";
@@ -83,6 +84,7 @@ export class ClassMachine implements StateMachine {
   /** The last entry of the log that this instance has applied. */
   private appliedIndex = 0;
   private awaited: Awaited | null = null;
+  private mayHaveStatistics = true;
   /**
    * The last timer or report that this node has prepared, until anything changes the tables. Its method can take longer than an
    * election, and no caller gives up on it. Each leader in turn would run it, and lose its entry.
@@ -168,6 +170,7 @@ export class ClassMachine implements StateMachine {
     if (this.awaited?.outcome === null) return [];
     this.capture.startNoting();
     this.capture.isInDeploy = hasEarlierRelease(next.rules);
+    this.planAlike(next.rules);
     if (this.partTables.areNeeded) this.partTables.create();
     const prepared =
       this.takeAwaited(commands, next) ?? this.preparedBefore(commands, next) ?? this.prepareNow(commands, next);
@@ -185,6 +188,7 @@ export class ClassMachine implements StateMachine {
     const results = commands.map((committed) => {
       this.appliedIndex = committed.index;
       this.unapplied = null;
+      this.planAlike(committed.rules ?? this.rules);
       const own = this.proposed.get(committed.index);
       // Another leader can have replaced the entry.
       if (own !== undefined && equalBytes(own.entries.at(-1) ?? nothing, committed.command)) {
@@ -267,6 +271,13 @@ export class ClassMachine implements StateMachine {
   /** Why no code of the class can run. Schedules and the alarm then wait for a deploy that mends it. */
   private get refusal(): Error | null {
     return this.object.mistake() ?? this.state.refusal;
+  }
+
+  /** Nodes of an earlier release keep their statistics, so all others do while there are any. */
+  private planAlike(rules: number): void {
+    if (!this.mayHaveStatistics || hasEarlierRelease(rules)) return;
+    forgetStatistics(this.sql, this.runner);
+    this.mayHaveStatistics = false;
   }
 
   /** Snapshots of 75fb1e0 have changed the types and rowids of a class, which can tell. The library can't in its own tables. */

@@ -82,3 +82,19 @@ test("an earlier release gets the same rows from a large update", () => {
   for (const record of records) repeat("changes" in record ? record.changes : [], earlier);
   expect(exactRows(earlier)[1]).toBe(exactRows(node.sql)[1]);
 });
+
+test("a node with the statistics of an earlier release plans a large copy like one without", () => {
+  const tables = [0, 1].map(() => new ClassNode(new Items()).sql);
+  for (const sql of tables) {
+    sql.exec("CREATE INDEX by_place ON items (place, age DESC)");
+    sql.exec("CREATE TABLE ages (age)");
+    sql.exec(`WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 14000)
+      INSERT INTO items SELECT i, iif(i <= 10100, 1, i), i, 0 FROM n`);
+  }
+  tables[1]?.exec("ANALYZE");
+  const nodes = tables.map((sql) => new ClassNode(new Items(), { sql }));
+  const insert = "INSERT INTO ages SELECT age FROM items WHERE list = 1 AND place = 0";
+  expect(nodes[0]?.apply(write("run", insert), {}, nodes.slice(1)).kind).toBe("returned");
+  const [leader, follower] = tables.map((sql) => sql.exec("SELECT age FROM ages LIMIT 1").toArray());
+  expect(follower).toEqual(leader);
+});
