@@ -1,5 +1,6 @@
 /** The database as the code of a class sees it during one call. */
 
+import { isOwnName } from "../../node/snapshot/own-names.ts";
 import { quoted } from "../../node/snapshot/table-shape.ts";
 import type { Value } from "../../sql/insert-rows.ts";
 import { folded } from "../../sql/tokens.ts";
@@ -15,6 +16,7 @@ import { failureOf, isStorageFailure, type Scope, StorageFailure } from "../repl
 import type { RowCapture } from "./row-capture.ts";
 import { mayVary, readStatements, replaces, type Statement, tableAfter } from "./statement.ts";
 import type { Runner } from "../steps.ts";
+import { requireChecks, tableWithNewMeaning } from "./table-rules.ts";
 import type { WatchedSchema, WatchedTable } from "./watched-schema.ts";
 
 /** Only the end of its rows or an error closes a cursor. One with more unread rows than these is made to fail. */
@@ -122,10 +124,13 @@ export class ClassSql implements Sql {
     return hasVaryingCode || hasDefaults || [...this.statements].some(({ tokens }) => mayVary(tokens));
   }
 
-  /** Whether a change of a row may have caused others: by a trigger, a foreign key, or `REPLACE` on a second unique key. */
-  get mayHaveCausedChanges(): boolean {
-    const { hasReactions, hasReplacements, tables } = this.capture.watch();
-    if (hasReactions) return true;
+  /**
+   * Whether a node might fail to store the changed rows: a check may refuse one, or a change may have caused others, by a trigger,
+   * a foreign key, or `REPLACE` on a second unique key.
+   */
+  get mayFailAgain(): boolean {
+    const { hasReactions, hasReplacements, mayRefuseRows, tables } = this.capture.watch();
+    if (hasReactions || (mayRefuseRows && this.writes.length > 0)) return true;
     if (tables.every(({ conflicts }) => conflicts.length === 1)) return false;
     return hasReplacements || [...this.statements].some(({ tokens }) => replaces(tokens));
   }
@@ -192,6 +197,7 @@ export class ClassSql implements Sql {
     try {
       const [cursor, notes] = capture.write(statement, change, () => new ReadCursor(open()));
       cursor.rowsWritten -= notes;
+      if (tokens.some(({ value }) => value === "sqlite_sequence")) this.refuseOtherSequences();
       return cursor;
     } catch (error) {
       if (failureOf(error) === "SQLITE_FULL" && this.isOutOfRowids(change)) this.lackOfRowids = error;
@@ -200,6 +206,16 @@ export class ClassSql implements Sql {
       }
       throw error;
     }
+  }
+
+  /** Other nodes get only the counters of tables. */
+  private refuseOtherSequences(): void {
+    const { counting } = this.capture.watch();
+    const select = "SELECT ifnull(name, '') || '' AS name FROM sqlite_sequence";
+    const rows = counting.length === 0 ? [] : this.sql.exec<{ name: string }>(select).toArray();
+    const other = rows.find(({ name }) => !counting.includes(name) && !isOwnName(name));
+    if (other === undefined) return;
+    this.spoiled ??= `sqlite_sequence can't have a row for ${other.name}, which is not a table with AUTOINCREMENT.`;
   }
 
   private isOutOfRowids(change: Change): boolean {
@@ -216,6 +232,14 @@ export class ClassSql implements Sql {
         pragmas.frameOf(statement, () => capture.watch()),
         run,
       );
+    const shadowing = tableWithNewMeaning(this.sql, statement);
+    if (shadowing !== undefined) {
+      return this.runner.attempt(() => {
+        const result = define();
+        requireChecks(this.sql, shadowing);
+        return result;
+      });
+    }
     const dropped = pragmas.hasForeignKeys ? tableAfter("drop", statement) : undefined;
     if (dropped === undefined) return define();
     const schema = capture.watch();

@@ -44,6 +44,8 @@ function refuseChanges({ tokens }: Statement): void {
     if (key === "rollback" && (before === "or" || before === "conflict" || tokens[at - 2]?.key === "raise")) {
       throw new Error("ROLLBACK would undo other calls, too. Use ABORT, or throw an error to undo this call.");
     }
+    // A migration can create a trigger again from its text in the schema, which has the condition of `withQuietTrigger`.
+    if (value === modeTable && before === "from" && tokens[at - 2]?.key === "1") continue;
     if (kind === "other" || !beforeNames.has(before) || !isOwnName(value)) continue;
     throw new Error(`The name ${value} belongs to the node of this object. A class can only change its own tables.`);
   }

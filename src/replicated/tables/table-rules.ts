@@ -3,14 +3,14 @@
 import { DefinedSnapshots } from "../../node/snapshot/defined-snapshots.ts";
 import { isVirtual, machineTables, optionOf } from "../../node/snapshot/definitions.ts";
 import { TableCut } from "../../node/snapshot/table-cut.ts";
-import { listed, quoted, type SchemaEntry } from "../../node/snapshot/table-shape.ts";
+import { listed, quoted, readSchema, type SchemaEntry } from "../../node/snapshot/table-shape.ts";
 import { simpleConfiguration } from "../../raft/configuration.ts";
 import { folded, tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { isStorageFailure } from "../replicated-class.ts";
 import type { RowCapture } from "./row-capture.ts";
-import type { Statement } from "./statement.ts";
+import { type Statement, tableAfter } from "./statement.ts";
 import type { Runner } from "../steps.ts";
 import { refuseShadowNames, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
 
@@ -22,7 +22,10 @@ const rehearsedBytes = 1_000_000;
 /** Call it after the class has created or changed its tables. Throws an error that says what to change. */
 export function requireCopies(sql: Sql, capture: RowCapture, runner: Runner): void {
   const schema = capture.watch();
-  for (const table of schema.tables) requireGeneratedValues(sql, table);
+  for (const table of schema.tables) {
+    requireGeneratedValues(sql, table);
+    refuseWholeReals(sql, table);
+  }
   const definitions = schema.entries.map((entry) => entry.sql).join(";");
   if (rehearsed.has(definitions)) return;
   for (const table of schema.tables) {
@@ -111,6 +114,42 @@ function requireGeneratedValues(sql: Sql, { name }: WatchedTable): void {
       );
     }
   }
+}
+
+/** `CREATE TABLE … AS` with a cast in a `UNION` declares a column as `NUM`, and stores reals that any insert would make integers. */
+function refuseWholeReals(sql: Sql, { name, definition }: WatchedTable): void {
+  if (!/ NUM\b/.test(definition)) return;
+  for (const column of sql
+    .exec<{ name: string }>("SELECT name FROM pragma_table_info(?) WHERE type = 'NUM'", name)
+    .toArray()) {
+    const value = quoted(column.name);
+    const isWhole = `typeof(${value}) = 'real' AND ${value} = CAST(${value} AS INTEGER)`;
+    if (sql.exec(`SELECT 1 FROM ${quoted(name)} WHERE ${isWhole} LIMIT 1`).toArray().length === 0) continue;
+    throw new Error(
+      `The reals in the column ${column.name} of ${name} would be integers on other nodes. Create the table, and then insert its rows.`,
+    );
+  }
+}
+
+/** Returns the table to which a statement adds a column whose name the table already uses, as the text `"done"` in a check does. */
+export function tableWithNewMeaning(sql: Sql, statement: Statement): string | undefined {
+  const { tokens } = statement;
+  const [table, at] = [tableAfter("alter", statement), tokens.findIndex(({ key }) => key === "add")];
+  if (table === undefined || at < 0) return undefined;
+  const column = tokens[at + (tokens[at + 1]?.key === "column" ? 2 : 1)]?.value;
+  const entry = readSchema(sql, table).find(({ type }) => type === "table");
+  const defined = tokensOf(entry?.sql ?? "");
+  const isUsed = defined.some(({ kind, value }) => kind !== "string" && value === column);
+  return isUsed && defined.some(({ key }) => key === "check") ? entry?.name : undefined;
+}
+
+/** A node that receives the rows checks each of them. */
+export function requireChecks(sql: Sql, table: string): void {
+  const select = "SELECT 1 FROM pragma_quick_check(?) WHERE quick_check GLOB 'CHECK*'";
+  if (sql.exec(select, table).toArray().length === 0) return;
+  throw new Error(
+    `A check of ${table} would now mean the new column, and refuse rows that the table has. Give the column another name.`,
+  );
 }
 
 /** Rows are found by their keys, with one collation for each column. */

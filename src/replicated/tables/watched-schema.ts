@@ -37,6 +37,8 @@ export interface WatchedSchema {
   readonly hasTriggers: boolean;
   /** Whether a constraint or a trigger resolves conflicts with `REPLACE`. */
   readonly hasReplacements: boolean;
+  /** Whether a row that a statement has left can be refused when it is stored again. JSON functions tell JSON from the same text. */
+  readonly mayRefuseRows: boolean;
   /** Whether a trigger, a view or the action of a foreign key may do something else on another node. */
   readonly hasVaryingCode: boolean;
   /** The tables with `AUTOINCREMENT`. */
@@ -70,6 +72,9 @@ export function readWatchedSchema(sql: Sql): WatchedSchema {
     hasReactions: hasForeignKeys || hasTriggers || searches.length > 0,
     hasTriggers,
     hasReplacements: entries.some((entry) => /replace/i.test(entry.sql) && replaces(tokensOf(entry.sql))),
+    mayRefuseRows: entries.some((entry) =>
+      /\bcheck\b|\bjsonb?_(?:array|object|quote|insert|replace|set)/i.test(entry.sql),
+    ),
     hasVaryingCode:
       entries.some((entry) => ["trigger", "view"].includes(entry.type) && mayVary(tokensOf(entry.sql))) ||
       (hasIndirectDefaults && tables.some(({ varyingDefaults }) => varyingDefaults.length > 0)),
@@ -93,7 +98,8 @@ export function triggersOn(
   const triggers = [
     ...(notes ? noting(table) : []),
     ...guarding(table),
-    ...(notes && counting.includes(table.name) ? [undoable(table)] : []),
+    ...(notes && counting.includes(table.name) ? [undoable(table, "INSERT")] : []),
+    ...(notes && table.parents.length > 0 ? [undoable(table, "DELETE")] : []),
     ...searches.flatMap((search) => indexing(sql, search, table)),
   ];
   return triggers.map((trigger, at) => `CREATE TRIGGER ${triggerPrefix}${table.number}_${at} ${trigger}`);
@@ -165,9 +171,12 @@ function noting({ name, number, key, columns, looseColumns, conflicts }: Watched
   ];
 }
 
-/** SQLite can undo a single statement only if that might abort. Otherwise running out of rowids would undo the node's transaction. */
-function undoable({ name }: WatchedTable): string {
-  return `BEFORE INSERT ON ${quoted(name)} WHEN 0 BEGIN SELECT RAISE(ABORT, ''); END`;
+/**
+ * SQLite can undo a single statement only if that might abort. Otherwise running out of rowids would undo the node's transaction,
+ * and a cascade that fails would leave rows deleted whose triggers have not noted them yet.
+ */
+function undoable({ name }: WatchedTable, event: "INSERT" | "DELETE"): string {
+  return `BEFORE ${event} ON ${quoted(name)} WHEN 0 BEGIN SELECT RAISE(ABORT, ''); END`;
 }
 
 function differs(column: string): string {

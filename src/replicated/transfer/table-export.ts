@@ -1,6 +1,6 @@
 /** Reads the rows of a replicated object for an export, some megabytes at a time. */
 
-import { machineTables } from "../../node/snapshot/definitions.ts";
+import { machineTables, parentsFirst } from "../../node/snapshot/definitions.ts";
 import { isOwnName } from "../../node/snapshot/own-names.ts";
 import { readShape } from "../../node/snapshot/table-shape.ts";
 import type { Sql } from "../../state-machine.ts";
@@ -42,7 +42,10 @@ export function exportRanges(sql: Sql, request: ExportRequest): ExportAnswer {
   const isNew = (name: string): boolean => request.isAll && !asked.some(({ bounds }) => bounds.table === name);
   const tables = machineTables(sql).filter((name) => !isOwnName(name) || exportedParts.includes(name));
   const shapes = new Map(tables.map((name) => [name, readShape(sql, name)]));
-  const added = [...shapes.values()].filter(({ name }) => isNew(name));
+  // A restore empties the tables in reverse order. For each deleted parent, SQLite may read all rows that its children still have.
+  const added = parentsFirst([...shapes.values()].map((shape) => ({ ...shape, table: shape.name }))).filter(
+    ({ name }) => isNew(name),
+  );
   const rest = [...asked, ...added.map((shape) => ({ bounds: pageOf(shape, null, null, []), digest: null }))];
   const read: ExportAnswer["read"][number][] = [];
   for (let bytes = 0; bytes < answerBytes;) {

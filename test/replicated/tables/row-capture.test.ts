@@ -2,6 +2,7 @@
 
 import { expect, test, vi } from "vitest";
 import { DefinedSnapshots } from "../../../src/node/snapshot/defined-snapshots.ts";
+import { exportRanges } from "../../../src/replicated/transfer/table-export.ts";
 import type { Sql } from "../../../src/state-machine.ts";
 import { Random } from "../../sim/random.ts";
 import { extent } from "../../support/extent.ts";
@@ -253,6 +254,7 @@ test.each([
   ["CREATE TABLE t (a UNIQUE ON CONFLICT ROLLBACK)", "would undo other calls"],
   ["CREATE TABLE t (a CHECK (a < CURRENT_TIMESTAMP))", "could fail on another node"],
   ["CREATE TABLE t AS SELECT random()", "could compute other rows"],
+  ["CREATE TABLE t AS SELECT CAST(1 AS REAL) AS a UNION ALL SELECT 2", "would be integers on other nodes"],
   ["CREATE TABLE t (a REFERENCES missing)", "can't be copied to other nodes"],
   ["CREATE TABLE t (a, PRIMARY KEY (a, a COLLATE NOCASE)) WITHOUT ROWID", "has a column twice"],
   ["CREATE TABLE t (rowid, oid, _rowid_)", "all three names"],
@@ -482,6 +484,51 @@ test("a migration can't add a column that fails for a row, however far back that
     "INSERT INTO t VALUES ('')",
   ];
   expect(failureOf(...rows, "ALTER TABLE t ADD kind AS (data ->> 'kind')")).toContain("for every row of t");
+});
+
+test("a migration can't add a column by which a check refuses the rows of its table", () => {
+  const table = ["CREATE TABLE t (a CHECK (a = true))", "INSERT INTO t VALUES (1)"];
+  expect(failureOf(...table, "ALTER TABLE t ADD COLUMN [true] DEFAULT 0")).toContain("would now mean the new column");
+  expect(failureOf(...table, "ALTER TABLE t ADD t")).toBe("undefined");
+});
+
+test("a row that passes its check only as it was inserted fails its call, and no node", () => {
+  const node = new ClassNode(new Any(["CREATE TABLE t (a CHECK (json_type(json_quote(a)) = 'object'))"]));
+  expect(node.apply(write("run", "INSERT INTO t VALUES (json('{}'))")).kind).toBe("threw");
+  expect(exactRows(node.sql)).toEqual([]);
+});
+
+test("a cascade that fails deletes nothing, so that a method can delete its rows one by one", () => {
+  const table = "CREATE TABLE t (id INTEGER PRIMARY KEY, parent REFERENCES t ON DELETE CASCADE)";
+  const node = new ClassNode(new Any([table, `${series(15)} INSERT INTO t SELECT i, nullif(i - 1, 0) FROM s`]));
+  const deletions = [1, 13, 7, 1].map((id) => `DELETE FROM t WHERE id = ${id}`);
+  expect(node.apply(write("run", ...deletions))).toMatchObject({
+    value: [expect.stringContaining("too many levels") as string, "done", "done", "done"],
+  });
+  expect(exactRows(node.sql)).toEqual([]);
+});
+
+test("a counter of something that is not a table is refused, because no node would keep it", () => {
+  const table = "CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT)";
+  expect(failureOf(table, "INSERT INTO sqlite_sequence VALUES ('invoices', 7)")).toContain("a row for invoices");
+  expect(failureOf(table, "INSERT INTO sqlite_sequence VALUES ('t', 7)")).toBe("undefined");
+});
+
+test("a migration can create a trigger again from its text in the schema", () => {
+  const tables = ["CREATE TABLE t (a)", "CREATE TABLE log (a)"];
+  const trigger = "CREATE TRIGGER logs AFTER INSERT ON t BEGIN INSERT INTO log VALUES (NEW.a); END";
+  const { sql } = new ClassNode(new Any([...tables, trigger]));
+  const stored = sql.exec<{ sql: string }>("SELECT sql FROM sqlite_schema WHERE name = 'logs'").toArray();
+  const node = new ClassNode(new Any([...tables, ...stored.map((row) => row.sql)]));
+  node.apply(write("run", "INSERT INTO t VALUES (5)"));
+  expect(exactRows(node.sql)).toEqual(["log: 1 5", "t: 1 5"]);
+  expect(failureOf("DELETE FROM raft_watch_mode")).toContain("belongs to the node");
+});
+
+test("an export has parents before their children, so that a restore deletes the children first", () => {
+  const { sql } = new ClassNode(new Any(family("")));
+  const { read } = exportRanges(sql, { ranges: [], isAll: true, version: 1 });
+  expect(read.map(({ bounds }) => bounds.table)).toEqual(["log", "users", "posts"]);
 });
 
 test("a table can't be created from views that draw values", () => {
