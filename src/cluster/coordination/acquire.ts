@@ -51,9 +51,9 @@ export function acquire(queue: WaitQueue, request: AcquireRequest): Promise<Acqu
 
 async function tryOrWait(queue: WaitQueue, request: AcquireRequest): Promise<Acquired> {
   const { lease, waitMs } = request;
-  for (;;) {
+  for (let suffix = ""; ;) {
     // As in etcd, the key ends with the lease's id in hexadecimal digits.
-    const key = queue.keyOf(typeof lease === "object" ? crypto.randomUUID() : BigInt(lease).toString(16));
+    const key = queue.keyOf(typeof lease === "object" ? crypto.randomUUID() : BigInt(lease).toString(16) + suffix);
     // A key with its own new lease may be sent twice: if a late attempt arrives after the waiter was removed, its key expires with
     // that lease. With an existing lease the key could stay for ever, so it needs an idempotency key.
     const once = typeof lease === "object" ? { harmless: true } : { idempotencyKey: `waiter ${crypto.randomUUID()}` };
@@ -64,7 +64,10 @@ async function tryOrWait(queue: WaitQueue, request: AcquireRequest): Promise<Acq
       if (typeof lease !== "object" && (await hasEnded(queue.store, lease))) throw leaseEnded();
       return { held: false, waiter, ahead: count, position };
     }
-    const acquired = await settle(queue, { ...entered, waiter }, request);
+    // A restore can bring the key of a lease that had the same id in another group.
+    const isForeign = typeof lease !== "object" && BigInt(waiter.lease) !== BigInt(lease);
+    if (isForeign) suffix += "+";
+    const acquired = isForeign ? undefined : await settle(queue, { ...entered, waiter }, request);
     if (acquired !== undefined) return acquired;
   }
 }

@@ -44,8 +44,15 @@ test.each(["", "&wait=100ms"])("of waiters that were written together one holds 
   const statuses = [];
   for (const id of [1, 2, 3]) statuses.push((await app.call("POST", `locks/deploy?lease=${id}${wait}`)).status);
   expect(statuses).toEqual([409, 409, 201]);
-  const { queue } = (await held(app)) as { queue: { token: number }[] };
-  expect(new Set(queue.map(({ token }) => token)).size).toBe(2);
+  await app.call("DELETE", "locks/deploy?lease=3");
+  expect((await app.call("POST", "locks/deploy?lease=1")).body["token"]).toBeGreaterThan(2);
+});
+
+test("a key with the name of a lease, but with another lease, is not that client's waiter", async () => {
+  const app = new StoreApp();
+  for (const id of [1, 2]) await app.call("POST", `leases?ttl=1h&id=${id}`);
+  await app.put("locks/deploy/1", "", "2");
+  expect(await app.call("POST", "locks/deploy?lease=1")).toMatchObject({ status: 409 });
 });
 
 test("waiting clients get it in their order of arrival, with increasing tokens", async () => {
