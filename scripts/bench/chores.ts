@@ -30,29 +30,21 @@ export const chores = {
     },
     run: () => sleep(2000),
   },
-  "a deletion of 10,000 keys": {
+  "a deletion of 10,000 keys, and its compaction": {
     prepare: async (origin) => {
       await sendAll({ origin, connections: 2, request: batch(1000, 10, 10_000) }, 10);
       return () => undefined;
     },
     run: async (origin, probe) => {
-      await request(`${origin}/v1/kv?prefix=bench/`, "DELETE");
+      const { revision } = JSON.parse(await request(`${origin}/v1/kv?prefix=bench/`, "DELETE")) as { revision: number };
+      await request(`${origin}/v1/kv/after`, "PUT", "1");
+      await request(`${origin}/v1/compact`, "POST", JSON.stringify({ revision: revision + 1 }));
       // The work is over when several writes in a row have met no other entry.
       for (let entries = Number.NaN; entries !== probe.foreignEntries;) {
         entries = probe.foreignEntries;
         const { requests } = await probe.figures();
         while ((await probe.figures()).requests < requests + 20) await sleep(20);
       }
-    },
-  },
-  "500 clients that begin to wait for a lock": {
-    prepare: async (origin) => {
-      const { token } = JSON.parse(await request(`${origin}/v1/locks/one?ttl=60s`, "POST")) as { token: number };
-      return () => request(`${origin}/v1/locks/one?token=${token}`, "DELETE");
-    },
-    run: (origin) => {
-      const wait = async () => await (await fetch(`${origin}/v1/locks/one?wait=3s`, { method: "POST" })).text();
-      return Promise.all(Array.from({ length: 500 }, wait));
     },
   },
   "a snapshot of 8 MB": {

@@ -81,13 +81,7 @@ export const mechanisms: readonly Mechanism[] = [
     name: "pause of timer commands",
     removal: [/this\.pauseTerm = term;/, "this.pauseTerm = -1;"],
     loads: [],
-    chore: "a deletion of 10,000 keys",
-  },
-  {
-    name: "pause of lock waiters",
-    removal: [/\(ahead - 1\) \* minTurnMs/, "0"],
-    loads: [],
-    chore: "500 clients that begin to wait for a lock",
+    chore: "a deletion of 10,000 keys, and its compaction",
   },
   {
     name: "pause of snapshot pages",

@@ -1,6 +1,5 @@
 /** Counts in virtual time what a mechanism for load saves: each load runs with the mechanism, and again without it. */
 
-import { type EnterResult, WaitQueue } from "../../src/cluster/coordination/wait-queue.ts";
 import { LeaderSearch } from "../../src/cluster/routing/leader-search.ts";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import { KeyValueMachine } from "../../src/kv/machine.ts";
@@ -102,24 +101,6 @@ export const countedMechanisms: readonly CountedMechanism[] = [
       });
       await group.txn([{ get: { prefix: "k" } }]).finally(undo);
       return Math.max(...rowsByEvent.values());
-    },
-  },
-  {
-    name: "lock waiters",
-    counted: "most watches that begin within 100 ms when 500 clients begin to wait for a lock",
-    remove: () =>
-      patchMethod(WaitQueue.prototype, "enter", async (_, inputs, original) => {
-        const entered = await (original(...inputs) as Promise<EnterResult>);
-        return "count" in entered ? { ...entered, count: Math.min(entered.count, 2) } : entered;
-      }),
-    count: async (group) => {
-      const tenths: number[] = [];
-      countCalls(group, ({ what }) => {
-        if (what === internalPath.subscribe) tenths.push(Math.floor(group.system.timeline.nowMs / 100));
-        return false;
-      });
-      await runClients(group, 500, 1, "POST", "locks/one?wait=2s");
-      return Math.max(...[...Map.groupBy(tenths, (tenth) => tenth).values()].map(({ length }) => length));
     },
   },
   {

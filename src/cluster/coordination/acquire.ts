@@ -97,26 +97,13 @@ async function settle(
 
 /** The pause after a watch has ended without an event. */
 const pauseMs = 100;
-/** Each earlier waiter takes at least this long to leave, and the next client to notice. */
-const minTurnMs = 3;
-/** For the case that all earlier waiters leave at once. */
-const maxFirstPauseMs = 3000;
 
 /**
  * Returns its rank when the waiter was first. Undefined if the waiter is gone, for example with its lease. Each waiter watches
  * only the one before it, so a waiter that leaves wakes only one client. Throws the signal's reason, and an `ApiError` if the
  * store does not respond.
- *
- * @param ahead how many waiters were earlier. With many, there is time before the watch has to begin. So when very many
- *   clients begin to wait at once, their watches begin one after the other, and the nodes serve others in between.
  */
-async function untilFirst(
-  queue: WaitQueue,
-  { token }: Waiter,
-  ahead: number,
-  signal: AbortSignal,
-): Promise<Rank | undefined> {
-  await unlessAborted(pause(Math.min((ahead - 1) * minTurnMs, maxFirstPauseMs)), signal);
+async function untilFirst(queue: WaitQueue, { token }: Waiter, signal: AbortSignal): Promise<Rank | undefined> {
   for (;;) {
     signal.throwIfAborted();
     const rank = await unlessAborted(queue.rank(token), signal);
@@ -168,7 +155,7 @@ async function awaitTurn(
   entered: Acquired & { readonly held: false; readonly waiter: Waiter },
   request: AcquireRequest,
 ): Promise<Acquired> {
-  const [{ store }, { waiter, ahead }] = [queue, entered];
+  const [{ store }, { waiter }] = [queue, entered];
   const isOwn = typeof request.lease === "object";
   const over = new AbortController();
   const timer = setTimeout(() => over.abort(timeIsOver), request.waitMs);
@@ -182,7 +169,7 @@ async function awaitTurn(
   };
   try {
     const patient = queue.withTimeout(Math.max(store.target.timeoutMs, request.waitMs));
-    const acquired = await untilFirst(patient, waiter, ahead, AbortSignal.any(signals)).then(
+    const acquired = await untilFirst(patient, waiter, AbortSignal.any(signals)).then(
       (turn): Acquired | undefined => turn && { held: true, waiter, revision: turn.revision, position: turn.position },
       async (error: unknown) => {
         if (error !== timeIsOver && request.signal?.aborted !== true) throw error;
