@@ -256,9 +256,8 @@ async function proclaim({ request, headers, name, queue, parameters }: QueueRequ
 }
 
 async function showElection({ name, queue }: QueueRequest): Promise<Response> {
-  const { waiters: found, count, revision, position } = await queue.first();
-  const [first] = found;
-  const leader = first === undefined ? null : valuedWaiterJson(first);
+  const { waiters, count, revision, position } = await queue.first();
+  const leader = waiters.map(valuedWaiterJson)[0] ?? null;
   return jsonResponse(200, { name, leader, candidates: count, revision }, position);
 }
 

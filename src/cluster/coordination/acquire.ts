@@ -109,12 +109,8 @@ async function untilFirst(queue: WaitQueue, { token }: Waiter, signal: AbortSign
     const rank = await unlessAborted(queue.rank(token), signal);
     if (rank.waiter === undefined) return undefined;
     if (rank.before === undefined) return rank;
-    const options = {
-      ...oneKey(rank.before.key),
-      from: { revision: rank.revision + 1, events: 0 },
-      noPut: true,
-      signal,
-    };
+    const from = { revision: rank.revision + 1, events: 0 };
+    const options = { ...oneKey(rank.before.key), from, noPut: true, signal };
     const opened = openWatch(queue.store.cluster, queue.store.target, options);
     // If the events were compacted, the current state can still be read.
     const watch = await unlessAborted(opened, signal).catch(ignoring("compacted"));

@@ -133,9 +133,8 @@ export class ClientRequests {
 
   /** Waits until this node's state is recent enough. Returns a refusal if it is not in time. */
   async catchUpWith({ consistency, bounds, timeoutMs }: Freshness): Promise<Refused | null> {
-    const nowMs = this.host.nowMs();
-    const expiresAtMs = this.host.latestMs() + timeoutMs;
-    const outcome = await this.host.driver.reads.query(null, consistency, expiresAtMs, nowMs, bounds);
+    const { host } = this;
+    const outcome = await host.driver.reads.query(null, consistency, host.latestMs() + timeoutMs, host.nowMs(), bounds);
     return outcome.done ? null : outcome;
   }
 

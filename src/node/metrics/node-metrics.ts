@@ -307,9 +307,7 @@ export class ApplyDelays {
     this.batches.push({ firstIndex: first.index, atMs: nowMs });
   }
 
-  /**
-   * Called for each applied entry in order. Returns how long it has waited, or null if it was stored before the start.
-   */
+  /** Called for each applied entry in order. Returns how long it has waited, or null if it was stored before the start. */
   applied(index: number, nowMs: number): number | null {
     while ((this.batches[1]?.firstIndex ?? Number.POSITIVE_INFINITY) <= index) this.batches.shift();
     const batch = this.batches[0];

@@ -146,13 +146,10 @@ export class MachineSnapshots extends DefinedSnapshots {
     const tokens = this.isCounting ? tokensOf(statement) : [];
     if (!tokens.some(({ key }) => writingWords.has(key))) return sql.exec<Row>(statement, ...bindings);
     // The cursor counts the rows of the last statement only. A new trigger has semicolons of its own, but it ends the cut.
-    const last = tokens.findLast(({ key }, at) => key !== ";" && tokens[at - 1]?.key === ";");
+    const last = tokens.findLast(({ key }, at) => key === ";" && (tokens[at + 1]?.key ?? ";") !== ";");
     if (last !== undefined && !/\bCREATE\s+TRIGGER\b/i.test(statement)) {
-      this.exec(
-        statement.slice(0, tokens.findLast(({ key, end }) => key !== ";" && end <= last.start)?.end),
-        [],
-      ).toArray();
-      return this.exec<Row>(statement.slice(last.start), bindings);
+      this.exec(statement.slice(0, last.start), []).toArray();
+      return this.exec<Row>(statement.slice(last.end), bindings);
     }
     const saved = (): number => sql.exec<{ count: number }>(`SELECT count FROM ${counter}`).toArray()[0]?.count ?? 0;
     const before = saved();

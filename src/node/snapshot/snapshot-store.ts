@@ -70,9 +70,7 @@ export interface SnapshotStore {
    * Missing: that is impossible.
    */
   openBareCut?(id: string, peer: NodeId, snapshot: Snapshot, tables: readonly string[]): void;
-  /**
-   * Returns the next page, which stays the same until `advanceCut`. It may exceed `maxBytes` by the size of one row.
-   */
+  /** Returns the next page, which stays the same until `advanceCut`. It may exceed `maxBytes` by the size of one row. */
   readCut(maxBytes: number): Page;
   /**
    * Called when the peer has the page that was read last. After a restart, up to `maxUnsavedPages` of the latest pages may

@@ -37,9 +37,7 @@ export function writeEntries(writer: ByteWriter, entries: readonly Entry[]): voi
   }
 }
 
-/**
- * Reads what `writeEntries` wrote. The data are views on the given bytes. Throws a `MalformedError` for anything else.
- */
+/** Reads what `writeEntries` wrote. The data are views on the given bytes. Throws a `MalformedError` for anything else. */
 export function readEntries(reader: ByteReader): Entry[] {
   const firstIndex = reader.u53();
   const count = reader.u32();

@@ -266,9 +266,7 @@ export class Driver {
     return leave;
   }
 
-  /**
-   * Called when the host has learned that this node is no longer a member, which the configuration here does not show.
-   */
+  /** Called when the host has learned that this node is no longer a member, which the configuration here does not show. */
   membershipEnded(nowMs: number): void {
     this.turn(nowMs, () => {
       this.configurationChanged(nowMs);
