@@ -109,7 +109,7 @@ export class NodeSql implements Sql {
     if (known !== undefined) return known;
     // `prepare` would silently ignore all statements after the first. Statements inside a trigger are allowed.
     const isTrigger = /^CREATE TRIGGER/i.test(text);
-    if (!isTrigger && /;\s*\S/.test(text.replaceAll(/'[^']*'/g, ""))) {
+    if (!isTrigger && /;\s*\S/.test(text.replaceAll(/'[^']*'|\/\*.*?\*\//g, ""))) {
       throw new Error(`only one statement at a time: ${text}`);
     }
     const statement = this.database.prepare(text);
