@@ -304,6 +304,16 @@ export class Archive {
     if (text !== JSON.stringify(await this.setup(id))) await this.put(`${this.folder}${id}/settings.json`, text);
   }
 
+  /** Identifies the state of the group whose keys last matched those of a backup. Null if there was no comparison. */
+  async matched(id: string): Promise<string | null> {
+    const found = await this.bucket.get(`${this.folder}${id}/matched.json`).catch(bucketFailed);
+    return found === null ? null : await found.json<string>();
+  }
+
+  async putMatched(id: string, mark: string): Promise<void> {
+    await this.put(`${this.folder}${id}/matched.json`, JSON.stringify(mark));
+  }
+
   /** The progress of a restore. Null for a new one. */
   async restored(name: string): Promise<Restored | null> {
     const found = await this.bucket.get(`${this.folder}restores/${name}.json`).catch(bucketFailed);

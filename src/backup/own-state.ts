@@ -3,13 +3,16 @@
 import { compareBytes } from "../bytes/compare.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError, ignoring, returning } from "../cluster/errors.ts";
+import type { Ask } from "../cluster/store/past-lifetimes.ts";
+import { type Found, foundIn } from "../cluster/store/store.ts";
 import type { Target } from "../cluster/target.ts";
 import { type Archive, type Backup, lastOf, type Moment } from "./archive.ts";
 import { ArchiveMemory } from "./archive-memory.ts";
 import { BackupState } from "./backup-state.ts";
-import { ContentChecksum, type Entry } from "./entry.ts";
-import { RevisionReader } from "./export.ts";
+import { ContentChecksum, type Entry, entryOf } from "./entry.ts";
+import { pageOf, RevisionReader } from "./export.ts";
 import { askLeader, readStampMs } from "./present.ts";
+import { readAppliedMs } from "./renewals.ts";
 
 const noBytes = new Uint8Array(0);
 
@@ -23,36 +26,59 @@ export async function hasLastState(
   archive: Archive,
   backup: Backup,
 ): Promise<boolean | null> {
-  const { revision, timeMs, stampMs } = lastOf(backup);
-  const ownMs = await readStampMs(askLeader(cluster, target), revision);
-  if (ownMs === -1) return false;
-  if (stampMs !== null && ownMs !== null && stampMs + ownMs > 0) return stampMs === ownMs;
-  // A raise has no time, and an earlier release has stored none. Then only the keys can tell.
-  const own = await sumOfGroup(cluster, target, revision, backup.after).catch(
-    returning("compacted", "future_revision"),
-  );
+  const { revision } = lastOf(backup);
+  const hasTime = await hasTimeOf(askLeader(cluster, target), backup);
+  if (hasTime !== null) return hasTime;
+  const own = await RevisionReader.open(cluster, target, { prefix: noBytes, revision })
+    .then(({ ask }) => sumOfGroup(ask, backup))
+    .catch(returning("compacted", "future_revision"));
   if (own instanceof ApiError) return own.code === "compacted" ? null : false;
-  const saved = await sumOfBackup(archive, { backup, revision, timeMs }, target.timeoutMs).catch(
-    ignoring("not_found", "invalid_body", "too_large"),
-  );
-  return saved === undefined ? null : saved === own;
+  return await hasSum(archive, backup, own, target.timeoutMs);
 }
 
-/** @param last the last key of an incomplete copy */
-async function sumOfGroup(
-  cluster: ClusterClient,
-  target: Target,
-  revision: number,
-  last: Uint8Array | null,
-): Promise<bigint> {
-  const reader = await RevisionReader.open(cluster, target, { prefix: noBytes, revision });
+/** Like `hasLastState`, but asks only one node, which has the revision of the backup. It does not wake an idle group. */
+export async function nodeHasLastState(ask: Ask, archive: Archive, backup: Backup, waitMs: number): Promise<boolean> {
+  const hasTime = await hasTimeOf(ask, backup);
+  if (hasTime !== null) return hasTime;
+  // The time of its last command identifies the group, so the keys of an idle group are compared only once.
+  const appliedMs = await readAppliedMs(ask);
+  const mark = appliedMs === 0 ? null : `${lastOf(backup).revision} ${appliedMs}`;
+  if (mark !== null && mark === (await archive.matched(backup.id))) return true;
+  if ((await hasSum(archive, backup, await sumOfGroup(ask, backup), waitMs)) !== true) return false;
+  if (mark !== null) await archive.putMatched(backup.id, mark);
+  return true;
+}
+
+/** Null if there is no time to compare: a raise has none, and an earlier release has stored none. */
+async function hasTimeOf(ask: Ask, backup: Backup): Promise<boolean | null> {
+  const { revision, stampMs } = lastOf(backup);
+  const ownMs = await readStampMs(ask, revision);
+  if (ownMs === -1) return false;
+  return stampMs !== null && ownMs !== null && stampMs + ownMs > 0 ? stampMs === ownMs : null;
+}
+
+/** Null if the backup can't be read. */
+async function hasSum(archive: Archive, backup: Backup, sum: bigint, timeoutMs: number): Promise<boolean | null> {
+  const { revision, timeMs } = lastOf(backup);
+  const saved = await sumOfBackup(archive, { backup, revision, timeMs }, timeoutMs).catch(
+    ignoring("not_found", "invalid_body", "too_large"),
+  );
+  return saved === undefined ? null : saved === sum;
+}
+
+/** For an incomplete copy, it ends with the last key of that copy. */
+async function sumOfGroup(ask: Ask, backup: Backup): Promise<bigint> {
   let sum = 0n;
-  for await (const { entries } of reader.pages(noBytes)) {
-    for (const [entry, { modRevision }] of entries) {
-      if (last !== null && compareBytes(entry.key, last) > 0) return sum;
-      sum += checksumOf(entry, modRevision);
+  let after: Uint8Array | null = null;
+  do {
+    const query = pageOf(noBytes, lastOf(backup).revision, after);
+    const page: Found<"list"> = foundIn("list", await ask(query));
+    for (const item of page.items) {
+      if (backup.after !== null && compareBytes(item.key, backup.after) > 0) return sum;
+      sum += checksumOf(entryOf(item, null), item.modRevision);
     }
-  }
+    after = page.next;
+  } while (after !== null);
   return sum;
 }
 

@@ -47,6 +47,12 @@ async function* pagesSince(ask: Ask, sinceMs: number): AsyncGenerator<Found<"ren
   } while (after !== null);
 }
 
+/** The cluster time of the last command that a node has applied. 0 for a node of an earlier release. */
+export async function readAppliedMs(ask: Ask): Promise<number> {
+  const { value } = await pagesSince(ask, Number.MAX_SAFE_INTEGER).next();
+  return value?.appliedMs ?? 0;
+}
+
 export async function hasNewRenewals(ask: Ask, backup: Backup): Promise<boolean> {
   for await (const { leases } of pagesSince(ask, renewedUntilMs(backup))) if (leases.length > 0) return true;
   return false;

@@ -12,9 +12,9 @@ import type { MemberSpecification } from "../protocol/calls.ts";
 import { Archive, type Backup, isWhole, lastOf } from "./archive.ts";
 import { completeCopy, newCopy } from "./copy.ts";
 import { openArchive } from "./open-archive.ts";
-import { hasLastState } from "./own-state.ts";
+import { hasLastState, nodeHasLastState } from "./own-state.ts";
 import { type BackupPlan, readBackupPlan } from "./plan.ts";
-import { askLeader, type Present, readPresent, readStampMs } from "./present.ts";
+import { askLeader, type Present, readPresent } from "./present.ts";
 import { recordChanges } from "./record.ts";
 import { hasNewRenewals, renewalsIntactUntilMs } from "./renewals.ts";
 import { readSetup } from "./succession.ts";
@@ -97,15 +97,16 @@ async function isStored(cluster: ClusterClient, target: Target, archive: Archive
   const [newest] = await archive.list();
   if (newest === undefined || hasLosses(newest)) return false;
   const last = lastOf(newest);
-  const isAt = async (member: MemberSpecification): Promise<boolean> => {
+  const isAt = async (member: MemberSpecification, isFirst: boolean): Promise<boolean> => {
     const ask: Ask = (query) =>
       cluster.queryNodes(target, { query: encodeQuery(query), members: [member], consistency: "stale", once: true });
     const { revision, keys } = foundIn("status", await ask({ kind: "status" }));
-    if (revision !== last.revision || keys !== (last.keys ?? keys)) return false;
-    const isOther = last.stampMs !== null && ![null, last.stampMs].includes(await readStampMs(ask, revision));
-    return !isOther && !(await hasNewRenewals(ask, newest));
+    if (revision !== last.revision || keys !== (last.keys ?? keys) || (await hasNewRenewals(ask, newest))) return false;
+    // At one revision, all nodes have the same keys.
+    return !isFirst || (await nodeHasLastState(ask, archive, newest, target.timeoutMs));
   };
-  const answers = await Promise.all(cluster.members(target).map((member) => isAt(member).catch(() => false)));
+  const members = cluster.members(target);
+  const answers = await Promise.all(members.map((member, at) => isAt(member, at === 0).catch(() => false)));
   return answers.every(Boolean);
 }
 

@@ -1,6 +1,7 @@
 /** Backups when the directory or the nodes know less than the bucket, as in a new deployment. */
 
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { runBackups } from "../../src/backup/schedule.ts";
 import { ClusterClient } from "../../src/cluster/cluster-client.ts";
 import { ApiError } from "../../src/cluster/errors.ts";
 import { GroupDirectory, type GroupEntry } from "../../src/cluster/groups/directory.ts";
@@ -132,19 +133,48 @@ describe("a backup whose last revision has no time to compare", () => {
     });
   }
 
+  async function begin(cause: string, key: string): Promise<BackupClient> {
+    const client = deploy();
+    await client.put(`${path}/kv/${key}`, "1");
+    if (cause === "a raise") await raise(client);
+    return client;
+  }
+
+  async function backedUp(cause: string): Promise<BackupClient> {
+    const client = await begin(cause, "old");
+    await client.post(`${path}/backups`);
+    if (cause === "an earlier release") dropStamps();
+    return client;
+  }
+
+  function trigger(client: BackupClient): Promise<void> {
+    return runBackups(client.nodes.env({ RAFT_BACKUPS: bucket, RAFT_BACKUP_PLAN: { groups: ["shop"] } }));
+  }
+
+  test.each(["a raise", "an earlier release"])("is not taken for that of a similar group after %s", async (cause) => {
+    const lost = await backedUp(cause);
+    await trigger(lost);
+    const { revision } = lost.nodes.group("shop");
+    const client = await begin(cause, "new");
+    expect(client.nodes.group("shop").revision).toBe(revision);
+    await trigger(client);
+    await client.post(`${path}/restore?into=check`);
+    expect(await client.pairs("check")).toEqual(await client.pairs("shop"));
+  });
+
+  test.each(["a raise", "an earlier release"])("is compared once with its idle group after %s", async (cause) => {
+    const client = await backedUp(cause);
+    const [read, asked] = [vi.spyOn(bucket, "get"), vi.spyOn(ClusterClient.prototype, "query")];
+    for (let count = 0; count < 3; count += 1) await trigger(client);
+    expect(read.mock.calls.filter(([name]) => /^shop.*keys-/.test(name))).toHaveLength(1);
+    expect(asked.mock.calls.filter(([{ group }]) => group === "shop")).toEqual([]);
+  });
+
   /** Writes a key before the backed-up revision, and one after it. Returns the number of copies. */
   async function run(cause: string, isLost: boolean): Promise<number> {
-    const begin = async (key: string): Promise<BackupClient> => {
-      const client = deploy();
-      client.runClock("shop");
-      await client.put(`${path}/kv/${key}`, "1");
-      if (cause === "a raise") await raise(client);
-      return client;
-    };
-    const first = await begin("old");
-    await first.post(`${path}/backups`);
-    if (cause === "an earlier release") dropStamps();
-    const client = isLost ? await begin("new") : first;
+    const first = await backedUp(cause);
+    const client = isLost ? await begin(cause, "new") : first;
+    client.runClock("shop");
     await client.put(`${path}/kv/later`, "1");
     const body = JSON.stringify({ revision: client.nodes.group("shop").revision });
     if (cause === "a compaction") await client.send("POST", `${path}/compact`, { body });
