@@ -4,6 +4,7 @@ import { Fields } from "../api/body/json-fields.ts";
 import type { Refuse } from "../api/parse.ts";
 import { ByteWriter, utf8Bytes } from "../bytes/records.ts";
 import { parseForJson, writeExactJson } from "../bytes/exact-json.ts";
+import { repeatedName } from "../bytes/repeated-name.ts";
 import { leftMsAt } from "../cluster/store/past-lifetimes.ts";
 import { keyJson, parseMetadata, valueJson } from "../kv/item-json.ts";
 import {
@@ -61,7 +62,18 @@ export function lifetimeOf({ lease }: Item, terms: LeaseTerms | null, timeMs: nu
 }
 
 export function entryOf({ key, value, contentType, metadata }: Item, lifetime: Lifetime | null): Entry {
-  return { key, value, contentType, metadata: normalMetadata(metadata) ?? metadata, lifetime };
+  return { key, value, contentType, metadata: exportedMetadata(metadata), lifetime };
+}
+
+const stringsAndNumbers = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
+
+/** The usual form if that changes only blanks, escapes and the order of members. Otherwise the stored text. */
+function exportedMetadata(stored: string): string {
+  const normal = normalMetadata(stored);
+  if (normal === stored || normal === "") return normal;
+  const isChanged = (token: string): boolean => !token.startsWith('"') && JSON.stringify(parseForJson(token)) !== token;
+  const loses = repeatedName(stored) !== undefined || (stored.match(stringsAndNumbers) ?? []).some(isChanged);
+  return loses ? stored : (normal ?? stored);
 }
 
 /** Undefined for stored metadata that would exceed the limit in its usual form, as with many numbers like `1e20`. */
@@ -109,8 +121,10 @@ export function entryLine(entry: Entry, revisions: Revisions, lagMs?: number): s
     ...times,
   });
   if (metadata === "") return line;
-  const isNormal = normalMetadata(metadata) !== undefined;
-  return `${line.slice(0, -1)},${isNormal ? `"metadata":${metadata}` : `"metadata_text":${JSON.stringify(metadata)}`}}`;
+  const normal = normalMetadata(metadata);
+  const usual = normal === undefined ? "" : `,"metadata":${normal}`;
+  const exact = normal === metadata ? "" : `,"metadata_text":${JSON.stringify(metadata)}`;
+  return `${line.slice(0, -1)}${usual}${exact}}`;
 }
 
 function timesJson({ timeMs, lifetime, replacedTerms: replaced }: Entry, lagMs: number): object {
@@ -151,7 +165,11 @@ function readMetadata(fields: Fields): string {
   if (text === undefined) return dumpedMetadata(fields.value("metadata"), fields.refuse);
   const isValid = utf8Bytes(text) <= maxMetadataBytes && parseMetadata(text) !== undefined;
   if (!isValid) fields.refuse("metadata_text", `must be at most ${maxMetadataBytes} bytes of JSON`);
-  return normalMetadata(text) ?? text;
+  // An edit of one of the two must not be ignored.
+  if (fields.has("metadata") && metadataText(fields.value("metadata")) !== normalMetadata(text)) {
+    fields.refuse("metadata_text", "must have the value of metadata, or be omitted");
+  }
+  return exportedMetadata(text);
 }
 
 function readLifetime(fields: Fields): Lifetime | null {

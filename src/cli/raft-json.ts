@@ -13,12 +13,15 @@ export function changeOf({ type, entry, updatedBy: author }: KeyRevision): PastC
 export interface ExportLine {
   readonly key?: string;
   readonly ttl_ms?: number;
+  readonly metadata_text?: string;
   readonly end?: object;
   readonly error?: Readonly<Record<string, unknown>>;
 }
 
 export function copyOf(line: ExportLine): Copy {
-  return { ...entryOf(line), ttlMs: line.ttl_ms ?? null };
+  const { metadata_text: text } = line;
+  const metadata: unknown = text === undefined ? undefined : JSON.parse(text);
+  return { ...entryOf({ metadata, ...line }), ttlMs: line.ttl_ms ?? null };
 }
 
 export function leaseOf({ id, granted_ttl_ms: ttlMs, remaining_ms: remainingMs, keys }: Lease): LeaseState {

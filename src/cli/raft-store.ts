@@ -124,7 +124,7 @@ export class RaftStore implements Store {
         if (json.end !== undefined) return;
         if (json.error !== undefined) throw errorOf(json.error);
         if (json.key === undefined) continue;
-        yield { ...copyOf(json), isRounded: "metadata" in json && hasRoundedNumber(line) };
+        yield { ...copyOf(json), isRounded: hasRoundedNumber(json.metadata_text ?? ("metadata" in json ? line : "")) };
       }
     } catch (error) {
       // A connection that ends leaves half a line, or an error of the stream.

@@ -5,7 +5,9 @@ import { ClusterClient } from "../../src/cluster/cluster-client.ts";
 import { StoreClient } from "../../src/cluster/store/store.ts";
 import { putOperation, single } from "../../src/kv/operations.ts";
 import { exactRules } from "../../src/kv/rules.ts";
+import { FakeNamespace } from "../cluster/fake-namespace.ts";
 import { BackupClient } from "./backup-client.ts";
+import { fakeBucket } from "./fake-bucket.ts";
 
 test("an export of a past revision has a key that was renewed since", async () => {
   const client = new BackupClient();
@@ -34,6 +36,29 @@ test.each([
   expect(await client.imported(await client.export())).toMatchObject({ created: 1, verified: true });
   const header = (await client.get("/v1/groups/copy/kv/k")).headers.get("x-raft-metadata");
   expect(JSON.parse(header ?? "")).toEqual(JSON.parse(metadata));
+});
+
+const unusualMetadata = ["1e400", '{"a": 1e400}', "1.10", "-0", "[0.12345678901234567890123]", '{"a":1,"a":2}'];
+
+test.each(unusualMetadata)("the metadata %s keeps its text in an export and in a backup", async (metadata) => {
+  const client = new BackupClient(new FakeNamespace(["n1"]), { RAFT_BACKUPS: fakeBucket() });
+  for (const key of ["copied", "recorded"]) {
+    await client.put(`/v1/kv/${key}`, "1", { "x-raft-metadata": metadata });
+    await client.post("/v1/backups");
+  }
+  expect(await client.imported(await client.export())).toMatchObject({ created: 2, verified: true });
+  await client.put("/v1/kv/copied", "1", { "x-raft-metadata": JSON.stringify(JSON.parse(metadata)) });
+  for (const group of ["restored", "default"]) {
+    expect(await client.post(`/v1/restore?into=${group}&revision=3`)).toMatchObject({ verified: true });
+  }
+  for (const path of ["copy/kv/copied", "restored/kv/copied", "restored/kv/recorded", "default/kv/copied"]) {
+    expect((await client.get(`/v1/groups/${path}`)).headers.get("x-raft-metadata")).toBe(metadata);
+  }
+});
+
+test("a line whose metadata differs from its text is refused", async () => {
+  const response = await new BackupClient().import('{"key":"a","value":"","metadata":2,"metadata_text":"1.0"}');
+  expect(await response.text()).toContain("metadata_text must have the value of metadata");
 });
 
 test("a revert gives a key the lifetime that it had", async () => {

@@ -73,10 +73,11 @@ export function parseTtl(text: string, line: number): number {
   throw wrongFile(line, `ttl_ms must be a whole number from 0 to ${maxTtlMs}, not ${text}.`);
 }
 
-/** Whether valid JSON has an integer that JavaScript would write with other digits. */
+/** Whether valid JSON has a number that JavaScript would write as another integer, or as null. */
 export function hasRoundedNumber(json: string): boolean {
   const tokens = json.match(/"[^"\\]*(?:\\.[^"\\]*)*"|[\d.eE+-]+/g) ?? [];
-  return tokens.some((token) => /^-?\d{16,}$/.test(token) && String(Number(token)) !== token);
+  const isRounded = (token: string): boolean => /^-?\d{16,}$/.test(token) && String(Number(token)) !== token;
+  return tokens.some((token) => isRounded(token) || Math.abs(Number(token)) === Number.POSITIVE_INFINITY);
 }
 
 export function wrongFile(line: number, sentence: string, hint = ""): CliError {

@@ -22,6 +22,10 @@ function refusal(text: string, format: Format): string {
 }
 
 describe("JSON", () => {
+  test("refuses metadata with a number that would become null", () => {
+    expect(refusal('[{"key":"a","value":"b","metadata":{"n":1e400}}]', "json")).toContain("number beyond");
+  });
+
   test("keeps all digits, and text without its quotes", () => {
     const text = '{"id": 12345678901234567890, "name": "K\\u00f6ln", "list": [1.0, {"a": "b c"}], "empty": {}}';
     expect(read(text, "json")).toEqual([
