@@ -108,11 +108,12 @@ export function raftDriver(options: RaftDriverOptions = {}): RaftDriver {
     hasItem: async (key) => (await raft.txn({ if: [{ key: base + key, exists: true }] })).succeeded,
     getItem: (key) => raft.getText(base + key),
     getItems: async (items) => {
+      const keys = items.map(({ key }) => key);
       const entries = await readAll(
         raft,
-        items.map(({ key }) => base + key),
+        keys.map((key) => base + key),
       );
-      return items.map(({ key }, index) => ({ key, value: itemOf(entries[index]) }));
+      return keys.map((key, index) => ({ key, value: itemOf(entries[index]) }));
     },
     getItemRaw: async (key) => (await raft.get(base + key))?.value ?? null,
     getMeta: (key) => readMeta(raft, base + key),

@@ -86,7 +86,9 @@ export class Api {
   }
 
   async inOrder<Result>(transports: Transports<Result>, options: CallOptions): Promise<Result> {
-    return await (this.pipeline?.run(transports, options) ?? transports.request(options));
+    return await (this.pipeline?.isStreaming === true
+      ? this.pipeline.run(transports, options)
+      : transports.request(options));
   }
 
   /** Returns the id. */

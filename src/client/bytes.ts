@@ -16,12 +16,22 @@ export function textOf(bytes: Uint8Array): string {
   return decoder.decode(bytes);
 }
 
-/** Undefined for a value that is neither text nor bytes. */
+/** Returns a copy, because the caller may reuse its buffer. Undefined for a value that is neither text nor bytes. */
 export function bytesOf(value: unknown): Uint8Array | undefined {
   if (typeof value === "string") return utf8(wellFormed(value));
-  if (value instanceof ArrayBuffer) return new Uint8Array(value);
-  if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
-  return undefined;
+  if (value instanceof ArrayBuffer) return new Uint8Array(value).slice();
+  return ArrayBuffer.isView(value)
+    ? new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice()
+    : undefined;
+}
+
+/** Copies arguments that are read after an `await`, with their buffers, because the caller may reuse them. */
+export function snapshot<Given extends object>(given: Given): Given {
+  const fields = { ...given } as Record<string, unknown>;
+  for (const [name, value] of Object.entries(fields)) {
+    if (typeof value !== "string") fields[name] = bytesOf(value) ?? value;
+  }
+  return fields as Given;
 }
 
 /** UTF-8 would replace an unpaired surrogate with U+FFFD, which would select another key. */

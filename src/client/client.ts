@@ -2,7 +2,7 @@
 
 import { Api } from "./api.ts";
 import { checked, invalid } from "./arguments.ts";
-import { bytesOf, textOf } from "./bytes.ts";
+import { bytesOf, snapshot, textOf } from "./bytes.ts";
 import * as coordination from "./coordination.ts";
 import { copy, type CopyOptions, type CopyResult, type CopySource, type MoveOptions } from "./copy.ts";
 import { RaftError } from "./errors.ts";
@@ -76,7 +76,7 @@ export class RaftClient {
         .replace(/^(?!https?:)/i, "http://")
         .replace(/\/+$/, ""),
       // An unset variable is often empty.
-      token: token.trim() === "" ? undefined : token.trim(),
+      token: token.trim() || undefined,
       group: typeof group === "string" ? group.trim() : group,
       cache,
       fetch: fetchOf(options),
@@ -165,11 +165,12 @@ export class RaftClient {
     value: types.Bytes | ReadableStream<Uint8Array>,
     options: types.PutOptions & CallOptions = {},
   ): Promise<types.PutResult> {
+    const [{ name }, given] = [snapshot({ name: key }), { ...checked(options) }];
     const bytes = value instanceof ReadableStream ? await new Response(value).arrayBuffer() : value;
     if (typeof bytes !== "string" && bytesOf(bytes) === undefined) {
       throw new RaftError("invalid_body", "A value must be text or bytes. Use putJson for others.");
     }
-    return await change(this.api, "put", key, { value: bytes }, options);
+    return await change(this.api, "put", name, { value: bytes }, given);
   }
 
   /** Puts a value as JSON. */
@@ -214,12 +215,9 @@ export class RaftClient {
   /** Runs `success` if all compares hold, otherwise `failure`, atomically at one revision. */
   txn<const Given extends types.Txn>(txn: Given, options?: WriteOptions): Promise<TypedTxnResult<Given>>;
   txn(txn?: types.Txn, options: WriteOptions = {}): unknown {
-    if (txn === undefined && Object.keys(checked(options)).length > 0) {
-      throw invalid("Pass the options to commit().");
-    }
-    return txn === undefined
-      ? new TxnBuilder((built, given) => transact(this.api, built, given))
-      : transact(this.api, txn, options);
+    if (txn !== undefined) return transact(this.api, txn, options);
+    if (Object.keys(checked(options)).length > 0) throw invalid("Pass the options to commit().");
+    return new TxnBuilder((built, given) => transact(this.api, built, given));
   }
 
   /**

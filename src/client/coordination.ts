@@ -52,8 +52,9 @@ export async function keepAlive(api: Api, lease: string, options: CallOptions): 
 
 export async function timeToLive(api: Api, lease: string, options: CallOptions): Promise<number> {
   const wanted = { method: "GET", path: leasePath(lease), writes: false } as const;
-  const decode = (text: string): number => Number(jsonWith(text, "remaining_ms")["remaining_ms"]);
-  return await api.call(wanted, checked(options, callOptions), decode);
+  return await api.call(wanted, checked(options, callOptions), (text) =>
+    Number(jsonWith(text, "remaining_ms")["remaining_ms"]),
+  );
 }
 
 export async function revokeLease(api: Api, lease: string, options: CallOptions): Promise<void> {
@@ -83,8 +84,8 @@ export async function hold(api: Api, kind: QueueKind, name: string, given: HoldO
   } as const;
   try {
     return await api.call(wanted, options, (text) => {
-      const { token, lease: held, key } = holderOf(waitMs > 0 ? heldIn(text) : jsonWith<WaiterJson>(text));
-      return { held: true, token, lease: held, key };
+      const { value: _, ...place } = holderOf(waitMs > 0 ? heldIn(text) : jsonWith<WaiterJson>(text));
+      return { held: true, ...place };
     });
   } catch (error) {
     if (!(error instanceof RaftError) || error.code !== words[kind].behind) throw error;

@@ -64,7 +64,7 @@ export async function revert(
   const known = ["ifRevision", "ifAbsent", "ifPresent", ...writeOptions];
   const { ifRevision, ifAbsent, ifPresent, ...options } = checked(given, known);
   // Throws for conditions that exclude each other.
-  comparesOf(key, { ifRevision, ifAbsent, ifPresent });
+  comparesOf(key, given);
   const headers = {
     ...(ifRevision !== undefined && { "if-match": `"${ifRevision}"` }),
     ...(ifPresent === true && { "if-match": "*" }),
@@ -73,8 +73,15 @@ export async function revert(
   const wanted = { method: "POST", path: pathOf(key), query: { revert: String(revision) }, headers } as const;
   return await api.write(wanted, options, (text) => {
     const { lease = null, version, ...put } = jsonWith<PutJson>(text, "revision", "mod_revision");
-    const revisions = { createRevision: put.create_revision, modRevision: put.mod_revision, version };
-    return { revision: put.revision, created: version === 1, ...revisions, lease, previous: null };
+    return {
+      revision: put.revision,
+      created: version === 1,
+      createRevision: put.create_revision,
+      modRevision: put.mod_revision,
+      version,
+      lease,
+      previous: null,
+    };
   });
 }
 

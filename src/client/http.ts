@@ -65,24 +65,30 @@ const minAttemptMs = 2000;
 
 /** Throws a `RaftError`. */
 export async function request(server: Server, wanted: ApiRequest, options: CallOptions): Promise<ApiResponse> {
-  const deadline = new Deadline(options, server.timeoutMs + (wanted.waitMs ?? 0));
+  const { signal } = options;
   const startMs = Date.now();
+  const endMs = startMs + timeoutOf(options, server.timeoutMs + (wanted.waitMs ?? 0));
   let ambiguous = false;
   let sent = wanted;
   for (let attempt = 1; ; attempt += 1) {
-    const outcome = await send(server, sent, deadline);
+    const outcome = await send(server, sent, signal, endMs);
     if (!("error" in outcome)) return { ...outcome, isRepeated: ambiguous };
     const { error, waitMs } = outcome;
     const mayRepeat = isTransient(error) && (wanted.repeatable || !error.ambiguous) && attempt < server.attempts;
     const delayMs = backoffMs(attempt - 1, firstPauseMs, maxPauseMs, waitMs);
-    if (!mayRepeat || deadline.leftMs <= delayMs || deadline.isOver) throw withAmbiguity(error, ambiguous);
+    if (!mayRepeat || isOver(signal, endMs - delayMs)) throw withAmbiguity(error, ambiguous);
     ambiguous ||= error.ambiguous;
-    await pause(delayMs, deadline.signal);
+    await pause(delayMs, signal);
     // With this header the server keeps the retry from a successor of its group.
     if (ambiguous) sent = { ...wanted, headers: { ...wanted.headers, "x-raft-retry-ms": `${Date.now() - startMs}` } };
     // A busy machine ends a pause late.
-    if (deadline.leftMs === 0) throw withAmbiguity(error, ambiguous);
+    if (Date.now() >= endMs) throw withAmbiguity(error, ambiguous);
   }
+}
+
+/** Whether the time of a call has run out, or the caller has ended it. */
+function isOver(signal: AbortSignal | undefined, endMs: number): boolean {
+  return signal?.aborted === true || Date.now() >= endMs;
 }
 
 /** Marks an error as ambiguous if an earlier attempt may have taken effect. */
@@ -108,19 +114,20 @@ interface Failed {
 async function send(
   server: Server,
   wanted: ApiRequest,
-  deadline: Deadline,
+  signal: AbortSignal | undefined,
+  endMs: number,
 ): Promise<Omit<ApiResponse, "isRepeated"> | Failed> {
   const { method, path, query, body, writes, waitMs = 0 } = wanted;
-  const leftMs = deadline.leftMs;
+  const leftMs = endMs - Date.now();
   const attemptMs = wanted.repeatable
     ? Math.max(waitMs + (leftMs - waitMs) / 2, Math.min(leftMs, minAttemptMs))
     : leftMs;
   // The server times out first, because its error is more precise than a closed connection.
   const timeoutMs = Math.max(1, Math.min(maxServerMs, Math.floor((attemptMs - waitMs) * 0.9)));
   const address = addressOf(server, path, { ...query, timeout: `${timeoutMs}ms` });
-  const attempt = new Limit(deadline.signal, attemptMs);
+  const attempt = new Limit(signal, attemptMs);
   try {
-    if (deadline.isOver) return { error: endedError(deadline.signal, false) };
+    if (isOver(signal, endMs)) return { error: endedError(signal, false) };
     const init = { method, signal: attempt.signal, body: body as BodyInit };
     const response = await fetchOnce(server, address, init, wanted);
     const text = await response.text();
@@ -133,7 +140,7 @@ async function send(
     // Next.js ends the prerendering of a page with such an error, and must receive it.
     if (isObject(error) && "digest" in error) throw error;
     return {
-      error: deadline.isOver ? endedError(deadline.signal, writes) : unreachable(server, error, writes, attempt.isOver),
+      error: isOver(signal, endMs) ? endedError(signal, writes) : unreachable(server, error, writes, attempt.isOver),
     };
   } finally {
     attempt.release();
@@ -237,24 +244,5 @@ function errorIn(text: string): JsonObject | undefined {
     return typeof error?.["code"] === "string" && "ambiguous" in error ? error : undefined;
   } catch {
     return undefined;
-  }
-}
-
-/** The deadline of a call. The caller's signal can end it early. */
-class Deadline {
-  readonly #endMs: number;
-  readonly signal: AbortSignal | undefined;
-
-  constructor(options: CallOptions, defaultMs: number) {
-    this.signal = options.signal;
-    this.#endMs = Date.now() + timeoutOf(options, defaultMs);
-  }
-
-  get leftMs(): number {
-    return Math.max(0, this.#endMs - Date.now());
-  }
-
-  get isOver(): boolean {
-    return this.signal?.aborted === true || this.leftMs === 0;
   }
 }

@@ -2,6 +2,7 @@
 
 import type { Api } from "./api.ts";
 import { checkArguments, checked } from "./arguments.ts";
+import { snapshot } from "./bytes.ts";
 import {
   grantLease,
   hold,
@@ -101,7 +102,11 @@ export async function whileHeld<Result>(
   work: (held: KeptPlace) => Promise<Result>,
 ): Promise<Result> {
   checkArguments({ name, work });
-  const { waitMs = Infinity, value = "", ...options } = checked(given, ["ttlMs", "waitMs", "value", "signal"]);
+  const {
+    waitMs = Infinity,
+    value = "",
+    ...options
+  } = snapshot(checked(given, ["ttlMs", "waitMs", "value", "signal"]));
   const endMs = Date.now() + waitMs;
   return await keeping(api, options, words[kind].missing, async (keeper) => {
     const { lease, signal } = keeper;
@@ -113,8 +118,7 @@ export async function whileHeld<Result>(
         return await work({ lease, signal, token: waiter.token, key: waiter.key });
       }
       if (Date.now() < endMs) continue;
-      const ahead = waiter?.ahead ?? null;
-      throw new RaftError(words[kind].behind, "Another client is ahead.", { facts: { ahead } });
+      throw new RaftError(words[kind].behind, "Another client is ahead.", { facts: { ahead: waiter?.ahead ?? null } });
     }
   });
 }

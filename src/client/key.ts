@@ -74,27 +74,25 @@ type Target = Extract<Compare, { readonly to: unknown }>["target"];
 
 /** A property of a key, for conditions. */
 export class Comparable<Operand extends Bytes | number> {
-  private readonly key: Bytes;
-  private readonly target: Target;
+  private readonly property: { readonly key: Bytes; readonly target: Target };
 
   constructor(name: Bytes, target: Target) {
-    this.key = name;
-    this.target = target;
+    this.property = { key: name, target };
   }
 
   is(to: Operand): Compare {
-    return { key: this.key, target: this.target, op: "=", to };
+    return { ...this.property, op: "=", to };
   }
 
   isNot(to: Operand): Compare {
-    return { key: this.key, target: this.target, op: "!=", to };
+    return { ...this.property, op: "!=", to };
   }
 
   isBelow(to: Operand): Compare {
-    return { key: this.key, target: this.target, op: "<", to };
+    return { ...this.property, op: "<", to };
   }
 
   isAbove(to: Operand): Compare {
-    return { key: this.key, target: this.target, op: ">", to };
+    return { ...this.property, op: ">", to };
   }
 }

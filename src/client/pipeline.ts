@@ -64,8 +64,8 @@ export class Pipeline {
     return hasSockets(this.#server) && (this.#refusals ?? 0) < maxRefusals;
   }
 
-  async run<Result>(transports: Transports<Result>, options: CallOptions): Promise<Result> {
-    if (!this.isStreaming) return await transports.request(options);
+  /** Call it only while `isStreaming`. It copies the options, because the caller may reuse them. */
+  async run<Result>(transports: Transports<Result>, { ...options }: CallOptions): Promise<Result> {
     const { writes, line } = transports;
     const timeoutMs = timeoutOf(options, this.#server.timeoutMs);
     const endMs = Date.now() + timeoutMs;

@@ -2,7 +2,7 @@
 
 import type { Api } from "./api.ts";
 import { checkArguments, checked, readOptions } from "./arguments.ts";
-import { percent } from "./bytes.ts";
+import { percent, snapshot } from "./bytes.ts";
 import { type CallOptions, jsonWith } from "./http.ts";
 import { entryOf, toApi } from "./json.ts";
 import { transact } from "./writing.ts";
@@ -29,17 +29,18 @@ export async function getMany(
     const { results } = await transact(api, { success: keys.map((key) => ({ get: { key } })) }, { signal, timeoutMs });
     return results.map((result) => (result.kind === "get" ? (result.entries[0] ?? null) : null));
   }
-  const body = JSON.stringify({ keys: keys.map((key) => (typeof key === "string" ? key : toApi({ key }))) });
-  return await api.read({ method: "POST", path: "/get", body }, options, (text) => {
+  const sent = keys.map((key) => (typeof key === "string" ? key : toApi({ key })));
+  return await api.read({ method: "POST", path: "/get", body: JSON.stringify({ keys: sent }) }, options, (text) => {
     const { items } = jsonWith<PageJson>(text, "revision");
-    if (items.length !== keys.length) throw new TypeError(`${items.length} items`);
+    if (items.length !== sent.length) throw new TypeError(`${items.length} items`);
     return items.map((item) => (item === null ? null : entryOf(item)));
   });
 }
 
 export function list(api: Api, options: ListOptions & CallOptions): Listing {
   const first = readPage(api, options);
-  return Object.assign(first, { [Symbol.asyncIterator]: () => entriesFrom(api, first, options) });
+  const given = snapshot(options);
+  return Object.assign(first, { [Symbol.asyncIterator]: () => entriesFrom(api, first, given) });
 }
 
 interface PageJson {

@@ -11,9 +11,7 @@ type Run = (txn: Txn, options: WriteOptions & CallOptions) => Promise<unknown>;
 /** Each call adds to the transaction. `commit` sends it. */
 export class TxnBuilder<Success extends Operations = readonly [], Failure extends Operations = readonly []> {
   private readonly run: Run;
-  private readonly compares: Compare[] = [];
-  private readonly success: Operation[] = [];
-  private readonly failure: Operation[] = [];
+  private readonly txn = { if: [] as Compare[], success: [] as Operation[], failure: [] as Operation[] };
 
   constructor(run: Run) {
     this.run = run;
@@ -21,7 +19,7 @@ export class TxnBuilder<Success extends Operations = readonly [], Failure extend
 
   /** Adds conditions, which all must hold. */
   if(...compares: readonly Compare[]): this {
-    this.compares.push(...compares);
+    this.txn.if.push(...compares);
     return this;
   }
 
@@ -31,13 +29,13 @@ export class TxnBuilder<Success extends Operations = readonly [], Failure extend
     if (typeof operations[0] === "function") {
       throw new RaftError("invalid_body", "The transaction was not sent: end it with commit().");
     }
-    this.success.push(...operations);
+    this.txn.success.push(...operations);
     return this as never;
   }
 
   /** Adds operations that run if a condition does not hold. */
   else<const More extends Operations>(...operations: More): TxnBuilder<Success, readonly [...Failure, ...More]> {
-    this.failure.push(...operations);
+    this.txn.failure.push(...operations);
     return this as never;
   }
 
@@ -45,7 +43,6 @@ export class TxnBuilder<Success extends Operations = readonly [], Failure extend
   async commit(
     options: WriteOptions & CallOptions = {},
   ): Promise<TypedTxnResult<{ readonly success: Success; readonly failure: Failure }>> {
-    const { compares, success, failure } = this;
-    return (await this.run({ if: compares, success, failure }, options)) as never;
+    return (await this.run(this.txn, options)) as never;
   }
 }

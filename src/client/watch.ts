@@ -87,10 +87,14 @@ export class RaftWatch implements AsyncIterable<WatchMessage> {
   private async *open(): Feed {
     const { server, end, query, id } = this;
     const start = id === undefined ? undefined : pointOf(id);
-    const from = start === undefined ? {} : { from: start.revision };
     // If a proxy swallows WebSockets, half of the time is left for a stream.
     const withinMs = this.revision === 0 ? this.timeoutMs / 2 : Infinity;
-    const socket = await openSocket(server, { path: "/watch", query: { ...query, ...from } }, end.signal, withinMs);
+    const socket = await openSocket(
+      server,
+      { path: "/watch", query: { ...query, from: start?.revision ?? query["from"] } },
+      end.signal,
+      withinMs,
+    );
     const feed = socket === undefined ? this.eventFeed(id) : socketFeed(socket, start ?? { revision: 0, changes: 0 });
     for await (const message of this.revision === 0 ? feed : reportingCompaction(feed)) {
       if (message.type === "created") {

@@ -88,10 +88,10 @@ export async function batch(
   if (api.pipeline?.isStreaming === true && idempotencyKey === undefined) {
     return await Promise.all(operations.map((operation) => streamOne(api, operation, options)));
   }
-  const body = operations.map((operation) => jsonText(toApi(operation))).join("\n");
-  return await api.write({ method: "POST", path: "/batch", body }, options, (text, isRepeated) => {
+  const sent = operations.map((operation) => jsonText(toApi(operation)));
+  return await api.write({ method: "POST", path: "/batch", body: sent.join("\n") }, options, (text, isRepeated) => {
     const lines = text.trimEnd().split("\n");
-    if (lines.length !== operations.length) throw new TypeError(`${lines.length} results`);
+    if (lines.length !== sent.length) throw new TypeError(`${lines.length} results`);
     return lines.map((line) => batchResultOf(line, isRepeated));
   });
 }
@@ -114,7 +114,7 @@ function batchResultOf(line: string, isRepeated: boolean): BatchResult {
 
 export function comparesOf(
   key: Bytes,
-  { ifRevision, ifAbsent, ifPresent }: { readonly [Name in keyof Conditions]: Conditions[Name] | undefined },
+  { ifRevision, ifAbsent, ifPresent }: { readonly [Name in keyof Conditions]?: Conditions[Name] | undefined },
 ): Compare[] {
   const conditions: Compare[][] = [];
   if (ifRevision !== undefined) {
