@@ -1,7 +1,7 @@
 /** Pipelines commands in order over one WebSocket. */
 
-import { endedError, errorOf, isTransient, RaftError } from "./errors.ts";
-import { type CallOptions, decoded, jsonWith, lineError, type Server, withAmbiguity } from "./http.ts";
+import { endedError, errorOf, isAccessLost, isTransient, RaftError } from "./errors.ts";
+import { type CallOptions, decoded, jsonWith, lineError, request, type Server, withAmbiguity } from "./http.ts";
 import { type JsonObject, jsonText } from "./json.ts";
 import { Limit, pause, timeoutOf } from "./limit.ts";
 import { hasSockets, openSocket, type Socket } from "./socket.ts";
@@ -142,8 +142,19 @@ export class Pipeline {
       return;
     }
     // Only a stream of the session can repeat a write safely.
-    if (this.#waiting.some(isAmbiguous)) await pause(retryMs * (0.5 + Math.random()), undefined);
+    if (this.#waiting.some(isAmbiguous)) await this.#awaitAccess();
     else if ((await this.#request(1)) && this.#refusals !== null) this.#refusals += 1;
+  }
+
+  /** A refused WebSocket does not report its cause, and no pause helps a token that has ended. */
+  async #awaitAccess(): Promise<void> {
+    const wanted = { method: "GET", path: "/stream", writes: false, repeatable: false } as const;
+    try {
+      await request({ ...this.#server, attempts: 1 }, wanted, {});
+    } catch (error) {
+      if (isAccessLost(error)) return this.#renewSession(error);
+    }
+    await pause(retryMs * (0.5 + Math.random()), undefined);
   }
 
   async #dial(): Promise<Socket | undefined> {

@@ -186,6 +186,7 @@ function stubServer(connections: readonly ("serves" | "fails" | "breaks")[]): st
   let requests = 0;
   vi.stubGlobal("fetch", async (address: string, { body }: { body: string }) => {
     if (address.includes("/sessions")) return Response.json({ id: "s" });
+    if (address.includes("/stream")) return new Response(null, { status: 426 });
     // The first request is slow, and later ones are faster than the WebSocket.
     if ((requests += 1) === 1) await new Promise((resolve) => setTimeout(resolve, 20));
     applied.push(valueIn(body));
@@ -235,4 +236,13 @@ test("a write that cannot be encoded fails, also if it waits for its turn as a r
   const txn = { failure: [{ put: { key: "a", value: "1" } }], else: [] };
   await expect(connect({ stream: true }).txn(txn, { idempotencyKey: "k" })).rejects.toThrow("another name");
   expect(asked).toEqual([]);
+});
+
+test("a write fails at once if its token has ended, and is ambiguous only if it was sent", async () => {
+  const refusal = { error: { code: "unauthorized", message: "The token has expired.", ambiguous: false } };
+  stubServer(["breaks", "fails", "fails"]);
+  stubFetch(() => Response.json(refusal, { status: 401 }));
+  const raft = connect({ stream: true, timeoutMs: 3000 });
+  await expect(raft.put("a", "1")).rejects.toMatchObject({ code: "unauthorized", ambiguous: true });
+  await expect(raft.put("a", "2")).rejects.toMatchObject({ code: "unauthorized", ambiguous: false });
 });
