@@ -167,6 +167,14 @@ export function parseCount(text: string): number {
   return count;
 }
 
+/** Refuses an id that is one lease in the decimal notation of raftctl, and another as etcdctl prints it. */
+export function parseLeaseId(text: string): string {
+  if (!/^0\d{15}$/.test(text) || BigInt(text) === BigInt(`0x${text}`)) return text;
+  throw new InvalidArgumentError(
+    `Write ${BigInt(`0x${text}`)} if etcdctl has printed this id, or else ${BigInt(text)}.`,
+  );
+}
+
 export function parseInteger(text: string): bigint {
   if (!/^[+-]?\d+$/.test(text)) throw new InvalidArgumentError("Write a whole number.");
   return BigInt(text);

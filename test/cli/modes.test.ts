@@ -157,3 +157,12 @@ test("a switch with a value is read as etcdctl reads it, unless it is data", () 
   const words = ["put", "--if-absent=1", "--previous=false", "--metadata=--hex=true", "--", "--hex=true"];
   expect(prepareWords(program, words)).toEqual(["put", "--if-absent", ...words.slice(3)]);
 });
+
+test.each(["lease revoke", "lease keep-alive", "lease timetolive", "lease grant 1m --id", "put a b --lease"])(
+  "%s refuses an id that can mean two leases",
+  (line) => {
+    const verdictFor = (id: string): string => verdictOf([...line.split(" "), id]);
+    expect(verdictFor("0000000000000010")).toMatch(/^2: .*Write 16 if etcdctl has printed this id, or else 10/);
+    for (const id of ["10", "0000000000000007", "1000000000000010"]) expect(verdictFor(id)).toBe("accepted");
+  },
+);

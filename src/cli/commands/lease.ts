@@ -3,7 +3,15 @@
 import type { Command } from "commander";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fromBytes, textOf } from "../bytes.ts";
-import { type Context, contextOf, parseLifetime, reportChange, show, untilInterrupted } from "../context.ts";
+import {
+  type Context,
+  contextOf,
+  parseLeaseId,
+  parseLifetime,
+  reportChange,
+  show,
+  untilInterrupted,
+} from "../context.ts";
 import type { LeaseState } from "../store.ts";
 import { formatDuration } from "../terminal/format.ts";
 
@@ -15,7 +23,7 @@ export function addLeaseCommand(program: Command): void {
     .command("grant")
     .description("create a lease, for use with `put --lease`")
     .argument("<ttl>", "such as 60s", parseLifetime)
-    .option("--id <id>", "the id, a number of up to 64 bits")
+    .option("--id <id>", "the id, a number of up to 64 bits", parseLeaseId)
     .action(async (ttlMs: number, { id }: { readonly id?: string }) => {
       const context = contextOf(grant);
       await context.connection.run(async (store) => {
@@ -25,7 +33,7 @@ export function addLeaseCommand(program: Command): void {
   const revoke = lease
     .command("revoke")
     .description("revoke a lease and delete its keys")
-    .argument("<id>")
+    .argument("<id>", "a decimal number", parseLeaseId)
     .action(async (id: string) => {
       const context = contextOf(revoke);
       await context.connection.run((store) => store.revokeLease(id));
@@ -34,7 +42,7 @@ export function addLeaseCommand(program: Command): void {
   const keepAlive = lease
     .command("keep-alive")
     .description("renew a lease until Ctrl-C")
-    .argument("<id>")
+    .argument("<id>", "a decimal number", parseLeaseId)
     .option("--once", "renew it once")
     .action(async (id: string, { once }: { readonly once?: boolean }) => {
       const context = contextOf(keepAlive);
@@ -52,7 +60,7 @@ export function addLeaseCommand(program: Command): void {
     .command("timetolive")
     .alias("show")
     .description("print the remaining time of a lease and its keys")
-    .argument("<id>")
+    .argument("<id>", "a decimal number", parseLeaseId)
     .option("--keys", "with its keys")
     .action(async (id: string, { keys }: { readonly keys?: boolean }) => {
       const context = contextOf(timeToLive);

@@ -9,6 +9,7 @@ import {
   type Context,
   parseCount,
   parseInteger,
+  parseLeaseId,
   parseLifetime,
   reportChange,
   show,
@@ -60,7 +61,7 @@ export function addWriteCommands(program: Command): void {
     .argument("[value]", "default: standard input")
     .option("--file <path>", "store the content of this file")
     .option("--ttl <duration>", "delete the key after this time", parseLifetime)
-    .option("--lease <id>", "delete the key when this lease ends")
+    .option("--lease <id>", "delete the key when this lease ends", parseLeaseId)
     .option("--keep-lease", "keep the current lifetime of the key")
     .option("--content-type <type>", "store this type with the value")
     .option("--metadata <json>", "store this JSON with the value")
