@@ -1,6 +1,7 @@
 /** The backups of a group in an R2 bucket. */
 
 import { decodedChunks } from "../api/body/body-text.ts";
+import { endedEarly } from "../api/body/body.ts";
 import { decodeBase64Url, encodeBase64Url } from "../bytes/base64.ts";
 import { logAccess } from "../cluster/access/log.ts";
 import { ApiError } from "../cluster/errors.ts";
@@ -278,19 +279,26 @@ export class Archive {
     });
   }
 
-  /** Throws an `ApiError` if the object is gone. */
-  async body(name: string): Promise<ReadableStream<Uint8Array>> {
+  /** The text of an object. Throws an `ApiError` if it is gone or can't be decoded. */
+  async *text(name: string): AsyncGenerator<string, void> {
     const stream: ReadableStream<Uint8Array> | null = (await this.bucket.get(name).catch(bucketFailed))?.body ?? null;
     if (stream === null) throw lost(name);
-    return stream;
+    try {
+      yield* decodedChunks(stream, false, "The object is not text.");
+    } catch (error) {
+      throw aboutObject(name, error);
+    }
   }
 
   /** The keys in an object. Throws an `ApiError` if it is gone, and at its end if it is damaged. */
   async *entries(name: string): AsyncGenerator<readonly DumpedEntry[], void> {
-    const damaged = `The object ${name} is damaged.`;
-    const dump = new DumpReader(decodedChunks(await this.body(name), false, damaged), Date.now());
-    yield* dump.entries();
-    if (!dump.isVerified) throw new ApiError("invalid_body", damaged);
+    const dump = new DumpReader(this.text(name), Date.now());
+    try {
+      yield* dump.entries();
+    } catch (error) {
+      throw aboutObject(name, error);
+    }
+    if (!dump.isVerified) throw damaged(name);
   }
 
   /** The nodes and settings of the group when the backup was last continued. Null for a backup of an earlier release. */
@@ -399,6 +407,19 @@ function bucketFailed(error: unknown): never {
 
 function lost(name: string): ApiError {
   return new ApiError("not_found", `The object ${name} of the backup is missing.`);
+}
+
+export function damaged(name: string): ApiError {
+  const advice =
+    "Restore an earlier state with time or revision. To back up the group anew, first move the object out of the bucket.";
+  return new ApiError("invalid_body", `The object ${name} of the backup is damaged. ${advice}`);
+}
+
+/** The readers of an object report its faults as those of a request's body. */
+function aboutObject(name: string, error: unknown): unknown {
+  if (!(error instanceof ApiError) || error.code !== "invalid_body") return error;
+  // The connection to the bucket broke, so the object may be intact.
+  return error.message === endedEarly ? bucketFailed(error) : damaged(name);
 }
 
 function writeClock(lagMs: number | null, stampMs: number | null = null): Record<string, string> {

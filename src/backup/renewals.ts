@@ -1,14 +1,12 @@
 /** Records the renewals of leases, which have no revision and so are not among the changes of keys. */
 
-import { decodedChunks } from "../api/body/body-text.ts";
 import { encodeBase64Url } from "../bytes/base64.ts";
-import { ApiError } from "../cluster/errors.ts";
 import type { Ask } from "../cluster/store/past-lifetimes.ts";
 import { type Found, foundIn } from "../cluster/store/store.ts";
 import type { LeaseId, RenewedLease } from "../kv/model.ts";
 import { isUnknownQuery } from "../kv/query-codec.ts";
 import { parseJson } from "../protocol/json.ts";
-import { type Archive, type Backup, lagGrowthMs, lastOf, lastReading } from "./archive.ts";
+import { type Archive, type Backup, damaged, lagGrowthMs, lastOf, lastReading } from "./archive.ts";
 import type { Terms } from "./entry.ts";
 import type { Present } from "./present.ts";
 
@@ -91,9 +89,8 @@ const encoder = new TextEncoder();
 
 /** Yields the name and the terms of each lease. Throws an `ApiError` if the object is gone or damaged. */
 export async function* readRenewals(archive: Archive, name: string): AsyncGenerator<[string, Terms], void> {
-  const damaged = `The object ${name} is damaged.`;
   let [rest, format] = ["", 0];
-  for await (const chunk of decodedChunks(await archive.body(name), false, damaged)) {
+  for await (const chunk of archive.text(name)) {
     const lines = (rest + chunk).split("\n");
     rest = lines.pop() ?? "";
     for (const line of lines) {
@@ -104,8 +101,8 @@ export async function* readRenewals(archive: Archive, name: string): AsyncGenera
         continue;
       }
       format = (json as { readonly renewals?: { readonly format?: number } } | null | undefined)?.renewals?.format ?? 0;
-      if (format !== renewalsFormat) throw new ApiError("invalid_body", damaged);
+      if (format !== renewalsFormat) throw damaged(name);
     }
   }
-  if (rest !== "" || format !== renewalsFormat) throw new ApiError("invalid_body", damaged);
+  if (rest !== "" || format !== renewalsFormat) throw damaged(name);
 }

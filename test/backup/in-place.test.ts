@@ -53,6 +53,25 @@ test.each(["a rollback", "an import"])("%s in place leaves no key on a later lea
   expect(await client.pairs()).toEqual(["changed=old", "same=old"]);
 });
 
+test.each(["keys-", "since-"])("a damaged %s object is named, and the advice leads to a new backup", async (kind) => {
+  const bucket = fakeBucket();
+  const client = withBucket(bucket);
+  for (const value of "12") {
+    await client.put("/v1/kv/a", value);
+    await client.post("/v1/backups");
+  }
+  const { objects } = await bucket.list({ include: ["customMetadata"] });
+  const { key, customMetadata = {} } = objects.find((object) => object.key.includes(kind))!;
+  const bytes = new Uint8Array(await new Response((await bucket.get(key))!.body).arrayBuffer());
+  await bucket.put(key, bytes.with(60, bytes[60]! ^ 1), { customMetadata });
+  const { error } = await client.post("/v1/restore?into=copy");
+  expect(JSON.stringify(error)).toContain(`The object ${key} of the backup is damaged. Restore an earlier state`);
+  await bucket.delete([key]);
+  await client.post("/v1/backups");
+  expect(await client.post("/v1/restore?into=copy")).toHaveProperty("verified", true);
+  expect(await client.pairs("copy")).toEqual(["a=2"]);
+});
+
 test("a rollback to a damaged backup deletes nothing, and a restore of it raises no revision", async () => {
   const bucket = fakeBucket();
   const client = withBucket(bucket);
