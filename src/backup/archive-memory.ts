@@ -21,7 +21,7 @@ export class ArchiveMemory {
    */
   async reserve(changedBytes = 0): Promise<void> {
     if (changedBytes > isolate.memory().limitBytes) {
-      const cause = "Too many keys have changed between the last copy and that moment for the memory of a Worker.";
+      const cause = "The keys that changed between the last copy and that moment do not fit in a Worker's memory.";
       throw new ApiError("too_large", `${cause} Restore one prefix at a time with only, or choose a later backup.`);
     }
     await this.memory.reserve(bufferBytes + changedBytes);

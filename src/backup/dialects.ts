@@ -91,7 +91,7 @@ function workersKvValue(json: Json, path: string, nowMs: number): Dialectal {
   const read = { dialect: "workers-kv", entry: workersKvEntry(json, path, nowMs) } as const;
   const { value } = json;
   if (typeof value !== "string" || !value.includes("\uFFFD")) return read;
-  return { ...read, loss: `${path} has U+FFFD, which \`wrangler kv bulk get\` prints in path of binary data.` };
+  return { ...read, loss: `${path} has U+FFFD, which \`wrangler kv bulk get\` prints in place of binary data.` };
 }
 
 function workersKvEntry(json: Json, path: string, nowMs: number): Entry {

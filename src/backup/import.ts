@@ -58,7 +58,7 @@ export interface ImportCounts {
   deleted: number;
 }
 
-/** Leaves room for the number that is appended for each command. */
+/** Leaves space for the number that is appended for each command. */
 export const maxImportKeyLength = maxIdempotencyKeyLength - 17;
 
 /** A part has far fewer. */

@@ -30,7 +30,7 @@ export async function permittedArchive(cluster: ClusterClient, target: Target, i
   const { epoch, formerEpoch = epoch, isDeleted, isCertain } = await readLastGroup(cluster, target);
   if (!isCertain && !mayUseFormer) {
     const sentence =
-      "The directory or the nodes of this group do not respond, so its backups can't be told from those of a deleted group.";
+      "The directory or the nodes of this group are not responding, so its backups can't be distinguished from those of a deleted group.";
     throw new ApiError("unavailable", `${sentence} Repeat the request, or ask an administrator of all groups.`);
   }
   if (!isFormer) return new Archive(env.RAFT_BACKUPS, group, { epoch, isCertain });

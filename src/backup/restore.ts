@@ -164,7 +164,7 @@ export class Restore {
 
   /**
    * A full group accepts puts that free more than they add. So the keys that have grown are written first. They are never
-   * deleted, because the group may have no room to create them again. Returns whether there were any.
+   * deleted, because the group may have no space to create them again. Returns whether there were any.
    */
   private async shrinkGrown(): Promise<boolean> {
     const { state, store, options } = this;

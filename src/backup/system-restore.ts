@@ -19,7 +19,8 @@ const [groupsPrefix, usersPrefix] = [latin1FromBytes(directoryPrefix), latin1Fro
 /** The number of groups or tokens that are read at the same time. */
 const maxAsked = 16;
 
-const overtaken = "A group was deleted or a token was revoked during this request. Send it again, to leave those out.";
+const overtaken =
+  "A group was deleted or a token was revoked during this request. Repeat the request, and it will skip that group or token.";
 
 /**
  * The directory describes other groups, which a restore does not take back. So its keys are merged instead of written, and

@@ -120,14 +120,15 @@ async function reportRestore(result: ImportResult, flags: RestoreFlags, target: 
   }
   if (result.revoked !== undefined) output.note(`Skipped ${plural(result.revoked, "revoked token")}.`, "yellow");
   if (target.connection.group === "_system" && created + replaced > 0) {
-    const cause = "Tokens that were revoked, rotated or narrowed after the backup can be valid as they were.";
+    const cause =
+      "Tokens that were revoked, rotated or narrowed after the backup may be valid again, with their old secrets and rights.";
     output.note(`${cause} Check \`raftctl token list\`.`, "yellow");
   }
   if (result.remembered === true) {
     output.note("An earlier attempt already wrote some keys. They were not written again.");
   }
   if (result.revision_raised === false) {
-    const cause = "the nodes run an earlier release, or the bucket fails. Repeat the restore later.";
+    const cause = "the nodes run an earlier release, or the bucket is unavailable. Repeat the restore later.";
     output.note(`Fencing tokens may be lower than those of the source, because ${cause}`, "yellow");
   }
   if (extra > 0) output.note(`The group also has ${plural(extra, "key")} that the backup does not have.`, "yellow");
