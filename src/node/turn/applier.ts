@@ -310,7 +310,7 @@ export class Applier {
 
   private applyCommands(commands: readonly CommittedCommand[]): Results {
     if (commands.length === 0) return new Map();
-    const rules = commands.at(-1)?.rules ?? 0;
+    const rules = this.instance.needsRules === undefined ? (commands.at(-1)?.rules ?? 0) : 0;
     assert(rules < firstGuardedRules || rules <= (this.instance.rules ?? 0), "the log needs a newer state machine");
     const late = new Map<number, LateResult["steps"]>();
     this.applying = commands.length === 1 ? (commands[0] ?? null) : null;

@@ -1,5 +1,6 @@
 /** Lets the state machine compute the effects of commands before the leader proposes them (`StateMachine.prepare`). */
 
+import { firstGuardedRules } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Applier } from "./applier.ts";
 
@@ -41,17 +42,13 @@ export class Preparation {
   entriesFor(commands: readonly Uint8Array[], nowMs: number): readonly (readonly Uint8Array[])[] {
     const { raft, applier, pace } = this;
     if (commands.length === 0 || !this.isNeeded) return commands.map((command) => [command]);
-    const machine = applier.current(nowMs);
-    const { term, log } = raft;
+    const { term, log, commonRules, leadership } = raft;
     const most = pace.next(term, (index) => log.term(index));
-    const prepared =
-      machine.prepare?.(commands.slice(0, most), {
-        index: log.lastIndex + 1,
-        timeMs: raft.clusterTime.read(nowMs),
-        most,
-        rules: raft.commonRules,
-        postpone: () => this.postpone(),
-      }) ?? [];
+    // Once the log has guarded rules, earlier releases refuse it. So a member that is away need not be taken for one of them.
+    const rules = commonRules > 0 ? commonRules : Math.min(leadership?.rules ?? 0, firstGuardedRules);
+    const next = { index: log.lastIndex + 1, timeMs: raft.clusterTime.read(nowMs), most, rules };
+    const machine = applier.current(nowMs);
+    const prepared = machine.prepare?.(commands.slice(0, most), { ...next, postpone: () => this.postpone() }) ?? [];
     pace.prepared({ count: prepared.length, term, index: log.lastIndex + prepared.flat().length });
     return prepared;
   }

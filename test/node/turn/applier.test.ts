@@ -45,3 +45,14 @@ test("a long result is begun for a waiting caller alone", () => {
   expect(late).toMatchObject([{ index: 7 }]);
   expect(late[0]?.steps.next().value).toEqual(Uint8Array.of(7));
 });
+
+test("rules that a machine does not know stop it, unless it copes with them", () => {
+  const apply = (hooks: Partial<StateMachine>): unknown => {
+    const machine = { ...hooks, rules: 6, apply: () => [new Uint8Array(0)] };
+    const host = { machine, observer: { committed: () => {} } } as unknown as DriverHost;
+    const applier = new Applier(host, { raft: { options: {} } } as unknown as ApplierDriver);
+    return applier.apply([{ index: 1, term: 1, kind: "command", data: new Uint8Array(1), timeMs: 0, rules: 7 }]);
+  };
+  expect(() => apply({})).toThrow("the log needs a newer state machine");
+  expect(apply({ needsRules: false })).toHaveProperty("size", 1);
+});

@@ -1,6 +1,6 @@
 /** Tests how commands are proposed whose effects the leader has to compute first. */
 
-import { beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test, vi } from "vitest";
 import type { Raft } from "../../../src/raft/raft.ts";
 import { FakeDriver } from "./fake-driver.ts";
 
@@ -12,7 +12,7 @@ let outcomes: string[];
 /** So many entries fit into the log. */
 let room: number;
 let timerIsDue: boolean;
-let leadership: { acceptsProposals: boolean } | null;
+let leadership: { acceptsProposals: boolean; rules?: number } | null;
 let driver: FakeDriver;
 
 /** Prepares two commands at most, each with the number of entries that it meets. */
@@ -32,6 +32,7 @@ beforeEach(() => {
   const raft = {
     log,
     term: 1,
+    commonRules: 0,
     role: "leader",
     options: { maxUncommittedBytes: 1000 },
 
@@ -106,4 +107,15 @@ test("a node that leads no more refuses at once what waits for its log", async (
   expect(next()).toEqual([]);
   await new Promise((resolve) => setImmediate(resolve));
   expect(outcomes).toEqual(["c false"]);
+});
+
+test.each([
+  [3, 3],
+  [8, 6],
+])("while a member is away, a log with the rules %i lets commands rely on the rules %i", (inLog, rules) => {
+  const prepare = vi.spyOn(machine, "prepare");
+  leadership = { acceptsProposals: true, rules: inLog };
+  call("a");
+  next();
+  expect(prepare.mock.lastCall?.[1]).toMatchObject({ rules });
 });
