@@ -39,7 +39,7 @@ import { changeOf, Recorder } from "./tables/recorder.ts";
 import type { Parts, ReplicatedClass } from "./replicated-class.ts";
 import { RowCapture } from "./tables/row-capture.ts";
 import { Schedules } from "./schedules.ts";
-import { MustAwait, quiet, Runner, type Steps, undone } from "./steps.ts";
+import { MustAwait, NeedsNewInstance, quiet, Runner, type Steps, undone } from "./steps.ts";
 import { forgetStatistics } from "./tables/statistics.ts";
 import { StoredValues } from "./tables/stored-values.ts";
 import { exportMethod, exportRanges, type ExportRequest } from "./transfer/table-export.ts";
@@ -387,6 +387,8 @@ export class ClassMachine implements StateMachine {
       }
       awaited.outcome = { prepared };
     } catch (error) {
+      // The node has not failed, so this must not count towards a pause.
+      if (error instanceof NeedsNewInstance) await this.object.instance?.restart(error.message).catch(() => undefined);
       awaited.outcome = { error };
     }
   }

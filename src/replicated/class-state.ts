@@ -10,7 +10,7 @@ import { type Change, maxChangeBytes } from "./tables/recorder.ts";
 import { isStorageFailure } from "./replicated-class.ts";
 import type { Moment } from "./same-world.ts";
 import type { Statement } from "./tables/statement.ts";
-import { MustAwait, type Steps, undone } from "./steps.ts";
+import { MustAwait, NeedsNewInstance, type Steps, undone } from "./steps.ts";
 import { requireContent, requireCopies, requirePortable, withoutRowids } from "./tables/table-rules.ts";
 import { readWatchedSchema } from "./tables/watched-schema.ts";
 import { thrownText } from "./thrown-text.ts";
@@ -107,7 +107,7 @@ export class ClassState {
     if (this.hasFailedInDeploy && !isInDeploy) [this.failure, this.hasFailedInDeploy] = [null, false];
     if ((to === this.version && !this.hasOwnRowids) || this.failure !== null || isHalfRestored(partTables)) return null;
     let record = this.prepared?.version === to ? this.prepared : null;
-    if (record === null) record = yield* this.prepare(to, isInDeploy, clusterMs);
+    if (record === null) record = yield* this.prepareOnce(to, isInDeploy, clusterMs);
     else this.repeat(record.changes);
     if (record === null) return null;
     this.version = to;
@@ -160,6 +160,15 @@ export class ClassState {
   private repeat(changes: readonly Change[]): void {
     if (changes.some(namesPartTable)) this.host.partTables.create();
     this.host.capture.repeatMigration(changes);
+  }
+
+  /** A migrator can remember that it is done. After its writes were lost or refused, it would leave the tables as they are. */
+  private *prepareOnce(to: number, isInDeploy: boolean, clusterMs: number): Steps<MigrationRecord | null> {
+    const instance = to > this.version ? this.host.object.instance : undefined;
+    if (instance?.hasMigrated === true) throw new NeedsNewInstance("A migration has to run again");
+    const record = yield* this.prepare(to, isInDeploy, clusterMs);
+    if (instance !== undefined) instance.hasMigrated = true;
+    return record;
   }
 
   /** Runs the code of the class, undoes it, and repeats its record as the other nodes will. */

@@ -43,6 +43,14 @@ export interface Code {
   readonly isAsync: boolean;
 }
 
+/** One instance of the class. It outlasts the machines of its node, and its fields keep what a transaction has undone. */
+export interface Instance {
+  /** Whether `onCreate` or `onMigrate` has run on it. */
+  hasMigrated: boolean;
+  /** Ends the node like a crash. The next request starts a new instance. */
+  restart(reason: string): Promise<void>;
+}
+
 /** The object whose methods are called. */
 export interface ReplicatedClass extends Transactions {
   /** The version of its tables. */
@@ -54,6 +62,8 @@ export interface ReplicatedClass extends Transactions {
   makesRoom(name: string): boolean;
   /** The code that brings the tables from this version to the next one, and creates them from 0. */
   migration(from: number): Code;
+  /** Missing: no code of the class remembers anything. */
+  readonly instance?: Instance;
   /** The definitions that its constructor runs. */
   readonly setupStatements?: () => readonly string[];
   /** A mistake in the class that every call reports; null if none is known. */

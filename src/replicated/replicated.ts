@@ -21,7 +21,14 @@ import { isInRun, presentState, runAs } from "./late-code.ts";
 import { liveClients } from "./sockets/live-host.ts";
 import type { CommandContext } from "./parts.ts";
 import type { Connection } from "./sockets/presence.ts";
-import { type Clients, type Code, type ReplicatedClass, type Scope, tableVersionIn } from "./replicated-class.ts";
+import {
+  type Clients,
+  type Code,
+  type Instance,
+  type ReplicatedClass,
+  type Scope,
+  tableVersionIn,
+} from "./replicated-class.ts";
 import { alarmMethod } from "./schedules.ts";
 import { stubOf } from "./stub.ts";
 import { readStatements } from "./tables/statement.ts";
@@ -77,7 +84,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   #isStarting = true;
   /** Whether code of the class has run on this instance, and whether the storage was erased since. */
   #past: "none" | "used" | "erased" = "none";
-  readonly #restart: () => Promise<void>;
+  readonly #instance: Instance;
   /** How often code has reached for the storage outside of a call, and how many runs are watching for that. */
   readonly #strays = { count: 0, watchers: 0 };
 
@@ -116,10 +123,11 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       const unguarded = actsBeforeSuper(this.constructor, Replicated) ? new UnguardedWrites(sql) : undefined;
       return new ClassMachine(unguarded ?? sql, this.#asReplicatedClass(unguarded));
     });
-    this.#restart = async () => {
+    const restart = async (reason: string): Promise<void> => {
       await own.storage.sync();
-      own.abort("The storage was erased, so the class needs a new instance.");
+      own.abort(`${reason}, so the class needs a new instance.`);
     };
+    this.#instance = { hasMigrated: false, restart };
     const [group = ""] = (ctx.id.name ?? "").split("/");
     const { budget } = this.#node;
     const limitedEnv = { ...this.#nodeEnv, RAFT_NODE: budget.limit(this.#nodeEnv.RAFT_NODE) };
@@ -161,7 +169,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   override async fetch(request: Request): Promise<Response> {
     if (this.#access !== null) throw new Error("fetch() belongs to the node, so a method can't call it.");
     // Its fields remember the deleted object, such as a library that has created its tables once.
-    if (this.#past === "erased") await this.#restart();
+    if (this.#past === "erased") await this.#instance.restart("The storage was erased");
     if (!request.headers.has(forwardedHeader)) return await this.#node.fetch(request);
     return await this.#answer(request);
   }
@@ -429,8 +437,9 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
         isAsync:
           this.#setup.awaits ||
           hasAsyncCode(this.constructor, Replicated) ||
-          this.#mayReturn(from === 0 ? "onCreate" : "onMigrate"),
+          ["onCreate", "onMigrate"].some((hook) => this.#mayReturn(hook)),
       }),
+      instance: this.#instance,
       setupStatements: () => this.#setup.statements,
       mistake: () => this.#mistake,
       enter: (scope) => {

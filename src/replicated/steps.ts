@@ -24,6 +24,9 @@ export class MustAwait extends Error {
   override readonly name = "MustAwait";
 }
 
+/** Thrown where fields of the class may remember what has not happened. Like its base, it is no result of a call. */
+export class NeedsNewInstance extends MustAwait {}
+
 export class WaitsForOutside extends TypeError {}
 
 /** A library that is asynchronous in form takes some dozens of microtasks from one statement to the next. */

@@ -1,7 +1,7 @@
 /** Tests the state machine that runs the methods of a class. */
 
 import * as fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { callIdBytes, decodeResult, encodeWrite } from "../../src/replicated/call-codec.ts";
 import { StorageFailure } from "../../src/replicated/replicated-class.ts";
 import { NodeSql } from "../support/node-sql.ts";
@@ -176,6 +176,29 @@ test("calls say why their tables can't be migrated", () => {
     error: { message: "onMigrate(1) failed: Error: no such column" },
   });
   expect(node.machine.nextTimerMs()).toBeNull();
+});
+
+test.each(["lost", "refused"])("a migration that was %s runs again on a new instance only", async (fate) => {
+  class Remembering extends Stock {
+    private isDone = false;
+    override migrate(from: number): void {
+      if (this.isDone) return;
+      this.isDone = true;
+      super.migrate(from);
+      if (fate === "refused") throw new Error("no");
+    }
+  }
+  const [code, other] = [new Remembering(), new Node()];
+  const instance = { hasMigrated: false, restart: vi.fn<() => Promise<void>>(() => Promise.resolve()) };
+  const options = { version: 2, sql: new Node().sql, instance };
+  const migrate = ({ machine }: ClassNode): unknown =>
+    machine.prepare([machine.timerCommand()], { index: 2, timeMs: 0, most: 1, rules: 7 });
+  const node = new ClassNode(code, options);
+  expect(migrate(node)).toHaveLength(1);
+  other.apply(write("add", "a", 1), {}, [node]);
+  // A snapshot replaces the machine, and not the instance.
+  expect(migrate(fate === "lost" ? node : new ClassNode(code, options))).toEqual([]);
+  await vi.waitFor(() => expect(instance.restart).toHaveBeenCalledOnce());
 });
 
 test("while old and new code run side by side, all nodes have what the leader's code has done", () => {

@@ -9,7 +9,7 @@ import {
   seedBytes,
 } from "../../src/replicated/call-codec.ts";
 import { ClassMachine } from "../../src/replicated/class-machine.ts";
-import type { ReplicatedClass, Scope } from "../../src/replicated/replicated-class.ts";
+import type { Instance, ReplicatedClass, Scope } from "../../src/replicated/replicated-class.ts";
 import type { Effects } from "../../src/replicated/effects/effects.ts";
 import { thrownText } from "../../src/replicated/thrown-text.ts";
 import type { CommittedCommand, Sql } from "../../src/state-machine.ts";
@@ -34,6 +34,7 @@ export interface ClassOptions {
   readonly reads?: readonly string[];
   readonly deletes?: readonly string[];
   readonly checksMethods?: boolean;
+  readonly instance?: Instance;
   /** Leaves it to the log to create the tables of a new node. */
   readonly isEmpty?: boolean;
   /** The storage of an earlier node with other code. A new node gets its tables at once. */
@@ -74,12 +75,13 @@ export class ClassNode {
         return { run: (...args) => method.apply(instance, args) as unknown, isAsync: false };
       },
       migration: (from) => ({ run: () => (from === 0 ? instance.create() : instance.migrate(from)), isAsync: false }),
+      ...(options.instance && { instance: options.instance }),
       mistake: () => null,
       enter: (scope) => {
         instance.scope = scope;
         return () => undefined;
       },
-      attemptAsync: () => Promise.reject(new Error("only workerd has such transactions")),
+      attemptAsync: (work) => this.attemptAsync(work),
       attempt: (work) => this.attempt(work),
       circumstances: () => ({ timeMs: this.nowMs, seed: new Uint8Array(seedBytes).fill(this.index % 256), hosts: [] }),
       makeEffects: () => {},
@@ -135,6 +137,18 @@ export class ClassNode {
   /** All rows of all tables. */
   get state(): unknown {
     return this.machine.tables.map((table) => [table, this.sql.exec(`SELECT * FROM "${table}"`).toArray()]);
+  }
+
+  private async attemptAsync<Result>(work: () => Promise<Result>): Promise<Result> {
+    this.sql.exec("SAVEPOINT later");
+    try {
+      return await work();
+    } catch (error) {
+      this.sql.exec("ROLLBACK TO later");
+      throw error;
+    } finally {
+      this.sql.exec("RELEASE later");
+    }
   }
 
   private attempt<Result>(work: () => Result): Result {
