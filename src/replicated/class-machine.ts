@@ -406,13 +406,16 @@ export class ClassMachine implements StateMachine {
   private *prepareAll(commands: readonly Uint8Array[], next: NextEntry): Steps<readonly Prepared[]> {
     const prepared: Prepared[] = [];
     let [index, bytes] = [next.index, 0];
+    const hanging = (): number => this.object.instance?.hanging.size ?? 0;
+    const hangingBefore = hanging();
+    this.methods.followsHangingCode = hangingBefore > 0;
     try {
       for (const [at, command] of commands.entries()) {
         const entries = yield* this.prepareNext(command, { ...next, index }, at === commands.length - 1);
         prepared.push({ entries, deferred: this.methods.deferred.splice(0) });
         index += entries.length;
         bytes += entries.reduce((sum, { length }) => sum + length, 0);
-        if (bytes >= maxBatchBytes) break;
+        if (bytes >= maxBatchBytes || hanging() > hangingBefore) break;
       }
       return prepared;
     } finally {

@@ -15,10 +15,11 @@ import { type Code, type Parts, type ReplicatedClass, type Scope, StorageFailure
 import type { RowCapture } from "./tables/row-capture.ts";
 import { enterSameWorld, type Moment } from "./same-world.ts";
 import type { Statement } from "./tables/statement.ts";
-import { attempt, MustAwait, type Runner, type Steps, undone, WaitsForOutside } from "./steps.ts";
+import { attempt, MustAwait, NeedsNewInstance, type Runner, type Steps, undone, WaitsForOutside } from "./steps.ts";
 import { halfRestored, importMethod, importPages, type TablePage } from "./transfer/table-import.ts";
 import { decodeValue, encodeValue } from "./values.ts";
 import { thrownText } from "./thrown-text.ts";
+import { startNested } from "./turns.ts";
 
 /** SQLite's rows have at most 2 MB. */
 const maxResultBytes = 1_500_000;
@@ -53,6 +54,8 @@ export class Methods {
   readonly deferred: DeferredCall[] = [];
   /** How often code has run that may write, and how often it has used its scope after it had returned. */
   readonly counts = { runs: 0, lateUses: 0 };
+  /** Whether code of an earlier batch still hangs. A new instance has none, so a restart for this reason is not repeated. */
+  followsHangingCode = false;
   private readonly host: MethodsHost;
   /** The code that has returned or used a promise before, by its name. */
   private readonly awaiting = new Set<string>();
@@ -215,6 +218,7 @@ export class Methods {
     if (changes !== "nothing") this.counts.runs += 1;
     const run: MethodRun = { state: "valid" };
     let ending: MethodRun["state"] = "failed";
+    let awaited: Promise<unknown> | undefined;
     const scope: Scope = {
       run,
       sql,
@@ -254,7 +258,8 @@ export class Methods {
         const promise = runAs(run, () => Promise.resolve(value));
         promise.catch(() => undefined);
         this.awaiting.add(method);
-        value = yield { promise, progress };
+        awaited = promise;
+        value = yield { promise, progress, unblock: () => startNested(scope) };
       }
       if (runner.canAwait && changes !== "nothing" && object.linger !== undefined) {
         leaveWorld();
@@ -266,12 +271,20 @@ export class Methods {
       ending = "valid";
       return value;
     } catch (error) {
-      if (error instanceof WaitsForOutside) ending = "abandoned";
+      const hanging = object.instance?.hanging;
+      if (error instanceof WaitsForOutside) {
+        ending = "abandoned";
+        hanging?.add(run);
+        void Promise.allSettled([awaited]).then(() => hanging?.delete(run));
+      }
       if (runner.canAwait && sql.deferred.length > 0) {
         // What this wakes ends before the next call, and reaches nothing.
         run.state = "abandoned";
         runAs(run, () => dropCalls(sql.deferred));
         yield { progress };
+      }
+      if (this.followsHangingCode && hanging?.has(run) === true) {
+        throw new NeedsNewInstance("A call may wait for one that has failed");
       }
       throw error;
     } finally {

@@ -47,6 +47,8 @@ export interface Code {
 export interface Instance {
   /** Whether `onCreate` or `onMigrate` has run on it. */
   hasMigrated: boolean;
+  /** The runs that were abandoned and have not ended. Each can hold a lock of a library for good. */
+  readonly hanging: Set<MethodRun>;
   /** Ends the node like a crash. The next request starts a new instance. */
   restart(reason: string): Promise<void>;
 }

@@ -127,7 +127,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       await own.storage.sync();
       own.abort(`${reason}, so the class needs a new instance.`);
     };
-    this.#instance = { hasMigrated: false, restart };
+    this.#instance = { hasMigrated: false, hanging: new Set(), restart };
     const [group = ""] = (ctx.id.name ?? "").split("/");
     const { budget } = this.#node;
     const limitedEnv = { ...this.#nodeEnv, RAFT_NODE: budget.limit(this.#nodeEnv.RAFT_NODE) };

@@ -5,12 +5,19 @@ export type Steps<Result> = Generator<Step, Result, unknown>;
 
 type Step =
   | { readonly attempt: Steps<unknown> }
-  /** `progress` grows while the code behind the promise is at work. */
-  | { readonly promise: PromiseLike<unknown>; readonly progress: () => number }
+  | Awaiting
   /** Lets code go on that nothing awaits, until it has stopped making progress. */
   | { readonly progress: () => number }
   /** Waits for a later event, before which other objects can run. */
   | { readonly event: Promise<void> };
+
+interface Awaiting {
+  readonly promise: PromiseLike<unknown>;
+  /** Grows while the code behind the promise is at work. */
+  readonly progress: () => number;
+  /** Called when that code has stood still for too long. Returns whether it can go on now. */
+  readonly unblock: () => boolean;
+}
 
 export interface Transactions {
   /** Undoes all writes of `work` if it throws. */
@@ -166,20 +173,21 @@ export async function quiet(progress = (): number => 0): Promise<void> {
 async function waitFor(step: Exclude<Step, { attempt: unknown }>): Promise<unknown> {
   if ("event" in step) return await step.event;
   try {
-    return "promise" in step ? await settled(step.promise, step.progress) : undefined;
+    return "promise" in step ? await settled(step) : undefined;
   } finally {
     await quiet(step.progress);
   }
 }
 
 /** Waits with microtasks alone, so that no code of any other object runs meanwhile. */
-async function settled(promise: PromiseLike<unknown>, progress: () => number): Promise<unknown> {
+async function settled({ promise, progress, unblock }: Awaiting): Promise<unknown> {
   const state = { isSettled: false };
   const settle = (): void => void (state.isSettled = true);
   promise.then(settle, settle);
   for (let [idle, seen] = [0, progress()]; !state.isSettled; idle += 1) {
     await Promise.resolve();
     if (progress() !== seen) [idle, seen] = [0, progress()];
+    if (idle >= maxIdleMicrotasks && unblock()) idle = 0;
     if (idle < maxIdleMicrotasks) continue;
     throw new WaitsForOutside(
       "A replicated method can only await its own storage. Call other services with this.after().",

@@ -9,8 +9,10 @@ interface Turn {
 }
 
 const present = asyncStorage<Turn>();
-/** The result of the last work that each call or turn has passed. */
+/** Settles when all work has ended that a call or turn has passed. */
 const latest = new WeakMap<object, Promise<unknown>>();
+/** For each call, the functions that start its waiting work. */
+const waiting = new WeakMap<object, Set<() => void>>();
 
 /** Work that is passed from within another is a part of it, and waits only for the earlier parts. */
 export function inTurn<Result>(call: object, work: () => Promise<Result>): Promise<Result> {
@@ -29,7 +31,31 @@ export function inTurn<Result>(call: object, work: () => Promise<Result>): Promi
   latest.delete(owner);
   // Without Node.js compatibility, any work that comes later may be a part of this one.
   if (present === undefined) void Promise.resolve().then(() => latest.delete(owner));
-  const result = before === undefined ? run() : before.then(run, run);
-  latest.set(owner, result);
+  const result = before === undefined ? run() : waitFor(before, call).then(run);
+  latest.set(owner, before === undefined ? result : Promise.allSettled([before, result]));
   return result;
+}
+
+/**
+ * Call it when the call stands still. A library such as Effect keeps a callback open and works outside of it, so its nested
+ * transaction waits for the outer one. Starts that, unless several wait: then it is unknown which of them is nested.
+ */
+export function startNested(call: object): boolean {
+  const [start, other] = waiting.get(call) ?? [];
+  if (start === undefined || other !== undefined) return false;
+  start();
+  return true;
+}
+
+function waitFor(before: Promise<unknown>, call: object): Promise<void> {
+  const starts = waiting.get(call) ?? new Set();
+  waiting.set(call, starts);
+  return new Promise((resolve) => {
+    const start = (): void => {
+      starts.delete(start);
+      resolve();
+    };
+    starts.add(start);
+    before.then(start, start);
+  });
 }

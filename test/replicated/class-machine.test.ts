@@ -189,7 +189,11 @@ test.each(["lost", "refused"])("a migration that was %s runs again on a new inst
     }
   }
   const [code, other] = [new Remembering(), new Node()];
-  const instance = { hasMigrated: false, restart: vi.fn<() => Promise<void>>(() => Promise.resolve()) };
+  const instance = {
+    hasMigrated: false,
+    hanging: new Set<never>(),
+    restart: vi.fn<() => Promise<void>>(() => Promise.resolve()),
+  };
   const options = { version: 2, sql: new Node().sql, instance };
   const migrate = ({ machine }: ClassNode): unknown =>
     machine.prepare([machine.timerCommand()], { index: 2, timeMs: 0, most: 1, rules: 7 });

@@ -166,6 +166,41 @@ test("a call that fails while it waits for a binding leaves no lock behind, and 
   expect(await other.exec("SELECT a FROM t")).toEqual([]);
 });
 
+test("a lock that a failed call keeps for good does not stop later calls", async () => {
+  const object = lab("stuck", "CREATE TABLE t (a)");
+  const locks = new WeakMap<Lab, Promise<unknown>>();
+  const locked = (kept: Kept, work: () => unknown): Promise<unknown> => {
+    const result = Promise.resolve(locks.get(kept.object)).then(work);
+    locks.set(kept.object, result);
+    return result;
+  };
+  await expect(object.wait((kept) => locked(kept, () => Promise.race([])))).rejects.toThrow("can only await");
+  await object.wait((kept) => locked(kept, () => void kept.sql.exec("INSERT INTO t VALUES (1)")));
+  expect(await object.exec("SELECT a FROM t")).toEqual([[1]]);
+});
+
+test("transactions can be nested by code that keeps their callbacks open", async () => {
+  const object = lab("parked", "CREATE TABLE t (a)");
+  await object.wait(async ({ storage, sql }) => {
+    const within = async (work: () => unknown): Promise<void> => {
+      const [begun, ended] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+      const transaction = storage.transaction(() => {
+        begun.resolve();
+        return ended.promise;
+      });
+      await begun.promise;
+      await work();
+      ended.resolve();
+      await transaction;
+    };
+    await within(async () => {
+      await within(() => within(() => sql.exec("INSERT INTO t VALUES (1)")));
+      await within(() => sql.exec("INSERT INTO t VALUES (2)"));
+    });
+  });
+  expect(await object.exec("SELECT a FROM t")).toEqual([[1], [2]]);
+});
+
 test("a query that begins when it is awaited can't reach the outside after its call has failed", async () => {
   const outcomes: string[] = [];
   const begin = (): unknown =>
