@@ -223,7 +223,7 @@ export class ClassMachine implements StateMachine {
     return { ...digestShapes(this.sql, sorted, from, work), version: versionOf(this.shapes) };
   }
 
-  /** Timers, results of effects, and connections that end must go on, or nothing would ever make room again. */
+  /** Timers, results of effects, and connections that end must go on, or nothing would ever free space again. */
   grows(bytes: Uint8Array): boolean {
     const command = decodeCommand(bytes);
     if (command?.kind !== "call") return false;

@@ -10,7 +10,7 @@ import type { NextEntry, Sql } from "../state-machine.ts";
 
 /** So many numbers belong to each entry of the log. */
 const numbersPerEntry = 0x1_0000;
-/** A recovery raises the index to 16 digits, which leaves no room for so many. From here on a stored counter hands out the numbers. */
+/** A recovery raises the index to 16 digits, which leaves no space for so many. From here on a stored counter provides the numbers. */
 const firstCounted = 2 ** 50;
 
 /** Each method can write twice as much. All changes of a command are in the log at once. */

@@ -33,8 +33,8 @@ export class UnguardedWrites implements Sql {
       this.changes = null;
       if (!this.hasFound) return;
       throw new TypeError(
-        "The code has written with a function of the storage that the constructor took before super(), so other nodes " +
-          "would not have that. Take it after super().",
+        "This call wrote with a storage function that the constructor bound before super(). Such writes are not " +
+          "replicated. Bind the function after super().",
       );
     };
   }

@@ -457,7 +457,7 @@ test("a write with a function that a constructor has bound before it called supe
     ({ bound }) => void bound.exec("CREATE TABLE other (a)"),
     ({ bound, storage }) => storage.transactionSync(() => bound.put("a", 1)),
   ];
-  for (const write of writes) await expect(object.run(write)).rejects.toThrow("Take it after super()");
+  for (const write of writes) await expect(object.run(write)).rejects.toThrow("Bind the function after super()");
   await object.run(({ sql, storage }) => {
     sql.exec("INSERT INTO t VALUES ('a') RETURNING a; INSERT INTO f (rowid, a) VALUES (1, 'a')");
     storage.transactionSync(() => sql.exec("INSERT INTO t VALUES ('b'); INSERT INTO f (rowid, a) VALUES (2, 'b')"));

@@ -184,7 +184,7 @@ export class Live {
     viewer.position = last;
   }
 
-  /** Sends what the connection has room for. */
+  /** Sends what the connection has space for. */
   private proceed(viewer: Viewer): void {
     if (this.waiting.has(viewer) || !this.viewers.has(viewer)) return;
     if (viewer.position < this.last) this.sendMessages(viewer);

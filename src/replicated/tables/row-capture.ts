@@ -483,7 +483,9 @@ function onlyDeletes(last: Written | null): boolean {
 }
 
 function tooManyRowsInDeploy(): RangeError {
-  return new RangeError("So many changed rows need this release on every node. Call again when the deploy is over.");
+  return new RangeError(
+    "This call changes too many rows while a node may run an earlier release. Call again when the deploy is over.",
+  );
 }
 
 function keyColumns(key: readonly string[]): string {

@@ -30,7 +30,7 @@ export interface ExportAnswer {
   readonly version: number;
   /** The ranges as they are divided now. Without a page the caller's is still right. */
   readonly read: readonly (ExportRange & { readonly page: Page | null })[];
-  /** The ranges for which this answer has no room. */
+  /** The ranges for which this answer has no space. */
   readonly rest: readonly ExportRange[];
 }
 
