@@ -14,6 +14,7 @@ import { hasForeignKeys } from "./table-staging.ts";
 
 /** Counts the rows that the open cut has saved. */
 const counter = '"raft_cut_ (saved)"';
+const resetCounter = `UPDATE ${counter} SET count = 0`;
 /** No other statement runs the triggers of a cut. `replace` is also a function, but the statement has `into`. */
 const writingWords: ReadonlySet<string> = new Set(["into", "update", "delete", "drop", "alter"]);
 /** The errors that the triggers of a cut can't cause, and after which they leave the same rows. */
@@ -146,16 +147,16 @@ export class MachineSnapshots extends DefinedSnapshots {
     const tokens = this.isCounting ? tokensOf(statement) : [];
     if (!tokens.some(({ key }) => writingWords.has(key))) return sql.exec<Row>(statement, ...bindings);
     // The cursor counts the rows of the last statement only. A new trigger has semicolons of its own, but it ends the cut.
-    const last = tokens.findLast(({ key }, at) => key === ";" && (tokens[at + 1]?.key ?? ";") !== ";");
-    if (last !== undefined && !/\bCREATE\s+TRIGGER\b/i.test(statement)) {
-      this.exec(statement.slice(0, last.start), []).toArray();
-      return this.exec<Row>(statement.slice(last.end), bindings);
-    }
+    const last = tokens.findLast(({ key }, at) => key === ";" && (tokens[at + 1]?.key ?? ";") !== ";")?.start;
+    const writesLast = tokens.some(({ key, start }) => start > (last ?? start) && writingWords.has(key));
+    const restarts = writesLast && !/\bCREATE\s+TRIGGER\b|\bchanges\s*\(/i.test(statement);
+    const text = restarts ? `${statement.slice(0, last)}; ${resetCounter}${statement.slice(last)}` : statement;
     const saved = (): number => sql.exec<{ count: number }>(`SELECT count FROM ${counter}`).toArray()[0]?.count ?? 0;
-    const before = saved();
+    const before = restarts ? 0 : saved();
     try {
-      const cursor = sql.exec<Row>(statement, ...bindings);
-      return Object.defineProperty(cursor, "rowsWritten", { value: cursor.rowsWritten - 2 * (saved() - before) });
+      const cursor = sql.exec<Row>(text, ...bindings);
+      const value = Math.max(0, cursor.rowsWritten - 2 * (saved() - before));
+      return Object.defineProperty(cursor, "rowsWritten", { value });
     } catch (error) {
       // The state machine could catch it. The next instance has no cut, and applies the command as all other nodes do.
       const reason = messageOf(error);

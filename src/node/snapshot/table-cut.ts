@@ -95,6 +95,10 @@ export class TableCut {
     for (const { name, when, body } of this.triggers()) {
       sql.exec(`CREATE TRIGGER ${name} ${when} ON ${quoted(this.shape.name)} ${unless} BEGIN ${body} END`);
     }
+    // The triggers can't find the rows that `OR REPLACE` deletes here, so all are saved now. A replicated class deletes them itself.
+    for (const { table, columns } of this.shape.hasHiddenConflicts && !hasNotes ? this.sides : []) {
+      sql.exec(`INSERT INTO ${table} SELECT ${listed(columns)}, 0 FROM ${quoted(this.shape.name)}`);
+    }
   }
 
   /** Returns the rows after the cursor: as many as `maxBytes` allows, but at least one if there are any. */
