@@ -204,9 +204,10 @@ export class NodeLifecycle {
     const sql = sqlStorage.counted(storage.sql);
     const deploymentBytes = readStoreLimit(env);
     const size = storeSizeOf(name, storage.sql, () => {
-      // A node that is behind may have missed a raise of the group's limit, which it needs for its snapshot.
-      const leader = calls.sizes.of(this.running?.node.driver.raft.leader ?? "", Date.now());
-      return Math.min(deploymentBytes, Math.max(membership.settings.maxBytes ?? Infinity, leader?.limit ?? 0));
+      // The group's limit must not keep a node from its snapshot: it may have missed a raise, or the state may exceed it.
+      const { bytes = 0, limit = 0 } = calls.sizes.of(this.running?.node.driver.raft.leader ?? "", Date.now()) ?? {};
+      const neededBytes = bytes > limit ? 2 * bytes : limit;
+      return Math.min(deploymentBytes, Math.max(membership.settings.maxBytes ?? Infinity, neededBytes));
     });
     // After the measurement, because it may delete what has filled the disk.
     const snapshots = host.createSnapshots(sql);

@@ -60,6 +60,30 @@ test("a node that has missed a raise of the limit gets its snapshot", async () =
   expect(await group.ask("PUT", "kv/k?timeout=60s", "1", { "idempotency-key": "k" })).toMatchObject({ status: 201 });
 });
 
+test("a node gets its snapshot although the limit was lowered below the state", async () => {
+  group = new SmallGroup(9_000_000_000);
+  await group.fill("fill/", 50_000, 50);
+  await group.ask("PUT", "groups/default", { max_bytes: 2_000_000 });
+  await group.system.pass(1000);
+  const away = group.follower;
+  group.stop(away);
+  await group.system.pass(4000);
+  for (let at = 0; at < 100; at += 1) await group.txn([{ delete: { key: `${"k".repeat(2000)}${at}` } }]);
+  group.resume(away);
+  group.stop(group.system.leader!);
+  expect(await group.ask("GET", "kv/fill/0?timeout=60s")).toMatchObject({ status: 200 });
+});
+
+test("one large command without an effect does not leave the store full", async () => {
+  group = new SmallGroup(9_000_000_000);
+  await group.ask("PUT", "groups/default", { max_bytes: 2_000_000 });
+  const puts = ["a", "b"].map((key) => ({ put: { key, value: "x".repeat(860_000) } }));
+  const refused = await group.ask("POST", "txn", `{"if":[{"key":"a","exists":true}],"then":${JSON.stringify(puts)}}`);
+  expect(refused.body).toMatchObject({ succeeded: false });
+  await group.system.pass(2000);
+  expect(await group.ask("PUT", "kv/small", "1")).toMatchObject({ status: 201 });
+});
+
 test("a lease can be ended in the reserve", async () => {
   group = new SmallGroup(1_250_000);
   await group.ask("POST", "leases?ttl=1h&id=7");

@@ -303,6 +303,7 @@ const maxStepBatches = 64;
 const maxStepBytes = 4 * mebibyte;
 /** The log is checked each time that this fraction of a limit was added. */
 const checksPerLimit = 16;
+const minHugeBytes = 200_000;
 
 /** Decides which of the oldest log entries a node may delete. */
 export class LogCompaction {
@@ -344,10 +345,14 @@ export class LogCompaction {
     const slowest = Math.min(appliedIndex, this.slowestIndex(raft, nowMs));
     const [slowestBytes, appliedBytes] = [this.storage.bytesUpTo(slowest), this.storage.bytesUpTo(appliedIndex)];
     const batches = this.storage.oldestBatches(maxStepBatches);
-    const goesBeyond = batches.findIndex(({ lastIndex, endBytes }) => {
+    // Such a batch could fill a small store by itself. It stays only until all live peers have it.
+    const hugeBytes = Math.max(this.limits.maxBytes, minHugeBytes);
+    if (batches.some(({ bytes }) => bytes > hugeBytes)) this.addedEntries = Number.POSITIVE_INFINITY;
+    const goesBeyond = batches.findIndex(({ lastIndex, endBytes, bytes }) => {
       const kept = slowest - lastIndex < keepEntries && slowestBytes - endBytes < keepBytes;
       const affordable = appliedIndex - lastIndex < maxEntries && appliedBytes - endBytes < maxBytes;
-      return lastIndex > Math.min(appliedIndex, pinnedIndex) || (kept && affordable);
+      const mayStay = lastIndex > slowest || bytes <= hugeBytes;
+      return lastIndex > Math.min(appliedIndex, pinnedIndex) || (kept && affordable && mayStay);
     });
     const forgettable = goesBeyond < 0 ? batches : batches.slice(0, goesBeyond);
     const first = forgettable[0];

@@ -194,10 +194,8 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage {
   }
 
   oldestBatches(count: number): readonly Batch[] {
-    return this.sql
-      .exec<BatchRow>("SELECT last_index, end_bytes FROM raft_log ORDER BY first_index LIMIT ?", count)
-      .toArray()
-      .map(({ last_index: lastIndex, end_bytes: endBytes }) => ({ lastIndex, endBytes }));
+    const select = "SELECT last_index AS lastIndex, end_bytes AS endBytes, length(entries) AS bytes FROM raft_log";
+    return this.sql.exec<Record<keyof Batch, number>>(`${select} ORDER BY first_index LIMIT ?`, count).toArray();
   }
 
   bytesUpTo(index: number): number {
@@ -290,12 +288,9 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage {
 
   /** Returns the last batch that begins at `index` or before. */
   private lastBatch(index = Number.MAX_SAFE_INTEGER): BatchRow | undefined {
-    return this.sql
-      .exec<BatchRow>(
-        "SELECT last_index, end_bytes FROM raft_log WHERE first_index <= ? ORDER BY first_index DESC LIMIT 1",
-        index,
-      )
-      .toArray()[0];
+    const select =
+      "SELECT last_index, end_bytes FROM raft_log WHERE first_index <= ? ORDER BY first_index DESC LIMIT 1";
+    return this.sql.exec<BatchRow>(select, index).toArray()[0];
   }
 
   private write(statement: string, ...bindings: (string | number | null | Uint8Array)[]): void {

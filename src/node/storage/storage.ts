@@ -35,6 +35,7 @@ export interface Batch {
   readonly lastIndex: number;
   /** The total size of all batches up to this one, counted from a fixed beginning. */
   readonly endBytes: number;
+  readonly bytes: number;
 }
 
 /**

@@ -141,7 +141,9 @@ export class MemoryEngine implements DiskEngine, NodeStorage {
 
   /** Each entry is a batch of its own here. */
   oldestBatches(count: number): readonly Batch[] {
-    return this.log.slice(0, count).map(({ index }): Batch => ({ lastIndex: index, endBytes: this.bytesUpTo(index) }));
+    return this.log
+      .slice(0, count)
+      .map(({ index, data }): Batch => ({ lastIndex: index, endBytes: this.bytesUpTo(index), bytes: data.length }));
   }
 
   bytesUpTo(index: number): number {
