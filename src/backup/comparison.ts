@@ -1,10 +1,12 @@
 /** Compares the keys of a group with the entries that an import or a restore wrote. */
 
+import { equalBytes } from "../bytes/compare.ts";
 import { ApiError } from "../cluster/errors.ts";
 import type { StoreClient } from "../cluster/store/store.ts";
 import { maxGetKeys } from "../kv/limits.ts";
 import { type Item, noLease } from "../kv/model.ts";
-import { ContentChecksum, type Entry, entryOf } from "./entry.ts";
+import { RowHash } from "../sql/row-hash.ts";
+import { type Entry, entryOf } from "./entry.ts";
 
 /** The parts of an entry that a comparison needs. */
 export interface Expected {
@@ -20,15 +22,18 @@ export function expectedOf(entry: Entry): Expected {
   return { content: entry.value && contentOf(entry), leftMs, valueBytes: entry.value?.length ?? 0 };
 }
 
-function contentOf(entry: Entry): string {
-  const content = new ContentChecksum(entry.key.length);
-  content.add(entry);
-  return content.text;
+/** Not a CRC: all records of one length that end with their own CRC would have the same one. */
+function contentOf({ value, contentType, metadata }: Entry): string {
+  const hash = new RowHash();
+  for (const part of [new Uint8Array(value ?? []).buffer, contentType, metadata]) hash.add(part);
+  return hash.value;
 }
 
 /** Whether a key has the value, the content type and the metadata of an entry. */
 export function hasContent(item: Item, entry: Entry): boolean {
-  return entry.value !== null && contentOf(entryOf(item, null)) === contentOf(entry);
+  const { value, contentType, metadata } = entryOf(item, null);
+  if (entry.value === null || value === null) return false;
+  return equalBytes(value, entry.value) && contentType === entry.contentType && metadata === entry.metadata;
 }
 
 /** Calls `visit` for each entry with the group's item for that key, or with null. */

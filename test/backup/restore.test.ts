@@ -108,6 +108,17 @@ describe("a restore", () => {
     expect(await client.pairs("copy")).toEqual(["x/1=old", "x/2=old"]);
   });
 
+  test("tells values apart that have the same CRC-32", async () => {
+    const { client } = await backedUp();
+    await client.put("/v1/kv/word", "plumless");
+    await client.post("/v1/backups");
+    await client.post("/v1/restore?into=copy", once);
+    for (const group of ["default", "copy"]) await client.put(`/v1/groups/${group}/kv/word`, "buckeroo");
+    expect(await client.post("/v1/restore?into=copy", once)).toMatchObject({ verified: false, differing: 1 });
+    expect(await client.post("/v1/restore?into=default")).toMatchObject({ verified: true });
+    expect(await client.pairs()).toContain("word=plumless");
+  });
+
   test("deletes a key that the source has deleted only with exact", async () => {
     const { client } = await backedUp();
     await client.delete("/v1/kv/a/1");
