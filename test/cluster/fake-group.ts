@@ -41,9 +41,10 @@ const clock: PacerClock = {
   nowMs: () => performance.now(),
   schedule: (work, afterMs) => void setTimeout(work, afterMs),
 };
-const drain = new SocketDrain(clock, new Pacer(clock));
 
 export class FakeGroup {
+  /** Not shared between tests: one that ends with fake timers leaves its pacer waiting for good. */
+  private readonly drain = new SocketDrain(clock, new Pacer(clock));
   readonly name: string;
   readonly ids: readonly string[];
   term = 1;
@@ -266,7 +267,7 @@ export class FakeGroup {
     const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
     let leave: (() => void) | null = null;
     const connection = new StreamConnection(writable.getWriter(), this.timeMs, {
-      drain,
+      drain: this.drain,
       unread: withoutCredit(),
       onGone: () => leave?.(),
     });
