@@ -357,7 +357,7 @@ export class Node implements Cache {
     return mayStand;
   }
 
-  private abort(error: unknown): void {
+  abort(error: unknown): void {
     const reason = error instanceof Error ? `${error.name}: ${error.message}` : String(error);
     // The driver's first turn runs before the driver is known here.
     const failed = (this.driver as Driver | undefined)?.applier.applying ?? null;

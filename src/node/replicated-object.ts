@@ -13,6 +13,7 @@ import { badRequest, nodeless, refuse, refuseDeleted } from "./calls/answers.ts"
 import { commandCopies, isolate, smallBytes } from "../support/memory.ts";
 import { answerClient } from "./calls/client-calls.ts";
 import { LifecycleCalls } from "./calls/lifecycle-calls.ts";
+import { isStorageFull } from "./capacity/crash-history.ts";
 import { dataCenter } from "./data-center.ts";
 import { log } from "./metrics/log-lines.ts";
 import type { Node } from "./node.ts";
@@ -89,12 +90,9 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
 
   /** Stores the snapshots of the state machine's tables. */
   protected createSnapshots(sql: Sql): SnapshotStore {
-    const { ctx } = this;
-    return new MachineSnapshots(
-      sql,
-      (work) => ctx.storage.transactionSync(work),
-      (reason) => ctx.abort(reason),
-    );
+    // A full disk counts as a crash, so that the next instance knows its size.
+    const abort = (reason: string): void => (isStorageFull(reason) ? this.running?.node : this.ctx)?.abort(reason);
+    return new MachineSnapshots(sql, (work) => this.ctx.storage.transactionSync(work), abort);
   }
 
   /**

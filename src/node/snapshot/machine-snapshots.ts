@@ -2,7 +2,7 @@
 
 import { assert } from "../../raft/assert.ts";
 import type { Snapshot } from "../../raft/message.ts";
-import { folded, tokensOf } from "../../sql/tokens.ts";
+import { folded, type Token, tokensOf } from "../../sql/tokens.ts";
 import type { Sql, SqlCursor, SqlRow, SqlValue, StateMachine } from "../../state-machine.ts";
 import { messageOf } from "../refusals.ts";
 import { DefinedSnapshots, definitionsTable } from "./defined-snapshots.ts";
@@ -12,9 +12,12 @@ import type { Page } from "./snapshot-store.ts";
 import { quoted, readSchema, readShape, type SchemaEntry } from "./table-shape.ts";
 import { hasForeignKeys } from "./table-staging.ts";
 
+type Values = readonly (SqlValue | Uint8Array)[];
+
 /** Counts the rows that the open cut has saved. */
 const counter = '"raft_cut_ (saved)"';
 const resetCounter = `UPDATE ${counter} SET count = 0`;
+const diskError = /\bSQLITE_(?:FULL|IOERR|NOMEM|CORRUPT)/;
 /** No other statement runs the triggers of a cut. `replace` is also a function, but the statement has `into`. */
 const writingWords: ReadonlySet<string> = new Set(["into", "update", "delete", "drop", "alter"]);
 /** The errors that the triggers of a cut can't cause, and after which they leave the same rows. */
@@ -141,27 +144,29 @@ export class MachineSnapshots extends DefinedSnapshots {
     return this.schema().flatMap((entry) => (entry.type === "table" && !isVirtual(entry) ? entry.name : []));
   }
 
-  /** `rowsWritten` must be the same as at the other nodes. Each saved row has added 2 to it: itself, and the counter. */
-  private exec<Row extends SqlRow>(statement: string, bindings: readonly (SqlValue | Uint8Array)[]): SqlCursor<Row> {
-    const { sql } = this;
+  /** The state machine could catch an error that only this node has. The next instance applies the command as all others do. */
+  private exec<Row extends SqlRow>(statement: string, bindings: Values): SqlCursor<Row> {
     const tokens = this.isCounting ? tokensOf(statement) : [];
-    if (!tokens.some(({ key }) => writingWords.has(key))) return sql.exec<Row>(statement, ...bindings);
+    const isCounted = tokens.some(({ key }) => writingWords.has(key));
+    try {
+      return isCounted ? this.counted(statement, tokens, bindings) : this.sql.exec(statement, ...bindings);
+    } catch (error) {
+      const reason = messageOf(error);
+      if (isCounted ? !commonError.test(reason) : diskError.test(reason)) this.abort(`a statement failed: ${reason}`);
+      throw error;
+    }
+  }
+
+  /** `rowsWritten` must be the same as at the other nodes. Each saved row has added 2 to it: itself, and the counter. */
+  private counted<Row extends SqlRow>(text: string, tokens: readonly Token[], values: Values): SqlCursor<Row> {
+    const saved = (): number => Number(this.sql.exec(`SELECT count FROM ${counter}`).toArray()[0]?.["count"]);
     // The cursor counts the rows of the last statement only. A new trigger has semicolons of its own, but it ends the cut.
     const last = tokens.findLast(({ key }, at) => key === ";" && (tokens[at + 1]?.key ?? ";") !== ";")?.start;
     const writesLast = tokens.some(({ key, start }) => start > (last ?? start) && writingWords.has(key));
-    const restarts = writesLast && !/\bCREATE\s+TRIGGER\b|\bchanges\s*\(/i.test(statement);
-    const text = restarts ? `${statement.slice(0, last)}; ${resetCounter}${statement.slice(last)}` : statement;
-    const saved = (): number => sql.exec<{ count: number }>(`SELECT count FROM ${counter}`).toArray()[0]?.count ?? 0;
-    const before = restarts ? 0 : saved();
-    try {
-      const cursor = sql.exec<Row>(text, ...bindings);
-      const value = Math.max(0, cursor.rowsWritten - 2 * (saved() - before));
-      return Object.defineProperty(cursor, "rowsWritten", { value });
-    } catch (error) {
-      // The state machine could catch it. The next instance has no cut, and applies the command as all other nodes do.
-      const reason = messageOf(error);
-      if (!commonError.test(reason)) this.abort(`a statement failed during a snapshot: ${reason}`);
-      throw error;
-    }
+    const reset = writesLast && !/\bCREATE\s+TRIGGER\b|\bchanges\s*\(/i.test(text) ? `; ${resetCounter}` : "";
+    const before = reset === "" ? saved() : 0;
+    const cursor = this.sql.exec<Row>(text.slice(0, last ?? 0) + reset + text.slice(last), ...values);
+    const value = Math.max(0, cursor.rowsWritten - 2 * (saved() - before));
+    return Object.defineProperty(cursor, "rowsWritten", { value });
   }
 }

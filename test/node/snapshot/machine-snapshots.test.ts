@@ -227,6 +227,15 @@ describe("a snapshot of a user's state machine", () => {
     expect(receiver.run("SELECT * FROM t")).toEqual(before);
   });
 
+  test("does not let the state machine catch a full disk, also without a cut", () => {
+    const node = start([plain]);
+    node.database.maxBytes = node.database.databaseSize + 8192;
+    node.run("INSERT INTO t VALUES (1, 1), (1, 1)");
+    expect(node.aborts).toEqual([]);
+    node.run("INSERT INTO t VALUES (1, zeroblob(100000))");
+    expect(node.aborts).toEqual([expect.stringContaining("SQLITE_FULL")]);
+  });
+
   test("leaves a receiver as it is until the end, also one that was sending", () => {
     const schema = [
       plain,
