@@ -33,6 +33,8 @@ export async function permittedArchive(cluster: ClusterClient, target: Target, i
       "The directory or the nodes of this group are not responding, so its backups can't be distinguished from those of a deleted group.";
     throw new ApiError("unavailable", `${sentence} Repeat the request, or ask an administrator of all groups.`);
   }
+  // Only a token for the next group of this name gets here.
+  if (isDeleted && !mayUseFormer) throw new ApiError("group_deleted", "This group was deleted.");
   if (!isFormer) return new Archive(env.RAFT_BACKUPS, group, { epoch, isCertain });
   // Until a new group takes the name, all backups are of former ones.
   const former = isDeleted ? { epoch: Number.POSITIVE_INFINITY, formerEpoch: epoch } : { epoch, formerEpoch };

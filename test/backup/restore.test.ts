@@ -370,6 +370,11 @@ test("former takes the backup of a group that is deleted and has no successor", 
     expect(await client.post(`/v1/groups/gone/restore?into=copy&${query}`)).toMatchObject({ verified: true });
   }
   expect(await client.pairs("copy")).toEqual(["a=1"]);
+  const body = JSON.stringify({ name: "next", role: "admin", groups: ["gone", "copy"] });
+  const { token } = await (await client.send("POST", "/v1/tokens", { body })).json<{ token: string }>();
+  const headers = { authorization: `Bearer ${token}` };
+  const refused = await client.send("POST", "/v1/groups/gone/restore?into=copy", { headers });
+  expect(await refused.json()).toMatchObject({ error: { code: "group_deleted" } });
 });
 
 test("a copy that has lost a part counts as incomplete, and the next backup makes a new one", async () => {
