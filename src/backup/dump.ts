@@ -2,6 +2,7 @@
 
 import { Fields, parseJsonText } from "../api/body/json-fields.ts";
 import { ApiError } from "../cluster/errors.ts";
+import type { LeaseId } from "../kv/model.ts";
 import { Checksum } from "../kv/store/checksum.ts";
 import { isObject } from "../protocol/json.ts";
 import { YieldPoints, pause } from "../support/time.ts";
@@ -80,6 +81,10 @@ export class DumpReader {
   /** The number of entries since the last line that begins or ends an export. */
   private unframedKeys = 0;
   private hasUncheckedLines = false;
+  /** The prefixes of the exports so far. */
+  readonly prefixes = new Set<string>();
+  /** The group whose export has named each lease. Groups have the same ids for different leases. */
+  private readonly leaseGroups = new Map<LeaseId, string | undefined>();
   private content = new ContentChecksum(0);
 
   /** Waits for the memory of a line or a value with so many characters so far. Called for long ones, and once after each. */
@@ -230,6 +235,7 @@ export class DumpReader {
       }
       this.section = new Section(new Fields(frame, path, headerFields));
       this.content = new ContentChecksum(this.section.prefixBytes);
+      this.prefixes.add(this.section.prefix.join());
       this.format = "export";
       this.revision = this.section.wholeRevision;
       this.unframedKeys = 0;
@@ -250,9 +256,19 @@ export class DumpReader {
     if (name === "export") return null;
     const entry = readEntry(json, path);
     this.section?.check(entry, path);
+    this.checkLease(entry.lifetime?.lease ?? null, path);
     this.unframedKeys += 1;
     this.hasUncheckedLines ||= this.section === null;
     return entry;
+  }
+
+  private checkLease(lease: LeaseId | null, path: string): void {
+    if (lease === null || this.section === null) return;
+    const { group } = this.section.source;
+    if (!this.leaseGroups.has(lease)) this.leaseGroups.set(lease, group);
+    if (this.leaseGroups.get(lease) === group) return;
+    const cause = `${path} has a lease with the same id as one of another group's export.`;
+    throw new ApiError("invalid_body", `${cause} Import each export by itself.`);
   }
 
   private checkEnd(): void {
@@ -301,7 +317,7 @@ class Section {
   /** Null unless it has all keys of its group. */
   readonly wholeRevision: number | null;
   readonly source: ExportSource;
-  private readonly prefix: Uint8Array;
+  readonly prefix: Uint8Array;
   private readonly checksum = new Checksum();
   private keys = 0;
 

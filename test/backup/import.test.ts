@@ -213,3 +213,16 @@ describe("an import", () => {
     expect(await messageOf(await new BackupClient().import(body))).toContain("The body must be UTF-8.");
   });
 });
+
+test("several exports in one file are refused where their keys or leases would become one", async () => {
+  const client = new BackupClient();
+  const exportOf = async (group: string, prefix: string): Promise<string> => {
+    await client.send("POST", `/v1/groups/${group}/leases?ttl=1h&id=7`);
+    await client.put(`/v1/groups/${group}/kv/${prefix}1?lease=7`, prefix);
+    return await (await client.get(`/v1/groups/${group}/export?prefix=${prefix}`)).text();
+  };
+  const [users, orders, other] = [await exportOf("x", "u/"), await exportOf("x", "o/"), await exportOf("y", "y/")];
+  expect(await client.imported(users + orders)).toMatchObject({ created: 2, verified: true });
+  expect(await messageOf(await client.import(users + orders, "?prefix=old/"))).toContain("different prefixes");
+  expect(await messageOf(await client.import(users + other))).toContain("a lease with the same id");
+});
