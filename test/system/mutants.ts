@@ -4,6 +4,7 @@ import { ClusterClient } from "../../src/cluster/cluster-client.ts";
 import { CallBundler, type WaitingCall } from "../../src/cluster/routing/node-client.ts";
 import { reportGroup } from "../../src/cluster/routing/node-status.ts";
 import { WaitQueue } from "../../src/cluster/coordination/wait-queue.ts";
+import { unreachable } from "../../src/cluster/routing/node-call.ts";
 import { SentWrites } from "../../src/cluster/routing/sent-writes.ts";
 import type { Target } from "../../src/cluster/target.ts";
 import { KeyValueMachine } from "../../src/kv/machine.ts";
@@ -18,6 +19,7 @@ import { RecoveryNotices } from "../../src/node/membership/peer-probes.ts";
 import type { NodeLifecycle } from "../../src/node/node-lifecycle.ts";
 import { CapacityKeeper } from "../../src/node/capacity/capacity-keeper.ts";
 import { Outbox, Transport, type TransportHost } from "../../src/node/transport/transport.ts";
+import { internalPath } from "../../src/protocol/calls.ts";
 import type { JoinRequest } from "../../src/protocol/membership.ts";
 import type { NodeId } from "../../src/raft/entry.ts";
 import { isReply, type Message } from "../../src/raft/message.ts";
@@ -88,7 +90,14 @@ export const mutants: readonly Mutant[] = [
     shape: "tenant-put tenant-cut tenant-delete tenant-recover heal",
     withinSeeds: 200,
     breaks: "a deleted group stays deleted",
-    install: () => patchMethod(FrameValidator.prototype, "considerDeletion", () => undefined),
+    install: all(
+      () => patchMethod(FrameValidator.prototype, "considerDeletion", () => undefined),
+      // With the node's status, the Worker would refuse the recovery.
+      () =>
+        patchMethod(ClusterClient.prototype, "askNode", (_, inputs, original) =>
+          inputs[2] === internalPath.status ? Promise.resolve(unreachable) : original(...inputs),
+        ),
+    ),
   },
   {
     name: "a leader from before a recovery takes nodes of the recovered group",
