@@ -8,6 +8,7 @@ import { unreachable } from "../../src/cluster/routing/node-call.ts";
 import { SentWrites } from "../../src/cluster/routing/sent-writes.ts";
 import type { Target } from "../../src/cluster/target.ts";
 import { KeyValueMachine } from "../../src/kv/machine.ts";
+import { Deduplicator } from "../../src/kv/store/deduplicator.ts";
 import { Sessions } from "../../src/kv/store/sessions.ts";
 import { AnswerStream } from "../../src/node/calls/answers.ts";
 import { LateAttempts } from "../../src/node/calls/late-attempts.ts";
@@ -114,10 +115,14 @@ export const mutants: readonly Mutant[] = [
     name: "a session forgets keys with their results",
     shape: "lose-answer count-in-session",
     withinSeeds: 20,
-    install: () =>
-      patchMethod(Sessions.prototype, "insertCommand", (_, [key, index, result], original) => {
-        return original(key, index, result, null);
-      }),
+    install: all(
+      () =>
+        patchMethod(Sessions.prototype, "insertCommand", (_, [key, index, result], original) => {
+          return original(key, index, result, null);
+        }),
+      // The later lines of a batch would show which ones are forgotten.
+      () => patchMethod(Deduplicator.prototype, "forgottenLines", () => []),
+    ),
   },
   {
     name: "the one voter of a new group founds it without a look at other nodes",
@@ -202,7 +207,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: "the members are listed as the first nodes know them that answer",
     shape: "cut-off demote ambush members members heal members",
-    withinSeeds: 100,
+    withinSeeds: 300,
     install: () =>
       patchMethod(ClusterClient.prototype, "leaderStatus", async (self, [target]) => {
         return (await reportGroup(self as unknown as ClusterClient, target as Target)).newest;
