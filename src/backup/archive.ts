@@ -202,6 +202,11 @@ export class Archive {
     return epochOfBackup(epoch, timeMs) < this.formerEpoch;
   }
 
+  /** The epoch of the last group with this name that has a backup, or the owner's if that is higher. */
+  async lastEpoch(): Promise<number> {
+    return this.ownEpochIn(await this.listAll());
+  }
+
   /** A backup proves that all groups with a lower epoch were deleted, even if the directory and the nodes have lost that. */
   private ownEpochIn(all: readonly Backup[]): number {
     return all.reduce((highest, { epoch }) => Math.max(highest, epoch ?? 0), this.epoch);

@@ -136,10 +136,11 @@ async function openState(archive: Archive, moment: Moment, options: RestoreOptio
       for await (const entries of directory.entriesOf(object)) system.read(entries);
     }
     await system.settle(dryRun ? null : options.only);
-    if (ifAbsent) {
-      const saved = await BackupState.open(archive, moment, options);
-      for (const object of saved.objects) {
-        for await (const entries of saved.entriesOf(object)) await system.spareRevoked(entries);
+    const saved = await BackupState.open(archive, moment, options);
+    for (const object of saved.objects) {
+      for await (const entries of saved.entriesOf(object)) {
+        await system.findSuccessors(entries, !dryRun);
+        if (ifAbsent) await system.spareRevoked(entries);
       }
     }
   }

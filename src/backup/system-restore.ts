@@ -6,11 +6,12 @@ import { reconcile, stageOf } from "../cluster/groups/reconciliation.ts";
 import type { StoreClient } from "../cluster/store/store.ts";
 import { decodeRecord, tokenPrefix, withoutGroup } from "../cluster/tokens/token-store.ts";
 import { usersKey } from "../cluster/users/record.ts";
-import { systemGroup } from "../env.ts";
+import { isIdentifier, systemGroup } from "../env.ts";
 import type { Compare } from "../kv/model.ts";
 import { keysWithPrefix, oneKey } from "../kv/operations.ts";
 import { latin1FromBytes } from "../kv/store/key-text.ts";
 import { encodeJson } from "../protocol/json.ts";
+import { Archive } from "./archive.ts";
 import type { DumpedEntry } from "./dump.ts";
 import type { Entry } from "./entry.ts";
 import { pagesOf } from "./export.ts";
@@ -31,6 +32,8 @@ export class SystemRestore {
   private readonly saved = new Map<string, GroupEntry>();
   private current = new Map<string, GroupEntry>();
   private readonly revoked = new Set<string>();
+  /** For each group in which the backup grants something: whether the bucket has a backup of a successor. */
+  private readonly hasSuccessor = new Map<string, boolean>();
   private isSettled = false;
 
   private constructor(store: StoreClient) {
@@ -81,7 +84,32 @@ export class SystemRestore {
     }
     this.read(entries);
     if (entries.some(({ key }) => !latin1FromBytes(key).startsWith(groupsPrefix))) await this.settle(merged);
+    await this.findSuccessors(entries, merged !== null);
     return this.adapt(entries);
+  }
+
+  /**
+   * Looks in the bucket for successors of the groups in which these entries grant something. In a new deployment neither the
+   * directory nor the nodes know of them. Call it after `settle`.
+   *
+   * @param isListed whether the directory is to learn of them, so that later tokens count as those of the successor
+   */
+  async findSuccessors(entries: readonly Entry[], isListed: boolean): Promise<void> {
+    const { cluster, target } = this.store;
+    const bucket = target.env.RAFT_BACKUPS;
+    if (bucket === undefined) return;
+    const isOpen = (group: string): boolean => !this.hasSuccessor.has(group) && !this.wasDeletedSince(group);
+    const groups = [...new Set(entries.flatMap(groupsGrantedBy))].filter(isOpen);
+    for (let from = 0; from < groups.length; from += maxAsked) {
+      const searches = groups.slice(from, from + maxAsked).map(async (group) => {
+        const saved = Math.max(0, Math.floor(stageOf(this.saved.get(group) ?? {}) / 2));
+        const epoch = await new Archive(bucket, group, { epoch: saved, isCertain: false }).lastEpoch();
+        const successor = { present: { epoch }, deleted: null, unfinished: null };
+        if (epoch > saved && isListed) await reconcile(cluster, { ...target, group }, successor);
+        this.hasSuccessor.set(group, epoch > saved);
+      });
+      await Promise.all(searches);
+    }
   }
 
   /**
@@ -160,8 +188,17 @@ export class SystemRestore {
   }
 
   private wasDeletedSince(group: string): boolean {
+    if (this.hasSuccessor.get(group) === true) return true;
     return stageOf(this.current.get(group) ?? {}) > Math.max(0, stageOf(this.saved.get(group) ?? {}));
   }
+}
+
+/** The groups that a token names, or that has these users. Patterns are meant for later groups, too. */
+function groupsGrantedBy({ key, value }: Entry): readonly string[] {
+  const text = latin1FromBytes(key);
+  if (value === null) return [];
+  if (text.startsWith(tokenPrefix)) return decodeRecord(value)?.groups.filter(isIdentifier) ?? [];
+  return text.startsWith(usersPrefix) ? [text.slice(usersPrefix.length)].filter(isIdentifier) : [];
 }
 
 /** Lines without the first line of their export show their group only by their keys. */

@@ -256,3 +256,25 @@ describe("the backups of a deleted group", () => {
     expect((await bucket.list({})).objects.map(({ key }) => key)).toEqual(expect.arrayContaining(names));
   });
 });
+
+test.each(["restore", "import"])(
+  "the %s of tokens gives none for a successor that only the bucket knows",
+  async (way) => {
+    const lost = deploy();
+    const body = JSON.stringify({ name: "tenant", role: "reader", groups: ["shop", "other"] });
+    await lost.send("POST", "/v1/tokens", { body });
+    await lost.post("/v1/groups/_system/backups");
+    const dump = await lost.export("", "_system");
+    list({ present: { epoch: Math.floor(Date.now() / 1000) + 1 } });
+    await backUp(deploy(), "of the successor");
+    vi.restoreAllMocks();
+    const client = deploy();
+    const answer =
+      way === "import"
+        ? client.imported(dump, "", {}, "_system")
+        : client.post("/v1/groups/_system/restore?into=_system");
+    expect(await answer).toHaveProperty("verified", true);
+    expect(await (await client.get("/v1/tokens")).json()).toMatchObject({ tokens: [{ groups: ["other"] }] });
+    expect(await client.pairs("_system")).toContainEqual(expect.stringMatching(/^groups\/present\/shop=.*epoch/));
+  },
+);
