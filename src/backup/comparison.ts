@@ -23,7 +23,7 @@ export function expectedOf(entry: Entry): Expected {
 }
 
 /** Not a CRC: all records of one length that end with their own CRC would have the same one. */
-function contentOf({ value, contentType, metadata }: Entry): string {
+export function contentOf({ value, contentType, metadata }: Entry): string {
   const hash = new RowHash();
   for (const part of [new Uint8Array(value ?? []).buffer, contentType, metadata]) hash.add(part);
   return hash.value;

@@ -6,10 +6,12 @@ import { ApiError, ignoring, returning } from "../cluster/errors.ts";
 import type { Ask } from "../cluster/store/past-lifetimes.ts";
 import { type Found, foundIn } from "../cluster/store/store.ts";
 import type { Target } from "../cluster/target.ts";
+import { RowHash } from "../sql/row-hash.ts";
 import { type Archive, type Backup, lastOf, type Moment } from "./archive.ts";
 import { ArchiveMemory } from "./archive-memory.ts";
 import { BackupState } from "./backup-state.ts";
-import { ContentChecksum, type Entry, entryOf } from "./entry.ts";
+import { contentOf } from "./comparison.ts";
+import { type Entry, entryOf } from "./entry.ts";
 import { pageOf, RevisionReader } from "./export.ts";
 import { askLeader, readStampMs } from "./present.ts";
 import { readAppliedMs } from "./renewals.ts";
@@ -100,7 +102,7 @@ async function sumOfBackup(archive: Archive, moment: Moment, timeoutMs: number):
 
 /** These are added up, because the keys of a backup are not in order. */
 function checksumOf(entry: Entry, revision: number): bigint {
-  const content = new ContentChecksum(0);
-  content.add(entry);
-  return BigInt(`0x1${content.text}`) * BigInt(revision);
+  const hash = new RowHash();
+  for (const part of [new Uint8Array(entry.key).buffer, contentOf(entry), revision]) hash.add(part);
+  return BigInt(`0x${hash.value}`);
 }
