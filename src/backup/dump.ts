@@ -41,6 +41,8 @@ const enoughLength = 1024;
 const pieceLength = 16 * 1024;
 /** A line takes more memory each time that it has grown by this many characters. */
 const reservedStep = 256 * 1024;
+/** An import remembers each lease, which takes as much memory as so many characters of a line. */
+const leaseLength = 48;
 /** If a dump of etcd begins with this many keys without a value, it has no values. */
 const maxHeldKeys = 10_000;
 /** The number of names at the start of a dump that are checked for repetitions. */
@@ -81,13 +83,14 @@ export class DumpReader {
   /** The number of entries since the last line that begins or ends an export. */
   private unframedKeys = 0;
   private hasUncheckedLines = false;
-  /** The prefixes of the exports so far. */
-  readonly prefixes = new Set<string>();
-  /** The group whose export has named each lease. Groups have the same ids for different leases. */
-  private readonly leaseGroups = new Map<LeaseId, string | undefined>();
+  /** Whether the exports so far have different prefixes. */
+  hasMixedPrefixes = false;
+  private firstPrefix: string | undefined;
+  /** The export that has named each lease, if any. Groups have the same ids for different leases. */
+  private readonly leases = new Map<LeaseId, ExportSource | null>();
   private content = new ContentChecksum(0);
 
-  /** Waits for the memory of a line or a value with so many characters so far. Called for long ones, and once after each. */
+  /** Waits for the memory of so many characters. Called for long lines and values, once after each, and for many leases. */
   reserve: (length: number) => Promise<void> = () => Promise.resolve();
 
   /** @param acceptsLoss whether to read on after a sign that the dump lacks keys or has damaged values */
@@ -114,7 +117,8 @@ export class DumpReader {
     for await (const text of piecesOf(this.chunks)) {
       if (divider !== null) {
         yield this.read(divider.take(text));
-        const length = Math.floor(divider.openLength / reservedStep) * reservedStep;
+        const heldLength = divider.openLength + this.leases.size * leaseLength;
+        const length = Math.floor(heldLength / reservedStep) * reservedStep;
         if (length !== reserved) await this.reserve((reserved = length));
         continue;
       }
@@ -235,7 +239,8 @@ export class DumpReader {
       }
       this.section = new Section(new Fields(frame, path, headerFields));
       this.content = new ContentChecksum(this.section.prefixBytes);
-      this.prefixes.add(this.section.prefix.join());
+      this.firstPrefix ??= this.section.prefix.join();
+      this.hasMixedPrefixes ||= this.firstPrefix !== this.section.prefix.join();
       this.format = "export";
       this.revision = this.section.wholeRevision;
       this.unframedKeys = 0;
@@ -263,10 +268,11 @@ export class DumpReader {
   }
 
   private checkLease(lease: LeaseId | null, path: string): void {
-    if (lease === null || this.section === null) return;
-    const { group } = this.section.source;
-    if (!this.leaseGroups.has(lease)) this.leaseGroups.set(lease, group);
-    if (this.leaseGroups.get(lease) === group) return;
+    if (lease === null) return;
+    const source = this.section?.source ?? null;
+    const first = this.leases.get(lease) ?? source;
+    this.leases.set(lease, first);
+    if (source === null || first?.group === source.group) return;
     const cause = `${path} has a lease with the same id as one of another group's export.`;
     throw new ApiError("invalid_body", `${cause} Import each export by itself.`);
   }

@@ -99,7 +99,7 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
     await reserveForImport(request, dump, store.target.timeoutMs);
     for await (const entries of dump.entries()) {
       if (parameters.text("prefix") === "" && entries.some(({ prefixBytes }) => prefixBytes > 0)) throw emptyPrefix();
-      if (parameters.has("prefix") && dump.prefixes.size > 1) {
+      if (parameters.has("prefix") && dump.hasMixedPrefixes) {
         const cause =
           "The file has exports of different prefixes, whose keys could replace each other under one prefix.";
         throw new ApiError("invalid_body", `${cause} Import each export by itself.`);
