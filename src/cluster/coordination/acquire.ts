@@ -32,6 +32,7 @@ export type Acquired =
 
 /** How often a lease is renewed within its TTL. */
 const renewals = 3;
+const foreignKeyPauseMs = 1000;
 const timeIsOver = new Error("the wait has timed out");
 
 /**
@@ -50,10 +51,10 @@ export function acquire(queue: WaitQueue, request: AcquireRequest): Promise<Acqu
 }
 
 async function tryOrWait(queue: WaitQueue, request: AcquireRequest): Promise<Acquired> {
-  const { lease, waitMs } = request;
-  for (let suffix = ""; ;) {
+  const { lease } = request;
+  for (let { waitMs } = request; ;) {
     // As in etcd, the key ends with the lease's id in hexadecimal digits.
-    const key = queue.keyOf(typeof lease === "object" ? crypto.randomUUID() : BigInt(lease).toString(16) + suffix);
+    const key = queue.keyOf(typeof lease === "object" ? crypto.randomUUID() : BigInt(lease).toString(16));
     // A key with its own new lease may be sent twice: if a late attempt arrives after the waiter was removed, its key expires with
     // that lease. With an existing lease the key could stay for ever, so it needs an idempotency key.
     const once = typeof lease === "object" ? { harmless: true } : { idempotencyKey: `waiter ${crypto.randomUUID()}` };
@@ -64,11 +65,16 @@ async function tryOrWait(queue: WaitQueue, request: AcquireRequest): Promise<Acq
       if (typeof lease !== "object" && (await hasEnded(queue.store, lease))) throw leaseEnded();
       return { held: false, waiter, ahead: count, position };
     }
-    // A restore can bring the key of a lease that had the same id in another group.
-    const isForeign = typeof lease !== "object" && BigInt(waiter.lease) !== BigInt(lease);
-    if (isForeign) suffix += "+";
-    const acquired = isForeign ? undefined : await settle(queue, { ...entered, waiter }, request);
-    if (acquired !== undefined) return acquired;
+    if (typeof lease === "object" || BigInt(waiter.lease) === BigInt(lease)) {
+      const acquired = await settle(queue, { ...entered, waiter }, { ...request, waitMs });
+      if (acquired !== undefined) return acquired;
+      continue;
+    }
+    // A restore can bring the key of a lease that had the same id in another group. It must end before this client can enter.
+    if (waitMs === 0 || request.signal?.aborted) return { held: false, waiter: undefined, ahead: count, position };
+    const pausedMs = Math.min(waitMs, foreignKeyPauseMs);
+    await pause(pausedMs);
+    waitMs -= pausedMs;
   }
 }
 

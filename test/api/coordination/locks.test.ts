@@ -52,7 +52,11 @@ test("a key with the name of a lease, but with another lease, is not that client
   const app = new StoreApp();
   for (const id of [1, 2]) await app.call("POST", `leases?ttl=1h&id=${id}`);
   await app.put("locks/deploy/1", "", "2");
-  expect(await app.call("POST", "locks/deploy?lease=1")).toMatchObject({ status: 409 });
+  expect(await app.call("POST", "locks/deploy?lease=1&wait=20ms")).toMatchObject({ status: 409 });
+  await app.call("DELETE", "leases/2");
+  const { body } = await app.call("POST", "locks/deploy?lease=1");
+  expect(body).toHaveProperty("token");
+  expect((await app.call("POST", "locks/deploy?lease=1")).body["token"]).toBe(body["token"]);
 });
 
 test("waiting clients get it in their order of arrival, with increasing tokens", async () => {
