@@ -11,6 +11,7 @@ import { startElapsed } from "../terminal/progress.ts";
 import { visibleBytes } from "../terminal/visible.ts";
 
 const defaultTtlMs = 60_000;
+const closingMs = 1000;
 
 interface HoldFlags {
   readonly ttl: number;
@@ -112,6 +113,8 @@ async function hold(
     throw words.length === 0 ? error : failedBeforeCommand(error, isConflict ? conflictExitCode : undefined);
   } finally {
     endWait();
+    // A WebSocket waits without end for a silent server to confirm that it is closed.
+    setTimeout(() => process.exit(), closingMs).unref();
   }
 }
 
