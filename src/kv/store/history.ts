@@ -295,7 +295,8 @@ export class History {
   private search(from: number, to: number, isFound: (row: PositionRow) => boolean): PositionRow | null {
     let [low, high] = [from, to];
     while (low < high) {
-      const middle = Math.floor((low + high) / 2);
+      // The sum of two positions can exceed 2^53.
+      const middle = low + Math.floor((high - low) / 2);
       const row = this.after(middle - 1);
       if (row === null || isFound(row)) high = middle;
       else low = row.position + 1;

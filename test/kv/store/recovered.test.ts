@@ -1,6 +1,7 @@
 /** A store after a forced recovery, without the commands that only lost nodes had. */
 
 import { afterEach, describe, expect, test, vi } from "vitest";
+import { maxRaisedRevision } from "../../../src/kv/limits.ts";
 import type { LeaseId } from "../../../src/kv/model.ts";
 import { TestStore, tinyIndex } from "./harness.ts";
 import { bytes, put, range, remove, txn, watchOf } from "./requests.ts";
@@ -95,6 +96,26 @@ describe("a recovered store", () => {
     for (const startRevision of [2, 4, 5, 6, 1000]) {
       const reader = new Reader().begin(store.machine, watchOf("a", null, { startRevision }));
       expect(reader.messages).toEqual([expect.objectContaining({ type: "canceled", reason: "compacted" })]);
+    }
+  });
+
+  test("finds each revision after the highest raise among the uncertain commands", () => {
+    const store = new TestStore();
+    store.machine.recovering();
+    store.run({ kind: "raise", revision: maxRaisedRevision });
+    recover(store);
+    const revisions = ["1", "2", "3", "4"].map((value) => store.run(txn([put("a", value), put("b", value)])).revision);
+    // A search that does not end would not let the test time out.
+    const { sql } = store.database;
+    const exec = sql.exec.bind(sql);
+    let statements = 0;
+    sql.exec = (statement, ...bindings) => {
+      if ((statements += 1) > 5000) throw new Error("the search does not end");
+      return exec(statement, ...bindings);
+    };
+    for (const [at, revision] of revisions.entries()) {
+      expect(store.run({ kind: "compact", revision })).toMatchObject({ status: "compacted" });
+      expect(store.query(range("a", null, { revision }))).toMatchObject({ range: { items: [{ version: at + 1 }] } });
     }
   });
 
