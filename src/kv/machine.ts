@@ -151,7 +151,7 @@ export class KeyValueMachine implements StateMachine {
     const command = allowedBy(rules, this.decode(bytes));
     if (command === undefined) return null;
     const { body, idempotency, origin } = command;
-    const at = { index, timeMs, origin };
+    const at = { index, timeMs, rules, origin };
     if (idempotency !== null) {
       if (idempotency.session !== "" || command.laterKeys !== undefined) return null;
       const known = this.deduplicator.findAnswer(idempotency, at, rules);

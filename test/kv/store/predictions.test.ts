@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { encodeCommand } from "../../../src/kv/command-codec.ts";
 import { KeyValueMachine } from "../../../src/kv/machine.ts";
 import type { PutOperation } from "../../../src/kv/model.ts";
+import { trimRules } from "../../../src/kv/rules.ts";
 import type { CommittedCommand, Sql } from "../../../src/state-machine.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 import { put, txn } from "./requests.ts";
@@ -40,4 +41,12 @@ test("a prediction that fails leaves no trace", () => {
   expect(() => machine.predictAfter([first], second)).toThrow("broken");
   fails = false;
   expect(machine.apply([first, second])).toEqual(other.apply([first, second]));
+});
+
+test("a command is predicted by the rules of its entry", () => {
+  const machine = new KeyValueMachine(new NodeSql());
+  machine.apply([committed(1, put("a", "1", { metadata: `"${"日".repeat(330)}"` }))]);
+  // The previous item fits only if its metadata counts by characters.
+  const earlier = { ...committed(2, put("a", "2", { previous: "values" })), rules: trimRules };
+  expect([machine.predictResult(earlier)]).toEqual(machine.apply([earlier]));
 });
