@@ -59,13 +59,22 @@ export async function recoverGroup(
 }
 
 function checkNewest(survivor: NodeStatus, statuses: readonly NodeStatus[]): void {
-  if (survivor.divergence?.state === "rebuilding") {
+  if (isRebuilding(survivor)) {
     const message = `The state of ${survivor.id} differs from the former majority's. Recover another node, or use force=true.`;
     throw new ApiError("newer_survivor", message);
   }
-  const newer = statuses.filter((other) => other.isEmptied !== true && isNewer(other, survivor)).map(({ id }) => id);
+  const newer = statuses.filter((other) => other.isEmptied !== true && isNewer(other, survivor));
   if (newer.length === 0) return;
-  throw new ApiError("newer_survivor", `${newer.join(", ")} has a newer log. Recover that node, or use force=true.`);
+  const sound = newer.filter((other) => !isRebuilding(other));
+  const [named, advice] =
+    sound.length > 0
+      ? [sound, "Recover that node, or use force=true."]
+      : [newer, "Its state differs from the former majority's. Use force=true to give up the writes that only it has."];
+  throw new ApiError("newer_survivor", `${named.map(({ id }) => id).join(", ")} has a newer log. ${advice}`);
+}
+
+function isRebuilding({ divergence }: NodeStatus): boolean {
+  return divergence?.state === "rebuilding";
 }
 
 /** A later generation is newer. Within one, the log is compared as in elections (Raft paper, section 5.4.1). */

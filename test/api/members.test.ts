@@ -279,6 +279,24 @@ describe("hazard-37 a recovery", () => {
     expect(asked(client, internalPath.recover)).toEqual(["n2"]);
   });
 
+  test("does not advise a node with a newer log that waits to be rebuilt", async () => {
+    const client = new TestClient();
+    lost(client);
+    for (const id of ["n1", "n3"]) {
+      const usual = client.group.faults.get(id)!;
+      client.group.faults.set(id, async (call, proceed) => {
+        if (call.path !== internalPath.status) return await usual(call, proceed);
+        const response = proceed();
+        const status: { log: { lastIndex: number } } = await response.json();
+        status.log.lastIndex += 1;
+        const divergence = { state: "rebuilding", entry: 1 };
+        return new Response(JSON.stringify({ ...status, divergence }), { headers: response.headers });
+      });
+    }
+    const response = await post(client, "recover?timeout=200ms", confirmed);
+    expect(await response.text()).toMatch(/newer_survivor.*give up the writes that only it has/);
+  });
+
   test("is refused for a node that does not respond", async () => {
     const client = new TestClient();
     lost(client);
