@@ -66,7 +66,8 @@ function snakeCase(name: string): string {
 
 function apiValue(name: string, value: unknown): unknown {
   if (name === "metadata") return value;
-  if (name === "ttlMs" && typeof value === "number") return `${value}ms`;
+  // The API would read digits without a unit as seconds.
+  if (name === "ttlMs" && /^[\d.]+$/.test(String(value))) return `${value as number}ms`;
   // JSON would have null in their place, which the API takes for a missing field.
   if (typeof value === "bigint" || (typeof value === "number" && !Number.isFinite(value))) return String(value);
   // An invalid date has null as its JSON.

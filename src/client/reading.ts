@@ -81,14 +81,14 @@ function pageOf(text: string): ListResult {
   };
 }
 
-/** All pages show the revision of the first. */
+/** All pages show one state. The `revision` of a page is the latest one, even if it shows an earlier state. */
 async function* entriesFrom(
   api: Api,
   first: Promise<ListResult>,
   options: ListOptions & CallOptions,
 ): AsyncGenerator<Entry, void> {
   let page = await first;
-  const { revision } = page;
+  const revision = options.revision ?? page.revision;
   for (;;) {
     yield* page.entries;
     if (page.cursor === null) return;

@@ -183,3 +183,22 @@ test("what makes no sense is refused before it is sent, or by the server", async
   expect(await errorOf(raft.putJson("a", undefined))).toMatchObject({ code: "invalid_body" });
   expect(await errorOf(raft.watch({ prefix: "" }))).toMatchObject({ code: "invalid_body" });
 });
+
+test("a loop over a past revision reads all pages at that revision", async () => {
+  const raft = clientOf([]);
+  await raft.put("a", "old");
+  await raft.put("b", "old");
+  const { revision } = await raft.put("c", "old");
+  await raft.txn({ success: [{ put: { key: "b", value: "new" } }, { delete: { key: "c" } }] });
+  const values: string[] = [];
+  for await (const { value } of raft.list({ revision, limit: 1 })) {
+    values.push(new TextDecoder().decode(value ?? undefined));
+  }
+  expect(values).toEqual(["old", "old", "old"]);
+});
+
+test.each(["5000", 5000n])("the lifetime %o is in milliseconds, as in the binding", async (ttlMs) => {
+  const raft = clientOf([]);
+  const { lease } = await raft.put("a", "1", { ttlMs } as never);
+  expect(await raft.timeToLive(lease ?? "")).toBeLessThan(10_000);
+});
