@@ -59,7 +59,8 @@ export async function copy(
       path,
       body: jsonText({ ...names, existing, revision: revision === undefined ? undefined : String(revision), cursor }),
     } as const;
-    const once = idempotencyKey === undefined ? {} : { idempotencyKey: `${idempotencyKey}/${count}` };
+    // An empty key stays empty, so that the server refuses it.
+    const once = idempotencyKey === undefined ? {} : { idempotencyKey: idempotencyKey && `${idempotencyKey}/${count}` };
     const page: PageJson = await api
       .write(wanted, { ...call, ...once }, (text) => jsonWith<PageJson>(text, "keys", "cursor", "revision"))
       .catch(after(done.keys));

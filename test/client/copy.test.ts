@@ -23,6 +23,11 @@ test("a move reports its progress, and a repetition with its idempotency key the
   expect(await raft.move({ prefix: "a/" }, "b/", once)).toEqual(first);
 });
 
+test("an empty idempotency key is refused, because later calls would count as repetitions", async () => {
+  const raft = await withTwoPages();
+  await expect(raft.move("a/1000", "b", { idempotencyKey: "" })).rejects.toMatchObject({ code: "invalid_header" });
+});
+
 test("the error of a later page says that a part is done, and the same call continues", async () => {
   const raft = await withTwoPages();
   await raft.put("b/1250", "taken");
