@@ -57,13 +57,17 @@ export class RaftWatch implements AsyncIterable<WatchMessage> {
 
   /** Waits for the next message. Returns null after the last one: `compacted`, or the last before `close`. */
   async next(): Promise<WatchMessage | null> {
-    for (;;) {
-      const { done, value } = await this.messages.next();
-      if (done === true) return null;
-      // A new connection changes nothing for the reader.
-      if (value.type === "created" || value.type === "slow" || value.type === "ended") continue;
-      if (value.type === "compacted") this.close();
-      return value;
+    try {
+      for (;;) {
+        const { done, value } = await this.messages.next();
+        if (done === true) return null;
+        // A new connection changes nothing for the reader.
+        if (value.type !== "created" && value.type !== "slow" && value.type !== "ended") return value;
+      }
+    } catch (error) {
+      // After the start, a compaction is reported as a message instead of an error.
+      if (!(error instanceof RaftError) || error.code !== "compacted") throw error;
+      return { type: "compacted", compactRevision: Number(error.facts["compact_revision"]) };
     }
   }
 
@@ -96,7 +100,7 @@ export class RaftWatch implements AsyncIterable<WatchMessage> {
       withinMs,
     );
     const feed = socket === undefined ? this.eventFeed(id) : socketFeed(socket, start ?? { revision: 0, changes: 0 });
-    for await (const message of this.revision === 0 ? feed : reportingCompaction(feed)) {
+    for await (const message of feed) {
       if (message.type === "created") {
         this.id ??= String(query["from"] === undefined ? message.revision : Number(query["from"]) - 1);
       }
@@ -123,16 +127,6 @@ export class RaftWatch implements AsyncIterable<WatchMessage> {
       if (whole > 0) yield { type: "changes", changes: held.slice(0, whole) };
       held = held.slice(whole);
     }
-  }
-}
-
-/** After the start, a compaction is reported as a message instead of an error. */
-async function* reportingCompaction(feed: Feed): Feed {
-  try {
-    yield* feed;
-  } catch (error) {
-    if (!(error instanceof RaftError) || error.code !== "compacted") throw error;
-    yield { type: "compacted", compactRevision: Number(error.facts["compact_revision"]) };
   }
 }
 
@@ -203,7 +197,7 @@ function messageOf({ event, id = "", data }: ServerEvent): Created | WatchMessag
     case "progress":
       return { type: "progress", revision, id };
     case "compacted":
-      return { type: "compacted", compactRevision: Number(json["compact_revision"]) };
+      throw errorOf({ ...json, code: event, message: "The history was compacted." });
     case "failure":
       throw errorOf(json);
     default:

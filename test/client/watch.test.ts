@@ -67,6 +67,9 @@ test("a watch tells that the next changes are gone, and ends", async () => {
 
 test("a watch that cannot start says why", async () => {
   await expect(watchOf([refusal("compacted", 410)]).opened).rejects.toMatchObject({ code: "compacted" });
+  // A WebSocket opens first, and sends the refusal as a message.
+  const { opened } = watchOf([[["compacted", "", { compact_revision: 90 }]]]);
+  await expect(opened).rejects.toMatchObject({ code: "compacted", facts: { compact_revision: 90 } });
   await expect(watchOf([refusal("unauthorized", 401)]).opened).rejects.toMatchObject({ code: "unauthorized" });
 });
 
