@@ -226,7 +226,7 @@ export class RaftAdmin {
     options: object,
     json?: object,
   ): Promise<Result> {
-    const body = json === undefined ? undefined : jsonText(json);
+    const body = json === undefined ? undefined : jsonText(json, withoutNaN);
     const { text } = await this.read(path, { ...requestOf(method, options), body }, false);
     return decoded(method !== "GET", () => jsonWith<Result>(text, field));
   }
@@ -290,6 +290,11 @@ export class RaftAdmin {
   private incomplete(ambiguous: boolean, cause?: unknown): RaftError {
     return new RaftError("unreachable", `${this.server.url} did not send a complete response.`, { ambiguous, cause });
   }
+}
+
+/** JSON would have null for NaN and Infinity, and null resets a setting. The server refuses them as text. */
+function withoutNaN(_: string, value: unknown): unknown {
+  return typeof value === "number" && !Number.isFinite(value) ? String(value) : value;
 }
 
 /** All other options become parameters, and the server refuses those that it does not know. */

@@ -34,6 +34,12 @@ test.each(["", ".", ".."])("the name %j reaches no other route", async (name) =>
   expect(fetch).not.toHaveBeenCalled();
 });
 
+test("a setting that is not a number does not become null, which would reset it", async () => {
+  const fetch = vi.fn<Fetch>(async () => Response.json({ group: "a" }));
+  await adminWith(fetch).putGroup("a", { max_bytes: Number.NaN, keep_seconds: null });
+  expect(fetch.mock.calls[0]?.[1].body).toBe('{"max_bytes":"NaN","keep_seconds":null}');
+});
+
 test("a call ends after its time limit, and a backup only by its signal", async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
