@@ -167,6 +167,17 @@ test("a disabled group refuses its users", async () => {
   expect(await deployment.login()).toBe("undefined");
 });
 
+test("the tokens of users stay invalid when a disabled group is enabled again", async () => {
+  const deployment = await Deployment.withAnn();
+  for (let round = 0; round < 2; round += 1) {
+    const token = await deployment.login();
+    expect((await deployment.send("kv/range", rangeOfA, token)).status).toBe(200);
+    await deployment.do("disable");
+    await deployment.do("enable");
+    expect(told(await deployment.send("kv/range", rangeOfA, token))).toEqual(wrongToken);
+  }
+});
+
 test("a new group of the same name has no users of the deleted one", async () => {
   const deployment = await Deployment.withAnn(closed, "/v1/groups/acme/v3");
   const token = await deployment.login();

@@ -17,19 +17,24 @@ export interface UserToken {
   readonly name: string;
   /** Follows from the password. */
   readonly secret: string;
+  /** Follows from the name and the group's `tokenSalt`. Empty without one. */
+  readonly tag: string;
 }
 
 /** The platform allows no more (2026-12). They take 50 ms of CPU time, and SHA-256 less than half of that. */
 const presentIterations = 100_000;
 const saltBytes = 16;
 const secretBits = 256;
-const form = /^du_([\w-]*)_([0-9a-f]{64})$/;
+const form = /^du_([\w-]*)_([0-9a-f]{64})(?:\.([0-9a-f]{64}))?$/;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
 
+export function drawSalt(): string {
+  return encodeHex(crypto.getRandomValues(new Uint8Array(saltBytes)));
+}
+
 export async function hashPassword(password: string): Promise<StoredPassword> {
-  const salt = encodeHex(crypto.getRandomValues(new Uint8Array(saltBytes)));
-  const cost = { salt, iterations: presentIterations };
+  const cost = { salt: drawSalt(), iterations: presentIterations };
   return { ...cost, sha256: await digestOf(await secretOf(password, cost)) };
 }
 
@@ -39,15 +44,20 @@ export async function checkPassword(password: string, stored: StoredPassword | n
   return stored !== null && equalDigests(stored.sha256, await digestOf(secret)) ? secret : undefined;
 }
 
-export function writeUserToken({ name, secret }: UserToken): string {
-  return `du_${encodeBase64Url(encoder.encode(name))}_${secret}`;
+/** The secret changes only with the password. The tag differs between users, so that one can't renew the token of another. */
+export async function tagOf(name: string, tokenSalt: string | undefined): Promise<string> {
+  return tokenSalt === undefined ? "" : await digestOf(`${tokenSalt}\n${name}`);
+}
+
+export function writeUserToken({ name, secret, tag }: UserToken): string {
+  return `du_${encodeBase64Url(encoder.encode(name))}_${secret}${tag === "" ? "" : `.${tag}`}`;
 }
 
 /** Undefined for any other text. */
 export function readUserToken(text: string): UserToken | undefined {
-  const [, encoded = "", secret] = form.exec(text) ?? [];
+  const [, encoded = "", secret, tag = ""] = form.exec(text) ?? [];
   const name = decodeBase64Url(encoded);
-  return name === undefined || secret === undefined ? undefined : { name: decoder.decode(name), secret };
+  return name === undefined || secret === undefined ? undefined : { name: decoder.decode(name), secret, tag };
 }
 
 async function secretOf(password: string, { salt, iterations }: Omit<StoredPassword, "sha256">): Promise<string> {

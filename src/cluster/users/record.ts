@@ -34,6 +34,8 @@ export interface UserRole {
 export interface GroupUsers {
   /** Whether users can authenticate. */
   readonly enabled: boolean;
+  /** Drawn anew whenever the users are disabled, which ends their tokens for good. Missing before the first time. */
+  readonly tokenSalt?: string;
   /** Grows with each change. */
   readonly revision: number;
   /** In the order of their names. */

@@ -7,7 +7,7 @@ import { type LookupContext, RecordCache } from "../access/record-cache.ts";
 import { StoreClient } from "../store/store.ts";
 import type { Target } from "../target.ts";
 import { digestOf, equalDigests } from "../tokens/secret.ts";
-import { checkPassword, type UserToken, writeUserToken } from "./password.ts";
+import { checkPassword, tagOf, type UserToken, writeUserToken } from "./password.ts";
 import { accessOfUser, type GroupUsers, scopeOfUser } from "./record.ts";
 import { findUsers } from "./user-store.ts";
 
@@ -30,12 +30,12 @@ export class UserDirectory extends RecordCache<GroupUsers> {
 
   /** Returns a token for the other calls, or undefined for a wrong name or password. */
   async authenticate(
-    { users }: GroupUsers,
+    { users, tokenSalt }: GroupUsers,
     group: string,
     { name, password }: { readonly name: string; readonly password: string },
   ): Promise<string | undefined> {
     const secret = await checkPassword(password, users.find((user) => user.name === name)?.password ?? null);
-    if (secret !== undefined) return writeUserToken({ name, secret });
+    if (secret !== undefined) return writeUserToken({ name, secret, tag: await tagOf(name, tokenSalt) });
     logAccess({ event: "unauthorized", token: scopeOfUser(group, name), name, reason: "wrong_password" });
     return undefined;
   }
@@ -44,16 +44,18 @@ export class UserDirectory extends RecordCache<GroupUsers> {
    * What a user may do at present. Throws `unauthorized` if the user was deleted, its password was changed or the group's users
    * were disabled, and another `ApiError` if the record can't be read.
    */
-  async authorize({ name, secret }: UserToken, group: string, context: LookupContext): Promise<Access> {
+  async authorize({ name, secret, tag }: UserToken, group: string, context: LookupContext): Promise<Access> {
     const digest = await digestOf(secret);
-    const accessIn = (record: GroupUsers | undefined): Access | undefined => {
-      if (record?.enabled !== true) return undefined;
+    const accessIn = async (record: GroupUsers | undefined): Promise<Access | undefined> => {
+      if (record?.enabled !== true || !equalDigests(await tagOf(name, record.tokenSalt), tag)) return undefined;
       const user = record.users.find((one) => one.name === name);
       const isRight = equalDigests(user?.password?.sha256 ?? "", digest);
       return user !== undefined && isRight ? accessOfUser(group, user, record) : undefined;
     };
     const renew = async (): Promise<Access> => {
-      const access = accessIn(await this.get(group, context)) ?? accessIn(await this.get(group, context, refusalAgeMs));
+      const access =
+        (await accessIn(await this.get(group, context))) ??
+        (await accessIn(await this.get(group, context, refusalAgeMs)));
       if (access !== undefined) return { ...access, renew };
       logAccess({ event: "unauthorized", token: scopeOfUser(group, name), name, reason: "wrong_token" });
       throw new ApiError("unauthorized", "This token is invalid or has been revoked.");

@@ -6,6 +6,7 @@ import type { Access } from "../../cluster/access/access.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { StoreClient } from "../../cluster/store/store.ts";
 import { readToken } from "../../cluster/tokens/secret.ts";
+import { drawSalt } from "../../cluster/users/password.ts";
 import { accessOfUser, noUsers, rootRole } from "../../cluster/users/record.ts";
 import { type Call, type HeaderResponse, onlyHeader } from "../call.ts";
 import type { authenticateRequest, authenticateResponse, authStatusResponse } from "../messages.ts";
@@ -87,5 +88,7 @@ export function enable(call: Call): Promise<HeaderResponse> {
 
 /** Ends the tokens of all users. */
 export function disable(call: Call): Promise<HeaderResponse> {
-  return changeUsers(call, "disable", "", (before) => (before.enabled ? { ...before, enabled: false } : before));
+  return changeUsers(call, "disable", "", (before) => {
+    return before.enabled ? { ...before, enabled: false, tokenSalt: drawSalt() } : before;
+  });
 }
