@@ -4,6 +4,8 @@ import { CliError, exitCode } from "./exit.ts";
 
 export type Notation = "text" | "hex" | "base64";
 
+export const maxKeyBytes = 2048;
+
 const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** The text of valid UTF-8, otherwise undefined. */

@@ -21,7 +21,7 @@ import {
 } from "../client/index.ts";
 import { percent } from "../client/bytes.ts";
 import { errorOf, isTransient, sentenceOf } from "../client/errors.ts";
-import { textOf } from "./bytes.ts";
+import { maxKeyBytes, textOf } from "./bytes.ts";
 import { hasRoundedNumber } from "./files/record.ts";
 import { linesOf } from "./lines.ts";
 import { changeOf, copyOf, type ExportLine, leaseOf, statusOf } from "./raft-json.ts";
@@ -267,10 +267,15 @@ const pageEntries = 1000;
 
 /** A list takes no single key: it is the range up to the next possible one. */
 function boundsOf({ key, prefix, start, end }: Span): Span {
-  if (key !== undefined) return { start: key, end: Buffer.concat([Buffer.from(key as Uint8Array), Uint8Array.of(0)]) };
+  if (key !== undefined) {
+    const bytes = Buffer.from(key as Uint8Array);
+    // No other key begins with one of the greatest length, and its successor would be too long.
+    return bytes.length < maxKeyBytes ? { start: key, end: Buffer.concat([bytes, Uint8Array.of(0)]) } : { prefix: key };
+  }
   return {
     ...(prefix !== undefined && { prefix }),
     ...(start !== undefined && { start }),
-    ...(end !== undefined && { end }),
+    // For a count and a deletion, a zero byte is the end of all keys.
+    ...(end !== undefined && percent(end) !== "%00" && { end }),
   };
 }

@@ -2,7 +2,7 @@
 
 import { type Command, Option } from "commander";
 import { type Json, type Operation, RaftError } from "../../client/index.ts";
-import { jsonOf, textOf, toBytes } from "../bytes.ts";
+import { jsonOf, maxKeyBytes, textOf, toBytes } from "../bytes.ts";
 import { type Context, contextOf, reportChange, show } from "../context.ts";
 import { CliError, exitCode, exitCodeOf, PartlyDone, sentenceOf } from "../exit.ts";
 import { refuseBinary } from "../files/decode-text.ts";
@@ -28,7 +28,6 @@ const lanes = 4;
 const firstRows = 10;
 /** The preview shows the last rows too, because totals and notes appear there. */
 const lastRows = 3;
-const maxKeyBytes = 2048;
 const maxValueBytes = 1 << 20;
 
 export function addImportCommand(program: Command): void {

@@ -95,7 +95,8 @@ export class EtcdStore implements Store {
       const last = kvs.at(-1);
       if (!more || last === undefined) return;
       left -= kvs.length;
-      revision = Number(header?.revision ?? 0);
+      // The header has the latest revision, even if the page shows an earlier one.
+      revision ||= Number(header?.revision ?? 0);
       if (reverse) range_end = last.key;
       else key = encode(Buffer.concat([decode(last.key), Uint8Array.of(0)]));
       const bytes = kvs.reduce((sum, { key: name, value = "" }) => sum + name.length + value.length + 1, 0);

@@ -39,6 +39,8 @@ const codes: Readonly<Record<number, string>> = {
   16: "unauthorized",
 };
 
+const maxCode = 16;
+
 export class EtcdGateway {
   private readonly server: EtcdServer;
   private authorization: Promise<string | undefined> | undefined;
@@ -68,7 +70,7 @@ export class EtcdGateway {
     }
   }
 
-  /** The messages of a stream, which ends when `signal` aborts. */
+  /** The messages of a stream, which ends when `signal` aborts. Throws if the connection ends earlier. */
   async *stream<Message>(path: string, body: Json, signal: AbortSignal): AsyncGenerator<Message, void> {
     try {
       const response = await this.send(path, body, signal, false);
@@ -77,6 +79,7 @@ export class EtcdGateway {
         if (error !== undefined) throw refusalOf({ error });
         if (result !== undefined) yield result;
       }
+      throw new RaftError("unreachable", `${this.server.url} ended the connection.`);
     } catch (error) {
       if (signal.aborted) return;
       throw isKnown(error) ? error : this.unreachable(error, false);
@@ -113,8 +116,7 @@ export class EtcdGateway {
     const headers = token === undefined ? {} : { authorization: token };
     const response = await this.post(path, body, headers, signal, writes);
     if (response.ok) return response;
-    const text = await response.text();
-    throw refusalOf(parse(text) ?? { message: `The response has status ${response.status}.` });
+    throw await failureOf(response, writes);
   }
 
   private async post(
@@ -146,9 +148,8 @@ export class EtcdGateway {
     const credentials = { name: user.slice(0, colon), password: user.slice(colon + 1) };
     const signal = AbortSignal.timeout(this.server.timeoutMs);
     const response = await this.post("auth/authenticate", credentials, {}, signal, false);
-    const reply = parse(await response.text());
-    if (response.ok) return (reply as { readonly token?: string } | undefined)?.token;
-    throw refusalOf(reply ?? {});
+    if (!response.ok) throw await failureOf(response, false);
+    return (parse(await response.text()) as { readonly token?: string } | undefined)?.token;
   }
 
   private unreachable(cause: unknown, writes: boolean): RaftError {
@@ -170,6 +171,15 @@ function parse(text: string): Refusal | undefined {
   } catch {
     return undefined;
   }
+}
+
+/** A proxy can fail after it has forwarded the request. Only a refusal of etcd has a gRPC code. */
+async function failureOf(response: Response, writes: boolean): Promise<RaftError> {
+  const refusal = parse(await response.text().catch(() => ""));
+  const message = `The response has status ${response.status}.`;
+  const code = refusal?.code ?? (refusal?.error as { readonly grpc_code?: number } | null | undefined)?.grpc_code;
+  if (response.status < 500 || Number(code) <= maxCode) return refusalOf(refusal ?? { message });
+  return new RaftError("unreachable", message, { ambiguous: writes });
 }
 
 function refusalOf({ error, message, code }: Refusal): RaftError {

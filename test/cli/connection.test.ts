@@ -1,0 +1,63 @@
+/** Tests raftctl's two stores against a Worker over fake nodes, and behind a failing proxy. */
+
+import { afterEach, expect, test, vi } from "vitest";
+import { Connection } from "../../src/cli/connection.ts";
+import { exitCode, exitCodeOf } from "../../src/cli/exit.ts";
+import type { EntriesOptions } from "../../src/cli/store.ts";
+import { connect, type Fetch, type RaftClient, type Span } from "../../src/client/index.ts";
+import { maxKeyBytes } from "../../src/kv/limits.ts";
+import { TestWorker } from "../cluster/test-worker.ts";
+
+afterEach(() => vi.unstubAllGlobals());
+
+const connection = (etcd: boolean): Connection => new Connection({ url: "http://localhost", etcd });
+
+function serve(): RaftClient {
+  const worker = new TestWorker();
+  const fetch: Fetch = (url, init) => worker.send(init.method ?? "GET", url, init);
+  vi.stubGlobal("fetch", fetch);
+  return connect({ fetch });
+}
+
+function valuesOf(etcd: boolean, span: Span, options?: EntriesOptions): Promise<string[]> {
+  return connection(etcd).run(async (store) => {
+    const values: string[] = [];
+    for await (const { value } of store.entries(span, options)) {
+      values.push(new TextDecoder().decode(value ?? undefined));
+    }
+    return values;
+  });
+}
+
+test.each([false, true])("all pages show the revision that was asked for (etcd: %s)", async (etcd) => {
+  const raft = serve();
+  const keys = Array.from({ length: 102 }, (_, at) => `k${100 + at}`);
+  const { revision } = await raft.txn({ success: keys.map((key) => ({ put: { key, value: "old" } })) });
+  await raft.txn({ success: [{ put: { key: "k200", value: "new" } }, { delete: { key: "k201" } }] });
+  expect(await valuesOf(etcd, { prefix: "k" }, { revision })).toEqual(keys.map(() => "old"));
+});
+
+test.each([false, true])("a read selects the same keys as a deletion (etcd: %s)", async (etcd) => {
+  const key = "k".repeat(maxKeyBytes);
+  await serve().put(key, "longest");
+  expect(await valuesOf(etcd, { key })).toEqual(["longest"]);
+  expect(await valuesOf(etcd, { start: "a", end: Uint8Array.of(0) })).toEqual(["longest"]);
+});
+
+test.each([false, true])("a write may have taken effect if a proxy fails (etcd: %s)", async (etcd) => {
+  vi.stubGlobal("fetch", async () => new Response("Bad gateway", { status: 502 }));
+  const hasty = new Connection({ url: "http://localhost", etcd }, 100);
+  const codeOf = (operation: object) =>
+    hasty.run((store) => store.txn({ success: [operation as never] })).catch(exitCodeOf);
+  expect(await codeOf({ delete: { key: "a" } })).toBe(exitCode.ambiguous);
+  expect(await codeOf({ get: { key: "a" } })).toBe(exitCode.unavailable);
+});
+
+test("a watch over etcd's API fails if its connection ends", async () => {
+  vi.stubGlobal("fetch", async () => Response.json({ result: { created: true } }));
+  const watching = connection(true).run(async (store) => {
+    for await (const change of store.follow({ key: "a" }, { signal: new AbortController().signal })) return change;
+    return undefined;
+  });
+  await expect(watching).rejects.toMatchObject({ code: "unreachable" });
+});
