@@ -8,6 +8,7 @@ import {
   dropDefinitions,
   parentsFirst,
   readDefinitions,
+  withKeyIndexes,
   withoutForeignKeyChecks,
 } from "./definitions.ts";
 import { creatingNotes } from "./own-names.ts";
@@ -133,7 +134,10 @@ export class DefinedSnapshots implements SnapshotStore {
       // In the sender's order, by which SQLite runs the actions of foreign keys.
       for (const { table, definition } of referring) sql.exec(`CREATE TABLE ${quoted(table)} ${definition}`);
       for (const statement of statements.filter(isIndex)) sql.exec(statement);
-      for (const { table } of parentsFirst(referring)) this.stagings.fill(table);
+      const ordered = parentsFirst(referring);
+      withKeyIndexes(sql, ordered, () => {
+        for (const { table } of ordered) this.stagings.fill(table);
+      });
     };
     this.transaction(() => withoutForeignKeyChecks(sql, replace));
     for (const statement of statements) if (!isIndex(statement)) sql.exec(statement);

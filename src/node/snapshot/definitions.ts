@@ -3,7 +3,7 @@
 import { folded, tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
 import { isLocalName, triggerPrefix } from "./own-names.ts";
-import { dropAll, literal, quoted, readSchema, readShape, type SchemaEntry } from "./table-shape.ts";
+import { dropAll, listed, literal, quoted, readSchema, readShape, type SchemaEntry } from "./table-shape.ts";
 
 export interface Definition {
   readonly table: string;
@@ -11,6 +11,15 @@ export interface Definition {
   readonly definition: string;
   /** The statements to run when all tables have their rows. They create its indexes, and for the last table all the rest. */
   readonly indexes: readonly string[];
+}
+
+interface ForeignKey {
+  readonly child: string;
+  /** As SQLite compares names. */
+  readonly parent: string;
+  readonly from: readonly string[];
+  /** Empty for the primary key. */
+  readonly to: readonly string[];
 }
 
 /** The ordinary tables of the state machine: all but those of the node. */
@@ -87,6 +96,45 @@ export function parentsFirst<Table extends Omit<Definition, "indexes">>(tables: 
   return [...unseen.keys()].flatMap(visit);
 }
 
+/** Returns the foreign keys that refer to their own table, or to a later one of this order. */
+function backwardKeys(sql: Sql, ordered: readonly { readonly table: string }[]): readonly ForeignKey[] {
+  const names = ordered.map(({ table }) => folded(table));
+  const select = `SELECT id, "table" AS parent, "from" AS source, "to" AS target FROM pragma_foreign_key_list(?) ORDER BY id, seq`;
+  return ordered.flatMap(({ table }, at) => {
+    const parts = sql
+      .exec<{ id: number; parent: string; source: string; target: string | null }>(select, table)
+      .toArray();
+    const keys = Array.from(Map.groupBy(parts, ({ id }) => id).values(), (ofKey) => ({
+      child: table,
+      parent: folded(ofKey[0]?.parent ?? ""),
+      from: ofKey.map(({ source }) => source),
+      to: ofKey.flatMap(({ target }) => (target === null ? [] : folded(target))),
+    }));
+    return keys.filter(({ parent }) => names.includes(parent, at));
+  });
+}
+
+/**
+ * Runs `work`, which fills or drops these tables. For each row of a parent SQLite searches the children that the order can't leave
+ * empty, so they have an index meanwhile.
+ */
+export function withKeyIndexes(
+  sql: Sql,
+  ordered: readonly { readonly table: string }[],
+  work: (keys: readonly ForeignKey[]) => void,
+): void {
+  const keys = backwardKeys(sql, ordered);
+  const select = `SELECT 1 FROM pragma_index_list(?) AS i, pragma_index_info(i.name) AS c
+    WHERE NOT i.partial AND c.seqno = 0 AND c.name = ?`;
+  const missing = keys.filter(({ child, from: [first = ""] }) => sql.exec(select, child, first).toArray().length === 0);
+  const name = (at: number): string => quoted(`raft_staged_ (key ${at})`);
+  for (const [at, { child, from }] of missing.entries()) {
+    sql.exec(`CREATE INDEX ${name(at)} ON ${quoted(child)} (${listed(from)})`);
+  }
+  work(keys);
+  for (const at of missing.keys()) sql.exec(`DROP INDEX IF EXISTS ${name(at)}`);
+}
+
 /** Runs `work`, between whose statements foreign keys may be violated. */
 export function withoutForeignKeyChecks(sql: Sql, work: () => void): void {
   sql.exec("PRAGMA defer_foreign_keys = ON");
@@ -116,5 +164,24 @@ export function dropDefinitions(sql: Sql, schema = readSchema(sql)): void {
       sql.exec(`CREATE TRIGGER ${name} BEFORE ${event} ON ${quoted(table)} BEGIN SELECT RAISE(IGNORE); END`);
     }
   }
-  for (const { table } of ordered.toReversed()) sql.exec(`DROP TABLE ${quoted(table)}`);
+  withKeyIndexes(sql, ordered, (keys) => {
+    const standIns: string[] = [];
+    for (const { table } of ordered.toReversed()) {
+      sql.exec(`DROP TABLE ${quoted(table)}`);
+      // SQLite can't compile the actions on a table whose parent is missing.
+      const referring = keys.filter(({ child, parent }) => parent === folded(table) && child !== table);
+      if (referring.length === 0) continue;
+      sql.exec(`CREATE TABLE ${quoted(table)} (${standInFor(referring)})`);
+      standIns.push(table);
+    }
+    for (const table of standIns) sql.exec(`DROP TABLE ${quoted(table)}`);
+  });
+}
+
+/** Defines a table to which these keys can refer, and which refers to none. */
+function standInFor(keys: readonly ForeignKey[]): string {
+  const primary = keys.find(({ to }) => to.length === 0)?.from.map((_, at) => `raft_key_${at}`) ?? ["raft_key"];
+  const unique = keys.flatMap(({ to }) => (to.length === 0 ? [] : `UNIQUE (${listed(to)})`));
+  const columns = new Set([...primary, ...keys.flatMap(({ to }) => to)]);
+  return [listed([...columns]), `PRIMARY KEY (${listed(primary)})`, ...unique].join(", ");
 }

@@ -661,3 +661,37 @@ test("a migration keeps what a trigger writes, even if its name, its table and a
   const node = new ClassNode(new Any(steps), { isEmpty: true });
   expect(node.apply(write("select", "SELECT v FROM log"))).toEqual({ kind: "returned", value: [{ v: 2 }] });
 });
+
+test.each(["departments", "departments (code)"])(
+  "a node installs snapshots over a cycle of foreign keys to %s",
+  (key) => {
+    const schema = [
+      `CREATE TABLE staff (id INTEGER PRIMARY KEY, department REFERENCES ${key}, boss REFERENCES staff ON DELETE CASCADE)`,
+      "CREATE TABLE departments (id INTEGER PRIMARY KEY, code UNIQUE, manager REFERENCES staff)",
+      "INSERT INTO departments VALUES (1, 1, NULL)",
+      "INSERT INTO staff VALUES (1, 1, NULL), (2, 1, 1)",
+      "UPDATE departments SET manager = 1",
+    ];
+    const leader = new ClassNode(new Any(schema));
+    const other = bySnapshot(leader, new Any(schema), undefined, bySnapshot(leader, new Any(schema)));
+    expect(exactRows(other.sql)).toHaveLength(3);
+    expect(exactRows(other.sql)).toEqual(exactRows(leader.sql));
+  },
+);
+
+test("a table that refers to itself has an index while a snapshot drops and fills it, and none afterwards", () => {
+  const schema = [
+    "CREATE TABLE t (id INTEGER PRIMARY KEY, next INTEGER REFERENCES t)",
+    "INSERT INTO t VALUES (1, 2), (2, 1)",
+  ];
+  const other = new ClassNode(new Any(schema));
+  const exec = other.sql.exec.bind(other.sql);
+  const count = (): unknown => exec("SELECT count(*) AS n FROM pragma_index_list('t')").toArray()[0]?.["n"];
+  const indexes: unknown[] = [];
+  vi.spyOn(other.sql, "exec").mockImplementation((text, ...values) => {
+    if (/^(?:DROP TABLE|INSERT INTO) "t"/.test(text)) indexes.push(count());
+    return exec(text, ...values);
+  });
+  bySnapshot(new ClassNode(new Any(schema)), new Any(schema), undefined, other);
+  expect([...indexes, count()]).toEqual([1, 1, 0]);
+});
