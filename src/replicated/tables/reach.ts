@@ -46,9 +46,10 @@ export function mayHaveFailedInAction(error: unknown, statement: Statement, sche
   );
 }
 
-/** Whether SQL reads a full-text index. During a migration those of the nodes differ. */
+/** Whether SQL reads a full-text index or its tables. During a migration those of the nodes differ. */
 export function readsSearch(tokens: readonly Token[], schema: WatchedSchema): boolean {
-  const searches = schema.searches.map(folded);
+  const parts = ["", "_config", "_data", "_docsize", "_idx"];
+  const searches = schema.searches.flatMap((name) => parts.map((part) => folded(name) + part));
   return (
     searches.length > 0 &&
     withViews(tokens, schema).some(({ value }, at, all) => {
@@ -93,6 +94,18 @@ export function changedBy(statement: Statement, schema: WatchedSchema): readonly
   if (actingParents(statement, schema).length > 0) return schema.tables;
   const targets = withTriggers(statement, schema).map(targetOf);
   return schema.tables.filter(({ name }) => targets.includes(folded(name)));
+}
+
+/** Whether a table may compute something from the statement's JSON that it would not compute from the stored row. */
+export function mayPassJson(statement: Statement, schema: WatchedSchema): boolean {
+  if (!schema.tables.some(({ tellsJson }) => tellsJson)) return false;
+  const tokens = withViews(withTriggers(statement, schema).flat(), schema);
+  const makesJson = tokens.some(
+    ({ value }, at) => value.startsWith("json") || (value === "-" && tokens[at + 1]?.key === ">"),
+  );
+  return changedBy(statement, schema).some(
+    ({ tellsJson, definition }) => tellsJson && (makesJson || /\bDEFAULT\W*json/i.test(definition)),
+  );
 }
 
 /** The actions of foreign keys run in the order in which a node has created its tables. Triggers and constraints can tell. */

@@ -11,7 +11,7 @@ import {
   type TableShape,
 } from "../../node/snapshot/table-shape.ts";
 import { joined } from "../../sql/exact.ts";
-import { folded, tokensOf } from "../../sql/tokens.ts";
+import { folded, type Token, tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { modeTable } from "./fence.ts";
@@ -26,6 +26,8 @@ export interface WatchedTable extends TableShape {
   readonly parents: readonly string[];
   /** The columns whose defaults may differ from node to node. */
   readonly varyingDefaults: readonly string[];
+  /** Whether a check, a generated column or an index tells the result of a JSON function from the same text, as it is stored. */
+  readonly tellsJson: boolean;
 }
 
 export interface WatchedSchema {
@@ -136,7 +138,21 @@ function readTable(sql: Sql, name: string): Omit<WatchedTable, "number"> {
     looseColumns: shape.columns.filter((column) => !shape.uniqueColumns.has(column)),
     parents: parentsOf(shape.definition),
     varyingDefaults: defaults.filter(({ text }) => mayVary(tokensOf(text))).map((column) => column.name),
+    tellsJson: expressionsOf(shape).some(({ value }) =>
+      /^jsonb?_(?:array|object|quote|insert|replace|set)$/.test(value),
+    ),
   };
+}
+
+/** Returns the tokens of all that SQLite computes from a row: its checks, its generated columns and its indexes. */
+export function expressionsOf({ definition, indexes }: TableShape): readonly Token[] {
+  let keyword = "";
+  const own = tokensOf(definition).filter(({ key, depth }) => {
+    if (depth <= 1 && key !== "(") keyword = key;
+    return depth > 1 && (keyword === "check" || keyword === "as");
+  });
+  const indexed = indexes.map(tokensOf).flatMap((all) => all.slice(all.findIndex(({ key }) => key === "(")));
+  return [...own, ...indexed];
 }
 
 /**

@@ -695,3 +695,20 @@ test("a table that refers to itself has an index while a snapshot drops and fill
   bySnapshot(new ClassNode(new Any(schema)), new Any(schema), undefined, other);
   expect([...indexes, count()]).toEqual([1, 1, 0]);
 });
+
+test("many rows with a column that tells JSON from text are the same after a snapshot", () => {
+  const schema = ["CREATE TABLE t (data, card AS (json_array(data)) STORED)", "CREATE TABLE many (i)"];
+  const leader = new ClassNode(new Any(schema));
+  const steps = [
+    `${series(5100)} INSERT INTO many SELECT i FROM s`,
+    "DELETE FROM many",
+    "INSERT INTO t VALUES (json('{}'))",
+  ];
+  expect(leader.apply(write("run", ...steps))).toMatchObject({ value: ["done", "done", "done"] });
+  expect(exactRows(bySnapshot(leader, new Any(schema)).sql)).toEqual(exactRows(leader.sql));
+});
+
+test("a table can't be created from the tables of a full-text index", () => {
+  const search = ["CREATE TABLE t (a)", "CREATE VIRTUAL TABLE f USING fts5(a, content = 't')"];
+  expect(failureOf(...search, "CREATE TABLE c AS SELECT id FROM f_docsize")).toContain("could compute other rows");
+});
