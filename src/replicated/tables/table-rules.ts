@@ -3,7 +3,7 @@
 import { DefinedSnapshots } from "../../node/snapshot/defined-snapshots.ts";
 import { isVirtual, machineTables, optionOf } from "../../node/snapshot/definitions.ts";
 import { TableCut } from "../../node/snapshot/table-cut.ts";
-import { listed, quoted, readSchema, type SchemaEntry } from "../../node/snapshot/table-shape.ts";
+import { listed, quoted, readSchema, readShape, type SchemaEntry } from "../../node/snapshot/table-shape.ts";
 import { simpleConfiguration } from "../../raft/configuration.ts";
 import { folded, tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
@@ -12,7 +12,7 @@ import { isStorageFailure } from "../replicated-class.ts";
 import type { RowCapture } from "./row-capture.ts";
 import { type Statement, tableAfter } from "./statement.ts";
 import type { Runner } from "../steps.ts";
-import { refuseShadowNames, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
+import { expressionsOf, refuseShadowNames, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
 
 /** All objects of a class have the same definitions, so an isolate rehearses them once. */
 const rehearsed = new BoundedMap<string, true>(100);
@@ -131,16 +131,36 @@ function refuseWholeReals(sql: Sql, { name, definition }: WatchedTable): void {
   }
 }
 
-/** Returns the table to which a statement adds a column whose name the table already uses, as the text `"done"` in a check does. */
+/**
+ * Returns the table to which a statement adds a column whose name the table already uses, as the text `"done"` in a check does.
+ * It throws an error if an index or a generated column has used that text for rows.
+ */
 export function tableWithNewMeaning(sql: Sql, statement: Statement): string | undefined {
   const { tokens } = statement;
   const [table, at] = [tableAfter("alter", statement), tokens.findIndex(({ key }) => key === "add")];
   if (table === undefined || at < 0) return undefined;
   const column = tokens[at + (tokens[at + 1]?.key === "column" ? 2 : 1)]?.value;
   const entry = readSchema(sql, table).find(({ type }) => type === "table");
-  const defined = tokensOf(entry?.sql ?? "");
-  const isUsed = defined.some(({ kind, value }) => kind !== "string" && value === column);
-  return isUsed && defined.some(({ key }) => key === "check") ? entry?.name : undefined;
+  if (entry === undefined || isVirtual(entry)) return undefined;
+  const shape = readShape(sql, entry.name);
+  const uses = (keywords: readonly string[], indexes: readonly string[]): boolean =>
+    expressionsOf({ ...shape, indexes }, keywords).some(
+      ({ kind, key, value }, position, all) =>
+        (kind === "quoted" || /^(?:true|false|rowid|oid|_rowid_)$/.test(key)) &&
+        value === column &&
+        all[position + 1]?.key !== ".",
+    );
+  const isNew = ![...shape.affinities.keys()].some((name) => folded(name) === column);
+  if (
+    isNew &&
+    uses(["as"], shape.indexes) &&
+    sql.exec(`SELECT 1 FROM ${quoted(entry.name)} LIMIT 1`).toArray().length > 0
+  ) {
+    throw new Error(
+      `An index or a generated column of ${entry.name} would now mean the new column, but keep its values. Give the column another name.`,
+    );
+  }
+  return uses(["check"], []) ? entry.name : undefined;
 }
 
 /** A node that receives the rows checks each of them. */

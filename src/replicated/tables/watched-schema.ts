@@ -144,12 +144,15 @@ function readTable(sql: Sql, name: string): Omit<WatchedTable, "number"> {
   };
 }
 
-/** Returns the tokens of all that SQLite computes from a row: its checks, its generated columns and its indexes. */
-export function expressionsOf({ definition, indexes }: TableShape): readonly Token[] {
+/** Returns the tokens of what SQLite computes from a row: its indexes, and by default its checks and generated columns. */
+export function expressionsOf(
+  { definition, indexes }: TableShape,
+  keywords: readonly string[] = ["check", "as"],
+): readonly Token[] {
   let keyword = "";
   const own = tokensOf(definition).filter(({ key, depth }) => {
     if (depth <= 1 && key !== "(") keyword = key;
-    return depth > 1 && (keyword === "check" || keyword === "as");
+    return depth > 1 && keywords.includes(keyword);
   });
   const indexed = indexes.map(tokensOf).flatMap((all) => all.slice(all.findIndex(({ key }) => key === "(")));
   return [...own, ...indexed];

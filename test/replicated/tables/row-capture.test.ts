@@ -712,3 +712,15 @@ test("a table can't be created from the tables of a full-text index", () => {
   const search = ["CREATE TABLE t (a)", "CREATE VIRTUAL TABLE f USING fts5(a, content = 't')"];
   expect(failureOf(...search, "CREATE TABLE c AS SELECT id FROM f_docsize")).toContain("could compute other rows");
 });
+
+test.each([
+  [["CREATE TABLE t (a, b AS (a = true) STORED)"], "[true]"],
+  [["CREATE TABLE t (a)", "CREATE UNIQUE INDEX i ON t (a) WHERE a = false"], "[false]"],
+])("a migration can't add a column that changes what %s has computed", (table, column) => {
+  const adding = (name: string): string => `ALTER TABLE t ADD ${name} DEFAULT 5`;
+  expect(failureOf(...table, "INSERT INTO t VALUES (5), (5)", adding(column))).toContain(
+    "would now mean the new column",
+  );
+  expect(failureOf(...table, "INSERT INTO t VALUES (5), (5)", adding("i"))).toBe("undefined");
+  expect(failureOf(...table, adding(column))).toBe("undefined");
+});
