@@ -1,6 +1,7 @@
 /** Collects the statements with which every node repeats a command. */
 
 import { equalBytes } from "../../bytes/compare.ts";
+import { utf8Bytes } from "../../bytes/records.ts";
 import type { Value } from "../../sql/insert-rows.ts";
 import type { Sql, SqlCursor, SqlRow } from "../../state-machine.ts";
 import { failureOf } from "../replicated-class.ts";
@@ -90,7 +91,7 @@ export class Recorder {
     const { statement, bindings, failure } = change;
     const hasNewText = !this.texts.has(statement);
     this.texts.add(statement);
-    const bytes = bindings.length + bytesPerChange + (hasNewText ? statement.length : 0);
+    const bytes = bindings.length + bytesPerChange + (hasNewText ? utf8Bytes(statement) : 0);
     this.bytes += bytes;
     this.changes?.push({ statement, bindings, failure, bytes, hasNewText });
   }

@@ -724,3 +724,9 @@ test.each([
   expect(failureOf(...table, "INSERT INTO t VALUES (5), (5)", adding("i"))).toBe("undefined");
   expect(failureOf(...table, adding(column))).toBe("undefined");
 });
+
+test("the text of statements counts by its bytes, so that no record is too large for the log", () => {
+  const node = new ClassNode(new Any(["CREATE TABLE t (a, b)"]));
+  const steps = Array.from({ length: 100 }, (_, at) => `INSERT INTO t VALUES (${at}, '${"語".repeat(30_000)}')`);
+  expect(node.apply(write("run", ...steps))).toMatchObject({ error: { name: "RangeError" } });
+});
