@@ -1,5 +1,6 @@
 /** Turns changed rows into statements that store exactly these rows on every node, and nothing else. */
 
+import { parentsFirst } from "../../node/snapshot/definitions.ts";
 import { compareKey, listed, quoted } from "../../node/snapshot/table-shape.ts";
 import { type Exact, insertExact, maxValues, placeholderOf } from "../../sql/exact.ts";
 import type { Value } from "../../sql/insert-rows.ts";
@@ -40,8 +41,13 @@ export function statementsOf(edits: readonly TableEdits[], schema: WatchedSchema
       deleteRows(sql, table, deleted.slice(at, at + most));
     }
   }
-  for (const { table, columns, inserted } of edits) {
-    insertExact(sql, { table: quoted(table.name), columns: columns.map(quoted), insertion: "INSERT" }, inserted);
+  const adding = edits
+    .filter(({ inserted }) => inserted.length > 0)
+    .map(({ table, columns, inserted }) => ({ table: table.name, definition: table.definition, columns, inserted }));
+  for (const { table, columns, inserted } of schema.hasForeignKeys && adding.length > 1
+    ? parentsFirst(adding)
+    : adding) {
+    insertExact(sql, { table: quoted(table), columns: columns.map(quoted), insertion: "INSERT" }, inserted);
   }
   if (edits.some(({ updated }) => updated.length > 0)) allowDeletions(null);
   for (const { table, updated } of edits) {

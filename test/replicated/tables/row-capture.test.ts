@@ -730,3 +730,11 @@ test("the text of statements counts by its bytes, so that no record is too large
   const steps = Array.from({ length: 100 }, (_, at) => `INSERT INTO t VALUES (${at}, '${"語".repeat(30_000)}')`);
   expect(node.apply(write("run", ...steps))).toMatchObject({ error: { name: "RangeError" } });
 });
+
+test("nodes insert parents before their children, or SQLite would read all children for each parent", () => {
+  const node = new ClassNode(new Any(family("")));
+  const exec = vi.spyOn(node.sql, "exec");
+  node.apply(write("run", "REPLACE INTO users (id) VALUES (3)", "REPLACE INTO posts VALUES (3)"));
+  const tables = exec.mock.calls.flatMap(([text]) => /^INSERT INTO "(\w+)"/.exec(text)?.[1] ?? []);
+  expect(tables.slice(-2)).toEqual(["users", "posts"]);
+});
