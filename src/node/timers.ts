@@ -94,26 +94,25 @@ export interface Timers {
 
 /**
  * Work in steps sets one timer after another, which stops the clock (`afterTimer`). Two such chains stop it even if each waits
- * for another event, because one of their timers is always pending. So from the first timer that fires, all new timers of the
- * object wait until no timer of 0 ms is left and another event has come.
+ * for another event, because one of their timers is always pending. On a busy node, timers of a few milliseconds are such chains
+ * too. So from the first timer that fires, all new timers of the object wait for another event at which no timer is due.
  */
 export class ObjectTimers implements Timers {
   /** The timers that have to wait. Null: timers start at once. */
   private held: Set<() => void> | null = null;
-  /** The number of pending timers of 0 ms. */
-  private steps = 0;
+  /** When each started timer is due. */
+  private readonly dueMs = new Map<() => void, number>();
   private isReleasing = false;
 
   start(work: () => void, afterMs: number): () => void {
-    const step = afterMs < 1 ? 1 : 0;
     let timer: ReturnType<typeof setTimeout> | undefined;
     const end = (): void => {
       timer = undefined;
-      this.steps -= step;
+      this.dueMs.delete(end);
       this.releaseIfDone();
     };
     const begin = (): void => {
-      this.steps += step;
+      this.dueMs.set(end, Date.now() + Math.floor(afterMs));
       timer = setTimeout(() => {
         this.held ??= new Set();
         end();
@@ -133,7 +132,13 @@ export class ObjectTimers implements Timers {
 
   /** Called when a request arrives. That is another event, so the next timer need not wait for one. */
   requestArrived(): void {
-    if (this.held?.size === 0 && this.steps === 0 && !this.isReleasing) this.held = null;
+    if (this.held?.size === 0 && !this.isReleasing && !this.isAnyDue()) this.held = null;
+  }
+
+  private isAnyDue(): boolean {
+    const nowMs = Date.now();
+    for (const dueMs of this.dueMs.values()) if (dueMs <= nowMs) return true;
+    return false;
   }
 
   private nextEvent(): Promise<unknown> {
@@ -141,12 +146,14 @@ export class ObjectTimers implements Timers {
   }
 
   private releaseIfDone(): void {
-    if (this.held === null || this.held.size === 0 || this.steps > 0 || this.isReleasing) return;
+    if (this.held === null || this.held.size === 0 || this.isReleasing || this.isAnyDue()) return;
     this.isReleasing = true;
     void this.nextEvent().then(() => {
+      this.isReleasing = false;
+      // The clock may have stopped at a timer since. The end of that one tries again.
+      if (this.isAnyDue()) return;
       const held = this.held ?? [];
       this.held = null;
-      this.isReleasing = false;
       for (const begin of held) begin();
     });
   }

@@ -68,3 +68,25 @@ test("after a timer, the next one waits for another event only if no request has
   vi.advanceTimersByTime(5);
   expect(work).toHaveBeenCalledTimes(3);
 });
+
+test.each([false, true])(
+  "no timer starts while the clock stands at a longer one (by a request: %s)",
+  async (byRequest) => {
+    const [longer, next] = [vi.fn(), vi.fn()];
+    timers.start(longer, 5);
+    timers.start(() => byRequest || timers.start(next, 0), 0);
+    vi.advanceTimersByTime(0);
+    // The step took long, and the clock has stopped at the other timer.
+    vi.setSystemTime(Date.now() + 5);
+    if (byRequest) {
+      timers.requestArrived();
+      timers.start(next, 0);
+    }
+    await nextEvent();
+    expect(vi.getTimerCount()).toBe(1);
+    vi.advanceTimersByTime(5);
+    await nextEvent();
+    vi.advanceTimersByTime(1);
+    expect([longer.mock.calls.length, next.mock.calls.length]).toEqual([1, 1]);
+  },
+);
