@@ -31,7 +31,8 @@ test.each([
   refuseAll(client, () => platformError(name));
   const named = { status: 503, code: "unavailable", ambiguous: false, platform };
   expect(await errorOf(client.put("/v1/kv/a?timeout=100ms", "1"))).toMatchObject(named);
-  for (const path of ["kv/a?", "kv/a?consistency=stale&", "watch?prefix=a&", "cluster/members?"]) {
+  const reads = ["kv/a?", "kv/a?consistency=stale&", "kv/a?node=n4&", "watch?prefix=a&"];
+  for (const path of [...reads, "cluster/members?", "cluster/members?consistency=stale&"]) {
     expect(await errorOf(client.get(`/v1/${path}timeout=100ms`))).toMatchObject(named);
   }
   expect(await (await client.get("/v1/cluster")).json()).toMatchObject({

@@ -88,7 +88,7 @@ export class NodeClient {
       const joined = find();
       if (joined !== undefined) return joined;
       if (asked.every(({ attempt }) => attempt.kind === "unreachable" || attempt.kind === "overloaded")) {
-        throw new ApiError("unavailable", `No node responded that could tell whether ${id} is a member of this group.`);
+        throw noAnswer(asked, `No node responded that could tell whether ${id} is a member of this group.`);
       }
     }
     const ids = this.members(target).map((member) => member.id);
@@ -140,6 +140,18 @@ export class NodeClient {
     const { generation, index } = attempt.position;
     if (members !== undefined) view.learn({ members, index: Number(index), generation });
   }
+}
+
+/** The error for calls that no node has answered. It names a limit of the platform instead, if that is the reason. */
+export function noAnswer(attempts: readonly NodeAttempt[], sentence: string): ApiError {
+  const [platform] = attempts.flatMap(({ attempt }) =>
+    attempt.kind === "unreachable" ? (attempt.platform ?? []) : [],
+  );
+  return new ApiError(
+    "unavailable",
+    platform?.sentence ?? sentence,
+    platform && { facts: { platform: platform.limit } },
+  );
 }
 
 export function nodeCall(

@@ -4,6 +4,7 @@ import { internalPath, type MemberSpecification, type NodeStatus } from "../../p
 import type { ClusterClient } from "../cluster-client.ts";
 import { groupDeleted } from "../errors.ts";
 import { type CallResult, type GroupStatus, type NodeCall, readStatus, statusIn } from "./node-call.ts";
+import { noAnswer, type NodeAttempt } from "./node-client.ts";
 import { type Target, within } from "../target.ts";
 
 /** Limits how long one silent node delays the report on the others. */
@@ -26,7 +27,18 @@ export interface GroupReport {
 }
 
 export async function reportGroup(cluster: ClusterClient, target: Target): Promise<GroupReport> {
+  return groupReportOf(await cluster.callAll(target, internalPath.status, maxStatusMs));
+}
+
+/** The status of the best informed node. Throws if none responds. */
+export async function readNewestStatus(cluster: ClusterClient, target: Target): Promise<GroupStatus> {
   const attempts = await cluster.callAll(target, internalPath.status, maxStatusMs);
+  const { newest } = groupReportOf(attempts);
+  if (newest === undefined) throw noAnswer(attempts, "No node answered in time.");
+  return newest;
+}
+
+function groupReportOf(attempts: readonly NodeAttempt[]): GroupReport {
   const nodes = attempts.map(({ member, attempt }) => ({ member, report: reportOf(attempt) }));
   const reports = nodes.flatMap(({ report }) => ("status" in report ? [report] : []));
   const isDeleted = nodes.some(({ report }) => "reason" in report && report.reason === "deleted");
