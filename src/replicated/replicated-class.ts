@@ -45,7 +45,7 @@ export interface Code {
 
 /** One instance of the class. It outlasts the machines of its node, and its fields keep what a transaction has undone. */
 export interface Instance {
-  /** Whether `onCreate` or `onMigrate` has run on it. */
+  /** Whether `onCreate` or `onMigrate` has run on it, or a method has tried to do their work. */
   hasMigrated: boolean;
   /** The runs that were abandoned and have not ended. Each can hold a lock of a library for good. */
   readonly hanging: Set<MethodRun>;

@@ -1,9 +1,9 @@
 /** Tests the state machine that runs the methods of a class. */
 
 import * as fc from "fast-check";
-import { expect, test, vi } from "vitest";
+import { expect, type Mock, test, vi } from "vitest";
 import { callIdBytes, decodeResult, encodeWrite } from "../../src/replicated/call-codec.ts";
-import { StorageFailure } from "../../src/replicated/replicated-class.ts";
+import { type Instance, StorageFailure } from "../../src/replicated/replicated-class.ts";
 import { NodeSql } from "../support/node-sql.ts";
 import { ClassNode, TestClass, write } from "./class-node.ts";
 
@@ -178,6 +178,10 @@ test("calls say why their tables can't be migrated", () => {
   expect(node.machine.nextTimerMs()).toBeNull();
 });
 
+function newInstance(): Instance & { restart: Mock<Instance["restart"]> } {
+  return { hasMigrated: false, hanging: new Set(), restart: vi.fn<Instance["restart"]>(() => Promise.resolve()) };
+}
+
 test.each(["lost", "refused"])("a migration that was %s runs again on a new instance only", async (fate) => {
   class Remembering extends Stock {
     private isDone = false;
@@ -189,11 +193,7 @@ test.each(["lost", "refused"])("a migration that was %s runs again on a new inst
     }
   }
   const [code, other] = [new Remembering(), new Node()];
-  const instance = {
-    hasMigrated: false,
-    hanging: new Set<never>(),
-    restart: vi.fn<() => Promise<void>>(() => Promise.resolve()),
-  };
+  const instance = newInstance();
   const options = { version: 2, sql: new Node().sql, instance };
   const migrate = ({ machine }: ClassNode): unknown =>
     machine.prepare([machine.timerCommand()], { index: 2, timeMs: 0, most: 1, rules: 7 });
@@ -202,6 +202,26 @@ test.each(["lost", "refused"])("a migration that was %s runs again on a new inst
   other.apply(write("add", "a", 1), {}, [node]);
   // A snapshot replaces the machine, and not the instance.
   expect(migrate(fate === "lost" ? node : new ClassNode(code, options))).toEqual([]);
+  await vi.waitFor(() => expect(instance.restart).toHaveBeenCalledOnce());
+});
+
+test("a migration runs on a new instance after a method has tried to make it during the deploy", async () => {
+  class Lazy extends Stock {
+    private isDone = false;
+    override migrate(from: number): void {
+      if (this.isDone) return;
+      this.isDone = true;
+      try {
+        super.migrate(from);
+      } catch {
+        // The column exists.
+      }
+    }
+  }
+  const instance = newInstance();
+  const node = new ClassNode(new Lazy(), { version: 2, sql: new Node().sql, instance });
+  expect(node.apply(write("migrate", 1), { rules: 6 })).toMatchObject({ kind: "returned" });
+  expect(node.machine.prepare([write("add", "a", 1)], { index: 3, timeMs: 0, most: 1, rules: 7 })).toEqual([]);
   await vi.waitFor(() => expect(instance.restart).toHaveBeenCalledOnce());
 });
 

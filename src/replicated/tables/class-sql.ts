@@ -41,6 +41,8 @@ export class ClassSql implements Sql {
   lastError: unknown = null;
   /** Whether a transaction of the class was undone by the error of one of its statements. */
   hasUndoneError = false;
+  /** Whether the code has tried to change the tables outside of a migration. */
+  hasTriedToDefine = false;
   /** The rows that violate deferred foreign keys when the code has returned. Its caller compares them with those before. */
   orphans = noOrphans;
   /** The first statements that were to change rows. */
@@ -178,6 +180,7 @@ export class ClassSql implements Sql {
       if (changes !== "tables") {
         // Libraries make sure of their tables once in each instance.
         if (createsExisting(statement, capture.watch())) return new ReadCursor(open("SELECT 1 WHERE 0"));
+        this.hasTriedToDefine = true;
         throw new Error(
           "Tables can only be changed in onCreate() and onMigrate(), so that all nodes have the same ones.",
         );
