@@ -97,6 +97,8 @@ export class ClassMachine implements StateMachine {
   private shapes: readonly Shape[] | null = null;
   /** The commands that this node has proposed and that call bindings, in a deploy all, by the index of their last entry. */
   private readonly proposed = new Map<number, Prepared>();
+  /** The entries that this node has prepared and not applied yet, by their index. */
+  private ownEntries = new Map<number, Uint8Array>();
   /** The calls of bindings whose commands are applied. */
   private readonly due: DeferredCall[] = [];
 
@@ -106,6 +108,8 @@ export class ClassMachine implements StateMachine {
     const sql = recorder.watch(given);
     this.sql = sql;
     this.object = object;
+    // An instance gets another machine with a snapshot.
+    this.outdateInstance();
     const partTables = new PartTables(given, sql);
     this.partTables = partTables;
     createImports(partTables);
@@ -181,7 +185,9 @@ export class ClassMachine implements StateMachine {
       index += one.entries.length;
       if (one.deferred.length > 0 || this.capture.isInDeploy) this.proposed.set(index, one);
     }
-    return prepared.map(({ entries }) => entries);
+    const all = prepared.map(({ entries }) => entries);
+    this.ownEntries = new Map(all.flat().map((entry, at) => [next.index + at, entry]));
+    return all;
   }
 
   apply(commands: readonly CommittedCommand[]): Uint8Array[] {
@@ -189,6 +195,9 @@ export class ClassMachine implements StateMachine {
       this.appliedIndex = committed.index;
       this.unapplied = null;
       this.planAlike(committed.rules ?? this.rules);
+      const expected = this.ownEntries.get(committed.index);
+      this.ownEntries.delete(committed.index);
+      if (expected === undefined || !equalBytes(expected, committed.command)) this.outdateInstance();
       const own = this.proposed.get(committed.index);
       // Another leader can have replaced the entry.
       if (own !== undefined && equalBytes(own.entries.at(-1) ?? nothing, committed.command)) {
@@ -211,7 +220,8 @@ export class ClassMachine implements StateMachine {
       return encodeResult({ kind: "returned", value: exportRanges(this.sql, args[0] as ExportRequest) }, method);
     }
     if (!this.object.isRead(method)) return encodeResult({ kind: "notARead" }, method);
-    const result = this.state.isBehind || this.object.mistake() !== null ? null : this.read(method, args);
+    const needsLog = this.state.isBehind || this.object.mistake() !== null || this.object.instance?.isOutdated === true;
+    const result = needsLog ? null : this.read(method, args);
     return result ?? encodeResult({ kind: "notARead", needsLog: true }, method);
   }
 
@@ -271,6 +281,12 @@ export class ClassMachine implements StateMachine {
   /** Why no code of the class can run. Schedules and the alarm then wait for a deploy that mends it. */
   private get refusal(): Error | null {
     return this.object.mistake() ?? this.state.refusal;
+  }
+
+  /** Others do not restart, because one that answers stale reads would do so at each write. */
+  private outdateInstance(): void {
+    const { instance } = this.object;
+    if (instance?.hasLed === true) instance.isOutdated = true;
   }
 
   /** Nodes of an earlier release keep their statistics, so all others do while there are any. */
@@ -404,6 +420,7 @@ export class ClassMachine implements StateMachine {
   }
 
   private *prepareAll(commands: readonly Uint8Array[], next: NextEntry): Steps<readonly Prepared[]> {
+    if (this.object.instance?.isOutdated === true) throw new NeedsNewInstance("Another node has written");
     const prepared: Prepared[] = [];
     let [index, bytes] = [next.index, 0];
     const hanging = (): number => this.object.instance?.hanging.size ?? 0;

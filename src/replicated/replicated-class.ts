@@ -47,6 +47,10 @@ export interface Code {
 export interface Instance {
   /** Whether `onCreate` or `onMigrate` has run on it, or a method has tried to do their work. */
   hasMigrated: boolean;
+  /** Whether code of the class has run on it while its node was the leader. */
+  hasLed: boolean;
+  /** Whether the tables have changed without it since. A cache in a field or a library would then undo those changes. */
+  isOutdated: boolean;
   /** The runs that were abandoned and have not ended. Each can hold a lock of a library for good. */
   readonly hanging: Set<MethodRun>;
   /** Ends the node like a crash. The next request starts a new instance. */

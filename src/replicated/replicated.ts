@@ -127,7 +127,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       await own.storage.sync();
       own.abort(`${reason}, so the class needs a new instance.`);
     };
-    this.#instance = { hasMigrated: false, hanging: new Set(), restart };
+    this.#instance = { hasMigrated: false, hasLed: false, isOutdated: false, hanging: new Set(), restart };
     const [group = ""] = (ctx.id.name ?? "").split("/");
     const { budget } = this.#node;
     const limitedEnv = { ...this.#nodeEnv, RAFT_NODE: budget.limit(this.#nodeEnv.RAFT_NODE) };
@@ -170,6 +170,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     if (this.#access !== null) throw new Error("fetch() belongs to the node, so a method can't call it.");
     // Its fields remember the deleted object, such as a library that has created its tables once.
     if (this.#past === "erased") await this.#instance.restart("The storage was erased");
+    if (this.#instance.isOutdated) await this.#instance.restart("Another node has written");
     if (!request.headers.has(forwardedHeader)) return await this.#node.fetch(request);
     return await this.#answer(request);
   }
@@ -446,6 +447,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
         const stopDeferring = deferCalls(scope.deferred, this.env as object, this);
         this.#access = scope;
         if (this.#past === "none") this.#past = "used";
+        this.#instance.hasLed ||= this.#node.isLeader;
         return () => {
           stopDeferring();
           this.#access = null;

@@ -179,7 +179,13 @@ test("calls say why their tables can't be migrated", () => {
 });
 
 function newInstance(): Instance & { restart: Mock<Instance["restart"]> } {
-  return { hasMigrated: false, hanging: new Set(), restart: vi.fn<Instance["restart"]>(() => Promise.resolve()) };
+  return {
+    hasMigrated: false,
+    hasLed: false,
+    isOutdated: false,
+    hanging: new Set(),
+    restart: vi.fn<Instance["restart"]>(() => Promise.resolve()),
+  };
 }
 
 test.each(["lost", "refused"])("a migration that was %s runs again on a new instance only", async (fate) => {
@@ -222,6 +228,19 @@ test("a migration runs on a new instance after a method has tried to make it dur
   const node = new ClassNode(new Lazy(), { version: 2, sql: new Node().sql, instance });
   expect(node.apply(write("migrate", 1), { rules: 6 })).toMatchObject({ kind: "returned" });
   expect(node.machine.prepare([write("add", "a", 1)], { index: 3, timeMs: 0, most: 1, rules: 7 })).toEqual([]);
+  await vi.waitFor(() => expect(instance.restart).toHaveBeenCalledOnce());
+});
+
+test.each(["log", "snapshot"])("a former leader runs no code after the writes of another came by %s", async (way) => {
+  const instance = newInstance();
+  const [node, other] = [new ClassNode(new Stock(), { instance }), new Node()];
+  other.apply(write("add", "a", 1), {}, [node]);
+  instance.hasLed = true;
+  node.apply(write("add", "b", 1), {}, [other]);
+  expect(instance.isOutdated).toBe(false);
+  if (way === "log") other.apply(write("add", "c", 1), {}, [node]);
+  const { machine } = way === "log" ? node : new ClassNode(new Stock(), { sql: node.sql, instance });
+  expect(machine.prepare([write("add", "d", 1)], { index: node.index + 1, timeMs: 0, most: 1, rules: 6 })).toEqual([]);
   await vi.waitFor(() => expect(instance.restart).toHaveBeenCalledOnce());
 });
 
