@@ -5,6 +5,7 @@ import { runBackups } from "../../src/backup/schedule.ts";
 import { ClusterClient } from "../../src/cluster/cluster-client.ts";
 import { ApiError } from "../../src/cluster/errors.ts";
 import { GroupDirectory, type GroupEntry } from "../../src/cluster/groups/directory.ts";
+import { StoreClient } from "../../src/cluster/store/store.ts";
 import { decodeCommand } from "../../src/kv/command-codec.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
 import { BackupClient } from "./backup-client.ts";
@@ -255,6 +256,22 @@ describe("the backups of a deleted group", () => {
     }
     expect((await bucket.list({})).objects.map(({ key }) => key)).toEqual(expect.arrayContaining(names));
   });
+});
+
+test.each([
+  ["responds late", 5000, 200, ["groups/deleted/shop"]],
+  ["does not respond", Number.POSITIVE_INFINITY, 503, []],
+])("the name of a deleted group is not opened because it %s", async (_, delayMs, status, listed) => {
+  const client = deploy();
+  const { query } = StoreClient.prototype;
+  vi.spyOn(StoreClient.prototype, "query").mockImplementation(function (this: StoreClient, ...given) {
+    const isLate = this.target.group === "shop" && this.target.timeoutMs < delayMs;
+    return isLate ? Promise.reject(new ApiError("unavailable", "No leader.")) : query.apply(this, given);
+  });
+  const line = JSON.stringify({ key: "groups/deleted/shop", value: '{"epoch":0}' });
+  expect((await client.import(line, "", {}, "_system")).status).toBe(status);
+  const keys = (await client.entries("_system")).map(({ key }) => String(key));
+  expect(keys.filter((key) => /(present|deleted)\/shop$/.test(key))).toEqual(listed);
 });
 
 test.each(["restore", "import"])(

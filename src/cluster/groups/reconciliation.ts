@@ -44,7 +44,9 @@ async function confirmed(cluster: ClusterClient, target: Target, saved: GroupEnt
   if (2 * epoch >= stageOf(saved)) return { ...living, unfinished };
   if (hasDeleted) return { ...deleted, unfinished: saved.unfinished };
   // The nodes are those of a new deployment, or they don't respond.
-  if (stageOf(saved) !== stageOf(deleted) || (await hasWrites(cluster, target))) return living;
+  if (stageOf(saved) !== stageOf(deleted)) return living;
+  // A successor can't be taken back, so a group that does not respond must not count as one.
+  if (await isWritten(cluster, target)) return living;
   // Unless they learn of the deletion, they accept writes that no trigger backs up and that a new group of this name erases.
   return { ...deleted, unfinished: { epoch: savedEpoch, nodes: target.members.map(({ id }) => id) } };
 }
@@ -66,8 +68,11 @@ const maxCheckMs = 3000;
 
 /** The directory learns of a group only a moment after its first use. True if the group does not respond. */
 export async function hasWrites(cluster: ClusterClient, target: Target): Promise<boolean> {
-  const store = new StoreClient(cluster, within(target, maxCheckMs));
-  const status = await store.query("status", { kind: "status" }).catch(returning());
-  if (status instanceof ApiError && status.code === "group_not_found") throw status;
-  return status instanceof ApiError || status.revision > 1;
+  const answer = await isWritten(cluster, within(target, maxCheckMs)).catch(returning());
+  if (answer instanceof ApiError && answer.code === "group_not_found") throw answer;
+  return answer !== false;
+}
+
+async function isWritten(cluster: ClusterClient, target: Target): Promise<boolean> {
+  return (await new StoreClient(cluster, target).query("status", { kind: "status" })).revision > 1;
 }
