@@ -29,10 +29,7 @@ export async function findMoment(
   backups: readonly Backup[],
   { revision, timeMs = Number.POSITIVE_INFINITY }: WantedMoment,
 ): Promise<Moment | null> {
-  if (revision !== undefined) {
-    const backup = backups.find((one) => one.revision <= revision && revision <= lastOf(one).revision);
-    return backup === undefined ? null : { backup, revision, timeMs: await timeOf(archive, backup, revision) };
-  }
+  if (revision !== undefined) return await findRevision(archive, backups, revision);
   const at = backups.findIndex((one) => one.timeMs <= timeMs);
   const [backup, next] = [backups[at], backups[at - 1]];
   if (backup === undefined) return null;
@@ -45,6 +42,21 @@ export async function findMoment(
   const [from, to] = [last.timeMs, next.timeMs].map((ms) => new Date(ms).toISOString());
   const reason = "because the history was compacted or lost before a backup read it. Give one of these times";
   throw new ApiError("not_found", `No backup has the states after ${from} and before ${to}, ${reason}.`);
+}
+
+/** Throws if two histories have the revision, such as those of a lost deployment and of a new one. */
+async function findRevision(archive: Archive, backups: readonly Backup[], revision: number): Promise<Moment | null> {
+  const hasRevision = (one: Backup): boolean => one.revision <= revision && revision <= lastOf(one).revision;
+  const at = backups.findIndex(hasRevision);
+  const backup = backups[at];
+  if (backup === undefined) return null;
+  const timeMs = await timeOf(archive, backup, revision);
+  const first = backups.findIndex(({ beginsHistory }, position) => position >= at && beginsHistory);
+  const other = first < 0 ? undefined : backups.slice(first + 1).find(hasRevision);
+  if (other === undefined) return { backup, revision, timeMs };
+  const [lost, later] = [await timeOf(archive, other, revision), timeMs].map((ms) => new Date(ms).toISOString());
+  const cause = `A lost group of this name had revision ${revision} at ${lost}, and a later one at ${later}.`;
+  throw new ApiError("invalid_parameter", `${cause} Give one of these times in place of the revision.`);
 }
 
 async function timeOf(archive: Archive, backup: Backup, revision: number): Promise<number> {

@@ -116,6 +116,20 @@ test("a restore that was interrupted before its raise makes up for it", async ()
   expect(client.nodes.group("shop").revision).toBeGreaterThan(1e15);
 });
 
+test("a revision that the lost group and its replacement both had is refused, with a time for each", async () => {
+  await backUp(deploy(), "precious");
+  const client = deploy();
+  await backUp(client, "new");
+  const restore = "/v1/groups/shop/restore?into=shop&exact=true";
+  const { error } = await client.post(`${restore}&revision=6`);
+  expect(error).toHaveProperty("code", "invalid_parameter");
+  const times = JSON.stringify(error).match(/[\d-]+T[\d:.]+Z/g) ?? [];
+  expect(await client.post(`${restore}&time=${times[0]}`)).toMatchObject({ revision: 6, verified: true });
+  expect(await client.pairs("shop")).toEqual(["a=precious"]);
+  expect(await client.post(`${restore}&time=${times[1]}`)).toMatchObject({ revision: 6, verified: true });
+  expect(await client.pairs("shop")).toEqual(["a=new"]);
+});
+
 describe("a backup whose last revision has no time to compare", () => {
   const path = "/v1/groups/shop";
 
