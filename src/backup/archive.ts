@@ -327,6 +327,17 @@ export class Archive {
     await this.put(`${this.folder}${id}/matched.json`, JSON.stringify(mark));
   }
 
+  /** Whether a later group of this name is known not to continue the backup. A backup that has grown since is not lost. */
+  async isMarkedLost(backup: Backup): Promise<boolean> {
+    const found = await this.bucket.get(`${this.folder}${backup.id}/lost.json`).catch(bucketFailed);
+    return found !== null && (await found.json<number>()) === lastOf(backup).revision;
+  }
+
+  async markLost(backup: Backup): Promise<void> {
+    if (await this.isMarkedLost(backup)) return;
+    await this.put(`${this.folder}${backup.id}/lost.json`, JSON.stringify(lastOf(backup).revision));
+  }
+
   /** The progress of a restore. Null for a new one. */
   async restored(name: string): Promise<Restored | null> {
     const found = await this.bucket.get(`${this.folder}restores/${name}.json`).catch(bucketFailed);

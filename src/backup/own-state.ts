@@ -38,6 +38,17 @@ export async function hasLastState(
   return await hasSum(archive, backup, own, target.timeoutMs);
 }
 
+/** Whether a backup is known to be of another history, even if a raise has ended that of this group since. */
+export async function isOfLostGroup(
+  cluster: ClusterClient,
+  target: Target,
+  archive: Archive,
+  backup: Backup,
+): Promise<boolean> {
+  const isOwn = await hasLastState(cluster, target, archive, backup);
+  return isOwn === null ? await archive.isMarkedLost(backup) : !isOwn;
+}
+
 /** Like `hasLastState`, but asks only one node, which has the revision of the backup. It does not wake an idle group. */
 export async function nodeHasLastState(ask: Ask, archive: Archive, backup: Backup, waitMs: number): Promise<boolean> {
   const hasTime = await hasTimeOf(ask, backup);

@@ -1,6 +1,7 @@
 /** Backs up the changes of a group around a raise of its revisions, which can end its history. */
 
 import type { StoreClient } from "../cluster/store/store.ts";
+import type { Archive } from "./archive.ts";
 import { openArchive } from "./open-archive.ts";
 import { hasLastState } from "./own-state.ts";
 import { backUp } from "./schedule.ts";
@@ -16,14 +17,20 @@ const withoutPlan = { copyEveryDays: Number.POSITIVE_INFINITY, keepDays: Number.
  * After a raise, it can no longer recognize the backup of a lost group.
  */
 export async function backUpPendingChanges(store: StoreClient): Promise<boolean> {
-  const { cluster, target } = store;
+  const archive = await openOwnArchive(store);
+  if (archive !== null) await backUp(store.cluster, store.target, archive, withoutPlan);
+  return archive !== null;
+}
+
+/** Null if the group has no backup. Marks that of a lost group of this name, so that restores still recognize it after a raise. */
+export async function openOwnArchive({ cluster, target }: StoreClient): Promise<Archive | null> {
   const bucket = target.env.RAFT_BACKUPS;
-  if (bucket === undefined) return false;
+  if (bucket === undefined) return null;
   const archive = await openArchive(cluster, target, bucket);
   const newest = (await archive.list()).find(({ after }) => after === null);
-  if (newest === undefined) return false;
-  // The backup may be that of a lost group of this name. It must stay the newest one until it is restored.
-  const isOwn = (await hasLastState(cluster, target, archive, newest)) !== false;
-  if (isOwn) await backUp(cluster, target, archive, withoutPlan);
-  return isOwn;
+  if (newest === undefined) return null;
+  if ((await hasLastState(cluster, target, archive, newest)) !== false) return archive;
+  // It must stay the newest one until it is restored.
+  await archive.markLost(newest);
+  return null;
 }

@@ -22,8 +22,8 @@ import { BackupState } from "./backup-state.ts";
 import { maxImportKeyLength } from "./import.ts";
 import { findMoment, isBeyond, type WantedMoment } from "./moment.ts";
 import { permittedArchive, readEpoch } from "./open-archive.ts";
-import { hasLastState } from "./own-state.ts";
-import { backUpPendingChanges } from "./pending-changes.ts";
+import { isOfLostGroup } from "./own-state.ts";
+import { backUpPendingChanges, openOwnArchive } from "./pending-changes.ts";
 import { type Present, readPresent } from "./present.ts";
 import { recordChanges } from "./record.ts";
 import { Restore, type RestoreOptions } from "./restore.ts";
@@ -264,7 +264,7 @@ async function catchUp(
   if (await recordChanges(cluster, target, archive, backup, present)) return true;
   const last = lastOf(backup);
   if (present.revision <= last.revision) return false;
-  if ((await hasLastState(cluster, target, archive, backup)) === false) return false;
+  if (await isOfLostGroup(cluster, target, archive, backup)) return false;
   throw noStateAfter(last, "because the history was compacted before a backup read it");
 }
 
@@ -306,6 +306,7 @@ async function begin(
   const succeeds = !dryRun && !isSource && (isUnused(status) || only.length + prefix.length === 0);
   const hasHistory = succeeds && !isUnused(status);
   if (hasHistory) await restore.check();
+  else if (succeeds) await openOwnArchive(store);
   const hasBackup = hasHistory && (await backUpPendingChanges(store));
   const isEmpty = status.keys === 0;
   const raisedTo = succeeds ? await revisionAbove(source, archive, backedUp, isEmpty) : 0;

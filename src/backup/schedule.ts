@@ -12,7 +12,7 @@ import type { MemberSpecification } from "../protocol/calls.ts";
 import { Archive, type Backup, isWhole, lastOf } from "./archive.ts";
 import { completeCopy, newCopy } from "./copy.ts";
 import { openArchive } from "./open-archive.ts";
-import { hasLastState, nodeHasLastState } from "./own-state.ts";
+import { hasLastState, isOfLostGroup, nodeHasLastState } from "./own-state.ts";
 import { type BackupPlan, readBackupPlan } from "./plan.ts";
 import { askLeader, type Present, readPresent } from "./present.ts";
 import { recordChanges } from "./record.ts";
@@ -140,8 +140,7 @@ export async function backUp(
     present.timeMs - copied.timeMs >= copyEveryDays * dayMs ||
     changedKeys > maxChangedKeys
   ) {
-    const begins =
-      copied !== undefined && !isRecorded && (await hasLastState(cluster, target, archive, copied)) === false;
+    const begins = copied !== undefined && !isRecorded && (await isOfLostGroup(cluster, target, archive, copied));
     await completeCopy(cluster, target, archive, await newCopy(archive, present, begins), present);
   }
   const backups = await archive.list();

@@ -130,6 +130,24 @@ test("a revision that the lost group and its replacement both had is refused, wi
   expect(await client.pairs("shop")).toEqual(["a=new"]);
 });
 
+test.each(["unused", "used"])(
+  "a time before the deployment can be restored again to a group that was %s",
+  async (kind) => {
+    await backUp(deploy(), "precious");
+    const restore = `/v1/groups/shop/restore?into=shop&time=${new Date(Date.now() + 1000).toISOString()}`;
+    const client = deploy();
+    if (kind === "used") await client.put("/v1/groups/shop/kv/a", "new");
+    expect(await client.post(restore)).toHaveProperty("verified", true);
+    await client.put("/v1/groups/shop/kv/a", "new");
+    const body = JSON.stringify({ revision: client.nodes.group("shop").revision });
+    await client.send("POST", "/v1/groups/shop/compact", { body });
+    expect(await client.post(restore)).toHaveProperty("verified", true);
+    expect(await client.post("/v1/groups/shop/backups")).toHaveProperty("id");
+    expect(await client.post(restore)).toHaveProperty("verified", true);
+    expect(await client.pairs("shop")).toEqual(["a=precious"]);
+  },
+);
+
 describe("a backup whose last revision has no time to compare", () => {
   const path = "/v1/groups/shop";
 
