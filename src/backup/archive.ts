@@ -6,7 +6,7 @@ import { decodeBase64Url, encodeBase64Url } from "../bytes/base64.ts";
 import { logAccess } from "../cluster/access/log.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { type DumpedEntry, DumpReader } from "./dump.ts";
-import type { ImportCounts } from "./import.ts";
+import type { ImportCounts } from "./import-chunks.ts";
 import type { GroupSetup } from "./succession.ts";
 
 /**

@@ -10,6 +10,17 @@ export interface ImportedEntry extends Entry {
   readonly keeps?: "all" | "lease";
 }
 
+/** The number of keys by outcome. */
+export interface ImportCounts {
+  created: number;
+  replaced: number;
+  /** Keys that `ifAbsent` left as they were. */
+  skipped: number;
+  /** Keys that are left out because their lifetime had ended, or is unknown. */
+  expired: number;
+  deleted: number;
+}
+
 /** Keys that one command writes, and that a repeated import writes with the same command. */
 export interface Chunk {
   /** The number of keys before it. */

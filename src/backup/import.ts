@@ -17,7 +17,7 @@ import { decodeResult } from "../kv/result-codec.ts";
 import { pause } from "../support/time.ts";
 import type { DumpedEntry } from "./dump.ts";
 import { type Entry, hasEnded } from "./entry.ts";
-import { type Chunk, ChunkWindow, type ImportedEntry } from "./import-chunks.ts";
+import { type Chunk, ChunkWindow, type ImportCounts, type ImportedEntry } from "./import-chunks.ts";
 import { ImportLeases } from "./import-leases.ts";
 import { withKeptParts } from "./in-place.ts";
 import { Retries } from "./retries.ts";
@@ -45,17 +45,6 @@ export interface ImportOptions {
   readonly freeSpace?: () => Promise<boolean>;
   /** Called with the entries of each call to the leader, after they are written or found to be. */
   readonly settled?: (entries: readonly Entry[], areRemembered: boolean) => Promise<void>;
-}
-
-/** The number of keys by outcome. */
-export interface ImportCounts {
-  created: number;
-  replaced: number;
-  /** Keys that `ifAbsent` left as they were. */
-  skipped: number;
-  /** Keys that are left out because their lifetime had ended, or is unknown. */
-  expired: number;
-  deleted: number;
 }
 
 /** Leaves space for the number that is appended for each command. */

@@ -13,7 +13,8 @@ import type { BackupState, Selection } from "./backup-state.ts";
 import { Comparison, type Expected } from "./comparison.ts";
 import type { Entry } from "./entry.ts";
 import { pagesOf } from "./export.ts";
-import { type ImportCounts, Importer, requireClient } from "./import.ts";
+import { Importer, requireClient } from "./import.ts";
+import type { ImportCounts } from "./import-chunks.ts";
 
 export interface RestoreOptions extends Selection {
   /** Replaces `only` in the keys. */
