@@ -1,6 +1,6 @@
 /** Finds the values in JSON text that arrives in pieces, without parsing them. */
 
-const [quote, backslash] = [0x22, 0x5c];
+const [quote, comma, backslash] = [0x22, 0x2c, 0x5c];
 
 /** How a character changes the depth: 1 for an opening bracket or brace, and -1 for a closing one. */
 export type Nesting = -1 | 0 | 1;
@@ -22,25 +22,32 @@ export abstract class JsonSplitter {
   private start = -1;
   private isInString = false;
 
-  /** Called for each character outside of strings, and for opening quotes. `depth` is the one after the character. */
+  /**
+   * Called for each character outside of strings and for opening quotes, but within a value only for brackets, braces and commas.
+   * `depth` is the one after the character.
+   */
   protected abstract visit(code: number, nesting: Nesting): void;
 
   protected scan(piece: string): void {
     this.piece = piece;
-    for (; this.at < piece.length; this.at += 1) {
-      const code = piece.charCodeAt(this.at);
-      if (this.isInString) {
-        if (code === backslash) this.at += 1;
-        else if (code === quote) this.isInString = false;
+    let { at, isInString } = this;
+    for (; at < piece.length; at += 1) {
+      const code = piece.charCodeAt(at);
+      if (isInString) {
+        if (code === backslash) at += 1;
+        else if (code === quote) isInString = false;
         continue;
       }
       const nesting = nestingOf(code);
-      this.isInString = code === quote;
+      isInString = code === quote;
+      if (nesting === 0 && code !== comma && this.start !== -1) continue;
+      this.at = at;
       this.depth += nesting;
       this.visit(code, nesting);
     }
+    this.isInString = isInString;
     // An escape may reach into the next piece.
-    this.at -= piece.length;
+    this.at = at - piece.length;
     this.piece = "";
     if (!this.isOpen) return;
     this.begun += piece.slice(this.start);

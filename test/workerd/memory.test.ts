@@ -1,7 +1,8 @@
 /** Tests real nodes in an isolate whose memory is taken. */
 
 import { reset } from "cloudflare:test";
-import { afterEach, expect, test } from "vitest";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
+import { decompress } from "../../src/api/body/decompress.ts";
 import { useBudget } from "../support/use-budget.ts";
 import { ApiClient } from "./api-client.ts";
 import { brisk, TestGroup } from "./test-group.ts";
@@ -48,4 +49,21 @@ test("a stream is closed before a long message that finds no memory, and after t
   for (const value of ["1", large]) socket.send(JSON.stringify({ put: { key: "a", value } }));
   expect(await socket.read(1)).toEqual([expect.stringContaining('"created":true')]);
   expect(await socket.end()).toBe(1013);
+});
+
+test("a compressed body takes few timers, and each slice is expanded only when the last one has been taken", async () => {
+  const plain = new Uint8Array(16_000_000);
+  for (let at = 0; at < 400_000; at += 50_000) crypto.getRandomValues(plain.subarray(at, at + 50_000));
+  const stream = new Blob([plain]).stream().pipeThrough(new CompressionStream("gzip"));
+  const compressed = new Uint8Array(await new Response(stream).arrayBuffer());
+  let [givenBytes, takenBytes, takenAtEnd] = [0, 0, 0];
+  function* slices(): Generator<Uint8Array> {
+    for (; givenBytes < compressed.length; givenBytes += 2048) yield compressed.subarray(givenBytes, givenBytes + 2048);
+    takenAtEnd = takenBytes;
+  }
+  const timers = vi.spyOn(globalThis, "setTimeout");
+  onTestFinished(() => timers.mockRestore());
+  for await (const chunk of decompress(slices(), "gzip")) takenBytes += chunk.length;
+  expect([takenAtEnd, takenBytes]).toEqual([plain.length, plain.length]);
+  expect(timers.mock.calls.length).toBeLessThan(compressed.length / 2048 / 2);
 });

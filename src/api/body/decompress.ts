@@ -12,10 +12,12 @@ const damaged = "The compressed body ended early, or is damaged. It must be one 
 /** Deflate expands by at most this factor, so one slice gives at most 2 MiB. */
 const maxExpansion = 1032;
 const sliceBytes = 2048;
+/** A timer costs more than a slice does, but other requests need their turn. */
+const slicesPerPause = 32;
 
 /**
  * The platform's stream has no back pressure: it expands at once whatever is written to it (workerd 1.20261023). So it gets the
- * next slice only when a read has found it empty.
+ * next slice only when a read has found it empty: the read has not filled its buffer, or still waits after a pause.
  */
 export async function* decompress(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
@@ -30,15 +32,17 @@ export async function* decompress(
     chunk.catch(() => undefined);
     return chunk;
   };
-  let [next, reservedBytes] = [read(), 0];
+  let [next, reservedBytes, slices] = [read(), 0, 0];
   try {
     for await (const slice of slicesOf(chunks)) {
       if (slice.length > reservedBytes) await memory?.reserveBuffer(maxExpansion * (reservedBytes = slice.length));
       // An error also fails the read.
       const written = writer.write(slice).catch(() => undefined);
-      while (await settlesFirst(next, written)) {
-        yield ((await next) ?? unreadable(damaged)).slice();
-        next = read();
+      slices += 1;
+      for (let isEmpty = false; await settlesFirst(next, written, isEmpty); next = read()) {
+        const chunk = (await next) ?? unreadable(damaged);
+        isEmpty = chunk.length < chunk.buffer.byteLength && slices % slicesPerPause !== 0;
+        yield chunk.slice();
       }
     }
     const closed = writer.close().catch(() => unreadable(damaged));
@@ -57,8 +61,9 @@ async function* slicesOf(chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array
   }
 }
 
-/** Whether a read settles before the stream has taken a slice and all due events have run. */
-async function settlesFirst(read: Promise<unknown>, written: Promise<unknown>): Promise<boolean> {
-  const isEmpty = written.then(() => pause(0)).then(() => false);
-  return await Promise.race([read.then(() => true), isEmpty]);
+/** Whether a read settles before the stream has taken a slice, and all due events have run unless it is known to be empty. */
+async function settlesFirst(read: Promise<unknown>, written: Promise<unknown>, isEmpty: boolean): Promise<boolean> {
+  const settled = read.then(() => true);
+  if (await Promise.race([settled, written.then(() => false)])) return true;
+  return !isEmpty && (await Promise.race([settled, pause(0).then(() => false)]));
 }
