@@ -77,15 +77,18 @@ function nameOf({ range, request }: Watcher): string {
 /** Writes messages, and handles watches whose readers are too slow. */
 export interface LiveFeedHost {
   readonly limits: WatchLimits;
+  /** How many bytes of large messages it may still send to streams. */
+  largeBytes: number;
   write(watcher: Watcher, message: Uint8Array | string): void;
   isFull(watcher: Watcher): boolean;
   /** The watch is not live any more, and continues from this position. */
-  fallBehind(watcher: Watcher, position: HistoryPosition): void;
+  fallBehind(watcher: Watcher, position: HistoryPosition, isDeferred?: boolean): void;
 }
 
 /**
  * Sends all live watches the changes between two extents. It encodes each message once for all watches that want it.
- * Watches fall behind at a revision with more changes than one read returns.
+ * Watches fall behind at a revision with more changes than one read returns. So do most of many streams that get a large
+ * message: the Worker converts it for each of them, and no other request would run until it had finished.
  */
 export function sendLive(
   history: History,
@@ -140,6 +143,8 @@ function changesByGroup(groups: WatcherGroups, changes: readonly Change[]): Map<
   return matching;
 }
 
+const largeMessageBytes = 16 * 1024;
+
 function sendToGroup(
   history: History,
   { request, watchers }: WatcherGroup,
@@ -152,9 +157,14 @@ function sendToGroup(
     sentPosition === null ? start : positionAt(history, sentPosition + 1, extent);
   for (const { message, lastPosition } of eventMessages(history, changes, request, host.limits)) {
     const encoded = encodeMessage(message, request.format);
+    const largeBytes = request.format === "binary" && encoded.length > largeMessageBytes ? encoded.length : 0;
     for (const watcher of watchers) {
       if (host.isFull(watcher)) host.fallBehind(watcher, position());
-      else host.write(watcher, encoded);
+      else if (largeBytes > 0 && host.largeBytes <= 0) host.fallBehind(watcher, position(), true);
+      else {
+        host.largeBytes -= largeBytes;
+        host.write(watcher, encoded);
+      }
     }
     if (watchers.size === 0) return;
     sentPosition = lastPosition;

@@ -67,12 +67,12 @@ export class WatchHub {
 
   /** Called before history is deleted in the same turn that wrote it. Keeps the messages for live watches. */
   hold(): void {
-    this.sendLive((watcher, message) => this.held.push({ watcher, message }));
+    this.sendLive((watcher, message) => this.held.push({ watcher, message }), Number.POSITIVE_INFINITY);
   }
 
   publish(): void {
     this.sendHeld();
-    this.sendLive((watcher, message) => watcher.write(message));
+    this.sendLive((watcher, message) => watcher.write(message), this.limits.turnBytes);
     for (const watcher of this.waiting) {
       const { progress } = watcher;
       if (progress.kind !== "waiting" || progress.revision > this.published.revision) continue;
@@ -87,14 +87,15 @@ export class WatchHub {
     for (const { watcher, message } of held) if (watcher.progress.kind !== "ended") watcher.write(message);
   }
 
-  private sendLive(write: (watcher: Watcher, message: Uint8Array | string) => void): void {
+  private sendLive(write: (watcher: Watcher, message: Uint8Array | string) => void, largeBytes: number): void {
     const extent = extentOf(this.parts);
     const { history } = this.parts;
     sendLive(history, this.groups, this.published, extent, {
       limits: this.limits,
+      largeBytes,
       write,
       isFull: (watcher) => this.isFull(watcher),
-      fallBehind: (watcher, position) => this.fallBehind(watcher, position),
+      fallBehind: (watcher, position, isDeferred) => this.fallBehind(watcher, position, isDeferred),
     });
     this.published = extent;
   }
@@ -145,7 +146,9 @@ export class WatchHub {
 
   /** Either the reader takes nothing, or this node has no time for the watch. Another one may have. */
   private isTooLate(watcher: Watcher, nowMs: number): boolean {
-    const isFull = this.isFull(watcher);
+    const { progress } = watcher;
+    // A large message to many watches takes longer than `maxIdleMs` at any node.
+    const isFull = this.isFull(watcher) || (progress.kind === "behind" && progress.isDeferred === true);
     watcher.fullSinceMs = isFull ? (watcher.fullSinceMs ?? nowMs) : null;
     watcher.idleSinceMs = isFull ? null : (watcher.idleSinceMs ?? nowMs);
     const { maxFullMs, maxIdleMs } = this.limits;
@@ -245,10 +248,10 @@ export class WatchHub {
     this.groups.join(watcher);
   }
 
-  private fallBehind(watcher: Watcher, position: HistoryPosition): void {
+  private fallBehind(watcher: Watcher, position: HistoryPosition, isDeferred = false): void {
     this.groups.leave(watcher);
     this.waiting.delete(watcher);
-    watcher.progress = { kind: "behind", position };
+    watcher.progress = { kind: "behind", position, isDeferred };
     watcher.fullSinceMs = null;
     watcher.idleSinceMs = null;
     this.behind.add(watcher);

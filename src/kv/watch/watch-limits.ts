@@ -24,6 +24,7 @@ export interface WatchLimits {
   readonly rowsPerEvent: number;
   /** How much history is read for all watches in one turn of the node. */
   readonly turnRows: number;
+  /** Also limits the large messages that live streams get at once. */
   readonly turnBytes: number;
 }
 

@@ -135,6 +135,18 @@ describe("a watch that is behind", () => {
   });
 });
 
+test("many streams get a large message in turns, which may take longer than `maxIdleMs`, and a short one at once", () => {
+  const store = new TestStore({ watch: { ...defaultWatchLimits, turnBytes: 50_000, watchBytes: 10_000 } });
+  const readers = Array.from({ length: 10 }, () => new PacedReader(0).begin(store.machine, watchOf("k", null)));
+  const other = new Reader().begin(store.machine, watchOf("short", null));
+  for (const reader of readers) reader.take();
+  store.run(txn([put("k", "x".repeat(20_000)), put("short", "x")]));
+  expect([readers.flatMap(({ events }) => events).length, other.events.length]).toEqual([3, 1]);
+  for (const nowMs of [1000, 30_000]) for (const reader of readers) reader.tick(nowMs);
+  while (readers.some((reader) => reader.step(Number.POSITIVE_INFINITY)));
+  expect(readers.map(({ events, ended }) => [events.length, ended])).toEqual(readers.map(() => [1, false]));
+});
+
 describe("a revision with very many events", () => {
   const keys = 5000;
 
