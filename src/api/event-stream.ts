@@ -3,6 +3,7 @@
 import { ApiError, errorJson, internalError, statusOfCode } from "../cluster/errors.ts";
 import type { Position } from "../cluster/routing/node-call.ts";
 import type { SentWrites } from "../cluster/routing/sent-writes.ts";
+import { StreamBody } from "./body/stream-body.ts";
 import { type GroupRequest, groupRequest, type RouteCall } from "./group-request.ts";
 import type { Parameters } from "./parameters.ts";
 import { headersWith } from "./respond.ts";
@@ -17,7 +18,7 @@ export interface ServerSentEvent {
 }
 
 /** Events that are available together form one batch, which may be empty. */
-export type EventBatches = AsyncGenerator<readonly ServerSentEvent[], void>;
+export type EventBatches = AsyncIterator<readonly ServerSentEvent[], void>;
 
 /** Some proxies and clients close a connection that is silent for 30 to 60 seconds. */
 const defaultKeepAliveMs = 15_000;
@@ -26,8 +27,7 @@ const retryMs = 1000;
 /** Not `error`: browsers fire that event when the connection is lost. */
 const failed = "failure";
 
-const encoder = new TextEncoder();
-const comment = encoder.encode(":\n\n");
+const comment = ":\n\n";
 
 /**
  * Streams the events, with comments in between that keep the connection open. `end` is aborted when the client
@@ -45,32 +45,25 @@ export function eventStreamResponse(
     "cache-control": "no-store, no-transform",
     "x-accel-buffering": "no",
   });
-  let timer: ReturnType<typeof setInterval> | null = null;
-  const stop = (): void => {
-    if (timer !== null) clearInterval(timer);
+  const body = new StreamBody(() => {
+    clearInterval(timer);
     end.abort();
-  };
-  const body = new ReadableStream<Uint8Array>({
-    start(controller) {
-      // Sends the first bytes at once, because the first event may take long.
-      controller.enqueue(encoder.encode(`retry: ${retryMs}\n\n`));
-      timer = setInterval(() => {
-        if ((controller.desiredSize ?? 0) > 0) controller.enqueue(comment);
-      }, keepAliveMs);
-    },
-    async pull(controller) {
-      const step = await events.next().catch(failure);
-      if (end.signal.aborted) return;
-      if (step.done !== true) {
-        controller.enqueue(step.value.length === 0 ? comment : encoder.encode(step.value.map(textOf).join("")));
-        return;
-      }
-      controller.close();
-      stop();
-    },
-    cancel: stop,
   });
-  return new Response(body, { headers });
+  const timer = setInterval(() => {
+    if (body.isIdle) void body.send(comment);
+  }, keepAliveMs);
+  // Not in the loop, which would keep the events in memory while it waits for the client.
+  const send = (step: IteratorResult<readonly ServerSentEvent[], void>): Promise<void> => {
+    if (step.done === true) return body.close();
+    return body.send(step.value.length === 0 ? comment : step.value.map(textOf).join(""));
+  };
+  const sendAll = async (): Promise<void> => {
+    // Sends the first bytes at once, because the first event may take long.
+    await body.send(`retry: ${retryMs}\n\n`);
+    while (!end.signal.aborted) await events.next().catch(failure).then(send);
+  };
+  void sendAll().finally(() => void body.close());
+  return new Response(body.readable, { headers });
 }
 
 /**

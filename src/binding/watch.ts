@@ -43,8 +43,12 @@ export class RaftWatch extends RpcTarget {
         const message = await this.watch.next();
         return message === undefined ? null : messageOf(message, this.watch.id);
       });
-    const taken = this.last.then(take, take);
-    this.last = taken;
+    const taken = this.last.then(take);
+    // Without its message, which would stay in memory until the next call.
+    this.last = taken.then(
+      () => undefined,
+      () => undefined,
+    );
     return taken;
   }
 

@@ -45,6 +45,11 @@ export class PartsReader {
     this.maxPartBytes = maxPartBytes;
   }
 
+  /** How much of the part that has begun is still to come. */
+  get missingBytes(): number {
+    return this.part === null ? 0 : this.openBytes - this.filledBytes;
+  }
+
   /** The parts that are complete with this chunk. Throws a `MalformedError` for an invalid stream. */
   take(chunk: Uint8Array): Uint8Array[] {
     const parts: Uint8Array[] = [];

@@ -1,5 +1,7 @@
 /** Response streams: JSON lines over HTTP, or text frames over a WebSocket. */
 
+import { StreamBody } from "../api/body/stream-body.ts";
+import { answerCopies } from "../support/memory.ts";
 import type { Send } from "./method.ts";
 import { SocketInbox } from "./socket-inbox.ts";
 import { SocketPace } from "./socket-pace.ts";
@@ -8,32 +10,27 @@ import { statusOf } from "./status.ts";
 /** Writes to the stream. It ends when the promise resolves. */
 export type Serve = (send: Send<string>, signal: AbortSignal) => Promise<void>;
 
-const encoder = new TextEncoder();
-
 /**
  * Resolves with the first message, so that a client that receives the headers can rely on it. Rejects if `serve` fails
  * before that; a later failure is the last line. The signal is aborted when the client disconnects.
  */
 export async function lineStream(serve: Serve, headers: HeadersInit): Promise<Response> {
-  const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
-  const writer = writable.getWriter();
   const controller = new AbortController();
-  // The writer fails when the client disconnects.
-  void writer.closed.catch(() => controller.abort());
+  const body = new StreamBody(() => controller.abort(), answerCopies);
   const { promise: begun, resolve: begin, reject: refuse } = Promise.withResolvers<void>();
   let isBegun = false;
   const send = async (line: string): Promise<void> => {
     isBegun = true;
     begin();
-    await writer.write(encoder.encode(`${line}\n`)).catch(() => controller.abort());
+    await body.send(`${line}\n`);
   };
   const served = serve(send, controller.signal).then(begin, async (error: unknown) => {
     if (!isBegun) refuse(error);
     else if (!controller.signal.aborted) await send(JSON.stringify(statusOf(error).streamBody()));
   });
-  void served.then(() => writer.close()).catch(() => undefined);
+  void served.then(() => body.close()).catch(() => undefined);
   await begun;
-  return new Response(readable, { headers });
+  return new Response(body.readable, { headers });
 }
 
 export type ServeSocket = (requests: AsyncIterable<unknown>, send: Send<string>, signal: AbortSignal) => Promise<void>;

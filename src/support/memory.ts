@@ -27,7 +27,9 @@ const maxParts = {
   answers: 0.2,
   /** Answers in the Worker, until their client has them. */
   responses: 0.5,
-  /** Messages of streams that their clients have not read. */
+  /** Large messages of streams in the Worker, from their arrival until their client has them. */
+  events: 0.2,
+  /** Messages of streams that a node has sent, and that the Worker or the client has not read. */
   unread: 0.5,
   /** Recent messages of WebSockets whose clients can't prove that they read. */
   paced: 0.3,

@@ -10,6 +10,7 @@ import { methods } from "../../src/etcd/methods.ts";
 import type { WatchMessage } from "../../src/kv/model.ts";
 import { encodeWatchMessage } from "../../src/kv/watch-codec.ts";
 import { patience } from "../support/patience.ts";
+import { useBudget } from "../support/use-budget.ts";
 import { FakeWatches, putEvent } from "./fake-watches.ts";
 
 const partOf = (message: WatchMessage): Uint8Array => encodeLengthPrefixed(encodeWatchMessage(message));
@@ -30,7 +31,8 @@ function subscribe(_: unknown, options: SubscribeOptions): Promise<ResumingStrea
   return Promise.resolve(new ResumingStream(opened, options, () => Promise.reject(new Error("unexpected"))));
 }
 
-test("while the client does not read, only four of its watches read a large message from their node", async () => {
+/** Opens 20 watches on a stream whose client reads no large message until `read` is called. */
+async function openWatches(): Promise<{ lines: { large: number }; read: () => void; end: AbortController }> {
   const end = new AbortController();
   onTestFinished(() => end.abort());
   const call = { ...new FakeWatches(end.signal).call, cluster: { subscribe } as unknown as ClusterClient };
@@ -46,7 +48,33 @@ test("while the client does not read, only four of its watches read a large mess
   void (methods.get("watch") as StreamMethod).serve(call, requests(), send);
   await vi.waitUntil(() => lines.created === 20, patience);
   await new Promise(setImmediate);
+  return { lines, read, end };
+}
+
+test("while the client does not read, only four of its watches read a large message from their node", async () => {
+  const { lines, read } = await openWatches();
   expect(lines.large).toBe(4);
   read();
   await vi.waitUntil(() => lines.large === 20, patience);
+});
+
+test("a large message stays at its node until the isolate has memory for it", async () => {
+  const budget = useBudget(1_000_000);
+  const other = budget.share("events");
+  other.hold(300_000, 60_000);
+  const { lines, read } = await openWatches();
+  expect([lines.large, other.isWanted]).toEqual([0, true]);
+  read();
+  other.release();
+  await vi.waitUntil(() => lines.large === 20, patience);
+  expect(budget.usedBytes("events")).toBe(0);
+});
+
+test("watches that are closed stop waiting for memory", async () => {
+  const other = useBudget(1_000_000).share("events");
+  other.hold(300_000, 60_000);
+  const { end } = await openWatches();
+  expect(other.isWanted).toBe(true);
+  end.abort();
+  await vi.waitUntil(() => !other.isWanted, patience);
 });

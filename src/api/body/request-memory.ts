@@ -9,8 +9,8 @@ import { type AnswerHolder, answerCopies, isolate, type MemoryUse, type Share } 
 export const bodyCopies = 4;
 
 /** While other requests wait for memory, a client may fall behind this rate by this much time. */
-const minBytesPerMs = 64;
-const maxLagMs = 4000;
+export const minBytesPerMs = 64;
+export const maxLagMs = 4000;
 
 const memories = new WeakMap<Request, RequestMemory>();
 

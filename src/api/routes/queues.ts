@@ -18,10 +18,10 @@ import { peek, readBody, refuseCompression } from "../body/body.ts";
 import { memoryOf } from "../body/request-memory.ts";
 import {
   acceptsEvents,
-  type EventBatches,
   eventStreamResponse,
   lastEventIdOf,
   outcomeEvents,
+  type ServerSentEvent,
   streamFailures,
 } from "../event-stream.ts";
 import { type GroupRequest, keepAliveOf } from "../group-request.ts";
@@ -271,7 +271,10 @@ async function observeElection({ cluster, headers, store, queue, parameters }: Q
 }
 
 /** A client that reconnects does not get its last event again. */
-async function* eventsOf(observed: AsyncGenerator<Observed, void>, lastId: string | undefined): EventBatches {
+async function* eventsOf(
+  observed: AsyncGenerator<Observed, void>,
+  lastId: string | undefined,
+): AsyncGenerator<readonly ServerSentEvent[], void> {
   for await (const { first, revision } of observed) {
     if (first === undefined) yield [{ event: "vacant", id: String(revision), data: { revision } }];
     else if (String(first.modRevision) === lastId) yield [];

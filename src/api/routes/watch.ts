@@ -120,9 +120,16 @@ async function watch({ cluster, headers, target, parameters }: GroupRequest): Pr
   return eventStreamResponse(eventsOf(opened), end, opened.position);
 }
 
-async function* eventsOf(watched: StoreWatch): EventBatches {
-  yield serverSentEvents({ type: "created", revision: watched.revision }, watched.id);
-  for (let message = await watched.next(); message !== undefined; message = await watched.next()) {
-    yield serverSentEvents(message, watched.id);
-  }
+/** Not a generator, which would keep its last message in memory until the client has read it. */
+function eventsOf(watched: StoreWatch): EventBatches {
+  let created: SeenMessage | undefined = { type: "created", revision: watched.revision };
+  return {
+    async next() {
+      const message = created ?? (await watched.next());
+      created = undefined;
+      return message === undefined
+        ? { done: true, value: undefined }
+        : { value: serverSentEvents(message, watched.id) };
+    },
+  };
 }

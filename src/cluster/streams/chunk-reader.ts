@@ -6,10 +6,13 @@
  */
 const minBytes = 4 * 1024;
 const maxBytes = 256 * 1024;
+/** The largest buffer that is kept when no more data is expected. */
+const spareBytes = 16 * 1024;
 
 /** Returns the next chunk, or undefined at the end. The chunk is valid until the next call. */
 export interface ChunkReader {
-  read(): Promise<Uint8Array | undefined>;
+  /** @param expectedBytes how much is known to come, if the stream may be silent or unread after that */
+  read(expectedBytes?: number): Promise<Uint8Array | undefined>;
   cancel(): Promise<void>;
 }
 
@@ -20,10 +23,10 @@ export function chunkReader(body: ReadableStream<Uint8Array>): ChunkReader {
     return { read: async () => (await plain.read()).value, cancel: () => plain.cancel() };
   }
   let buffer = new ArrayBuffer(minBytes);
-  const read = async (): Promise<Uint8Array | undefined> => {
+  const read = async (expectedBytes = Number.POSITIVE_INFINITY): Promise<Uint8Array | undefined> => {
     const { done, value } = await reader.read(new Uint8Array(buffer));
     if (done) return undefined;
-    buffer = nextBuffer(value);
+    buffer = nextBuffer(value, Math.min(maxBytes, Math.max(spareBytes, expectedBytes - value.length)));
     return value;
   };
   return { read, cancel: () => reader.cancel() };
@@ -39,8 +42,8 @@ function bufferedReader(body: ReadableStream<Uint8Array>): ReadableStreamBYOBRea
 }
 
 /** Thousands of silent streams share the memory of one Worker, so only a busy one has a large buffer. */
-function nextBuffer({ buffer, length }: Uint8Array<ArrayBuffer>): ArrayBuffer {
+function nextBuffer({ buffer, length }: Uint8Array<ArrayBuffer>, limitBytes: number): ArrayBuffer {
   const size = buffer.byteLength;
-  if (length === size && size < maxBytes) return new ArrayBuffer(4 * size);
-  return length < minBytes && size > minBytes ? new ArrayBuffer(minBytes) : buffer;
+  const wanted = Math.min(limitBytes, length === size ? 4 * size : length < minBytes ? minBytes : size);
+  return wanted === size ? buffer : new ArrayBuffer(wanted);
 }

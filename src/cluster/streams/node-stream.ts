@@ -78,8 +78,8 @@ async function open<Stream>(
   }
 }
 
-/** Resolves when more of a large message may be read. The node holds it meanwhile. */
-export type Admit = () => Promise<void>;
+/** Resolves when more of a message of this size may be read, or the signal has ended the stream. The node holds it meanwhile. */
+export type Admit = (bytes: number, signal: AbortSignal) => Promise<void>;
 
 export class NodeStream {
   private readonly reader: ChunkReader;
@@ -101,7 +101,7 @@ export class NodeStream {
     for (;;) {
       const part = this.takeArrived();
       if (part !== undefined) return part;
-      if (this.parts.openBytes > smallBytes) await admit?.();
+      if (this.parts.openBytes > smallBytes) await admit?.(this.parts.openBytes, this.controller.signal);
       const more = this.parts.ended ? "ended" : await this.read();
       if (more === null) continue;
       this.cancel();
@@ -128,7 +128,7 @@ export class NodeStream {
   private async read(): Promise<"broken" | null> {
     this.silentChecks = 0;
     try {
-      const chunk = await this.reader.read();
+      const chunk = await this.reader.read(this.parts.missingBytes);
       if (chunk === undefined) return "broken";
       this.waiting = this.parts.take(chunk);
       return null;

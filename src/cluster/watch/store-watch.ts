@@ -3,6 +3,8 @@
 import { equalBytes } from "../../bytes/compare.ts";
 import type { KeySpan, WatchMessage, WatchRequest } from "../../kv/model.ts";
 import { decodeWatchMessage, encodeWatchRequest } from "../../kv/watch-codec.ts";
+import { answerCopies, isolate, type Share } from "../../support/memory.ts";
+import { pause } from "../../support/time.ts";
 import type { ClusterClient, MessageStream } from "../cluster-client.ts";
 import { ApiError, notUnderstood, storeRefusal } from "../errors.ts";
 import type { Position } from "../routing/node-call.ts";
@@ -101,9 +103,24 @@ export class StoreWatch {
 
   /**
    * Returns the next message, undefined after the last. Events that have already arrived come together. Throws an
-   * `ApiError` if no node serves the watch for too long.
+   * `ApiError` if no node serves the watch for too long. A large message waits at its node until the isolate has memory for
+   * it, and counts until it is returned.
+   *
+   * @param takeTurn what a large message waits for before that
    */
-  async next(admit?: Admit): Promise<SeenMessage | undefined> {
+  async next(takeTurn?: () => Promise<void>): Promise<SeenMessage | undefined> {
+    let share: Share | undefined;
+    try {
+      return await this.read(async (bytes, signal) => {
+        await takeTurn?.();
+        await reserve((share ??= isolate.memory().share("events")), answerCopies * bytes, signal);
+      });
+    } finally {
+      share?.release();
+    }
+  }
+
+  private async read(admit: Admit): Promise<SeenMessage | undefined> {
     let first = this.ahead;
     this.ahead = undefined;
     while (first === undefined) {
@@ -146,6 +163,16 @@ export class StoreWatch {
   async close(): Promise<void> {
     await this.stream.return();
   }
+}
+
+/** Waits until the share has this size, or the signal is aborted. */
+async function reserve(share: Share, bytes: number, signal: AbortSignal): Promise<void> {
+  if (bytes <= share.bytes) return;
+  const sleep = (durationMs: number): Promise<void> => pause(durationMs).then(() => signal.throwIfAborted());
+  // A message that fits passes larger ones, because the queue admits only a few hundred a second.
+  if (share.fits(bytes)) share.hold(bytes);
+  else await share.take(bytes, Number.POSITIVE_INFINITY, sleep).catch(() => undefined);
+  share.keep();
 }
 
 function requestOf(options: WatchOptions, startRevision: number, format: WatchRequest["format"]): WatchRequest {

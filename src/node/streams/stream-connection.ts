@@ -5,7 +5,7 @@ import { concatenate } from "../../bytes/records.ts";
 import type { Pacer } from "./pacer.ts";
 import type { SocketHost } from "./socket-connection.ts";
 import type { Connection } from "./subscriptions.ts";
-import { congestedBytes } from "./unread-bytes.ts";
+import { congestedBytes, littleBytes } from "./unread-bytes.ts";
 
 /** A stream without messages for this long sends an empty part, which shows its reader that the node is alive. */
 export const keepAliveMs = 10_000;
@@ -24,6 +24,8 @@ export class StreamConnection implements Connection {
   private unreadBytes = 0;
   private readonly host: StreamHost;
   private isGone = false;
+  /** Whether the last message was large. Such streams leave the last of the memory to others, such as waiters of locks. */
+  private wasLarge = false;
   private readonly writer: WritableStreamDefaultWriter<Uint8Array>;
   /** What waits for the reader to take the last chunk. */
   private waiting: Uint8Array[] = [];
@@ -43,7 +45,9 @@ export class StreamConnection implements Connection {
 
   get pendingBytes(): number {
     const { unreadBytes } = this;
-    return this.host.unread.isCongested(unreadBytes, true) ? Math.max(unreadBytes, congestedBytes) : unreadBytes;
+    return this.host.unread.isCongested(unreadBytes, !this.wasLarge)
+      ? Math.max(unreadBytes, congestedBytes)
+      : unreadBytes;
   }
 
   /** Called when the reader has disconnected. The platform may never settle the last write. */
@@ -55,7 +59,9 @@ export class StreamConnection implements Connection {
 
   write(message: Uint8Array | string): void {
     // An empty part is a keep-alive.
-    if (message.length > 0) this.send(partOf(message));
+    if (message.length === 0) return;
+    this.wasLarge = message.length > littleBytes;
+    this.send(partOf(message));
   }
 
   onRoom(proceed: () => void): void {

@@ -13,7 +13,7 @@ const abandonedMs = 10_000;
 /** Loads of the use `unread`. Clients that never send `ping` get credit below the first. */
 const creditLoad = 0.8;
 /** A client with at most so much unread data gets messages beyond the full load, so that those that do not read cannot stop it. */
-const littleBytes = 64 * 1024;
+export const littleBytes = 64 * 1024;
 /** Up to this load if it reports what it has read, and otherwise up to the second. */
 const readerLoad = 1.5;
 const newcomerLoad = 1.25;
@@ -62,7 +62,7 @@ export class UnreadBytes {
     return Math.max(0, Math.floor(creditLoad * this.budget.allowedBytes("unread")) - usedBytes);
   }
 
-  /** Whether a connection has to wait for memory. @param isReader whether its client reports what it has read */
+  /** Whether a connection has to wait for memory. @param isReader whether its client reports what it has read, and may use the last of it */
   isCongested(unreadBytes: number, isReader: boolean): boolean {
     return this.budget.load("unread") >= (unreadBytes > littleBytes ? 1 : isReader ? readerLoad : newcomerLoad);
   }

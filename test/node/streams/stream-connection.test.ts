@@ -5,6 +5,8 @@ import { keepAliveMs, StreamConnection } from "../../../src/node/streams/stream-
 import { Pacer, type PacerClock } from "../../../src/node/streams/pacer.ts";
 import { SocketDrain } from "../../../src/node/streams/socket-drain.ts";
 import { withoutCredit } from "./without-credit.ts";
+import { congestedBytes, UnreadBytes } from "../../../src/node/streams/unread-bytes.ts";
+import { MemoryBudget } from "../../../src/support/memory.ts";
 import { PartsReader } from "../../../src/bytes/parts.ts";
 import { patience } from "../../support/patience.ts";
 
@@ -109,4 +111,21 @@ test("a stream that has been silent for long says that it is there, and no messa
   seconds(2 * (keepAliveMs / 1000) + 2);
   connection.breakOff();
   expect((await readAll()).chunks).toEqual([["one"], ["", ""]]);
+});
+
+test("streams of large messages leave the last of the memory to streams of short ones", async () => {
+  const budget = new MemoryBudget(1_000_000);
+  const unread = new UnreadBytes("node", undefined, budget);
+  const sent = new StreamConnection(new WritableStream<Uint8Array>().getWriter(), 0, {
+    ...host,
+    unread,
+    onGone: () => undefined,
+  });
+  budget.share("unread").hold(700_000);
+  const pendingAfter = async (bytes: number): Promise<number> => {
+    sent.write(new Uint8Array(bytes));
+    await new Promise(setImmediate);
+    return sent.pendingBytes;
+  };
+  expect([await pendingAfter(100), await pendingAfter(100_000)]).toEqual([0, congestedBytes]);
 });

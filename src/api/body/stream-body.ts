@@ -1,0 +1,108 @@
+/** The body of a response that streams messages, which count in the isolate's memory until the client has them. */
+
+import { isolate, smallBytes } from "../../support/memory.ts";
+import { maxLagMs, minBytesPerMs, outOfMemory } from "./request-memory.ts";
+
+interface Message {
+  readonly bytes: Uint8Array;
+  /** How much of it the stream has received. */
+  sentBytes: number;
+  readonly resolve: () => void;
+}
+
+const encoder = new TextEncoder();
+
+/**
+ * The platform keeps each chunk until the client has read all of it, even after an error of the stream. So a large message
+ * goes in small chunks, and its rest can be dropped.
+ */
+export class StreamBody {
+  readonly readable: ReadableStream<Uint8Array>;
+  private readonly budget = isolate.memory();
+  private readonly share = this.budget.share("events");
+  private readonly onEnd: () => void;
+  private readonly copies: number;
+  /** Null after the end. */
+  private controller: ReadableStreamDefaultController<Uint8Array> | null = null;
+  private readonly messages: Message[] = [];
+  /** When the first of the messages became the first. */
+  private sinceMs = 0;
+
+  /**
+   * @param onEnd also called when the client has disconnected, or was too slow while other streams needed its memory
+   * @param copies how many times a message is in memory while its sender waits
+   */
+  constructor(onEnd: () => void, copies = 1) {
+    this.onEnd = onEnd;
+    this.copies = copies;
+    this.readable = new ReadableStream<Uint8Array>({
+      start: (controller) => void (this.controller = controller),
+      pull: () => this.flush(),
+      cancel: () => this.drop(),
+    });
+  }
+
+  /** Whether the client has taken everything. */
+  get isIdle(): boolean {
+    return this.messages.length === 0;
+  }
+
+  /** Resolves when the client has taken the text, or is gone. */
+  send(text: string): Promise<void> {
+    if (this.controller === null) return Promise.resolve();
+    const { promise, resolve } = Promise.withResolvers<void>();
+    if (this.isIdle) this.sinceMs = Date.now();
+    const bytes = encoder.encode(text);
+    this.messages.push({ bytes, sentBytes: 0, resolve });
+    this.count(bytes, 1);
+    this.flush();
+    return promise;
+  }
+
+  /** Ends the response after the messages that were sent. */
+  async close(): Promise<void> {
+    await this.send("");
+    this.controller?.close();
+    this.drop();
+  }
+
+  private flush(): void {
+    for (let [first] = this.messages; first !== undefined; [first] = this.messages) {
+      if ((this.controller?.desiredSize ?? 0) <= 0) return;
+      const { bytes, sentBytes } = first;
+      if (sentBytes < bytes.length) {
+        first.sentBytes += smallBytes;
+        this.controller?.enqueue(bytes.length <= smallBytes ? bytes : bytes.slice(sentBytes, first.sentBytes));
+      } else {
+        this.messages.shift();
+        this.sinceMs = Date.now();
+        this.count(bytes, -1);
+        first.resolve();
+      }
+    }
+  }
+
+  private count({ length }: Uint8Array, sign: 1 | -1): void {
+    if (length <= smallBytes) return;
+    const { share } = this;
+    if (share.bytes === 0) share.keep(() => this.checkClient());
+    share.hold(share.bytes + sign * this.copies * length);
+    if (share.bytes === 0) share.release();
+  }
+
+  private checkClient(): void {
+    const lagMs = Date.now() - this.sinceMs - (this.messages[0]?.sentBytes ?? 0) / minBytesPerMs;
+    // The node holds the next messages of this stream, and may be in this isolate.
+    const isShort = this.share.isWanted || this.budget.load("events") >= 1 || this.budget.load("unread") >= 1;
+    if (lagMs <= maxLagMs || !isShort) return;
+    this.controller?.error(outOfMemory());
+    this.drop();
+  }
+
+  private drop(): void {
+    this.controller = null;
+    this.share.release();
+    this.onEnd();
+    for (const { resolve } of this.messages.splice(0)) resolve();
+  }
+}
