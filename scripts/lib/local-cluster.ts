@@ -24,6 +24,8 @@ export interface LocalClusterOptions {
   readonly objects?: Readonly<Record<string, string>>;
   /** Serves the console to browsers. */
   readonly withConsole?: boolean;
+  /** Opens V8's inspector, at the address that `inspectorUrl` returns. */
+  readonly withInspector?: boolean;
   /** Called with each line that the Worker, the nodes and workerd log. */
   readonly onLog?: (line: string) => void;
 }
@@ -37,6 +39,8 @@ export interface LocalCluster {
   object(node: string, group?: string): Promise<DurableObjectStub>;
   /** The address of a Worker: a companion by its name, or the cluster's own. */
   addressOf(worker?: string): Promise<URL>;
+  /** The inspector's WebSocket for the isolate of the Worker and its nodes. Throws without `withInspector`. */
+  inspectorUrl(): Promise<URL>;
   /** Waits until a leader serves. Throws after `timeoutMs`. */
   untilReady(timeoutMs: number): Promise<void>;
   stop(): Promise<void>;
@@ -71,7 +75,8 @@ export async function startLocalCluster(options: LocalClusterOptions): Promise<L
   const served = options.withConsole === true ? [await consoleWorker(compatibilityDate)] : [];
   const unlockState = lockState(statePath);
   const workers = [worker, ...companions, ...served];
-  const miniflare = await startWorkers(workers, { statePath, onLog }).catch((error: unknown) => {
+  const withInspector = options.withInspector === true;
+  const miniflare = await startWorkers(workers, { statePath, onLog, withInspector }).catch((error: unknown) => {
     unlockState();
     throw error;
   });
@@ -87,6 +92,7 @@ export async function startLocalCluster(options: LocalClusterOptions): Promise<L
       return objects.getByName(objectName(group, node)) as unknown as DurableObjectStub;
     },
     addressOf: (workerName = name) => miniflare.unsafeGetDirectURL(workerName),
+    inspectorUrl: async () => new URL(`/core:user:${name}`, await miniflare.getInspectorURL()),
     untilReady: (timeoutMs) => untilReady(url, headers, timeoutMs),
     stop: async () => {
       await miniflare.dispose();

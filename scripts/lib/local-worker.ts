@@ -38,12 +38,14 @@ interface ProcessOptions {
   readonly statePath?: string;
   /** Called with each line that the Workers and workerd log. */
   readonly onLog?: (line: string) => void;
+  /** Opens V8's inspector on a free port of 127.0.0.1. */
+  readonly withInspector?: boolean;
 }
 
 /** Throws a `MiniflareError`, with the code `ERR_ADDRESS_IN_USE` if a port is taken. */
 export async function startWorkers(
   workers: readonly LocalWorker[],
-  { statePath, onLog = () => {} }: ProcessOptions = {},
+  { statePath, onLog = () => {}, withInspector = false }: ProcessOptions = {},
 ): Promise<Miniflare> {
   const options = await Promise.all(workers.map(toWorkerOptions));
   await stopBundler();
@@ -56,6 +58,7 @@ export async function startWorkers(
     logRequests: false,
     enableDevRegistry: false,
     ...(statePath !== undefined && { resourcePersistencePath: statePath }),
+    ...(withInspector && { inspectorPort: 0 }),
     handleStructuredLogs: ({ message }) => onLog(message),
     workers: options,
   });

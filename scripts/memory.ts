@@ -1,0 +1,99 @@
+/** `npm run memory`: measures what an isolate holds after a collection, with many groups or with unread watches. */
+
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { connect } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { parseArgs } from "node:util";
+import { heapMeter } from "./lib/heap.ts";
+import { startLocalCluster } from "./lib/local-cluster.ts";
+
+const usage = `npm run memory -- groups|watches [--count N] [--keys N] [--value-bytes N]
+  groups   each group imports --keys keys (1000) with values of --value-bytes (300), and its nodes stay in memory
+  watches  server-sent watches of one key are never read, while it gets ten values of --value-bytes (1000000)
+  --count  the number of groups or watches (100)`;
+
+/** An object without events leaves memory after 10 s. */
+const visitMs = 6000;
+const importers = 6;
+
+const text = { type: "string" } as const;
+const options = { count: text, keys: text, "value-bytes": text, help: { type: "boolean" } } as const;
+const { values, positionals } = parseArgs({ options, allowPositionals: true });
+const [kind] = positionals;
+const [count, keys] = [Number(values.count ?? 100), Number(values.keys ?? 1000)];
+const valueBytes = Number(values["value-bytes"] ?? (kind === "groups" ? 300 : 1e6));
+const isValid = (kind === "groups" || kind === "watches") && [count, keys, valueBytes].every(Number.isInteger);
+if (values.help === true || !isValid) {
+  console.log(usage);
+  process.exit(values.help === true ? 0 : 2);
+}
+
+process.env["MINIFLARE_WORKERD_V8_FLAGS"] ??= "--max-old-space-size=128";
+const statePath = mkdtempSync(join(tmpdir(), "raft-memory-"));
+process.once("exit", () => rmSync(statePath, { recursive: true, force: true }));
+// A collection stops all nodes, which the timing for one machine would take for a failure.
+const cluster = await startLocalCluster({ statePath, withInspector: true, variables: { RAFT_PROFILE: "world" } });
+await cluster.untilReady(30_000);
+const liveBytes = await heapMeter(await cluster.inspectorUrl());
+const value = "v".repeat(valueBytes);
+await measure("at the start");
+const heldBytes = await (kind === "groups" ? fillGroups() : fillWatches());
+await cluster.stop();
+process.exit(heldBytes <= (kind === "groups" ? 100e6 : 128e6) ? 0 : 1);
+
+async function fillGroups(): Promise<number> {
+  const body = Array.from({ length: keys }, (_, at) => JSON.stringify({ key: `k${at}`, value })).join("\n");
+  const visit = async (path: string): Promise<void> => {
+    // A visit that fails shows in the count of the nodes.
+    for (;;) await Promise.all([sleep(visitMs), call(path).catch(() => undefined)]);
+  };
+  const groups = Array.from({ length: count }, (_, group) => `g${group}`);
+  const left = groups.values();
+  const importAll = async (): Promise<void> => {
+    for (const group of left) {
+      await call(`${group}/import?timeout=60s`, { method: "POST", body });
+      for (const { id } of cluster.members) void visit(`${group}/kv/k0?consistency=stale&node=${id}`);
+      if (group.endsWith("9")) console.log(`${group} has its import`);
+    }
+  };
+  await Promise.all(Array.from({ length: importers }, importAll));
+  const bytes = await measure(`with ${count} groups`);
+  const metrics = await Promise.all(groups.map((group) => call(`${group}/metrics`)));
+  const stayed = metrics.join("").match(/^\w+_incarnation\{.*\} 1$/gm)?.length ?? 0;
+  console.log(`${stayed} of their ${count * cluster.members.length} nodes have been in memory since their import`);
+  return bytes;
+}
+
+async function fillWatches(): Promise<number> {
+  for (let watch = 0; watch < count; watch += 1) {
+    const socket = connect(Number(cluster.url.port), cluster.url.hostname);
+    socket.write(`GET /v1/watch?key=k HTTP/1.1\r\nHost: ${cluster.url.host}\r\n\r\n`);
+    await once(socket, "readable");
+    socket.on("error", () => undefined);
+  }
+  for (let write = 0; write < 10; write += 1) await call("default/kv/k", { method: "PUT", body: value });
+  let mostBytes = 0;
+  for (let round = 1; round <= 8; round += 1) {
+    await sleep(4000);
+    mostBytes = Math.max(mostBytes, await measure(`with ${count} unread watches, round ${round}`));
+  }
+  return mostBytes;
+}
+
+async function call(path: string, init?: RequestInit): Promise<string> {
+  const response = await fetch(new URL(`/v1/groups/${path}`, cluster.url), init);
+  const answer = await response.text();
+  if (!response.ok) throw new Error(`${path}: ${response.status} ${answer}`);
+  return answer;
+}
+
+async function measure(when: string): Promise<number> {
+  // The collection waits for an event of the isolate (workerd 1.20261023).
+  const timer = setInterval(() => void fetch(new URL("/healthz", cluster.url)).catch(() => undefined), 200);
+  const bytes = await liveBytes().finally(() => clearInterval(timer));
+  console.log(`${(bytes / 1e6).toFixed(1)} MB ${when}`);
+  return bytes;
+}
