@@ -17,6 +17,7 @@ import { sectionsOf } from "./bench/sections.ts";
 import { deleteStore } from "./bench/sections/key-counts.ts";
 import { formatTable, type Table, tablesOf } from "./bench/tables.ts";
 import { measureTurns } from "./bench/turns.ts";
+import { measureWorld } from "./bench/world.ts";
 
 const words = process.argv.slice(2);
 const options = attempt(() => parseOptions(words, process.env["API_TOKEN"] ?? ""));
@@ -26,13 +27,14 @@ else if (options.mode === "turns") await measureTurns(options.turns.keys, option
 else if (options.mode === "groups") await measureGroups(options.settings.scale);
 else if (options.mode === "replicated") await measureReplicated(options);
 else if (options.mode === "feeds") process.exitCode = (await measureFeeds(options)) ? 0 : 1;
+else if (options.mode === "world") process.exitCode = (await measureWorld(options)) ? 0 : 1;
 else if (options.mode === "mechanisms") await measureMechanisms(options);
 else process.exitCode = (await run(options, options.mode)) ? 0 : 1;
 
 /** Returns false if a section failed. */
 async function run(
   { settings, only, workload }: Options,
-  mode: Exclude<Mode, "turns" | "groups" | "replicated" | "feeds" | "mechanisms">,
+  mode: Exclude<Mode, "turns" | "groups" | "replicated" | "feeds" | "world" | "mechanisms">,
 ): Promise<boolean> {
   const all = sectionsOf(mode, workload);
   const names = all.map(({ name }) => name);

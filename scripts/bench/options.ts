@@ -10,6 +10,7 @@ export const usage = `Measures this project on this machine. All contestants tak
   npm run bench -- [--url URL] [--mix MIX] [--size BYTES] [--connections N] [--keys N] [--seconds N] [--rounds N]
   npm run bench -- --turns [--keys N] [--only TEXT] [--state FOLDER]
   npm run bench -- --groups [--scale N]
+  npm run bench -- --world [--only TEXT] [--map A|B] [--commit MS] [--trace] [--scale N]
 
 By default: writes, and reads with and without lease reads, compared with one plain Durable Object and a Worker alone.
 
@@ -56,6 +57,15 @@ How fast the client's watches and streams, and \`live\`, deliver to a reader, al
   --only TEXT      only those with this text in their names
   --scale N        a part of the 30 MB, such as 0.1 for a trial (1)
 
+What users in several regions wait and pay, also while a region fails, in virtual time:
+
+  --world          prints each figure beside its target
+  --only TEXT      only those with this text in their names
+  --map A|B        the nodes are in weur, enam and eeur (A), or in enam, weur and apac (B)
+  --commit MS      how long a commit takes (15)
+  --trace          also prints the trips, runs or rows behind each figure
+  --scale N        a part of the runs, such as 0.2 for a trial (1)
+
 What each mechanism for speed buys:
 
   --mechanisms     compares the Worker with copies that each lack one of them
@@ -71,6 +81,7 @@ export type Mode =
   | "groups"
   | "replicated"
   | "feeds"
+  | "world"
   | "mechanisms";
 
 export interface Options {
@@ -79,6 +90,7 @@ export interface Options {
   readonly only: string;
   readonly workload: Workload;
   readonly turns: { readonly keys: number; readonly statePath: string };
+  readonly world: { readonly map: "A" | "B"; readonly commitMs: number; readonly trace: boolean };
 }
 
 /** Returns null to show the usage. Throws an `Error` with a message of one line if an option is invalid. */
@@ -95,6 +107,10 @@ export function parseOptions(words: readonly string[], token: string): Options |
       replicated: { type: "boolean", default: false },
       feeds: { type: "boolean", default: false },
       mechanisms: { type: "boolean", default: false },
+      world: { type: "boolean", default: false },
+      map: { type: "string" },
+      commit: { type: "string" },
+      trace: { type: "boolean" },
       only: { type: "string", default: "" },
       seconds: { type: "string" },
       rounds: { type: "string", default: "5" },
@@ -118,6 +134,8 @@ export function parseOptions(words: readonly string[], token: string): Options |
     replicated,
     feeds,
     mechanisms,
+    world,
+    map = "A",
     rivals,
     url,
     mix = "put=20,get=80",
@@ -126,10 +144,14 @@ export function parseOptions(words: readonly string[], token: string): Options |
     keys,
   } = values;
   const isWorkload = [url, values.mix, size, connections, keys].some((value) => value !== undefined) && !turns;
-  const chosen = { quick, all, overload, turns, groups, replicated, feeds, mechanisms, workload: isWorkload };
+  const chosen = { quick, all, overload, turns, groups, replicated, feeds, mechanisms, world, workload: isWorkload };
   const modes = (Object.keys(chosen) as (keyof typeof chosen)[]).filter((mode) => chosen[mode]);
   if (modes.length > 1) throw new Error(`choose one of ${modes.join(" and ")}`);
   const [mode = "requests"] = modes;
+  if (!world && (values.map ?? values.commit ?? values.trace) !== undefined) {
+    throw new Error("--map, --commit and --trace need --world");
+  }
+  if (map !== "A" && map !== "B") throw new Error(`--map takes A or B, not ${JSON.stringify(map)}`);
   const shares = parseMix(mix);
   if (shares === undefined) throw new Error(`--mix takes operations such as put=20,get=80, not ${JSON.stringify(mix)}`);
   return {
@@ -150,6 +172,7 @@ export function parseOptions(words: readonly string[], token: string): Options |
       token,
     },
     turns: { keys: parseCount("--keys", keys ?? "150000", 10_000_000), statePath: values.state },
+    world: { map, commitMs: parseWithin("--commit", values.commit ?? "15", 1, 1000), trace: values.trace === true },
   };
 }
 

@@ -12,6 +12,8 @@ export class Isolate implements Callee, Server {
   readonly name: string;
   readonly actor: Actor;
   readonly onEnd = new Set<() => void>();
+  /** What the platform tells of the place of its requests. */
+  cf: object | undefined;
   private readonly app = createApp();
   private readonly env: Env;
   private readonly timeline: Timeline;
@@ -43,6 +45,7 @@ export class Isolate implements Callee, Server {
   }
 
   private async fetch(request: VirtualRequest): Promise<VirtualResponse> {
+    Object.assign(request, { cf: this.cf });
     return (await this.app.fetch(request as unknown as Request, this.env, context)) as unknown as VirtualResponse;
   }
 

@@ -83,6 +83,8 @@ export class StoredObject implements Callee {
   skewMs = 0;
   /** The times in which the clock of each instance stands. */
   readonly stands: Stand[] = [];
+  /** The number of calls and alarms so far. */
+  requests = 0;
   sql = new NodeSql();
   /** The class of the next instance. */
   nodeClass = KeyValueNode;
@@ -108,8 +110,15 @@ export class StoredObject implements Callee {
     return this.instance?.node ?? null;
   }
 
+  /** Whether it has a request or a timer. */
+  get isBusy(): boolean {
+    const { instance } = this;
+    return instance !== null && instance.actor.alive && (instance.actor.timers > 0 || instance.onEnd.size > 0);
+  }
+
   receive(): Server {
     if (this.isDown) throw new PlatformError("Durable Object is unavailable.");
+    this.requests += 1;
     return this.use();
   }
 
@@ -263,6 +272,7 @@ export class StoredObject implements Callee {
     timeline.at(Math.max(atMs + this.alarmLagMs, soonestMs), timeline.self, () => {
       if (this.alarmAtMs !== atMs) return;
       this.alarmAtMs = null;
+      this.requests += 1;
       const instance = this.use();
       timeline.current = instance.actor;
       instance.alarm(epochMs + atMs + instance.actor.skewMs).catch(() => undefined);

@@ -1,0 +1,46 @@
+/** `npm run bench -- --world`: what users in several regions wait and pay, in virtual time. */
+
+import { provideWorkerdModules } from "../../test/fuzz/workerd-modules.ts";
+import type { Figure } from "../../test/world/scenes.ts";
+import type { Options } from "./options.ts";
+
+/** Prints a line for each figure. Returns false if none has this name. */
+export async function measureWorld({ only, settings, world }: Options): Promise<boolean> {
+  provideWorkerdModules();
+  // Not before, because these modules import what only workerd has.
+  const { latencies } = await import("../../test/world/latencies.ts");
+  const { faults } = await import("../../test/world/faults.ts");
+  const { costs } = await import("../../test/world/costs.ts");
+  const chosen = [...latencies, ...faults, ...costs].filter(({ name }) => name.includes(only));
+  if (chosen.length === 0) {
+    console.error(`no figure has ${JSON.stringify(only)} in its name`);
+    return false;
+  }
+  const hasTargets = world.map === "A" && world.commitMs === 15;
+  console.log(
+    `Simulated: map ${world.map}, commits of ${world.commitMs} ms. Three values are for Europe / US / Asia.\n`,
+  );
+  console.log("| figure | measured | target | behind it |\n| - | - | - | - |");
+  for (const figure of chosen) {
+    const { values, detail, trace = [] } = await figure.measure({ ...world, scale: settings.scale });
+    const target = hasTargets ? describeTargets(figure, values) : "";
+    console.log(`| ${figure.name} | ${format(values, figure)} | ${target} | ${detail} |`);
+    if (world.trace) console.log(trace.join("\n"));
+  }
+  return true;
+}
+
+function describeTargets(figure: Figure, values: readonly number[]): string {
+  const { targets, unit } = figure;
+  if (targets === undefined) return "";
+  const isRate = unit === "a second" || unit === "MB/s";
+  const holds = targets.every((target, at) => (isRate ? 1 : -1) * ((values[at] ?? Number.NaN) - target) >= 0);
+  return `${format(targets, figure)}${holds ? "" : ", missed"}`;
+}
+
+function format(values: readonly number[], { unit, name }: Figure): string {
+  const texts = values.map((value) => value.toFixed(unit === "$" ? 2 : unit === "MB/s" ? 1 : 0));
+  if (unit === "$") return `$${texts.join(" / ")}`;
+  if (name.endsWith("failed writes")) return texts.join(" ms, ");
+  return `${texts.join(" / ")}${unit === "times" ? "" : ` ${unit}`}`;
+}

@@ -1,0 +1,192 @@
+/** What callers in Europe notice when the leader or its region fails, and whether a healthy group stays calm. */
+
+import { commits } from "../../scripts/network/rules.ts";
+import type { Fault } from "./map-network.ts";
+import { atRandom, begin, every, type Figure, quantile, repeat, restMs, served, warm } from "./scenes.ts";
+import { type Answer, User } from "./user.ts";
+import { inWorld, type World } from "./world.ts";
+
+const nodes = ["n1", "n2", "n3"];
+const intervalMs = 200;
+
+function strike(world: World, fault: Fault, node = "n1"): void {
+  world.network.faults.set(world.placeOf(`default/${node}`), fault);
+  if (fault === "down") world.object(`default/${node}`).crash();
+}
+
+/** Every other run has an `Idempotency-Key`. */
+function writeOf(user: User, seed: number, number: number): Promise<Answer> {
+  return user.put(`k${number}`, seed % 2 === 0 ? {} : { "idempotency-key": `k${number}` });
+}
+
+function failuresIn(answers: readonly Answer[]): number {
+  return answers.filter(({ status }) => status >= 300).length;
+}
+
+/** The longest time without an acknowledgement, and the failed writes, at five writes a second. The worst of 30 runs. */
+function failover(name: string, targetMs: number, fail: (world: World, renewIsolate: () => void) => void): Figure {
+  const play = async (world: World): Promise<readonly [gapMs: number, failures: number]> => {
+    world.timeline.isTracing = false;
+    await begin(world);
+    let user = await warm(world, "eu");
+    void world.sleep(1000 + world.random.next() * 500).then(() => fail(world, () => (user = new User(world, "eu"))));
+    const timesMs: number[] = [];
+    const write = async (number: number): Promise<Answer> => {
+      const answer = await writeOf(user, world.settings.seed, number);
+      if (answer.status < 300) timesMs.push(world.nowMs);
+      return answer;
+    };
+    const answers = await every(world, () => intervalMs, 70, write);
+    return [Math.max(...timesMs.slice(1).map((atMs, at) => atMs - (timesMs[at] ?? 0))), failuresIn(answers)];
+  };
+  return {
+    name: `${name}: longest gap, failed writes`,
+    unit: "ms",
+    targets: [targetMs, 0],
+    measure: async (conditions) => {
+      const runs = await repeat(30 * conditions.scale, (seed) => inWorld({ ...conditions, seed }, play));
+      const gaps = runs.map(([gapMs]) => gapMs);
+      const values = [Math.max(...gaps), Math.max(...runs.map(([, failures]) => failures))];
+      const trace = runs.map(([gapMs, failures], seed) => `seed ${seed}: ${gapMs.toFixed(0)} ms, ${failures} failed`);
+      return { values, detail: `median gap ${quantile(gaps, 0.5).toFixed(0)} ms`, trace };
+    },
+  };
+}
+
+/** The median of the writes from 5 s to 20 s after the fault, and all that fail. */
+function sickLeader(name: string, fault: Fault): Figure {
+  const play = async (world: World): Promise<readonly Answer[]> => {
+    world.timeline.isTracing = false;
+    await begin(world);
+    const user = await warm(world, "eu");
+    strike(world, fault);
+    return await every(
+      world,
+      () => intervalMs,
+      100,
+      (number) => writeOf(user, world.settings.seed, number),
+    );
+  };
+  return {
+    name: `${name}: write after 5 s, failed writes`,
+    unit: "ms",
+    // With n3 as leader and n2 as its follower, a write takes 149 ms.
+    targets: [179, 0],
+    measure: async (conditions) => {
+      const runs = await repeat(10 * conditions.scale, (seed) => inWorld({ ...conditions, seed }, play));
+      const medians = runs.map((answers) =>
+        quantile(
+          answers.slice(5000 / intervalMs).map(({ ms }) => ms),
+          0.5,
+        ),
+      );
+      const values = [Math.max(...medians), Math.max(...runs.map(failuresIn))];
+      return { values, detail: "the worst run; 100 writes in each" };
+    },
+  };
+}
+
+/** One request, the slowest of five runs. */
+function inOutage(name: string, targetMs: number | null, play: (world: World) => Promise<Answer>): Figure {
+  return {
+    name,
+    unit: "ms",
+    ...(targetMs !== null && { targets: [targetMs] }),
+    measure: async (conditions) => {
+      const answers = await repeat(5 * conditions.scale, (seed) => inWorld({ ...conditions, seed }, play));
+      const slowest = answers.reduce((one, other) => (other.ms > one.ms ? other : one));
+      const values = [failuresIn(answers) > 0 ? Number.POSITIVE_INFINITY : slowest.ms];
+      return { values, detail: `${failuresIn(answers)} of ${answers.length} failed`, trace: slowest.lines };
+    },
+  };
+}
+
+/** The elections in an hour with a write and a read a second. */
+function calm(
+  name: string,
+  target: number,
+  prepare: (world: World) => void,
+  callers: readonly ("eu" | "us")[],
+): Figure {
+  return {
+    name: `${name}: changes of the leader in an hour`,
+    unit: "times",
+    targets: [target],
+    measure: (conditions) =>
+      inWorld({ ...conditions, seed: 0 }, async (world) => {
+        world.timeline.isTracing = false;
+        await begin(world);
+        const users = callers.map((place) => new User(world, place));
+        const electionsOf = (): number => world.leaders.get("default")?.length ?? 0;
+        const before = electionsOf();
+        prepare(world);
+        const call = (number: number): Promise<Answer> => {
+          const user = users[(number >> 1) % users.length] as User;
+          return number % 2 === 0 ? user.put() : user.get();
+        };
+        const answers = await every(world, atRandom(world, 2), 7200 * conditions.scale, call);
+        const detail = `${failuresIn(answers)} of ${answers.length} requests failed`;
+        return { values: [(electionsOf() - before) / conditions.scale], detail };
+      }),
+  };
+}
+
+/** The measured tails of round trips, and one stall of a commit at the leader. */
+function addTails(world: World): void {
+  world.network.hasTails = true;
+  void world.sleep(60_000).then(() => {
+    for (const meter of world.meters().slice(0, 1)) meter.durableAtMs = world.nowMs + commits.stallMs.value;
+  });
+}
+
+export const faults: readonly Figure[] = [
+  failover("the leader is down", 1000, (world) => strike(world, "down")),
+  failover("its region hangs", 1500, (world) => strike(world, "hanging")),
+  failover("a deploy over 10 s", 700, (world, renewIsolate) => {
+    const restarts = nodes.map((node) => () => world.object(`default/${node}`).crash());
+    for (const restart of [...restarts, renewIsolate]) void world.sleep(world.random.next() * 10_000).then(restart);
+  }),
+  sickLeader("its region fails 30% of the calls", "failing"),
+  sickLeader("its region adds up to 600 ms", "slow"),
+  inOutage("first write of a new group while a region hangs", 10_000, (world) => {
+    strike(world, "hanging");
+    return new User(world, "eu").put();
+  }),
+  inOutage("write to a resting group while its leader's region hangs", 10_000, async (world) => {
+    await begin(world);
+    await world.sleep(restMs);
+    strike(world, "hanging");
+    return await new User(world, "eu").put();
+  }),
+  inOutage("second stale read while the nearest node hangs", 150, async (world) => {
+    await begin(world);
+    const user = await warm(world, "eu");
+    strike(world, "hanging");
+    served(await user.get("?consistency=stale"));
+    return await user.get("?consistency=stale");
+  }),
+  inOutage("event of a watch whose node hangs", 3000, async (world) => {
+    await begin(world);
+    const [watch, writer] = [await new User(world, "us").watch(), await warm(world, "eu")];
+    strike(world, "hanging", watch.node ?? "");
+    void writer.put();
+    return await watch.next();
+  }),
+  inOutage("write a minute after the traffic has moved to the US", 135, async (world) => {
+    await begin(world);
+    // An operator's choice would stay.
+    served(await new User(world, "eu").ask("POST", "cluster/transfer", { body: '{"to":"n3"}' }));
+    const user = new User(world, "us");
+    return (
+      await every(
+        world,
+        () => 1000,
+        61,
+        () => user.put(),
+      )
+    ).at(-1) as Answer;
+  }),
+  calm("real tails and one stall", 1, addTails, ["eu"]),
+  calm("callers in Europe and the US", 6, () => {}, ["eu", "us"]),
+  calm("5% of all calls fail", 0, (world) => (world.network.failedShare = 0.05), ["eu"]),
+];

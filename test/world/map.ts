@@ -1,0 +1,56 @@
+/** The places of nodes and callers, and the assumed round trips between them. */
+
+/** Amsterdam, Ashburn, Warsaw and Singapore. */
+export type Region = "weur" | "enam" | "eeur" | "apac";
+
+/** The data centers of the callers: Paris, Chicago and Bangkok, as the platform describes them to a Worker. */
+export const callers = {
+  eu: { longitude: "2.35", latitude: "48.86" },
+  us: { longitude: "-87.63", latitude: "41.88" },
+  as: { longitude: "100.50", latitude: "13.76" },
+} as const;
+
+export type Place = keyof typeof callers;
+
+export const places = Object.keys(callers) as readonly Place[];
+
+/** The regions of n1, n2 and n3. A is that of wrangler.toml. */
+export const maps = {
+  A: ["weur", "enam", "eeur"],
+  B: ["enam", "weur", "apac"],
+} as const satisfies Record<string, readonly Region[]>;
+
+export type MapName = keyof typeof maps;
+
+/** By both names in alphabetical order. */
+const roundTripsMs: Readonly<Record<string, number>> = {
+  "eeur weur": 22,
+  "enam weur": 84,
+  "eeur enam": 106,
+  "apac weur": 160,
+  "apac enam": 220,
+  "apac eeur": 176,
+  "eu weur": 10,
+  "eeur eu": 28,
+  "enam eu": 80,
+  "apac eu": 160,
+  "enam us": 18,
+  "us weur": 96,
+  "eeur us": 116,
+  "apac us": 200,
+  "apac as": 26,
+  "as weur": 180,
+  "as eeur": 196,
+  "as enam": 240,
+};
+
+export function roundTripMs(one: string, other: string): number {
+  const found = one === other ? 0 : roundTripsMs[[one, other].toSorted().join(" ")];
+  if (found === undefined) throw new Error(`the map has no route from ${one} to ${other}`);
+  return found;
+}
+
+/** The round trips from a place to the nodes, the shortest first. */
+export function distancesFrom(place: Place, map: MapName): readonly number[] {
+  return maps[map].map((region) => roundTripMs(place, region)).toSorted((one, other) => one - other);
+}

@@ -1,0 +1,83 @@
+/** Counts what the platform bills for an object, and knows until when its output gate is closed. */
+
+import type { KeyValueNode } from "../../src/kv-node.ts";
+import type { Timeline } from "../system/timeline.ts";
+
+export interface Bill {
+  /** With the alarms that have fired. */
+  readonly requests: number;
+  /** With the alarms that were set. */
+  readonly rows: number;
+  readonly activeMs: number;
+}
+
+/** Cloudflare's list prices for Durable Objects (2026-12), without allowances. An object counts as 128 MB. */
+export function dollarsOf({ requests, rows, activeMs }: Bill): number {
+  return requests * 0.15e-6 + rows * 1e-6 + (activeMs / 1000) * 0.128 * 12.5e-6;
+}
+
+/** The platform also counts the row of an index, and these tables have one. */
+const indexedTables = /INTO\s+"?(?:replicated_calls|kv_leases)\b/;
+
+/** In favour of the product, commits overlap, and neither undone writes nor alarms hold a message. */
+export class Meter {
+  rows = 0;
+  activeMs = 0;
+  readonly rowsByTable = new Map<string, number>();
+  durableAtMs = 0;
+  private readonly timeline: Timeline;
+  private readonly commitMs: number;
+
+  constructor(timeline: Timeline, commitMs: number) {
+    this.timeline = timeline;
+    this.commitMs = commitMs;
+  }
+
+  /** The class, with instances that report to this meter. */
+  metered(Base: typeof KeyValueNode): typeof KeyValueNode {
+    const watch = (ctx: DurableObjectState): DurableObjectState => this.watch(ctx);
+    return class extends Base {
+      constructor(...[ctx, env]: ConstructorParameters<typeof KeyValueNode>) {
+        super(watch(ctx), env);
+      }
+    };
+  }
+
+  private watch(ctx: DurableObjectState): DurableObjectState {
+    const { storage } = ctx;
+    const exec = storage.sql.exec.bind(storage.sql);
+    const [setAlarm, transactionSync] = [storage.setAlarm.bind(storage), storage.transactionSync.bind(storage)];
+    // As on the platform, the members stay those of prototypes.
+    Object.assign(Object.getPrototypeOf(storage.sql) as object, {
+      exec: (text: string, ...values: unknown[]) => {
+        const cursor = exec(text, ...values);
+        if (cursor.rowsWritten === 0) return cursor;
+        const table = /(?:INTO|UPDATE|DELETE FROM)\s+"?(\w+)/.exec(text)?.[1] ?? "other";
+        this.count(table, cursor.rowsWritten * (indexedTables.test(text) ? 2 : 1));
+        this.durableAtMs = this.timeline.nowMs + this.commitMs;
+        return cursor;
+      },
+    });
+    Object.assign(Object.getPrototypeOf(storage) as object, {
+      setAlarm: (atMs: number) => {
+        this.count("alarm", 1);
+        return setAlarm(atMs);
+      },
+      transactionSync: (body: () => unknown) => {
+        const before = this.durableAtMs;
+        try {
+          return transactionSync(body);
+        } catch (error) {
+          this.durableAtMs = before;
+          throw error;
+        }
+      },
+    });
+    return ctx;
+  }
+
+  private count(table: string, rows: number): void {
+    this.rows += rows;
+    this.rowsByTable.set(table, (this.rowsByTable.get(table) ?? 0) + rows);
+  }
+}

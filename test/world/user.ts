@@ -1,0 +1,96 @@
+/** A new isolate of the Worker with a client beside it. The way from a user to the nearest data center is not counted. */
+
+import type { KeyValueNode } from "../../src/kv-node.ts";
+import { replicas } from "../../src/replicated/replicas.ts";
+import { Replicated } from "../../src/replicated/replicated.ts";
+import { Client, type Sent } from "../system/client.ts";
+import { Isolate } from "../system/isolate.ts";
+import { callers, type Place } from "./map.ts";
+import type { Chain } from "./traced-timeline.ts";
+import type { World } from "./world.ts";
+
+class Cart extends Replicated {
+  override onCreate(): void {
+    this.sql.exec("CREATE TABLE items (id INTEGER PRIMARY KEY, count INTEGER NOT NULL)");
+  }
+
+  add(id: number): void {
+    this.sql.exec("INSERT INTO items VALUES (?, 1) ON CONFLICT DO UPDATE SET count = count + 1", id);
+  }
+}
+
+export const cartClass = Cart as unknown as typeof KeyValueNode;
+
+export interface Answer extends Chain {
+  readonly status: number;
+  readonly text: string;
+  /** The node that served it. */
+  readonly node: string | null;
+}
+
+export interface Watch extends Answer {
+  /** Resolves at the next change. */
+  next(): Promise<Answer>;
+}
+
+type Headers = NonNullable<Sent["headers"]>;
+
+export class User {
+  private readonly world: World;
+  private readonly isolate: Isolate;
+  private readonly client: Client;
+  private readonly carts: ReturnType<typeof replicas<Cart>>;
+
+  constructor(world: World, place: Place) {
+    const name = world.nameIsolate(place);
+    const env = world.envOf(name);
+    this.world = world;
+    this.isolate = new Isolate(name, env, world.timeline);
+    this.isolate.cf = callers[place];
+    this.client = new Client(`${place}.client`, this.isolate, world.runtime, []);
+    this.carts = replicas(env.RAFT_NODE as unknown as DurableObjectNamespace<Cart>, env);
+  }
+
+  ask(method: string, path: string, sent: Sent = {}): Promise<Answer> {
+    return this.timed(async () => {
+      const response = await this.client.fetch(method, path, sent);
+      return { status: response.status, text: await response.text(), node: response.headers.get("x-raft-served-by") };
+    });
+  }
+
+  put(key = "k", headers: Headers = {}): Promise<Answer> {
+    return this.ask("PUT", `kv/${key}`, { body: "v".repeat(100), headers });
+  }
+
+  get(query = "", headers: Headers = {}): Promise<Answer> {
+    return this.ask("GET", `kv/k${query}`, { headers });
+  }
+
+  /** Calls a replicated object. The world must have `cartClass`. */
+  add(id: number): Promise<Answer> {
+    return this.timed(async () => {
+      this.world.timeline.current = this.isolate.actor;
+      const error = await this.carts.get("cart").add(id).catch(String);
+      return { status: error === undefined ? 200 : 503, text: error ?? "", node: null };
+    });
+  }
+
+  async watch(): Promise<Watch> {
+    let onChange = (): void => {};
+    const read = async (body: ReadableStream<Uint8Array> | null): Promise<void> => {
+      for await (const chunk of body ?? []) if (new TextDecoder().decode(chunk).includes("event: put")) onChange();
+    };
+    const opened = await this.timed(async () => {
+      const { status, headers, body } = await this.client.fetch("GET", "watch?key=k");
+      read(body).catch(() => undefined);
+      return { status, text: "", node: headers.get("x-raft-served-by") };
+    });
+    const changed = (): Promise<Watch | Answer> => new Promise((resolve) => (onChange = () => resolve(opened)));
+    return { ...opened, next: () => this.timed(changed) };
+  }
+
+  private async timed(work: () => Promise<Omit<Answer, keyof Chain>>): Promise<Answer> {
+    const sinceMs = this.world.nowMs;
+    return { ...(await work()), ...this.world.timeline.chainSince(sinceMs) };
+  }
+}
