@@ -1,5 +1,6 @@
 /** Reads values, files and answers of the user. */
 
+import { fstatSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { createInterface } from "node:readline/promises";
 import { CliError, exitCode } from "./exit.ts";
@@ -19,6 +20,8 @@ export async function readPath(path: string, what: string): Promise<Uint8Array> 
 /** Reads standard input to its end. `what` tells a user at a terminal what to type. */
 export async function readStdin(what: string): Promise<Uint8Array> {
   if (process.stdin.isTTY) process.stderr.write(`Type ${what}, then press Ctrl-D on an empty line.\n`);
+  // Node reads a folder as empty input.
+  if (fstatSync(0).isDirectory()) throw new CliError("The standard input is a folder.", exitCode.usage);
   const chunks: Uint8Array[] = [];
   for await (const chunk of process.stdin) chunks.push(chunk as Uint8Array);
   return Buffer.concat(chunks);
