@@ -61,7 +61,7 @@ function Keys({ session, prefix, revision, selected, link, changed, deleted, ret
   const showMore = async (): Promise<void> => {
     try {
       // All pages show the state of the first one.
-      const next = await listFolder(session, prefix, cursor, first.value?.revision ?? revision);
+      const next = await listFolder(session, prefix, cursor, revision || (first.value?.revision ?? 0));
       setMore([...more, next]);
       setProblem(undefined);
     } catch (error) {
