@@ -42,6 +42,7 @@ export function createApp(): Hono<ApiEnvironment> {
   const app = new Hono<ApiEnvironment>({ getPath: rawPath, router: new TrieRouter() });
   const registrar = new GroupRegistrar(cluster);
   app.use(async (c, next) => {
+    cluster.locate(c.req.raw);
     await next();
     const response = withMemory(c.req.raw, c.res);
     if (response !== c.res) {

@@ -53,7 +53,8 @@ export async function startWorkers(
   const miniflare = new Miniflare({
     host: "127.0.0.1",
     port: 0,
-    cf: false,
+    // Requests have no place, because all nodes are equally near.
+    cf: {},
     log: new Log(LogLevel.NONE),
     logRequests: false,
     enableDevRegistry: false,

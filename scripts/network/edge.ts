@@ -6,7 +6,7 @@ import { bucketOnNetwork } from "./bucket.ts";
 import { namespaceOnNetwork } from "./calls.ts";
 import { CallSlots, type Context, contexts, setRealTimer } from "./context.ts";
 import { realTime } from "./real-time.ts";
-import { isolates, isRegion, limits, type Region, regions } from "./rules.ts";
+import { isolates, isRegion, limits, places, type Region, regions } from "./rules.ts";
 import { homeRegion, type Site, world } from "./world.ts";
 
 /** The region in which a request enters. */
@@ -31,7 +31,8 @@ export async function serveAtEdge(given: Request, env: Env, execution: Execution
   const isolate = isolateFor(region, given.headers.get(isolateHeader), env);
   const context = new RequestContext(region);
   given.signal.addEventListener("abort", () => context.responded());
-  const response = await contexts.run(context, async () => isolate.app.fetch(normalize(given), isolate.env, execution));
+  const request = normalize(given, region);
+  const response = await contexts.run(context, async () => isolate.app.fetch(request, isolate.env, execution));
   // The work of an upgraded request lasts as long as its socket.
   if (response.webSocket) return response;
   if (response.body === null) {
@@ -66,12 +67,12 @@ function startIsolate(env: Env, nowMs: number): Isolate {
   return { app: createApp(), env: { ...env, ...bindings }, endsAtMs: nowMs + isolates.lifetimeMs.value };
 }
 
-/** The edge folds repeated slashes in a path, and Cloudflare Access turns its cookie into a header. */
-function normalize(given: Request): Request {
+/** The edge folds repeated slashes in a path and adds the caller's place. Cloudflare Access turns its cookie into a header. */
+function normalize(given: Request, region: Region): Request {
   const url = given.url.replace(/(?<=\/\/[^/]*)\/[^?]*/, (path) => path.replaceAll(/\/{2,}/g, "/"));
   const jwt = /(?:^|;\s*)CF_Authorization=([^;]+)/.exec(given.headers.get("cookie") ?? "")?.[1];
-  if (url === given.url && jwt === undefined) return given;
-  const request = new Request(url, given);
+  const [longitude, latitude] = places.value[region].map(String);
+  const request = new Request(new Request(url, given), { cf: { longitude, latitude } });
   if (jwt !== undefined) request.headers.set("cf-access-jwt-assertion", jwt);
   return request;
 }

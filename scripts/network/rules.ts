@@ -69,7 +69,7 @@ export const commits = {
 };
 
 /** Longitude and latitude of a data center in each region. */
-const places = assumed({
+export const places = assumed({
   wnam: [-119, 40],
   enam: [-77, 39],
   sam: [-47, -22],

@@ -17,6 +17,7 @@ import { type Access, authorized, callerHeaders, openingAgeMs, requireRole } fro
 import { type LeaseLookup, permitCommands, permitQuery, permitWatch, permitWhole, scopedName } from "./access/guard.ts";
 import { ApiError, notUnderstood, sentenceOf } from "./errors.ts";
 import { KnownGroups } from "./groups/known-groups.ts";
+import { placeIn } from "./routing/distances.ts";
 import { askForLeader, Attempts, isProposal, type LeaderCall, LeaderSearch } from "./routing/leader-search.ts";
 import {
   type CallResult,
@@ -58,7 +59,7 @@ export type { MessageStream, SubscribeOptions, SubscribeRequest } from "./stream
 
 export interface NodeQuery {
   readonly query: Uint8Array;
-  /** The nodes to call, in this order. */
+  /** The nodes that may serve it. The nearest one is called first. */
   readonly members: readonly MemberSpecification[];
   readonly consistency: Consistency;
   readonly bounds?: ReadBounds;
@@ -105,6 +106,11 @@ export class ClusterClient {
   lastPosition(group: string): Position | undefined {
     const position = this.nodes.lastPosition(group);
     return position && { ...position, node: "" };
+  }
+
+  /** Takes the place of this isolate's callers from the `cf` of a request. They are all near its data center. */
+  locate(request: Request): void {
+    this.nodes.place ??= placeIn(request.cf);
   }
 
   /** The nodes of a group, as the group last reported them. For an unknown group, the nodes in wrangler.toml. */
@@ -241,7 +247,7 @@ export class ClusterClient {
       const call = readCall(internalPath.stream, body);
       const { position } = await this.askLeader(target, call, async (member, attempt) => {
         const opening = await openNodeSocket(member, attempt, headers);
-        this.nodes.learn(opening, attempt);
+        this.nodes.learn(member.id, opening, attempt);
         if (opening.kind !== "open") return opening;
         ({ opened } = opening);
         return { kind: "answer", body: new Uint8Array(0), position: opening.position };
@@ -360,7 +366,7 @@ export class ClusterClient {
         }
         if (target.writes?.mayHaveEffect === true) target.writes.tie(target.group, search.passedMs);
       }
-      await search.next(this.nodes.view(target).leader !== null);
+      await search.next(this.nodes.knownLeader(target) !== undefined);
     }
   }
 
@@ -395,7 +401,7 @@ export class ClusterClient {
     const search = new LeaderSearch(this.nodes, target, readCall(internalPath.query, query, bounds));
     let waitedInVain = false;
     const { body, position } = await callInTurn<Exclude<CallResult, Unserved>>(search, {
-      members: () => members,
+      members: () => this.nodes.byDistance(target, members),
       call: async (member) => {
         // Only the leader knows whether the group has reached the index that this node has waited for.
         const result = await this.nodes.call(member, search.nextCall(waitedInVain ? "linearizable" : consistency));
@@ -410,7 +416,7 @@ export class ClusterClient {
     return { body, position, ambiguous: false };
   }
 
-  /** Near nodes are tried first. The leader follows, because it has the most work, and the node `avoid` is last. */
+  /** Near nodes are tried first, and the node `avoid` last. Of equally near ones the leader is last, because it has the most work. */
   private async openAtNode<Stream>(
     target: Target,
     { request, node, consistency = "linearizable", bounds = {} }: SubscribeRequest,
@@ -420,20 +426,20 @@ export class ClusterClient {
   ): Promise<Opened<Stream>> {
     const { nodes } = this;
     const search = new LeaderSearch(nodes, target, readCall(internalPath.subscribe, request, bounds));
-    // The discovery also measures which nodes are near.
-    const isLeaderNeeded = node === undefined && consistency === "linearizable";
+    // The discovery measures which nodes are near.
+    const isLeaderNeeded = node === undefined && consistency === "linearizable" && nodes.place === null;
     if (isLeaderNeeded && nodes.knownLeader(target) === undefined) await search.discover();
     return await callInTurn<Opened<Stream>>(search, {
       members: async () => {
         if (node !== undefined) return [await nodes.findMember(target, node)];
         const view = nodes.view(target);
-        const rank = ({ id }: MemberSpecification): number => (id === avoid ? 2 : id === view.leader ? 1 : 0);
-        return view.nearest(nodes.members(target)).toSorted((one, other) => rank(one) - rank(other));
+        const near = nodes.byDistance(target, withLast(view.nearest(nodes.members(target)), view.leader));
+        return withLast(near, avoid);
       },
       call: async (member) => {
         const call = search.nextCall(consistency);
         const opening = await open(member, call, headers);
-        nodes.learn(opening, call);
+        nodes.learn(member.id, opening, call);
         // A request that one node cannot read is malformed for all nodes.
         if (opening.kind === "refusal" && isBadRequest(opening)) {
           throw search.error("unavailable", sentenceOf(opening.refusal.message));
@@ -467,6 +473,10 @@ async function callInTurn<Served extends { readonly kind: "answer" | "open" }>(
     await search.next(false);
     await rounds.prepare();
   }
+}
+
+function withLast(members: readonly MemberSpecification[], last: string | null | undefined): MemberSpecification[] {
+  return members.toSorted((one, other) => Number(one.id === last) - Number(other.id === last));
 }
 
 /** A call that changes nothing, so it may be repeated. */

@@ -34,7 +34,7 @@ export interface Target {
   /** The writes of the client's request so far. Missing: an error speaks of its own call only. */
   readonly writes?: SentWrites | undefined;
   /** Keeps the memory of large answers in the budget. Missing: they count only while they arrive. */
-  readonly memory?: AnswerHolder;
+  readonly memory?: AnswerHolder | undefined;
   /** Whether the directory must have the group. Missing: the first call creates it. */
   readonly mustExist?: boolean;
 }

@@ -79,6 +79,8 @@ export const internalHeader = {
    * other leader starts an election.
    */
   suspect: "x-raft-suspect",
+  /** Request to `status`: a leader that has stopped answering the caller. Its followers check it, unless the group is idle. */
+  doubted: "x-raft-doubted",
   /** Request for a WebSocket: the subscription's request, or the name of a stream of commands, in base64url. */
   subscription: "x-raft-subscription",
   /** Request to `propose` and `proposeAll` that the caller may repeat. See `Attempt`. */

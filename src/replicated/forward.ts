@@ -14,6 +14,7 @@ const attempts = 3;
 
 export async function forward(target: Target, request: Request): Promise<Response> {
   const cluster = clientOf(target);
+  cluster.locate(request);
   const isRepeatable = request.method === "GET" || request.method === "HEAD";
   for (let attempt = 1; ; attempt += 1) {
     const members = cluster.members(target);

@@ -20,9 +20,10 @@ import {
   type NodeAnswer,
   type NodeCall,
   type Position,
+  statusIn,
   type Unserved,
 } from "./node-call.ts";
-import { firstDiscoveryMs, type GroupView, nodeCall, type NodeClient, statusCall } from "./node-client.ts";
+import { firstDiscoveryMs, type GroupView, maxStatusMs, nodeCall, type NodeClient, statusCall } from "./node-client.ts";
 import type { PlatformRefusal } from "./platform-refusals.ts";
 import { type Failure, failureMessages, type FinalError, handlingOf, overloadedSentence } from "./refusals.ts";
 
@@ -67,6 +68,8 @@ interface Discovered {
   readonly platform: PlatformRefusal | undefined;
   /** The nodes that responded. */
   readonly answered: readonly MemberSpecification[];
+  /** The leader that they have named, if it has not responded itself. */
+  readonly silent: string | null;
 }
 
 const firstBackoffMs = 10;
@@ -77,7 +80,6 @@ const backoffShare = 1 / 8;
 const maxLateBackoffMs = 1000;
 /** If a search takes longer, the cause may be more than an election. */
 const maxElectionMs = 2000;
-const maxDiscoveryMs = 5000;
 /** A repeatable attempt leaves time for another one, in case its node hangs. */
 const maxAttemptMs = 2500;
 /**
@@ -172,25 +174,26 @@ export class LeaderSearch {
       if (leader === undefined) this.foundNoLeader(found);
       else if (leader.id !== this.suspect) return leader;
       if (leader === undefined && this.passedMs >= maxElectionMs) await this.askRecordedNodes();
+      this.suspect = found.silent ?? this.suspect;
       await this.requestElection(found.answered);
       if (leader !== undefined) this.view.forgetLeader(leader.id);
-      // The next leader that is named gets a call, even if it is the same node.
-      this.suspect = null;
+      // The next leader that is named gets a call, even if it is the same node, unless that one is still silent.
+      this.suspect = found.silent;
       return undefined;
     });
   }
 
   /** Throws if no further attempt may follow. */
-  private foundNoLeader({ failure, overloaded, platform }: Discovered): void {
+  private foundNoLeader({ failure, overloaded, platform, silent }: Discovered): void {
     // That node may be the leader, and further calls would only add to its load.
     if (overloaded) throw this.error("overloaded", overloadedSentence);
-    this.failure = failure;
-    this.reason = undefined;
+    if (silent === null || failure === "group_deleted") [this.failure, this.reason] = [failure, undefined];
     if (failure === "group_deleted") throw this.exhausted();
     this.platform = platform ?? this.platform;
     if (platform?.isLasting === true) throw this.exhausted();
     // If no node responded, they may be overloaded: the next discovery waits longer for them.
-    if (failure === "unavailable") this.patienceMs = Math.min(maxDiscoveryMs, this.patienceMs * 2);
+    const isSlow = silent === null ? failure === "unavailable" : this.passedMs >= maxElectionMs;
+    if (isSlow) this.patienceMs = Math.min(maxStatusMs, this.patienceMs * 2);
   }
 
   /**
@@ -246,7 +249,6 @@ export class LeaderSearch {
         this.ambiguous ||= isRetried(this.call.path);
         throw this.error("overloaded", overloadedSentence);
       case "unreachable":
-        this.view.forgetLeader(leader);
         this.suspect = leader;
         this.platform = result.platform ?? this.platform;
         if (result.reason === "timeout") this.failedAttempt("timeout", true, "The leader did not respond in time.");
@@ -338,7 +340,7 @@ export class LeaderSearch {
 
 /**
  * Asks all nodes for their status, until one names a leader. If it names the suspect, this also waits for a voter that can
- * start an election.
+ * start an election. A leader that is in doubt, or that only quiescent nodes name, counts when it has responded itself.
  */
 export function askForLeader(
   nodes: NodeClient,
@@ -346,8 +348,12 @@ export function askForLeader(
   timeoutMs: number,
   suspect: string | null = null,
 ): Promise<Discovered> {
-  const call = statusCall(target, timeoutMs);
+  const view = nodes.view(target);
+  const isDoubted = view.leader !== null && view.doubts(view.leader);
+  const call = { ...statusCall(target, timeoutMs), ...(isDoubted && { doubted: view.leader ?? "" }) };
   const members = nodes.members(target);
+  const unheard = new Set(members.map(({ id }) => id));
+  let named: { readonly leader: string; readonly isHearsay: boolean } | null = null;
   const isVoter = ({ role }: MemberSpecification): boolean => role === "voter";
   const answered: MemberSpecification[] = [];
   const failed: Unserved[] = [];
@@ -355,22 +361,35 @@ export function askForLeader(
     const heard = (attempt: CallResult, member: MemberSpecification): void => {
       if (attempt.kind === "answer") answered.push(member);
       else failed.push(attempt);
+      unheard.delete(member.id);
+      const status = statusIn(attempt);
+      const isOther = typeof status?.leader === "string" && status.leader !== member.id;
+      if (isOther) named = { leader: status.leader, isHearsay: named?.isHearsay === true || status.quiescent };
       const leader = nodes.knownLeader(target);
+      const isAwaited = named?.isHearsay === true && named.leader !== suspect && unheard.has(named.leader);
       // If a majority of the voters knows no leader, no node leads, or one was only just elected. Learners do not count:
       // only a voter can start an election.
       const isKnownToNone = answered.filter(isVoter).length * 2 > members.filter(isVoter).length;
       const isUseful = leader?.id !== suspect || answered.some((other) => isVoter(other) && other.id !== suspect);
       const deletions = failed.filter((one) => one.kind === "refusal" && one.refusal.code === "deleted");
       const isGone = deletions.length * 2 > members.length;
-      const isOver = isKnownToNone || isGone || answered.length + failed.length === members.length;
-      if (failed.length === members.length || isGone) nodes.view(target).forgetMembers();
+      const isOver = (isKnownToNone && !isAwaited) || isGone || unheard.size === 0;
+      if (failed.length === members.length || isGone) view.forgetMembers();
       if (!isOver && !(leader !== undefined && isUseful)) return;
       // A new group of the same name begins on the nodes in wrangler.toml, so only they can rule it out.
       const isDeleted = isGone && leader === undefined && members === target.members;
+      const silent = leader === undefined ? (named?.leader ?? null) : null;
       const failure = answered.length > 0 ? "no_leader" : "unavailable";
       const overloaded = failed.some(({ kind }) => kind === "overloaded");
       const [platform] = failed.flatMap((one) => (one.kind === "unreachable" ? (one.platform ?? []) : []));
-      resolve({ leader, failure: isDeleted ? "group_deleted" : failure, overloaded, platform, answered });
+      resolve({
+        leader,
+        failure: isDeleted ? "group_deleted" : failure,
+        overloaded,
+        platform,
+        answered,
+        silent,
+      });
     };
     for (const member of members) void nodes.call(member, call).then((attempt) => heard(attempt, member));
   });

@@ -84,6 +84,8 @@ export interface NodeCall {
   readonly body: Uint8Array | null;
   /** Only for `status`, see `internalHeader.suspect`. Empty for no leader in particular. */
   readonly suspect?: string;
+  /** Only for `status`, see `internalHeader.doubted`. */
+  readonly doubted?: string;
   /** Only for `propose` and `proposeAll`: the number of this attempt. */
   readonly which?: Attempt;
   /** Only for `proposeAll`, see `linesHeader`. */

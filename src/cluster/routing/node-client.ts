@@ -30,6 +30,7 @@ import { logAccess } from "../access/log.ts";
 import { ApiError } from "../errors.ts";
 import { chunkReader } from "../streams/chunk-reader.ts";
 import type { Target } from "../target.ts";
+import { type Place, remoteness } from "./distances.ts";
 import {
   type CallResult,
   isBadRequest,
@@ -57,11 +58,16 @@ const maxGroups = 10_000;
 const maxLoggedErrors = 100;
 /** How long a node may take to return its status: two round trips around the world. */
 export const firstDiscoveryMs = 600;
+/** The same for a node that is overloaded. */
+export const maxStatusMs = 5000;
 
 export class NodeClient {
   private readonly views = new BoundedMap<string, GroupView>(maxGroups);
   /** The errors of stubs that this isolate has logged. */
   private readonly logged = new BoundedMap<string, true>(maxLoggedErrors);
+
+  /** Where the callers of this isolate are. Null if the platform has not said so. */
+  place: Place | null = null;
 
   view({ group }: Pick<Target, "group">): GroupView {
     return this.views.ensure(group, () => new GroupView());
@@ -95,25 +101,46 @@ export class NodeClient {
     throw new ApiError("invalid_parameter", `node must be a member of this group: ${ids.join(", ")}.`);
   }
 
+  /** Undefined also if the leader is in doubt. */
   knownLeader(target: Target): MemberSpecification | undefined {
-    const { leader } = this.view(target);
-    return this.members(target).find(({ id }) => id === leader);
+    const view = this.view(target);
+    const { leader } = view;
+    return leader === null || view.doubts(leader) ? undefined : this.members(target).find(({ id }) => id === leader);
+  }
+
+  /**
+   * Sorts the nearest nodes first, and those in doubt last. Equally near ones keep their order. A node in doubt is asked for its
+   * status from time to time, because no request would find out that it is back.
+   */
+  byDistance(target: Target, members: readonly MemberSpecification[]): readonly MemberSpecification[] {
+    const { place } = this;
+    const view = this.view(target);
+    const doubted = members.filter(({ id }) => view.doubts(id));
+    if (doubted.length > 0 && doubted.length < members.length && view.mayAskDoubted()) {
+      const asked = this.callEach(doubted, statusCall({ ...target, memory: undefined }, maxStatusMs));
+      target.keepAlive?.(asked);
+    }
+    const rank = (member: MemberSpecification): number =>
+      (doubted.includes(member) ? 2 : 0) + (place === null ? 0 : remoteness(place, member.locationHint));
+    return members.toSorted((one, other) => rank(one) - rank(other));
   }
 
   async call(member: MemberSpecification, call: NodeCall): Promise<CallResult> {
     const startMs = Date.now();
     // A request that waited for its next answer while it holds the last one could wait for itself.
     call.memory?.holdAnswer(undefined);
-    const attempt = await this.view(call).bundler.call(member, call);
+    const view = this.view(call);
+    view.called(member.id, startMs);
+    const attempt = await view.bundler.call(member, call);
     if (attempt.kind === "answer" && attempt.share !== undefined) {
       if (call.memory === undefined) attempt.share.release();
       else call.memory.holdAnswer(attempt.share);
     }
     // Other responses wait for further nodes, so they do not measure the latency.
     if (call.path === internalPath.status && attempt.kind === "answer") {
-      this.view(call).responded(member.id, Date.now() - startMs);
+      view.measured(member.id, Date.now() - startMs);
     }
-    this.learn(attempt, call);
+    this.learn(member.id, attempt, call);
     return attempt;
   }
 
@@ -122,7 +149,9 @@ export class NodeClient {
   }
 
   /** Reads the members from each status, and from refusals of nodes that were removed. */
-  learn(attempt: CallResult | Opening<unknown>, { group, path }: Pick<NodeCall, "group" | "path">): void {
+  learn(node: string, attempt: CallResult | Opening<unknown>, { group, path }: Pick<NodeCall, "group" | "path">): void {
+    const view = this.view({ group });
+    view.ended(node, attempt.kind !== "unreachable");
     if (attempt.kind === "unreachable" && attempt.error !== undefined) {
       // A node that the platform does not start logs nothing, and its group looks as if it had lost its majority.
       const [reason, platform] = [attempt.error, attempt.platform?.limit ?? null];
@@ -132,10 +161,11 @@ export class NodeClient {
       this.logged.set(text, true);
     }
     if (attempt.kind === "unreachable" || attempt.kind === "overloaded" || path === memberRecord.path) return;
-    const view = this.view({ group });
-    view.see(attempt.position);
     const isStatus = attempt.kind === "answer" && (path === internalPath.status || path === internalPath.found);
     const status = isStatus ? statusIn(attempt) : undefined;
+    // A quiescent follower would not notice that its leader has failed.
+    const isHearsay = status?.quiescent === true && status.leader !== node && status.leader !== view.leader;
+    view.see(isHearsay ? { ...attempt.position, leader: view.leader } : attempt.position);
     const members = attempt.kind === "refusal" ? attempt.refusal.members : status?.members;
     const { generation, index } = attempt.position;
     if (members !== undefined) view.learn({ members, index: Number(index), generation });
@@ -229,6 +259,7 @@ export function fetchNode(member: MemberSpecification, call: NodeCall, request: 
   if (call.areLines === true) all[linesHeader] = "1";
   if (call.rate !== undefined) all[internalHeader.rate] = call.rate;
   if (call.suspect !== undefined) all[internalHeader.suspect] = call.suspect;
+  if (call.doubted !== undefined) all[internalHeader.doubted] = call.doubted;
   if (maxStalenessMs !== undefined) all[internalHeader.maxStalenessMs] = String(maxStalenessMs);
   if (minIndex !== undefined) all[internalHeader.minIndex] = String(minIndex);
   return stub.fetch(internalOrigin + path, { method, headers: Object.assign(all, headers), body, signal });
@@ -442,6 +473,8 @@ const sameMs = 20;
 const overloadPauseMs = 100;
 const maxDiscoveries = 4;
 const recordPauseMs = 5000;
+/** A node is in doubt if it has answered no call for so long: more than a write around the world takes. */
+const maxSilenceMs = 400;
 
 /** Holds all that this isolate knows of one group. */
 export class GroupView {
@@ -453,6 +486,9 @@ export class GroupView {
   /** Null while only the nodes in wrangler.toml are known. */
   private reported: GroupMembers | null = null;
   private readonly roundTripsMs = new Map<string, number>();
+  /** For each node, when the first call since its last response began. Negative infinity after a failed call. */
+  private readonly silentSinceMs = new BoundedMap<string, number>(maxLanes);
+  private doubtedAskedAtMs = Number.NEGATIVE_INFINITY;
   private readonly pausedUntilMs = { reads: 0, writes: 0 };
   private recordReadAtMs = Number.NEGATIVE_INFINITY;
   /** The platform may drop a request whose client has left. Its discovery then counts until its deadline. */
@@ -497,8 +533,29 @@ export class GroupView {
     return true;
   }
 
+  called(node: string, nowMs: number): void {
+    if (!this.silentSinceMs.has(node)) this.silentSinceMs.set(node, nowMs);
+  }
+
+  ended(node: string, hasResponded: boolean): void {
+    if (hasResponded) this.silentSinceMs.delete(node);
+    else this.silentSinceMs.set(node, Number.NEGATIVE_INFINITY);
+  }
+
+  /** Whether a node has failed a call or is silent. Any response of the node ends the doubt. */
+  doubts(node: string): boolean {
+    const sinceMs = this.silentSinceMs.get(node);
+    return sinceMs !== undefined && Date.now() - sinceMs > maxSilenceMs;
+  }
+
+  mayAskDoubted(): boolean {
+    if (Date.now() - this.doubtedAskedAtMs < maxStatusMs) return false;
+    this.doubtedAskedAtMs = Date.now();
+    return true;
+  }
+
   /** Records the latency of a response that waited for nothing else. */
-  responded(node: string, afterMs: number): void {
+  measured(node: string, afterMs: number): void {
     // The object may have had to start first, so one slow response has a limited effect.
     this.roundTripsMs.set(node, ((this.roundTripsMs.get(node) ?? afterMs) + afterMs) / 2);
   }

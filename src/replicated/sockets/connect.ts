@@ -32,6 +32,7 @@ export async function connectTo(target: Target, request: Request, options: Conne
   if (encoded.length > maxRequestBytes) {
     throw new RangeError(`The topics and the data of a connection can have at most ${maxRequestBytes} bytes.`);
   }
+  clientOf(target).locate(request);
   try {
     const { webSocket } = await clientOf(target).subscribeSocket(target, { request: encoded });
     return new Response(null, { status: 101, webSocket });
