@@ -2,6 +2,7 @@
 
 import type { NodeId } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
+import type { Timers } from "../timers.ts";
 import type { Peers } from "../transport/peers.ts";
 import type { Driver } from "../turn/driver.ts";
 import type { CallAnswer } from "../transport/transport.ts";
@@ -13,7 +14,11 @@ export interface PeerProbesHost {
   readonly membership: GroupMembership;
   nowMs(): number;
   readonly peers: Pick<Peers, "probe">;
+  readonly environment: { readonly timers: Timers };
 }
+
+/** Twice the slowest round trips that were measured on the network. The first request of a group has time for an election after it. */
+const maxPostponementMs = 3500;
 
 export class PeerProbes {
   private readonly host: PeerProbesHost;
@@ -52,7 +57,10 @@ export class PeerProbes {
     }
     const postpone = (is: boolean, nowMs: number) => driver.turn(nowMs, () => driver.raft.postponeElections(is, nowMs));
     postpone(true, this.host.nowMs());
-    await Promise.all(peersWithUnknownStorage.map((id) => this.askForStorage(id)));
+    const silence = Promise.withResolvers<void>();
+    const cancel = this.host.environment.timers.start(silence.resolve, maxPostponementMs);
+    await Promise.race([Promise.all(peersWithUnknownStorage.map((id) => this.askForStorage(id))), silence.promise]);
+    cancel();
     postpone(false, this.host.nowMs());
   }
 
