@@ -12,6 +12,7 @@ const simulated = [
   "test/released/**/*.test.ts",
   "test/replicated/simulation/**/*.test.ts",
   "test/system/**/*.test.ts",
+  "test/world/**/*.test.ts",
 ];
 
 /** The unit tests that `npm test` without arguments leaves out. vitest's `--exclude` does not reach a project. */

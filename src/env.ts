@@ -51,6 +51,8 @@ export interface Timing {
   readonly electionLimitMs?: number;
   /** After this long without a request, the group becomes quiescent: no timers and no heartbeats. Missing: never. */
   readonly idleAfterMs?: number;
+  /** The leader keeps its term while its group is quiescent, which then begins sooner. Missing: it does not. */
+  readonly keepLeader?: boolean;
   /** Leaders answer reads by a lease, which trusts the clocks (thesis, section 6.4.1). Missing: never. */
   readonly leaseReads?: boolean;
   /** How far clocks may drift apart within `electionMinMs`. Missing: a tenth of it. */
@@ -127,7 +129,7 @@ export const maxElectionMs = 600_000;
 
 const timingNames = [
   ...(["heartbeatMs", "electionMinMs", "electionMaxMs", "electionLimitMs"] as const),
-  ...(["idleAfterMs", "leaseReads", "maxClockDriftMs"] as const),
+  ...(["idleAfterMs", "keepLeader", "leaseReads", "maxClockDriftMs"] as const),
 ] satisfies readonly (keyof Timing)[];
 
 /** The active timing. Throws an `Error` that names the mistake. */
@@ -156,8 +158,16 @@ export function readTiming(env: Pick<Env, "RAFT_PROFILE" | "RAFT_TIMINGS">): Tim
     electionMaxMs,
     ...optional("electionLimitMs", electionLimitMs, electionMinMs),
     ...optional("idleAfterMs", idleAfterMs, electionMaxMs),
+    ...readKeepLeader(timing),
     ...readLease(timing, electionMinMs, electionMinMs - heartbeatMs),
   };
+}
+
+function readKeepLeader({ keepLeader = false, idleAfterMs, leaseReads }: Record<string, unknown>): Partial<Timing> {
+  if (typeof keepLeader !== "boolean") throw new Error("a timing's keepLeader must be true or false");
+  if (!keepLeader) return {};
+  if (idleAfterMs !== undefined && leaseReads !== true) return { keepLeader };
+  throw new Error("a timing's keepLeader needs idleAfterMs, and can't be combined with leaseReads");
 }
 
 /** How much later than its time a lease ends, because a clock may have lagged when the lease was renewed. */

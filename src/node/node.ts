@@ -9,6 +9,7 @@ import { Administration, type AdministrationHost } from "./membership/administra
 import type { SqlNodeStorage } from "./storage/sql-storage.ts";
 import type { AlarmTimer, MonotonicClock, Timers } from "./timers.ts";
 import { ClientRequests } from "./calls/client-requests.ts";
+import { LeaderProbe } from "./calls/leader-probe.ts";
 import type { GroupMembership, NodeView } from "./membership/group-membership.ts";
 import { Driver, type DriverHost } from "./turn/driver.ts";
 import { generationOf } from "./membership/identity.ts";
@@ -66,6 +67,7 @@ export class Node implements Cache {
   readonly peers: Peers;
   readonly events: NodeEvents;
   readonly probes = new PeerProbes(this);
+  readonly leaderProbe = new LeaderProbe(this);
   private readonly store: StoreGauge;
   readonly capacity: CapacityKeeper;
   readonly scheduler: Scheduler;
@@ -343,6 +345,8 @@ export class Node implements Cache {
       observer: this.events,
       roleChanged: (change) => {
         this.events.log("role", change);
+        // A node may know its leader from the start, in the turn before the driver is known here.
+        if ((this.driver as Driver | undefined) === undefined) return;
         if (change.leader !== null) this.probes.learnStorages();
         if (change.role === "leader") this.peers.agreeOnRules();
       },

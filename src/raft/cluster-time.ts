@@ -1,10 +1,19 @@
 /** Cluster time: a clock for the whole group, which each leader continues from the one before. */
 
+import type { NodeId } from "./entry.ts";
 import type { OtherClocks } from "./other-clocks.ts";
 import type { ElectionTiming } from "./timing.ts";
 
+/** What a node with `RaftOptions.keepLeader` stores of its leadership. Earlier releases ignore it, and store none. */
+export interface KeptLeadership {
+  /** At a follower: its leader. */
+  readonly leader?: NodeId;
+  /** At a leader that may continue its term after a restart: its last round. */
+  readonly round?: number;
+}
+
 /** When and how a node became quiescent. */
-export interface QuiescentState {
+export interface QuiescentState extends KeptLeadership {
   /** The term in which the group became quiescent. */
   readonly term: number;
   /** Whether this node led that term. */
@@ -74,6 +83,7 @@ export class ClusterTime {
   private leaderTimeMs = 0;
   private pace: "paused" | "leading" | "quiescent" = "paused";
   private led = false;
+  private kept: KeptLeadership = {};
   private saved: QuiescentState | false;
 
   /** @param marginMs see `RaftOptions.clockMarginMs` */
@@ -88,11 +98,13 @@ export class ClusterTime {
     this.marginMs = marginMs;
     this.saved = stored;
     if (stored === false) return;
-    this.term = stored.term;
-    this.timeMs = stored.timeMs;
-    this.leaderTimeMs = stored.timeMs;
-    this.atMs = stored.sinceMs;
-    this.led = stored.led;
+    const { term, timeMs, sinceMs, led, ...kept } = stored;
+    this.term = term;
+    this.timeMs = timeMs;
+    this.leaderTimeMs = timeMs;
+    this.atMs = sinceMs;
+    this.led = led;
+    this.kept = kept;
     this.pace = "quiescent";
   }
 
@@ -144,8 +156,9 @@ export class ClusterTime {
   }
 
   /** Starts quiescence, at the leader or a follower (4). */
-  quiesce(led: boolean, nowMs: number): void {
+  quiesce(led: boolean, nowMs: number, kept: KeptLeadership = {}): void {
     this.advance(nowMs);
+    this.kept = kept;
     this.led = led;
     this.pace = "quiescent";
   }
@@ -165,7 +178,12 @@ export class ClusterTime {
   /** The quiescent state; false while the node is active. */
   get quiescentState(): QuiescentState | false {
     const { pace, term, led, timeMs, atMs } = this;
-    return pace === "quiescent" && { term, led, timeMs, sinceMs: atMs };
+    return pace === "quiescent" && { term, led, timeMs, sinceMs: atMs, ...this.kept };
+  }
+
+  /** Whether the stored state lets this node continue its term after a restart. */
+  get isResumable(): boolean {
+    return this.saved !== false && this.saved.round !== undefined;
   }
 
   /** Returns the quiescent state to save, or null if it is unchanged. From then on it counts as saved. */
@@ -213,7 +231,7 @@ export function sameQuiescentState(
   withinMs: number,
 ): boolean {
   if (one === false || other === false) return one === other;
-  if (one.term !== other.term || one.led !== other.led) return false;
+  if (one.term !== other.term || one.led !== other.led || one.round !== other.round) return false;
   return Math.abs(one.timeMs - one.sinceMs - (other.timeMs - other.sinceMs)) <= withinMs;
 }
 

@@ -13,6 +13,8 @@ export class Follower implements Role {
   lastContactMs: number | null = null;
   /** When it was first heard. */
   private firstContactMs = Number.POSITIVE_INFINITY;
+  /** False for the follower as which a node starts. It does not know how long its leader has led. */
+  private readonly hasSeenElection: boolean;
   private readonly raft: Core;
   /**
    * The position of this node's timeout in its range. It is drawn once per election, not per contact (Raft paper,
@@ -32,6 +34,7 @@ export class Follower implements Role {
   constructor(raft: Core, leader: NodeId | null, nowMs: number, firstTimeoutMs?: number) {
     this.raft = raft;
     this.leader = leader;
+    this.hasSeenElection = firstTimeoutMs === undefined;
     this.timeoutFraction = raft.drawFraction();
     this.deadlineMs = Number.POSITIVE_INFINITY;
     this.restartTimer(nowMs, firstTimeoutMs);
@@ -50,7 +53,7 @@ export class Follower implements Role {
   private refusalMs(candidate: NodeId, lastContactMs: number): number {
     const { electionMinMs, electionMaxMs } = this.raft.timing;
     if (candidate !== this.leader) return electionMinMs;
-    return lastContactMs - this.firstContactMs < electionMaxMs ? electionMaxMs : 0;
+    return this.hasSeenElection && lastContactMs - this.firstContactMs < electionMaxMs ? electionMaxMs : 0;
   }
 
   /**
@@ -219,7 +222,7 @@ export class Follower implements Role {
     raft.timing.setElectionMinMs(electionMinMs);
     // Become quiescent only with a complete log, and only if no later message has arrived.
     if (quiesce && round >= this.newestRound && raft.log.lastIndex === commitIndex) {
-      if (!this.quiescent) raft.clusterTime.quiesce(false, nowMs);
+      if (!this.quiescent) raft.clusterTime.quiesce(false, nowMs, raft.options.keepLeader ? { leader: to } : {});
       this.quiesce(round);
     }
     const quiesced = this.quiescent;

@@ -41,8 +41,22 @@ export class Leader implements Role {
   rules: number;
   /** Whether a peer has received a snapshot, after which its log may hold no entry that names the rules. */
   private rulesMissing = false;
+  /** The end of the log when this instance continued the term of an earlier one. 0 if it was elected itself. */
+  readonly resumedIndex: number;
+  /** The end of the log when the host last depended on its memory (`dependOnMemory`). */
+  private rememberedIndex = -1;
 
-  constructor(raft: Core, nowMs: number) {
+  /**
+   * @param resumedRound the last round of a quiescent leader that has restarted. It may continue its term, because it can't be
+   *   told from one that was only idle:
+   *
+   * 1. It has all entries that it ever sent in this term. Its first write after waking removes the stored round, and no
+   *    message leaves before that write (`Raft.ready`).
+   * 2. Its rounds continue, so no late reply confirms a read.
+   * 3. A former instance that still runs must make that write too, before it sends or confirms anything, and can't.
+   */
+  constructor(raft: Core, nowMs: number, resumedRound?: number) {
+    this.resumedIndex = resumedRound === undefined ? 0 : raft.log.lastIndex;
     this.raft = raft;
     this.rules = raft.log.lastRules;
     this.replication = new Replication(raft);
@@ -54,6 +68,13 @@ export class Leader implements Role {
     this.quorumCheckAtMs = raft.clocks.latestMs(nowMs) + raft.timing.electionMaxMs;
     this.changes.update(raft.log, raft.configuration, raft.id);
     this.replication.updatePeers();
+    if (resumedRound !== undefined) {
+      this.timer = new StateMachineTimer(raft, raft.log.lastIndex);
+      this.reads.round = resumedRound;
+      this.quiescence.enter(resumedRound);
+      for (const progress of this.peers.values()) progress.resume(raft.log.lastIndex);
+      return;
+    }
     // Committing an entry of this term commits all earlier ones (Raft paper, sections 5.4.2 and 8).
     this.timer = new StateMachineTimer(raft, this.append({ kind: "noop", data: noData }, nowMs));
     this.commit();
@@ -209,6 +230,8 @@ export class Leader implements Role {
   }
 
   emit(nowMs: number): void {
+    // Another instance may have continued this term.
+    if (this.quiescent && this.raft.clusterTime.isResumable) return;
     // The peer with the snapshot could lead next. Without an entry that names the rules, it would write entries by the
     // first rules until it has heard from every member.
     if (this.rulesMissing) this.rulesMissing = !this.proposeNoop(nowMs).accepted;
@@ -340,7 +363,10 @@ export class Leader implements Role {
     if (!this.heartbeatDue && !reading) return false;
     this.reads.startRound(this.hasCommittedInTerm ? this.raft.log.commitIndex : null);
     this.roundTimes.start(this.reads.round, nowMs);
-    if (this.isIdle(nowMs)) this.quiescence.proposeWhenIdle(this.reads.round, nowMs);
+    if (this.isIdle(nowMs)) {
+      const heartbeatMs = this.mayResume ? this.raft.timing.heartbeatMs : undefined;
+      this.quiescence.proposeWhenIdle(this.reads.round, nowMs, heartbeatMs);
+    }
     // Quiescent followers may vote for another leader, so the lease ends before they are asked to become quiescent.
     if (this.quiescence.proposed) this.lease.release();
     this.lease.startRound(this.reads.round, nowMs);
@@ -389,6 +415,26 @@ export class Leader implements Role {
   }
 
   /**
+   * The host has something in memory only, which matters until the log grows. So a restart must end this term. That is
+   * certain once a turn has followed, if the leader was quiescent.
+   */
+  dependOnMemory(nowMs: number): void {
+    this.rememberedIndex = this.raft.log.lastIndex;
+    if (this.quiescent && this.raft.clusterTime.isResumable) this.wake(nowMs);
+  }
+
+  /** Keeps a group that is awake from becoming quiescent early. */
+  linger(untilMs: number): void {
+    this.quiescence.lingersUntilMs = untilMs;
+  }
+
+  private get mayResume(): boolean {
+    const { options, log } = this.raft;
+    if (options.keepLeader !== true || this.rememberedIndex === log.lastIndex) return false;
+    return [...this.peers.values()].every(({ matchIndex }) => matchIndex === log.lastIndex);
+  }
+
+  /**
    * Becomes quiescent once all active peers have the whole log and are quiescent. From then on only the state machine's
    * next timer is scheduled.
    */
@@ -397,7 +443,7 @@ export class Leader implements Role {
     const activePeers = this.quiescence.activePeers(this.peers, nowMs);
     if (!this.quiescence.canEnter(activePeers.keys(), configuration, id) || !this.isIdle(nowMs)) return;
     this.quiescence.enter();
-    this.raft.clusterTime.quiesce(true, nowMs);
+    this.raft.clusterTime.quiesce(true, nowMs, this.mayResume ? { round: this.reads.round } : {});
     this.heartbeatDue = false;
   }
 

@@ -24,6 +24,11 @@ export interface RaftOptions {
    * node refuses no votes, and a removed node could depose the leader.
    */
   readonly idleAfterMs?: number;
+  /**
+   * A leader that restarts while its group is quiescent continues its term (see `Leader`). Waking then needs no
+   * election, so a group that was active only briefly becomes quiescent long before `idleAfterMs`. Not with `leaseReads`.
+   */
+  readonly keepLeader?: boolean;
   /** Start an election only after a majority has agreed to vote (pre-vote; thesis, section 9.6). */
   readonly preVote: boolean;
   /** A leader steps down without a majority, and a node with a leader refuses votes. */
@@ -81,6 +86,7 @@ export function assertOptions(options: RaftOptions): void {
   assert(options.heartbeatMs < options.electionMinMs, "heartbeatMs must be below electionMinMs");
   assert(options.electionMinMs <= options.electionMaxMs, "electionMinMs must not exceed electionMaxMs");
   assert(!options.leaseReads || options.checkQuorum, "leaseReads needs checkQuorum");
+  assert(!options.leaseReads || options.keepLeader !== true, "keepLeader can't be combined with leaseReads");
   assert(options.maxClockDriftMs >= 0, "maxClockDriftMs must not be negative");
   const drift = options.maxClockDriftMs;
   assert(!options.leaseReads || drift < options.electionMinMs, "maxClockDriftMs must be below electionMinMs");

@@ -124,6 +124,14 @@ export class Progress {
     return true;
   }
 
+  /** Continues with a peer that has committed the whole log. */
+  resume(lastIndex: number): void {
+    this.matchIndex = lastIndex;
+    this.sentCommitIndex = lastIndex;
+    this.appendDue = false;
+    this.becomeReplicate();
+  }
+
   /** Returns to probing from the last known match, because messages may be lost. */
   becomeProbe(): void {
     // After a snapshot, probe where it ends. If it was not delivered, `pendingSnapshot` is 0.

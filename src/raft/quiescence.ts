@@ -5,6 +5,9 @@ import type { NodeId } from "./entry.ts";
 import type { Progress } from "./progress.ts";
 import { majorityReached } from "./quorum.ts";
 
+/** So many heartbeats cost about as much as to become quiescent and to wake again. */
+const maxBriefHeartbeats = 6;
+
 /**
  * A peer that is gone does not keep the group awake forever. The leader ignores a peer that has been silent for the
  * idle time and some election timeouts more, if a majority is quiescent.
@@ -29,6 +32,8 @@ export class Quiescence {
   private proposedInRound: number | null = null;
   private readonly quiescentPeers = new Set<NodeId>();
   private entered = false;
+  /** Until then only the whole idle time makes the group quiescent. */
+  lingersUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(idleAfterMs: number, gracePeriodMs: number, nowMs: number) {
     this.idleAfterMs = idleAfterMs;
@@ -58,9 +63,17 @@ export class Quiescence {
     return wasAsking;
   }
 
-  /** Proposes quiescence from this round on, if the group has been idle for long enough. */
-  proposeWhenIdle(round: number, nowMs: number): void {
-    if (this.proposedInRound === null && nowMs - this.activeAtMs >= this.idleAfterMs) this.proposedInRound = round;
+  /**
+   * Proposes quiescence from this round on, if the group has been idle for long enough.
+   *
+   * @param heartbeatMs given if waking is cheap. Then the group waits only as long as it has been active, within bounds
+   */
+  proposeWhenIdle(round: number, nowMs: number, heartbeatMs = Number.POSITIVE_INFINITY): void {
+    const activeMs = this.activeAtMs - this.awakeSinceMs;
+    const briefMs = Math.min(Math.max(activeMs, heartbeatMs / 2), maxBriefHeartbeats * heartbeatMs);
+    const idleMs = nowMs - this.activeAtMs;
+    const isDue = idleMs >= this.idleAfterMs || (idleMs >= briefMs && nowMs >= this.lingersUntilMs);
+    if (this.proposedInRound === null && isDue) this.proposedInRound = round;
   }
 
   /** Records that a peer has become quiescent in a round. */
@@ -84,7 +97,9 @@ export class Quiescence {
     return majorityReached(configuration, (voter) => Number(voter === self || this.quiescentPeers.has(voter))) === 1;
   }
 
-  enter(): void {
+  /** @param round in which it was proposed, for a leader that has restarted since */
+  enter(round = this.proposedInRound): void {
+    this.proposedInRound = round;
     this.entered = true;
   }
 }

@@ -97,7 +97,13 @@ export class Raft implements Core {
     this.elections = new Elections(this, this.hardState);
     const follower = this.elections.newFollower(nowMs);
     this.current = follower;
-    if (this.clusterTime.quiescentState !== false) follower.quiesce(0);
+    const { quiescentState } = this.clusterTime;
+    if (quiescentState === false) return;
+    follower.quiesce(0);
+    if (options.keepLeader !== true || quiescentState.term !== this.term) return;
+    const { leader = null, round } = quiescentState;
+    follower.leader = leader;
+    if (round !== undefined) this.current = new Leader(this, nowMs, round);
   }
 
   get term(): number {
@@ -270,6 +276,18 @@ export class Raft implements Core {
   }
 
   /**
+   * Reports that this follower could not reach its leader. It no longer refuses votes, and starts a pre-vote, which succeeds
+   * only if a majority has found the same. A promise for a lease stays in force.
+   */
+  leaderFailed(nowMs: number): void {
+    const { current, options } = this;
+    if (!(current instanceof Follower) || current.quiescent || !options.preVote) return;
+    if (!this.voteHandler.mayVote(nowMs)) return;
+    current.forgetLeader();
+    if (!this.voteHandler.grantIgnored(current, nowMs)) this.campaign(nowMs);
+  }
+
+  /**
    * Forbids this node to start elections, or allows it again. The host calls this when it knows that the node was
    * removed or is not a member yet, and the configuration here does not say so. The node still votes for others.
    */
@@ -283,8 +301,8 @@ export class Raft implements Core {
   }
 
   /**
-   * Takes this node's state out of use because it is wrong or gone, or ends that. Meanwhile the node grants no vote and applies no
-   * commands, and it installs any snapshot that is not behind its state. It keeps its term, its vote and its log, and goes on
+   * Takes this node's state out of use because it is wrong or gone, or ends that. Meanwhile the node votes only as a last resort and
+   * applies no commands, and it installs any snapshot that is not behind its state. It keeps its term, its vote and its log, and goes on
    * storing entries, so it breaks no promise that it has made. The host has to forbid its elections.
    *
    * @param votes whether it grants votes all the same. A vote depends on the log alone, so that is safe
@@ -335,8 +353,9 @@ export class Raft implements Core {
     this.current.emit(nowMs);
     const hardState = this.hardState.takeUnsaved();
     // An early message may not depend on what this turn has yet to write: a new term or vote, or an entry that only
-    // this node's own copy commits.
-    const earlyAllowed = hardState === null && this.log.commitIndex <= this.log.savedIndex;
+    // this node's own copy commits, or the end of a quiescence from which a restart would continue this term.
+    const isStored = hardState === null && !this.clusterTime.isResumable;
+    const earlyAllowed = isStored && this.log.commitIndex <= this.log.savedIndex;
     const snapshot = this.restoredSnapshot;
     this.restoredSnapshot = null;
     const entries = this.log.takeUnsaved();

@@ -6,6 +6,9 @@ import type { HardStateTracker } from "./hard-state.ts";
 import { type Heartbeat, isFromLeader, type Message, type RequestVote, type VoteReply } from "./message.ts";
 import type { Role } from "./role.ts";
 
+/** A leader that only restarts is back long before. */
+const lastResortMs = 60_000;
+
 export class VoteHandler {
   private readonly raft: Core;
   private readonly hardState: HardStateTracker;
@@ -13,6 +16,10 @@ export class VoteHandler {
   private promise = { term: 0, round: 0, untilMs: Number.NEGATIVE_INFINITY };
   /** The promise that this node made before it restarted. */
   private readonly promiseBeforeStart: { readonly term: number; readonly promiseMs: number; readonly untilMs: number };
+  /** When this node first withheld its vote since it last heard a leader, because it was suspended. */
+  private askedSinceMs: number | null = null;
+  /** The last pre-vote that this node has ignored because it had a leader. */
+  private ignored: { readonly request: RequestVote; readonly atMs: number } | null = null;
 
   constructor(raft: Core, hardState: HardStateTracker, nowMs: number) {
     this.raft = raft;
@@ -43,6 +50,16 @@ export class VoteHandler {
     return nowMs >= this.promise.untilMs && !this.isEarlierPromiseHeld(nowMs);
   }
 
+  /** Grants a pre-vote that came just before this node lost its leader, too. Returns whether there was one. */
+  grantIgnored(role: Role, nowMs: number): boolean {
+    const { ignored, raft } = this;
+    this.ignored = null;
+    if (ignored === null || nowMs - ignored.atMs > 2 * raft.timing.heartbeatMs) return false;
+    const { term, lastLogIndex, lastLogTerm } = ignored.request;
+    if (term <= raft.term || !raft.log.isUpToDate(lastLogIndex, lastLogTerm)) return false;
+    return this.preprocess(ignored.request, role, nowMs);
+  }
+
   private isEarlierPromiseHeld(nowMs: number): boolean {
     return nowMs < this.promiseBeforeStart.untilMs && this.promise.term <= this.promiseBeforeStart.term;
   }
@@ -54,6 +71,7 @@ export class VoteHandler {
       if (!this.mayVote(nowMs)) return true;
       // A node with a leader ignores the request, so that no removed node can depose the leader (thesis, 4.2.3).
       if (message.term > term && role.refusesVote(message.from, nowMs)) {
+        if (message.preVote) this.ignored = { request: message, atMs: nowMs };
         role.onVoteRefused(message.from, nowMs);
         return true;
       }
@@ -82,7 +100,7 @@ export class VoteHandler {
       (hardState.vote === null && raft.leader === null) ||
       (preVote && term > hardState.term);
     const upToDate = raft.log.isUpToDate(request.lastLogIndex, request.lastLogTerm);
-    const granted = free && upToDate && (!raft.log.isSuspended || raft.votesWhileSuspended);
+    const granted = free && upToDate && (!raft.log.isSuspended || raft.votesWhileSuspended || this.isNeeded(nowMs));
     if (!upToDate) role.onVoteRefused(from, nowMs);
     if (granted && !preVote) {
       hardState.voteFor(from);
@@ -102,6 +120,18 @@ export class VoteHandler {
       ...point,
       requestId,
     });
+  }
+
+  /**
+   * Whether the others have failed to elect a leader without this suspended node. Only a leader can rebuild it, and its vote is
+   * safe, because it depends on the log alone.
+   */
+  private isNeeded(nowMs: number): boolean {
+    const { lastContactMs } = this.raft;
+    if (this.askedSinceMs === null || (lastContactMs ?? Number.NEGATIVE_INFINITY) > this.askedSinceMs) {
+      this.askedSinceMs = nowMs;
+    }
+    return nowMs - this.askedSinceMs >= lastResortMs;
   }
 
   /**

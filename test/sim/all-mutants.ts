@@ -1,5 +1,6 @@
 /** All mutants of the simulator in one table. */
 
+import { keptLeaderMutants } from "./kept-leaders.ts";
 import { leaseMutants } from "./lease-mutants.ts";
 import { memberMutants } from "./member-mutants.ts";
 import { type Mutant, mutants } from "./mutants.ts";
@@ -18,4 +19,5 @@ export const allMutants: readonly Mutant[] = [
   ...storeMutants,
   ...expiryAndWatchMutants,
   ...searchMutants,
+  ...keptLeaderMutants,
 ];

@@ -5,6 +5,7 @@ import { defaultIndexLimits, type IndexLimits } from "../../src/kv/store/key-ind
 import { defaultWatchLimits, type WatchLimits } from "../../src/kv/watch/watch-limits.ts";
 import { defaultOptions, type RaftOptions } from "../../src/raft/options.ts";
 import type { SnapshotLimits } from "../../src/node/snapshot/snapshots.ts";
+import { withKeptLeaders } from "./kept-leaders.ts";
 import { Random } from "./random.ts";
 import {
   type AlarmSettings,
@@ -18,6 +19,8 @@ import {
   type Settings,
 } from "./settings.ts";
 
+/** Mutants adjust the worlds up to this seed, some of them for lease reads, which rule out `keepLeader`. */
+const maxMutantSeed = 100_000;
 const mebibyte = 1024 * 1024;
 const smallIndex: IndexLimits = { maxRecentKeys: 3, mergedKeys: 2, maxRecentRows: 6, eraRows: 4, deletedRows: 2 };
 const smallWatchLimits: WatchLimits = {
@@ -32,7 +35,9 @@ const smallWatchLimits: WatchLimits = {
 };
 
 export function drawSettings(seed: number): Settings {
-  const settings = drawWorld(seed);
+  const drawn = drawWorld(seed);
+  const keepsLeader = seed > maxMutantSeed && new Random(seed, "leaders").chance(0.25);
+  const settings = keepsLeader ? withKeptLeaders(drawn) : drawn;
   const random = new Random(seed, "store");
   return settings.storage === "sqlite" && random.chance(0.8) ? withWholeStore(settings, random) : settings;
 }

@@ -17,7 +17,12 @@ type Undo = () => void;
 jsonBody({});
 
 /** The logs of the nodes become part of the trace. */
-export function installPlatform(timeline: Timeline, random: Random, { note }: Pick<Runtime, "note">): Undo {
+export function installPlatform(
+  timeline: Timeline,
+  random: Random,
+  { note }: Pick<Runtime, "note">,
+  mayDiffer = false,
+): Undo {
   const undo: Undo[] = [];
   const replace = (target: object, name: string, value: unknown): void => {
     const before = Object.getOwnPropertyDescriptor(target, name);
@@ -37,7 +42,9 @@ export function installPlatform(timeline: Timeline, random: Random, { note }: Pi
   replace(console, "log", (line: unknown) => {
     note(timeline.current.name, String(line));
     // No fault of a run changes a node's tables, so any finding is a false alarm or a real difference.
-    if (String(line).includes('"event":"divergence"')) timeline.caught(new Breach("a node stays whole", String(line)));
+    if (!mayDiffer && String(line).includes('"event":"divergence"')) {
+      timeline.caught(new Breach("a node stays whole", String(line)));
+    }
   });
   // Each Worker and each instance of an object has an isolate of its own.
   const budgets = new WeakMap<object, MemoryBudget>();

@@ -134,6 +134,11 @@ export function withLargeNumbers(plot: Plot): Plot {
   return [...plot, stepOf("large-numbers", 0)];
 }
 
+/** Lets the same steps happen with the setting `keepLeader`. It comes last, because other steps set the timing. */
+export function withKeptLeader(plot: Plot): Plot {
+  return [...plot, stepOf("keep-leader", 0)];
+}
+
 /** Empty if no kind of this phase was chosen. */
 function drawStep(random: Random, chosen: readonly StepKind[], phase: Phase): Step[] {
   const candidates = chosen.filter((kind) => kind.phase === phase);

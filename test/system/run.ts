@@ -15,6 +15,7 @@ import {
   type Plot,
   play,
   prepare,
+  withKeptLeader,
   withLargeNumbers,
 } from "./plot.ts";
 import { drawRefillPlot } from "./refill-plot.ts";
@@ -75,7 +76,8 @@ export function drawPlotOf(seed: number, networkShare = 0.25): Plot {
   });
   const drawn = special[0] ?? drawPlot(new Random(seed, "plot"));
   const rules = new Random(seed, "rules");
-  const plot = rules.chance(networkShare) ? onNetwork(drawn, rules) : drawn;
+  const ruled = rules.chance(networkShare) ? onNetwork(drawn, rules) : drawn;
+  const plot = new Random(seed, "leader").chance(0.5) ? withKeptLeader(ruled) : ruled;
   return new Random(seed, "numbers").chance(0.2) ? withLargeNumbers(plot) : plot;
 }
 

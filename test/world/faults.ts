@@ -172,19 +172,11 @@ export const faults: readonly Figure[] = [
     void writer.put();
     return await watch.next();
   }),
-  inOutage("write a minute after the traffic has moved to the US", 135, async (world) => {
-    await begin(world);
-    // An operator's choice would stay.
-    served(await new User(world, "eu").ask("POST", "cluster/transfer", { body: '{"to":"n3"}' }));
-    const user = new User(world, "us");
-    return (
-      await every(
-        world,
-        () => 1000,
-        61,
-        () => user.put(),
-      )
-    ).at(-1) as Answer;
+  inOutage("write a minute after the traffic has moved from the US to Europe", 54, async (world) => {
+    served(await new User(world, "us").put());
+    const user = new User(world, "eu");
+    for (let second = 0; second < 60; second += 1) await Promise.all([user.put(), world.sleep(1000)]);
+    return await user.put();
   }),
   calm("real tails and one stall", 1, addTails, ["eu"]),
   calm("callers in Europe and the US", 6, () => {}, ["eu", "us"]),

@@ -54,7 +54,7 @@ export class Meter {
         if (cursor.rowsWritten === 0) return cursor;
         const table = /(?:INTO|UPDATE|DELETE FROM)\s+"?(\w+)/.exec(text)?.[1] ?? "other";
         this.count(table, cursor.rowsWritten * (indexedTables.test(text) ? 2 : 1));
-        this.durableAtMs = this.timeline.nowMs + this.commitMs;
+        this.durableAtMs = Math.max(this.durableAtMs, this.timeline.nowMs + this.commitMs);
         return cursor;
       },
     });

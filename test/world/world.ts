@@ -21,6 +21,13 @@ export interface WorldSettings {
   readonly map: MapName;
   readonly commitMs: number;
   readonly nodeClass?: typeof KeyValueNode;
+  /** Whether the scene changes the tables of a node. */
+  readonly mayDiffer?: boolean;
+}
+
+interface Leadership {
+  readonly node: string;
+  readonly term: number;
 }
 
 const shipped = JSON.stringify(parse(readFileSync(join(import.meta.dirname, "../../wrangler.toml"), "utf8"))["vars"]);
@@ -34,7 +41,7 @@ export class World {
   /** By node. */
   readonly regions: Map<string, Region>;
   /** The nodes that have won an election, in order, by group. */
-  readonly leaders = new Map<string, string[]>();
+  readonly leaders = new Map<string, readonly Leadership[]>();
   private readonly objects = new Map<string, { readonly object: StoredObject; readonly meter: Meter }>();
   private readonly vars: object;
   private readonly undo: () => void;
@@ -52,7 +59,7 @@ export class World {
     this.runtime = { timeline, network: this.network, note: (_, line) => this.note(line) };
     timeline.rules = { stepMs: 0.1 };
     timeline.beforeEvent = () => this.billDuration();
-    this.undo = installPlatform(timeline, new Random(settings.seed, "platform"), this.runtime);
+    this.undo = installPlatform(timeline, new Random(settings.seed, "platform"), this.runtime, settings.mayDiffer);
     crashes.forget();
   }
 
@@ -66,7 +73,7 @@ export class World {
   }
 
   leader(group = "default"): string | undefined {
-    return this.leaders.get(group)?.at(-1);
+    return this.leaders.get(group)?.at(-1)?.node;
   }
 
   /** An object is named `group/node`, and an isolate or a client `place.name`. */
@@ -122,8 +129,9 @@ export class World {
 
   private note(line: string): void {
     if (!line.includes('"role":"leader"')) return;
-    const { group, node } = JSON.parse(line) as { readonly group: string; readonly node: string };
-    this.leaders.set(group, [...(this.leaders.get(group) ?? []), node]);
+    const { group, node, term } = JSON.parse(line) as Leadership & { readonly group: string };
+    const known = this.leaders.get(group) ?? [];
+    if (term > (known.at(-1)?.term ?? 0)) this.leaders.set(group, [...known, { node, term }]);
   }
 
   /** An object is billed while it has a request, a timer or a commit under way. */

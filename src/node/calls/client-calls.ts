@@ -72,6 +72,8 @@ async function serve({ request, path, body, subscribers, commands }: ClientCall,
     case internalPath.status: {
       const suspect = headers.get(internalHeader.suspect);
       if (suspect !== null) node.driver.wakeGroup(suspect === "" ? null : suspect, node.nowMs());
+      const doubted = headers.get(internalHeader.doubted);
+      if (doubted !== null) void node.leaderProbe.check(doubted);
       return answerJson(node.status(), node.answeredBy());
     }
     case internalPath.members: {
@@ -109,6 +111,8 @@ const membersCalls: ReadonlySet<string> = new Set([
 ]);
 
 async function propose(command: Uint8Array, node: Node, timeoutMs: number): Promise<CallOutcome> {
+  // This node may have led until it restarted.
+  if (node.driver.raft.role !== "leader") node.driver.wakeGroup(null, node.nowMs());
   const [outcome = notLeader] = await node.requests.proposeAll([command], timeoutMs);
   return outcome;
 }

@@ -81,10 +81,11 @@ export class ClientRequests {
     if (term > attempt.term) return leadsLaterTerm;
     // Terms begin anew in the successor of a deleted group, but indexes do not.
     if (attempt.seenIndex < this.host.membership.startIndex) return succeedsDeleted;
-    const taken = this.attempts.get(leadership) ?? new LateAttempts();
+    const taken = this.attempts.get(leadership) ?? new LateAttempts(undefined, leadership.resumedIndex - 1);
     this.attempts.set(leadership, taken);
     const { log } = driver.raft;
     const late = taken.take(attempt, log);
+    if (late === null) driver.dependOnMemory(this.host.nowMs());
     // The last attempt was refused without an entry. Only an entry after it can separate earlier attempts from later
     // ones.
     if (late?.ambiguous === true && log.appliedIndex === log.lastIndex) {

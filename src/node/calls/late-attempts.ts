@@ -38,9 +38,11 @@ export class LateAttempts {
   /** By write, in the order in which they were taken. */
   private readonly taken = new Map<string, Taken>();
   private readonly limit: number;
-  private forgottenIndex = -1;
+  private forgottenIndex: number;
 
-  constructor(limit = maxWrites) {
+  /** @param forgottenIndex the latest end of the log at which an earlier instance may have taken an attempt in this term */
+  constructor(limit = maxWrites, forgottenIndex = -1) {
+    this.forgottenIndex = forgottenIndex;
     this.limit = limit;
   }
 

@@ -30,6 +30,7 @@ const steady: Pace = { work: 256, pauseMs: 1000, busyPauseMs: 1000 };
 const firstPass: Pace = { work: 2048, pauseMs: 50, busyPauseMs: 250 };
 /** How long a check waits for a node that responds, but has not applied its entry yet. */
 const patienceMs = 10_000;
+const maxUncheckedEntries = 128;
 
 export class CheckRounds {
   readonly leader: Leader;
@@ -41,7 +42,7 @@ export class CheckRounds {
   /** Null for a node that will not report. */
   private readonly reports = new Map<NodeId, Report | null>();
   private readonly sinceMs: number;
-  private count = 0;
+  private count: number;
   private openedAtMs = 0;
   /** When the pause has begun, the end of the log at the last check, and how many pauses that check has earned. */
   private last: { readonly endedAtMs: number; readonly index: number; readonly pauses: number };
@@ -53,6 +54,8 @@ export class CheckRounds {
     this.raft = raft;
     this.leader = leader;
     this.sinceMs = nowMs;
+    // The checks of an earlier instance in this term were more than a millisecond apart, so their numbers are lower.
+    this.count = leader.resumedIndex > 0 ? raft.clusterTime.read(nowMs) : 0;
     this.from = unchecked ?? next;
     this.pace = unchecked === null ? steady : firstPass;
     // The request that has woken the group comes first.
@@ -74,6 +77,12 @@ export class CheckRounds {
     const check = { id: this.count, term: raft.term, index: raft.log.lastIndex, from, work: this.pace.work };
     this.open = { ...check, ...(agreed !== undefined && { agreed }) };
     return this.open;
+  }
+
+  /** Whether the group needs time for checks. One that is awake only for moments would never finish any. */
+  isOverdue({ unchecked }: ReplicaRecord): boolean {
+    const lap = (index: number): number => Math.floor(index / maxUncheckedEntries);
+    return this.leader.peers.size > 0 && (unchecked !== null || lap(this.raft.log.lastIndex) > lap(this.last.index));
   }
 
   /** Whether the open check waits for this node. */

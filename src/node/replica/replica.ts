@@ -41,6 +41,8 @@ export interface ReplicaHost {
 
 /** Each call between the nodes carries them. */
 const maxPastSkips = 32;
+/** Time for several checks, each of which brings the result of the one before. */
+const lingerMs = 10_000;
 
 /** The newest check that this node knows. */
 interface Asked {
@@ -125,6 +127,7 @@ export class Replica {
     const { leadership } = raft;
     if (leadership === null || !applier.has("digest")) return;
     if (this.rounds?.leader !== leadership) this.rounds = new CheckRounds(raft, leadership, this.record, nowMs);
+    if (this.rounds.isOverdue(this.record)) leadership.linger(nowMs + lingerMs);
     const check = this.rounds.begin(nowMs);
     if (check !== null) this.take(check, nowMs);
     this.conclude(this.rounds, nowMs);

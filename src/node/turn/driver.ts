@@ -91,6 +91,8 @@ export class Driver {
   private readonly host: DriverHost;
   private readonly headroom: Headroom;
   private readonly outbox: Outbox;
+  /** False in the first turn, when the host does not know this driver yet. A node may lead already, but proposes nothing. */
+  private readonly hasStarted: boolean = false;
   private stopped = false;
   /** The time of the last turn. */
   private turnMs = 0;
@@ -129,12 +131,15 @@ export class Driver {
       transaction: (work) => host.storage.transaction(work),
       suspended: (atMs) => this.suspended(atMs),
       peerIs: (peer, state, atMs) => {
-        if (snapshots.peerIs(peer, state, atMs)) snapshots.rebuild(peer, applier.current(atMs).tables);
+        if (!snapshots.peerIs(peer, state, atMs)) return;
+        raft.leadership?.dependOnMemory(atMs);
+        snapshots.rebuild(peer, applier.current(atMs).tables);
       },
     });
     this.timer.tell(host.machine);
     this.configuration = stored.configuration;
     this.turn(nowMs, () => this.configurationChanged(nowMs));
+    this.hasStarted = true;
   }
 
   /** Called when the scheduled time has come. An earlier or later call does no harm. */
@@ -207,6 +212,13 @@ export class Driver {
   wakeGroup(suspect: NodeId | null, nowMs: number): void {
     if (!this.raft.mayWake) return;
     this.turn(nowMs, () => this.raft.wake(suspect, nowMs));
+  }
+
+  /** See `Leader.dependOnMemory`. */
+  dependOnMemory(nowMs: number): void {
+    const { leadership, clusterTime } = this.raft;
+    leadership?.dependOnMemory(nowMs);
+    if (clusterTime.isResumable) this.turn(nowMs);
   }
 
   /** Starts a transfer of leadership. The state of `raft` shows how it ends. */
@@ -298,7 +310,9 @@ export class Driver {
     return this.guard(() => {
       event?.();
       this.replica.turn(nowMs);
-      this.timer.propose(() => this.applier.current(nowMs), this.preparation, nowMs, this.host.capacity);
+      if (this.hasStarted) {
+        this.timer.propose(() => this.applier.current(nowMs), this.preparation, nowMs, this.host.capacity);
+      }
       this.proposals.proposeDue(nowMs);
       const { countOf } = this.applier;
       for (let ready = this.raft.ready(nowMs, countOf); ready !== null; ready = this.raft.ready(nowMs, countOf)) {

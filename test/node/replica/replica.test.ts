@@ -144,6 +144,20 @@ describe("a state that differs from the majority's", () => {
     group.elect("n3");
   });
 
+  test("votes after a minute without a leader, which alone can rebuild it", () => {
+    const group = groupOf();
+    const node = group.node("n3");
+    group.delivery = loseSnapshots;
+    damage(node);
+    group.pass(2000);
+    group.node("n1").crash();
+    group.delivery = () => undefined;
+    group.pass(59_000);
+    expect(group.node("n2").running.raft.leader).toBeNull();
+    group.pass(5000);
+    expect([group.node("n2").running.raft.leader, node.words()]).toEqual(["n2", written.join(" ")]);
+  });
+
   test("keeps the entries that its node has acknowledged while the snapshot was under way", () => {
     const group = groupOf();
     const node = group.node("n3");

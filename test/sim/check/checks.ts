@@ -192,13 +192,14 @@ export class Checks {
     );
   }
 
-  private startedToLead(watched: Watched, { log, term }: Raft): void {
+  private startedToLead(watched: Watched, { log, term, leadership }: Raft): void {
     const { node, life } = watched;
     watched.ledTerm = term;
     this.committedLog.requireComplete(node, term, ({ index, term: entryTerm }) => {
       return index < log.firstIndex - 1 || log.term(index) === entryTerm;
     });
-    watched.gate.fact(() => void this.elections.leads(term, life));
+    if (leadership?.resumedIndex === 0) watched.gate.fact(() => void this.elections.leads(term, life));
+    else watched.gate.fact(() => this.elections.resumed(term, life));
   }
 }
 

@@ -20,6 +20,13 @@ export class Elections {
     return known === undefined;
   }
 
+  /** Records that a node continues its term after a restart (`keepLeader`). Its former instances must not lead again. */
+  resumed(term: number, leader: string): void {
+    const nodeOf = (life = ""): string => life.slice(0, life.lastIndexOf(","));
+    if (nodeOf(this.leaders.get(term)) === nodeOf(leader)) this.leaders.delete(term);
+    this.leads(term, leader);
+  }
+
   /** Records a vote that has left its node. */
   voted(node: NodeId, term: number, candidate: NodeId, storage: object): void {
     const votes = this.votes.get(storage) ?? new Map<number, NodeId>();

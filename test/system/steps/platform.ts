@@ -275,6 +275,12 @@ export const platformSteps: readonly StepKind[] = [
   voters("five-voters", 5),
   voters("seven-voters", 7),
   voters("nine-voters", 9),
+  setting("keep-leader", {
+    adjust: ({ timing, ...settings }) => {
+      const keepLeader = timing.idleAfterMs !== undefined && timing.leaseReads !== true;
+      return { ...settings, timing: { ...timing, keepLeader } };
+    },
+  }),
   setting("lease-reads", { adjust: (settings) => ({ ...settings, timing: { ...settings.timing, leaseReads: true } }) }),
   setting("slow-steps", {
     prepare({ timeline, deployment }) {

@@ -1,0 +1,119 @@
+/** Tests groups that rest, and regions that fail, on the map and in virtual time. */
+
+import { describe, expect, test } from "vitest";
+import { costs } from "./costs.ts";
+import { faults } from "./faults.ts";
+import { latencies } from "./latencies.ts";
+import { begin, restMs, served, warm } from "./scenes.ts";
+import { User } from "./user.ts";
+import { inWorld, type World } from "./world.ts";
+
+const conditions = { map: "A", commitMs: 15, scale: 0.01 } as const;
+
+function play<Value>(scene: (world: World, admin: User) => Promise<Value>, mayDiffer = false): Promise<Value> {
+  return inWorld({ ...conditions, seed: 1, mayDiffer }, async (world) => scene(world, await begin(world)));
+}
+
+function termOf(world: World): number | undefined {
+  return world.leaders.get("default")?.at(-1)?.term;
+}
+
+test.each([
+  ["write, new isolate, group out of memory", [90, 262, 430]],
+  ["stale read, new isolate, map B", [11, 19, 27]],
+  ["the leader is down", [1100, 1]],
+  ["its region hangs", [1900, 3]],
+  ["first write of a new group while a region hangs", [4500]],
+  ["write to a resting group while its leader's region hangs", [1200]],
+  ["second stale read while the nearest node hangs", [30]],
+  ["a month of one write a minute", [1.3]],
+])("%s stays within %j", { timeout: 60_000 }, async (name, bounds) => {
+  const figure = [...latencies, ...faults, ...costs].find((one) => one.name.startsWith(name))!;
+  const { values } = await figure.measure(conditions);
+  for (const [at, bound] of bounds.entries()) expect(values[at]).toBeLessThanOrEqual(bound);
+});
+
+describe("a leader that has left memory", { timeout: 60_000 }, () => {
+  test("keeps its term, wherever the next request comes from, and takes a write with a key at the first attempt", async () => {
+    const [before, after, keyed] = await play(async (world) => {
+      const first = termOf(world);
+      await world.sleep(restMs);
+      served(await new User(world, "us").put("a", { "idempotency-key": "a" }));
+      await world.sleep(restMs);
+      const answer = served(await new User(world, "as").put("b", { "idempotency-key": "b" }));
+      return [first, termOf(world), answer] as const;
+    });
+    expect([after, keyed.trips]).toEqual([before, 6]);
+  });
+
+  test("ends its term if only its memory knew of the last attempt of a write", async () => {
+    const [before, after] = await play(async (world) => {
+      await world.sleep(restMs);
+      served(await new User(world, "eu").get("?consistency=stale"));
+      const { requests, driver } = world.object("default/n1").node!;
+      world.timeline.current = world.object("default/n1").receive().actor;
+      const attempt = {
+        term: driver.raft.term,
+        write: "w",
+        request: "r",
+        number: 2,
+        seenIndex: driver.raft.log.lastIndex,
+      };
+      expect(requests.lateAttemptRefusal(attempt, 1000)).toBeNull();
+      await world.sleep(restMs);
+      served(await new User(world, "eu").get());
+      return [attempt.term, termOf(world)];
+    });
+    expect(after).toBeGreaterThan(before);
+  });
+
+  test("ends a lifetime when it is due", async () => {
+    const statuses = await play(async (world, admin) => {
+      served(await admin.put("k?ttl=100s"));
+      await world.sleep(90_000);
+      const early = await admin.get("?consistency=stale");
+      await world.sleep(13_000);
+      return [early.status, (await admin.get("?consistency=stale")).status, world.leaders.get("default")?.length];
+    });
+    expect(statuses).toEqual([200, 404, 1]);
+  });
+
+  test("and has been replaced meanwhile takes no write and serves no old value", async () => {
+    const [read, write] = await play(async (world) => {
+      await world.sleep(restMs);
+      world.network.faults.set("weur", "down");
+      served(await new User(world, "us").ask("PUT", "kv/k", { body: "new" }));
+      await world.sleep(2 * restMs);
+      world.network.faults.clear();
+      return await Promise.all([new User(world, "eu").get(), new User(world, "eu").put("other")]);
+    });
+    expect([read.text, write.status]).toEqual(["new", 201]);
+  });
+
+  test("still finds a node whose data differs, though each write wakes the group only for a moment", async () => {
+    const state = await play(async (world, admin) => {
+      await world.sleep(restMs);
+      world.object("default/n3").sql.exec("UPDATE kv_revisions SET time_ms = 5");
+      for (let write = 0; write < 130; write += 1) await Promise.all([admin.put(`k${write}`), world.sleep(11_000)]);
+      return (await admin.ask("GET", "cluster")).text;
+    }, true);
+    expect(state).toContain('"rebuilt"');
+  });
+});
+
+test("a caller that can't reach a healthy leader causes no election", async () => {
+  const [before, after] = await play(async (world) => {
+    const [first, user] = [termOf(world), await warm(world, "eu")];
+    const deliveryOf = world.network.deliveryOf.bind(world.network);
+    world.network.deliveryOf = (passage) =>
+      passage.from.startsWith("eu.worker") && passage.to === "default/n1"
+        ? { kind: "lost", noticedAfterMs: 10 }
+        : deliveryOf(passage);
+    const other = await warm(world, "us");
+    const failed = user.get("?timeout=5s");
+    for (let second = 0; second < 6; second += 1) await Promise.all([other.put(), world.sleep(1000)]);
+    expect(await failed).toHaveProperty("status", 503);
+    return [first, termOf(world)];
+  });
+  expect(after).toBe(before);
+});
