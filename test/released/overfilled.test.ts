@@ -136,6 +136,11 @@ test("a node that has applied more than the others can is recovered without a lo
   expect(await skipOnward(["n2"])).toMatchObject({ status: 200 });
   await group.until(() => ["n1", "n3"].every((id) => group.system.node(id)?.isPaused === true));
   const recovery = { node: "n2", confirm: recoveryConfirmation };
-  expect(await group.ask("POST", "cluster/recover?force=true&timeout=2s", recovery)).toMatchObject({ status: 200 });
+  const recover = () => group.ask("POST", "cluster/recover?force=true&timeout=2s", recovery);
+  // The copies that it has yet to apply leave no space for the recovery itself, which names the last of them.
+  expect(await recover()).toMatchObject({ status: 503 });
+  const entry = (await nodesOf(["n2"]))[0]?.failed?.entry;
+  expect(await group.ask("POST", "cluster/skip?force=true", { entry })).toMatchObject({ status: 200 });
+  expect(await recover()).toMatchObject({ status: 200 });
   await expectService(["n2"]);
 });

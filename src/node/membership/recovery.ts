@@ -1,6 +1,8 @@
 /** Makes a group of one surviving node when a majority of the voters is gone for good. */
 
 import { fieldsIn } from "../../protocol/json.ts";
+import { isStorageFull } from "../capacity/crash-history.ts";
+import { messageOf } from "../refusals.ts";
 import { numbersPerMs, recoveryConfirmation, type RecoverAnswer } from "../../protocol/membership.ts";
 import { type Configuration, members, simpleConfiguration, wholeGroup } from "../../raft/configuration.ts";
 import type { StateMachine } from "../../state-machine.ts";
@@ -65,8 +67,14 @@ export function recover(survivor: Survivor, now: SurvivorPosition, recorded: rea
   const groupId = recoveredGroupId(identity.groupId, Math.random, now.systemMs);
   const answer = { node, groupId, lastIndex, newlyCommitted: lastIndex - appliedIndex };
   machine.recovering?.();
-  applyUncommitted(survivor, appliedIndex, lastIndex);
-  machine.recovered?.();
+  const last = applyUncommitted(survivor, appliedIndex, lastIndex);
+  try {
+    machine.recovered?.();
+  } catch (error) {
+    // That command has taken the last space, so an operator must be able to skip it.
+    if (isStorageFull(messageOf(error))) survivor.applying?.(last);
+    throw error;
+  }
   // Both belong to the former log.
   snapshots.closeCut();
   snapshots.discardStaging();
@@ -114,19 +122,26 @@ export function repeatedAnswer(
 /**
  * Applies the commands that were not known to be committed. They may have been answered, and later ones may depend on
  * these answers. So each meets the same state, by the same rules, as at any other node. They are applied one at a
- * time, so that an operator can skip one at which the state machine throws.
+ * time, so that an operator can skip one at which the state machine throws. Returns the last one.
  */
-function applyUncommitted({ storage, machine, applying }: Survivor, appliedIndex: number, lastIndex: number): void {
+function applyUncommitted(
+  { storage, machine, applying }: Survivor,
+  appliedIndex: number,
+  lastIndex: number,
+): EntryId | null {
+  let last: EntryId | null = null;
   for (let first = appliedIndex + 1; first <= lastIndex;) {
     const entries = storage.entries(first, lastIndex, maxApplyBytes);
     for (const entry of entries) {
       if (entry.kind !== "command" || isAmong(entry, storage.replica.skips)) continue;
-      applying?.({ index: entry.index, term: entry.term });
+      last = { index: entry.index, term: entry.term };
+      applying?.(last);
       machine.apply([commandOf(entry)], () => {});
       applying?.(null);
     }
     first += entries.length;
   }
+  return last;
 }
 
 /** Whether the request confirms the recovery of this node. */
