@@ -17,7 +17,7 @@ import { type Access, authorized, callerHeaders, openingAgeMs, requireRole } fro
 import { type LeaseLookup, permitCommands, permitQuery, permitWatch, permitWhole, scopedName } from "./access/guard.ts";
 import { ApiError, notUnderstood, sentenceOf } from "./errors.ts";
 import { KnownGroups } from "./groups/known-groups.ts";
-import { placeIn } from "./routing/distances.ts";
+import { readLocation } from "./routing/distances.ts";
 import { askForLeader, Attempts, isProposal, type LeaderCall, LeaderSearch } from "./routing/leader-search.ts";
 import {
   type CallResult,
@@ -110,7 +110,7 @@ export class ClusterClient {
 
   /** Takes the place of this isolate's callers from the `cf` of a request. They are all near its data center. */
   locate(request: Request): void {
-    this.nodes.place ??= placeIn(request.cf);
+    this.nodes.location ??= readLocation(request.cf);
   }
 
   /** The nodes of a group, as the group last reported them. For an unknown group, the nodes in wrangler.toml. */
@@ -427,7 +427,7 @@ export class ClusterClient {
     const { nodes } = this;
     const search = new LeaderSearch(nodes, target, readCall(internalPath.subscribe, request, bounds));
     // The discovery measures which nodes are near.
-    const isLeaderNeeded = node === undefined && consistency === "linearizable" && nodes.place === null;
+    const isLeaderNeeded = node === undefined && consistency === "linearizable" && nodes.location === null;
     if (isLeaderNeeded && nodes.knownLeader(target) === undefined) await search.discover();
     return await callInTurn<Opened<Stream>>(search, {
       members: async () => {

@@ -1,4 +1,4 @@
-/** A new isolate of the Worker with a client beside it. The way from a user to the nearest data center is not counted. */
+/** A new isolate of the Worker, with a client in the same data center. */
 
 import type { KeyValueNode } from "../../src/kv-node.ts";
 import { replicas } from "../../src/replicated/replicas.ts";

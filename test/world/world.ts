@@ -1,4 +1,4 @@
-/** The shipped Worker and nodes on a map, in virtual time and under the rules of Cloudflare's network. Code takes no time. */
+/** The shipped Worker and nodes on a map, in virtual time and under the rules of Cloudflare's network. */
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

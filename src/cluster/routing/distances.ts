@@ -3,11 +3,11 @@
 import { isObject } from "../../protocol/json.ts";
 
 /** Longitude and latitude. */
-export type Place = readonly [number, number];
+export type Location = readonly [number, number];
 
 /** A data center in each region (Durable Objects docs, "Data location"). */
-const regions: ReadonlyMap<string, Place> = new Map(
-  Object.entries<Place>({
+const regions: ReadonlyMap<string, Location> = new Map(
+  Object.entries<Location>({
     wnam: [-119, 40],
     enam: [-77, 39],
     sam: [-47, -22],
@@ -23,14 +23,14 @@ const regions: ReadonlyMap<string, Place> = new Map(
 );
 
 /** Reads the `cf` of a request. Null if it names no place. */
-export function placeIn(cf: unknown): Place | null {
+export function readLocation(cf: unknown): Location | null {
   const { longitude, latitude } = isObject(cf) ? cf : {};
   const place = [Number.parseFloat(String(longitude)), Number.parseFloat(String(latitude))] as const;
   return place.every(Number.isFinite) ? place : null;
 }
 
 /** Grows with the distance on the globe, from 0 to 1. A node without a known region counts as the farthest. */
-export function remoteness([longitude, latitude]: Place, locationHint = ""): number {
+export function remoteness([longitude, latitude]: Location, locationHint = ""): number {
   const region = regions.get(locationHint);
   if (region === undefined) return 1;
   const radians = Math.PI / 180;

@@ -23,7 +23,14 @@ import {
   statusIn,
   type Unserved,
 } from "./node-call.ts";
-import { firstDiscoveryMs, type GroupView, maxStatusMs, nodeCall, type NodeClient, statusCall } from "./node-client.ts";
+import {
+  firstDiscoveryMs,
+  type GroupView,
+  maxDiscoveryMs,
+  nodeCall,
+  type NodeClient,
+  statusCall,
+} from "./node-client.ts";
 import type { PlatformRefusal } from "./platform-refusals.ts";
 import { type Failure, failureMessages, type FinalError, handlingOf, overloadedSentence } from "./refusals.ts";
 
@@ -193,7 +200,7 @@ export class LeaderSearch {
     if (platform?.isLasting === true) throw this.exhausted();
     // If no node responded, they may be overloaded: the next discovery waits longer for them.
     const isSlow = silent === null ? failure === "unavailable" : this.passedMs >= maxElectionMs;
-    if (isSlow) this.patienceMs = Math.min(maxStatusMs, this.patienceMs * 2);
+    if (isSlow) this.patienceMs = Math.min(maxDiscoveryMs, this.patienceMs * 2);
   }
 
   /**

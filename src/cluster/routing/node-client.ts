@@ -30,7 +30,7 @@ import { logAccess } from "../access/log.ts";
 import { ApiError } from "../errors.ts";
 import { chunkReader } from "../streams/chunk-reader.ts";
 import type { Target } from "../target.ts";
-import { type Place, remoteness } from "./distances.ts";
+import { type Location, remoteness } from "./distances.ts";
 import {
   type CallResult,
   isBadRequest,
@@ -59,7 +59,7 @@ const maxLoggedErrors = 100;
 /** How long a node may take to return its status: two round trips around the world. */
 export const firstDiscoveryMs = 600;
 /** The same for a node that is overloaded. */
-export const maxStatusMs = 5000;
+export const maxDiscoveryMs = 5000;
 
 export class NodeClient {
   private readonly views = new BoundedMap<string, GroupView>(maxGroups);
@@ -67,7 +67,7 @@ export class NodeClient {
   private readonly logged = new BoundedMap<string, true>(maxLoggedErrors);
 
   /** Where the callers of this isolate are. Null if the platform has not said so. */
-  place: Place | null = null;
+  location: Location | null = null;
 
   view({ group }: Pick<Target, "group">): GroupView {
     return this.views.ensure(group, () => new GroupView());
@@ -113,15 +113,15 @@ export class NodeClient {
    * status from time to time, because no request would find out that it is back.
    */
   byDistance(target: Target, members: readonly MemberSpecification[]): readonly MemberSpecification[] {
-    const { place } = this;
+    const { location } = this;
     const view = this.view(target);
     const doubted = members.filter(({ id }) => view.doubts(id));
     if (doubted.length > 0 && doubted.length < members.length && view.mayAskDoubted()) {
-      const asked = this.callEach(doubted, statusCall({ ...target, memory: undefined }, maxStatusMs));
+      const asked = this.callEach(doubted, statusCall({ ...target, memory: undefined }, maxDiscoveryMs));
       target.keepAlive?.(asked);
     }
     const rank = (member: MemberSpecification): number =>
-      (doubted.includes(member) ? 2 : 0) + (place === null ? 0 : remoteness(place, member.locationHint));
+      (doubted.includes(member) ? 2 : 0) + (location === null ? 0 : remoteness(location, member.locationHint));
     return members.toSorted((one, other) => rank(one) - rank(other));
   }
 
@@ -549,7 +549,7 @@ export class GroupView {
   }
 
   mayAskDoubted(): boolean {
-    if (Date.now() - this.doubtedAskedAtMs < maxStatusMs) return false;
+    if (Date.now() - this.doubtedAskedAtMs < maxDiscoveryMs) return false;
     this.doubtedAskedAtMs = Date.now();
     return true;
   }
