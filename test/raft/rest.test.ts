@@ -262,3 +262,39 @@ describe("the time in which a group is quiescent", () => {
     expect(rings(cluster)).toEqual([timerMs]);
   });
 });
+
+describe("a leader that keeps its term", () => {
+  const options = { keepLeader: true };
+
+  test("commits after a restart of all nodes, without an election", () => {
+    const { cluster } = resting(hourMs, { options });
+    cluster.evict("n1", "n2", "n3");
+    cluster.propose("n1", "later");
+    cluster.deliver();
+    expect([cluster.leader.raft.term, cluster.applied("n3").at(-1)]).toEqual([1, "later"]);
+  });
+
+  test("confirms no read by the late replies to its former instance", () => {
+    const { cluster } = resting(hourMs, { options });
+    const late = cluster.history.filter(({ type }) => type === "heartbeatReply");
+    cluster.evict("n1", "n2", "n3");
+    cluster.partition("n1");
+    cluster.elect("n2");
+    cluster.propose("n2", "later");
+    cluster.deliver();
+    const context = cluster.read("n1");
+    cluster.heal();
+    cluster.hold(() => true);
+    cluster.put(...late);
+    cluster.deliver();
+    expect(cluster.node("n1").reads.map((read) => read.context)).not.toContain(context);
+  });
+
+  test("does not after a restart without the setting", () => {
+    const { cluster } = resting(hourMs, { options });
+    Object.assign(cluster.node("n1").options, { keepLeader: false });
+    cluster.evict("n1");
+    cluster.tick("n1");
+    expect(cluster.node("n1").raft.role).toBe("follower");
+  });
+});

@@ -108,3 +108,26 @@ test("without a check of the quorum, a request to a node that has restarted does
   cluster.deliver();
   expect(cluster.leader).toMatchObject({ id: "n1", raft: { term: 1 } });
 });
+
+describe("followers that have found their leader unreachable", () => {
+  function fail(cluster: Cluster, id: string): void {
+    cluster.act(id, (node) => node.turn(() => node.raft.leaderFailed(cluster.nowMs)));
+    cluster.deliver();
+  }
+
+  test("elect the first of them at once, when they are a majority", () => {
+    const cluster = led();
+    cluster.crash("n1");
+    fail(cluster, "n3");
+    expect(() => cluster.leader).toThrow("no node leads");
+    fail(cluster, "n2");
+    expect(cluster.leader).toMatchObject({ id: "n3", raft: { term: 2 } });
+  });
+
+  test("keep their promises for a lease", () => {
+    const cluster = led({ options: { leaseReads: true } });
+    cluster.partition("n1");
+    for (const id of ["n2", "n3"]) fail(cluster, id);
+    expect(cluster.leader).toMatchObject({ id: "n1", raft: { term: 1 } });
+  });
+});

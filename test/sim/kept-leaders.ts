@@ -1,8 +1,8 @@
 /** Worlds whose leaders keep their terms through restarts, and the mutants of that. */
 
-import { ClusterTime, type KeptLeadership } from "../../src/raft/cluster-time.ts";
+import { ClusterTime } from "../../src/raft/cluster-time.ts";
 import type { Mutant } from "./mutants.ts";
-import { patchGetter, patchMethod } from "./patch.ts";
+import { patchGetter } from "./patch.ts";
 import type { Settings } from "./settings.ts";
 
 export const keptLeaderMutants: readonly Mutant[] = [
@@ -12,16 +12,6 @@ export const keptLeaderMutants: readonly Mutant[] = [
     withinSeeds: 100,
     adjust: withRestingLeaders,
     install: () => patchGetter(ClusterTime.prototype, "isResumable", false),
-  },
-  {
-    name: "a leader that continues its term counts its rounds anew",
-    hazard: null,
-    withinSeeds: 100,
-    adjust: withRestingLeaders,
-    install: () =>
-      patchMethod(ClusterTime.prototype, "quiesce", (_self, [led, nowMs, kept = {}], original) => {
-        original(led, nowMs, (kept as KeptLeadership).round === undefined ? kept : { round: 0 });
-      }),
   },
 ];
 

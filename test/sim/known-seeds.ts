@@ -38,6 +38,7 @@ export const knownSeeds: Readonly<Record<string, number>> = {
   "a node refuses a leader that rejoined with a new storage": 2052,
   "an entry is stamped by its leader's wall clock": 2,
   "a new leader continues from an outdated cluster time": 152,
+  "a leader that wakes sends entries before it has stored that": 8,
   "a follower that was quiescent prefers its own time to its leader's": 4,
   "a timer is proposed early": 2,
   "a leader proposes timers late": 3,
