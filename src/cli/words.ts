@@ -46,6 +46,7 @@ export function prepareWords(program: Command, given: readonly string[]): string
   const left = [...given];
   const words: string[] = [];
   const operands: string[] = [];
+  const switches = new Map<Option, boolean>();
   let command = program;
   let asksVersion = false;
   let dashed: string | undefined;
@@ -72,6 +73,7 @@ export function prepareWords(program: Command, given: readonly string[]): string
     const [, flag = word, value] = /^(--[^=]+)=(.*)$/s.exec(word) ?? [];
     const option = findOption(command, flag);
     const isOn = option?.required === false && value !== undefined ? parseSwitch(value) : undefined;
+    if (option?.required === false) noteSwitch(switches, option, isOn ?? true);
     if (isOn === undefined) words.push(word);
     else if (isOn) words.push(flag);
     if (option?.required === true && value === undefined) words.push(...takeValue(command, option, left));
@@ -83,6 +85,14 @@ export function prepareWords(program: Command, given: readonly string[]): string
     throw new CliError("--version prints the version of raftctl, and takes no arguments.", exitCode.usage);
   }
   return words;
+}
+
+/** commander never sees a switch that is off, so it would obey the other one. */
+function noteSwitch(switches: Map<Option, boolean>, option: Option, isOn: boolean): void {
+  if (switches.get(option) === !isOn) {
+    throw new CliError(`${option.long} is given twice, with different values.`, exitCode.usage);
+  }
+  switches.set(option, isOn);
 }
 
 /** In `--prefix $UNSET --dry-run`, commander would take the second option as the value of the first. */

@@ -125,6 +125,8 @@ test.each([
   ["token create a --role reader --group f", "token create does not use --group."],
   ["--group a group delete b", "group delete does not use --group."],
   ["--group a --group b del k", "--group is given twice, with different values."],
+  ["del k --prefix --prefix=false", "--prefix is given twice, with different values."],
+  ["restore --into a --exact --yes=0 -y", "--yes is given twice, with different values."],
   ["get k --rev 1 --revision 2", "Use either --rev or --revision."],
   ["list --reverse --order ASCEND", "Use either --reverse or --order=ASCEND."],
   ["get k --json -w simple", "Use either --json or --write-out=simple."],
