@@ -198,7 +198,7 @@ export class RaftClient {
   /** Deletes all keys of a span at one revision. */
   async deleteMany(span: types.Span, options: WriteOptions = {}): Promise<types.DeleteResult> {
     const { results, revision } = await this.txn({ success: [{ delete: checked(span) }] }, options);
-    return { revision, deleted: results[0]?.deleted ?? 0, previous: [] };
+    return { revision, deleted: results[0]?.deleted ?? 0, previous: results[0]?.previous ?? [] };
   }
 
   /** Adds `by` to a number. A missing key counts as 0. */

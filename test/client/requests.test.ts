@@ -109,6 +109,13 @@ test("a taken value comes once, to the caller whose first answer was lost", asyn
   expect(await again.take("code")).toBeNull();
 });
 
+test("deleteMany returns the entries that it was asked for", async () => {
+  const raft = clientOf([]);
+  await raft.put("old/1", "1");
+  const span = { prefix: "old/", previous: true };
+  expect((await raft.deleteMany(span)).previous).toMatchObject([{ key: "old/1" }]);
+});
+
 test("a refusal after an attempt without an answer leaves the outcome open", async () => {
   const raft = clientOf([unsent]);
   expect(await errorOf(raft.put("a", "1", { ifPresent: true }))).toMatchObject({ code: "precondition_failed" });
