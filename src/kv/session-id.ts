@@ -20,6 +20,11 @@ export function ownedBy(author: string): (id: string) => boolean {
   return (id) => id.endsWith(owner) && ownerIn(id) === owner;
 }
 
+/** Whether an id has the whole name. Otherwise it has a beginning that other names may share. */
+export function fitsSessionId(author: string): boolean {
+  return encodeURIComponent(author).length < maxOwnerLength;
+}
+
 function ownerIn(id: string): string {
   return id.split("-").slice(2).join("-");
 }

@@ -88,8 +88,11 @@ test.each([
   expect(await statuses(a, line)).toEqual([201]);
 });
 
-test("a session is listed and closed by its owner and by an admin alone", async () => {
-  const [a, b] = [await tenant("ann@example.com"), await tenant("b")];
+test.each([
+  ["ann@example.com", "b"],
+  [`${"\u044F".repeat(34)}1`, `${"\u044F".repeat(34)}2`],
+])("a session is listed and closed by its owner %s and by an admin alone", async (owner, stranger) => {
+  const [a, b] = [await tenant(owner), await tenant(stranger)];
   const open = async (): Promise<string> => String((await a("POST sessions")).body["id"]);
   const [one, other] = [await open(), await open()];
   const listed = async (caller: Caller): Promise<unknown> => (await caller("GET sessions")).body["sessions"];

@@ -63,7 +63,7 @@ async function accessOf(claims: JWTPayload, rules: readonly Rule[]): Promise<Acc
     ...rights,
     prefixes: rights.prefixes.map((prefix) => encoder.encode(prefix)),
     // The store has the author in UTF-8, and leases and sessions belong to that name.
-    name: name.slice(0, maxAuthorLength).toWellFormed(),
+    name: (await shortened(name)).toWellFormed(),
     expiresAtMs: Math.min(Math.floor((claims.exp ?? 0) * 1000), lastDateMs),
     scope: `${claims.iss ?? ""} ${textOf(claims["sub"]) ?? name}`,
   });
@@ -154,6 +154,13 @@ const digestDigits = 16;
 function textOf(claim: unknown): string | undefined {
   if (typeof claim === "number") return String(claim);
   return typeof claim === "string" && claim !== "" ? claim : undefined;
+}
+
+/** Long subjects, such as those of CI jobs, often differ only at the end. */
+async function shortened(name: string): Promise<string> {
+  if (name.length <= maxAuthorLength) return name;
+  const end = `-${(await digestOf(name)).slice(0, digestDigits)}`;
+  return name.slice(0, maxAuthorLength - end.length) + end;
 }
 
 /** A provider may name the holder in any claim, such as `client_id` or `uid`. */

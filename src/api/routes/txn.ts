@@ -1,5 +1,6 @@
 /** `/txn`, `/compact` and `/sessions`: single commands with a JSON body, and the sessions that keep their idempotency keys. */
 
+import { sessionOwnerOf } from "../../cluster/access/session-owner.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import type { Found, StoreClient } from "../../cluster/store/store.ts";
 import { maxSessionTtlMs } from "../../kv/limits.ts";
@@ -67,8 +68,8 @@ async function closeSession({ c, headers, store, rest }: GroupRequest): Promise<
 }
 
 /** An admin sees the sessions of all callers. */
-function visibleSessions(store: StoreClient): Promise<Found<"sessions">> {
+async function visibleSessions(store: StoreClient): Promise<Found<"sessions">> {
   const { access } = store.target;
-  const owner = access === undefined || access.role === "admin" ? "" : access.origin.author;
-  return store.query("sessions", { kind: "sessions", owner });
+  const owner = access === undefined || access.role === "admin" ? "" : await sessionOwnerOf(access.origin);
+  return await store.query("sessions", { kind: "sessions", owner });
 }

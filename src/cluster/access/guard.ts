@@ -19,6 +19,7 @@ import { decodeWatchStart } from "../../kv/watch-codec.ts";
 import { ApiError, notUnderstood, returning, type Sentence, storeRefusal } from "../errors.ts";
 import { asFirstLine } from "../store/idempotency.ts";
 import { type Access, covers, coversRange, forbidden, keysOutside, requireRole } from "./access.ts";
+import { sessionOwnerOf } from "./session-owner.ts";
 
 /** The leases that a command uses, each with the keys that it attaches. */
 type UsedLeases = Map<LeaseId, Uint8Array[]>;
@@ -45,6 +46,7 @@ export async function permitCommand(access: Access, bytes: Uint8Array, lookup: L
   if (command === undefined) throw forbidden(access, beyond.known);
   const leases: UsedLeases = new Map();
   permitBody(access, command, leases);
+  if (command.body.kind === "trimSessions") await permitClosing(access, command.body.ids);
   // A key that joins a lease later depends on every caller that may use the lease: its writer has agreed to that.
   if (access.writes !== null) {
     const { writes } = access;
@@ -58,7 +60,12 @@ export async function permitCommand(access: Access, bytes: Uint8Array, lookup: L
   // Otherwise another caller could guess the id, and displace the results of the session. Clients open another one after
   // this error, also if their token has a new name.
   const { key, session } = idempotency;
-  if (session !== "" && !isOwnedBy(access.origin.author, session)) throw storeRefusal({ reason: "session_expired" });
+  // Earlier releases have cut a long name. Such a session stays usable, but only an admin can list it.
+  const isOwn =
+    session === "" ||
+    isOwnedBy(access.origin.author, session) ||
+    isOwnedBy(await sessionOwnerOf(access.origin), session);
+  if (!isOwn) throw storeRefusal({ reason: "session_expired" });
   // Callers of another scope neither find the result of this command, nor does their key count as used.
   const laterKeys = await Promise.all(command.laterKeys?.map((later) => scopedName(access, later)) ?? []);
   return encodeCommand({ ...command, idempotency: { ...idempotency, key: await scopedName(access, key) }, laterKeys });
@@ -118,7 +125,9 @@ export async function permitQuery(access: Access, bytes: Uint8Array, lookup: Lea
       return reads === null ? undefined : permit(access, reads, query.id, lookup);
     }
     case "sessions":
-      return query.owner === access.origin.author && query.owner !== "" ? undefined : permitAllSessions(access);
+      return query.owner === (await sessionOwnerOf(access.origin)) && query.owner !== ""
+        ? undefined
+        : permitAllSessions(access);
     case "leaseOwner":
     case "leases":
     case "renewals":
@@ -174,8 +183,7 @@ function permitBody(access: Access, { body, idempotency }: Command, leases: Used
       requireRole(access, "admin", "raise the revision");
       return permitWhole(access);
     case "trimSessions":
-      requireRole(access, "writer", "close sessions");
-      return body.ids.every((id) => isOwnedBy(access.origin.author, id)) ? undefined : permitAllSessions(access);
+      return requireRole(access, "writer", "close sessions");
     case "compact":
     case "timer":
     case "trimIdempotency":
@@ -183,6 +191,11 @@ function permitBody(access: Access, { body, idempotency }: Command, leases: Used
       requireRole(access, "admin", "delete history");
       return permitWhole(access);
   }
+}
+
+async function permitClosing(access: Access, ids: readonly string[]): Promise<void> {
+  const owner = await sessionOwnerOf(access.origin);
+  if (!ids.every((id) => isOwnedBy(owner, id))) permitAllSessions(access);
 }
 
 function permitAllSessions(access: Access): void {

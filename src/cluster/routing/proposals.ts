@@ -8,6 +8,8 @@ import { isMalformed } from "../../kv/result-codec.ts";
 import { decodeOutcomes, maxBatchBytes, maxBatchCommands } from "../../protocol/batch.ts";
 import { type CallOutcome, internalPath } from "../../protocol/calls.ts";
 import { Backoff, Deadline } from "../../support/time.ts";
+import { fitsSessionId } from "../../kv/session-id.ts";
+import { sessionOwnerOf } from "../access/session-owner.ts";
 import { ApiError, notUnderstood } from "../errors.ts";
 import { withoutLine } from "../store/idempotency.ts";
 import { type LeaderCall, leaderError } from "./leader-search.ts";
@@ -139,25 +141,30 @@ export function sendBatch(
  * milliseconds, during a deploy later. Until then a command is sent without its origin. But one with a quota may not take
  * effect unchecked, and a new session belongs to its author. So these wait, and then fail as `unavailable`.
  */
-export function sendWithOrigin(
+export async function sendWithOrigin(
   origin: Origin,
   commands: readonly Uint8Array[],
   timeoutMs: number,
   send: Send,
 ): Promise<CommandAnswer[]> {
-  const named = commands.map((command) => withOrigin(command, origin));
+  const owner = fitsSessionId(origin.author) ? undefined : { ...origin, author: await sessionOwnerOf(origin) };
+  const named = commands.map((one) => withOrigin(one, owner !== undefined && opensSession(one) ? owner : origin));
   const backoff = new Backoff(50, 1000);
   let needsOrigin = false;
-  return sendInRounds(named, timeoutMs, {
+  return await sendInRounds(named, timeoutMs, {
     send: (round, remainingMs) => send([...round.values()], remainingMs),
     next: (answers, count) => {
       if (!answers.some(isUnknown) || (count > 1 && !needsOrigin)) return new Map();
-      needsOrigin ||= origin.quota !== null || commands.some((one) => decodeCommand(one)?.body.kind === "sessionOpen");
+      needsOrigin ||= origin.quota !== null || commands.some(opensSession);
       return new Map([...(needsOrigin ? named : commands).entries()].filter(([index]) => isUnknown(answers[index])));
     },
     wait: (deadline) => (needsOrigin ? backoff.wait(deadline) : undefined),
     expire: ({ position, ambiguous }) => new ApiError("unavailable", unknownOrigin, { position, ambiguous }),
   });
+}
+
+function opensSession(command: Uint8Array): boolean {
+  return decodeCommand(command)?.body.kind === "sessionOpen";
 }
 
 const unknownOrigin =

@@ -114,6 +114,7 @@ test.each<[string, object]>([
   ["a number as its subject", { sub: 7 }],
   ["half a character in its name", { sub: "a\ud800" }],
   ["a name that is cut within a character", { email: `${"a".repeat(255)}\u{1f600}` }],
+  ["a name that is cut within a character before its digest", { email: `${"a".repeat(238)}${"\u{1f600}".repeat(20)}` }],
   ["control characters in its name", { email: "\u540d\n\u0000" }],
 ])("a token with %s works, also in its session", async (_, claims) => {
   client = clientWith({ rules: [{ role: "writer" }] });
@@ -167,6 +168,7 @@ test.each<[object, object]>([
     { sub: "", email: "a@example.com", email_verified: false },
     { sub: "", email: "b@example.com", email_verified: false },
   ],
+  [{ sub: `${"x".repeat(300)}a` }, { sub: `${"x".repeat(300)}b` }],
 ])("the holders of %j and %j share no session and no idempotency key", async (one, other) => {
   client = clientWith({ rules: [{ role: "writer" }] });
   const [first, second] = [bearer(await provider.sign({ ...one })), bearer(await provider.sign({ ...other }))];

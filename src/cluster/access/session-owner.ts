@@ -1,0 +1,10 @@
+/** Names the owner of a caller's sessions. */
+
+import type { Origin } from "../../kv/model.ts";
+import { fitsSessionId } from "../../kv/session-id.ts";
+import { digestOf } from "../tokens/secret.ts";
+
+/** The author, or its digest if the id of a session would cut it. */
+export async function sessionOwnerOf({ author }: Origin): Promise<string> {
+  return fitsSessionId(author) ? author : await digestOf(author);
+}
