@@ -37,9 +37,9 @@ export class Leader implements Role {
   private readonly timer: StateMachineTimer;
   private readonly uncommitted = new Uncommitted();
   private readonly changes = new PendingChanges();
-  /** The version of the state machine's rules that new entries name. */
-  rules: number;
-  /** Whether a peer has received a snapshot, after which its log may hold no entry that names the rules. */
+  /** The rules of the last entry in the log. */
+  private loggedRules: number;
+  /** Whether the next leader may find no entry that names the rules. */
   private rulesMissing = false;
   /** The end of the log when this instance continued the term of an earlier one. 0 if it was elected itself. */
   readonly resumedIndex: number;
@@ -58,7 +58,7 @@ export class Leader implements Role {
   constructor(raft: Core, nowMs: number, resumedRound?: number) {
     this.resumedIndex = resumedRound === undefined ? 0 : raft.log.lastIndex;
     this.raft = raft;
-    this.rules = raft.log.lastRules;
+    this.loggedRules = raft.log.lastRules;
     this.replication = new Replication(raft);
     this.leader = raft.id;
     this.lease = new Lease(raft.options);
@@ -78,6 +78,11 @@ export class Leader implements Role {
     // Committing an entry of this term commits all earlier ones (Raft paper, sections 5.4.2 and 8).
     this.timer = new StateMachineTimer(raft, this.append({ kind: "noop", data: noData }, nowMs));
     this.commit();
+  }
+
+  /** The version of the state machine's rules that new entries name at least. */
+  get rules(): number {
+    return Math.max(this.loggedRules, this.raft.log.committedRules);
   }
 
   get deadlineMs(): number {
@@ -232,8 +237,10 @@ export class Leader implements Role {
   emit(nowMs: number): void {
     // Another instance may have continued this term.
     if (this.quiescent && this.raft.clusterTime.isResumable) return;
-    // The peer with the snapshot could lead next. Without an entry that names the rules, it would write entries by the
-    // first rules until it has heard from every member.
+    // The peer with the snapshot could lead next. Without an entry that names the rules, a node of an earlier release would
+    // write entries by the first rules until it has heard from every member.
+    // So would an instance that continues this term, which does not know the common rules.
+    this.rulesMissing ||= this.raft.options.keepLeader === true && this.rules < this.raft.commonRules;
     if (this.rulesMissing) this.rulesMissing = !this.proposeNoop(nowMs).accepted;
     const timeMs = this.raft.clusterTime.read(nowMs);
     // After the read, because the clock may have jumped before the commit.
@@ -297,7 +304,7 @@ export class Leader implements Role {
   private append(content: EntryContent, nowMs: number): number {
     const { log, term, clusterTime } = this.raft;
     // Never lower the rules: every member supported those in the log when an earlier leader wrote them.
-    this.rules = Math.max(this.rules, this.raft.commonRules);
+    this.loggedRules = Math.max(this.rules, this.raft.commonRules);
     const { rules } = this;
     const timeMs = clusterTime.read(nowMs);
     const entry: Entry = { index: log.lastIndex + 1, term, timeMs, ...content, ...(rules > 0 && { rules }) };

@@ -40,6 +40,8 @@ const scanBytes = 1024 * 1024;
 export class RaftLog {
   /** While true, committed entries are not applied, except up to a change of the configuration (`Raft.suspend`). */
   isSuspended = false;
+  /** The newest rules of a committed entry, which the log may not have any more. The host stores them. */
+  committedRules = 0;
   private first: number;
   private previousTerm: number;
   private previousTimeMs: number;
@@ -90,9 +92,10 @@ export class RaftLog {
     return index < this.firstIndex ? this.previousTimeMs : (this.read(index, index, 0)[0]?.timeMs ?? 0);
   }
 
-  /** The version of the rules in the last entry; 0 if the log is empty. */
+  /** The version of the rules in the last entry, or `committedRules` if the log is empty. */
   get lastRules(): number {
-    return this.lastIndex < this.firstIndex ? 0 : (this.read(this.lastIndex, this.lastIndex, 0)[0]?.rules ?? 0);
+    if (this.lastIndex < this.firstIndex) return this.committedRules;
+    return this.read(this.lastIndex, this.lastIndex, 0)[0]?.rules ?? 0;
   }
 
   get savedIndex(): number {

@@ -13,9 +13,9 @@ export const ids = ["n1", "n2", "n3"];
 export class SmallGroup {
   readonly system: SimulatedSystem;
 
-  constructor(diskBytes: number) {
+  constructor(diskBytes: number, more: { readonly keepLeader?: boolean } = {}) {
     const members = ids.map((id) => ({ id, role: "voter" }) as const);
-    const timing = { heartbeatMs: 500, electionMinMs: 1500, electionMaxMs: 3000, idleAfterMs: 5000 };
+    const timing = { heartbeatMs: 500, electionMinMs: 1500, electionMaxMs: 3000, idleAfterMs: 5000, ...more };
     const network = { latencyMs: 2, jitterMs: 0.5, slowShare: 0 };
     this.system = new SimulatedSystem({ ...drawSettings(1), members, grown: [], timing, network }, new TraceHash());
     for (const id of [...ids, "n4"]) this.object(id).resize(diskBytes);

@@ -45,6 +45,8 @@ export interface Note {
   /** Whether the sender waits for a snapshot, because its state differs from the majority's or is deleted. */
   readonly isDivergent?: boolean;
   readonly skips?: readonly Skip[];
+  /** `RaftLog.committedRules`, for a peer whose log a snapshot is going to replace. */
+  readonly rules?: number;
 }
 
 /** Most calls carry this note. */
@@ -59,12 +61,13 @@ export function encodeNote(note: Note): string {
 /** Leaves out what is invalid, or from a later release. */
 export function decodeNote(text: string): Note {
   if (text === emptyNote) return {};
-  const { check, report, isDivergent, skips } = fieldsIn(parseJson(encodeText(text)));
+  const { check, report, isDivergent, skips, rules } = fieldsIn(parseJson(encodeText(text)));
   return {
     ...(isCheck(check) && { check }),
     ...(isReport(report) && { report }),
     ...(isDivergent === true && { isDivergent }),
     ...(Array.isArray(skips) && { skips: skips.filter(isSkip) }),
+    ...(isCount(rules) && { rules }),
   };
 }
 

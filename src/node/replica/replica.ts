@@ -67,6 +67,7 @@ export class Replica {
     this.host = host;
     this.record = host.storage?.replica ?? firstRecord;
     host.applier.skips = this.record.skips;
+    host.raft.log.committedRules = this.record.rules ?? 0;
     this.announce();
   }
 
@@ -94,12 +95,16 @@ export class Replica {
     const { skips } = this.record;
     const check = leading?.awaits(peer) === true ? leading.open : null;
     const report = asked !== null && this.askedBy === peer ? this.reportOn(asked) : null;
-    if (check === null && report === null && !isSuspended && skips.length === 0) return emptyNote;
+    const rules = this.host.raft.leadership?.peers.get(peer)?.state === "snapshot" ? this.record.rules : undefined;
+    if (check === null && report === null && !isSuspended && skips.length === 0 && rules === undefined) {
+      return emptyNote;
+    }
     return encodeNote({
       ...(check !== null && { check }),
       ...(report !== null && { report }),
       ...(isSuspended && { isDivergent: true }),
       ...(skips.length > 0 && { skips }),
+      ...(rules !== undefined && { rules }),
     });
   }
 
@@ -110,6 +115,7 @@ export class Replica {
    */
   heard(peer: NodeId, note: Note | null, nowMs: number): void {
     for (const skip of note?.skips ?? []) this.skip(skip, nowMs);
+    this.keepRules(note?.rules);
     if (note?.check !== undefined) this.take(note.check, nowMs);
     if (note?.check !== undefined) this.askedBy = peer;
     else if (this.askedBy === peer) this.askedBy = null;
@@ -131,6 +137,14 @@ export class Replica {
     const check = this.rounds.begin(nowMs);
     if (check !== null) this.take(check, nowMs);
     this.conclude(this.rounds, nowMs);
+  }
+
+  /** Remembers the rules of a committed entry. They are stored with the applied index, so before the entry is deleted. */
+  keepRules(rules = 0): void {
+    const { log } = this.host.raft;
+    if (rules <= log.committedRules) return;
+    log.committedRules = rules;
+    this.remember({ rules });
   }
 
   /** Whether this node has applied the first of these entries itself, or has a state that includes it. */

@@ -346,6 +346,7 @@ export class Driver {
   private perform(ready: Ready, nowMs: number): void {
     const { raft, applier, snapshots, headroom, reads, subscriptions, outbox } = this;
     outbox.post(ready.early);
+    this.replica.keepRules(ready.committed.at(-1)?.rules);
     headroom.freeSpaceFor(ready);
     if (ready.entries.length > 0) this.host.observer.saved(ready.entries, nowMs);
     // Subscribers are notified at once, so a node that has any applies every command first.
