@@ -1,6 +1,7 @@
 /** Stories in which a fault, a full store or a pause meets a request at one particular moment. */
 
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { internalPath } from "../../src/protocol/calls.ts";
 import type { Sent } from "./client.ts";
 import { drawSettings } from "./settings.ts";
 import { SimulatedSystem } from "./simulated-system.ts";
@@ -185,4 +186,19 @@ test("a node whose data differs is rebuilt although its disk has no room for two
   }
   expect(system.node(odd)?.driver.replica.divergence).toMatchObject({ state: "rebuilt" });
   expect(await ask("GET", `kv/a?node=${odd}`)).toMatchObject({ text: "right" });
+});
+
+test("the last voter that can lead is not removed while the other one is being rebuilt", async () => {
+  const fail = system.timeline.fail.bind(system.timeline);
+  system.timeline.fail = (error) => (String(error).includes('"divergence"') ? undefined : fail(error));
+  await ask("PUT", "kv/a", { body: "right" });
+  await system.pass(200);
+  const leader = system.leader!;
+  const [odd, other] = ids.filter((id) => id !== leader) as [string, string];
+  system.network.rules.add(({ what }) => (what === internalPath.snapshot ? { kind: "lost", noticedAfterMs: 5 } : null));
+  system.deployment.object(odd).sql.exec("UPDATE kv_revisions SET value = CAST('wrong' AS BLOB)");
+  await system.pass(2500);
+  expect(system.node(odd)?.driver.replica.isDivergent).toBe(true);
+  expect(await ask("DELETE", `cluster/members/${other}?force=true`)).toMatchObject({ status: 200 });
+  expect((await ask("DELETE", `cluster/members/${leader}?force=true`)).text).toContain("no_voters");
 });

@@ -162,7 +162,13 @@ export class Administration {
       const peer = leadership.peers.get(id);
       return peer?.state === "replicate" && log.lastIndex - peer.matchIndex <= caughtUpWithin && inContact(id);
     };
-    return planChange(request, { self, configuration, inContact, caughtUp });
+    const plan = planChange(request, { self, configuration, inContact, caughtUp });
+    return "done" in plan || plan.voters.some((id) => this.mayLead(id)) ? plan : noneMayLead;
+  }
+
+  /** A node that waits for a snapshot needs a leader to get it. */
+  private mayLead(id: NodeId): boolean {
+    return !this.host.driver.snapshots.isDivergent(id);
   }
 
   private hears(leadership: Leader, id: NodeId): boolean {
@@ -174,7 +180,7 @@ export class Administration {
     const { leadership } = this.host.driver.raft;
     if (leadership === null) return null;
     const matchIndex = (id: NodeId): number => leadership.peers.get(id)?.matchIndex ?? 0;
-    const candidates = voters.filter((id) => this.hears(leadership, id));
+    const candidates = voters.filter((id) => this.hears(leadership, id) && this.mayLead(id));
     return candidates.toSorted((one, other) => matchIndex(other) - matchIndex(one))[0] ?? null;
   }
 
@@ -195,6 +201,11 @@ export class Administration {
     return (await Promise.all(newcomers.map(ask))).find((failed) => failed !== null) ?? joined;
   }
 }
+
+const noneMayLead = refusal(
+  "no_voters",
+  "All voters that would remain are being rebuilt, so none of them could lead. Wait until one is rebuilt.",
+);
 
 const notCompleted = refusal(
   "timeout",
