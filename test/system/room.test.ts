@@ -251,3 +251,17 @@ test("in the reserve the client is told to delete more at once, and that makes r
   await client.deleteMany({ prefix: "fill/" });
   await client.put("again", "1");
 });
+
+test("a leader that leaves memory between writes does not overfill followers with smaller disks", async () => {
+  group = new SmallGroup(4_000_000, { keepLeader: true });
+  await group.ask("PUT", "kv/a", "1");
+  const { leader } = group.system;
+  for (const id of ids.filter((other) => other !== leader)) group.object(id).resize(1_500_000);
+  await group.ask("PUT", "kv/a", "2");
+  let status = 201;
+  for (let count = 0; status === 201; count += 1) {
+    await group.system.pass(30_000);
+    ({ status } = await group.ask("PUT", `kv/fill/${count}`, "x".repeat(150_000)));
+  }
+  expect(status).toBe(507);
+});

@@ -20,6 +20,9 @@ const fullLaterAt = 0.93;
 /** A command that frees space needs no more. It is proposed at any size, because a limit can be lowered below the size. */
 const small = { commandBytes: 8 * 1024, addedBytes: 256 * 1024 } as const;
 
+/** A peer may have less space than the leader by this share, and still stores all that the leader's own size admits. */
+const equalWithin = 0.02;
+
 const logShareInReserve = 1 / 256;
 
 /** For pages that SQLite splits, and for the node's own row. */
@@ -29,7 +32,7 @@ const spareBytes = 16 * 1024;
 export type Verdict = number | "later" | Refused;
 
 /** The keeper, as the driver sees it. */
-export type Capacity = Omit<CapacityKeeper, "reclaim">;
+export type Capacity = Omit<CapacityKeeper, "reclaim" | "hasFullerPeer">;
 
 export interface CapacityHost {
   nowMs(): number;
@@ -174,6 +177,17 @@ export class CapacityKeeper {
     void host.propose(command).finally(() => {
       this.spaceCommand = null;
       this.freeingUntilMs = host.nowMs() + pauseMs.full;
+    });
+  }
+
+  /** Whether a peer has less space than this node, so that a leader which knows only its own size could overfill it. */
+  hasFullerPeer(): boolean {
+    const { host } = this;
+    const own = host.ownSize();
+    const minBytes = (1 - equalWithin) * own.limit - own.bytes;
+    return host.peers().some((peer) => {
+      const { bytes, limit } = host.sizeOf(peer) ?? own;
+      return limit - bytes < minBytes;
     });
   }
 

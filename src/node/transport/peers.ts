@@ -31,7 +31,7 @@ export interface PeersHost {
   /** The newest rules that this node's state machine knows. */
   readonly rules: number;
   nowMs(): number;
-  readonly capacity: Pick<CapacityKeeper, "reclaim">;
+  readonly capacity: Pick<CapacityKeeper, "reclaim" | "hasFullerPeer">;
 }
 
 export class Peers {
@@ -108,7 +108,10 @@ export class Peers {
     this.host.events.called(peer, answer, messages);
     if (answer.result !== "ok") return;
     this.agreeOnRules();
-    this.host.capacity.reclaim();
+    const { capacity, driver } = this.host;
+    capacity.reclaim();
+    // An instance that continues this term would take a write before it knows the sizes of its peers.
+    if (driver.raft.leadership !== null && capacity.hasFullerPeer()) driver.dependOnMemory(this.host.nowMs());
   }
 }
 
