@@ -462,11 +462,22 @@ async function callInTurn<Served extends { readonly kind: "answer" | "open" }>(
 ): Promise<Served> {
   for (;;) {
     const failures: Unserved[] = [];
-    for (const member of await rounds.members()) {
+    let rest = [...(await rounds.members())];
+    let isChecked = false;
+    for (let member = rest.shift(); member !== undefined; member = rest.shift()) {
       const result = await rounds.call(member);
       if (result.kind === "answer" || result.kind === "open") return result;
-      failures.push(result as Unserved);
-      search.failedNode(result as Unserved);
+      const failed = result as Unserved;
+      failures.push(failed);
+      search.failedNode(failed);
+      if (rest.length === 0) break;
+      // That node may have waited for a leader that was lost while the group was quiescent. So would all others.
+      if (failed.kind === "refusal" && failed.refusal.code === "timeout") await search.discover();
+      // If one node of three hangs, the others are the majority, so a check would only cost time.
+      const isOneOfThree = failed.kind === "unreachable" && failures.length + rest.length <= 3;
+      if (isChecked || isOneOfThree || !search.hasTimedOut) continue;
+      rest = await search.withoutSilent(rest, failures);
+      isChecked = true;
     }
     if (failures.every(isOverloaded)) throw search.error("overloaded", "The nodes have too many streams or requests.");
     if (rounds.isLast?.(failures) === true) throw search.exhausted();

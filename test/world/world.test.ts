@@ -101,6 +101,17 @@ describe("a leader that has left memory", { timeout: 60_000 }, () => {
   });
 });
 
+test("a read with max_staleness does not spend its time on a node that hangs", async () => {
+  const answer = await play(async (world) => {
+    await world.sleep(restMs);
+    world.network.faults.set("weur", "hanging");
+    served(await new User(world, "eu").get("?consistency=stale&max_staleness=1s"));
+    await world.sleep(restMs + 5000);
+    return await new User(world, "us").get("?consistency=stale&max_staleness=1s");
+  });
+  expect(answer.status).toBe(200);
+});
+
 test("a caller that can't reach a healthy leader causes no election", async () => {
   const [before, after] = await play(async (world) => {
     const [first, user] = [termOf(world), await warm(world, "eu")];

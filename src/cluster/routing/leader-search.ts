@@ -103,6 +103,8 @@ const harmlessPaths: ReadonlySet<string> = new Set([internalPath.query, internal
 export class LeaderSearch {
   readonly target: Target;
   failure: Failure = "unavailable";
+  /** Whether a node that `failedNode` was told of has used up the time of its attempt. */
+  hasTimedOut = false;
   private readonly nodes: NodeClient;
   private readonly call: LeaderCall;
   /** The last node's reason, if it is more precise than `failure`. */
@@ -280,6 +282,8 @@ export class LeaderSearch {
 
   /** Records that a node did not serve a request which other nodes may serve. Throws if every node would refuse it. */
   failedNode(attempt: Unserved): void {
+    this.hasTimedOut ||= attempt.kind === "unreachable" && attempt.reason === "timeout";
+    this.hasTimedOut ||= attempt.kind === "refusal" && attempt.refusal.code === "timeout";
     if (attempt.kind === "unreachable") this.platform = attempt.platform ?? this.platform;
     if (attempt.kind !== "refusal") return this.failedAttempt("unavailable", false);
     const { code, message } = attempt.refusal;
@@ -287,6 +291,18 @@ export class LeaderSearch {
     const { failure, final, isLocal } = handlingOf(code);
     if (final !== undefined && isLocal !== true) throw this.finalError(final(message));
     this.failedAttempt(failure, false, code === "not_leader" || code === "deleted" ? undefined : sentenceOf(message));
+  }
+
+  /**
+   * Leaves out the nodes that don't return their status, unless no node responds at all. A request has no time to wait for one
+   * hanging node after another. The patience grows, in case they are only slow.
+   */
+  async withoutSilent(members: MemberSpecification[], failures: readonly Unserved[]): Promise<MemberSpecification[]> {
+    const timeoutMs = Math.min(this.remainingMs, Math.max(firstDiscoveryMs, Math.ceil(this.passedMs / 4)));
+    if (timeoutMs <= 0) return members;
+    const asked = await this.nodes.callEach(members, statusCall(this.target, timeoutMs));
+    const responding = asked.filter(({ attempt }) => attempt.kind !== "unreachable").map(({ member }) => member);
+    return responding.length > 0 || failures.some(({ kind }) => kind === "refusal") ? responding : members;
   }
 
   /** Records an attempt without a result. Throws if it may still take effect and must not be repeated. */
