@@ -1,5 +1,6 @@
 /** Compares the keys of a group with the entries that were saved from them. */
 
+import { readLeases } from "../cluster/store/past-lifetimes.ts";
 import { foundIn, type StoreClient } from "../cluster/store/store.ts";
 import { type Item, type LeaseId, noLease } from "../kv/model.ts";
 import { isUnknownQuery } from "../kv/query-codec.ts";
@@ -16,6 +17,7 @@ export async function withKeptParts(store: StoreClient, chunks: readonly Chunk[]
   if (asked.length === 0) return chunks;
   const marked = new Map<ImportedEntry, ImportedEntry>();
   const rewritten = new Map<LeaseId, ImportedEntry[]>();
+  const leased = new Map<Item, ImportedEntry>();
   const mark = (entry: ImportedEntry, keeps?: ImportedEntry["keeps"]): void => {
     const { keeps: _, ...unmarked } = entry;
     marked.set(entry, { ...unmarked, ...(keeps && { keeps }) });
@@ -23,7 +25,9 @@ export async function withKeptParts(store: StoreClient, chunks: readonly Chunk[]
   await visitItems(store, asked, (entry, item) => {
     const keeps = item === null ? undefined : keptPart(item, entry);
     mark(entry, keeps);
-    if (item === null || keeps === undefined || item.lease === noLease || item.modRevision === entry.revision) return;
+    if (item === null || keeps === undefined || item.lease === noLease) return;
+    leased.set(item, entry);
+    if (item.modRevision === entry.revision) return;
     rewritten.set(item.lease, [...(rewritten.get(item.lease) ?? []), entry]);
   });
   // An id can be chosen again after its lease has ended.
@@ -31,7 +35,11 @@ export async function withKeptParts(store: StoreClient, chunks: readonly Chunk[]
     const granted = await readGrantRevision(store, id);
     for (const entry of entries) if (granted >= (entry.revision ?? Number.POSITIVE_INFINITY)) mark(entry);
   });
-  await Promise.all(checks);
+  const [terms] = await Promise.all([readLeases((query) => store.ask(query), [...leased.keys()]), ...checks]);
+  // A group of this name in another deployment has the same revisions and ids. No lease has more left than its time to live.
+  for (const [at, entry] of [...leased.values()].entries()) {
+    if ((terms[at]?.ttlMs ?? Number.POSITIVE_INFINITY) < (entry.lifetime?.leftMs ?? 0)) mark(entry);
+  }
   return chunks.map((chunk) => ({ ...chunk, entries: chunk.entries.map((entry) => marked.get(entry) ?? entry) }));
 }
 

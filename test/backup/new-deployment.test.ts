@@ -148,6 +148,19 @@ test.each(["unused", "used"])(
   },
 );
 
+test.each(["restore", "import"])("the %s leaves no key on a shorter lease with the same numbers", async (kind) => {
+  const lost = deploy();
+  await lost.put("/v1/groups/shop/kv/a?ttl=30d", "precious");
+  await lost.post("/v1/groups/shop/backups");
+  const text = await lost.export("", "shop");
+  const client = deploy();
+  await client.put("/v1/groups/shop/kv/a?ttl=8s", "precious");
+  if (kind === "restore") await client.post("/v1/groups/shop/restore?into=shop");
+  else await client.imported(text, "", {}, "shop");
+  const [entry] = await client.entries("shop");
+  expect(entry?.["ttl_ms"]).toBeGreaterThan(29 * 86_400_000);
+});
+
 describe("a backup whose last revision has no time to compare", () => {
   const path = "/v1/groups/shop";
 
