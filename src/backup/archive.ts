@@ -129,6 +129,8 @@ export interface Restored {
   /** Its start time, and the revision of its target at that time. */
   readonly startMs: number;
   readonly targetRevision: number;
+  /** The cluster time of that revision, as in `Backup.stampMs`. Missing in the record of an earlier release. */
+  readonly targetStampMs?: number | null;
   /** Missing in the record of an earlier release. */
   readonly targetEpoch?: number;
   /** The revision that its target must reach before keys are written. Missing in the record of an earlier release. */

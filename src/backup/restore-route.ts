@@ -24,7 +24,7 @@ import { findMoment, isBeyond, type WantedMoment } from "./moment.ts";
 import { permittedArchive, readEpoch } from "./open-archive.ts";
 import { isOfLostGroup } from "./own-state.ts";
 import { backUpPendingChanges, openOwnArchive } from "./pending-changes.ts";
-import { type Present, readPresent } from "./present.ts";
+import { askLeader, type Present, readPresent, readStampMs } from "./present.ts";
 import { recordChanges } from "./record.ts";
 import { Restore, type RestoreOptions } from "./restore.ts";
 import { leaseTtlMsOf } from "./routes.ts";
@@ -82,7 +82,7 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   const signal = AbortSignal.any([request.signal, end.signal]);
   const memory = new ArchiveMemory(timeoutMs);
   const options = { ...chosen, system, memory, name, signal, once: { ...once, session: given?.session ?? "" } };
-  const earlier = await earlierAttempt(archive, name);
+  const earlier = await earlierAttempt(store, epoch, archive, name);
   if (epoch > (earlier?.begun.targetEpoch ?? epoch)) {
     const cause = `This restore began in a group that was deleted, and would delete the keys of the new ${into}.`;
     throw new ApiError("idempotency_key_reused", `${cause} To roll the new group back, use another Idempotency-Key.`);
@@ -191,16 +191,37 @@ async function nameOfRestore(
 
 /** A backup that is made meanwhile must not change what a repeated request restores. */
 async function earlierAttempt(
+  store: StoreClient,
+  epoch: number,
   archive: Archive,
   name: string | null,
 ): Promise<{ readonly begun: Restored; readonly moment: Moment } | null> {
-  const begun = name === null ? null : await archive.restored(name);
+  if (name === null) return null;
+  const begun = await archive.restored(name);
   if (begun === null || begun.startMs < Date.now() - idempotencyWindowMs) return null;
+  if (epoch <= (begun.targetEpoch ?? epoch) && (await hasLeftNothing(store, archive, name, begun))) return null;
   const backup = (await archive.list()).find(({ id }) => id === begun.id);
   if (backup === undefined) {
     throw new ApiError("not_found", "The backup that this restore began with has been deleted.");
   }
   return { begun, moment: { backup, revision: begun.revision, timeMs: begun.timeMs } };
+}
+
+/** Whether a restore is known to have written nothing to this group. Its record outlives a lost deployment. */
+async function hasLeftNothing(store: StoreClient, archive: Archive, name: string, begun: Restored): Promise<boolean> {
+  const { targetRevision, targetStampMs, raisedTo = 0, startMs } = begun;
+  const { revision } = await store.query("status", { kind: "status" });
+  if (revision < targetRevision) return true;
+  // Before its raise a restore writes no key, so it loses nothing by beginning anew.
+  if (revision < raisedTo && (await archive.restored(nameOfUnraised(name)))?.startMs !== startMs) return true;
+  if ((targetStampMs ?? 0) <= 0) return false;
+  const stampMs = (await readStampMs(askLeader(store.cluster, store.target), targetRevision)) ?? 0;
+  return stampMs > 0 && stampMs !== targetStampMs;
+}
+
+/** Of the record that the nodes have refused the raise. It is an object of its own, because R2 takes one write a second to each. */
+function nameOfUnraised(name: string): string {
+  return `${name}.unraised`;
 }
 
 /** Takes an earlier state than that of the wanted time only if the history of the source is lost. */
@@ -300,6 +321,8 @@ async function begin(
   if (earlier !== undefined && status.revision >= (earlier.raisedTo ?? 0)) {
     return { ...earlier, isRaised: earlier.isRaised || earlier.raisedTo !== undefined };
   }
+  const targetStampMs =
+    name === null ? null : await readStampMs(askLeader(store.cluster, store.target), status.revision);
   const backedUp = Math.max(...(await archive.list()).map((one) => lastOf(one).revision));
   const isSource = store.target.group === source.target.group && !archive.isFormer && status.revision >= backedUp;
   // A group that is in use and takes a part of the keys does not replace the source. It keeps its history.
@@ -310,7 +333,7 @@ async function begin(
   const hasBackup = hasHistory && (await backUpPendingChanges(store));
   const isEmpty = status.keys === 0;
   const raisedTo = succeeds ? await revisionAbove(source, archive, backedUp, isEmpty) : 0;
-  const ofTarget = { targetRevision: status.revision, targetEpoch: epoch, raisedTo };
+  const ofTarget = { targetRevision: status.revision, targetStampMs, targetEpoch: epoch, raisedTo };
   const begun = earlier ?? { id: backup.id, revision, timeMs, startMs, ...ofTarget, isRaised: !succeeds, parts: 0 };
   // After the raise, the same parameters may name another state or none.
   if (name !== null && earlier === undefined) await archive.putRestored(name, begun);
@@ -318,6 +341,7 @@ async function begin(
   const setup = isEmpty ? await archive.setup(backup.id) : null;
   if (setup !== null) await adoptSetup(store.cluster, store.target, setup);
   const isRaised = await raiseRevision(store.cluster, store.target, raisedTo, isEmpty);
+  if (name !== null && earlier === undefined && !isRaised) await archive.putRestored(nameOfUnraised(name), begun);
   if (hasBackup) await backUpPendingChanges(store);
   return { ...begun, isRaised };
 }

@@ -161,6 +161,24 @@ test.each(["restore", "import"])("the %s leaves no key on a shorter lease with t
   expect(entry?.["ttl_ms"]).toBeGreaterThan(29 * 86_400_000);
 });
 
+test.each([
+  ["shop", 0],
+  ["shop", 7],
+  ["copy", 0],
+  ["copy", 7],
+])("a restore into %s after %i writes does not repeat one of the lost deployment", async (into, writes) => {
+  const restore = [`/v1/groups/shop/restore?into=${into}`, { "idempotency-key": "restore-1" }] as const;
+  const lost = deploy();
+  await backUp(lost, "rehearsed");
+  expect(await lost.post(...restore)).toHaveProperty("verified", true);
+  await backUp(lost, "precious");
+  const client = deploy();
+  for (let count = 0; count < writes; count += 1) await client.put(`/v1/groups/${into}/kv/a`, "new");
+  expect(await client.post(...restore)).toHaveProperty("verified", true);
+  expect(await client.pairs(into)).toEqual(["a=precious"]);
+  expect(client.nodes.group(into).revision).toBeGreaterThan(lost.nodes.group("shop").revision);
+});
+
 describe("a backup whose last revision has no time to compare", () => {
   const path = "/v1/groups/shop";
 
