@@ -3,6 +3,7 @@
 import { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { GroupDirectory, type GroupPage } from "../cluster/groups/directory.ts";
+import { readNewestStatus } from "../cluster/routing/node-status.ts";
 import type { Ask } from "../cluster/store/past-lifetimes.ts";
 import { foundIn } from "../cluster/store/store.ts";
 import { groupTarget, storeTarget, systemTarget, type Target } from "../cluster/target.ts";
@@ -17,7 +18,7 @@ import { type BackupPlan, readBackupPlan } from "./plan.ts";
 import { askLeader, type Present, readPresent } from "./present.ts";
 import { recordChanges } from "./record.ts";
 import { hasNewRenewals, renewalsIntactUntilMs } from "./renewals.ts";
-import { readSetup } from "./succession.ts";
+import { readSetup, setupOf } from "./succession.ts";
 
 const dayMs = 24 * 60 * 60 * 1000;
 /** A restore holds the keys in memory that have changed since the copy. At this number, a new copy is due. */
@@ -105,8 +106,14 @@ async function isStored(cluster: ClusterClient, target: Target, archive: Archive
     // At one revision, all nodes have the same keys.
     return !isFirst || (await nodeHasLastState(ask, archive, newest, target.timeoutMs));
   };
-  const members = cluster.members(target);
-  const answers = await Promise.all(members.map((member, at) => isAt(member, at === 0).catch(() => false)));
+  // Nodes and settings change without a revision. A group that was never written may be that of a new deployment.
+  const hasSetup = async (): Promise<boolean> => {
+    if (last.revision <= 1) return true;
+    const [saved, { status }] = await Promise.all([archive.setup(newest.id), readNewestStatus(cluster, target)]);
+    return JSON.stringify(saved) === JSON.stringify(setupOf(status));
+  };
+  const checks = [hasSetup(), ...cluster.members(target).map((member, at) => isAt(member, at === 0))];
+  const answers = await Promise.all(checks.map((check) => check.catch(() => false)));
   return answers.every(Boolean);
 }
 

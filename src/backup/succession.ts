@@ -8,7 +8,7 @@ import type { Target } from "../cluster/target.ts";
 import { encodeCommand } from "../kv/command-codec.ts";
 import { maxRaisedRevision } from "../kv/limits.ts";
 import { decodeResult } from "../kv/result-codec.ts";
-import { internalPath, type MemberSpecification } from "../protocol/calls.ts";
+import { internalPath, type MemberSpecification, type NodeStatus } from "../protocol/calls.ts";
 import { type ChangeRequest, type GroupSettings, numbersPerMs } from "../protocol/membership.ts";
 
 /** The nodes and the settings of a group in a backup. */
@@ -18,7 +18,10 @@ export interface GroupSetup {
 }
 
 export async function readSetup(cluster: ClusterClient, target: Target): Promise<GroupSetup> {
-  const { members, settings = {} } = (await cluster.leaderStatus(target)).status;
+  return setupOf((await cluster.leaderStatus(target)).status);
+}
+
+export function setupOf({ members, settings = {} }: NodeStatus): GroupSetup {
   const nodes = members.map(({ id, role, locationHint }) => ({
     id,
     role,

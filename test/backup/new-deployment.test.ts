@@ -179,6 +179,17 @@ test.each([
   expect(client.nodes.group(into).revision).toBeGreaterThan(lost.nodes.group("shop").revision);
 });
 
+test("the trigger stores the nodes of a group that has moved without a write", async () => {
+  const client = deploy();
+  await backUp(client, "precious");
+  const nodes = [{ id: "n1", role: "voter", locationHint: "weur" }] as const;
+  client.nodes.group("shop").members = [{ ...nodes[0], promoting: false }];
+  await runBackups(client.nodes.env({ RAFT_BACKUPS: bucket, RAFT_BACKUP_PLAN: { groups: ["shop"] } }));
+  const { objects } = await bucket.list({ prefix: "shop/" });
+  const saved = await bucket.get(objects.find(({ key }) => key.endsWith("settings.json"))?.key ?? "");
+  expect(await saved?.json()).toMatchObject({ nodes });
+});
+
 describe("a backup whose last revision has no time to compare", () => {
   const path = "/v1/groups/shop";
 
