@@ -1,11 +1,12 @@
 /** Tests groups that rest, and regions that fail, on the map and in virtual time. */
 
 import { describe, expect, test } from "vitest";
+import { loadRelease } from "../released/nodes.ts";
 import { costs } from "./costs.ts";
 import { faults } from "./faults.ts";
 import { latencies } from "./latencies.ts";
 import { begin, restMs, served, warm } from "./scenes.ts";
-import { User } from "./user.ts";
+import { type Answer, User } from "./user.ts";
 import { inWorld, type World } from "./world.ts";
 
 const conditions = { map: "A", commitMs: 15, scale: 0.01 } as const;
@@ -65,6 +66,49 @@ describe("a leader that has left memory", { timeout: 60_000 }, () => {
       return [attempt.term, termOf(world)];
     });
     expect(after).toBeGreaterThan(before);
+  });
+
+  test("decides each line of a batch once, though its log no longer names the rules", async () => {
+    const status = await play(async (world, admin) => {
+      served(await admin.ask("PUT", "groups/g", { body: '{"max_bytes":3000000}' }));
+      served(await admin.ask("PUT", "groups/g/kv/large", { body: "v".repeat(800_000) }));
+      const body = '{"delete":{"key":"k"}}\n{"put":{"key":"k","value":"v"}}\n';
+      for (let attempt = 0; attempt < 2; attempt += 1) {
+        await world.sleep(restMs);
+        served(await admin.ask("POST", "groups/g/batch", { body, headers: { "idempotency-key": "b" } }));
+      }
+      return (await admin.ask("GET", "groups/g/kv/k")).status;
+    });
+    expect(status).toBe(200);
+  });
+
+  test("finds out that its group was deleted, though it gets only stale reads", async () => {
+    const status = await play(async (world, admin) => {
+      served(await admin.ask("PUT", "groups/g/kv/k", { body: "v" }));
+      await world.sleep(restMs);
+      const id = world.leader("g");
+      world.object(`g/${id}`).isDown = true;
+      served(await admin.ask("DELETE", "groups/g?confirm=g"));
+      await world.sleep(restMs);
+      world.object(`g/${id}`).isDown = false;
+      const read = (): Promise<Answer> =>
+        new User(world, "eu").ask("GET", `groups/g/kv/k?consistency=stale&node=${id}`);
+      await Promise.all([read(), world.sleep(1000)]);
+      return (await read()).status;
+    });
+    expect(status).toBe(410);
+  });
+
+  test("is replaced for the Worker of a release if it has failed", async () => {
+    const { default: app } = await loadRelease("75fb1e0");
+    const status = await play(async (world) => {
+      await world.sleep(restMs);
+      world.network.faults.set("weur", "down");
+      const user = new User(world, "eu");
+      Object.assign(user["isolate"], { app });
+      return (await user.put()).status;
+    });
+    expect(status).toBe(200);
   });
 
   test("ends a lifetime when it is due", async () => {

@@ -29,7 +29,7 @@ export async function answerClient(call: ClientCall, node: Node): Promise<Respon
   if (membersCalls.has(path)) {
     const outside = node.requests.nonMemberRefusal();
     if (outside !== null) return refuse(outside, node.answeredBy());
-    node.probes.checkRemoval();
+    node.probes.checkRemoval(path === internalPath.query && headers.get(internalHeader.consistency) === "stale");
   }
   const rate = headers.get(internalHeader.rate) ?? "";
   if (!node.requests.rates.take(rate, node.latestMs())) return refuse(tooFrequent, node.answeredBy());
@@ -70,6 +70,8 @@ async function serve({ request, path, body, subscribers, commands }: ClientCall,
       return refused === null ? answer(null, node.answeredBy()) : refuse(refused, node.answeredBy());
     }
     case internalPath.status: {
+      // The Worker of an earlier release would believe a quiescent follower for good, though its leader has failed.
+      if (!headers.has(internalHeader.clock)) node.driver.raft.forgetStoredLeader();
       const suspect = headers.get(internalHeader.suspect);
       if (suspect !== null) node.driver.wakeGroup(suspect === "" ? null : suspect, node.nowMs());
       const doubted = headers.get(internalHeader.doubted);

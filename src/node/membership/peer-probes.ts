@@ -30,11 +30,16 @@ export class PeerProbes {
     this.host = host;
   }
 
-  /** Asks the other members whether this node was removed, if it may have missed that. */
-  checkRemoval(): void {
+  /**
+   * Asks the other members whether this node was removed, if it may have missed that.
+   *
+   * @param isStaleRead any other call wakes a leader that has kept its term, and its round then shows the same
+   */
+  checkRemoval(isStaleRead: boolean): void {
     const { driver, membership } = this.host;
     if (membership.status !== "member") return;
-    if (!this.removalCheck.isDue(driver.raft, this.host.nowMs())) return;
+    const staysQuiescent = isStaleRead && driver.raft.clusterTime.isResumable;
+    if (!this.removalCheck.isDue(driver.raft, this.host.nowMs(), staysQuiescent)) return;
     for (const { id } of membership.members.filter((member) => member.id !== driver.raft.id)) {
       this.removalCheck.asked();
       void this.host.peers
@@ -92,8 +97,8 @@ export class RemovalCheck {
   private underWay = 0;
 
   /** Whether to ask now. Called when a client calls this node. */
-  isDue({ role, isVoter, quiescent, lastContactMs, timing }: Raft, nowMs: number): boolean {
-    if (this.underWay > 0 || role !== "follower" || (isVoter && !quiescent)) return false;
+  isDue({ role, isVoter, quiescent, lastContactMs, timing }: Raft, nowMs: number, evenAsLeader = false): boolean {
+    if (this.underWay > 0 || (role !== "follower" && !evenAsLeader) || (isVoter && !quiescent)) return false;
     const silentSinceMs = lastContactMs ?? Number.NEGATIVE_INFINITY;
     return nowMs - silentSinceMs > timing.electionMaxMs && nowMs - this.lastMs >= inquiryEveryMs;
   }
