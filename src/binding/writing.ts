@@ -110,7 +110,8 @@ export async function removeMany(
     single(new OperationReader(nowMs, callerWording).ofKind("delete", operation, ""));
   const { txn, revision } = await store.command("txn", build, { idempotencyKey });
   const [result] = txn.results;
-  return { revision, deleted: result?.kind === "delete" ? result.deleted : 0, previous: [] };
+  if (result?.kind !== "delete") return { revision, deleted: 0, previous: [] };
+  return { revision, deleted: result.deleted, previous: result.previous.map(entryOf) };
 }
 
 export async function increment(
