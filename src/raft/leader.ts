@@ -63,7 +63,12 @@ export class Leader implements Role {
     this.leader = raft.id;
     this.lease = new Lease(raft.options);
     const { idleAfterMs = Number.POSITIVE_INFINITY } = raft.options;
-    this.quiescence = new Quiescence(idleAfterMs, silentPeerTimeouts * raft.timing.electionMaxMs, nowMs);
+    this.quiescence = new Quiescence(
+      idleAfterMs,
+      silentPeerTimeouts * raft.timing.electionMaxMs,
+      raft.options.heartbeatMs,
+      nowMs,
+    );
     this.heartbeatAtMs = nowMs + raft.timing.heartbeatMs;
     this.quorumCheckAtMs = raft.clocks.latestMs(nowMs) + raft.timing.electionMaxMs;
     this.changes.update(raft.log, raft.configuration, raft.id);
@@ -92,6 +97,11 @@ export class Leader implements Role {
 
   get quiescent(): boolean {
     return this.quiescence.quiescent;
+  }
+
+  /** The number of rounds of heartbeats in this term. */
+  get round(): number {
+    return this.reads.round;
   }
 
   /** The replication progress of each peer. */
@@ -370,10 +380,7 @@ export class Leader implements Role {
     if (!this.heartbeatDue && !reading) return false;
     this.reads.startRound(this.hasCommittedInTerm ? this.raft.log.commitIndex : null);
     this.roundTimes.start(this.reads.round, nowMs);
-    if (this.isIdle(nowMs)) {
-      const heartbeatMs = this.mayResume ? this.raft.timing.heartbeatMs : undefined;
-      this.quiescence.proposeWhenIdle(this.reads.round, nowMs, heartbeatMs);
-    }
+    if (this.isIdle(nowMs)) this.quiescence.proposeWhenIdle(this.reads.round, nowMs, this.mayResume);
     // Quiescent followers may vote for another leader, so the lease ends before they are asked to become quiescent.
     if (this.quiescence.proposed) this.lease.release();
     this.lease.startRound(this.reads.round, nowMs);

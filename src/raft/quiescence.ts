@@ -28,6 +28,9 @@ export class Quiescence {
   private readonly silentAfterMs: number;
   private awakeSinceMs: number;
   private activeAtMs: number;
+  /** Since when requests have come without a pause that was worth a rest. */
+  private activeSinceMs: number;
+  private readonly heartbeatMs: number;
   /** The first round that proposes quiescence to the peers; null when none has. */
   private proposedInRound: number | null = null;
   private readonly quiescentPeers = new Set<NodeId>();
@@ -35,7 +38,9 @@ export class Quiescence {
   /** Until then only the whole idle time makes the group quiescent. */
   lingersUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(idleAfterMs: number, gracePeriodMs: number, nowMs: number) {
+  constructor(idleAfterMs: number, gracePeriodMs: number, heartbeatMs: number, nowMs: number) {
+    this.heartbeatMs = heartbeatMs;
+    this.activeSinceMs = nowMs;
     this.idleAfterMs = idleAfterMs;
     this.silentAfterMs = idleAfterMs + gracePeriodMs;
     this.awakeSinceMs = nowMs;
@@ -54,6 +59,7 @@ export class Quiescence {
 
   /** Records a request to the group. Returns true if peers may be quiescent and have to be woken. */
   onActivity(nowMs: number): boolean {
+    if (nowMs - this.activeAtMs > maxBriefHeartbeats * this.heartbeatMs) this.activeSinceMs = nowMs;
     this.activeAtMs = nowMs;
     if (this.entered) this.awakeSinceMs = nowMs;
     const wasAsking = this.proposed;
@@ -66,13 +72,14 @@ export class Quiescence {
   /**
    * Proposes quiescence from this round on, if the group has been idle for long enough.
    *
-   * @param heartbeatMs given if waking is cheap. Then the group waits only as long as it has been active, within bounds
+   * @param isCheap whether waking needs no election. Then the group waits only as long as it has been active, within bounds
    */
-  proposeWhenIdle(round: number, nowMs: number, heartbeatMs = Number.POSITIVE_INFINITY): void {
-    const activeMs = this.activeAtMs - this.awakeSinceMs;
+  proposeWhenIdle(round: number, nowMs: number, isCheap = false): void {
+    const { heartbeatMs } = this;
+    const activeMs = this.activeAtMs - this.activeSinceMs;
     const briefMs = Math.min(Math.max(activeMs, heartbeatMs / 2), maxBriefHeartbeats * heartbeatMs);
     const idleMs = nowMs - this.activeAtMs;
-    const isDue = idleMs >= this.idleAfterMs || (idleMs >= briefMs && nowMs >= this.lingersUntilMs);
+    const isDue = idleMs >= this.idleAfterMs || (isCheap && idleMs >= briefMs && nowMs >= this.lingersUntilMs);
     if (this.proposedInRound === null && isDue) this.proposedInRound = round;
   }
 

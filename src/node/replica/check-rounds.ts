@@ -30,7 +30,8 @@ const steady: Pace = { work: 256, pauseMs: 1000, busyPauseMs: 1000 };
 const firstPass: Pace = { work: 2048, pauseMs: 50, busyPauseMs: 250 };
 /** How long a check waits for a node that responds, but has not applied its entry yet. */
 const patienceMs = 10_000;
-const maxUncheckedEntries = 128;
+/** A request to an idle group takes two rounds. */
+const maxUncheckedRounds = 200;
 
 export class CheckRounds {
   readonly leader: Leader;
@@ -44,6 +45,7 @@ export class CheckRounds {
   private readonly sinceMs: number;
   private count: number;
   private openedAtMs = 0;
+  private checkedInRound: number;
   /** When the pause has begun, the end of the log at the last check, and how many pauses that check has earned. */
   private last: { readonly endedAtMs: number; readonly index: number; readonly pauses: number };
   private from: string;
@@ -54,6 +56,7 @@ export class CheckRounds {
     this.raft = raft;
     this.leader = leader;
     this.sinceMs = nowMs;
+    this.checkedInRound = leader.round;
     // The checks of an earlier instance in this term were more than a millisecond apart, so their numbers are lower.
     this.count = leader.resumedIndex > 0 ? raft.clusterTime.read(nowMs) : 0;
     this.from = unchecked ?? next;
@@ -81,8 +84,8 @@ export class CheckRounds {
 
   /** Whether the group needs time for checks. One that is awake only for moments would never finish any. */
   isOverdue({ unchecked }: ReplicaRecord): boolean {
-    const lap = (index: number): number => Math.floor(index / maxUncheckedEntries);
-    return this.leader.peers.size > 0 && (unchecked !== null || lap(this.raft.log.lastIndex) > lap(this.last.index));
+    const lap = (round: number): number => Math.floor(round / maxUncheckedRounds);
+    return this.leader.peers.size > 0 && (unchecked !== null || lap(this.leader.round) > lap(this.checkedInRound));
   }
 
   /** Whether the open check waits for this node. */
@@ -105,6 +108,7 @@ export class CheckRounds {
     const { open: check } = this;
     if (check === null || !this.isComplete(nowMs)) return null;
     this.open = null;
+    this.checkedInRound = this.leader.round;
     const version = this.reports.get(this.raft.id)?.version ?? "";
     const reports = new Map<NodeId, Report>();
     for (const [node, report] of this.reports) {
