@@ -18,8 +18,8 @@ function latency(name: string, play: (world: World, place: Place) => Promise<Ans
     name,
     unit: "ms",
     ...(targets && { targets }),
-    measure: async ({ map, commitMs, scale }) => {
-      const settings = { map: options.map ?? map, commitMs, ...(isReplicated && { nodeClass: cartClass }) };
+    measure: async ({ map, commitMs, keepLeader, scale }) => {
+      const settings = { map: options.map ?? map, commitMs, keepLeader, ...(isReplicated && { nodeClass: cartClass }) };
       const medians: Answer[] = [];
       for (const place of places) {
         const scene = (world: World): Promise<Answer> => begin(world).then(() => play(world, place));

@@ -7,6 +7,7 @@ import type { World } from "./world.ts";
 export interface Conditions {
   readonly map: MapName;
   readonly commitMs: number;
+  readonly keepLeader: boolean;
   /** A share of the usual number of runs. */
   readonly scale: number;
 }

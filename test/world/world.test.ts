@@ -9,7 +9,7 @@ import { begin, restMs, served, warm } from "./scenes.ts";
 import { type Answer, User } from "./user.ts";
 import { inWorld, type World } from "./world.ts";
 
-const conditions = { map: "A", commitMs: 15, scale: 0.01 } as const;
+const conditions = { map: "A", commitMs: 15, keepLeader: true, scale: 0.01 } as const;
 
 function play<Value>(scene: (world: World, admin: User) => Promise<Value>, mayDiffer = false): Promise<Value> {
   return inWorld({ ...conditions, seed: 1, mayDiffer }, async (world) => scene(world, await begin(world)));
@@ -134,11 +134,11 @@ describe("a leader that has left memory", { timeout: 60_000 }, () => {
     expect([read.text, write.status]).toEqual(["new", 201]);
   });
 
-  test("still finds a node whose data differs, though each write wakes the group only for a moment", async () => {
+  test("still finds a node whose data differs, though each read wakes the group only for a moment", async () => {
     const state = await play(async (world, admin) => {
       await world.sleep(restMs);
       world.object("default/n3").sql.exec("UPDATE kv_revisions SET time_ms = 5");
-      for (let write = 0; write < 130; write += 1) await Promise.all([admin.put(`k${write}`), world.sleep(11_000)]);
+      for (let read = 0; read < 105; read += 1) await Promise.all([admin.get(), world.sleep(11_000)]);
       return (await admin.ask("GET", "cluster")).text;
     }, true);
     expect(state).toContain('"rebuilt"');

@@ -20,6 +20,8 @@ export interface WorldSettings {
   readonly seed: number;
   readonly map: MapName;
   readonly commitMs: number;
+  /** Adds this setting to the shipped timing. */
+  readonly keepLeader: boolean;
   readonly nodeClass?: typeof KeyValueNode;
   /** Whether the scene changes the tables of a node. */
   readonly mayDiffer?: boolean;
@@ -53,7 +55,9 @@ export class World {
     this.settings = settings;
     this.regions = new Map(maps[settings.map].map((region, at) => [`n${at + 1}`, region]));
     const members = [...this.regions].map(([id, locationHint]) => ({ id, locationHint, role: "voter" }));
-    this.vars = { ...(JSON.parse(shipped) as object), RAFT_MEMBERS: members, RAFT_OPEN: "loopback" };
+    const vars = JSON.parse(shipped) as { readonly RAFT_TIMINGS: { readonly world: object } };
+    Object.assign(vars.RAFT_TIMINGS.world, { keepLeader: settings.keepLeader });
+    this.vars = { ...vars, RAFT_MEMBERS: members, RAFT_OPEN: "loopback" };
     this.random = new Random(settings.seed, "scene");
     this.network = new MapNetwork(this, new Random(settings.seed, "map"));
     this.runtime = { timeline, network: this.network, note: (_, line) => this.note(line) };
