@@ -111,7 +111,10 @@ export class Peers {
     const { capacity, driver } = this.host;
     capacity.reclaim();
     // An instance that continues this term would take a write before it knows the sizes of its peers.
-    if (driver.raft.leadership !== null && capacity.hasFullerPeer()) driver.dependOnMemory(this.host.nowMs());
+    const { options, leadership } = driver.raft;
+    if (options.keepLeader === true && leadership !== null && capacity.hasFullerPeer()) {
+      driver.dependOnMemory(this.host.nowMs());
+    }
   }
 }
 
