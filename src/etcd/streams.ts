@@ -16,7 +16,7 @@ export type Serve = (send: Send<string>, signal: AbortSignal) => Promise<void>;
  */
 export async function lineStream(serve: Serve, headers: HeadersInit): Promise<Response> {
   const controller = new AbortController();
-  const body = new StreamBody(() => controller.abort(), answerCopies);
+  const body = new StreamBody(() => controller.abort(), answerCopies, Number.POSITIVE_INFINITY);
   const { promise: begun, resolve: begin, reject: refuse } = Promise.withResolvers<void>();
   let isBegun = false;
   const send = async (line: string): Promise<void> => {

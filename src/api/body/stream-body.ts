@@ -22,6 +22,7 @@ export class StreamBody {
   private readonly share = this.budget.share("events");
   private readonly onEnd: () => void;
   private readonly copies: number;
+  private readonly chunkBytes: number;
   /** Null after the end. */
   private controller: ReadableStreamDefaultController<Uint8Array> | null = null;
   private readonly messages: Message[] = [];
@@ -31,8 +32,10 @@ export class StreamBody {
   /**
    * @param onEnd also called when the client has disconnected, or was too slow while other streams needed its memory
    * @param copies how many times a message is in memory while its sender waits
+   * @param chunkBytes infinite for clients that take each chunk for a message
    */
-  constructor(onEnd: () => void, copies = 1) {
+  constructor(onEnd: () => void, copies = 1, chunkBytes = smallBytes) {
+    this.chunkBytes = chunkBytes;
     this.onEnd = onEnd;
     this.copies = copies;
     this.readable = new ReadableStream<Uint8Array>({
@@ -71,8 +74,8 @@ export class StreamBody {
       if ((this.controller?.desiredSize ?? 0) <= 0) return;
       const { bytes, sentBytes } = first;
       if (sentBytes < bytes.length) {
-        first.sentBytes += smallBytes;
-        this.controller?.enqueue(bytes.length <= smallBytes ? bytes : bytes.slice(sentBytes, first.sentBytes));
+        first.sentBytes = Math.min(bytes.length, sentBytes + this.chunkBytes);
+        this.controller?.enqueue(bytes.length <= this.chunkBytes ? bytes : bytes.slice(sentBytes, first.sentBytes));
       } else {
         this.messages.shift();
         this.sinceMs = Date.now();
