@@ -11,7 +11,7 @@ export const knownSeeds: Readonly<Record<string, number>> = {
   "a follower adopts the commit index of an append before it compares the logs": 16,
   "a heartbeat's commit index exceeds the follower's match index": 11,
   "a node votes for a candidate with an outdated log": 11,
-  "a granted pre-vote counts as a vote": 562,
+  "a granted pre-vote counts as a vote": 1509,
   "a leader serves reads without confirming its leadership": 44,
   "a leader serves reads before it commits an entry of its term": 53,
   "a command with an early response is never applied": 5,
