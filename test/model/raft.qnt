@@ -61,6 +61,8 @@ module raft {
     // Fields of a follower.
     // It has recently heard from its leader, and refuses to elect another.
     sticky: bool,
+    // It has been a follower in this term since its start, so it does not know how long its leader has led.
+    isNew: bool,
     resting: bool,
     // The round in which it became quiescent.
     restingSince: int,
@@ -175,6 +177,7 @@ module raft {
     role: Follower, leader: noNode, sticky: false, resting: false, restingSince: 0, newestRound: 0, asked: Set(),
     granted: Set(), refused: Set(), matched: zeros, acked: zeros, active: Set(), round: 0, waiting: Set(), rounds: [],
     heartbeatDue: false, pendingChange: 0, departing: false, calm: 0, askedRest: 0, restingPeers: Set(), checks: 0,
+    isNew: false,
   }
 
   pure def enterTerm(node: NodeState, term: int): NodeState =
@@ -371,7 +374,7 @@ module raft {
   // ── Incoming messages ──────────────────────────────────────────────────────────────────────────────────────────────
 
   pure def refusesVote(node: NodeState, candidate: Node): bool =
-    node.role == Leader or (node.role == Follower and (node.sticky or candidate == node.leader))
+    node.role == Leader or (node.role == Follower and (if (candidate == node.leader) not(node.isNew) else node.sticky))
 
   pure val positions: Node -> int = Map("n1" -> 1, "n2" -> 2, "n3" -> 3, "n4" -> 4)
 
@@ -577,7 +580,10 @@ module raft {
 
   // A node starts from its stored state, and may be quiescent.
   pure def restarted(node: NodeState): NodeState =
-    { ...fresh(node), commit: node.applied, confirmed: Set(), yielded: false, resting: node.resting, restingSince: 0 }
+    {
+      ...fresh(node),
+      commit: node.applied, confirmed: Set(), yielded: false, resting: node.resting, restingSince: 0, isNew: true,
+    }
 
   pure def askRead(node: NodeState, context: int): Turn =
     if (node.role == Leader) silent(addRead(node, { follower: noNode, context: context }))
@@ -640,7 +646,7 @@ module raft {
     id: id, term: 0, vote: noNode, log: [], applied: 0, role: Follower, leader: noNode, commit: 0, confirmed: Set(),
     yielded: false, sticky: false, resting: false, restingSince: 0, newestRound: 0, asked: Set(), granted: Set(), refused: Set(),
     matched: zeros, acked: zeros, active: Set(), round: 0, waiting: Set(), rounds: [], heartbeatDue: false,
-    pendingChange: 0, departing: false, calm: 0, askedRest: 0, restingPeers: Set(), checks: 0,
+    pendingChange: 0, departing: false, calm: 0, askedRest: 0, restingPeers: Set(), checks: 0, isNew: true,
   }
 
   action init = all {
