@@ -1,6 +1,7 @@
 /** etcd's Lease, Lock and Election services over HTTP. */
 
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { StoreClient } from "../../src/cluster/store/store.ts";
 import { base64, EtcdApp, type Json, told } from "./etcd-app.ts";
 import { patience } from "../support/patience.ts";
 
@@ -93,6 +94,18 @@ describe("a lease", () => {
     ]);
     app.group.advance(9_000);
     expect((await app.call("lease/timetolive", { ID: 7 })).body["TTL"]).not.toBe("-1");
+  });
+
+  test("is renewed with the others of its stream: 1,000 in at most three round trips, answered in order", async () => {
+    const app = new EtcdApp();
+    for (const ID of [1, 500, 1000]) await app.call("lease/grant", { TTL: 10, ID });
+    const keepAlive = vi.spyOn(StoreClient.prototype, "keepAlive");
+    onTestFinished(() => keepAlive.mockRestore());
+    const ids = Array.from({ length: 1000 }, (_, at) => `${at + 1}`);
+    const lines = await (await app.stream("lease/keepalive", ids.map((ID) => JSON.stringify({ ID })).join(""))).all();
+    expect(lines.map(({ ID }) => ID)).toEqual(ids);
+    expect(lines.filter(({ TTL }) => TTL === "10").map(({ ID }) => ID)).toEqual(["1", "500", "1000"]);
+    expect(keepAlive.mock.calls.length).toBeLessThanOrEqual(3);
   });
 
   test("cannot be granted twice, or for longer than etcd allows", async () => {

@@ -1,6 +1,7 @@
 /** etcd's Lease service. */
 
 import { maxTtlMs } from "../../kv/limits.ts";
+import type { LeaseId } from "../../kv/model.ts";
 import { type Call, header } from "../call.ts";
 import type { Send } from "../method.ts";
 import type {
@@ -16,6 +17,7 @@ import type {
 import { toLease } from "../operations.ts";
 import type { Received, Sent } from "../schema.ts";
 import { StatusError } from "../status.ts";
+import { batchesOf } from "./read-ahead.ts";
 
 /** etcd's minimum TTL with its default timeouts. Shorter TTLs are raised to it. */
 const minTtlSeconds = 2n;
@@ -35,17 +37,38 @@ export async function revoke(call: Call, request: Request): Promise<{ readonly h
   return { header: header(call, await call.store.revokeLease(toLease(request.ID))) };
 }
 
-/** Sends one response for each request. For an unknown lease it has no TTL. */
+/** The most renewals in one command. */
+const maxRenewals = 1000;
+/** The most concurrent renewals of a caller with rights to some keys. Each needs two reads, and a node takes at least 128. */
+const maxCheckedRenewals = 50;
+
+/**
+ * Sends one response for each request, in their order. For an unknown lease it has no TTL. Clients renew all their leases on
+ * one stream, so with a round trip for each the last ones would expire.
+ */
 export async function keepAlive(
   call: Call,
   requests: AsyncIterable<Request>,
   send: Send<Sent<typeof leaseKeepAliveResponse>>,
 ): Promise<void> {
-  for await (const { ID } of requests) {
-    const outcome = await call.store.keepAlive([toLease(ID)]);
-    const ttlMs = outcome.ttlsMs[0] ?? null;
-    await send({ header: header(call, outcome), ID, TTL: ttlMs === null ? undefined : wholeSeconds(ttlMs) });
+  // The rights to the leases of one command are checked one after the other, and a refusal would concern all of them.
+  const isChecked = (call.target.access?.writes ?? null) !== null;
+  for await (const batch of batchesOf(requests, isChecked ? maxCheckedRenewals : maxRenewals)) {
+    const ids = batch.map(({ ID }) => toLease(ID));
+    const commands = isChecked ? ids.map((id) => [id]) : [ids];
+    for (const renewal of await Promise.allSettled(commands.map((some) => renew(call, some)))) {
+      if (renewal.status === "rejected") throw renewal.reason;
+      for (const response of renewal.value) await send(response);
+    }
   }
+}
+
+async function renew(call: Call, ids: readonly LeaseId[]): Promise<Sent<typeof leaseKeepAliveResponse>[]> {
+  const outcome = await call.store.keepAlive(ids);
+  return ids.map((ID, at) => {
+    const ttlMs = outcome.ttlsMs[at] ?? null;
+    return { header: header(call, outcome), ID, TTL: ttlMs === null ? undefined : wholeSeconds(ttlMs) };
+  });
 }
 
 export async function timeToLive(
