@@ -4,8 +4,8 @@ import { RequestMemory } from "../api/body/request-memory.ts";
 import { isolate, smallBytes } from "../support/memory.ts";
 import { DocumentReader, maxDocumentBytes } from "./request-body.ts";
 
-/** The maximum number of frames that a client may send ahead of the responses. */
-const maxWaiting = 1000;
+/** The maximum number of frames that a client may send ahead of the responses. It may create all its watches at once. */
+const maxWaiting = 20_000;
 const maxWaitingBytes = 4 * maxDocumentBytes;
 
 const encoder = new TextEncoder();

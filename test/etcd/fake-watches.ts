@@ -56,6 +56,8 @@ export class FakeWatches {
   readonly call: Call;
   /** The first message of each stream. */
   begin: readonly WatchMessage[] = [{ type: "created", revision: 5 }];
+  /** The store's revision. */
+  revision = 5;
 
   constructor(signal: AbortSignal) {
     const subscribe = (_: unknown, options: SubscribeOptions): Promise<MessageStream> => {
@@ -67,7 +69,7 @@ export class FakeWatches {
     this.call = {
       cluster: { subscribe } as unknown as ClusterClient,
       authorizer: {} as Authorizer,
-      store: { query: () => Promise.resolve({ revision: 5, position }) } as unknown as StoreClient,
+      store: { query: () => Promise.resolve({ revision: this.revision, position }) } as unknown as StoreClient,
       target: new FakeNamespace().target(1000),
       url: "http://localhost",
       signal,

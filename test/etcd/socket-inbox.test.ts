@@ -39,6 +39,6 @@ test("are limited in size until they are read", () => {
 
 test("are limited in number until they are read", () => {
   const inbox = new SocketInbox();
-  const taken = Array.from({ length: 1001 }, () => inbox.put("{}"));
+  const taken = Array.from({ length: 20_001 }, () => inbox.put("{}"));
   expect([taken.at(-2), taken.at(-1)]).toEqual([true, false]);
 });

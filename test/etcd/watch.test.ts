@@ -1,13 +1,21 @@
 /** Tests which lines a stream of watches sends, and in which order. */
 
-import { beforeEach, describe, expect, test, vi } from "vitest";
+import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { methods } from "../../src/etcd/methods.ts";
 import { maxHeldBytes } from "../../src/etcd/services/watch-session.ts";
 import type { StreamMethod } from "../../src/etcd/method.ts";
+import { maxRoundMs } from "../../src/etcd/services/watch-progress.ts";
+import type { WatchMessage } from "../../src/kv/model.ts";
+import { promptProgressMs } from "../../src/kv/watch/watch-limits.ts";
+import { base64, EtcdApp, LineReader } from "./etcd-app.ts";
 import { deleteEvent, FakeStream, FakeWatches, putEvent } from "./fake-watches.ts";
 import { patience } from "../support/patience.ts";
 
 const create = (more: object = {}): object => ({ create_request: { key: "YQ==", ...more } });
+
+function eventsAt(revision: number, key: string, fragment = false): WatchMessage {
+  return { type: "events", revision, fragment, events: [putEvent(key, revision)] };
+}
 
 /** One stream, seen from the client and from the nodes. */
 class Client {
@@ -198,7 +206,7 @@ describe("several watches on one stream", () => {
       canceled: true,
       cancel_reason: "mvcc: duplicate watch ID provided on the WatchStream",
     });
-    expect(client.watches.streams).toHaveLength(1);
+    expect(client.watches.streams.filter(({ closed }) => !closed)).toHaveLength(1);
   });
 
   test("are canceled one by one; an unknown id is ignored", async () => {
@@ -211,21 +219,128 @@ describe("several watches on one stream", () => {
     expect(await client.next(1)).toEqual([{ revision: 5, watch_id: "7", created: true }]);
   });
 
-  test("progress is that of the watch that is furthest behind", async () => {
-    const client = new Client(create({ start_revision: 3 }), create());
+  test("send nothing between two fragments", async () => {
+    const client = new Client(create({ fragment: true, watch_id: 1 }), create({ fragment: true, watch_id: 2 }));
     await client.next(2);
-    client.send({ progress_request: {} });
-    expect(await client.next(1)).toEqual([{ revision: 2, watch_id: "-1" }]);
     const [first, second] = client.watches.streams;
-    first!.write({ type: "events", revision: 9, fragment: false, events: [putEvent("a", 4)] });
-    second!.write({ type: "progress", revision: 9 });
+    for (const stream of [first!, second!]) stream.write(eventsAt(6, "a", true));
+    expect(await client.next(1)).toMatchObject([{ watch_id: "1", fragment: true }]);
+    client.send(create({ watch_id: 3 }), { cancel_request: { watch_id: 1 } });
+    second!.write(eventsAt(6, "b"));
+    first!.write(eventsAt(6, "b", true));
+    expect(await client.next(1)).toMatchObject([{ watch_id: "1", fragment: true }]);
+    first!.write(eventsAt(6, "c"));
+    const lines = await client.next(5);
+    const shapes = lines.map((line) => `${String(line["watch_id"])}${line["fragment"] === true ? "+" : ""}`);
+    expect(shapes).toEqual(["1", "2+", "2", "3", "1"]);
+  });
+
+  test("go on when a watch is canceled by its node between two fragments", async () => {
+    const client = new Client(create({ fragment: true }), create());
+    await client.next(2);
+    const [first, second] = client.watches.streams;
+    first!.write(eventsAt(6, "a", true));
     await client.next(1);
+    second!.write(eventsAt(6, "a"));
+    first!.write({ type: "canceled", revision: 6, reason: "slow", compactRevision: 0, resumeRevision: 6 });
+    expect(await client.next(2)).toMatchObject([{ canceled: true }, { watch_id: "1", events: [{}] }]);
+  });
+
+  test("are opened at the same time, and announced in order", async () => {
+    const client = new Client();
+    client.watches.begin = [];
+    client.send(create({ watch_id: 1 }), create({ watch_id: 1 }), { cancel_request: { watch_id: 1 } }, create());
+    await vi.waitUntil(() => client.watches.streams.length === 3, patience);
+    for (const stream of client.watches.streams.toReversed()) stream.write({ type: "created", revision: 5 });
+    expect(await client.next(4)).toMatchObject([
+      { watch_id: "1", created: true },
+      { watch_id: "-1", canceled: true },
+      { watch_id: "1", canceled: true },
+      { created: true },
+    ]);
+    expect(client.watches.streams.map(({ closed }) => closed)).toEqual([true, true, false]);
+  });
+});
+
+describe("a progress request", () => {
+  /** Two watches that have sent nothing since revision 5, and the probes with which the request asks for each. */
+  async function request(revision: number): Promise<{ client: Client; streams: FakeStream[] }> {
+    const client = new Client(create({ watch_id: 1 }), create({ watch_id: 2 }));
+    await client.next(2);
+    client.watches.revision = revision;
     client.send({ progress_request: {} });
-    expect(await client.next(1)).toEqual([{ revision: 4, watch_id: "-1" }]);
-    first!.write({ type: "progress", revision: 8 });
-    await new Promise(setImmediate);
+    await vi.waitUntil(() => client.watches.streams.length === 4, patience);
+    return { client, streams: client.watches.streams };
+  }
+
+  test("is answered with the present revision after all events up to it", async () => {
+    const { client, streams } = await request(9);
+    const [busy, , busyProbe, quietProbe] = streams;
+    expect(quietProbe!.request).toMatchObject({ startRevision: 6, progressMs: promptProgressMs });
+    quietProbe!.write({ type: "progress", revision: 9 });
+    busyProbe!.write(eventsAt(7, "a"), { type: "progress", revision: 9 });
+    expect(await client.next(0)).toEqual([]);
+    busy!.write(eventsAt(7, "a"));
+    expect(await client.next(2)).toMatchObject([{ events: [{}] }, { revision: 9, watch_id: "-1" }]);
+    expect(streams.map(({ closed }) => closed)).toEqual([false, false, true, true]);
+  });
+
+  test("is answered before later events", async () => {
+    const { client, streams } = await request(7);
+    const [busy, , , quietProbe] = streams;
+    busy!.write(eventsAt(7, "a"), eventsAt(8, "a"));
+    expect(await client.next(1)).toMatchObject([{ revision: 7, events: [{}] }]);
+    quietProbe!.write({ type: "progress", revision: 8 });
+    expect(await client.next(2)).toMatchObject([
+      { revision: 7, watch_id: "-1" },
+      { revision: 8, events: [{}] },
+    ]);
+  });
+
+  test("is not answered while a watch stays behind, and events go on", async () => {
+    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+    onTestFinished(() => void vi.useRealTimers());
+    const { client, streams } = await request(7);
+    streams[0]!.write(eventsAt(8, "a"));
+    await vi.advanceTimersByTimeAsync(maxRoundMs);
+    expect(await client.next(1)).toMatchObject([{ revision: 8, events: [{}] }]);
+  });
+
+  test("is answered later if the history that would show the progress is compacted", async () => {
+    const client = new Client(create());
+    await client.next(1);
+    const { stream } = client.watches;
+    client.watches.revision = 9;
+    client.watches.begin = [
+      { type: "canceled", revision: 9, reason: "compacted", compactRevision: 9, resumeRevision: 9 },
+    ];
     client.send({ progress_request: {} });
-    expect(await client.next(1)).toEqual([{ revision: 8, watch_id: "-1" }]);
+    await vi.waitUntil(() => client.watches.streams[1]?.closed, patience);
+    expect(await client.next(0)).toEqual([]);
+    stream.write({ type: "progress", revision: 9 });
+    expect(await client.next(1)).toEqual([{ revision: 9, watch_id: "-1" }]);
+  });
+
+  test("is ignored before the first watch, and while a watch has not begun", async () => {
+    const client = new Client({ progress_request: {} }, {}, create({ start_revision: 9 }), { progress_request: {} });
+    expect(await client.next(1)).toEqual([{ revision: 5, created: true }]);
+  });
+
+  test("gets the store's revision from real nodes, although a watch is quiet", async () => {
+    const app = new EtcdApp();
+    const { readable, writable } = new TransformStream<string, string>();
+    const writer = writable.getWriter();
+    const say = (message: object): void => void writer.write(JSON.stringify(message));
+    for (const key of ["quiet", "busy"]) say({ create_request: { key: base64(key) } });
+    const init = { body: readable.pipeThrough(new TextEncoderStream()), duplex: "half" } as RequestInit;
+    const lines = new LineReader(await app.send("POST", "/v3/watch", init));
+    for (let count = 0; count < 2; count += 1) await lines.next();
+    await app.put("busy", "v");
+    await lines.next();
+    await app.put("other", "v");
+    say({ progress_request: {} });
+    expect(await lines.next()).toMatchObject({ header: { revision: `${await app.revision()}` }, watch_id: "-1" });
+    await lines.cancel();
   });
 });
 
@@ -235,18 +350,12 @@ describe("progress", () => {
     return () => vi.useRealTimers();
   });
 
-  test("is sent on request after ten minutes without events", async () => {
+  test("is sent every five seconds without events to a watch that asks for it", async () => {
     const client = new Client(create({ progress_notify: true }), create());
     await client.next(2);
-    const progress = async (revision: number): Promise<unknown> => {
-      for (const stream of client.watches.streams) stream.write({ type: "progress", revision });
-      await new Promise((resolve) => setTimeout(resolve, 20));
-      return client.lines.splice(0);
-    };
-    expect(await progress(6)).toEqual([]);
-    vi.setSystemTime(Date.now() + 600_000);
-    expect(await progress(7)).toEqual([{ revision: 7 }]);
-    expect(await progress(8)).toEqual([]);
+    expect(client.watches.streams.map(({ request }) => request.progressMs)).toEqual([5000, 10_000]);
+    for (const stream of client.watches.streams) stream.write({ type: "progress", revision: 7 });
+    expect(await client.next(1)).toEqual([{ revision: 7 }]);
   });
 
   test("is sent once without a request where silence would hide a disconnect", async () => {
@@ -279,7 +388,7 @@ describe("a stream", () => {
   });
 
   test.each([[[]], [[{}]], [[{ progress_request: {} }]], [[{ create_request: null }]]])(
-    "that begins with %j is refused, while etcd never responds",
+    "that has nothing but %j is refused, while etcd never responds",
     async (requests) => {
       const client = new Client(...requests);
       client.noMore();
@@ -324,10 +433,10 @@ describe("a stream", () => {
     expect(client.lines).toEqual([]);
   });
 
-  test("has at most a thousand watches", async () => {
-    const client = new Client(...Array.from({ length: 1001 }, () => create()));
-    const lines = await client.next(1001);
-    expect(lines.at(-1)).toMatchObject({ canceled: true, cancel_reason: "etcdserver: too many watches on one stream" });
-    expect(client.watches.streams).toHaveLength(1000);
+  test("has at most 10,000 watches", async () => {
+    const client = new Client(...Array.from({ length: 10_001 }, () => create()));
+    const lines = await client.next(10_001);
+    expect(lines.filter(({ canceled }) => canceled === true)).toEqual([lines.at(-1)]);
+    expect(lines.at(-1)).toMatchObject({ cancel_reason: "etcdserver: too many watches on one stream" });
   });
 });

@@ -3,6 +3,7 @@
 import { equalBytes } from "../../bytes/compare.ts";
 import type { KeySpan, WatchMessage, WatchRequest } from "../../kv/model.ts";
 import { decodeWatchMessage, encodeWatchRequest } from "../../kv/watch-codec.ts";
+import { promptProgressMs } from "../../kv/watch/watch-limits.ts";
 import { answerCopies, isolate, type Share } from "../../support/memory.ts";
 import { pause } from "../../support/time.ts";
 import type { ClusterClient, MessageStream } from "../cluster-client.ts";
@@ -61,6 +62,33 @@ export async function openWatch(cluster: ClusterClient, target: Target, options:
   if (first?.type !== "canceled") throw new ApiError("unavailable", "The node closed the watch.", { position });
   if (first.reason !== "compacted") throw new ApiError("overloaded", "The node has too many watches.", { position });
   throw storeRefusal({ reason: "compacted", compactRevision: first.compactRevision }, { position });
+}
+
+/**
+ * Returns the revision of the last event that a watch has in `first..last`, 0 if there is none. Throws an `ApiError` as
+ * `openWatch` does, and if the signal ends the search.
+ */
+export async function lastEventUpTo(
+  cluster: ClusterClient,
+  target: Target,
+  options: WatchOptions,
+  [first, last]: readonly [number, number],
+): Promise<number> {
+  const search = { from: { revision: first, events: 0 }, withPrevious: false, progressMs: promptProgressMs };
+  const watch = await openWatch(cluster, target, { ...options, ...search });
+  try {
+    for (let found = 0; ;) {
+      const message = await watch.next();
+      if (message === undefined || message.type === "canceled") {
+        throw new ApiError("unavailable", "The node closed the watch.", { position: watch.position });
+      }
+      const revisions = message.type === "events" ? message.events.map(({ item }) => item.modRevision) : [];
+      found = revisions.findLast((revision) => revision <= last) ?? found;
+      if ((revisions.at(-1) ?? message.revision) >= last) return found;
+    }
+  } finally {
+    void watch.close();
+  }
 }
 
 /**

@@ -4,253 +4,414 @@ import type { Position } from "../../cluster/routing/node-call.ts";
 import { maxKeyBytes } from "../../kv/limits.ts";
 import type { Item, WatchEvent } from "../../kv/model.ts";
 import { compareBytes } from "../../bytes/compare.ts";
-import { ApiError } from "../../cluster/errors.ts";
-import { openWatch, type StoreWatch } from "../../cluster/watch/store-watch.ts";
+import { ApiError, returning } from "../../cluster/errors.ts";
+import { lastEventUpTo, openWatch, type StoreWatch, type WatchOptions } from "../../cluster/watch/store-watch.ts";
 import type { SeenEvent, SeenMessage } from "../../cluster/watch/watch-cursor.ts";
 import { type Call, header } from "../call.ts";
 import type { Send } from "../method.ts";
 import type { event, WatchCreateRequest, WatchRequestMessage, WatchResponse } from "../messages.ts";
 import { toCount, keyValueOf } from "../operations.ts";
 import type { Sent } from "../schema.ts";
+import { WatchOutput } from "./watch-output.ts";
+import { ProgressRound } from "./watch-progress.ts";
 import { WatchTurns } from "./watch-turns.ts";
 
-export const maxWatches = 1000;
+export const maxWatches = 10_000;
+/** How many calls to nodes a stream makes at a time. A node takes at least 128 concurrent reads. */
+export const maxOpenCalls = 100;
 /**
  * How often a node reports progress of a watch without events. This is cheap, and keeps the revision to resume from
  * recent.
  */
 const progressMs = 10_000;
-/** How often a client with `progress_notify` is notified when there are no events, as in etcd. */
-const notifyMs = 600_000;
+/** The same for a watch with `progress_notify`. etcd has a flag for it, which kubeadm sets to this value. */
+const notifyMs = 5000;
+const maxProgressRequests = 1000;
 const invalidId = -1n;
 const permissionDenied = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
 const firstKey = new Uint8Array(1);
 /** The maximum number of bytes of an incomplete revision that wait for its last event. */
 export const maxHeldBytes = 16 * 1024 * 1024;
 
-interface Watcher {
+/** A valid `create_request`. */
+interface Creation {
+  /** 0 if the server chooses it. */
+  readonly chosenId: bigint;
+  /** 0 for the next change. */
+  readonly start: number;
+  readonly options: WatchOptions;
+  readonly takesFragments: boolean;
+  readonly takesProgress: boolean;
+}
+
+interface Watcher extends Creation {
   readonly id: bigint;
   readonly watch: StoreWatch;
-  readonly request: WatchCreateRequest;
   /** All events up to this revision have been sent. */
   revision: number;
   /** The first events of a revision whose last ones are still to come. */
   held: SeenEvent[];
   heldBytes: number;
-  sentAtMs: number;
 }
 
 export class WatchSession {
   private readonly call: Call;
-  private readonly send: Send<WatchResponse>;
+  private readonly output: WatchOutput;
   private readonly watchers = new Map<bigint, Watcher>();
+  /** Open watches whose `created` has not been sent. */
+  private readonly unannounced = new Set<StoreWatch>();
   private readonly turns = new WatchTurns();
+  /** The responses to the latest requests, in their order. */
+  private readonly answers: Promise<void>[] = [];
   /** The newest revision and position that any watch has reported. */
-  private newest: { revision: number; position: Position } | undefined;
+  private newest: Standing | undefined;
+  /** The newest revision of the messages that are sent, or wait only for the output. */
+  private sentRevision = 0;
+  /** How many progress requests are open. */
+  private progressRequests = 0;
+  private round: ProgressRound<Watcher> | null = null;
+  /** A watch that has left a progress request open, because the history that would show its progress is compacted. */
+  private unproven: Watcher | null = null;
   private nextId = 0n;
   private closed = false;
-  /** Time of the last message on this stream. */
-  private sentAtMs = Date.now();
   private readonly fail: (error: unknown) => void;
 
   /** `fail` is called when a watch cannot continue. */
   constructor(call: Call, send: Send<WatchResponse>, fail: (error: unknown) => void) {
     this.call = call;
-    this.send = (response) => {
-      this.sentAtMs = Date.now();
-      return send(response);
-    };
+    this.output = new WatchOutput(send);
     this.fail = fail;
   }
 
-  /** Resolves when the response to the request has been sent. */
+  /** Resolves when all requests so far have been handled. */
+  get answered(): Promise<void> {
+    return this.answers.at(-1) ?? Promise.resolve();
+  }
+
+  /** Resolves when the session can take another request. Watches open at the same time, and are announced in order. */
   async take(request: WatchRequestMessage): Promise<void> {
-    if (request.create_request !== null) await this.create(request.create_request);
-    else if (request.cancel_request !== null) await this.cancel(request.cancel_request.watch_id);
-    else if (request.progress_request !== null) await this.sendProgress();
+    if (this.closed) return;
+    const answer = this.answered.then(this.begin(request));
+    answer.catch(this.fail);
+    if (this.answers.push(answer) >= maxOpenCalls) await this.answers.shift();
   }
 
   close(): void {
     this.closed = true;
     for (const { watch } of this.watchers.values()) void watch.close();
+    for (const watch of this.unannounced) void watch.close();
     this.watchers.clear();
+    this.round?.end(false);
+    this.output.close();
   }
 
-  private async create(request: WatchCreateRequest): Promise<void> {
-    const refusal = this.refusalOf(request);
-    if (refusal !== undefined) return this.refuse(refusal);
-    const id = this.idFor(request);
+  /** Returns the part of the work that must wait for earlier requests. */
+  private begin(request: WatchRequestMessage): () => Promise<void> | void {
+    if (request.create_request !== null) return this.beginCreation(request.create_request);
+    if (request.cancel_request !== null) return this.cancel.bind(this, request.cancel_request.watch_id);
+    return request.progress_request === null ? () => undefined : this.requestProgress.bind(this);
+  }
+
+  private beginCreation(request: WatchCreateRequest): () => Promise<void> {
+    const refusal = refusalOf(request);
+    if (refusal !== undefined) return this.refuse.bind(this, refusal);
+    const creation = creationOf(request);
+    // An earlier request may still free the id or a place.
+    if (this.conflictOf(creation) !== undefined) return this.create.bind(this, creation, undefined);
+    const opening = this.open(creation);
+    opening.catch(() => undefined);
+    return this.create.bind(this, creation, opening);
+  }
+
+  private async create(creation: Creation, opening: Promise<StoreWatch> | undefined): Promise<void> {
+    const conflict = this.conflictOf(creation);
+    if (conflict !== undefined) {
+      void opening?.then((watch) => this.discard(watch)).catch(() => undefined);
+      return await this.refuse(conflict);
+    }
+    const id = this.idFor(creation);
     let watch: StoreWatch;
     try {
-      watch = await this.open(request);
+      watch = await (opening ?? this.open(creation));
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       if (error.code === "forbidden") return this.refuse(permissionDenied);
       if (error.code !== "compacted") throw error;
       return this.beginCompacted(id, Number(error.facts["compact_revision"]));
     }
-    // The stream has ended meanwhile.
-    if (this.closed) return watch.close();
-    const start = toCount(request.start_revision);
-    const revision = start === 0 ? watch.revision : Math.min(start - 1, watch.revision);
-    const watcher: Watcher = { id, watch, request, revision, held: [], heldBytes: 0, sentAtMs: Date.now() };
+    // The progress that is being found does not cover this watch.
+    while (this.round !== null) await this.round.outcome;
+    if (this.closed) return;
+    const revision = creation.start === 0 ? watch.revision : Math.min(creation.start - 1, watch.revision);
+    const watcher: Watcher = { ...creation, id, watch, revision, held: [], heldBytes: 0 };
+    this.unannounced.delete(watch);
     this.watchers.set(id, watcher);
-    const { position } = watch;
-    this.see(watch.revision, position);
-    await this.send({ header: header(this.call, { position, revision: watch.revision }), watch_id: id, created: true });
+    this.see(watch.revision, watch.position);
+    await this.sendResponse(watcher, watch.revision, { created: true });
     void this.follow(watcher).catch(this.fail);
   }
 
-  private open({ key, range_end: end, start_revision: start, ...request }: WatchCreateRequest): Promise<StoreWatch> {
+  private async open({ options }: Creation): Promise<StoreWatch> {
     const { cluster, target, signal } = this.call;
-    return openWatch(cluster, target, {
-      // As in etcd, an empty key means the first possible key.
-      key: key.length === 0 ? firstKey : key,
-      rangeEnd: end.length === 0 ? null : end,
-      from: { revision: toCount(start), events: 0 },
-      withPrevious: request.prev_kv,
-      noPut: request.filters.includes("NOPUT"),
-      noDelete: request.filters.includes("NODELETE"),
-      progressMs,
-      signal,
-    });
+    const watch = await openWatch(cluster, target, { ...options, signal });
+    if (this.closed) await watch.close();
+    else this.unannounced.add(watch);
+    return watch;
   }
 
-  private refusalOf({ key, range_end: end, watch_id: id }: WatchCreateRequest): string | undefined {
+  private discard(watch: StoreWatch): Promise<void> {
+    this.unannounced.delete(watch);
+    return watch.close();
+  }
+
+  private conflictOf({ chosenId: id }: Creation): string | undefined {
     if (this.watchers.has(id) && id !== 0n) return "mvcc: duplicate watch ID provided on the WatchStream";
-    if (key.length > maxKeyBytes || end.length > maxKeyBytes + 1) return "etcdserver: request is too large";
-    if (isEmptySpan(key, end)) return "mvcc: watcher range is empty";
     return this.watchers.size >= maxWatches ? "etcdserver: too many watches on one stream" : undefined;
   }
 
-  private idFor({ watch_id: id }: WatchCreateRequest): bigint {
-    if (id !== 0n) return id;
+  private idFor({ chosenId }: Creation): bigint {
+    if (chosenId !== 0n) return chosenId;
     while (this.watchers.has(this.nextId)) this.nextId += 1n;
     this.nextId += 1n;
     return this.nextId - 1n;
   }
 
   private async refuse(reason: string): Promise<void> {
-    const { position, revision } = await this.standing();
-    await this.send({
-      header: header(this.call, { position, revision }),
-      watch_id: invalidId,
-      created: true,
-      canceled: true,
-      cancel_reason: reason,
-    });
+    const refused = { watch_id: invalidId, created: true, canceled: true, cancel_reason: reason };
+    await this.send({ header: header(this.call, await this.standing()), ...refused });
   }
 
   /** The start revision was compacted. As in etcd, the watch is created and then canceled. */
   private async beginCompacted(id: bigint, compactRevision: number): Promise<void> {
-    const found = await this.call.store.query("status", { kind: "status" });
-    this.see(found.revision, found.position);
-    await this.send({ header: header(this.call, found), watch_id: id, created: true });
-    await this.sendCompacted(id, found.position, compactRevision);
-  }
-
-  private async sendCompacted(id: bigint, position: Position, compactRevision: number): Promise<void> {
+    const { revision, position } = await this.readStatus();
+    await this.send({ header: header(this.call, { revision, position }), watch_id: id, created: true });
     const canceled = { watch_id: id, canceled: true, compact_revision: compactRevision };
     await this.send({ header: header(this.call, { position }), ...canceled });
   }
 
-  /** An unknown id is ignored, as in etcd. */
+  /** An unknown id is ignored, as in etcd. A revision that has begun in fragments is completed first. */
   private async cancel(id: bigint): Promise<void> {
     const watcher = this.watchers.get(id);
     if (watcher === undefined) return;
-    this.watchers.delete(id);
-    await watcher.watch.close();
-    const { position, revision } = await this.standing();
-    await this.send({ header: header(this.call, { position, revision }), watch_id: id, canceled: true });
+    const canceled = { header: header(this.call, await this.standing()), watch_id: id, canceled: true };
+    await this.output.send(this, () => (this.remove(watcher) ? canceled : undefined));
   }
 
-  /** Sends the revision up to which all watches of the stream are complete. */
-  private async sendProgress(): Promise<void> {
-    const standing = await this.standing();
-    const revisions = [...this.watchers.values()].map(({ revision }) => revision);
-    const revision = Math.min(standing.revision, ...revisions);
-    await this.send({ header: header(this.call, { ...standing, revision }), watch_id: invalidId });
+  /** A stream without watches ignores the request, as in etcd. */
+  private requestProgress(): void {
+    if (this.watchers.size === 0) return;
+    // A client that does not read must not make them pile up.
+    if (this.progressRequests === maxProgressRequests) return;
+    this.progressRequests += 1;
+    if (this.progressRequests === 1) this.answerProgress().catch(this.fail);
+  }
+
+  /** Requests that arrive during a round share the next one. */
+  private async answerProgress(): Promise<void> {
+    while (this.progressRequests > 0 && !this.closed) {
+      const requests = this.progressRequests;
+      // While the group has no leader, the watches wait for one and the request stays unanswered.
+      const standing = await this.readStatus().catch(returning());
+      if (!(standing instanceof ApiError)) await this.runRound(standing, requests);
+      this.progressRequests -= requests;
+    }
+  }
+
+  private async runRound({ revision: present, position }: Standing, requests: number): Promise<void> {
+    const revision = Math.max(present, this.sentRevision);
+    const watchers = [...this.watchers.values()];
+    // A client would resume such a watch before its start.
+    if (watchers.length === 0 || watchers.some(({ start }) => start > revision)) return;
+    const round = (this.round = new ProgressRound(revision, watchers));
+    this.probeAll(round);
+    const isReached = await round.outcome;
+    this.round = null;
+    if (!isReached) return;
+    this.sentRevision = revision;
+    const progress = { header: header(this.call, { position, revision }), watch_id: invalidId };
+    await Promise.all(Array.from({ length: requests }, () => this.send(progress)));
+  }
+
+  /** A node reports progress only every few seconds, so the round asks for each watch that is behind. */
+  private probeAll(round: ProgressRound<Watcher>): void {
+    const watchers = round.watchesBehind();
+    const probeNext = async (): Promise<void> => {
+      for (const watcher of watchers) await this.probe(round, watcher);
+    };
+    for (let calls = 0; calls < maxOpenCalls; calls += 1) void probeNext();
+  }
+
+  private async probe(round: ProgressRound<Watcher>, watcher: Watcher): Promise<void> {
+    const { cluster, target } = this.call;
+    const first = Math.max(watcher.start, watcher.revision + 1);
+    try {
+      const options = { ...watcher.options, signal: round.signal };
+      const last = await lastEventUpTo(cluster, target, options, [first, round.revision]);
+      // Otherwise the next round would read the same history again.
+      if (watcher.revision >= last) watcher.revision = Math.max(watcher.revision, round.revision);
+      round.expect(watcher, last);
+    } catch (error) {
+      if (error instanceof ApiError && error.code === "compacted") this.unproven = watcher;
+      round.end(false);
+    }
   }
 
   private async follow(watcher: Watcher): Promise<void> {
-    while (this.watchers.get(watcher.id) === watcher) {
-      await this.passNext(watcher).finally(() => this.turns.end(watcher));
-    }
+    while (this.has(watcher)) await this.passNext(watcher).finally(() => this.turns.end(watcher));
   }
 
   /** A function of its own, because a loop that waits would keep its last message in memory. */
   private async passNext(watcher: Watcher): Promise<void> {
-    const message = await watcher.watch.next(() => this.turns.take(watcher));
+    // The watches that have the turns may be waiting for the last fragment of this one.
+    const message = await watcher.watch.next(
+      this.output.isOpenFor(watcher) ? undefined : () => this.turns.take(watcher),
+    );
     // The watch was canceled or the client has disconnected.
-    if (this.watchers.get(watcher.id) !== watcher) return;
+    if (!this.has(watcher)) return;
     if (message === undefined) return await this.end(watcher, "etcdserver: the watch was ended by the server");
     this.see(message.revision, watcher.watch.position);
-    await (message.type === "canceled" ? this.takeCanceled(watcher, message) : this.pass(watcher, message));
+    if (message.type === "canceled") await this.takeCanceled(watcher, message);
+    else if (message.type === "events") await this.passEvents(watcher, message.revision, message.events);
+    else await this.passProgress(watcher, message.revision);
+    if (this.unproven !== watcher) return;
+    this.unproven = null;
+    this.requestProgress();
   }
 
-  private async pass(watcher: Watcher, message: Exclude<SeenMessage, { type: "canceled" }>): Promise<void> {
-    if (message.type === "events") await this.passEvents(watcher, message.revision, message.events);
-    else watcher.revision = Math.max(watcher.revision, message.revision);
-    const nowMs = Date.now();
-    const isAwaited = watcher.request.progress_notify && nowMs - watcher.sentAtMs >= notifyMs;
+  private async passProgress(watcher: Watcher, revision: number): Promise<void> {
+    this.advance(watcher, revision);
     const { maxSilenceMs = Number.POSITIVE_INFINITY } = this.call;
-    if (isAwaited || nowMs - this.sentAtMs >= maxSilenceMs) await this.sendResponse(watcher, watcher.revision, {});
+    const isAwaited = watcher.takesProgress && watcher.revision >= watcher.start;
+    if (!isAwaited && Date.now() - this.output.sentAtMs < maxSilenceMs) return;
+    if (this.round !== null || this.output.isOpenFor(watcher)) return;
+    // The other watches need not break the silence, too.
+    this.output.sentAtMs = Date.now();
+    await this.sendResponse(watcher, watcher.revision, {});
+  }
+
+  /** Events after the revision of a round wait for its end. */
+  private async passEvents(watcher: Watcher, revision: number, events: readonly SeenEvent[]): Promise<void> {
+    let rest = events;
+    for (let { round } = this; round !== null; { round } = this) {
+      const { revision: limit } = round;
+      const due = rest.filter(({ item }) => item.modRevision <= limit);
+      rest = rest.slice(due.length);
+      if (due.length > 0) await this.sendEvents(watcher, Math.min(revision, limit), due);
+      if (rest.length === 0) return;
+      this.advance(watcher, limit);
+      await round.outcome;
+    }
+    await this.sendEvents(watcher, revision, rest);
   }
 
   /**
    * The events of a revision are sent together, unless the client accepts fragments. A revision that is too large for
    * this memory comes in fragments even so; clients of etcd know them.
    */
-  private async passEvents(watcher: Watcher, revision: number, fresh: readonly SeenEvent[]): Promise<void> {
+  private async sendEvents(watcher: Watcher, revision: number, fresh: readonly SeenEvent[]): Promise<void> {
     const whole = fresh.findLastIndex(({ id }) => !id.includes(".")) + 1;
     const rest = fresh.slice(whole);
-    const restBytes = sizeOf(rest) + (whole === 0 ? watcher.heldBytes : 0);
-    const isInParts = watcher.request.fragment || restBytes > maxHeldBytes;
-    const ready = isInParts ? fresh : fresh.slice(0, whole);
-    const last = ready.at(-1);
-    watcher.heldBytes = isInParts ? 0 : restBytes;
-    if (last === undefined) {
-      for (const event of rest) watcher.held.push(event);
-      return;
+    if (whole > 0) {
+      const events = [...watcher.held, ...fresh.slice(0, whole)];
+      [watcher.held, watcher.heldBytes] = [[], 0];
+      // It also ends the fragments, so that other watches get their turn between two large revisions.
+      await this.sendResponse(watcher, revision, { events: events.map(eventOf) });
+      this.advance(watcher, events.at(-1)?.item.modRevision ?? 0);
     }
-    const events = [...watcher.held, ...ready].map(eventOf);
-    watcher.held = isInParts ? [] : rest;
-    const fragment = isInParts && rest.length > 0;
-    watcher.revision = Math.max(watcher.revision, fragment ? last.item.modRevision - 1 : last.item.modRevision);
-    await this.sendResponse(watcher, revision, { fragment, events });
+    if (rest.length === 0) return;
+    for (const event of rest) watcher.held.push(event);
+    watcher.heldBytes += sizeOf(rest);
+    const isInParts = watcher.takesFragments || watcher.heldBytes > maxHeldBytes || this.output.isOpenFor(watcher);
+    if (!isInParts) return;
+    const events = watcher.held.map(eventOf);
+    [watcher.held, watcher.heldBytes] = [[], 0];
+    await this.sendResponse(watcher, revision, { fragment: true, events });
   }
 
-  private async sendResponse(watcher: Watcher, revision: number, more: WatchResponse): Promise<void> {
-    watcher.sentAtMs = Date.now();
-    const { position } = watcher.watch;
-    await this.send({ header: header(this.call, { position, revision }), watch_id: watcher.id, ...more });
+  private advance(watcher: Watcher, revision: number): void {
+    watcher.revision = Math.max(watcher.revision, revision);
+    this.round?.check(watcher);
   }
 
   private async takeCanceled(watcher: Watcher, message: Extract<SeenMessage, { type: "canceled" }>): Promise<void> {
-    if (message.reason !== "compacted") {
-      const why = message.reason === "slow" ? "the client reads too slowly" : "the server ended it";
-      await this.end(
-        watcher,
-        `etcdserver: watch canceled, ${why}; watch again from revision ${message.resumeRevision} to miss nothing`,
-      );
-      return;
+    if (message.reason === "compacted") {
+      return await this.sendResponse(watcher, 0, { canceled: true, compact_revision: message.compactRevision });
     }
-    this.watchers.delete(watcher.id);
-    await this.sendCompacted(watcher.id, watcher.watch.position, message.compactRevision);
+    const why = message.reason === "slow" ? "the client reads too slowly" : "the server ended it";
+    const advice = `watch again from revision ${message.resumeRevision} to miss nothing`;
+    await this.end(watcher, `etcdserver: watch canceled, ${why}; ${advice}`);
   }
 
-  private async end(watcher: Watcher, reason: string): Promise<void> {
+  private end(watcher: Watcher, reason: string): Promise<void> {
+    return this.sendResponse(watcher, watcher.revision, { canceled: true, cancel_reason: reason });
+  }
+
+  /** Sends nothing for a watch that has ended before its turn. */
+  private sendResponse(watcher: Watcher, revision: number, more: WatchResponse): Promise<void> {
+    if (more.canceled !== true) this.sentRevision = Math.max(this.sentRevision, revision);
+    const { position } = watcher.watch;
+    return this.output.send(watcher, () => {
+      if (!(more.canceled === true ? this.remove(watcher) : this.has(watcher))) return undefined;
+      return { header: header(this.call, { position, revision }), watch_id: watcher.id, ...more };
+    });
+  }
+
+  private send(response: WatchResponse): Promise<void> {
+    return this.output.send(this, () => (this.closed ? undefined : response));
+  }
+
+  private has(watcher: Watcher): boolean {
+    return this.watchers.get(watcher.id) === watcher;
+  }
+
+  /** Returns false if the watch has already ended. */
+  private remove(watcher: Watcher): boolean {
+    if (!this.has(watcher)) return false;
     this.watchers.delete(watcher.id);
-    await this.sendResponse(watcher, watcher.revision, { canceled: true, cancel_reason: reason });
+    this.round?.drop(watcher);
+    void watcher.watch.close();
+    return true;
   }
 
   private see(revision: number, position: Position): void {
     if (this.newest === undefined || revision >= this.newest.revision) this.newest = { revision, position };
   }
 
-  private async standing(): Promise<{ readonly revision: number; readonly position: Position }> {
-    return this.newest ?? (await this.call.store.query("status", { kind: "status" }));
+  private async standing(): Promise<Standing> {
+    return this.newest ?? (await this.readStatus());
   }
+
+  private async readStatus(): Promise<Standing> {
+    const { revision, position } = await this.call.store.query("status", { kind: "status" });
+    this.see(revision, position);
+    return { revision, position };
+  }
+}
+
+interface Standing {
+  readonly revision: number;
+  readonly position: Position;
+}
+
+function refusalOf({ key, range_end: end }: WatchCreateRequest): string | undefined {
+  if (key.length > maxKeyBytes || end.length > maxKeyBytes + 1) return "etcdserver: request is too large";
+  return isEmptySpan(key, end) ? "mvcc: watcher range is empty" : undefined;
+}
+
+function creationOf({ key, range_end: end, filters, ...request }: WatchCreateRequest): Creation {
+  const start = toCount(request.start_revision);
+  const options = {
+    // As in etcd, an empty key means the first possible key.
+    key: key.length === 0 ? firstKey : key,
+    rangeEnd: end.length === 0 ? null : end,
+    from: { revision: start, events: 0 },
+    withPrevious: request.prev_kv,
+    noPut: filters.includes("NOPUT"),
+    noDelete: filters.includes("NODELETE"),
+    progressMs: request.progress_notify ? notifyMs : progressMs,
+  };
+  const takes = { takesFragments: request.fragment, takesProgress: request.progress_notify };
+  return { chosenId: request.watch_id, start, options, ...takes };
 }
 
 /** True for a range that cannot contain a key. One key and an open range are not empty. */

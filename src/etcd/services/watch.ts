@@ -28,12 +28,16 @@ export async function watch(
 
 async function serve(call: Call, requests: AsyncIterable<WatchRequestMessage>, session: WatchSession): Promise<void> {
   let created = false;
-  for await (const request of requests) {
-    created ||= request.create_request !== null;
-    // etcd never responds to such a client.
-    if (!created) throw invalidArgument("etcdserver: a watch stream begins with a create_request");
-    await session.take(request);
+  try {
+    for await (const request of requests) {
+      created ||= request.create_request !== null;
+      await session.take(request);
+    }
+  } finally {
+    // The error of an invalid message comes after the responses to those before it.
+    await session.answered;
   }
+  // Nothing can follow on this stream. etcd never responds to such a client.
   if (!created) throw invalidArgument("etcdserver: a watch stream begins with a create_request");
   await untilGone(call.signal);
 }

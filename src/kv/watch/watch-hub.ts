@@ -7,7 +7,7 @@ import { sendBacklog, SendBudget, sendLive, WatcherGroups } from "./delivery.ts"
 import { encodeMessage } from "./messages.ts";
 import { type Extent, type HistoryPosition, positionOf } from "./history-position.ts";
 import { decodeWatchStart, encodeResumption } from "../watch-codec.ts";
-import type { WatchLimits } from "./watch-limits.ts";
+import { promptProgressMs, type WatchLimits } from "./watch-limits.ts";
 import { Watcher } from "./watcher.ts";
 
 /** A watch of more keys reads the history to find out what it has missed. */
@@ -246,6 +246,8 @@ export class WatchHub {
     this.behind.delete(watcher);
     watcher.progress = { kind: "live" };
     this.groups.join(watcher);
+    const { revision } = this.published;
+    if (watcher.request.progressMs === promptProgressMs) watcher.send({ type: "progress", revision });
   }
 
   private fallBehind(watcher: Watcher, position: HistoryPosition, isDeferred = false): void {

@@ -1,5 +1,8 @@
 /** Limits what a node does for watches. */
 
+/** A watch with this interval also gets its progress as soon as it has caught up. Earlier releases wait for their next ticks. */
+export const promptProgressMs = 1;
+
 export interface WatchLimits {
   /** A watch falls behind when more bytes than this wait for its reader. */
   readonly maxPendingBytes: number;

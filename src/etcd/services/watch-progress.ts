@@ -1,0 +1,59 @@
+/** Finds a revision up to which all watches of a stream are complete, and beyond which none has sent anything. */
+
+/** A request that takes longer gets no response, as with etcd while a watch is behind. Old nodes need two seconds. */
+export const maxRoundMs = 3000;
+
+/**
+ * Clients resume all watches from the progress of their stream. A higher revision than a watch has reached would lose
+ * events, and a lower one than it has sent would repeat them. Busy watches are never at the same revision by themselves,
+ * so later events wait until the round is over.
+ */
+export class ProgressRound<Watch extends { readonly revision: number }> {
+  readonly revision: number;
+  /** Resolves with whether all watches have reached the revision in time. */
+  readonly outcome: Promise<boolean>;
+  /** The watches that are behind, each with the revision of the last event that it may have to send. */
+  private readonly behind = new Map<Watch, number>();
+  private readonly controller = new AbortController();
+  private readonly resolve: (isReached: boolean) => void;
+  private readonly timer = setTimeout(() => this.end(false), maxRoundMs);
+
+  constructor(revision: number, watches: Iterable<Watch>) {
+    this.revision = revision;
+    ({ promise: this.outcome, resolve: this.resolve } = Promise.withResolvers<boolean>());
+    for (const watch of watches) if (watch.revision < revision) this.behind.set(watch, revision);
+    if (this.behind.size === 0) this.end(true);
+  }
+
+  /** Aborted at the end of the round. */
+  get signal(): AbortSignal {
+    return this.controller.signal;
+  }
+
+  /** Skips those that catch up meanwhile. */
+  watchesBehind(): Iterable<Watch> {
+    return this.behind.keys();
+  }
+
+  /** Notes that the watch has no events after `last`, up to the revision of the round. */
+  expect(watch: Watch, last: number): void {
+    if (this.behind.has(watch)) this.behind.set(watch, last);
+    this.check(watch);
+  }
+
+  /** Call it when the revision of the watch has grown. */
+  check(watch: Watch): void {
+    if (watch.revision >= (this.behind.get(watch) ?? 0)) this.drop(watch);
+  }
+
+  drop(watch: Watch): void {
+    if (this.behind.delete(watch) && this.behind.size === 0) this.end(true);
+  }
+
+  end(isReached: boolean): void {
+    clearTimeout(this.timer);
+    this.behind.clear();
+    this.resolve(isReached);
+    this.controller.abort();
+  }
+}
