@@ -10,7 +10,7 @@ export type Send<Message> = (message: Message) => Promise<void>;
 
 export interface UnaryMethod {
   readonly kind: "unary";
-  /** Returns the response to a JSON request, for `jsonBody`. Throws a `StatusError` or an `ApiError`. */
+  /** Returns the response to a JSON request, for `jsonBody` or as a stream of JSON. Throws a `StatusError` or an `ApiError`. */
   answer(call: Call, request: unknown): Promise<object>;
 }
 
@@ -26,11 +26,14 @@ export type Method = UnaryMethod | StreamMethod;
 export function unary<Request extends AnyMessageType, Response extends AnyMessageType>(
   request: Request,
   response: Response,
-  answer: (call: Call, request: Received<Request>) => Promise<Sent<Response>>,
+  answer: (call: Call, request: Received<Request>) => Promise<Sent<Response> | ReadableStream<Uint8Array>>,
 ): UnaryMethod {
   return {
     kind: "unary",
-    answer: async (call, json) => toJson(response, await answer(call, readMessage(request, json))),
+    answer: async (call, json) => {
+      const message = await answer(call, readMessage(request, json));
+      return message instanceof ReadableStream ? message : toJson(response, message);
+    },
   };
 }
 

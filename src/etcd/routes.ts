@@ -171,7 +171,7 @@ function failure(error: unknown, isStream: boolean): Response {
 }
 
 function json(body: unknown, status = 200, more: Readonly<Record<string, string>> = {}): Response {
-  return respond(status, jsonBody(body), sharedHeaders, more);
+  return respond(status, body instanceof ReadableStream ? body : jsonBody(body), sharedHeaders, more);
 }
 
 function text(status: number, body: string): Response {

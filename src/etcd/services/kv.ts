@@ -28,12 +28,20 @@ import {
   rangeResponseOf,
   txnResponseOf,
 } from "../operations.ts";
+import { largeRange } from "./large-range.ts";
 
-/** etcd calls a read from any node's own state `serializable`. */
-export async function range(call: Call, request: RangeRequest): Promise<RangeResponse> {
+/** etcd calls a read from any node's own state `serializable`. A large response is the stream of its JSON. */
+export async function range(call: Call, request: RangeRequest): Promise<RangeResponse | ReadableStream<Uint8Array>> {
   const operation = readRange(request);
-  const found = request.serializable ? await rangeAnywhere(call, operation) : await call.store.range(operation);
-  return rangeResponseOf(found.range, header(call, found));
+  const read = (asked: RangeOperation): Promise<Found<"range">> =>
+    request.serializable ? rangeAnywhere(call, asked) : call.store.range(asked);
+  try {
+    const found = await read(operation);
+    return rangeResponseOf(found.range, header(call, found));
+  } catch (error) {
+    if (!(error instanceof ApiError && error.code === "answer_too_large")) throw error;
+    return await largeRange(call, operation, read, request.serializable);
+  }
 }
 
 export async function put(call: Call, request: PutRequest): Promise<PutResponse> {

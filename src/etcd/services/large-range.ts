@@ -1,0 +1,147 @@
+/** Answers a range that is too large for one response of a node: page by page at one revision, as one JSON document. */
+
+import { type Found, outcomeIn, type ReadOptions } from "../../cluster/store/store.ts";
+import { notUnderstood } from "../../cluster/errors.ts";
+import { maxKeyBytes, maxPageItems, maxPageValueBytes, maxResponseBytes } from "../../kv/limits.ts";
+import type { Item, ListQuery, RangeOperation } from "../../kv/model.ts";
+import { rangeOperation, single } from "../../kv/operations.ts";
+import { bytesFromLatin1, keyRange, prefixEnd } from "../../kv/store/key-text.ts";
+import { isolate, smallBytes } from "../../support/memory.ts";
+import { type Call, header } from "../call.ts";
+import { writeMessage } from "../message-json.ts";
+import { keyValue, rangeResponse } from "../messages.ts";
+import { keyValueOf } from "../operations.ts";
+
+/** Returns whether the limit has cut off further items. */
+type Pages = AsyncGenerator<readonly Item[], boolean>;
+
+const none = new Uint8Array(0);
+const encoder = new TextEncoder();
+
+/**
+ * Reads the next page when the client has taken the last one. A failure after the first page, such as a compaction beyond
+ * the revision, breaks the response off. It is then not valid JSON, so no client takes it for the whole range.
+ *
+ * @param read answers the first query, which determines the revision
+ */
+export async function largeRange(
+  call: Call,
+  operation: RangeOperation,
+  read: (operation: RangeOperation) => Promise<Found<"range">>,
+  isSerializable: boolean,
+): Promise<ReadableStream<Uint8Array>> {
+  const isByKey = operation.sortTarget === "key";
+  const outline = await read(isByKey ? { ...operation, countOnly: true } : { ...operation, keysOnly: true });
+  const pinned = { ...operation, revision: operation.revision || outline.revision };
+  // Another node may not have this revision yet.
+  const options: ReadOptions = isSerializable ? { consistency: "stale", node: outline.position.node } : {};
+  const pages = isByKey ? listedPages(call, pinned, options) : sortedPages(call, pinned, outline, options);
+  const start = writeMessage(rangeResponse, { header: header(call, outline) }).slice(0, -1);
+  const parts = documentOf(start, pages, outline.range.count);
+  // The memory of later pages counts only if the request has one when it responds.
+  const first = await parts.next();
+  return new ReadableStream({
+    start: (controller) => controller.enqueue(encoder.encode(first.value ?? "")),
+    async pull(controller) {
+      const { done, value } = await parts.next();
+      if (done === true) controller.close();
+      else controller.enqueue(encoder.encode(value));
+    },
+  });
+}
+
+async function* documentOf(start: string, pages: Pages, count: number): AsyncGenerator<string, undefined> {
+  let text = `${start},"kvs":[`;
+  let separator = "";
+  let page = await pages.next();
+  for (; page.done !== true; page = await pages.next()) {
+    for (const item of page.value) {
+      text += separator + writeMessage(keyValue, keyValueOf(item));
+      separator = ",";
+      if (text.length < smallBytes) continue;
+      yield text;
+      text = "";
+    }
+  }
+  yield `${text}],${writeMessage(rangeResponse, { more: page.value, count }).slice(1)}\n`;
+}
+
+/** In the order of the keys. A list ends its pages by their size, and does not count the remaining keys for each. */
+async function* listedPages(call: Call, operation: RangeOperation, options: ReadOptions): Pages {
+  let left = operation.limit || Number.POSITIVE_INFINITY;
+  let after: Uint8Array | null = null;
+  do {
+    const page: Found<"list"> = await call.store.query("list", { ...listOf(operation), after }, options);
+    const items = page.items.filter((item) => passes(item, operation));
+    yield items.slice(0, left);
+    left -= items.length;
+    if (left < 0) return true;
+    after = page.next;
+  } while (after !== null);
+  return false;
+}
+
+function passes({ modRevision, createRevision }: Item, bounds: RangeOperation): boolean {
+  return (
+    isBetween(modRevision, bounds.minModRevision, bounds.maxModRevision) &&
+    isBetween(createRevision, bounds.minCreateRevision, bounds.maxCreateRevision)
+  );
+}
+
+function isBetween(revision: number, min: number, max: number): boolean {
+  return revision >= min && (max === 0 || revision <= max);
+}
+
+function listOf({ key, rangeEnd, sortOrder, keysOnly, revision }: RangeOperation): Omit<ListQuery, "after"> {
+  const { to } = keyRange({ key, rangeEnd });
+  // The end of a list is no longer than a key. This one has the same keys before it.
+  const end = to.length > maxKeyBytes ? prefixEnd(to.slice(0, maxKeyBytes)) : to;
+  const span = {
+    prefix: none,
+    delimiter: none,
+    start: key,
+    end: end.length > maxKeyBytes ? null : bytesFromLatin1(end),
+  };
+  return { kind: "list", ...span, reverse: sortOrder === "descend", limit: maxPageItems, keysOnly, revision };
+}
+
+/** In another order. The outline has the sorted keys, with the sizes of their values. */
+async function* sortedPages(
+  call: Call,
+  { revision }: RangeOperation,
+  { range: { items, more } }: Found<"range">,
+  options: ReadOptions,
+): Pages {
+  const share = isolate.memory().share("responses");
+  const outlineBytes = items.reduce((sum, { key }) => sum + key.length + outlineItemBytes, 0);
+  for (const page of pagesOf(items)) {
+    share.hold(outlineBytes);
+    const reads = page.map(({ key }) => ({ txn: single(rangeOperation({ key, rangeEnd: null })), revision }));
+    const query = { kind: "reads", reads, maxAnswerBytes: maxResponseBytes } as const;
+    const { results, position } = await call.store.query("reads", query, options);
+    yield results.flatMap((result) => {
+      const [found] = outcomeIn("txn", result, { position, ambiguous: false }).txn.results;
+      if (found?.kind !== "range") throw notUnderstood({ position });
+      return found.items;
+    });
+  }
+  share.release();
+  return more;
+}
+
+/** About the memory of an item without its key and value. */
+const outlineItemBytes = 200;
+
+function* pagesOf(items: readonly Item[]): Generator<Item[]> {
+  let page: Item[] = [];
+  let bytes = 0;
+  for (const item of items) {
+    if (page.length === maxPageItems || bytes + item.valueBytes > maxPageValueBytes) {
+      yield page;
+      [page, bytes] = [[], 0];
+    }
+    page.push(item);
+    bytes += item.valueBytes;
+  }
+  yield page;
+}
