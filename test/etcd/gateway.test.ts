@@ -176,7 +176,7 @@ test("the version is one that clients support, and the server is healthy", async
   const app = new EtcdApp();
   const ask = async (path: string): Promise<unknown> =>
     await (await app.fetch(path, "", { method: "GET", body: null })).json();
-  expect(await ask("/version")).toEqual({ etcdserver: "3.4.23", etcdcluster: "3.4.0" });
+  expect(await ask("/version")).toEqual({ etcdserver: "3.5.30", etcdcluster: "3.5.0" });
   expect(await ask("/health")).toEqual({ health: "true", reason: "" });
 });
 
@@ -266,7 +266,7 @@ describe("maintenance", () => {
       "raftAppliedIndex",
       "dbSizeInUse",
     ]);
-    expect(body).toMatchObject({ version: "3.4.23", raftTerm: "1", leader: (await app.header("kv/txn"))["member_id"] });
+    expect(body).toMatchObject({ version: "3.5.30", raftTerm: "1", leader: (await app.header("kv/txn"))["member_id"] });
   });
 
   test("has no alarms and nothing to defragment", async () => {

@@ -146,6 +146,9 @@ function keyAfter(key: Uint8Array): Uint8Array {
   return next;
 }
 
-/** Clients choose paths and formats by this version. The tests compare responses with it. */
-export const etcdVersion = "3.4.23";
-export const etcdClusterVersion = "3.4.0";
+/**
+ * Clients choose paths, formats and features by this version. Kubernetes relies on progress requests from 3.5.13 on. 3.6
+ * has another format of errors, and cancels a watch from a negative revision.
+ */
+export const etcdVersion = "3.5.30";
+export const etcdClusterVersion = "3.5.0";
