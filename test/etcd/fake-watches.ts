@@ -58,6 +58,8 @@ export class FakeWatches {
   begin: readonly WatchMessage[] = [{ type: "created", revision: 5 }];
   /** The store's revision. */
   revision = 5;
+  /** How often it was read. */
+  reads = 0;
 
   constructor(signal: AbortSignal) {
     const subscribe = (_: unknown, options: SubscribeOptions): Promise<MessageStream> => {
@@ -66,11 +68,17 @@ export class FakeWatches {
       this.streams.push(stream);
       return Promise.resolve(stream);
     };
+    const cluster = { subscribe } as unknown as ClusterClient;
+    const target = new FakeNamespace().target(1000);
+    const query = (): Promise<object> => {
+      this.reads += 1;
+      return new Promise((resolve) => setImmediate(resolve, { revision: this.revision, position }));
+    };
     this.call = {
-      cluster: { subscribe } as unknown as ClusterClient,
+      cluster,
       authorizer: {} as Authorizer,
-      store: { query: () => Promise.resolve({ revision: this.revision, position }) } as unknown as StoreClient,
-      target: new FakeNamespace().target(1000),
+      store: { cluster, target, query } as unknown as StoreClient,
+      target,
       url: "http://localhost",
       signal,
       background: () => undefined,

@@ -2,7 +2,6 @@
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { encodeLengthPrefixed } from "../../src/bytes/parts.ts";
-import type { ClusterClient } from "../../src/cluster/cluster-client.ts";
 import { NodeStream } from "../../src/cluster/streams/node-stream.ts";
 import { ResumingStream, type SubscribeOptions } from "../../src/cluster/streams/subscription.ts";
 import type { StreamMethod } from "../../src/etcd/method.ts";
@@ -35,7 +34,8 @@ function subscribe(_: unknown, options: SubscribeOptions): Promise<ResumingStrea
 async function openWatches(): Promise<{ lines: { large: number }; read: () => void; end: AbortController }> {
   const end = new AbortController();
   onTestFinished(() => end.abort());
-  const call = { ...new FakeWatches(end.signal).call, cluster: { subscribe } as unknown as ClusterClient };
+  const { call } = new FakeWatches(end.signal);
+  Object.assign(call.cluster, { subscribe });
   const { promise: reading, resolve: read } = Promise.withResolvers<void>();
   const lines = { created: 0, large: 0 };
   const send = async (line: string): Promise<void> => {

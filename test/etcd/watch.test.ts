@@ -1,6 +1,8 @@
 /** Tests which lines a stream of watches sends, and in which order. */
 
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { maxLagBytes } from "../../src/cluster/watch/watch-feed.ts";
+import { maxOwnStreams } from "../../src/cluster/watch/watch-pool.ts";
 import { methods } from "../../src/etcd/methods.ts";
 import { maxHeldBytes } from "../../src/etcd/services/watch-session.ts";
 import type { StreamMethod } from "../../src/etcd/method.ts";
@@ -174,15 +176,28 @@ describe("a watch", () => {
     expect(await client.next(1)).toEqual([{ revision: 5, created: true }]);
   });
 
-  test("with a slow reader is canceled with a reason, and the others continue", async () => {
+  test("that its node gives up as slow continues after its last event", async () => {
+    const client = new Client(create({ fragment: true }));
+    await client.next(1);
+    const { stream } = client.watches;
+    stream.write(eventsAt(6, "a", true));
+    await client.next(1);
+    stream.write({ type: "canceled", revision: 6, reason: "slow", compactRevision: 0, resumeRevision: 6 });
+    await vi.waitUntil(() => client.watches.stream !== stream, patience);
+    client.watches.stream.write(eventsAt(6, "a", true), eventsAt(6, "b"));
+    expect(await client.next(1)).toMatchObject([{ events: [{ kv: { key: "Yg==" } }] }]);
+    expect([stream.closed, client.watches.stream.request.startRevision]).toEqual([true, 6]);
+  });
+
+  test("that its node ends is canceled with a reason, and the others continue", async () => {
     const client = new Client(create(), create());
     await client.next(2);
     const [first, second] = client.watches.streams;
-    first!.write({ type: "canceled", revision: 6, reason: "slow", compactRevision: 0, resumeRevision: 6 });
+    first!.write({ type: "canceled", revision: 6, reason: "ended", compactRevision: 0, resumeRevision: 6 });
     const [line] = await client.next(1);
     expect([line?.["canceled"], line?.["cancel_reason"]]).toEqual([
       true,
-      "etcdserver: watch canceled, the client reads too slowly; watch again from revision 6 to miss nothing",
+      "etcdserver: watch canceled, the server ended it; watch again from revision 6 to miss nothing",
     ]);
     second!.write({ type: "events", revision: 7, fragment: false, events: [putEvent("a", 7)] });
     expect(await client.next(1)).toMatchObject([{ watch_id: "1", events: [{}] }]);
@@ -242,7 +257,7 @@ describe("several watches on one stream", () => {
     first!.write(eventsAt(6, "a", true));
     await client.next(1);
     second!.write(eventsAt(6, "a"));
-    first!.write({ type: "canceled", revision: 6, reason: "slow", compactRevision: 0, resumeRevision: 6 });
+    first!.write({ type: "canceled", revision: 6, reason: "ended", compactRevision: 0, resumeRevision: 6 });
     expect(await client.next(2)).toMatchObject([{ canceled: true }, { watch_id: "1", events: [{}] }]);
   });
 
@@ -259,6 +274,86 @@ describe("several watches on one stream", () => {
       { created: true },
     ]);
     expect(client.watches.streams.map(({ closed }) => closed)).toEqual([true, true, false]);
+  });
+});
+
+describe("many watches on one stream", () => {
+  /** A stream whose further watches share a feed. The first of them has the id 100. */
+  async function crowded(...requests: readonly object[]): Promise<{ client: Client; feed: FakeStream }> {
+    const own = Array.from({ length: maxOwnStreams }, () => create({ key: base64("own") }));
+    const client = new Client(...own, ...requests.map((more, at) => create({ watch_id: 100 + at, ...more })));
+    await client.next(own.length + requests.length);
+    return { client, feed: client.watches.streams[maxOwnStreams]! };
+  }
+
+  test("are created with a few calls: 1,000 share one stream and at most three reads", async () => {
+    const { client, feed } = await crowded(...Array.from({ length: 1000 }, () => ({})));
+    expect(client.watches.streams).toHaveLength(maxOwnStreams + 1);
+    expect(client.watches.reads).toBeLessThanOrEqual(3);
+    expect(feed.request).toMatchObject({ key: new Uint8Array(0), rangeEnd: Uint8Array.of(0) });
+    client.controller.abort();
+    await vi.waitUntil(() => client.watches.streams.every(({ closed }) => closed), patience);
+  });
+
+  test("each get their own events, a whole revision at a time", async () => {
+    const { client, feed } = await crowded({ range_end: base64("c") }, { key: base64("b") }, { filters: ["NOPUT"] });
+    feed.write(eventsAt(6, "a", true));
+    expect(await client.next(0)).toEqual([]);
+    feed.write(eventsAt(6, "b", true), eventsAt(6, "c"));
+    expect(await client.next(2)).toMatchObject([
+      { watch_id: "100", revision: 6, events: [{ kv: { key: "YQ==" } }, { kv: { key: "Yg==" } }] },
+      { watch_id: "101", revision: 6, events: [{ kv: { key: "Yg==" } }] },
+    ]);
+  });
+
+  test("start at a recent revision without a call, and at an older one with a stream that ends when it has caught up", async () => {
+    const { client, feed } = await crowded({ key: base64("b") });
+    feed.write(eventsAt(6, "a"), eventsAt(7, "a"));
+    await client.next(0);
+    client.send(create({ watch_id: 200, start_revision: 7 }));
+    expect(await client.next(2)).toMatchObject([{ created: true }, { events: [{ kv: { mod_revision: "7" } }] }]);
+    client.send(create({ watch_id: 201, start_revision: 3 }));
+    await client.next(1);
+    const own = client.watches.streams[maxOwnStreams + 1]!;
+    own.write(eventsAt(4, "a"), eventsAt(6, "a"));
+    expect(await client.next(2)).toMatchObject([
+      { watch_id: "201", events: [{ kv: { mod_revision: "4" } }, { kv: { mod_revision: "6" } }] },
+      { watch_id: "201", events: [{ kv: { mod_revision: "7" } }] },
+    ]);
+    expect([own.request.startRevision, own.closed]).toEqual([3, true]);
+  });
+
+  test("read a large revision with a stream of their own", async () => {
+    const { client, feed } = await crowded({}, { key: base64("b") });
+    const { item, ...put } = putEvent("a", 7);
+    const large = { ...put, item: { ...item, valueBytes: maxLagBytes + 1, value: null } };
+    feed.write({ type: "events", revision: 7, fragment: true, events: [large] });
+    await vi.waitUntil(() => client.watches.stream !== feed, patience);
+    expect(client.watches.stream.request).toMatchObject({ key: Uint8Array.of(97), startRevision: 7 });
+    feed.write(eventsAt(7, "b"));
+    client.watches.stream.write(eventsAt(7, "a"));
+    expect((await client.next(2)).map((line) => String(line["watch_id"])).toSorted()).toEqual(["100", "101"]);
+  });
+
+  test("are canceled with their feed, and later ones get a new feed", async () => {
+    const { client, feed } = await crowded({}, {});
+    feed.write({ type: "canceled", revision: 9, reason: "compacted", compactRevision: 8, resumeRevision: 8 });
+    expect(await client.next(2)).toMatchObject([{ compact_revision: "8" }, { compact_revision: "8" }]);
+    client.send(create());
+    await client.next(1);
+    client.watches.stream.write(eventsAt(10, "a"));
+    expect(await client.next(1)).toMatchObject([{ events: [{}] }]);
+  });
+
+  test("of a caller with rights to some keys share a feed of those keys alone", async () => {
+    const client = new Client();
+    Object.assign(client.watches.call.target, { access: { reads: [{ from: "a", to: "c" }] } });
+    client.send(...Array.from({ length: maxOwnStreams + 2 }, () => create()), create({ key: base64("x") }));
+    await client.next(maxOwnStreams + 3);
+    expect(client.watches.streams.slice(maxOwnStreams).map(({ request }) => request)).toMatchObject([
+      { key: Uint8Array.of(97), rangeEnd: Uint8Array.of(99) },
+      { key: Uint8Array.of(120), rangeEnd: null },
+    ]);
   });
 });
 
@@ -326,15 +421,16 @@ describe("a progress request", () => {
     expect(await client.next(1)).toEqual([{ revision: 5, created: true }]);
   });
 
-  test("gets the store's revision from real nodes, although a watch is quiet", async () => {
+  test.each([1, 2 * maxOwnStreams])("gets the store's revision although %i watches are quiet", async (quiet) => {
     const app = new EtcdApp();
     const { readable, writable } = new TransformStream<string, string>();
     const writer = writable.getWriter();
     const say = (message: object): void => void writer.write(JSON.stringify(message));
-    for (const key of ["quiet", "busy"]) say({ create_request: { key: base64(key) } });
+    for (let count = 0; count < quiet; count += 1) say(create());
+    say(create({ key: base64("busy") }));
     const init = { body: readable.pipeThrough(new TextEncoderStream()), duplex: "half" } as RequestInit;
     const lines = new LineReader(await app.send("POST", "/v3/watch", init));
-    for (let count = 0; count < 2; count += 1) await lines.next();
+    for (let count = 0; count <= quiet; count += 1) await lines.next();
     await app.put("busy", "v");
     await lines.next();
     await app.put("other", "v");

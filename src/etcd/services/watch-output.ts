@@ -3,6 +3,9 @@
 import type { WatchResponse } from "../messages.ts";
 import type { Send } from "../method.ts";
 
+/** Each write has its message as text in memory until the client takes it. One event can concern all watches. */
+const maxWrites = 4;
+
 /**
  * etcd's Go client has one buffer for the fragments of a stream. Another message between two of them makes it drop events
  * without an error. So the sender of a fragment has the stream to itself until it sends a message that is not a fragment.
@@ -13,6 +16,7 @@ export class WatchOutput {
   private readonly write: Send<WatchResponse>;
   /** Resolves when all senders so far have finished. */
   private free = Promise.resolve();
+  private writes = 0;
   private open: { readonly sender: object; readonly release: () => void } | null = null;
 
   constructor(write: Send<WatchResponse>) {
@@ -28,18 +32,21 @@ export class WatchOutput {
   async send(sender: object, build: () => WatchResponse | undefined): Promise<void> {
     const release = this.open?.sender === sender ? this.open.release : await this.acquire();
     this.open = null;
-    let written: Promise<void>;
+    let isLast = true;
     try {
       const response = build();
       if (response === undefined) return;
+      isLast = response.fragment !== true;
+      if (!isLast) this.open = { sender, release };
       this.sentAtMs = Date.now();
-      written = this.write(response);
-      if (response.fragment === true) this.open = { sender, release };
-    } finally {
+      const written = this.write(response);
+      this.writes += 1;
       // The connection keeps the order of writes, so the next sender need not wait for the client.
-      if (this.open === null) release();
+      if (isLast && this.writes <= maxWrites) release();
+      await written.finally(() => (this.writes -= 1));
+    } finally {
+      if (isLast) release();
     }
-    await written;
   }
 
   /** Lets the senders go on that wait for a last fragment. */

@@ -5,7 +5,8 @@ import { maxKeyBytes } from "../../kv/limits.ts";
 import type { Item, WatchEvent } from "../../kv/model.ts";
 import { compareBytes } from "../../bytes/compare.ts";
 import { ApiError, returning } from "../../cluster/errors.ts";
-import { lastEventUpTo, openWatch, type StoreWatch, type WatchOptions } from "../../cluster/watch/store-watch.ts";
+import type { WatchOptions } from "../../cluster/watch/store-watch.ts";
+import { type PooledWatch, WatchPool } from "../../cluster/watch/watch-pool.ts";
 import type { SeenEvent, SeenMessage } from "../../cluster/watch/watch-cursor.ts";
 import { type Call, header } from "../call.ts";
 import type { Send } from "../method.ts";
@@ -17,8 +18,10 @@ import { ProgressRound } from "./watch-progress.ts";
 import { WatchTurns } from "./watch-turns.ts";
 
 export const maxWatches = 10_000;
-/** How many calls to nodes a stream makes at a time. A node takes at least 128 concurrent reads. */
-export const maxOpenCalls = 100;
+/** How many requests a stream reads ahead of its responses. */
+const maxOpenRequests = 1000;
+/** How many watches a round of progress asks about at a time. */
+const maxProbes = 32;
 /**
  * How often a node reports progress of a watch without events. This is cheap, and keeps the revision to resume from
  * recent.
@@ -44,9 +47,9 @@ interface Creation {
   readonly takesProgress: boolean;
 }
 
-interface Watcher extends Creation {
+interface Watcher extends Omit<Creation, "chosenId" | "options"> {
   readonly id: bigint;
-  readonly watch: StoreWatch;
+  readonly watch: PooledWatch;
   /** All events up to this revision have been sent. */
   revision: number;
   /** The first events of a revision whose last ones are still to come. */
@@ -56,10 +59,11 @@ interface Watcher extends Creation {
 
 export class WatchSession {
   private readonly call: Call;
+  private readonly pool: WatchPool;
   private readonly output: WatchOutput;
   private readonly watchers = new Map<bigint, Watcher>();
   /** Open watches whose `created` has not been sent. */
-  private readonly unannounced = new Set<StoreWatch>();
+  private readonly unannounced = new Set<PooledWatch>();
   private readonly turns = new WatchTurns();
   /** The responses to the latest requests, in their order. */
   private readonly answers: Promise<void>[] = [];
@@ -73,14 +77,19 @@ export class WatchSession {
   /** A watch that has left a progress request open, because the history that would show its progress is compacted. */
   private unproven: Watcher | null = null;
   private nextId = 0n;
-  private closed = false;
+  private readonly ended = new AbortController();
   private readonly fail: (error: unknown) => void;
 
   /** `fail` is called when a watch cannot continue. */
   constructor(call: Call, send: Send<WatchResponse>, fail: (error: unknown) => void) {
     this.call = call;
+    this.pool = new WatchPool(call.store, this.ended.signal);
     this.output = new WatchOutput(send);
     this.fail = fail;
+  }
+
+  private get closed(): boolean {
+    return this.ended.signal.aborted;
   }
 
   /** Resolves when all requests so far have been handled. */
@@ -93,13 +102,13 @@ export class WatchSession {
     if (this.closed) return;
     const answer = this.answered.then(this.begin(request));
     answer.catch(this.fail);
-    if (this.answers.push(answer) >= maxOpenCalls) await this.answers.shift();
+    if (this.answers.push(answer) >= maxOpenRequests) await this.answers.shift();
   }
 
   close(): void {
-    this.closed = true;
-    for (const { watch } of this.watchers.values()) void watch.close();
-    for (const watch of this.unannounced) void watch.close();
+    this.ended.abort();
+    for (const { watch } of this.watchers.values()) watch.close();
+    for (const watch of this.unannounced) watch.close();
     this.watchers.clear();
     this.round?.end(false);
     this.output.close();
@@ -123,14 +132,14 @@ export class WatchSession {
     return this.create.bind(this, creation, opening);
   }
 
-  private async create(creation: Creation, opening: Promise<StoreWatch> | undefined): Promise<void> {
+  private async create(creation: Creation, opening: Promise<PooledWatch> | undefined): Promise<void> {
     const conflict = this.conflictOf(creation);
     if (conflict !== undefined) {
       void opening?.then((watch) => this.discard(watch)).catch(() => undefined);
       return await this.refuse(conflict);
     }
     const id = this.idFor(creation);
-    let watch: StoreWatch;
+    let watch: PooledWatch;
     try {
       watch = await (opening ?? this.open(creation));
     } catch (error) {
@@ -142,8 +151,9 @@ export class WatchSession {
     // The progress that is being found does not cover this watch.
     while (this.round !== null) await this.round.outcome;
     if (this.closed) return;
-    const revision = creation.start === 0 ? watch.revision : Math.min(creation.start - 1, watch.revision);
-    const watcher: Watcher = { ...creation, id, watch, revision, held: [], heldBytes: 0 };
+    const { start, takesFragments, takesProgress } = creation;
+    const revision = start === 0 ? watch.revision : Math.min(start - 1, watch.revision);
+    const watcher: Watcher = { start, takesFragments, takesProgress, id, watch, revision, held: [], heldBytes: 0 };
     this.unannounced.delete(watch);
     this.watchers.set(id, watcher);
     this.see(watch.revision, watch.position);
@@ -151,17 +161,16 @@ export class WatchSession {
     void this.follow(watcher).catch(this.fail);
   }
 
-  private async open({ options }: Creation): Promise<StoreWatch> {
-    const { cluster, target, signal } = this.call;
-    const watch = await openWatch(cluster, target, { ...options, signal });
-    if (this.closed) await watch.close();
+  private async open({ options }: Creation): Promise<PooledWatch> {
+    const watch = await this.pool.open(options);
+    if (this.closed) watch.close();
     else this.unannounced.add(watch);
     return watch;
   }
 
-  private discard(watch: StoreWatch): Promise<void> {
+  private discard(watch: PooledWatch): void {
     this.unannounced.delete(watch);
-    return watch.close();
+    watch.close();
   }
 
   private conflictOf({ chosenId: id }: Creation): string | undefined {
@@ -238,15 +247,13 @@ export class WatchSession {
     const probeNext = async (): Promise<void> => {
       for (const watcher of watchers) await this.probe(round, watcher);
     };
-    for (let calls = 0; calls < maxOpenCalls; calls += 1) void probeNext();
+    for (let calls = 0; calls < maxProbes; calls += 1) void probeNext();
   }
 
   private async probe(round: ProgressRound<Watcher>, watcher: Watcher): Promise<void> {
-    const { cluster, target } = this.call;
     const first = Math.max(watcher.start, watcher.revision + 1);
     try {
-      const options = { ...watcher.options, signal: round.signal };
-      const last = await lastEventUpTo(cluster, target, options, [first, round.revision]);
+      const last = await watcher.watch.lastEventUpTo([first, round.revision], round.signal);
       // Otherwise the next round would read the same history again.
       if (watcher.revision >= last) watcher.revision = Math.max(watcher.revision, round.revision);
       round.expect(watcher, last);
@@ -337,9 +344,8 @@ export class WatchSession {
     if (message.reason === "compacted") {
       return await this.sendResponse(watcher, 0, { canceled: true, compact_revision: message.compactRevision });
     }
-    const why = message.reason === "slow" ? "the client reads too slowly" : "the server ended it";
     const advice = `watch again from revision ${message.resumeRevision} to miss nothing`;
-    await this.end(watcher, `etcdserver: watch canceled, ${why}; ${advice}`);
+    await this.end(watcher, `etcdserver: watch canceled, the server ended it; ${advice}`);
   }
 
   private end(watcher: Watcher, reason: string): Promise<void> {
@@ -369,7 +375,7 @@ export class WatchSession {
     if (!this.has(watcher)) return false;
     this.watchers.delete(watcher.id);
     this.round?.drop(watcher);
-    void watcher.watch.close();
+    watcher.watch.close();
     return true;
   }
 

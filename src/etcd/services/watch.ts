@@ -19,7 +19,7 @@ export async function watch(
   const session = new WatchSession(call, send, fail);
   const alive = setInterval(() => undefined, aliveMs);
   try {
-    await Promise.race([serve(call, requests, session), failed]);
+    await Promise.race([serve(call, requests, session), failed, untilGone(call.signal)]);
   } finally {
     clearInterval(alive);
     session.close();

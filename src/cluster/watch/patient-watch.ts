@@ -1,0 +1,53 @@
+/** A watch that goes on after its node has canceled it as slow. */
+
+import type { Position } from "../routing/node-call.ts";
+import type { StoreWatch, WatchOptions } from "./store-watch.ts";
+import { parsePoint, type SeenMessage, type WatchPoint } from "./watch-cursor.ts";
+
+type Open = (options: WatchOptions) => Promise<StoreWatch>;
+
+/**
+ * The watches of one client wait for each other, so a node may give one up although the client reads. The reader learns that
+ * only when it is ready for more, and the history still has its events.
+ */
+export class PatientWatch {
+  /** The store's revision at the start of the watch. */
+  readonly revision: number;
+  private watch: StoreWatch;
+  private readonly options: WatchOptions;
+  private readonly reopen: Open;
+  private isClosed = false;
+
+  constructor(watch: StoreWatch, options: WatchOptions, reopen: Open) {
+    this.revision = watch.revision;
+    this.watch = watch;
+    this.options = options;
+    this.reopen = reopen;
+  }
+
+  get position(): Position {
+    return this.watch.position;
+  }
+
+  /** The point after the last event read. */
+  get point(): WatchPoint | undefined {
+    return parsePoint(this.watch.id);
+  }
+
+  /** As `StoreWatch.next`. */
+  async next(takeTurn?: () => Promise<void>): Promise<SeenMessage | undefined> {
+    for (;;) {
+      const message = await this.watch.next(takeTurn);
+      const from = message?.type === "canceled" && message.reason === "slow" ? this.point : undefined;
+      if (from === undefined) return message;
+      void this.watch.close();
+      this.watch = await this.reopen({ ...this.options, from, reportsCompaction: true });
+      if (this.isClosed) this.close();
+    }
+  }
+
+  close(): void {
+    this.isClosed = true;
+    void this.watch.close();
+  }
+}

@@ -1,0 +1,260 @@
+/** Serves any number of watches of one client with a few streams from the nodes. */
+
+import type { KeySpan } from "../../kv/model.ts";
+import { allKeys } from "../../kv/operations.ts";
+import { bytesFromLatin1, endOfKeys, keyRange, type KeyRange, wholeKeyRange } from "../../kv/store/key-text.ts";
+import { promptProgressMs } from "../../kv/watch/watch-limits.ts";
+import { ApiError } from "../errors.ts";
+import type { Position } from "../routing/node-call.ts";
+import type { StoreClient } from "../store/store.ts";
+import { PatientWatch } from "./patient-watch.ts";
+import { lastEventUpTo, openWatch, type StoreWatch, type WatchOptions } from "./store-watch.ts";
+import type { SeenMessage } from "./watch-cursor.ts";
+import { type FeedMember, WatchFeed } from "./watch-feed.ts";
+
+/**
+ * So many watches have a stream of their own. The others share a feed of all keys that the caller may read. That costs the
+ * events that none of them wants, but a stream costs a call, memory in the Worker, and one of the places at a node.
+ */
+export const maxOwnStreams = 32;
+/** The interval of progress for the members of a feed. */
+const feedProgressMs = 5000;
+
+export interface PooledWatch {
+  /** The store's revision at the start of the watch. */
+  readonly revision: number;
+  readonly position: Position;
+  /** As `StoreWatch.next`. */
+  next(takeTurn?: () => Promise<void>): Promise<SeenMessage | undefined>;
+  /** As `lastEventUpTo`, but it may also return `last` if the watch has a later event. `first` is the first unread revision. */
+  lastEventUpTo(revisions: readonly [first: number, last: number], signal: AbortSignal): Promise<number>;
+  close(): void;
+}
+
+interface SharedFeed {
+  readonly options: WatchOptions;
+  readonly opened: Promise<WatchFeed>;
+  /** The members of a feed share one search for each signal. */
+  readonly searches: WeakMap<AbortSignal, Promise<boolean>>;
+  users: number;
+}
+
+export class WatchPool {
+  private readonly store: StoreClient;
+  private readonly signal: AbortSignal;
+  private readonly feeds = new Map<string, SharedFeed>();
+  private ownStreams = 0;
+  /** Streams open one after the other in each lane, because a node limits concurrent reads. */
+  private readonly lanes: Promise<unknown>[] = [];
+  private lastRead: Promise<unknown> = Promise.resolve();
+  private nextRead: Promise<number> | null = null;
+
+  /** @param signal ends the openings that wait. The streams do not listen to it, because it would keep each in memory */
+  constructor(store: StoreClient, signal: AbortSignal) {
+    this.store = store;
+    this.signal = signal;
+  }
+
+  /** As `openWatch`, for a watch that starts with a whole revision. The caller must close it. */
+  async open(options: WatchOptions): Promise<PooledWatch> {
+    const range = this.ownStreams < maxOwnStreams ? undefined : this.readableAround(keyRange(options));
+    return await (range === undefined ? this.openOwn(options) : this.openShared(options, range));
+  }
+
+  /** For `SharedWatch` only. */
+  async openStream(options: WatchOptions): Promise<PatientWatch> {
+    return new PatientWatch(await this.openInLane(options), options, (again) => this.openInLane(again));
+  }
+
+  private openInLane(options: WatchOptions): Promise<StoreWatch> {
+    const before = this.lanes.length < maxOwnStreams ? undefined : this.lanes.shift();
+    const open = async (): Promise<StoreWatch> => {
+      this.signal.throwIfAborted();
+      return await openWatch(this.store.cluster, this.store.target, options);
+    };
+    const opened = before?.then(open) ?? open();
+    this.lanes.push(opened.then(ignore, ignore));
+    return opened;
+  }
+
+  /** For `SharedWatch` only. */
+  search(options: WatchOptions, revisions: readonly [number, number], signal: AbortSignal): Promise<number> {
+    return lastEventUpTo(this.store.cluster, this.store.target, { ...options, signal }, revisions);
+  }
+
+  private async openOwn(options: WatchOptions): Promise<PooledWatch> {
+    this.ownStreams += 1;
+    const release = once(() => void (this.ownStreams -= 1));
+    const watch = await this.openStream(options).catch(rethrowingAfter(release));
+    return {
+      revision: watch.revision,
+      get position() {
+        return watch.position;
+      },
+      next: (takeTurn) => watch.next(takeTurn),
+      lastEventUpTo: (revisions, signal) => this.search(options, revisions, signal),
+      close: () => {
+        release();
+        watch.close();
+      },
+    };
+  }
+
+  private async openShared(options: WatchOptions, range: KeyRange): Promise<PooledWatch> {
+    const name = JSON.stringify([range.from, range.to === endOfKeys || range.to, options.withPrevious]);
+    const shared = this.feeds.get(name) ?? this.openFeed(name, range, options);
+    shared.users += 1;
+    const release = once(() => {
+      shared.users -= 1;
+      if (shared.users > 0) return;
+      if (this.feeds.get(name) === shared) this.feeds.delete(name);
+      shared.opened.then((feed) => feed.close(), ignore);
+    });
+    try {
+      const [feed, revision] = await Promise.all([shared.opened, this.readRevision()]);
+      const watch = new SharedWatch(this, { ...shared, feed, release }, options, revision);
+      await watch.begin();
+      return watch;
+    } catch (error) {
+      release();
+      // The caller may have lost the right to other keys of the feed.
+      if (error instanceof ApiError && error.code === "forbidden") return await this.openOwn(options);
+      throw error;
+    }
+  }
+
+  private openFeed(name: string, range: KeyRange, { withPrevious = false }: WatchOptions): SharedFeed {
+    const options = { ...spanOf(range), withPrevious, progressMs: feedProgressMs };
+    const opened = this.openStream(options).then((watch) => new WatchFeed(watch, feedProgressMs));
+    const shared = { options, opened, searches: new WeakMap(), users: 0 };
+    this.feeds.set(name, shared);
+    const forget = (): void => void (this.feeds.get(name) === shared && this.feeds.delete(name));
+    opened.then((feed) => feed.reach(Number.POSITIVE_INFINITY)).then(forget, forget);
+    return shared;
+  }
+
+  private readableAround({ from, to }: KeyRange): KeyRange | undefined {
+    return (this.store.target.access?.reads ?? [wholeKeyRange]).find((range) => range.from <= from && to <= range.to);
+  }
+
+  /** The present revision. Callers share a read that begins after their calls. */
+  private readRevision(): Promise<number> {
+    return (this.nextRead ??= this.lastRead.then(async () => {
+      this.nextRead = null;
+      const read = this.store.query("status", { kind: "status" });
+      this.lastRead = read.catch(ignore);
+      return (await read).revision;
+    }));
+  }
+}
+
+interface FeedUse extends Pick<SharedFeed, "options" | "searches"> {
+  readonly feed: WatchFeed;
+  readonly release: () => void;
+}
+
+/** A member of a feed. It has a stream of its own while it reads what the feed no longer has, or a large revision. */
+class SharedWatch implements PooledWatch {
+  readonly revision: number;
+  private readonly pool: WatchPool;
+  private readonly use: FeedUse;
+  private readonly options: WatchOptions;
+  private readonly member: FeedMember;
+  private own: PatientWatch | null = null;
+  private isClosed = false;
+
+  constructor(pool: WatchPool, use: FeedUse, options: WatchOptions, present: number) {
+    this.pool = pool;
+    this.use = use;
+    this.options = options;
+    this.revision = Math.max(present, use.feed.seenRevision);
+    const { noPut = false, noDelete = false } = options;
+    const from = (options.from?.revision ?? 0) || this.revision + 1;
+    const state = { events: [], lastRevision: 0, isProgressDue: false, wake: ignore };
+    this.member = { range: keyRange(options), noPut, noDelete, from, ...state };
+  }
+
+  get position(): Position {
+    return (this.own ?? this.use.feed).position;
+  }
+
+  async begin(): Promise<void> {
+    if (!this.use.feed.join(this.member)) await this.openOwn();
+  }
+
+  async next(takeTurn?: () => Promise<void>): Promise<SeenMessage | undefined> {
+    const { feed } = this.use;
+    const shared = await feed.next(this.member);
+    if (shared !== "left") return shared;
+    if (this.isClosed) return undefined;
+    const own = this.own ?? (await this.openOwn(true));
+    const message = await own.next(takeTurn);
+    const { point } = own;
+    if (message?.type === "events") this.member.lastRevision = message.events.at(-1)?.item.modRevision ?? 0;
+    if (message === undefined || message.type === "canceled" || point?.events !== 0) return message;
+    this.member.from = point.revision;
+    if (feed.join(this.member)) this.closeOwn();
+    return message;
+  }
+
+  async lastEventUpTo([first, last]: readonly [number, number], signal: AbortSignal): Promise<number> {
+    const { feed, searches } = this.use;
+    if (feed.has(this.member)) {
+      const search = searches.get(signal) ?? this.reach(last, signal);
+      searches.set(signal, search);
+      if ((await search) && feed.has(this.member)) return Math.min(this.member.lastRevision, last);
+    }
+    return await this.pool.search(this.options, [first, last], signal);
+  }
+
+  close(): void {
+    this.isClosed = true;
+    this.use.feed.leave(this.member);
+    this.closeOwn();
+    this.use.release();
+  }
+
+  /** Resolves with whether the feed has distributed all its events up to this revision. */
+  private async reach(revision: number, signal: AbortSignal): Promise<boolean> {
+    const { feed, options } = this.use;
+    if (feed.revision >= revision) return true;
+    return await feed.reach(await this.pool.search(options, [feed.revision + 1, revision], signal));
+  }
+
+  private async openOwn(reportsCompaction = false): Promise<PatientWatch> {
+    const from = { revision: this.member.from, events: 0 };
+    const own = await this.pool.openStream({ ...this.options, from, progressMs: promptProgressMs, reportsCompaction });
+    this.own = own;
+    if (this.isClosed) this.closeOwn();
+    return own;
+  }
+
+  private closeOwn(): void {
+    this.own?.close();
+    this.own = null;
+  }
+}
+
+function spanOf({ from, to }: KeyRange): KeySpan {
+  return {
+    key: bytesFromLatin1(from),
+    rangeEnd: to === endOfKeys ? allKeys.rangeEnd : bytesFromLatin1(to),
+  };
+}
+
+function ignore(): void {}
+
+function once(work: () => void): () => void {
+  let isDone = false;
+  return () => {
+    if (!isDone) work();
+    isDone = true;
+  };
+}
+
+function rethrowingAfter(work: () => void): (error: unknown) => never {
+  return (error) => {
+    work();
+    throw error;
+  };
+}
