@@ -3,6 +3,7 @@
 import { type EtcdCall, CallSource } from "./random-calls.ts";
 import { Random } from "../../sim/random.ts";
 import { EtcdApp } from "../etcd-app.ts";
+import { planStream, socketAt, type StreamPlan, streamOf, summaryOf } from "./streams.ts";
 import { type Ask, type WatchCall, watched } from "./watches.ts";
 
 type Json = Record<string, unknown>;
@@ -11,7 +12,7 @@ export interface Difference {
   readonly seed: number;
   /** The number of the call from 1 on. */
   readonly at: number;
-  readonly call: EtcdCall | WatchCall;
+  readonly call: EtcdCall | WatchCall | StreamPlan;
   readonly etcd: unknown;
   readonly ours: unknown;
 }
@@ -23,7 +24,7 @@ const watchInterval = 10;
 export async function compareWithEtcd(url: string, seed: number, calls: number): Promise<Difference | undefined> {
   const source = new CallSource(new Random(seed));
   const app = new EtcdApp();
-  const servers: readonly Ask[] = [
+  const servers: readonly [Ask, Ask] = [
     (path, body) => fetch(`${url}${path}`, { method: "POST", body: JSON.stringify(body) }),
     (path, body) => app.fetch(path, body),
   ];
@@ -33,7 +34,10 @@ export async function compareWithEtcd(url: string, seed: number, calls: number):
     if (JSON.stringify(etcd) !== JSON.stringify(ours)) return { seed, at, call, etcd, ours };
     source.revision = Number((etcd?.body["header"] as Json | undefined)?.["revision"] ?? source.revision);
   }
-  return undefined;
+  const call = planStream(new Random(seed));
+  const etcd = await summaryOf(servers[0], await socketAt(url), call);
+  const ours = await summaryOf(servers[1], streamOf(app), call);
+  return JSON.stringify(etcd) === JSON.stringify(ours) ? undefined : { seed, at: calls + 1, call, etcd, ours };
 }
 
 async function answer(ask: Ask, call: EtcdCall | WatchCall): Promise<{ readonly status: number; readonly body: Json }> {
