@@ -18,6 +18,7 @@ import { type LeaseLookup, permitCommands, permitQuery, permitWatch, permitWhole
 import { ApiError, notUnderstood, sentenceOf } from "./errors.ts";
 import { KnownGroups } from "./groups/known-groups.ts";
 import { readLocation } from "./routing/distances.ts";
+import { firstDiscoveryMs } from "./routing/group-view.ts";
 import { askForLeader, Attempts, isProposal, type LeaderCall, LeaderSearch } from "./routing/leader-search.ts";
 import {
   type CallResult,
@@ -32,7 +33,7 @@ import {
   statusIn,
   type Unserved,
 } from "./routing/node-call.ts";
-import { firstDiscoveryMs, type NodeAttempt, nodeCall, NodeClient, statusCall } from "./routing/node-client.ts";
+import { type NodeAttempt, nodeCall, NodeClient, statusCall } from "./routing/node-client.ts";
 import {
   type BatchAnswer,
   type CommandAnswer,

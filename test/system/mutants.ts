@@ -1,7 +1,7 @@
 /** Deliberate bugs that the system simulator must find. */
 
 import { ClusterClient } from "../../src/cluster/cluster-client.ts";
-import { CallBundler, type WaitingCall } from "../../src/cluster/routing/node-client.ts";
+import { CallBundler, type WaitingCall } from "../../src/cluster/routing/call-bundler.ts";
 import { reportGroup } from "../../src/cluster/routing/node-status.ts";
 import { WaitQueue } from "../../src/cluster/coordination/wait-queue.ts";
 import { unreachable } from "../../src/cluster/routing/node-call.ts";

@@ -14,6 +14,7 @@ import { memberRecord } from "../../protocol/membership.ts";
 import { Backoff, Deadline, pause } from "../../support/time.ts";
 import { ApiError, type ErrorCode, type ErrorDetails, rateExceeded, sentenceOf, type Terms } from "../errors.ts";
 import type { Target } from "../target.ts";
+import { firstDiscoveryMs, type GroupView, maxDiscoveryMs } from "./group-view.ts";
 import {
   type CallResult,
   isRetried,
@@ -23,14 +24,7 @@ import {
   statusIn,
   type Unserved,
 } from "./node-call.ts";
-import {
-  firstDiscoveryMs,
-  type GroupView,
-  maxDiscoveryMs,
-  nodeCall,
-  type NodeClient,
-  statusCall,
-} from "./node-client.ts";
+import { nodeCall, type NodeClient, statusCall } from "./node-client.ts";
 import type { PlatformRefusal } from "./platform-refusals.ts";
 import { type Failure, failureMessages, type FinalError, handlingOf, overloadedSentence } from "./refusals.ts";
 

@@ -14,7 +14,7 @@ import { ApiError, notUnderstood } from "../errors.ts";
 import { withoutLine } from "../store/idempotency.ts";
 import { type LeaderCall, leaderError } from "./leader-search.ts";
 import type { NodeAnswer, Position } from "./node-call.ts";
-import type { GroupView } from "./node-client.ts";
+import type { GroupView } from "./group-view.ts";
 import { type Failure, failureMessages, type FinalError, finalError, handlingOf } from "./refusals.ts";
 
 /** The result or the error of one command. */

@@ -4,7 +4,7 @@ import { internalHeader, type MemberSpecification } from "../../protocol/calls.t
 import { encodeBase64Url } from "../../bytes/base64.ts";
 import { smallBytes } from "../../support/memory.ts";
 import { pause } from "../../support/time.ts";
-import { fetchNode, type NodeRequest } from "../routing/node-client.ts";
+import { fetchNode, type NodeRequest } from "../routing/node-fetch.ts";
 import { type ChunkReader, chunkReader } from "./chunk-reader.ts";
 import {
   maxMessageBytes,

@@ -1,6 +1,6 @@
 /** Tests the isolate's cache of groups. */
 
-import { GroupView } from "../../../src/cluster/routing/node-client.ts";
+import { GroupView } from "../../../src/cluster/routing/group-view.ts";
 
 import { describe, expect, test } from "vitest";
 

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { createApp } from "../../../src/app.ts";
 import type { CallResult, NodeCall } from "../../../src/cluster/routing/node-call.ts";
-import { callNode } from "../../../src/cluster/routing/node-client.ts";
+import { callNode } from "../../../src/cluster/routing/node-fetch.ts";
 import type { Env } from "../../../src/env.ts";
 import { internalHeader, internalPath, refusalStatus } from "../../../src/protocol/calls.ts";
 import { readBody, responseParts, ShortBodyReaders } from "../../../src/protocol/short-body.ts";

@@ -1,0 +1,197 @@
+/** Sends the concurrent calls of an isolate to one node in one request. */
+
+import { PartsReader } from "../../bytes/parts.ts";
+import { maxBatchBytes } from "../../protocol/batch.ts";
+import {
+  type BundledAnswer,
+  type BundledCall,
+  decodeBundledAnswer,
+  encodeBundle,
+  maxBundledCalls,
+} from "../../protocol/bundle.ts";
+import { internalHeader, internalPath, largeAnswerBytes, type MemberSpecification } from "../../protocol/calls.ts";
+import { ShortBodyReaders } from "../../protocol/short-body.ts";
+import { BoundedMap } from "../../support/bounded-map.ts";
+import type { Share } from "../../support/memory.ts";
+import { splitBySize } from "../../support/split.ts";
+import { Deadline, pause } from "../../support/time.ts";
+import { chunkReader } from "../streams/chunk-reader.ts";
+import {
+  type CallResult,
+  isBadRequest,
+  maxMessageBytes,
+  type NodeCall,
+  patienceMs,
+  readAnswer,
+  readError,
+  unreachable,
+} from "./node-call.ts";
+import { callNode, fetchNode, noMemory, shareOfAnswer, withShare } from "./node-fetch.ts";
+
+/** The longest time that a call waits for others. */
+const maxWaitMs = 5;
+/** A request without a response after this time no longer delays other calls: its client may have disconnected. */
+const maxBusyMs = 100;
+/** Larger calls go alone: the cost of a request hardly counts for them. */
+const maxBundledBytes = 64 * 1024;
+/**
+ * The platform ends all work of a request 30 seconds after its client has left or has its response (Workers docs, "Context",
+ * 2026-12). A call that may take longer goes alone, because the request that sends the others' calls may be over by then.
+ */
+const maxBundledMs = 25_000;
+/** Reads and writes have a lane each, at every node of a group that has led. */
+const maxLanes = 16;
+/** How long an object that runs an earlier release gets no bundles. */
+const unsupportedMs = 60_000;
+
+export interface WaitingCall {
+  readonly call: NodeCall;
+  readonly deadline: Deadline;
+  readonly settle: (attempt: CallResult) => void;
+}
+
+/** The calls of one kind to one object. */
+interface Lane {
+  /** The last request that was sent, until its response arrives. */
+  latest: { readonly sentAtMs: number } | null;
+  waiting: WaitingCall[];
+  /** The caller that will send the waiting calls, and the function that wakes it. */
+  sender: { readonly sinceMs: number; readonly wake: () => void } | null;
+}
+
+/**
+ * Each request costs the leader's object about as much as a write does, and an object takes only about 1,000 requests a
+ * second. So a single call is sent at once. While it is in flight, further calls queue up, and are then sent together.
+ *
+ * The platform cancels the work of a request when its client disconnects. So the caller that sends the others' calls is kept
+ * alive, and each caller has its own timer. If a bundle is lost, each caller gets `unreachable`, as for a lost call.
+ */
+export class CallBundler {
+  private readonly lanes = new BoundedMap<string, Lane>(maxLanes);
+  /** Until when a node gets no bundles. */
+  private readonly unsupported = new Map<string, number>();
+  private readonly readers = new ShortBodyReaders();
+
+  async call(member: MemberSpecification, call: NodeCall): Promise<CallResult> {
+    if (call.keepAlive === undefined || !isBundled(call) || Date.now() < (this.unsupported.get(member.id) ?? 0)) {
+      return callNode(member, call, this.readers);
+    }
+    const lane = this.lanes.ensure(`${call.path} ${member.id}`, () => ({ latest: null, waiting: [], sender: null }));
+    const nowMs = Date.now();
+    const isBusy = lane.latest !== null && nowMs - lane.latest.sentAtMs < maxBusyMs;
+    if (!isBusy && lane.waiting.length === 0) {
+      return await this.occupy(lane, () => callNode(member, call, this.readers));
+    }
+    const deadline = new Deadline(call.timeoutMs);
+    const { promise: answer, resolve: settle } = Promise.withResolvers<CallResult>();
+    const timer = setTimeout(() => settle({ kind: "unreachable", reason: "timeout" }), call.timeoutMs);
+    lane.waiting.push({ call, deadline, settle });
+    // If the sender has not sent by now, the platform has ended its request.
+    const hasSender = lane.sender !== null && nowMs - lane.sender.sinceMs < maxBusyMs;
+    if (!hasSender) call.keepAlive(this.sendWaiting(lane, member, call));
+    const result = await answer;
+    clearTimeout(timer);
+    if (!isBadRequest(result)) return result;
+    return await callNode(member, { ...call, timeoutMs: deadline.remainingMs }, this.readers);
+  }
+
+  /** Makes a request of this lane. Its response wakes the sender of the waiting calls. */
+  private async occupy<Result>(lane: Lane, request: () => Promise<Result>): Promise<Result> {
+    const own = { sentAtMs: Date.now() };
+    lane.latest = own;
+    try {
+      return await request();
+    } finally {
+      if (lane.latest === own) lane.latest = null;
+      lane.sender?.wake();
+    }
+  }
+
+  /** Waits for the response to the previous request, and then sends all waiting calls. */
+  private async sendWaiting(lane: Lane, member: MemberSpecification, call: NodeCall): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const own = { sinceMs: Date.now(), wake: resolve };
+    lane.sender = own;
+    setTimeout(resolve, maxWaitMs);
+    await promise;
+    // The clients that have just received a response send their next requests, which join this bundle.
+    await pause(0);
+    if (lane.sender === own) lane.sender = null;
+    const calls = lane.waiting.filter(({ deadline }) => deadline.remainingMs > 0);
+    lane.waiting = [];
+    // The leader would refuse some of the writes in a larger bundle.
+    const bundles = splitBySize(calls, maxBatchBytes, (one) => one.call.body?.length ?? 0, maxBundledCalls);
+    await Promise.all(bundles.map((bundle) => this.occupy(lane, () => this.send(member, call, bundle))));
+  }
+
+  private async send(member: MemberSpecification, call: NodeCall, calls: readonly WaitingCall[]): Promise<void> {
+    const unanswered = await sendBundle(member, call, calls);
+    if (isBadRequest(unanswered)) this.unsupported.set(member.id, Date.now() + unsupportedMs);
+    for (const { settle } of calls) settle(unanswered);
+  }
+}
+
+function isBundled({ path, consistency, body, timeoutMs }: NodeCall): boolean {
+  const isKnown = path === internalPath.propose || (path === internalPath.query && consistency === "linearizable");
+  return isKnown && body !== null && body.length <= maxBundledBytes && timeoutMs <= maxBundledMs;
+}
+
+/** Settles each call with its answer. Returns the outcome of those without one. */
+async function sendBundle(
+  member: MemberSpecification,
+  { env, group, path }: NodeCall,
+  calls: readonly WaitingCall[],
+): Promise<CallResult> {
+  const timeoutMs = Math.max(...calls.map(({ deadline }) => deadline.remainingMs));
+  const request: NodeCall = { env, group, path, body: null, consistency: "linearizable", timeoutMs };
+  const deadline = new Deadline(timeoutMs);
+  /** That of the answer which is arriving. */
+  let share: Share | null = null;
+  try {
+    const bundle = encodeBundle(calls.map(toBundled));
+    const response = await fetchNode(member, request, { path: internalPath.bundle, body: bundle });
+    const { status, headers, body } = response;
+    if (status !== 200 || headers.get(internalHeader.node) === null || body === null) {
+      const refused = readAnswer(status, headers, new Uint8Array(await response.arrayBuffer()));
+      return refused.kind === "answer" ? unreachable : refused;
+    }
+    const reader = chunkReader(body as ReadableStream<Uint8Array>);
+    const parts = new PartsReader(maxMessageBytes);
+    for (let chunk = await reader.read(); chunk !== undefined; chunk = await reader.read()) {
+      for (const part of parts.take(chunk)) {
+        const answer = decodeBundledAnswer(part);
+        const result = toResult(answer, member.id);
+        calls[answer.callIndex]?.settle(share === null ? result : withShare(result, share));
+        share = null;
+      }
+      if (share !== null || parts.openBytes < largeAnswerBytes) continue;
+      share = await shareOfAnswer(parts.openBytes, path, deadline);
+      if (share !== null) continue;
+      await reader.cancel();
+      return noMemory(headers);
+    }
+    return unreachable;
+  } catch (error) {
+    return readError(error);
+  } finally {
+    share?.release();
+  }
+}
+
+function toBundled({ call, deadline }: WaitingCall): BundledCall {
+  return {
+    kind: call.path === internalPath.query ? "query" : "propose",
+    body: call.body ?? new Uint8Array(0),
+    timeoutMs: patienceMs(deadline.remainingMs),
+    attempt: call.which ?? null,
+    minIndex: call.bounds?.minIndex ?? 0,
+    rate: call.rate ?? "",
+  };
+}
+
+function toResult({ term, index, generation, leader, outcome }: BundledAnswer, node: string): CallResult {
+  const position = { node, term: String(term), index: String(index), generation, leader };
+  if (outcome.done) return { kind: "answer", body: outcome.result, position };
+  const { code, message, ambiguous } = outcome;
+  return { kind: "refusal", refusal: { code, message, ambiguous, members: [] }, position };
+}

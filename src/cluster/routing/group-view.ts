@@ -1,0 +1,151 @@
+/** What an isolate knows of one group. */
+
+import type { MemberSpecification } from "../../protocol/calls.ts";
+import { BoundedMap } from "../../support/bounded-map.ts";
+import { CallBundler } from "./call-bundler.ts";
+import type { Position } from "./node-call.ts";
+
+/** The members of a group at `index`, up to which the reporting node had applied the log. */
+export interface GroupMembers {
+  readonly members: readonly MemberSpecification[];
+  readonly index: number;
+  readonly generation: number;
+}
+
+/** How long a node may take to return its status: two round trips around the world. */
+export const firstDiscoveryMs = 600;
+/** The same for a node that is overloaded. */
+export const maxDiscoveryMs = 5000;
+/** Nodes with latencies within one such step count as equally near. */
+const sameMs = 20;
+/** An overloaded leader has work for longer than this, so it does not run out of work during the pause. */
+const overloadPauseMs = 100;
+const maxDiscoveries = 4;
+const maxSilentNodes = 16;
+const recordPauseMs = 5000;
+/** A node is in doubt if it has answered no call for so long: more than a write around the world takes. */
+const maxSilenceMs = 400;
+
+export class GroupView {
+  readonly bundler = new CallBundler();
+  /** From the last response. */
+  position: Position | undefined;
+  /** Null if no leader was named, or the named one has failed since. */
+  leader: string | null = null;
+  /** Null while only the nodes in wrangler.toml are known. */
+  private reported: GroupMembers | null = null;
+  private readonly roundTripsMs = new Map<string, number>();
+  /** For each node, when the first call since its last response began. Negative infinity after a failed call. */
+  private readonly silentSinceMs = new BoundedMap<string, number>(maxSilentNodes);
+  private doubtedAskedAtMs = Number.NEGATIVE_INFINITY;
+  private readonly pausedUntilMs = { reads: 0, writes: 0 };
+  private recordReadAtMs = Number.NEGATIVE_INFINITY;
+  /** The platform may drop a request whose client has left. Its discovery then counts until its deadline. */
+  private discoveries: readonly { readonly untilMs: number }[] = [];
+
+  /** Records the position in a response, unless a later term is known. */
+  see(position: Position): void {
+    const known = this.position ?? position;
+    const since = position.generation - known.generation;
+    // A node that a recovery has excluded may still respond, and its old group may even have a later term.
+    if (since < 0 || (since === 0 && Number(position.term) < Number(known.term))) return;
+    this.position = position;
+    this.leader = position.leader;
+  }
+
+  /** Forgets this node as leader. Does nothing if another leader is known by now. */
+  forgetLeader(node: string): void {
+    if (this.leader === node) this.leader = null;
+  }
+
+  /** The nodes as the group last reported them. */
+  get members(): readonly MemberSpecification[] | undefined {
+    return this.reported?.members;
+  }
+
+  /** Records the members, unless later ones are known. */
+  learn(members: GroupMembers): void {
+    const { generation = 0, index = -1 } = this.reported ?? {};
+    const isLater = members.generation > generation || (members.generation === generation && members.index >= index);
+    if (isLater && members.members.length > 0) this.reported = members;
+  }
+
+  /** Starts again with the nodes in wrangler.toml, because no known member responds. */
+  forgetMembers(): void {
+    this.reported = null;
+  }
+
+  /** Whether a request may ask the group's record of members now. All others use what that one finds. */
+  mayReadRecord(): boolean {
+    if (Date.now() - this.recordReadAtMs < recordPauseMs) return false;
+    this.recordReadAtMs = Date.now();
+    return true;
+  }
+
+  called(node: string, nowMs: number): void {
+    if (!this.silentSinceMs.has(node)) this.silentSinceMs.set(node, nowMs);
+  }
+
+  ended(node: string, hasResponded: boolean): void {
+    if (hasResponded) this.silentSinceMs.delete(node);
+    else this.silentSinceMs.set(node, Number.NEGATIVE_INFINITY);
+  }
+
+  /** Whether a node has failed a call or is silent. Any response of the node ends the doubt. */
+  doubts(node: string): boolean {
+    const sinceMs = this.silentSinceMs.get(node);
+    return sinceMs !== undefined && Date.now() - sinceMs > maxSilenceMs;
+  }
+
+  mayAskDoubted(): boolean {
+    if (Date.now() - this.doubtedAskedAtMs < maxDiscoveryMs) return false;
+    this.doubtedAskedAtMs = Date.now();
+    return true;
+  }
+
+  /** Records the latency of a response that waited for nothing else. */
+  measured(node: string, afterMs: number): void {
+    // The object may have had to start first, so one slow response has a limited effect.
+    this.roundTripsMs.set(node, ((this.roundTripsMs.get(node) ?? afterMs) + afterMs) / 2);
+  }
+
+  /** Sorts the nearest nodes first and unknown ones last. Equally near nodes have a random order. */
+  nearest(members: readonly MemberSpecification[]): MemberSpecification[] {
+    const distances = members.map((member) => {
+      const roundTripMs = this.roundTripsMs.get(member.id) ?? Number.POSITIVE_INFINITY;
+      return { member, distance: Math.floor(roundTripMs / sameMs), chance: Math.random() };
+    });
+    distances.sort((one, other) => one.distance - other.distance || one.chance - other.chance);
+    return distances.map(({ member }) => member);
+  }
+
+  /**
+   * Records that the leader had too many requests. A refusal costs the leader time that it needs for the accepted requests,
+   * and its object gets only about 1,000 requests a second. So for a moment this isolate refuses further requests itself.
+   */
+  overloaded(kind: "reads" | "writes"): void {
+    this.pausedUntilMs[kind] = Date.now() + overloadPauseMs;
+  }
+
+  isOverloaded(kind: "reads" | "writes"): boolean {
+    return Date.now() < this.pausedUntilMs[kind];
+  }
+
+  /**
+   * Runs a search for the leader, unless enough are running. Each search calls all nodes. Without a leader, thousands of
+   * requests would repeat that several times a second, and keep the nodes from their election. So the others pause, and then
+   * see what the searches have found. No request waits for another one's calls, because these end with that request.
+   */
+  async discover<Found>(timeoutMs: number, search: () => Promise<Found>): Promise<Found | undefined> {
+    const nowMs = Date.now();
+    const running = this.discoveries.filter(({ untilMs }) => untilMs > nowMs);
+    if (running.length >= maxDiscoveries) return undefined;
+    const own = { untilMs: nowMs + timeoutMs };
+    this.discoveries = [...running, own];
+    try {
+      return await search();
+    } finally {
+      this.discoveries = this.discoveries.filter((other) => other !== own);
+    }
+  }
+}

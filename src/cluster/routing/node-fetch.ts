@@ -1,0 +1,119 @@
+/** Sends one call to a node's object, and reads the answer within the budget of memory. */
+
+import { linesHeader } from "../../protocol/batch.ts";
+import {
+  encodeAttempt,
+  internalHeader,
+  internalOrigin,
+  internalPath,
+  largeAnswerBytes,
+  type MemberSpecification,
+  objectName,
+} from "../../protocol/calls.ts";
+import { readBody, requestParts, ShortBodyReaders } from "../../protocol/short-body.ts";
+import { answerCopies, isolate, type Share } from "../../support/memory.ts";
+import { Deadline } from "../../support/time.ts";
+import {
+  type CallResult,
+  isBadRequest,
+  isRetried,
+  type NodeCall,
+  patienceMs,
+  readAnswer,
+  readError,
+  readPosition,
+} from "./node-call.ts";
+
+export async function callNode(
+  member: MemberSpecification,
+  call: NodeCall,
+  readers: ShortBodyReaders,
+): Promise<CallResult> {
+  const object = objectName(call.group, member.id);
+  const request = requestParts(call.body, readers.includes(object));
+  const deadline = new Deadline(call.timeoutMs);
+  let share: Share | null | undefined;
+  try {
+    const response = await fetchNode(member, call, request);
+    readers.responded(object, response.headers);
+    const bytes = Number(response.headers.get(internalHeader.answerBytes));
+    if (bytes >= largeAnswerBytes) share = await shareOfAnswer(bytes, call.path, deadline);
+    if (share === null) {
+      await response.body?.cancel();
+      return noMemory(response.headers);
+    }
+    const result = readAnswer(response.status, response.headers, await readBody(response));
+    if (share !== undefined) return withShare(result, share);
+    // An object that runs an earlier release again has refused the call because of its method.
+    if (request.method === "POST" || !isBadRequest(result)) return result;
+    return await callNode(member, { ...call, timeoutMs: deadline.remainingMs }, new ShortBodyReaders());
+  } catch (error) {
+    share?.release();
+    return readError(error);
+  }
+}
+
+export interface NodeRequest extends Pick<RequestInit, "method" | "body" | "signal"> {
+  /** Added to the headers of the call. */
+  readonly headers?: Readonly<Record<string, string>>;
+  /** Missing: the path of the call. */
+  readonly path?: string;
+}
+
+/**
+ * Sends a request to a node's object, by default a POST that ends with the call's timeout. Each request needs a new stub, because
+ * a stub that has failed once may keep failing. Without the platform's retries an error comes at once, and the caller can ask
+ * another node.
+ */
+export function fetchNode(member: MemberSpecification, call: NodeCall, request: NodeRequest = {}): Promise<Response> {
+  const options: DurableObjectNamespaceGetDurableObjectOptions = isRetried(call.path)
+    ? {}
+    : { retry: { maxRetries: 0 } };
+  // wrangler.toml may name regions that these types do not know.
+  if (member.locationHint !== undefined) options.locationHint = member.locationHint as DurableObjectLocationHint;
+  const stub = call.env.RAFT_NODE.getByName(objectName(call.group, member.id), options);
+  const { path = call.path, method = "POST", headers, body = null } = request;
+  const signal = request.signal ?? AbortSignal.timeout(Math.max(1, call.timeoutMs));
+  const { maxStalenessMs, minIndex } = call.bounds ?? {};
+  const all: Record<string, string> = {};
+  all[internalHeader.group] = call.group;
+  all[internalHeader.node] = member.id;
+  all[internalHeader.timeoutMs] = String(patienceMs(call.timeoutMs));
+  all[internalHeader.consistency] = call.consistency;
+  all[internalHeader.clock] = String(Date.now());
+  if (call.which !== undefined) all[internalHeader.attempt] = encodeAttempt(call.which);
+  if (call.areLines === true) all[linesHeader] = "1";
+  if (call.rate !== undefined) all[internalHeader.rate] = call.rate;
+  if (call.suspect !== undefined) all[internalHeader.suspect] = call.suspect;
+  if (call.doubted !== undefined) all[internalHeader.doubted] = call.doubted;
+  if (maxStalenessMs !== undefined) all[internalHeader.maxStalenessMs] = String(maxStalenessMs);
+  if (minIndex !== undefined) all[internalHeader.minIndex] = String(minIndex);
+  return stub.fetch(internalOrigin + path, { method, headers: Object.assign(all, headers), body, signal });
+}
+
+/** The part of its time that a call may wait for the memory of its answer. It needs the rest to receive it. */
+const memoryWaitPart = 0.8;
+
+/**
+ * Waits until the isolate has memory for an answer, which its node holds meanwhile. Null if a read has waited in vain. A write
+ * has taken effect, so it gets its result all the same.
+ */
+export async function shareOfAnswer(bytes: number, path: NodeCall["path"], deadline: Deadline): Promise<Share | null> {
+  const share = isolate.memory().share("responses");
+  const isTaken = await share.take(answerCopies * bytes, memoryWaitPart * deadline.remainingMs);
+  if (!isTaken && path === internalPath.query) return null;
+  share.hold(answerCopies * bytes);
+  return share;
+}
+
+export function noMemory(headers: Headers): CallResult {
+  const message = "other large responses are using the memory of this Worker";
+  const refusal = { code: "no_memory", message, ambiguous: false } as const;
+  return { kind: "refusal", refusal, position: readPosition(headers) };
+}
+
+export function withShare(result: CallResult, share: Share): CallResult {
+  if (result.kind === "answer") return { ...result, share };
+  share.release();
+  return result;
+}
