@@ -14,7 +14,7 @@ import { type Access, authorized, forbidden, rateOf, RequestRate, requireGroup }
 import { ApiError } from "./errors.ts";
 import type { AnswerHolder } from "../support/memory.ts";
 import { Deadline } from "../support/time.ts";
-import type { KeepAlive } from "./routing/node-call.ts";
+import type { KeepAlive, PassOutputGate } from "./routing/node-call.ts";
 import type { SentWrites } from "./routing/sent-writes.ts";
 
 export interface Target {
@@ -25,6 +25,8 @@ export interface Target {
   readonly timeoutMs: number;
   /** Without it, each call to the leader travels alone. */
   readonly keepAlive?: KeepAlive | undefined;
+  /** For a caller that may be a Durable Object. */
+  readonly passOutputGate?: PassOutputGate | undefined;
   /** The caller's rights. Missing: all. */
   readonly access?: Access | undefined;
   /** Throws if the caller on whose behalf the system group is used has lost the right to that. */

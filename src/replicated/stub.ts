@@ -49,13 +49,13 @@ export function stubOf(
 ): ReplicaConnections {
   const known = writes.get(namespace) ?? new Set();
   writes.set(namespace, known);
-  const targetOf = (name: string): Target => groupTarget(groupEnvironment(namespace, env), name, timeoutMs, keepAlive);
+  const targetOf = (name: string): Target => ({
+    ...groupTarget(groupEnvironment(namespace, env), name, timeoutMs, keepAlive),
+    passOutputGate,
+  });
   const found = typeof group === "string" ? targetOf(group) : group.then(targetOf);
   const using = <Result>(work: (target: Target) => Promise<Result>): Promise<Result> =>
-    afterCall(async () => {
-      const [target] = await Promise.all([found, passOutputGate()]);
-      return await work(target);
-    });
+    afterCall(async () => await work(await found));
   const call = async (target: Target, method: string, args: readonly unknown[]): Promise<CallResult> => {
     if (!known.has(method)) {
       const result = await read(target, { method, args }, consistency);
@@ -84,11 +84,7 @@ export function stubOf(
   });
 }
 
-/**
- * Waits until the earlier writes of the calling Durable Object are durable. Another request may carry its call in a bundle, and
- * only that request's output gate would hold it. A stream passes the gate of its own context (seen in workerd, 2026-12). In a
- * Worker there is no gate to wait for.
- */
+/** A stream passes the gate of its own context (seen in workerd, 2026-12). In a Worker there is no gate to wait for. */
 async function passOutputGate(): Promise<void> {
   const { readable, writable } = new IdentityTransformStream();
   await Promise.all([writable.close(), readable.getReader().read()]);

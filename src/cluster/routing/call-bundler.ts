@@ -83,6 +83,11 @@ export class CallBundler {
       return await this.occupy(lane, () => callNode(member, call, this.readers));
     }
     const deadline = new Deadline(call.timeoutMs);
+    if (call.passOutputGate !== undefined) {
+      // Another request may carry this call, and only the output gate of that request would hold it.
+      await call.passOutputGate();
+      return await this.call(member, { ...call, passOutputGate: undefined, timeoutMs: deadline.timeoutMs });
+    }
     const { promise: answer, resolve: settle } = Promise.withResolvers<CallResult>();
     const timer = setTimeout(() => settle({ kind: "unreachable", reason: "timeout" }), call.timeoutMs);
     lane.waiting.push({ call, deadline, settle });

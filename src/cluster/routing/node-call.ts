@@ -19,6 +19,9 @@ import type { AnswerHolder, Share } from "../../support/memory.ts";
 /** Keeps work alive that the platform would end with the request which has begun it. */
 export type KeepAlive = (work: Promise<unknown>) => void;
 
+/** Waits until the earlier writes of the calling Durable Object are durable. */
+export type PassOutputGate = () => Promise<void>;
+
 /** The state of a node when it responded. The headers of the internal calls have the same names. */
 export interface Position {
   /** The id of the node that responded. Empty if none did. */
@@ -98,6 +101,7 @@ export interface NodeCall {
   /** How long to wait for the response. */
   readonly timeoutMs: number;
   readonly keepAlive?: KeepAlive | undefined;
+  readonly passOutputGate?: PassOutputGate | undefined;
   readonly memory?: AnswerHolder | undefined;
 }
 
