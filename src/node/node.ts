@@ -10,6 +10,7 @@ import type { SqlNodeStorage } from "./storage/sql-storage.ts";
 import type { AlarmTimer, MonotonicClock, Timers } from "./timers.ts";
 import { ClientRequests } from "./calls/client-requests.ts";
 import { LeaderProbe } from "./calls/leader-probe.ts";
+import { LeaderSurvey } from "./calls/leader-survey.ts";
 import type { GroupMembership, NodeView } from "./membership/group-membership.ts";
 import { Driver, type DriverHost } from "./turn/driver.ts";
 import { generationOf } from "./membership/identity.ts";
@@ -68,6 +69,7 @@ export class Node implements Cache {
   readonly events: NodeEvents;
   readonly probes = new PeerProbes(this);
   readonly leaderProbe = new LeaderProbe(this);
+  readonly leaderSurvey = new LeaderSurvey(this);
   private readonly store: StoreGauge;
   readonly capacity: CapacityKeeper;
   readonly scheduler: Scheduler;

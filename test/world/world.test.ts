@@ -5,7 +5,7 @@ import { loadRelease } from "../released/nodes.ts";
 import { costs } from "./costs.ts";
 import { faults } from "./faults.ts";
 import { latencies } from "./latencies.ts";
-import { begin, restMs, served, warm } from "./scenes.ts";
+import { begin, every, restMs, served, warm } from "./scenes.ts";
 import { type Answer, User } from "./user.ts";
 import { inWorld, type World } from "./world.ts";
 
@@ -24,6 +24,8 @@ test.each([
   ["stale read, new isolate, map B", [11, 19, 27]],
   ["the leader is down", [1100, 1]],
   ["its region hangs", [1900, 3]],
+  ["its region fails 30% of the calls", [179, 6]],
+  ["its region adds up to 600 ms", [179, 0]],
   ["first write of a new group while a region hangs", [4500]],
   ["write to a resting group while its leader's region hangs", [1200]],
   ["second stale read while the nearest node hangs", [30]],
@@ -32,6 +34,40 @@ test.each([
   const figure = [...latencies, ...faults, ...costs].find((one) => one.name.startsWith(name))!;
   const { values } = await figure.measure(conditions);
   for (const [at, bound] of bounds.entries()) expect(values[at]).toBeLessThanOrEqual(bound);
+});
+
+describe("a leader whose calls fail", { timeout: 60_000 }, () => {
+  /** The leader at the end, and how many transfers the nodes have begun. */
+  const afterWrites = (seconds: number, prepare: (world: World) => void) =>
+    play(async (world) => {
+      world.timeline.isTracing = false;
+      const user = await warm(world, "eu");
+      prepare(world);
+      await every(
+        world,
+        () => 500,
+        2 * seconds,
+        () => user.put(),
+      );
+      const nodes = ["n1", "n2", "n3"].map((id) => world.object(`default/${id}`).node!);
+      const counts = nodes.flatMap((node) => [...node.metricsText().matchAll(/^\w+_transfers_total\S* (\d+)/gm)]);
+      return [nodes[1]!.driver.raft.leader, counts.reduce((sum, [, count]) => sum + Number(count), 0)];
+    });
+
+  test("hands over to its nearest follower, once", async () => {
+    const strike = (world: World) => world.network.faults.set(world.placeOf("default/n1"), "failing");
+    expect(await afterWrites(30, strike)).toEqual(["n3", 1]);
+  });
+
+  test.each(["failing", "slow"] as const)("stays if the region of a follower is %s", async (fault) => {
+    const strike = (world: World) => world.network.faults.set(world.placeOf("default/n3"), fault);
+    expect(await afterWrites(30, strike)).toEqual(["n1", 0]);
+  });
+
+  test.each([0.1, 0.3])("does not hand over if %d of all calls fail", async (share) => {
+    const [, transfers] = await afterWrites(90, (world) => (world.network.failedShare = share));
+    expect(transfers).toBe(0);
+  });
 });
 
 describe("a leader that has left memory", { timeout: 60_000 }, () => {

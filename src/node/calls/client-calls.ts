@@ -92,6 +92,9 @@ async function serve({ request, path, body, subscribers, commands }: ClientCall,
       const ended = await node.administration.transfer(transfer.to);
       return ended.done ? answerJson(ended.body, node.answeredBy()) : refuse(ended, node.answeredBy());
     }
+    case internalPath.survey:
+      void node.leaderSurvey.run();
+      return answer(null, node.answeredBy());
     case internalPath.metrics:
       return answer(node.metricsText(), node.answeredBy(), "text/plain");
     default:
@@ -110,6 +113,7 @@ const membersCalls: ReadonlySet<string> = new Set([
   internalPath.confirm,
   internalPath.members,
   internalPath.transfer,
+  internalPath.survey,
 ]);
 
 async function propose(command: Uint8Array, node: Node, timeoutMs: number): Promise<CallOutcome> {

@@ -123,6 +123,16 @@ export class PeerCalls {
     return JSON.parse(new TextDecoder().decode(body)) as JoinAnswer | Refusal;
   }
 
+  /** Makes a call as the Worker would. Returns whether the peer has responded, and never throws. */
+  async ask(to: NodeId, path: string, request: unknown): Promise<boolean> {
+    const callee = { group: this.stored.identity.group, node: to, hint: this.membership.hintOf(to) };
+    const body = JSON.stringify(request);
+    return await callObject(this.budget.limit(this.namespace), callee, path, this.timeoutMs, { body }).then(
+      ({ by }) => by === to,
+      () => false,
+    );
+  }
+
   /** Reads a frame that is addressed to this node. Throws a `FrameRefusedError` for any other. */
   read(bytes: Uint8Array): Frame {
     const frame = decode(bytes, decodeFrame);

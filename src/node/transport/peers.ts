@@ -1,9 +1,11 @@
 /** Calls the peers of a node: sends them messages and pages of snapshots, and observes how the calls end. */
 
+import { internalPath } from "../../protocol/calls.ts";
 import { members } from "../../raft/configuration.ts";
 import { firstGuardedRules, type NodeId } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Message } from "../../raft/message.ts";
+import { LeaderHealth } from "../calls/leader-health.ts";
 import type { CapacityKeeper } from "../capacity/capacity-keeper.ts";
 import type { Driver } from "../turn/driver.ts";
 import type { GroupMembership } from "../membership/group-membership.ts";
@@ -15,7 +17,7 @@ import { type CallAnswer, type CallFailure, SparePeers, Transport } from "./tran
 
 export interface PeerEnvironment {
   readonly membership: GroupMembership;
-  readonly calls: Pick<PeerCalls, "call" | "sendPart" | "rulesOf" | "sizes" | "end">;
+  readonly calls: Pick<PeerCalls, "ask" | "call" | "sendPart" | "rulesOf" | "sizes" | "end">;
   /** See `CallBudget.claimCapacityFor`. */
   claimCapacityFor(peer: NodeId): boolean;
   /** Called when these nodes are the members. */
@@ -32,6 +34,7 @@ export interface PeersHost {
   readonly rules: number;
   nowMs(): number;
   readonly capacity: Pick<CapacityKeeper, "reclaim" | "hasFullerPeer">;
+  readonly leaderSurvey: { readonly hasJustTakenOver: boolean };
 }
 
 export class Peers {
@@ -44,8 +47,19 @@ export class Peers {
   constructor(host: PeersHost) {
     this.host = host;
     this.spares = new SparePeers(() => host.driver.raft);
+    const health = new LeaderHealth({
+      raft: () => host.driver.raft,
+      askForSurvey: (follower) => host.environment.calls.ask(follower, internalPath.survey, {}),
+      hasJustTakenOver: () => host.leaderSurvey.hasJustTakenOver,
+      nowMs: () => host.nowMs(),
+    });
     this.transport = new Transport({
-      call: (to, messages) => host.environment.calls.call(to, messages),
+      call: async (to, messages) => {
+        const startMs = host.nowMs();
+        const answer = await host.environment.calls.call(to, messages);
+        if (host.driver.isActive) health.called(to, answer.result === "ok", host.nowMs() - startMs);
+        return answer;
+      },
       claimCapacityFor: (peer) => host.environment.claimCapacityFor(peer),
       receive: (messages) => void host.driver.receive(messages, null, host.nowMs()),
       scheduler: host.scheduler,
@@ -61,6 +75,11 @@ export class Peers {
     const answer = await this.host.environment.calls.call(peer, []);
     this.observe(peer, answer, []);
     return answer;
+  }
+
+  /** Asks the leader to transfer the leadership to this node. Returns whether it has responded. */
+  askForLeadership(leader: NodeId): Promise<boolean> {
+    return this.host.environment.calls.ask(leader, internalPath.transfer, { to: this.host.driver.raft.id });
   }
 
   async sendPart(to: NodeId, part: SnapshotPage): Promise<void> {

@@ -1,0 +1,80 @@
+/** Lets a leader whose calls fail or are slow ask a follower to find out whether that is the fault of the leader's region. */
+
+import type { NodeId } from "../../raft/entry.ts";
+import { majority } from "../../raft/quorum.ts";
+import type { Raft } from "../../raft/raft.ts";
+
+export interface LeaderHealthHost {
+  raft(): Raft;
+  /** Returns whether the follower has responded. */
+  askForSurvey(follower: NodeId): Promise<boolean>;
+  /** Whether this node has taken over from a sick leader a short time ago. */
+  hasJustTakenOver(): boolean;
+  nowMs(): number;
+}
+
+/** More than a round trip around the world with a commit. */
+export const slowCallMs = 500;
+/** A peer is troubled if so many of the latest calls to it have failed or were slow. */
+const minBadCalls = 2;
+const rememberedCalls = 8;
+/** Trouble that is not the leader's goes on, so the pause between two surveys doubles. */
+const firstPauseMs = 2000;
+const maxPauseMs = 30_000;
+
+interface Link {
+  /** Whether each of the latest calls has failed or was slow. */
+  readonly calls: boolean[];
+  quickestMs: number;
+}
+
+export class LeaderHealth {
+  private readonly host: LeaderHealthHost;
+  private readonly links = new Map<NodeId, Link>();
+  private term = 0;
+  /** The surveys since the trouble began. */
+  private surveys = 0;
+  private nextSurveyMs = Number.NEGATIVE_INFINITY;
+
+  constructor(host: LeaderHealthHost) {
+    this.host = host;
+  }
+
+  /** Records the end of a call to a peer. */
+  called(peer: NodeId, hasResponded: boolean, tookMs: number): void {
+    const { role, term } = this.host.raft();
+    if (role !== "leader") return;
+    if (term !== this.term) {
+      this.links.clear();
+      [this.term, this.surveys, this.nextSurveyMs] = [term, 0, Number.NEGATIVE_INFINITY];
+    }
+    const link = this.links.get(peer) ?? { calls: [], quickestMs: Number.POSITIVE_INFINITY };
+    this.links.set(peer, link);
+    if (hasResponded) link.quickestMs = Math.min(link.quickestMs, tookMs);
+    // A leader with too much work looks slow as well, and so would each successor in turn.
+    const isBad = !hasResponded || (tookMs > slowCallMs && !this.host.hasJustTakenOver());
+    if (link.calls.push(isBad) > rememberedCalls) link.calls.shift();
+    if (isBad && this.host.nowMs() >= this.nextSurveyMs) void this.askIfTroubled();
+  }
+
+  private async askIfTroubled(): Promise<void> {
+    const { id, configuration, leadership } = this.host.raft();
+    const { voters } = configuration;
+    if (voters.length < 3 || leadership?.transferee !== null) return;
+    const followers = voters.filter((voter) => voter !== id);
+    const isTroubled = (peer: NodeId): boolean =>
+      (this.links.get(peer)?.calls.filter((isBad) => isBad).length ?? 0) >= minBadCalls;
+    if (voters.length - followers.filter(isTroubled).length >= majority(voters.length)) return;
+    const nowMs = this.host.nowMs();
+    if (nowMs > this.nextSurveyMs + maxPauseMs) this.surveys = 0;
+    // The callers are probably near this leader, so the nearest follower is asked first. A survey can outlast the first pause.
+    const quickestMs = (peer: NodeId): number => this.links.get(peer)?.quickestMs ?? Number.POSITIVE_INFINITY;
+    const known = followers.filter((peer) => Number.isFinite(quickestMs(peer)));
+    const nearest = known.toSorted((one, other) => quickestMs(one) - quickestMs(other));
+    const chosen = nearest[Math.floor(this.surveys / 2) % nearest.length];
+    if (chosen === undefined) return;
+    this.nextSurveyMs = nowMs + Math.min(maxPauseMs, firstPauseMs * 2 ** this.surveys);
+    if (await this.host.askForSurvey(chosen)) this.surveys += 1;
+    else this.nextSurveyMs = this.host.nowMs();
+  }
+}

@@ -1,0 +1,96 @@
+/** Lets a follower compare its leader with the other voters, and ask for the leadership if only the leader is sick. */
+
+import type { NodeId } from "../../raft/entry.ts";
+import { majority } from "../../raft/quorum.ts";
+import type { Timers } from "../timers.ts";
+import type { Peers } from "../transport/peers.ts";
+import type { Driver } from "../turn/driver.ts";
+import { slowCallMs } from "./leader-health.ts";
+
+export interface LeaderSurveyHost {
+  readonly driver: Driver;
+  readonly peers: Pick<Peers, "probe" | "askForLeadership">;
+  readonly environment: { readonly timers: Timers };
+  nowMs(): number;
+}
+
+/** If calls fail everywhere alike, a survey reaches this score about once in a thousand times. */
+const sickScore = 10;
+/** A bad call to the leader adds 1 to the score, and one to another voter takes away so much. */
+const otherWeight = 3;
+const maxRounds = 40;
+const probesPerRound = 2;
+/** A voter with so many open probes gets no more: they would hold the calls that an object may make at once. */
+const maxOpenProbes = 4;
+const transferAttempts = 5;
+const calmMs = 600_000;
+
+export class LeaderSurvey {
+  private readonly host: LeaderSurveyHost;
+  private readonly openProbes = new Map<NodeId, number>();
+  private isRunning = false;
+  private askedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(host: LeaderSurveyHost) {
+    this.host = host;
+  }
+
+  get hasJustTakenOver(): boolean {
+    return this.host.nowMs() - this.askedAtMs < calmMs;
+  }
+
+  /** It only asks for an ordinary transfer, so a wrong verdict costs time and nothing else. */
+  async run(): Promise<void> {
+    const { driver, peers } = this.host;
+    const { role, leader, isVoter, term } = driver.raft;
+    if (this.isRunning || role !== "follower" || leader === null || !isVoter) return;
+    const isCurrent = (): boolean =>
+      driver.isActive && driver.readRefusal === null && driver.raft.term === term && driver.raft.leader === leader;
+    this.isRunning = true;
+    try {
+      if (!(await this.isSick(leader, isCurrent))) return;
+      for (let attempt = 0; attempt < transferAttempts && isCurrent(); attempt += 1) {
+        this.askedAtMs = this.host.nowMs();
+        if (await peers.askForLeadership(leader)) return;
+      }
+    } finally {
+      this.isRunning = false;
+    }
+  }
+
+  /** All voters are probed at the same moments, so that a stall of this node counts against all of them. */
+  private async isSick(leader: NodeId, isCurrent: () => boolean): Promise<boolean> {
+    const { id, configuration } = this.host.driver.raft;
+    const others = configuration.voters.filter((voter) => voter !== id && voter !== leader);
+    // As leader, this node would need so many of the others.
+    const needed = majority(configuration.voters.length) - 1;
+    const bad = new Map<NodeId, number>();
+    const probe = async (voter: NodeId): Promise<void> => {
+      if (!(await this.respondsInTime(voter))) bad.set(voter, (bad.get(voter) ?? 0) + 1);
+    };
+    for (let round = 0; round < maxRounds && isCurrent(); round += 1) {
+      const probed = Array.from({ length: probesPerRound }, () => [leader, ...others]).flat();
+      await Promise.all(probed.map(probe));
+      const ofOthers = others.map((voter) => bad.get(voter) ?? 0).toSorted((one, other) => one - other)[needed - 1];
+      const score = (bad.get(leader) ?? 0) - otherWeight * (ofOthers ?? Number.POSITIVE_INFINITY);
+      if (score < 0 || score >= sickScore) return score > 0;
+    }
+    return false;
+  }
+
+  private async respondsInTime(voter: NodeId): Promise<boolean> {
+    const count = (change: number): void => void this.openProbes.set(voter, (this.openProbes.get(voter) ?? 0) + change);
+    const { promise, resolve } = Promise.withResolvers<boolean>();
+    const cancel = this.host.environment.timers.start(() => resolve(false), slowCallMs);
+    if ((this.openProbes.get(voter) ?? 0) < maxOpenProbes) {
+      count(1);
+      void this.host.peers.probe(voter).then(({ result }) => {
+        count(-1);
+        resolve(result === "ok");
+      });
+    }
+    const isInTime = await promise;
+    cancel();
+    return isInTime;
+  }
+}
