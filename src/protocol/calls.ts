@@ -83,6 +83,8 @@ export const internalHeader = {
   suspect: "x-raft-suspect",
   /** Request to `status`: a leader that has stopped answering the caller. Its followers check it, unless the group is idle. */
   doubted: "x-raft-doubted",
+  /** Response to `subscribe`: the stream has a part every second, if need be an empty one. Without it, every ten seconds. */
+  lively: "x-raft-lively",
   /** Request for a WebSocket: the subscription's request, or the name of a stream of commands, in base64url. */
   subscription: "x-raft-subscription",
   /** Request to `propose` and `proposeAll` that the caller may repeat. See `Attempt`. */

@@ -47,7 +47,7 @@ describe("a stream", () => {
     for (const number of [2, 3]) await group.add(leader.id, number);
     for (const stream of streams) {
       expect(await stream.read(5)).toEqual(["opened 2", ...messages(4)]);
-      expect(stream.chunks.slice(0, 2)).toEqual([12, 14]);
+      expect(stream.chunks.slice(0, 2)).toEqual([1, 2]);
       expect(Number(stream.headers.get(internalHeader.index))).toBeGreaterThan(2);
       await stream.cancel();
     }

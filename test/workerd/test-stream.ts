@@ -11,7 +11,7 @@ export class TestStream {
   /** The reason for the end: the state machine, the node, or an error. */
   end: "complete" | "broken off" | "failed" | null = null;
   readonly messages: string[] = [];
-  /** The length of each chunk in bytes. */
+  /** The number of messages in each chunk that has any. */
   readonly chunks: number[] = [];
   private readonly reader: ReadableStreamDefaultReader<Uint8Array>;
   private readonly parts = new PartsReader(1e9);
@@ -38,8 +38,10 @@ export class TestStream {
         this.end = this.parts.ended ? "complete" : "broken off";
         return;
       }
-      this.chunks.push(value.length);
-      this.messages.push(...this.parts.take(value).map(text));
+      // An empty part only shows that the node is alive.
+      const messages = this.parts.take(value).filter(({ length }) => length > 0);
+      if (messages.length > 0) this.chunks.push(messages.length);
+      this.messages.push(...messages.map(text));
     } catch {
       this.end = "failed";
     }

@@ -29,6 +29,7 @@ test.each([
   ["first write of a new group while a region hangs", [4500]],
   ["write to a resting group while its leader's region hangs", [1200]],
   ["second stale read while the nearest node hangs", [30]],
+  ["event of a watch whose node hangs", [3000]],
   ["a month of one write a minute", [1.3]],
 ])("%s stays within %j", { timeout: 60_000 }, async (name, bounds) => {
   const figure = [...latencies, ...faults, ...costs].find((one) => one.name.startsWith(name))!;

@@ -21,6 +21,8 @@ import { PartsReader } from "../../bytes/parts.ts";
 const checkIntervalMs = 10_000;
 /** After this many checks without data the node counts as failed. */
 const maxSilentChecks = 3;
+/** The interval for a stream with `internalHeader.lively`. */
+const livelyIntervalMs = 650;
 
 /** Asks a node for a stream of messages. The call's time limits how long the stream takes to begin. */
 export async function openNodeStream(
@@ -28,8 +30,9 @@ export async function openNodeStream(
   call: NodeCall,
   more: Readonly<Record<string, string>>,
 ): Promise<Opening<NodeStream>> {
-  return await open(member, call, { headers: more, body: call.body }, ({ status, body }, controller) => {
-    return status === 200 && body !== null ? new NodeStream(body as ReadableStream<Uint8Array>, controller) : null;
+  return await open(member, call, { headers: more, body: call.body }, ({ status, headers, body }, controller) => {
+    if (status !== 200 || body === null) return null;
+    return new NodeStream(body as ReadableStream<Uint8Array>, controller, headers.has(internalHeader.lively));
   });
 }
 
@@ -89,11 +92,13 @@ export class NodeStream {
   /** Null while no read is pending: then silence says nothing about the node. */
   private silentChecks: number | null = null;
   private timer: ReturnType<typeof setTimeout>;
+  private readonly isLively: boolean;
 
-  constructor(body: ReadableStream<Uint8Array>, controller: AbortController) {
+  constructor(body: ReadableStream<Uint8Array>, controller: AbortController, isLively = false) {
+    this.isLively = isLively;
     this.reader = chunkReader(body);
     this.controller = controller;
-    this.timer = setTimeout(() => this.checkSilence(), checkIntervalMs);
+    this.timer = this.scheduleCheck();
   }
 
   /** Returns the next message, "ended" after the last one, or "broken" if messages may be missing. */
@@ -143,6 +148,12 @@ export class NodeStream {
   private checkSilence(): void {
     if (this.silentChecks !== null) this.silentChecks += 1;
     if ((this.silentChecks ?? 0) > maxSilentChecks) this.cancel();
-    else this.timer = setTimeout(() => this.checkSilence(), checkIntervalMs);
+    else this.timer = this.scheduleCheck();
+  }
+
+  /** The rest of a message is read at once, and a large one can take seconds. */
+  private scheduleCheck(): ReturnType<typeof setTimeout> {
+    const isLively = this.isLively && this.parts.openBytes === 0;
+    return setTimeout(() => this.checkSilence(), isLively ? livelyIntervalMs : checkIntervalMs);
   }
 }

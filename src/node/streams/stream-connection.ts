@@ -86,6 +86,11 @@ export class StreamConnection implements Connection {
     if (nowMs - this.silentSinceMs >= keepAliveMs) this.send(emptyPart);
   }
 
+  /** Sends an empty part, unless the reader has other parts to take. */
+  showLife(): void {
+    if (this.unreadBytes === 0) this.send(emptyPart);
+  }
+
   private send(part: Uint8Array): void {
     if (this.isEnding) return;
     this.add(part.length);

@@ -34,6 +34,8 @@ const [ping, pong] = ["ping", "pong"];
 
 /** How often a node with open streams checks the time. */
 const tickMs = 1000;
+/** So many streams get a part at each tick, by which their readers soon notice a node that hangs. More would keep it busy. */
+const maxLivelyStreams = 200;
 /** How often it looks for pings while much is unread in its isolate. */
 const pingsMs = 250;
 
@@ -48,6 +50,7 @@ export class Subscribers {
   private readonly sockets = new Map<WebSocket, { connection: SocketConnection; leave: () => void }>();
   /** Each with its `callerHeader`. */
   private readonly streams = new Map<StreamConnection, string | null>();
+  private readonly lively = new Set<StreamConnection>();
   private readonly scheduler: Scheduler;
   private readonly pacer: Pacer;
   private readonly drain: SocketDrain;
@@ -144,6 +147,7 @@ export class Subscribers {
     let leave = (): void => undefined;
     const gone = (): void => {
       this.streams.delete(connection);
+      this.lively.delete(connection);
       connection.release();
       leave();
     };
@@ -158,11 +162,14 @@ export class Subscribers {
       return refuse(failedRead(error), node.answeredBy());
     }
     this.streams.set(connection, headers.get(callerHeader));
+    if (this.lively.size < maxLivelyStreams) this.lively.add(connection);
     signal.addEventListener("abort", gone);
     // The client may have disconnected while the node was catching up. No later event reports that.
     if (signal.aborted) gone();
     this.scheduleTick();
-    return answer(readable, node.answeredBy());
+    const response = answer(readable, node.answeredBy());
+    if (this.lively.has(connection)) response.headers.set(internalHeader.lively, "1");
+    return response;
   }
 
   /** The platform keeps the value of `endsAtHeader` as the first tag of the socket. */
@@ -224,6 +231,7 @@ export class Subscribers {
   private readonly tick = (): void => {
     const node = this.running();
     node?.driver.turn(node.nowMs());
+    if (node !== null) for (const connection of this.lively) connection.showLife();
     this.scheduleTick();
   };
 }
