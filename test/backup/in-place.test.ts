@@ -37,6 +37,27 @@ test.each(["a restore", "a rollback", "an import"])("%s in place leaves keys on 
   expect(await client.entries("default", "?prefix=same")).toMatchObject([{ version: 1 }]);
 });
 
+test.each(["a rollback", "an import"])(
+  "%s in place works with leased keys that are older than the history",
+  async (kind) => {
+    const client = withBucket();
+    await client.post("/v1/leases?id=7&ttl=1h");
+    for (const key of ["own?ttl=1h", "shared?lease=7", "z"]) await client.put(`/v1/kv/${key}`, "old");
+    const [own, text] = [await leaseOf(client, "own"), await client.export()];
+    await client.post("/v1/backups");
+    await client.put("/v1/kv/z", "new");
+    const body = JSON.stringify({ revision: client.group.revision });
+    expect((await client.send("POST", "/v1/compact", { body })).status).toBe(200);
+    const answer =
+      kind === "an import"
+        ? await client.imported(text, "", {}, "default")
+        : await client.post("/v1/restore?into=default&exact=true&revision=4");
+    expect(answer).toHaveProperty("verified", true);
+    expect(await client.pairs()).toEqual(["own=old", "shared=old", "z=old"]);
+    expect([await leaseOf(client, "own"), await leaseOf(client, "shared")]).toEqual([own, "7"]);
+  },
+);
+
 test.each(["a rollback", "an import"])("%s in place leaves no key on a later lease with the same id", async (kind) => {
   const client = withBucket();
   await client.post("/v1/leases?id=7&ttl=1h");
