@@ -1,6 +1,13 @@
 /** Verifies JSON Web Tokens with the public keys of their issuer. */
 
-import { createRemoteJWKSet, errors, type JWTPayload, jwtVerify } from "jose";
+import {
+  createRemoteJWKSet,
+  errors,
+  type JWTPayload,
+  jwtVerify,
+  type JWTVerifyOptions,
+  type JWTVerifyResult,
+} from "jose";
 import { ApiError } from "../../cluster/errors.ts";
 import { logAccess } from "../../cluster/access/log.ts";
 import { isObject } from "../../protocol/json.ts";
@@ -31,7 +38,6 @@ const errorsOfTokens = [
   errors.JOSEAlgNotAllowed,
   errors.JOSENotSupported,
   errors.JWKSNoMatchingKey,
-  errors.JWKSMultipleMatchingKeys,
 ];
 
 /** The result returns the claims of a token. It throws `unauthorized` if that is invalid, and `unavailable` if the keys can't be read. */
@@ -40,13 +46,28 @@ export function createVerifier(provider: JwtProvider): (jwt: string) => Promise<
   const keys = createRemoteJWKSet(jwks, { timeoutDuration: keysTimeoutMs, cooldownDuration: keysPauseMs });
   const options = { issuer, algorithms, clockTolerance: clockToleranceSeconds, requiredClaims: ["exp"] };
   return async (jwt) => {
-    const { payload: claims } = await jwtVerify(jwt, keys, options).catch(refuseUnverified);
+    const { payload: claims } = await jwtVerify(jwt, keys, options)
+      .catch((error: unknown) => verifyWithEach(jwt, options, error))
+      .catch(refuseUnverified);
     // It goes into the scope of the caller's idempotency keys. Some providers send a number or null.
     if (isObject(claims.sub) || Array.isArray(claims.sub)) throw refused("sub", "invalid", claims.sub);
     const given = [claims[audienceClaim]].flat();
     if (audience.some((one) => given.includes(one))) return claims;
     throw refused(audienceClaim, audienceClaim in claims ? "check_failed" : "missing", claims[audienceClaim]);
   };
+}
+
+/** Several keys match if the provider repeats an id, or if the token names none. Throws any other error again. */
+async function verifyWithEach(jwt: string, options: JWTVerifyOptions, cause: unknown): Promise<JWTVerifyResult> {
+  if (!(cause instanceof errors.JWKSMultipleMatchingKeys)) throw cause;
+  for await (const key of cause) {
+    try {
+      return await jwtVerify(jwt, key, options);
+    } catch (error) {
+      if (!(error instanceof errors.JWSSignatureVerificationFailed)) throw error;
+    }
+  }
+  throw new errors.JWSSignatureVerificationFailed();
 }
 
 function refuseUnverified(error: unknown): never {

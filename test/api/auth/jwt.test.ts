@@ -17,13 +17,15 @@ class Provider {
   private readonly server: Server;
   status = 200;
   asked = 0;
+  /** The id that all keys are published with. */
+  sharedId: string | undefined;
 
   constructor() {
     this.server = createServer((_, response) => {
       this.asked += 1;
       const published = Array.from(this.keys, async ([kid, { publicKey }]) => ({
         ...(await exportJWK(publicKey)),
-        kid,
+        kid: this.sharedId ?? kid,
       }));
       void Promise.all(published).then((keys) => response.writeHead(this.status).end(JSON.stringify({ keys })));
     });
@@ -45,7 +47,7 @@ class Provider {
   async sign(claims: JWTPayload, kid = "1", expires = "1h"): Promise<string> {
     const jwt = new SignJWT({ sub: "1", iss: issuer, aud: audience, ...claims });
     if (!("exp" in claims)) jwt.setExpirationTime(expires);
-    return await jwt.setProtectedHeader({ alg: "RS256", kid }).sign(this.keyOf(kid));
+    return await jwt.setProtectedHeader({ alg: "RS256", kid: this.sharedId ?? kid }).sign(this.keyOf(kid));
   }
 
   async stop(): Promise<void> {
@@ -106,6 +108,17 @@ test("the first rule that matches says what the holder may do", async () => {
   const stranger = await provider.sign({ email: "eve@example.com" });
   expect(await failure(await client.get("/v1/token", bearer(stranger)))).toMatchObject({ code: "forbidden" });
   expect(provider.asked).toBe(1);
+});
+
+test("each of several keys with the same id is tried", async () => {
+  provider.sharedId = "same";
+  await provider.addKey("2");
+  const statusOf = async (kid: string, claims?: JWTPayload): Promise<number> =>
+    (await client.get("/v1/token", bearer(await provider.sign({ groups: ["ops"], ...claims }, kid)))).status;
+  expect([await statusOf("1"), await statusOf("2")]).toEqual([200, 200]);
+  expect([await statusOf("2", { exp: 1 }), await statusOf("2", { iss: "other" })]).toEqual([401, 401]);
+  await provider.addKey("unpublished");
+  expect(await statusOf("unpublished")).toBe(401);
 });
 
 test.each<[string, object]>([
