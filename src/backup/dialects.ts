@@ -5,10 +5,11 @@ import { decodeBase64 } from "../bytes/base64.ts";
 import { stringEnd } from "../bytes/repeated-name.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { isObject } from "../protocol/json.ts";
-import { checkedEntry, checkedTtlMs, dumpedMetadata, type Entry, type Lifetime } from "./entry.ts";
+import { checkedEntry, checkedTtlMs, dumpedMetadata, type Entry, type Lifetime, readEntry } from "./entry.ts";
 import type { TextPart } from "./text-parts.ts";
 
-export type Dialect = "workers-kv" | "consul" | "etcd";
+/** `lines` are the entries of an export without its first line, also in a list. */
+export type Dialect = "lines" | "workers-kv" | "consul" | "etcd";
 
 /** A value of a dump in one of these dialects. `entry` is null for a value that is not a key. */
 export interface Dialectal {
@@ -26,6 +27,9 @@ export interface Dialectal {
 
 type Json = Readonly<Record<string, unknown>>;
 
+/** Until one of these appears, the list that `raftctl export` writes is also one of Workers KV. */
+const ownFields = ["key_encoding", "encoding", "content_type", "ttl_ms"];
+
 /** The lists that `Values` divides: the keys in the output of `etcdctl get -w json`. */
 export const listsOfKeys = /^"kvs"\s*:\s*$/;
 
@@ -37,7 +41,10 @@ export function readDialect({ number, text }: TextPart, known: Dialect | null, n
   if (!isObject(json)) throw new ApiError("invalid_body", `${path} must be an object with a key and its value.`);
   const dialect = known ?? dialectOf(json, path);
   switch (dialect) {
+    case "lines":
+      return { dialect, entry: readEntry(json, path) };
     case "workers-kv":
+      if (ownFields.some((name) => name in json)) return { dialect: "lines", entry: readEntry(json, path) };
       return workersKvValue(json, path, nowMs);
     case "consul":
       return { dialect, ...consulValue(json, path) };

@@ -11,8 +11,7 @@ import { ContentChecksum, type Entry, hexOf, readEntry } from "./entry.ts";
 import { archiveFormat, exportFormat } from "./export.ts";
 import { Lines, maxPartLength, type TextDivider, type TextPart, Values } from "./text-parts.ts";
 
-/** `lines` are those of an export without its first line. */
-export type DumpFormat = "export" | "lines" | Dialect;
+export type DumpFormat = "export" | Dialect;
 
 /** An entry, and the prefix of all keys that the export with it selected. */
 export interface DumpedEntry extends Entry {
@@ -83,6 +82,8 @@ export class DumpReader {
   /** The number of entries since the last line that begins or ends an export. */
   private unframedKeys = 0;
   private hasUncheckedLines = false;
+  /** Whether the dump has the lines of an export, and not the values of a dialect. */
+  private isOfLines = false;
   /** Whether the exports so far have different prefixes. */
   hasMixedPrefixes = false;
   private firstPrefix: string | undefined;
@@ -153,6 +154,7 @@ export class DumpReader {
     }
     if (startOfLine.test(start) && !startOfBulk.test(start)) {
       this.format = "lines";
+      this.isOfLines = true;
       return new Lines(blankLines);
     }
     if (/^[[{]/.test(start)) return new Values(listsOfKeys);
@@ -163,9 +165,8 @@ export class DumpReader {
   }
 
   private read(parts: readonly TextPart[]): DumpedEntry[] {
-    const isOfLines = this.format === "lines" || this.format === "export";
     return parts.flatMap((part) => {
-      const entry = isOfLines ? this.readLine(part) : this.readValue(part);
+      const entry = this.isOfLines ? this.readLine(part) : this.readValue(part);
       this.lastNumber = part.number;
       if (entry === null) return [];
       this.keys += 1;
@@ -199,7 +200,7 @@ export class DumpReader {
   }
 
   private readValue(part: TextPart): Entry | null {
-    const known = this.format === "lines" || this.format === "export" ? null : this.format;
+    const known = this.format === "export" ? null : this.format;
     const { dialect, entry, loss, count = 0, name, space } = readDialect(part, known, this.nowMs);
     if (loss !== undefined) this.lose(loss, dialect === "etcd");
     if (name !== undefined) this.checkName(name);

@@ -55,6 +55,20 @@ test.each([
   expect(await again.json()).toMatchObject({ format, keys, replaced: keys - expired, expired });
 });
 
+test("the list that `raftctl export` writes keeps its encodings, types and lifetimes", async () => {
+  const client = new BackupClient();
+  const entries = [
+    { key: "a", value: "plain", metadata: 1 },
+    { key: "b", value: "/g==", encoding: "base64", content_type: "image/png", ttl_ms: 60_000 },
+    { key: "c", value: "\uFFFD" },
+    { key: "/w==", key_encoding: "base64", value: "last" },
+  ];
+  const list = lines("[", entries.map((entry) => JSON.stringify(entry)).join(",\n"), "]");
+  expect(await client.imported(list)).toMatchObject({ format: "lines", created: 4 });
+  const [a, b, ...rest] = entries;
+  expect(await client.entries("copy")).toMatchObject([a, { ...b, ttl_ms: expect.any(Number) as number }, ...rest]);
+});
+
 test("the leases of etcd get the lifetime that the request names", async () => {
   const client = new BackupClient();
   expect(await client.imported(etcd, "?lease_ttl=10m")).toMatchObject({ created: 2, expired: 0 });
