@@ -14,6 +14,7 @@ import {
   maxServerMs,
   refusalIn,
   type Server,
+  unexpected,
   unreachable,
 } from "./http.ts";
 import { type JsonObject, jsonText } from "./json.ts";
@@ -122,7 +123,10 @@ export class RaftAdmin {
   }
 
   async addMember(member: types.NewMember, options: types.ForceOptions = {}): Promise<types.Members> {
-    return await this.call("POST", "cluster/members", "members", options, member);
+    const result = await this.call<types.Members>("POST", "cluster/members", "members", options, member);
+    // A redirect can turn the request into a GET, whose response has the same form.
+    if (decoded(true, () => result.members.some(({ id }) => id === member.id))) return result;
+    throw unexpected(true);
   }
 
   async removeMember(id: string, options: types.ForceOptions = {}): Promise<types.Members> {

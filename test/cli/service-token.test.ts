@@ -26,6 +26,27 @@ test("a service token goes with each request, and follows no redirect", async ()
   expect(seen).toEqual(["/v1 id.access secret Bearer token", "/moved id.access secret Bearer token"]);
 });
 
+test.each([
+  ["POST", 301, []],
+  ["POST", 302, []],
+  ["PUT", 303, []],
+  ["POST", 307, ["POST"]],
+  ["POST", 308, ["POST"]],
+  ["DELETE", 301, ["DELETE"]],
+  ["GET", 303, ["GET"]],
+])("a %s follows the redirect %d only if it keeps its method", async (method, status, expected) => {
+  const seen: unknown[] = [];
+  const server = createServer((request, response) => {
+    if (request.url === "/new") seen.push(request.method);
+    response.writeHead(request.url === "/new" ? 200 : status, { location: "/new" }).end();
+  }).listen(0, "127.0.0.1");
+  onTestFinished(() => void server.close());
+  await once(server, "listening");
+  const { port } = server.address() as AddressInfo;
+  const response = await fetchWithServiceToken(`http://127.0.0.1:${port}/old`, { method });
+  expect([response.ok, seen]).toEqual([expected.length > 0, expected]);
+});
+
 test("half of a service token is refused, and empty variables count as unset", () => {
   expect(() => serviceTokenHeaders({ RAFT_ACCESS_ID: "id.access" })).toThrow("Set both");
   expect(() => serviceTokenHeaders({ RAFT_ACCESS_ID: "id.access", RAFT_ACCESS_SECRET: "a\nb" })).toThrow("Set both");

@@ -66,3 +66,8 @@ test.each([
   await expect(restore).rejects.toMatchObject({ code: "invalid_parameter", ambiguous: false });
   expect(fetch).not.toHaveBeenCalled();
 });
+
+test("a list of members without the new one is no success, as behind a redirect that turns POST into GET", async () => {
+  const admin = new RaftAdmin(connect({ fetch: async () => Response.json({ members: [{ id: "n1" }] }) }));
+  await expect(admin.addMember({ id: "n4" })).rejects.toMatchObject({ code: "unexpected_response" });
+});
