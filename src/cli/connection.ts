@@ -3,8 +3,10 @@
 import { setMaxListeners } from "node:events";
 import { sentenceOf } from "../client/errors.ts";
 import { connect, type ConnectOptions, RaftAdmin, RaftError } from "../client/index.ts";
+import { parseJsonWith } from "../client/json.ts";
 import { EtcdStore } from "./etcd/etcd-store.ts";
 import { CliError, exitCode } from "./exit.ts";
+import { parseResponse } from "./raft-json.ts";
 import { RaftStore } from "./raft-store.ts";
 import { fetchWithServiceToken, serviceTokenHeaders } from "./service-token.ts";
 import { defaultUrl, type Settings } from "./settings.ts";
@@ -37,6 +39,7 @@ export class Connection {
     this.timeoutMs = timeoutMs;
     // Only etcd has users.
     this.speaksEtcd = settings.etcd === true || settings.user !== undefined;
+    parseJsonWith(parseResponse);
     // All concurrent calls listen to it.
     setMaxListeners(0, this.absent.signal);
   }
@@ -122,6 +125,10 @@ export class Connection {
         "unexpected_response",
         `${url} returned a web page, such as a sign-in page, instead of the API.`,
       );
+    }
+    const location = response.headers.get("location")?.split("?")[0];
+    if (location !== undefined) {
+      throw new RaftError("unexpected_response", `${url} redirects to ${location}. Check the url, and your sign-in.`);
     }
     if (this.isForeign) throw new RaftError("unsupported", `${url} is not durable-raft, which this command needs.`);
     // A proxy can fail after it has forwarded the request.

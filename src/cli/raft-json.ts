@@ -1,8 +1,30 @@
 /** Converts the results of durable-raft to the types of `Store`. */
 
-import type { KeyRevision, Lease, NodeState } from "../client/index.ts";
+import type { Json, KeyRevision, Lease, NodeState } from "../client/index.ts";
 import { entryOf } from "../client/json.ts";
 import type { Copy, LeaseState, NodeStatus, PastChange } from "./store.ts";
+
+/** From Node 21 on, the reviver gets the source text of a number, and `rawJSON` writes it again. */
+const { parse, rawJSON } = JSON as unknown as {
+  readonly parse: (text: string, revive: (key: string, value: unknown, of?: { source: string }) => unknown) => Json;
+  readonly rawJSON?: (text: string) => unknown;
+};
+
+export const keepsDigits = rawJSON !== undefined;
+
+/** Parses JSON so that `JSON.stringify` writes the numbers as they were. Only those that it would not change are numbers. */
+export function parseWithDigits(text: string): Json {
+  return parse(text, (_, value, of) =>
+    typeof value === "number" && of !== undefined && of.source !== String(value)
+      ? (rawJSON?.(of.source) ?? value)
+      : value,
+  );
+}
+
+/** Only metadata has integers that a double lacks, and the reviver is slow. */
+export function parseResponse(text: string): unknown {
+  return text.includes('"metadata"') && /\d{16}/.test(text) ? parseWithDigits(text) : JSON.parse(text);
+}
 
 export function changeOf({ type, entry, updatedBy: author }: KeyRevision): PastChange {
   const time = entry.updatedAt?.toISOString();

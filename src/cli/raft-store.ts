@@ -206,8 +206,9 @@ export class RaftStore implements Store {
     return (await written).revision;
   }
 
-  async putBack({ keyBytes, modRevision }: Entry): Promise<void> {
-    await this.revert(keyBytes, modRevision, { ifAbsent: true });
+  async putBack({ keyBytes }: Entry, deletion: number): Promise<void> {
+    // The revision that wrote the key may be compacted.
+    await this.revert(keyBytes, deletion - 1, { ifAbsent: true });
   }
 
   async copy(verb: "copy" | "move", from: CopySource, to: Uint8Array, options: CopyOptions): Promise<CopyResult> {

@@ -136,8 +136,8 @@ export interface Store {
   history(key: Uint8Array): Promise<readonly PastChange[]>;
   /** Restores a key to its state at a revision, at which it must exist. Returns the revision of that write. */
   revert(key: Uint8Array, revision: number, conditions: Conditions, warn: Warn): Promise<number>;
-  /** Creates a deleted key again with its lifetime, unless the name is taken. */
-  putBack(entry: Entry, warn: Warn): Promise<void>;
+  /** Creates a key again that the revision `deletion` has deleted, with its lifetime, unless the name is taken. */
+  putBack(entry: Entry, deletion: number, warn: Warn): Promise<void>;
   copy(verb: "copy" | "move", from: CopySource, to: Uint8Array, options: CopyOptions): Promise<CopyResult>;
   compact(revision: number): Promise<void>;
   grantLease(ttlMs: number, id?: string): Promise<LeaseState>;

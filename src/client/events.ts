@@ -1,5 +1,7 @@
 /** Reads server-sent events from a response (HTML Standard, section 9.2). */
 
+import { parseJson } from "./json.ts";
+
 export interface ServerEvent {
   readonly event: string;
   readonly id: string | undefined;
@@ -56,5 +58,5 @@ function parse(block: string): ServerEvent[] {
   );
   const data = fields.get("data");
   if (data === undefined) return [];
-  return [{ event: fields.get("event") ?? "message", id: fields.get("id"), data: JSON.parse(data) as unknown }];
+  return [{ event: fields.get("event") ?? "message", id: fields.get("id"), data: parseJson(data) }];
 }

@@ -2,7 +2,7 @@
 
 import { invalid } from "./arguments.ts";
 import { endedError, errorOf, isTransient, RaftError, sentenceOf } from "./errors.ts";
-import { isObject, type JsonObject } from "./json.ts";
+import { isObject, type JsonObject, parseJson } from "./json.ts";
 import { backoffMs, Limit, pause, timeoutOf } from "./limit.ts";
 
 /** Options of every call. */
@@ -189,7 +189,7 @@ export function unexpected(writes: boolean, cause?: unknown): RaftError {
 
 /** Parses an object that has these fields. Call it within `decoded`. */
 export function jsonWith<Json = JsonObject>(text: string, ...fields: readonly (keyof Json & string)[]): Json {
-  const json: unknown = JSON.parse(text);
+  const json = parseJson(text);
   if (!isObject(json) || !fields.every((name) => name in json)) {
     throw new TypeError(text.slice(0, 80));
   }

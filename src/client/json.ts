@@ -7,6 +7,15 @@ import type * as types from "./types.ts";
 
 export type JsonObject = Readonly<Record<string, unknown>>;
 
+/** Parses the responses of the API. An option of the client would exceed the size of its bundle. */
+// oxlint-disable-next-line import/no-mutable-exports
+export let parseJson: (text: string) => unknown = JSON.parse;
+
+/** For a program that prints metadata, and so must keep the digits that a double lacks. */
+export function parseJsonWith(parse: typeof parseJson): void {
+  parseJson = parse;
+}
+
 /** The API has other names for these: an object with a member `then` counts as a promise. */
 const names: Readonly<Record<string, string>> = { ttlMs: "ttl", success: "then", failure: "else" };
 /** Throws a `RaftError` for a value that JSON cannot express. */

@@ -32,7 +32,7 @@ export async function getMany(
   const sent = keys.map((key) => (typeof key === "string" ? key : toApi({ key })));
   return await api.read({ method: "POST", path: "/get", body: JSON.stringify({ keys: sent }) }, options, (text) => {
     const { items } = jsonWith<PageJson>(text, "revision");
-    if (items.length !== sent.length) throw new TypeError(`${items.length} items`);
+    if (items.length !== sent.length) throw new TypeError("unknown items");
     return items.map((item) => (item === null ? null : entryOf(item)));
   });
 }

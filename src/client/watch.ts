@@ -6,7 +6,7 @@ import { percent } from "./bytes.ts";
 import { errorOf, RaftError } from "./errors.ts";
 import type { ServerEvent } from "./events.ts";
 import { type CallOptions, type Query, type Server, unexpected } from "./http.ts";
-import { entryOf, type JsonObject } from "./json.ts";
+import { entryOf, type JsonObject, parseJson } from "./json.ts";
 import { Limit } from "./limit.ts";
 import { openEvents, resume } from "./resume.ts";
 import { openSocket, type Socket } from "./socket.ts";
@@ -149,7 +149,7 @@ async function* socketFeed(socket: Socket, start: Point): Feed {
   let seen = 0;
   try {
     for (let text = await socket.next(); text !== undefined; text = await socket.next()) {
-      const json = JSON.parse(text) as SocketMessage;
+      const json = parseJson(text) as SocketMessage;
       if (json.type === "canceled") continue;
       if (json.type !== "events") {
         yield messageOf({ event: json.type, id: String(json.revision), data: json });

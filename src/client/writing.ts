@@ -91,7 +91,7 @@ export async function batch(
   const sent = operations.map((operation) => jsonText(toApi(operation)));
   return await api.write({ method: "POST", path: "/batch", body: sent.join("\n") }, options, (text, isRepeated) => {
     const lines = text.trimEnd().split("\n");
-    if (lines.length !== sent.length) throw new TypeError(`${lines.length} results`);
+    if (lines.length !== sent.length) throw new TypeError("unknown results");
     return lines.map((line) => batchResultOf(line, isRepeated));
   });
 }

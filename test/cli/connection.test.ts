@@ -1,10 +1,11 @@
 /** Tests raftctl's two stores against a Worker over fake nodes, and behind a failing proxy. */
 
 import { afterEach, expect, test, vi } from "vitest";
+import { entryJson } from "../../src/cli/commands/entry-json.ts";
 import { Connection } from "../../src/cli/connection.ts";
 import { exitCode, exitCodeOf } from "../../src/cli/exit.ts";
 import type { EntriesOptions } from "../../src/cli/store.ts";
-import { connect, type Fetch, type RaftClient, type Span } from "../../src/client/index.ts";
+import { connect, type Fetch, RaftAdmin, type RaftClient, type Span } from "../../src/client/index.ts";
 import { maxKeyBytes } from "../../src/kv/limits.ts";
 import { TestWorker } from "../cluster/test-worker.ts";
 
@@ -60,4 +61,26 @@ test("a watch over etcd's API fails if its connection ends", async () => {
     return undefined;
   });
   await expect(watching).rejects.toMatchObject({ code: "unreachable" });
+});
+
+test("a taken key is put back although it is older than the history", async () => {
+  const raft = serve();
+  await raft.put("old", "value");
+  await new RaftAdmin(raft).compact((await raft.put("later", "")).revision);
+  await connection(false).run(async (store) => {
+    const { results, revision } = await store.txn({ success: [{ delete: { key: "old", previous: true } }] });
+    for (const entry of results[0]?.previous ?? []) await store.putBack(entry, revision, () => {});
+  });
+  expect(await raft.getText("old")).toBe("value");
+});
+
+test("the JSON of an entry has all digits of its metadata", async () => {
+  serve();
+  const metadata = '{"flags":18446744073709551615}';
+  await fetch("http://localhost/v1/kv/a", { method: "PUT", headers: { "x-raft-metadata": metadata } });
+  const text = await connection(false).run(async (store) => {
+    for await (const entry of store.entries({ key: "a" })) return JSON.stringify(entryJson(entry));
+    return "";
+  });
+  expect(text).toContain(metadata);
 });

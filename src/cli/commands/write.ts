@@ -19,6 +19,7 @@ import {
 import { CliError, exitCode, sentenceOf } from "../exit.ts";
 import { hasRoundedNumber } from "../files/record.ts";
 import { canAsk, confirm, readPath } from "../input.ts";
+import { keepsDigits, parseWithDigits } from "../raft-json.ts";
 import type { Store } from "../store.ts";
 import { plural } from "../terminal/format.ts";
 import { showElapsed } from "../terminal/progress.ts";
@@ -133,7 +134,7 @@ export function addWriteCommands(program: Command): void {
       const context = contextOf(take);
       const key = toKey(name, context.notation);
       await context.connection.run(async (store) => {
-        const { results } = await store.txn({ success: [{ delete: { key, previous: true } }] });
+        const { results, revision } = await store.txn({ success: [{ delete: { key, previous: true } }] });
         const [entry] = results[0]?.previous ?? [];
         if (entry === undefined) throw noSuchKey(key);
         surviveOutputErrors();
@@ -141,7 +142,7 @@ export function addWriteCommands(program: Command): void {
           if (!context.output.isJson) await printValue(entry, context);
           await reportChange(context, entryJson(entry));
         } catch (error) {
-          const outcome = await putBack(entry, store);
+          const outcome = await putBack(entry, revision, store);
           throw new CliError(`The output cannot be written: ${sentenceOf(error)}`, exitCode.output, outcome);
         }
       });
@@ -179,10 +180,10 @@ export function addWriteCommands(program: Command): void {
 }
 
 /** Undoes a `take` whose value could not be delivered. Returns the outcome for the user. */
-async function putBack(entry: Entry, store: Store): Promise<string> {
+async function putBack(entry: Entry, deletion: number, store: Store): Promise<string> {
   try {
     const sentences = ["The key was put back."];
-    await store.putBack(entry, (sentence) => sentences.push(sentence));
+    await store.putBack(entry, deletion, (sentence) => sentences.push(sentence));
     return sentences.join("\n");
   } catch (error) {
     const advice = `\`raftctl log\` shows its value at revision ${entry.modRevision}.`;
@@ -231,22 +232,14 @@ function putOptionsOf(flags: PutFlags): PutOptions {
   return metadata === undefined ? options : { ...options, metadata: parseMetadata(metadata) };
 }
 
-/** From Node 21 on, the reviver gets the source text of a number, and `rawJSON` writes it again. */
-const { parse, rawJSON } = JSON as unknown as {
-  readonly parse: (text: string, revive: (key: string, value: unknown, of?: { source: string }) => unknown) => Json;
-  readonly rawJSON?: (text: string) => unknown;
-};
-
 function parseMetadata(text: string): Json {
   let metadata: Json;
   try {
-    metadata = parse(text, (_, value, of) =>
-      typeof value === "number" && of !== undefined ? (rawJSON?.(of.source) ?? value) : value,
-    );
+    metadata = parseWithDigits(text);
   } catch {
     throw new CliError(`--metadata takes JSON, such as '{"by":"me"}'.`, exitCode.usage);
   }
-  if (rawJSON !== undefined || !hasRoundedNumber(text)) return metadata;
+  if (keepsDigits || !hasRoundedNumber(text)) return metadata;
   const hint = "Write it as a string, or use Node 22 or later.";
   throw new CliError(
     "--metadata has a number beyond 2^53, which this version of Node would round.",

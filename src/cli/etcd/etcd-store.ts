@@ -204,7 +204,7 @@ export class EtcdStore implements Store {
     return await this.putAgain({ keyBytes: key, value, lease }, conditions, warn);
   }
 
-  async putBack(entry: Entry, warn: Warn): Promise<void> {
+  async putBack(entry: Entry, _: number, warn: Warn): Promise<void> {
     await this.putAgain(entry, { ifAbsent: true }, warn);
   }
 
