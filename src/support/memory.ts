@@ -21,6 +21,10 @@ const maxParts = {
   imports: 0.3,
   /** The same for requests that wait for a lock or an election, which can take any time. */
   waiters: 0.3,
+  /** The pages that exports are writing. An export can feed an import, so neither may wait for the other. */
+  exports: 0.3,
+  /** The values that observers of elections have seen last. They never wait. */
+  observers: 0.5,
   /** Commands that a node has received and not answered. */
   commands: 0.3,
   /** Answers that a node is reading, or has not sent yet. */

@@ -32,8 +32,8 @@ export function outOfMemory(): ApiError {
 export class RequestMemory implements AnswerHolder {
   /** How long the request may wait for memory. */
   waitMs = 10_000;
-  /** Set it before the body takes memory. */
-  use: Extract<MemoryUse, "bodies" | "imports" | "waiters"> = "bodies";
+  /** Set it before the body takes memory. The memory of `exports` is for the response, and counts until its end. */
+  use: Extract<MemoryUse, "bodies" | "imports" | "waiters" | "exports"> = "bodies";
   private body: Share | null = null;
   private bodyBytes = 0;
   private bufferBytes = 0;
@@ -92,14 +92,14 @@ export class RequestMemory implements AnswerHolder {
 
   /** A response that was built from a large answer counts until its client has read it. */
   respond(response: Response, isHead: boolean): Response {
-    this.releaseBody();
-    if (this.answer === null || response.body === null || isHead) {
+    if (this.use !== "exports" || !response.ok) this.releaseBody();
+    if ((this.answer ?? this.body) === null || response.body === null || isHead) {
       this.end();
       return response;
     }
     this.phase = "sending";
     this.askedAtMs = Date.now();
-    dropCopies(this.answer);
+    if (this.answer !== null) dropCopies(this.answer);
     return new Response(this.sent(response.body as ReadableStream<Uint8Array>, response.headers), response);
   }
 
@@ -139,6 +139,7 @@ export class RequestMemory implements AnswerHolder {
   private end(): void {
     this.phase = "ended";
     this.wait = null;
+    this.releaseBody();
     this.holdAnswer(undefined);
   }
 

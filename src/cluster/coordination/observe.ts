@@ -1,8 +1,9 @@
 /** Reports the first waiter of a queue, and each change of it or its value. */
 
 import type { KeySpan, WatchEvent } from "../../kv/model.ts";
+import { answerCopies, isolate, smallBytes } from "../../support/memory.ts";
 import { pause } from "../../support/time.ts";
-import { hasCode } from "../errors.ts";
+import { ApiError, hasCode } from "../errors.ts";
 import type { StoreClient } from "../store/store.ts";
 import { openWatch } from "../watch/store-watch.ts";
 import { waiterOf, type QueueMoment, type Waiter, type WaitQueue } from "./wait-queue.ts";
@@ -17,9 +18,31 @@ const pauseMs = 100;
 
 /**
  * Yields the current first waiter, and then every value that it proclaims. First waiters that are replaced at once may be
- * skipped. Ends with the signal.
+ * skipped. Ends with the signal. Throws `overloaded` if the isolate has no memory for a value, which stays until the next one.
  */
 export async function* observe(queue: WaitQueue, signal: AbortSignal): AsyncGenerator<Observed, void> {
+  const share = isolate.memory().share("observers");
+  // A reader that has left may never ask for the next value.
+  signal.addEventListener("abort", () => share.release(), { once: true });
+  try {
+    for await (const observed of changesOf(queue, signal)) {
+      const length = observed.first?.value.length ?? 0;
+      share.release();
+      if (length > smallBytes && !signal.aborted) {
+        if (!share.fits(answerCopies * length)) throw new ApiError("overloaded", tooManyObservers);
+        share.hold(answerCopies * length);
+        share.keep();
+      }
+      yield observed;
+    }
+  } finally {
+    share.release();
+  }
+}
+
+const tooManyObservers = "Other observers of large values are using the memory of this Worker.";
+
+async function* changesOf(queue: WaitQueue, signal: AbortSignal): AsyncGenerator<Observed, void> {
   let told: Waiter | undefined | null = null;
   while (!signal.aborted) {
     const { waiters: found, revision, position } = await queue.first();

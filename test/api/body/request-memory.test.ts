@@ -112,3 +112,24 @@ test("a compressed body is read no faster than its text is taken", async () => {
   expect(readBytes).toBeLessThan(compressed.length / 2);
   await text.return();
 });
+
+test("an observer of a large value counts until it leaves, and one that does not fit gets 429", async () => {
+  const budget = useBudget(1_000_000);
+  const client = new TestClient();
+  await client.send("POST", "/v1/elections/e/campaign", { body: large });
+  const first = await client.get("/v1/elections/e/observe");
+  const second = await client.get("/v1/elections/e/observe");
+  expect([first.status, second.status]).toEqual([200, 429]);
+  await first.body!.cancel();
+  await vi.waitFor(() => expect(budget.usedBytes("observers")).toBe(0));
+});
+
+test("the memory of an export counts until its response has been read", async () => {
+  const budget = useBudget();
+  const memory = Object.assign(new RequestMemory(), { use: "exports" });
+  await memory.reserve(1000);
+  const response = memory.respond(new Response(large), false);
+  expect(budget.usedBytes("exports")).toBe(1000);
+  await response.text();
+  expect(budget.usedBytes("exports")).toBe(0);
+});
