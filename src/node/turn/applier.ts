@@ -62,6 +62,11 @@ const clockErrorMs = 1;
 
 /** A command of few rows takes as long as reading this many. */
 const minWork = 4;
+/**
+ * A turn applies so many of the commands that were in the log at the start. The platform may have ended the last instance
+ * in their turn, for its time or memory. That leaves no trace, and the same turn would end every further instance.
+ */
+const maxFoundCommands = 16;
 /** So many bytes of a command take as long as a row. */
 const bytesPerRow = 1024;
 
@@ -77,6 +82,8 @@ type Inspect = (machine: StateMachine | null) => void;
 export class Applier {
   /** The last entry that the state includes. The core also counts the commands that wait as applied. */
   stateIndex = 0;
+  /** The end of the log when this instance started. */
+  foundIndex = 0;
   /** While true, this node changes nothing and sends nothing. It answers stale reads. */
   isPaused = false;
   /** Entries that have no effect. */
@@ -150,10 +157,11 @@ export class Applier {
   readonly countOf = (entries: readonly Entry[]): number => {
     const { maxApplyWork } = this.driver.raft.options;
     let count = 0;
-    for (const { kind, data } of entries) {
+    for (const { kind, data, index } of entries) {
       if (this.workLeft <= 0 && this.workLeft < maxApplyWork) break;
+      const least = Math.max(minWork, index <= this.foundIndex ? maxApplyWork / maxFoundCommands : 0);
       // The last command may exceed the rest. A further turn for it would cost another write to the disk.
-      if (kind === "command") this.workLeft -= Math.max(this.workOf(data), minWork) + data.length / bytesPerRow;
+      if (kind === "command") this.workLeft -= Math.max(this.workOf(data), least) + data.length / bytesPerRow;
       count += 1;
     }
     return count;

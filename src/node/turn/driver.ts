@@ -117,6 +117,7 @@ export class Driver {
     this.applier = new Applier(host, this);
     const { raft, applier, snapshots, scheduler } = this;
     applier.stateIndex = stored.log.appliedIndex;
+    applier.foundIndex = stored.log.lastIndex;
     this.timer = new StateMachineTimerSource(raft);
     this.preparation = new Preparation(raft, applier, () => this.proposals.flush(this.turnMs));
     this.proposals = new Proposals(this, host.capacity);

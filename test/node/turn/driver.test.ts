@@ -399,6 +399,18 @@ describe("a long backlog", () => {
     expect(continuations()).toBe(2);
   });
 
+  test("that was stored before the start is applied in short turns, in case a long one has ended the node", () => {
+    const many = Array.from({ length: 40 }, (_, at) => `word${at}`);
+    node.receive(append(3, 0, many));
+    node = new TestNode(disk);
+    node.receive(append(3, 40, [], { commitIndex: 40 }));
+    for (const count of [16, 32, 40]) {
+      node.flush(node.nowMs + 50);
+      expect(disk.words()).toHaveLength(count);
+      if (count < 40) node.continue();
+    }
+  });
+
   test("delays the answer to a read until its state is reached", async () => {
     node = new TestNode(disk, { maxApplyWork: 1 });
     node.receive(append(3, 0, words, { commitIndex: 3 }));
