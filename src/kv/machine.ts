@@ -69,6 +69,13 @@ export interface StoreOptions {
 const noResult = new Uint8Array(0);
 /** To decode a shorter command again takes less time than to remember it. */
 const minRememberedBytes = 1024;
+/**
+ * Once the results of a turn have so many bytes, a long one is kept only for a caller that waits. So a node that applies
+ * its log again needs little memory, whatever the commands return. Only the first result of a turn can be long and predicted.
+ */
+const turnResults = { bytes: 4 * 1024 * 1024, shortBytes: 1024 } as const;
+/** Unless the store is tiny, a timer command can write hundreds of rows, and a follower that catches up meets many in a row. */
+const timerWork = { rows: 128, minStoreBytes: 128 * 1024 } as const;
 
 /**
  * etcd's data model: the store has a revision, and each key has the revisions of its creation and of its last put, and
@@ -139,7 +146,16 @@ export class KeyValueMachine implements StateMachine {
       decoded.flatMap((command) => (command?.body.kind === "txn" ? namedKeys(command.body) : [])),
     );
     this.deduplicator.readMany(decoded.flatMap((command) => command?.idempotency ?? []));
-    const results = commands.map((committed, at) => this.applyOne(committed, decoded[at], finishLater));
+    let resultBytes = 0;
+    const results = commands.map((committed, at) => {
+      const result = this.applyOne(committed, decoded[at], finishLater);
+      if (finishLater !== undefined && resultBytes >= turnResults.bytes && result.length > turnResults.shortBytes) {
+        finishLater(committed.index, () => ({ next: () => ({ done: true, value: result }), heldBytes: result.length }));
+        return noResult;
+      }
+      resultBytes += result.length;
+      return result;
+    });
     this.parts.rows.write();
     this.sessions.write();
     if (!equalMeta(before, meta)) writeMeta(this.sql, meta);
@@ -228,9 +244,10 @@ export class KeyValueMachine implements StateMachine {
   }
 
   workOf(bytes: Uint8Array): number {
-    const body = this.decode(bytes)?.body;
+    const { body, idempotency } = this.decode(bytes) ?? {};
     if (body?.kind === "leaseRevoke") return this.workOfLease(body.id);
-    return body?.kind === "txn" ? rangeWork(this.parts.index, body) : 0;
+    if (body?.kind === "timer") return this.parts.meta.sizeBytes < timerWork.minStoreBytes ? 0 : timerWork.rows;
+    return body?.kind === "txn" ? rangeWork(this.parts.index, body, idempotency !== null) : 0;
   }
 
   mustWait(bytes: Uint8Array): boolean {

@@ -334,6 +334,19 @@ export class KeyIndex implements KeyView {
     return this.countRows("(SELECT 1 FROM kv_keys WHERE key >= ? AND key < ? LIMIT ?)", ...bounds(range), most);
   }
 
+  /** The number of keys of a range that are in memory, which differs between nodes. */
+  countRecent(range: KeyRange): number {
+    return this.recent.count(range);
+  }
+
+  /** An estimate of the size of the values in a range: of the keys in memory, and of the first `rows` of the table. */
+  valueBytesUpTo(range: KeyRange, rows: number): number {
+    const statement = `SELECT total(value_bytes) AS bytes
+      FROM (SELECT value_bytes FROM kv_keys WHERE key >= ? AND key < ? LIMIT ?)`;
+    const [row] = this.sql.others.exec<{ bytes: number }>(statement, ...bounds(range), rows).toArray();
+    return this.recent.range(range).reduce((sum, { valueBytes }) => sum + valueBytes, row?.bytes ?? 0);
+  }
+
   /**
    * Counts rows that depend on the table alone. Remembers the number until the table changes, because commands that
    * arrive together often count or compare the same keys.

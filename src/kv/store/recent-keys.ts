@@ -107,7 +107,11 @@ export class RecentKeys {
     return this.memory.range(range).map(({ state }) => state);
   }
 
-  /** The same with what the table has of these keys. */
+  count(range: KeyRange): number {
+    return this.memory.count(range);
+  }
+
+  /** Like `range`, with what the table has of these keys. */
   placedRange(range: KeyRange): RecentKey[] {
     const { memory } = this;
     if (this.unlocated.size > 0) this.locate();
@@ -269,6 +273,10 @@ export class Memtable {
       if (recent !== undefined) found.push(recent);
     }
     return found;
+  }
+
+  count({ from, to }: KeyRange): number {
+    return Math.max(0, this.indexOf(to) - this.indexOf(from));
   }
 
   private remove(taken: RecentKey[]): RecentKey[] {

@@ -67,6 +67,8 @@ const sequencesPerMs = 1000;
 const deletedAtOnce = 64;
 /** The most sessions that end in one timer command. */
 const expiredAtOnce = 16;
+/** A longer result is written at once, so that a turn does not hold many. */
+const maxBufferedBytes = 4096;
 
 /**
  * A session lives for at least its time to live after its last use, and for at most an eighth longer. So most uses need
@@ -135,6 +137,7 @@ export class Sessions {
     const stored = this.storedCommands(id);
     const sequence = follows(rules, exactRules) ? Math.max(stored.lastSequence + 1, timeMs * sequencesPerMs) : index;
     this.sql.append([id, key, sequence, fingerprint, result]);
+    if (result.length > maxBufferedBytes) this.write();
     stored.lastSequence = sequence;
     stored.commands += 1;
     stored.bytes += result.length;

@@ -167,23 +167,52 @@ export const scannedPerWrite = 4;
 const workOfFurtherRange = 16;
 /** The value that a put keeps may be written just before it. */
 const minWorkOfValue = 64;
+/** The index shows neither how many keys a past revision had, nor how large their values were. */
+const minWorkOfPast = 512;
+/** Values count so that the results of a turn take about 8 MB. Less than `minBytes` in one command do not count. */
+const readValues = { bytesPerKey: 2048, minBytes: 16 * 1024, rows: 512 } as const;
 
 /**
- * About how many keys a transaction could scan while it is applied. 0 without ranges and with few keys. Only the pace of
- * a node may depend on this estimate, never an outcome.
+ * About how many keys a transaction could scan while it is applied. 0 for a few small keys. Only the pace of a node may
+ * depend on this estimate, never an outcome. But it must not be far too low: if the platform ends a turn for its time or
+ * memory, the node begins the same turn again.
+ *
+ * @param isRepeatable whether it has an idempotency key. Then the state must not decide whether it has any work, because an
+ *   attempt without work would pass an earlier one that waits
  */
-export function rangeWork(index: KeyIndex, txn: TxnOperation): number {
-  let [work, keys, ranges] = [0, 0, 0];
+export function rangeWork(index: KeyIndex, txn: TxnOperation, isRepeatable: boolean): number {
+  let [work, keys, ranges, bytes] = [0, 0, 0, 0];
   for (const part of partsOf(txn)) {
     if (isRange(part)) {
       work += ranges === 0 ? 1 : workOfFurtherRange;
-      work += index.countUpTo(keyRange(part), maxCounted) / (isCount(part) ? countedPerKey : 1);
+      const range = keyRange(part);
+      if (isCount(part)) work += index.countUpTo(range, maxCounted) / countedPerKey;
+      else work += index.countUpTo(range, maxCounted) + index.countRecent(range) / countedPerKey;
       ranges += 1;
     } else keys += 1;
     if (keepsValue(part)) work += Math.max(minWorkOfValue, valueBytesOf(index, part.key) / valueBytesPerKey);
+    if ("revision" in part && part.revision > 0) work += minWorkOfPast;
     if (work >= maxCounted) break;
+    if (!needsValues(part)) continue;
+    bytes += readBytesOf(index, part);
+    if (isRepeatable) work = Math.max(work, 1);
   }
+  if (bytes >= readValues.minBytes) work += bytes / readValues.bytesPerKey;
   return keys > fewKeys ? work + keys * scannedPerWrite : work;
+}
+
+/** About how many bytes of stored values an operation returns, or a compare reads. */
+function readBytesOf(index: KeyIndex, part: Part): number {
+  if (!isRange(part)) return valueBytesOf(index, part.key);
+  const bytes = index.valueBytesUpTo(keyRange(part), readValues.rows);
+  const isLimited = "limit" in part && part.limit > 0 && part.sortTarget !== "value";
+  return isLimited ? Math.min(bytes, part.limit * maxValueBytes) : bytes;
+}
+
+function needsValues(part: Part): boolean {
+  if ("target" in part) return part.target === "value";
+  if (part.kind === "range") return !part.countOnly && (!part.keysOnly || part.sortTarget === "value");
+  return part.kind !== "increment" && part.previous === "values";
 }
 
 /** Whether a transaction can begin pending deletions, or has to pass over them many times. */

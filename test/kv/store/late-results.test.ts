@@ -2,6 +2,7 @@
 
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { encodeCommand } from "../../../src/kv/command-codec.ts";
 import type { CommandResult, Operation } from "../../../src/kv/model.ts";
 import { decodeResult } from "../../../src/kv/result-codec.ts";
 import { log } from "./arbitraries.ts";
@@ -118,4 +119,19 @@ describe("a result with many items", () => {
       { numRuns: extent({ share: 50, all: 150 }) },
     );
   }, 60_000);
+});
+
+test.each([false, true])("a turn keeps many long results only for callers that wait (keys: %s)", (hasKeys) => {
+  const store = new TestStore();
+  const commands = Array.from({ length: 12 }, (_, index) => {
+    const idempotency = hasKeys ? { key: "once", fingerprint: new Uint8Array(32), session: "" } : null;
+    const command = encodeCommand({ body: txn([put("other", ""), range("large")]), idempotency });
+    return { index, term: 1, timeMs: store.nowMs, command };
+  });
+  store.run(txn([put("large", "", { value: new Uint8Array(1_000_000) })]));
+  let late: Steps | null = null;
+  const results = store.machine.apply(commands, (index, begin) => void (index === 10 && (late = begin())));
+  expect(results.reduce((sum, { length }) => sum + length, 0)).toBeLessThan(6_000_000);
+  const read = { items: [{ valueBytes: 1_000_000 }] };
+  expect(completed(late!).result).toMatchObject({ revision: hasKeys ? 3 : 13, txn: { results: [{}, read] } });
 });

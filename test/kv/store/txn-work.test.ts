@@ -2,9 +2,11 @@
 
 import { describe, expect, test, vi } from "vitest";
 import { encodeCommand } from "../../../src/kv/command-codec.ts";
-import type { Compare, Operation } from "../../../src/kv/model.ts";
+import type { CommandBody, Compare, Operation } from "../../../src/kv/model.ts";
 import { Memtable } from "../../../src/kv/store/recent-keys.ts";
+import { defaultOptions } from "../../../src/raft/options.ts";
 import { NodeSql } from "../../support/node-sql.ts";
+import { TestStore } from "./harness.ts";
 import { StoreOver } from "./store-over.ts";
 import { bytes, put, range, remove, txn } from "./requests.ts";
 
@@ -113,4 +115,47 @@ test("transactions with ranges or many keys have work, so all others pass them",
   expect(workOf([txn([range("k", "l")])])).toBeGreaterThan(1000);
   // To count the places of a queue takes little time, so many clients can take one together.
   expect(workOf([put("a", ""), range("k", "l", { countOnly: true })])).toBeLessThan(1000);
+});
+
+describe("a turn takes few commands", () => {
+  const write = put("other", "");
+  const ofValue = { target: "value", result: "notEqual", operand: bytes("x") } as const;
+  const inTurn = (store: TestStore, body: CommandBody): number =>
+    defaultOptions.maxApplyWork / store.machine.workOf(encodeCommand({ body, idempotency: null }));
+
+  test("that read many keys which are still in memory, or a past revision, or that continue a deletion", () => {
+    const store = new TestStore();
+    for (let from = 0; from < 4000; from += 100) {
+      store.run(txn(Array.from({ length: 100 }, (_, at) => put(`k${from + at}`, ""))));
+    }
+    expect(store.rows("kv_keys")).toBe(0);
+    const past = range("k", "l", { revision: 2, countOnly: true });
+    const bodies = [txn([write, sorted]), txn([write, past]), txn([write], [{ ...all, ...ofValue }])];
+    for (const body of [...bodies, { kind: "timer" } as const]) expect(inTurn(store, body)).toBeLessThanOrEqual(32);
+  });
+
+  test("and no attempt of one can pass an earlier attempt because a value has become small", () => {
+    const idempotency = { key: "once", fingerprint: new Uint8Array(32), session: "" };
+    const command = encodeCommand({ body: txn([write, range("k")]), idempotency });
+    expect(new TestStore().machine.workOf(command)).toBeGreaterThan(0);
+  });
+
+  test.each([false, true])("that return or compare a large value (merged: %s)", (isMerged) => {
+    const store = new TestStore();
+    store.run(txn([put("k", "", { value: new Uint8Array(1_000_000) })]));
+    if (isMerged) store.machine.trimCache(0);
+    const previous = "values";
+    const operations = [
+      range("k"),
+      range("k", "l", { limit: 1, sortOrder: "descend" }),
+      range("k", "l", { sortTarget: "value", keysOnly: true }),
+      put("k", "", { previous }),
+      remove("k", "l", { previous }),
+    ];
+    const compares = [all, { ...all, rangeEnd: null }].map((span) => txn([write], [{ ...span, ...ofValue }]));
+    for (const body of [...operations.map((operation) => txn([write], [], [operation])), ...compares]) {
+      expect(inTurn(store, body)).toBeLessThan(10);
+    }
+    expect(inTurn(store, txn([write, range("k", null, { keysOnly: true })]))).toBe(Infinity);
+  });
 });
