@@ -1,7 +1,10 @@
 /** etcd's Lease, Lock and Election services over HTTP. */
 
 import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { ApiError } from "../../src/cluster/errors.ts";
 import { StoreClient } from "../../src/cluster/store/store.ts";
+import type { Call } from "../../src/etcd/call.ts";
+import { keepAlive as serveRenewals } from "../../src/etcd/services/lease.ts";
 import { base64, EtcdApp, type Json, told } from "./etcd-app.ts";
 import { patience } from "../support/patience.ts";
 
@@ -230,4 +233,25 @@ describe("an election", () => {
     expect(await next()).toEqual([base64("boss/b"), "1", "three"]);
     await observed.cancel();
   });
+});
+
+test("a caller with rights to some keys renews at the same time, and a refusal comes after the earlier responses", async () => {
+  const position = { node: "n1", term: "1", index: "1", leader: "n1", generation: 0 };
+  const commits = { open: 0, most: 0 };
+  const renew = async (ids: readonly string[]): Promise<object> => {
+    commits.most = Math.max(commits.most, (commits.open += 1));
+    await new Promise(setImmediate);
+    commits.open -= 1;
+    if (ids.includes("9")) throw new ApiError("forbidden", "You may not use this lease.");
+    return { position, revision: 1, ttlsMs: ids.map(() => 5000) };
+  };
+  const call = { target: { group: "default", access: { writes: [] } }, store: { keepAlive: renew } } as unknown as Call;
+  async function* requests(): AsyncGenerator<{ ID: bigint }> {
+    for (let ID = 1n; ID <= 10n; ID += 1n) yield { ID };
+  }
+  const answered: unknown[] = [];
+  const served = serveRenewals(call, requests(), ({ ID }) => Promise.resolve(void answered.push(ID)));
+  await expect(served).rejects.toMatchObject({ code: "forbidden" });
+  expect(answered).toEqual(["1", "2", "3", "4", "5", "6", "7", "8"]);
+  expect(commits.most).toBeGreaterThan(5);
 });
