@@ -22,11 +22,17 @@ const cluster = await startLocalCluster({
 try {
   await cluster.untilReady(20_000);
   await fill();
+  await fetch(new URL("/v1/backups", cluster.url), { method: "POST" });
   mkdirSync(pictures, { recursive: true });
-  await take("console-cluster", "cluster", "light", async () => {
+  await take("console-overview", "overview", "light", () => sleep(1500));
+  await take("console-cluster", "cluster", "light", async (page) => {
     // A group without requests rests.
-    await fill();
-    await sleep(2500);
+    for (let round = 0; round < 8; round += 1) {
+      await fill();
+      // The page stops polling a group that it has found idle.
+      if (round === 0) await page.reload();
+      await sleep(500);
+    }
   });
   await take("console-live", "live", "dark", async (page) => {
     await sleep(9000);

@@ -38,6 +38,12 @@ export function BackupsView({ session }: { readonly session: Session }): VNode {
           </Button>
         )}
       </div>
+      {!hasNoBucket && (
+        <p class="muted">
+          The Worker's cron trigger backs up the groups that <code>RAFT_BACKUP_PLAN</code> lists. This page can't see
+          whether that is set.
+        </p>
+      )}
       <Problem error={problem} />
       <Problem error={list.error} retry={hasNoBucket ? undefined : list.reload} />
       {list.value === undefined && list.error === undefined && <Waiting />}

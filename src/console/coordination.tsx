@@ -1,13 +1,15 @@
 /** Shows locks, elections and leases with their holders and waiters. */
 
 import type { VNode } from "preact";
+import { useState } from "preact/hooks";
 import { type Lease, RaftError } from "../client/index.ts";
 import { shownName } from "./data/names.ts";
-import { listFolder, readOldest } from "./data/store.ts";
+import { hasPath, listFolder, readOldest } from "./data/store.ts";
 import { textIn } from "./data/values.ts";
 import { formatCount, formatDuration, formatTime, plural } from "./format.ts";
 import { useLoaded } from "./loading.ts";
-import { Button, Problem, Waiting } from "./parts.tsx";
+import { Button, Dialog, Problem, Waiting } from "./parts.tsx";
+import { mayWrite } from "./rights.ts";
 import { linkTo } from "./route.ts";
 import type { Session } from "./session.ts";
 import { Table } from "./table.tsx";
@@ -15,6 +17,8 @@ import { Table } from "./table.tsx";
 /** The holder, or a client that waits. */
 interface Waiter {
   readonly key: string;
+  /** The fencing token. */
+  readonly token: number;
   /** The value that the client has supplied. */
   readonly label: string;
   /** The time at which it joined the queue. */
@@ -51,6 +55,7 @@ interface QueueOptions {
 
 function Queues({ session, kind, title, empty }: QueueOptions): VNode | null {
   const queues = useLoaded(() => readQueues(session, kind), session.group);
+  const [ended, setEnded] = useState<{ readonly name: string; readonly holder: Waiter } | null>(null);
   return (
     <section>
       <div class="heading">
@@ -83,10 +88,59 @@ function Queues({ session, kind, title, empty }: QueueOptions): VNode | null {
                 </ol>
               ),
             ],
+            ...(first !== undefined &&
+              mayWrite(session.rights) &&
+              hasPath(name) && {
+                actions: (
+                  <Button kind="risky" onClick={() => setEnded({ name, holder: first })} of={shownName(name)}>
+                    {kind === "locks" ? "Release…" : "End term…"}
+                  </Button>
+                ),
+              }),
           }))}
         />
       )}
+      {ended !== null && (
+        <Release
+          session={session}
+          isLock={kind === "locks"}
+          {...ended}
+          close={() => {
+            setEnded(null);
+            queues.reload();
+          }}
+        />
+      )}
     </section>
+  );
+}
+
+interface ReleaseOptions {
+  readonly session: Session;
+  readonly isLock: boolean;
+  readonly name: string;
+  readonly holder: Waiter;
+  readonly close: () => void;
+}
+
+/** The request names the holder's token, so it never affects a later holder. */
+function Release({ session, isLock, name, holder, close }: ReleaseOptions): VNode {
+  const path = isLock ? `locks/${encodeURIComponent(name)}` : `elections/${encodeURIComponent(name)}/resign`;
+  const perform = (): Promise<Response> =>
+    session.admin.request(path, { method: isLock ? "DELETE" : "POST", query: { token: holder.token } });
+  return (
+    <Dialog
+      title={isLock ? "Release this lock?" : "End this leader's term?"}
+      action={isLock ? "Release" : "End term"}
+      kind="danger"
+      perform={perform}
+      close={close}
+    >
+      <p>
+        <strong>{shownName(holder.label)}</strong> loses <code>{shownName(name)}</code>, and the next waiting client
+        gets it at once. If the program still runs, both may work at the same time until it notices.
+      </p>
+    </Dialog>
   );
 }
 
@@ -125,13 +179,19 @@ async function readQueue(session: Session, kind: string, folder: string): Promis
   const times = new Map(page.items.map((item) => [item.name, item.updatedAt]));
   const waiters = items.map(({ name, value, createRevision }) => {
     const text = textIn(value ?? new Uint8Array(0)) ?? "";
-    return { key: name, label: text === "" ? `token ${createRevision}` : text, since: times.get(name) ?? null };
+    return {
+      key: name,
+      token: createRevision,
+      label: text === "" ? `token ${createRevision}` : text,
+      since: times.get(name) ?? null,
+    };
   });
   return { name: decodeURIComponent(folder.slice(kind.length + 1, -1)), waiters, count };
 }
 
 function Leases({ session }: { readonly session: Session }): VNode | null {
   const leases = useLoaded(() => readLeases(session), session.group);
+  const [revoked, setRevoked] = useState<Lease | null>(null);
   return (
     <section>
       <h2>Leases</h2>
@@ -143,9 +203,21 @@ function Leases({ session }: { readonly session: Session }): VNode | null {
           <Table
             columns={["Lease", "Expires in", "Granted for", "Keys"]}
             numbers={["Expires in", "Granted for", "Keys"]}
-            rows={leases.value.shown.map(({ id, granted_ttl_ms: ttlMs, remaining_ms: remainingMs, keys }) => ({
-              key: id,
-              cells: [id, formatDuration(remainingMs), formatDuration(ttlMs), keys.length],
+            rows={leases.value.shown.map((lease) => ({
+              key: lease.id,
+              cells: [
+                lease.id,
+                formatDuration(lease.remaining_ms),
+                formatDuration(lease.granted_ttl_ms),
+                lease.keys.length,
+              ],
+              ...(mayWrite(session.rights) && {
+                actions: (
+                  <Button kind="risky" onClick={() => setRevoked(lease)} of={`lease ${lease.id}`}>
+                    Revoke…
+                  </Button>
+                ),
+              }),
             }))}
           />
           {leases.value.total > shownAtOnce && (
@@ -158,6 +230,23 @@ function Leases({ session }: { readonly session: Session }): VNode | null {
       <p class="muted">
         Keys expire with their lease. The leases of locks, and of keys with their own lifetime, are not shown.
       </p>
+      {revoked !== null && (
+        <Dialog
+          title={`Revoke lease ${revoked.id}?`}
+          action="Revoke"
+          kind="danger"
+          perform={() => session.admin.request(`leases/${revoked.id}`, { method: "DELETE" })}
+          close={() => {
+            setRevoked(null);
+            leases.reload();
+          }}
+        >
+          <p>
+            All its keys are deleted at once, and its locks are released. It had {plural(revoked.keys.length, "key")}{" "}
+            when this page was loaded.
+          </p>
+        </Dialog>
+      )}
     </section>
   );
 }

@@ -31,7 +31,14 @@ const steps = [
 export function formatDuration(ms: number): string {
   const [, unit, size] = steps.find(([below]) => ms < below) ?? steps[0];
   const value = ms / size;
+  if (unit === "days" && value === 1) return "1 day";
   return `${value >= 10 || Number.isInteger(value) ? Math.round(value) : value.toFixed(1)} ${unit}`;
+}
+
+/** The clocks of the server and the browser differ, so a time can seem to be in the future. */
+export function formatAge(time: string, nowMs: number): string {
+  const ageMs = nowMs - Date.parse(time);
+  return ageMs < 60_000 ? "Just now" : `${formatDuration(ageMs)} ago`;
 }
 
 /** Formats a date, or a time in RFC 3339, as local time. */

@@ -1,14 +1,17 @@
 /** The page around the views: the group, the navigation, and signing in and out. */
 
 import type { ComponentChildren, VNode } from "preact";
-import { useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import { RaftError } from "../client/index.ts";
+import { shownName } from "./data/names.ts";
+import { GroupChoice } from "./group-choice.tsx";
 import { Field, Problem } from "./parts.tsx";
-import { go, linkTo, type Route } from "./route.ts";
+import { linkTo, type Route } from "./route.ts";
 import { defaultGroup, describeRights, mayOpen } from "./rights.ts";
 import { keepToken, Session } from "./session.ts";
 
 const views = [
+  ["overview", "Overview"],
   ["cluster", "Cluster"],
   ["data", "Data"],
   ["coordination", "Locks"],
@@ -31,29 +34,31 @@ export function Frame({ session, route, isLive, signOut, children }: FrameOption
   const group = session.group === defaultGroup ? "" : session.group;
   const { rights } = session;
   const open = [...views, ...(isLive ? [liveView] : [])].filter(([view]) => mayOpen(rights, view));
+  const key = route.parameters.get("key") ?? "";
+  const page = open.find(([view]) => view === route.view)?.[1];
+  const tabTitle = [shownName(key), page, group, "durable-raft"].filter(Boolean).join(" · ");
+  useEffect(() => {
+    document.title = tabTitle;
+    return () => void (document.title = "durable-raft");
+  }, [tabTitle]);
   return (
     <>
       <a class="skip" href="#main" onClick={(event) => skip(event)}>
         Skip to the content
       </a>
       <header>
-        <a class="brand" href={linkTo("cluster", { group })}>
+        <a class="brand" href={linkTo("overview", { group })}>
           <img src="/console/icon.svg" alt="" width="24" height="24" />
           durable-raft
         </a>
         <nav aria-label="Views">
           {open.map(([view, title]) => (
-            <a
-              key={view}
-              ref={route.view === view ? showWhole : null}
-              href={linkTo(view, { group })}
-              aria-current={route.view === view ? "page" : undefined}
-            >
+            <a key={view} href={linkTo(view, { group })} aria-current={route.view === view ? "page" : undefined}>
               {title}
             </a>
           ))}
         </nav>
-        <GroupChoice key={session.group} route={route} group={session.group} />
+        <GroupChoice session={session} view={route.view} />
         {session.token !== "" && (
           <button type="button" class="button" onClick={signOut} title={describeRights(rights)}>
             Sign out{rights.name !== null && ` ${rights.name}`}
@@ -71,30 +76,6 @@ export function Frame({ session, route, isLive, signOut, children }: FrameOption
 function skip(event: Event): void {
   event.preventDefault();
   document.querySelector<HTMLElement>("#main")?.focus();
-}
-
-function GroupChoice({ route, group }: { readonly route: Route; readonly group: string }): VNode | null {
-  const [name, setName] = useState(group);
-  const open = (event: Event): void => {
-    event.preventDefault();
-    const wanted = name.trim() === defaultGroup ? "" : name.trim();
-    go(linkTo(route.view, { group: wanted }));
-  };
-  return (
-    <form class="group" onSubmit={open}>
-      <label>
-        <span>Group</span>
-        <input
-          value={name}
-          spellcheck={false}
-          autocomplete="off"
-          size={Math.max(8, name.length)}
-          onInput={(event) => setName(event.currentTarget.value)}
-          onBlur={() => setName(group)}
-        />
-      </label>
-    </form>
-  );
 }
 
 interface SignInOptions {
@@ -148,9 +129,4 @@ export function SignIn({ error, signIn }: SignInOptions): VNode | null {
 
 function isUnknown(problem: unknown): boolean {
   return problem instanceof RaftError && problem.code === "unauthorized";
-}
-
-/** On a phone the present view can be outside of the navigation's visible part. */
-function showWhole(link: HTMLElement | null): void {
-  link?.scrollIntoView({ block: "nearest", inline: "nearest" });
 }

@@ -2,21 +2,37 @@
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { RaftError } from "../client/index.ts";
-import { formatBytes } from "./format.ts";
+import { type GroupPage, type GroupSummary, RaftError } from "../client/index.ts";
+import { formatBytes, plural } from "./format.ts";
 import { GroupLimits } from "./group-limits.tsx";
+import { matchesFilter } from "./input.ts";
 import { useLoaded } from "./loading.ts";
-import { Button, Dialog, Field, Problem, Waiting } from "./parts.tsx";
+import { Button, Dialog, Field, Filter, Problem, Waiting } from "./parts.tsx";
 import { linkTo } from "./route.ts";
 import { defaultGroup } from "./rights.ts";
 import type { Session } from "./session.ts";
 import { Table } from "./table.tsx";
 
+const pageGroups = 50;
+
 export function GroupsView({ session }: { readonly session: Session }): VNode | null {
   const [cursors, setCursors] = useState<readonly string[]>([]);
   const [dialog, setDialog] = useState<{ readonly deletes: string } | { readonly limits: string } | "new" | null>(null);
   const cursor = cursors.at(-1) ?? "";
-  const page = useLoaded(() => session.admin.listGroups({ status: true, limit: 50, cursor }), cursor);
+  const page = useLoaded(() => session.admin.listGroups({ status: true, limit: pageGroups, cursor }), cursor);
+  const [filter, setFilter] = useState("");
+  const isFiltered = filter !== "";
+  const all = useLoaded(async () => (isFiltered ? await readAllGroups(session) : []), String(isFiltered));
+  const list = isFiltered ? all : page;
+  // Only the groups of the current page have a state, because each state takes a call to a node.
+  const withState = (found: GroupSummary): GroupSummary =>
+    page.value?.groups.find(({ group }) => group === found.group) ?? found;
+  const matches = all.value?.filter(({ group }) => matchesFilter(filter, group));
+  const groups = isFiltered ? matches?.slice(0, pageGroups).map(withState) : page.value?.groups;
+  const reload = (): void => {
+    page.reload();
+    all.reload();
+  };
   return (
     <section>
       <div class="heading">
@@ -28,16 +44,18 @@ export function GroupsView({ session }: { readonly session: Session }): VNode | 
       <p class="muted">
         Each group has its own nodes, keys and leader. An unused group becomes idle, and costs only storage.
       </p>
-      <Problem error={page.error} retry={page.reload} />
-      {page.value === undefined && page.error === undefined && <Waiting />}
-      {page.value !== undefined && (
+      <Filter label="Filter by name" value={filter} onInput={setFilter} />
+      <Problem error={list.error} retry={reload} />
+      {groups === undefined && list.error === undefined && <Waiting />}
+      {isFiltered && groups?.length === 0 && <p class="empty">No group matches.</p>}
+      {groups !== undefined && groups.length > 0 && (
         <Table
           columns={["Group", "State", "Leader", "Size"]}
           numbers={["Size"]}
-          rows={page.value.groups.map(({ group, state = "–", leader, bytes }) => ({
+          rows={groups.map(({ group, state = "–", leader, bytes }) => ({
             key: group,
             cells: [
-              <a href={linkTo("cluster", { group: group === defaultGroup ? "" : group })}>{group}</a>,
+              <a href={linkTo("overview", { group: group === defaultGroup ? "" : group })}>{group}</a>,
               state,
               leader ?? "–",
               bytes === undefined || bytes === null ? "–" : formatBytes(bytes),
@@ -48,7 +66,7 @@ export function GroupsView({ session }: { readonly session: Session }): VNode | 
                   Limits…
                 </Button>
                 {group !== defaultGroup && (
-                  <Button onClick={() => setDialog({ deletes: group })} of={group}>
+                  <Button kind="risky" onClick={() => setDialog({ deletes: group })} of={group}>
                     Delete…
                   </Button>
                 )}
@@ -57,21 +75,38 @@ export function GroupsView({ session }: { readonly session: Session }): VNode | 
           }))}
         />
       )}
+      {matches !== undefined && matches.length > pageGroups && (
+        <p class="muted">
+          The first {pageGroups} of {plural(matches.length, "match", "matches")}.
+        </p>
+      )}
       <div class="actions start">
-        {cursors.length > 0 && <Button onClick={() => setCursors(cursors.slice(0, -1))}>Previous</Button>}
-        {page.value !== undefined && page.value.cursor !== null && (
+        {!isFiltered && cursors.length > 0 && (
+          <Button onClick={() => setCursors(cursors.slice(0, -1))}>Previous</Button>
+        )}
+        {!isFiltered && page.value !== undefined && page.value.cursor !== null && (
           <Button onClick={() => setCursors([...cursors, page.value?.cursor ?? ""])}>Next</Button>
         )}
       </div>
-      {dialog === "new" && <NewGroup session={session} done={page.reload} close={() => setDialog(null)} />}
+      {dialog === "new" && <NewGroup session={session} done={reload} close={() => setDialog(null)} />}
       {dialog !== null && dialog !== "new" && "limits" in dialog && (
         <GroupLimits session={session} group={dialog.limits} close={() => setDialog(null)} />
       )}
       {dialog !== null && dialog !== "new" && "deletes" in dialog && (
-        <DeleteGroup session={session} group={dialog.deletes} done={page.reload} close={() => setDialog(null)} />
+        <DeleteGroup session={session} group={dialog.deletes} done={reload} close={() => setDialog(null)} />
       )}
     </section>
   );
+}
+
+async function readAllGroups({ admin }: Session): Promise<readonly GroupSummary[]> {
+  const groups: GroupSummary[] = [];
+  for (let cursor: string | null = ""; cursor !== null;) {
+    const page: GroupPage = await admin.listGroups({ limit: 1000, cursor });
+    groups.push(...page.groups);
+    cursor = page.cursor;
+  }
+  return groups;
 }
 
 interface DialogOptions {

@@ -21,6 +21,11 @@ export function listIn(text: string): string[] {
   throw new Error(`“${text}” names nothing. Leave the field empty for all.`);
 }
 
+/** Whether one of the texts contains what the user has typed, in upper or lower case. */
+export function matchesFilter(typed: string, ...texts: readonly string[]): boolean {
+  return texts.some((text) => text.toLowerCase().includes(typed.toLowerCase()));
+}
+
 const moment = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d)?)$/;
 
 /** A revision, or a time that is local unless it has an offset. `Date` alone finds a day in "rev 5" and in February 31. */

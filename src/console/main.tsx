@@ -14,6 +14,7 @@ import { GroupsView } from "./groups.tsx";
 import { hasStage } from "./live/stage.ts";
 import { LiveView } from "./live/view.tsx";
 import { useLoaded } from "./loading.ts";
+import { Overview } from "./overview.tsx";
 import { type Route, useRoute } from "./route.ts";
 import { allRights, coversGroup, defaultGroup, describeRights, firstGroup, mayOpen, type Rights } from "./rights.ts";
 import { clearToken, readToken, Session } from "./session.ts";
@@ -39,7 +40,7 @@ function Console(): VNode | null {
   return (
     <Frame session={session} route={route} isLive={live.value === true} signOut={signOut}>
       {mayOpen(rights, route.view) && coversGroup(rights, group) ? (
-        <View key={group} session={session} route={route} />
+        <View key={group} session={session} route={route} isLive={live.value === true} />
       ) : (
         <Refusal rights={rights} group={group} />
       )}
@@ -56,8 +57,16 @@ function Refusal({ rights, group }: { readonly rights: Rights; readonly group: s
   );
 }
 
-function View({ session, route }: { readonly session: Session; readonly route: Route }): VNode | null {
+interface ViewOptions {
+  readonly session: Session;
+  readonly route: Route;
+  readonly isLive: boolean;
+}
+
+function View({ session, route, isLive }: ViewOptions): VNode | null {
   switch (route.view) {
+    case "overview":
+      return <Overview session={session} isLive={isLive} />;
     case "live":
       return <LiveView session={session} hasTour={route.parameters.has("tour")} />;
     case "data":

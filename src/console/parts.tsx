@@ -23,7 +23,8 @@ export function Problem({
 interface ButtonOptions {
   readonly children: ComponentChildren;
   readonly onClick: () => unknown;
-  readonly kind?: "plain" | "main" | "danger";
+  /** `risky` opens a dialog whose button is `danger`. */
+  readonly kind?: "plain" | "main" | "risky" | "danger";
   readonly disabled?: boolean;
   /** The target of the action for screen readers, if the label does not name it. */
   readonly of?: string;
@@ -131,6 +132,27 @@ export function Field({ label, value, onInput, hint, isSecret = false, required 
       </label>
       {hint !== undefined && <small id={hintId}>{hint}</small>}
     </div>
+  );
+}
+
+interface FilterOptions {
+  readonly label: string;
+  readonly value: string;
+  readonly onInput: (value: string) => void;
+}
+
+export function Filter({ label, value, onInput }: FilterOptions): VNode {
+  return (
+    <input
+      class="filter"
+      type="search"
+      aria-label={label}
+      placeholder={`${label}…`}
+      autocomplete="off"
+      spellcheck={false}
+      value={value}
+      onInput={(event) => onInput(event.currentTarget.value)}
+    />
   );
 }
 

@@ -20,6 +20,16 @@ export function firstGroup(rights: Rights): string {
   return rights.groups.find((name) => !name.endsWith("*")) ?? defaultGroup;
 }
 
+/** The groups of the deployment as far as they are known, with the default group first. */
+export function groupsToOffer(
+  rights: Rights,
+  current: string,
+  listed: readonly { readonly group: string }[],
+): string[] {
+  const known = [...rights.groups.filter((name) => !name.endsWith("*")), ...listed.map(({ group }) => group), current];
+  return [...new Set([...(coversGroup(rights, defaultGroup) ? [defaultGroup] : []), ...known.toSorted()])];
+}
+
 /** Whether it may see all keys that begin with `prefix`. */
 export function coversKeys({ prefixes }: Rights, prefix: string): boolean {
   return prefixes.length === 0 || prefixes.some((own) => prefix.startsWith(own));

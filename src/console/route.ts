@@ -10,7 +10,7 @@ export interface Route {
 /** `#/data?prefix=a%2F` is the view `data`. */
 function routeOf(hash: string): Route {
   const [path = "", query = ""] = hash.replace(/^#\/?/, "").split("?", 2);
-  return { view: path === "" ? "cluster" : path, parameters: new URLSearchParams(query) };
+  return { view: path === "" ? "overview" : path, parameters: new URLSearchParams(query) };
 }
 
 /** Returns the address of a view. Leaves out empty parameters. */

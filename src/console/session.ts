@@ -1,6 +1,6 @@
 /** The signed-in user: a token, and the clients that send it. */
 
-import { connect, RaftAdmin, type RaftClient, RaftError } from "../client/index.ts";
+import { connect, RaftAdmin, type RaftClient, RaftError, type ReadOptions } from "../client/index.ts";
 import { allRights, defaultGroup, type Rights } from "./rights.ts";
 
 const storedToken = "durable-raft-token";
@@ -11,8 +11,11 @@ export class Session {
   readonly rights: Rights;
   readonly client: RaftClient;
   readonly admin: RaftAdmin;
+  /** The options of the reads of keys. */
+  readonly reads: Pick<ReadOptions, "consistency">;
 
-  constructor(token: string, group: string, rights: Rights = allRights) {
+  constructor(token: string, group: string, rights: Rights = allRights, reads: Session["reads"] = {}) {
+    this.reads = reads;
     this.token = token;
     this.group = group;
     this.rights = rights;
@@ -20,6 +23,11 @@ export class Session {
     const grouped = group === defaultGroup ? {} : { group };
     this.client = connect({ url: location.origin, ...signed, ...grouped });
     this.admin = new RaftAdmin(this.client);
+  }
+
+  /** The same user during an outage, who can only read what one node has stored. */
+  stale(): Session {
+    return new Session(this.token, this.group, { ...this.rights, role: "reader" }, { consistency: "stale" });
   }
 }
 

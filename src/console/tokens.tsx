@@ -4,9 +4,9 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { Quotas, Token, TokenRole } from "../client/index.ts";
 import { formatBytes, formatCount, formatTime, plural } from "./format.ts";
-import { limitIn, listIn } from "./input.ts";
+import { limitIn, listIn, matchesFilter } from "./input.ts";
 import { useLoaded } from "./loading.ts";
-import { Button, Dialog, Field, Problem, Waiting } from "./parts.tsx";
+import { Button, Dialog, Field, Filter, Problem, Waiting } from "./parts.tsx";
 import type { Session } from "./session.ts";
 import { Table } from "./table.tsx";
 
@@ -23,6 +23,11 @@ export function TokensView({ session }: { readonly session: Session }): VNode | 
   const [dialog, setDialog] = useState<OpenDialog | null>(null);
   const [secret, setSecret] = useState<{ readonly name: string; readonly token: string } | null>(null);
   const page = useLoaded(() => session.admin.listTokens({ limit: 1000 }), "tokens");
+  const [filter, setFilter] = useState("");
+  const all = page.value?.tokens ?? [];
+  const shown = all.filter(({ name, role, groups, prefixes }) =>
+    matchesFilter(filter, name, role, ...groups, ...prefixes),
+  );
   const rotate = async ({ id, name }: Token): Promise<void> => {
     const { token } = await session.admin.rotateToken(id);
     setSecret({ name, token });
@@ -50,10 +55,12 @@ export function TokensView({ session }: { readonly session: Session }): VNode | 
       <Problem error={page.error} retry={page.reload} />
       {page.value === undefined && page.error === undefined && <Waiting />}
       {page.value?.tokens.length === 0 && <p class="empty">There are no tokens yet.</p>}
-      {page.value !== undefined && page.value.tokens.length > 0 && (
+      {all.length > 0 && <Filter label="Filter by name, role, group or prefix" value={filter} onInput={setFilter} />}
+      {all.length > 0 && shown.length === 0 && <p class="empty">No token matches.</p>}
+      {shown.length > 0 && (
         <Table
           columns={["Name", "Role", "Groups", "Keys", "Limits", "Expires"]}
-          rows={page.value.tokens.map((token) => ({
+          rows={shown.map((token) => ({
             key: token.id,
             cells: [
               token.name,
@@ -74,7 +81,7 @@ export function TokensView({ session }: { readonly session: Session }): VNode | 
                 <Button onClick={() => setDialog({ rotates: token })} of={`for ${token.name}`}>
                   New secret…
                 </Button>
-                <Button onClick={() => setDialog({ revokes: token })} of={token.name}>
+                <Button kind="risky" onClick={() => setDialog({ revokes: token })} of={token.name}>
                   Revoke…
                 </Button>
               </>

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import type { NodeState } from "../../src/client/index.ts";
 import { ratesBetween, readMetrics } from "../../src/console/cluster/metrics.ts";
-import { findingsIn, toleranceOf } from "../../src/console/cluster/status.ts";
+import { findingsIn, healthOf, toleranceOf } from "../../src/console/cluster/status.ts";
 
 const node = (id: string, facts: Partial<NodeState> = {}): NodeState => ({
   id,
@@ -72,6 +72,26 @@ test.each([
 ])("the first finding says it when %s", (_, nodes, expected) => {
   const [first] = findingsIn(state(nodes));
   expect(`${first?.level}: ${first?.text}`).toBe(expected);
+});
+
+test("a lost node can be replaced only while a majority responds", () => {
+  const offered = (...others: NodeState[]) =>
+    findingsIn(state([node("n1"), ...others])).flatMap(({ replaceable = [] }) => replaceable);
+  expect(offered(node("n2", { reachable: false }), node("n3"))).toEqual(["n2"]);
+  expect(offered(node("n2"), node("n3", { standing: "fenced", leader: null }))).toEqual(["n3"]);
+  expect(offered(node("n2", { reachable: false }), node("n3", { reachable: false }))).toEqual([]);
+  expect(offered(node("n2", { reachable: false }), node("n3", { standing: "fenced" }))).toEqual([]);
+});
+
+test("an idle group without a leader is healthy, and an active one is unavailable", () => {
+  const leaderless = state([node("n1"), node("n2"), node("n3")], null);
+  expect(healthOf({ ...leaderless, quiescent: true }).word).toBe("Healthy");
+  expect(healthOf(leaderless).word).toBe("Unavailable");
+  expect(healthOf(state([node("n1"), node("n2"), node("n3", { reachable: false })]))).toEqual({
+    level: "notice",
+    word: "Needs attention",
+    detail: "2 of 3 nodes up, n1 leads",
+  });
 });
 
 test("the storage that is full first is named, once it matters", () => {

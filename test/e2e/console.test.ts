@@ -331,7 +331,7 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     await page.close();
   });
 
-  test("shows who holds a lock and who waits for it", async () => {
+  test("shows who holds a lock and who waits for it, and releases it", async () => {
     const take = (query: string, client: string): Promise<Response> =>
       fetch(new URL(`/v1/locks/team%2Fdeploy?${query}`, cluster.url), { method: "POST", body: client });
     const { token } = (await (await take("ttl=60s", "ada")).json()) as { readonly token: number };
@@ -344,8 +344,64 @@ describe.skipIf(browserPath === undefined)("the console", () => {
         return await row.getByRole("link").allTextContents();
       }, patience)
       .toEqual(["ada", "grace"]);
-    await fetch(new URL(`/v1/locks/team%2Fdeploy?token=${token}`, cluster.url), { method: "DELETE" });
-    await waiting;
+    await page.getByRole("button", { name: "Release… team/deploy" }).click();
+    await page.getByRole("button", { name: "Release", exact: true }).click();
+    const next = await (await waiting).json<{ readonly token: number }>();
+    expect(next.token).toBeGreaterThan(token);
+    await page.close();
+  });
+
+  test("edits JSON in lines, sets the properties of its key, and deletes a selection", async () => {
+    const address = new URL("/v1/kv/set/a", cluster.url);
+    await Promise.all([put("set/a", '{"n":1.10,"s":"<b>"}'), put("set/b", "")]);
+    const page = await open("#/data?contains=SET/&key=set/a");
+    const click = (name: string): Promise<void> => page.getByRole("button", { name, exact: true }).click();
+    await click("Edit");
+    const field = page.getByRole("textbox", { name: "Value" });
+    expect(await field.inputValue()).toBe('{\n  "n": 1.10,\n  "s": "<b>"\n}');
+    await field.fill('{\n  "n": 1.20\n}');
+    await click("Save");
+    await page.getByText("2 versions").waitFor();
+    await click("Properties…");
+    await page.getByLabel("Type").fill("application/json");
+    await page.getByLabel("Expires after").fill("2h");
+    await page.getByLabel("Metadata").fill('{"by": "ä"}');
+    await click("Save");
+    await page.getByText("left of 2 h").waitFor();
+    const stored = await fetch(address);
+    expect(Object.fromEntries(stored.headers)).toMatchObject({
+      "content-type": "application/json",
+      "x-raft-metadata": String.raw`{"by": "\u00e4"}`,
+    });
+    expect(await stored.text()).toBe('{"n":1.20}');
+    for (const key of ["set/a", "set/b"]) await page.getByLabel(`Select ${key}`).check();
+    await click("Delete selected…");
+    await click("Delete");
+    await page.getByText(/^0 matches/).waitFor();
+    await page.close();
+  });
+
+  test("reads stale keys without a majority, and replaces a node that stays away", async () => {
+    const post = (path: string, json: object): Promise<Response> =>
+      fetch(new URL(path, cluster.url), { method: "POST", body: JSON.stringify(json) });
+    await fetch(new URL("/v1/groups/frail/kv/kept", cluster.url), { method: "PUT", body: "[7]" });
+    await fetch(new URL("/v1/groups/frail/kv/kept?node=n1", cluster.url));
+    for (const node of ["n2", "n3"]) await post(`/live/nodes/frail/${node}`, { fault: "stopped" });
+    const page = await open("#/data?group=frail");
+    await page.getByText("The group is unavailable.").waitFor();
+    await page.getByRole("link", { name: "kept" }).click();
+    await page.getByLabel("Value").getByText("7").waitFor();
+    expect(await page.getByRole("button", { name: /Edit|New key|Delete/ }).count()).toBe(0);
+    await post("/live/nodes/frail/n2", { fault: null });
+    await page.getByRole("button", { name: "Edit" }).waitFor();
+    await page.getByRole("link", { name: "Overview" }).click();
+    await page.getByRole("button", { name: "Replace n3…" }).click();
+    await page.getByRole("button", { name: "Replace", exact: true }).click();
+    await page.getByText("3 of 3 nodes up").waitFor();
+    await page.getByRole("link", { name: /^Keys 1 / }).waitFor();
+    expect(await (await fetch(new URL("/v1/groups/frail/cluster/members", cluster.url))).json()).toMatchObject({
+      members: ["n1", "n2", "n4"].map((id) => ({ id, role: "voter" })),
+    });
     await page.close();
   });
 
@@ -381,7 +437,17 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     const page = await open("", { viewport: { width: 360, height: 740 } });
     await page.evaluate(axe);
     const findings: string[] = [];
-    for (const view of ["cluster", "data", "data?key=note", "coordination", "backups", "groups", "tokens", "live"]) {
+    for (const view of [
+      "overview",
+      "cluster",
+      "data",
+      "data?key=note",
+      "coordination",
+      "backups",
+      "groups",
+      "tokens",
+      "live",
+    ]) {
       await page.evaluate(`location.hash = "#/${view}"`);
       await page.getByRole("heading", { level: 1 }).waitFor();
       await expect.poll(() => page.locator(".waiting").count(), patience).toBe(0);

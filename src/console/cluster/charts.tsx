@@ -12,9 +12,11 @@ interface Line {
 }
 
 interface ChartOptions {
+  readonly title: string;
   /** At most two. */
   readonly lines: readonly Line[];
-  readonly unit: string;
+  /** Follows each figure. */
+  readonly unit?: string;
   readonly times: readonly number[];
   /** Formats the figure of a line for the caption. */
   readonly figureOf?: (values: Line["values"]) => string;
@@ -29,18 +31,19 @@ export function Charts({ rates }: { readonly rates: readonly Rates[] }): VNode |
   return (
     <div class="charts">
       <Chart
-        lines={[line("Writes", ({ writes }) => writes), line("reads", ({ reads }) => reads)]}
-        unit="per second"
+        title="Requests per second"
+        lines={[line("Writes", ({ writes }) => writes), line("Reads", ({ reads }) => reads)]}
         times={times}
       />
       <Chart
-        lines={[line("A write takes", ({ writeMs }) => writeMs), line("a read", ({ readMs }) => readMs)]}
+        title="Mean latency"
+        lines={[line("Writes", ({ writeMs }) => writeMs), line("Reads", ({ readMs }) => readMs)]}
         unit="ms"
         times={times}
       />
       <Chart
-        lines={[line("Elections", ({ elections }) => elections)]}
-        unit={`since ${times[0] === undefined ? "this page was opened" : clockTime(times[0])}`}
+        title={`Since ${times[0] === undefined ? "this page was opened" : clockTime(times[0])}`}
+        lines={[line("Elections", ({ elections }) => elections), line("Refused requests", ({ refusals }) => refusals)]}
         times={times}
         figureOf={(values) => String(values.reduce<number>((sum, value) => sum + (value ?? 0), 0))}
       />
@@ -57,7 +60,7 @@ function latest(values: Line["values"]): string {
   return value === null ? "–" : value.toFixed(value >= 10 ? 0 : 1);
 }
 
-function Chart({ lines, unit, times, figureOf = latest }: ChartOptions): VNode | null {
+function Chart({ title, lines, unit, times, figureOf = latest }: ChartOptions): VNode | null {
   const container = useRef<HTMLDivElement>(null);
   const chart = useRef<UPlot | null>(null);
 
@@ -109,12 +112,12 @@ function Chart({ lines, unit, times, figureOf = latest }: ChartOptions): VNode |
   return (
     <figure class="chart">
       <figcaption>
+        <h2>{title}</h2>
         {lines.map(({ name, values }, at) => (
           <span key={name} class={colours[at]}>
-            {name} <strong>{figureOf(values)}</strong>{" "}
+            {name} <strong>{figureOf(values)}</strong> {typeof values.at(-1) === "number" && unit}
           </span>
         ))}
-        {unit}
       </figcaption>
       <div ref={container} class="plot" aria-hidden="true" />
     </figure>

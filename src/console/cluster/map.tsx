@@ -48,7 +48,7 @@ interface Placed {
   readonly y: number;
 }
 
-const minDistance = 30;
+const minDistance = 34;
 
 /** Nodes in the same or in near regions are moved apart. */
 function place(nodes: readonly NodeState[]): Placed[] {
@@ -98,8 +98,8 @@ export function RegionMap({
           ))}
       {placed.map(({ node, x, y }) => (
         <g key={node.id} class={`place ${node.id === leader ? "leader" : ""} ${node.reachable ? "" : "silent"}`}>
-          <circle cx={x} cy={y} r="11" />
-          <text x={x} y={y + 3.5}>
+          <circle cx={x} cy={y} r="14" />
+          <text x={x} y={y + 5}>
             {node.id.length <= 3 ? node.id : `${node.id.slice(0, 2)}…`}
           </text>
         </g>

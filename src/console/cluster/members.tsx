@@ -1,16 +1,17 @@
 /** Confirms a change of members, and shows its effect on fault tolerance. */
 
 import type { VNode } from "preact";
-import { useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import type { GroupState } from "../../client/index.ts";
 import { plural } from "../format.ts";
 import { Dialog, Field } from "../parts.tsx";
 import type { Session } from "../session.ts";
+import { nextNodeName, replaceNode } from "./replacement.ts";
 import { toleranceOf } from "./status.ts";
 
 export type MemberAction =
   | { readonly kind: "add" }
-  | { readonly kind: "transfer" | "remove" | "promote" | "demote"; readonly id: string };
+  | { readonly kind: "transfer" | "replace" | "remove" | "promote" | "demote"; readonly id: string };
 
 interface Options {
   readonly session: Session;
@@ -26,19 +27,26 @@ const regionNames = [
 ];
 
 export function MemberDialog({ session, state, action, done, close }: Options): VNode | null {
-  const [id, setId] = useState(() => freeName(state));
-  const [region, setRegion] = useState("");
+  const isNew = action.kind === "add" || action.kind === "replace";
+  const old = action.kind === "replace" ? state.nodes.find((node) => node.id === action.id) : undefined;
+  const [id, setId] = useState(() => nextNodeName(state.nodes));
+  const [region, setRegion] = useState(old?.location_hint ?? "");
+  const [progress, setProgress] = useState<string | null>(null);
+  const [closing] = useState(() => new AbortController());
+  useEffect(() => () => closing.abort(), []);
   const perform = async (): Promise<void> => {
     const { admin } = session;
     const placement = region === "" ? {} : { location_hint: region };
     if (action.kind === "add") await admin.addMember({ id, promote: true, ...placement });
-    else if (action.kind === "transfer") await admin.transferLeadership(action.id);
+    else if (action.kind === "replace") {
+      await replaceNode(admin, { old: action.id, id, region }, closing.signal, setProgress).finally(() =>
+        setProgress(null),
+      );
+    } else if (action.kind === "transfer") await admin.transferLeadership(action.id);
     else await admin[`${action.kind}Member`](action.id);
     done();
   };
-  const word = { add: "Add", transfer: "Transfer", remove: "Remove", promote: "Promote", demote: "Demote" }[
-    action.kind
-  ];
+  const word = action.kind.charAt(0).toUpperCase() + action.kind.slice(1);
   return (
     <Dialog
       title={titleOf(action)}
@@ -47,9 +55,15 @@ export function MemberDialog({ session, state, action, done, close }: Options): 
       perform={perform}
       close={close}
     >
-      {action.kind === "add" && (
+      {isNew && (
         <>
-          <Field label="Name" value={id} onInput={setId} required hint="This creates its Durable Object." />
+          <Field
+            label={action.kind === "add" ? "Name" : "Name of the new node"}
+            value={id}
+            onInput={setId}
+            required
+            hint="This creates its Durable Object."
+          />
           <label class="field">
             <span>Region</span>
             <select value={region} onChange={(event) => setRegion(event.currentTarget.value)}>
@@ -62,6 +76,11 @@ export function MemberDialog({ session, state, action, done, close }: Options): 
         </>
       )}
       <p>{costOf(state, action)}</p>
+      {progress !== null && (
+        <p class="notice good" role="status">
+          {progress}
+        </p>
+      )}
     </Dialog>
   );
 }
@@ -72,6 +91,8 @@ function titleOf(action: MemberAction): string {
       return "Add a node";
     case "transfer":
       return `Make ${action.id} the leader?`;
+    case "replace":
+      return `Replace ${action.id}?`;
     case "remove":
       return `Remove ${action.id}?`;
     case "promote":
@@ -84,6 +105,9 @@ function titleOf(action: MemberAction): string {
 function costOf({ nodes }: GroupState, action: MemberAction): string {
   const voters = nodes.filter(({ member }) => member === "voter");
   if (action.kind === "transfer") return "Writes wait for one election, usually less than a round trip to the voters.";
+  if (action.kind === "replace") {
+    return `The new node first receives all data, and then takes over from ${action.id} in one step. Keep this page open until then. If you cancel, the new node stays a learner: enter its name here to continue.`;
+  }
   const isVoter = action.kind !== "add" && voters.some(({ id }) => id === action.id);
   const change = action.kind === "add" || action.kind === "promote" ? 1 : isVoter ? -1 : 0;
   if (change === 0) return "It is a learner, so the group tolerates as many failures as before.";
@@ -96,8 +120,4 @@ function costOf({ nodes }: GroupState, action: MemberAction): string {
 
 function failures(count: number): string {
   return count === 0 ? "no failure" : plural(count, "failure");
-}
-
-function freeName({ nodes }: GroupState): string {
-  for (let number = 1; ; number += 1) if (!nodes.some(({ id }) => id === `n${number}`)) return `n${number}`;
 }

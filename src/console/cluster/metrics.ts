@@ -13,6 +13,8 @@ export interface Rates {
   /** Mean times at the nodes. Null without writes or reads. */
   readonly writeMs: number | null;
   readonly readMs: number | null;
+  /** Requests that the nodes refused since the last reading, because of load or a full storage. */
+  readonly refusals: number;
   /** Elections since the last reading. */
   readonly elections: number;
 }
@@ -54,6 +56,7 @@ export function ratesBetween(before: Reading, after: Reading): Rates | null {
     reads: growth("read_seconds_count") / seconds,
     writeMs: mean("commit_seconds"),
     readMs: mean("read_seconds"),
+    refusals: growth("requests_refused_total"),
     elections: Math.max(0, termIn(after) - termIn(before)),
   };
 }

@@ -8,6 +8,8 @@ export interface Finding {
   readonly text: string;
   /** The suggested action. */
   readonly advice?: string;
+  /** The nodes whose replacement would repair it. */
+  readonly replaceable?: readonly string[];
 }
 
 const muchLag = 1000;
@@ -21,6 +23,33 @@ export function toleranceOf(voters: number): number {
   return Math.max(0, Math.ceil(voters / 2) - 1);
 }
 
+/** Whether the group can neither write nor confirm a read. */
+export function isUnavailable({ nodes, leader, quiescent }: GroupState): boolean {
+  const voters = nodes.filter(({ member }) => member === "voter");
+  return (
+    voters.filter(({ reachable, standing }) => !reachable || standing === "fenced").length >
+      toleranceOf(voters.length) ||
+    (leader === null && !quiescent)
+  );
+}
+
+/** The state of a group in a word and a line. */
+export function healthOf(state: GroupState): {
+  readonly level: Finding["level"];
+  readonly word: string;
+  readonly detail: string;
+} {
+  const level = findingsIn(state)[0]?.level ?? "good";
+  const word = isUnavailable(state) ? "Unavailable" : level === "good" ? "Healthy" : "Needs attention";
+  const responding = state.nodes.filter(({ reachable }) => reachable).length;
+  const activity = state.quiescent
+    ? "idle until the next request"
+    : state.leader === null
+      ? "no leader"
+      : `${state.leader} leads`;
+  return { level, word, detail: `${responding} of ${plural(state.nodes.length, "node")} up, ${activity}` };
+}
+
 /** The most important findings first. Never empty. */
 export function findingsIn(state: GroupState): Finding[] {
   const { nodes, leader } = state;
@@ -32,7 +61,7 @@ export function findingsIn(state: GroupState): Finding[] {
       level: "bad",
       text: `${namesOf(silent)} ${silent.length === 1 ? "does" : "do"} not respond, so there is no majority. Writes wait.`,
       advice:
-        "The group resumes automatically as soon as a majority responds. If the majority is permanently lost, see “Lose a majority” in docs/operations.md.",
+        "The group resumes automatically as soon as a majority responds. If the majority is permanently lost, “raftctl recover” restarts the group from a survivor, which can lose the latest writes.",
     });
   } else if (leader === null && !state.quiescent) {
     found.push({ level: "bad", text: "The group has no leader at the moment. Writes wait for the election." });
@@ -41,10 +70,21 @@ export function findingsIn(state: GroupState): Finding[] {
       level: "notice",
       text: `${namesOf(silent)} ${silent.length === 1 ? "does" : "do"} not respond. ${spare(voters.length, silent.length)}`,
       advice: "A node that returns catches up automatically. Replace one that is permanently lost.",
+      replaceable: isUnavailable(state) ? [] : silent.map(({ id }) => id),
+    });
+  }
+  const fenced = nodes.filter(({ standing }) => standing === "fenced");
+  if (fenced.length > 0) {
+    found.push({
+      level: "bad",
+      text: `The storage of ${namesOf(fenced)} was lost.`,
+      advice: "Such a node neither votes nor stores entries, so replace it.",
+      replaceable: isUnavailable(state) ? [] : fenced.map(({ id }) => id),
     });
   }
   found.push(...slownessIn(voters, leader));
-  const apart = leader === null || state.quiescent ? [] : voters.filter((node) => isApart(node, leader));
+  const apart =
+    leader === null || state.quiescent ? [] : voters.filter((node) => isApart(node, leader) && !fenced.includes(node));
   if (apart.length > 0) {
     const verb = apart.length === 1 ? "does" : "do";
     found.push({

@@ -10,10 +10,11 @@ import { isAdmin } from "../rights.ts";
 import type { Session } from "../session.ts";
 import { Table } from "../table.tsx";
 import { Charts } from "./charts.tsx";
+import { Findings } from "./findings.tsx";
 import { RegionMap } from "./map.tsx";
 import { type MemberAction, MemberDialog } from "./members.tsx";
 import { type Rates, ratesBetween, type Reading, readMetrics } from "./metrics.ts";
-import { type Finding, findingsIn, scarceShare } from "./status.ts";
+import { findingsIn, scarceShare } from "./status.ts";
 
 const intervalMs = 2000;
 const shownRates = 150;
@@ -48,6 +49,7 @@ export function ClusterView({ session }: { readonly session: Session }): VNode |
   const { value, error, reload } = observed;
   if (value === undefined) return error === undefined ? <Waiting rows={6} /> : <Problem error={error} retry={reload} />;
   const { state, rates } = value;
+  const replace = isAdmin(session.rights) ? (id: string): void => setAction({ kind: "replace", id }) : null;
   const wake = async (): Promise<void> => {
     await session.admin.ready();
     reload();
@@ -55,24 +57,26 @@ export function ClusterView({ session }: { readonly session: Session }): VNode |
   return (
     <>
       <Problem error={error} retry={reload} />
-      {state.quiescent ? (
-        <section class="asleep">
-          <h1>This group is idle.</h1>
-          <p>
-            It has had no requests for a while, so its nodes have no timers and cost nothing but storage. The next
-            request wakes it within two round trips. What you see here is what the nodes last knew.
-          </p>
-          <Button kind="main" onClick={wake}>
-            Wake it
-          </Button>
-          <Findings findings={findingsIn(state).filter(({ level }) => level !== "good")} />
-        </section>
-      ) : (
-        <Summary state={state} />
-      )}
-      <RegionMap nodes={state.nodes} leader={state.leader} />
-      <Nodes state={state} choose={isAdmin(session.rights) ? setAction : null} />
+      <div class="situation">
+        {state.quiescent ? (
+          <section class="asleep">
+            <h1>This group is idle.</h1>
+            <p>
+              It has had no requests for a while, so its nodes have no timers and cost nothing but storage. The next
+              request wakes it within two round trips. What you see here is what the nodes last knew.
+            </p>
+            <Button kind="main" onClick={wake}>
+              Wake it
+            </Button>
+            <Findings findings={findingsIn(state).filter(({ level }) => level !== "good")} replace={replace} />
+          </section>
+        ) : (
+          <Summary state={state} replace={replace} />
+        )}
+        <RegionMap nodes={state.nodes} leader={state.leader} />
+      </div>
       {!state.quiescent && hasMetrics && <Charts rates={rates} />}
+      <Nodes state={state} choose={isAdmin(session.rights) ? setAction : null} />
       {action !== null && (
         <MemberDialog session={session} state={state} action={action} done={reload} close={() => setAction(null)} />
       )}
@@ -80,7 +84,13 @@ export function ClusterView({ session }: { readonly session: Session }): VNode |
   );
 }
 
-function Summary({ state }: { readonly state: GroupState }): VNode | null {
+function Summary({
+  state,
+  replace,
+}: {
+  readonly state: GroupState;
+  readonly replace: ((id: string) => void) | null;
+}): VNode | null {
   const { leader, term, commit_index: committed } = state;
   return (
     <section class="summary" aria-live="polite">
@@ -88,20 +98,8 @@ function Summary({ state }: { readonly state: GroupState }): VNode | null {
       <p class="muted">
         term {formatCount(term ?? 0)} · {plural(committed ?? 0, "entry", "entries")} committed
       </p>
-      <Findings findings={findingsIn(state)} />
+      <Findings findings={findingsIn(state)} replace={replace} />
     </section>
-  );
-}
-
-function Findings({ findings }: { readonly findings: readonly Finding[] }): VNode | null {
-  return (
-    <>
-      {findings.map(({ level, text, advice }) => (
-        <p key={text} class={`notice ${level}`}>
-          {text} {advice}
-        </p>
-      ))}
-    </>
   );
 }
 
@@ -139,7 +137,9 @@ function cellsOf(node: NodeState, state: GroupState): ComponentChildren[] {
   const role = isLeader ? "leader" : member === "learner" ? "learner" : state.quiescent ? "voter" : "follower";
   return [
     id,
-    <span class={`badge ${isLeader ? "leader" : ""}`}>{reachable ? role : "no response"}</span>,
+    <span class={`badge ${isLeader ? "leader" : ""}`}>
+      {reachable ? (node.standing === "fenced" ? "storage lost" : role) : "no response"}
+    </span>,
     <span class="whole">{region ?? "–"}</span>,
     lag === undefined ? "–" : formatCount(lag),
     roundTripMs === undefined || roundTripMs === null ? "–" : formatDuration(roundTripMs),
@@ -171,7 +171,10 @@ function Changes({ node: { id, member, reachable }, state, choose }: ChangesOpti
       <Button onClick={() => choose({ kind: member === "voter" ? "demote" : "promote", id })} of={id}>
         {member === "voter" ? "Demote" : "Promote"}
       </Button>
-      <Button onClick={() => choose({ kind: "remove", id })} of={id}>
+      <Button onClick={() => choose({ kind: "replace", id })} of={id}>
+        Replace
+      </Button>
+      <Button kind="risky" onClick={() => choose({ kind: "remove", id })} of={id}>
         Remove
       </Button>
     </>

@@ -3,10 +3,13 @@
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { RaftError } from "../../client/index.ts";
+import { plural } from "../format.ts";
 import { Button, Problem } from "../parts.tsx";
 import type { Session } from "../session.ts";
+import { CodeField } from "./code.tsx";
+import { isJsonType, mistakeInJson, textsToCompare, textToEdit, textToStore } from "./json.ts";
 import { type Item, readItem, saveItem } from "./store.ts";
-import { diffLines, textIn, withLineEnds } from "./values.ts";
+import { diffLines, foldLines, indentJson, isJson, textIn, withLineEnds } from "./values.ts";
 
 interface Options {
   readonly session: Session;
@@ -35,7 +38,7 @@ export function hasDraft(session: Session, name: string): boolean {
 export function Editor({ session, item, done, cancel }: Options): VNode | null {
   const id = idOf(session, item.name);
   const [{ text, seen }, setDraft] = useState<Draft>(() => {
-    return drafts.get(id) ?? { text: storedText(item), seen: item };
+    return drafts.get(id) ?? { text: textToEdit(storedText(item)), seen: item };
   });
   const change = (draft: Draft): void => {
     drafts.set(id, draft);
@@ -44,7 +47,9 @@ export function Editor({ session, item, done, cancel }: Options): VNode | null {
   const [conflict, setConflict] = useState<Conflict | null>(null);
   const [problem, setProblem] = useState<unknown>();
   const [isBusy, setBusy] = useState(false);
-  const isBroken = isBrokenJson(text, item.contentType);
+  const isCode = isJsonType(item.contentType) || isJson(storedText(item));
+  const mistake = isCode ? mistakeInJson(text) : null;
+  const textOver = (stored: string): string => withLineEnds(textToStore(text, stored), stored);
 
   const field = useRef<HTMLTextAreaElement>(null);
   const question = useRef<HTMLDivElement>(null);
@@ -54,7 +59,7 @@ export function Editor({ session, item, done, cancel }: Options): VNode | null {
     setBusy(true);
     setProblem(undefined);
     try {
-      await saveItem(session, item.name, withLineEnds(text, storedText(over ?? item)), item.contentType, over);
+      await saveItem(session, item.name, textOver(storedText(over ?? item)), item.contentType, over);
       drafts.delete(id);
       done();
       return;
@@ -73,17 +78,16 @@ export function Editor({ session, item, done, cancel }: Options): VNode | null {
         void save(seen);
       }}
     >
-      <textarea
-        ref={field}
-        aria-label="Value"
-        rows={Math.min(24, Math.max(6, text.split("\n").length + 1))}
-        spellcheck={false}
-        value={text}
-        onInput={(event) => change({ text: event.currentTarget.value, seen })}
+      <CodeField
+        field={field}
+        text={text}
+        isJson={isCode}
+        marked={mistake?.line}
+        onInput={(typed) => change({ text: typed, seen })}
       />
-      {isBroken && (
-        <p class="notice bad" role="status">
-          This is not valid JSON, but the type of the key is {item.contentType}.
+      {isCode && (
+        <p class={mistake === null ? "verdict muted" : "verdict notice bad"} role="status">
+          {mistake === null ? "Valid JSON." : `This is not valid JSON. Line ${mistake.line}: ${mistake.advice}.`}
         </p>
       )}
       <Problem error={problem} />
@@ -96,7 +100,7 @@ export function Editor({ session, item, done, cancel }: Options): VNode | null {
             {conflict.present !== null && conflict.present.updatedBy !== null && `: ${conflict.present.updatedBy}`}.
             Your version, compared with the stored one:
           </p>
-          <Diff before={conflict.text} after={withLineEnds(text, conflict.text)} />
+          <Diff before={conflict.text} after={textOver(conflict.text)} />
           <div class="actions start">
             <Button
               kind="danger"
@@ -110,7 +114,7 @@ export function Editor({ session, item, done, cancel }: Options): VNode | null {
             </Button>
             <Button
               onClick={() => {
-                change({ text: conflict.text, seen: conflict.present });
+                change({ text: textToEdit(conflict.text), seen: conflict.present });
                 setConflict(null);
               }}
             >
@@ -129,8 +133,13 @@ export function Editor({ session, item, done, cancel }: Options): VNode | null {
       ) : (
         <div class="actions start">
           <button class="button main" disabled={isBusy}>
-            {isBusy ? "Saving…" : isBroken ? "Save anyway" : "Save"}
+            {isBusy ? "Saving…" : mistake === null ? "Save" : "Save anyway"}
           </button>
+          {isCode && (
+            <Button disabled={mistake !== null} onClick={() => change({ text: indentJson(text), seen })}>
+              Indent
+            </Button>
+          )}
           <Button
             onClick={() => {
               drafts.delete(id);
@@ -143,16 +152,6 @@ export function Editor({ session, item, done, cancel }: Options): VNode | null {
       )}
     </form>
   );
-}
-
-function isBrokenJson(text: string, contentType: string): boolean {
-  if (!/^[^;]*[/+]json\s*(?:;|$)/i.test(contentType)) return false;
-  try {
-    JSON.parse(text);
-    return false;
-  } catch {
-    return true;
-  }
 }
 
 function storedText({ value }: Item): string {
@@ -178,11 +177,15 @@ async function readConflict(session: Session, name: string): Promise<Conflict> {
 export function Diff({ before, after }: { readonly before: string; readonly after: string }): VNode | null {
   return (
     <pre class="diff" tabIndex={0} aria-label="Difference">
-      {diffLines(before, after).map(({ sign, text }, at) => (
-        <span key={at} class={sign === "+" ? "added" : sign === "-" ? "removed" : ""}>
-          {`${sign} ${text}\n`}
-        </span>
-      ))}
+      {foldLines(diffLines(...textsToCompare(before, after))).map((line, at) =>
+        typeof line === "number" ? (
+          <span key={at} class="muted">{`  ⋯ ${plural(line, "unchanged line")}\n`}</span>
+        ) : (
+          <span key={at} class={line.sign === "+" ? "added" : line.sign === "-" ? "removed" : ""}>
+            {`${line.sign} ${line.text}\n`}
+          </span>
+        ),
+      )}
     </pre>
   );
 }

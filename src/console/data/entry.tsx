@@ -13,6 +13,7 @@ import { useFollow } from "./follow.ts";
 import { History } from "./history.tsx";
 import { Facts, Value } from "./item.tsx";
 import { shownName } from "./names.ts";
+import { PropertiesDialog } from "./properties-form.tsx";
 import { copyItem, deleteItem, hasPath, type Item, overSeen, readItem, saveItem } from "./store.ts";
 import { blobOf, textIn } from "./values.ts";
 
@@ -27,13 +28,14 @@ interface Options {
   readonly show: (name: string) => void;
 }
 
-type Mode = "view" | "edit" | "history" | "copy" | "rename" | "replace" | "delete";
+type Mode = "view" | "edit" | "history" | "copy" | "rename" | "replace" | "properties" | "delete";
 
 export function EntryPanel({ session, name, revision, changed, close, show }: Options): VNode | null {
   const [mode, setMode] = useState<Mode>(revision === 0 && hasDraft(session, name) ? "edit" : "view");
   const entry = useLoaded(() => readItem(session, name, revision), "item");
   const { value: item, error, reload } = entry;
-  const follow = useFollow(session, name, revision === 0, reload);
+  const isCurrent = revision === 0 && session.reads.consistency !== "stale";
+  const follow = useFollow(session, name, isCurrent, reload);
   const isEditable = revision === 0 && mayWrite(session.rights);
   const isMissing = error instanceof RaftError && error.code === "key_not_found";
   const actions = useRef<HTMLDivElement>(null);
@@ -85,18 +87,30 @@ export function EntryPanel({ session, name, revision, changed, close, show }: Op
             </Button>
           )}
           {item !== undefined && <Button onClick={() => download(item)}>Download</Button>}
-          {isEditable && item !== undefined && (
-            <>
-              <Button onClick={() => setMode("replace")}>Upload…</Button>
-              <Button onClick={() => setMode("copy")}>Copy…</Button>
-              <Button onClick={() => setMode("rename")}>Rename…</Button>
-              <Button onClick={() => setMode("delete")}>Delete…</Button>
-            </>
-          )}
+          {isEditable && item !== undefined && <Button onClick={() => setMode("replace")}>Upload…</Button>}
         </div>
       )}
-      {item !== undefined && mode !== "edit" && <Facts item={item} />}
-      {revision === 0 && !follow.isOn && (
+      {mode === "history" && (
+        <History
+          session={session}
+          name={name}
+          present={isMissing ? null : (item ?? null)}
+          reverted={done}
+          reload={reload}
+        />
+      )}
+      {item !== undefined && mode !== "edit" && <Facts session={session} item={item} isCurrent={isCurrent} />}
+      {isEditable && item !== undefined && mode !== "edit" && (
+        <div class="actions start">
+          <Button onClick={() => setMode("properties")}>Properties…</Button>
+          <Button onClick={() => setMode("copy")}>Copy…</Button>
+          <Button onClick={() => setMode("rename")}>Rename…</Button>
+          <Button kind="risky" onClick={() => setMode("delete")}>
+            Delete…
+          </Button>
+        </div>
+      )}
+      {isCurrent && !follow.isOn && (
         <p class="muted">
           This page does not follow the key any more.{" "}
           <Button
@@ -108,15 +122,6 @@ export function EntryPanel({ session, name, revision, changed, close, show }: Op
             Follow it
           </Button>
         </p>
-      )}
-      {mode === "history" && (
-        <History
-          session={session}
-          name={name}
-          present={isMissing ? null : (item ?? null)}
-          reverted={done}
-          reload={reload}
-        />
       )}
       {item !== undefined && (mode === "copy" || mode === "rename") && (
         <CopyDialog
@@ -131,6 +136,9 @@ export function EntryPanel({ session, name, revision, changed, close, show }: Op
             show(to);
           }}
         />
+      )}
+      {item !== undefined && mode === "properties" && (
+        <PropertiesDialog session={session} item={item} done={done} close={dismiss} />
       )}
       {item !== undefined && mode === "replace" && (
         <ReplaceDialog session={session} item={item} done={done} close={dismiss} />

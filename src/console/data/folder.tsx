@@ -2,7 +2,7 @@
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { formatBytes, formatTime, plural } from "../format.ts";
+import { plural } from "../format.ts";
 import { useLoaded } from "../loading.ts";
 import { Button, Dialog, Problem, Waiting } from "../parts.tsx";
 import { coversKeys, describeRights, mayWrite } from "../rights.ts";
@@ -11,9 +11,10 @@ import type { Session } from "../session.ts";
 import { CopyDialog } from "./copy-dialog.tsx";
 import { shownName } from "./names.ts";
 import { type PastFolder, PutBackDialog } from "./put-back.tsx";
-import { copyFolder, countFolder, deleteFolder, type Item, listFolder, type Page } from "./store.ts";
+import { KeyList } from "./selection.tsx";
+import { copyFolder, countFolder, deleteFolder, listFolder, type Page } from "./store.ts";
 
-export type Link = (to: { prefix?: string; key?: string; revision?: number }) => string;
+export type Link = (to: { prefix?: string; key?: string; revision?: number; contains?: string }) => string;
 
 interface FolderOptions {
   readonly session: Session;
@@ -73,12 +74,37 @@ function Keys({ session, prefix, revision, selected, link, changed, deleted, ret
   }
   return (
     <>
-      {prefix !== "" && revision > 0 && mayWrite(session.rights) && (
-        <div class="actions start">
-          <Button onClick={() => setDialog("back")}>Put all back…</Button>
-        </div>
-      )}
-      <ul class="keys">
+      <div class="heading count">
+        {cursor === null && folders.length === 0 ? (
+          <span class="muted">{plural(items.length, "key")}</span>
+        ) : (
+          <Count session={session} prefix={prefix} revision={revision} />
+        )}
+        {prefix !== "" && mayWrite(session.rights) && (
+          <div class="actions">
+            {revision > 0 ? (
+              <Button onClick={() => setDialog("back")}>Put all back…</Button>
+            ) : (
+              <>
+                <Button onClick={() => setDialog("copy")}>Copy all…</Button>
+                <Button onClick={() => setDialog("rename")}>Rename all…</Button>
+                <Button kind="risky" onClick={() => setDialog("delete")}>
+                  Delete all…
+                </Button>
+              </>
+            )}
+          </div>
+        )}
+      </div>
+      <KeyList
+        session={session}
+        prefix={prefix}
+        items={items}
+        current={selected}
+        linkOf={(key) => link({ key })}
+        isEditable={revision === 0 && mayWrite(session.rights)}
+        changed={changed}
+      >
         {folders.map((folder) => (
           <li key={folder}>
             <a class="folder" href={link({ prefix: folder })}>
@@ -86,26 +112,9 @@ function Keys({ session, prefix, revision, selected, link, changed, deleted, ret
             </a>
           </li>
         ))}
-        {items.map((item) => (
-          <li key={item.name}>
-            <a href={link({ key: item.name })} aria-current={item.name === selected ? "true" : undefined}>
-              <span class="name">{shownName(item.name.slice(prefix.length)) || <em>(the prefix itself)</em>}</span>
-              <span class="facts">{factsOf(item)}</span>
-            </a>
-          </li>
-        ))}
-      </ul>
+      </KeyList>
       <Problem error={problem} />
-      <div class="actions start">
-        {cursor !== null && <Button onClick={showMore}>Show more</Button>}
-        {prefix !== "" && revision === 0 && mayWrite(session.rights) && (
-          <>
-            <Button onClick={() => setDialog("copy")}>Copy all…</Button>
-            <Button onClick={() => setDialog("rename")}>Rename all…</Button>
-            <Button onClick={() => setDialog("delete")}>Delete all…</Button>
-          </>
-        )}
-      </div>
+      {cursor !== null && <Button onClick={showMore}>Show more</Button>}
       {dialog === "back" && (
         <PutBackDialog session={session} folder={{ prefix, revision }} close={() => setDialog(null)} done={returned} />
       )}
@@ -143,8 +152,11 @@ function Keys({ session, prefix, revision, selected, link, changed, deleted, ret
   );
 }
 
-function factsOf({ valueBytes, updatedAt }: Item): string {
-  return updatedAt === null ? formatBytes(valueBytes) : `${formatBytes(valueBytes)} · ${formatTime(updatedAt)}`;
+/** Counts the keys of the subfolders too. That needs a leader. */
+function Count({ session, prefix, revision }: Pick<FolderOptions, "session" | "prefix" | "revision">): VNode {
+  const isStale = session.reads.consistency === "stale";
+  const { value } = useLoaded(async () => (isStale ? undefined : await countFolder(session, prefix, revision)), prefix);
+  return <span class="muted">{value !== undefined && `${plural(value, "key")} in all`}</span>;
 }
 
 interface DeleteOptions {

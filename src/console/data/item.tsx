@@ -2,7 +2,11 @@
 
 import type { VNode } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
-import { formatBytes, formatTime, plural } from "../format.ts";
+import type { Lease } from "../../client/index.ts";
+import { formatBytes, formatDuration, formatTime, plural } from "../format.ts";
+import { useLoaded } from "../loading.ts";
+import type { Session } from "../session.ts";
+import { ColouredJson } from "./code.tsx";
 import type { Item } from "./store.ts";
 import { blobOf, hexDump, indentJson, kindOf, textIn } from "./values.ts";
 
@@ -16,7 +20,7 @@ export function Value({ item }: { readonly item: Item }): VNode | null {
   return (
     <>
       <pre class="value" tabIndex={0} aria-label="Value">
-        {kind === "json" && !asHex ? indentJson(text) : text}
+        {kind === "json" && !asHex ? <ColouredJson text={indentJson(text)} /> : text}
       </pre>
       {kind !== "bytes" && (
         <label class="check">
@@ -35,13 +39,28 @@ function Picture({ value, type }: { readonly value: Uint8Array; readonly type: s
   return <img class="picture" src={address} alt="The value as a picture" onError={() => setBroken(true)} />;
 }
 
-export function Facts({ item }: { readonly item: Item }): VNode | null {
+interface FactsOptions {
+  readonly session: Session;
+  readonly item: Item;
+  /** Whether the lease can be read: only in the present, and from a leader. */
+  readonly isCurrent: boolean;
+}
+
+export function Facts({ session, item, isCurrent }: FactsOptions): VNode | null {
   const { updatedAt, updatedBy, metadata, lease } = item;
+  const { value: terms } = useLoaded(async () => {
+    if (lease === null || !isCurrent) return undefined;
+    // The keys of the lease are not needed, and can be many.
+    return (await (await session.admin.request(`leases/${lease}`)).json()) as Omit<Lease, "keys">;
+  }, `${lease} ${item.modRevision}`);
+  // The remaining time is that of the latest entry of the log.
+  const left = terms && `at most ${formatDuration(terms.remaining_ms)} left of ${formatDuration(terms.granted_ttl_ms)}`;
   const facts: readonly (readonly [string, string | null])[] = [
     ["Changed", updatedAt === null ? null : formatTime(updatedAt) + (updatedBy === null ? "" : ` by ${updatedBy}`)],
     ["Type", item.contentType],
     ["Size", formatBytes(item.valueBytes)],
     ["Revision", `${item.modRevision}, created at ${item.createRevision}, ${plural(item.version, "version")}`],
+    ["Lifetime", lease === null ? "unlimited" : (left ?? "limited")],
     ["Metadata", metadata === null ? null : JSON.stringify(metadata)],
     ["Lease", lease],
   ];

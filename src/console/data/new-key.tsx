@@ -4,7 +4,11 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { Dialog, Field } from "../parts.tsx";
 import type { Session } from "../session.ts";
-import { saveItem } from "./store.ts";
+import { isJsonType, mistakeInJson } from "./json.ts";
+import { PropertyFields } from "./properties-form.tsx";
+import { propertiesIn, type TypedProperties } from "./properties.ts";
+import { saveWithProperties } from "./store.ts";
+import { isJson } from "./values.ts";
 
 interface Options {
   readonly session: Session;
@@ -17,12 +21,20 @@ export function NewKey({ session, prefix, done, close }: Options): VNode | null 
   const [name, setName] = useState(prefix);
   const [text, setText] = useState("");
   const [file, setFile] = useState<File | null>(null);
+  const [typed, setTyped] = useState<TypedProperties>({ contentType: "", lifetime: "", metadata: "" });
+  const textType = isJson(text) ? "application/json" : "text/plain; charset=utf-8";
+  const guessed = file === null ? textType : file.type || "application/octet-stream";
+  const contentType = typed.contentType.trim() || guessed;
+  const mistake = file === null && isJsonType(contentType) ? mistakeInJson(text) : null;
   const perform = async (): Promise<void> => {
-    if (file === null) await saveItem(session, name, text, "text/plain; charset=utf-8", null);
-    else {
-      const type = file.type === "" ? "application/octet-stream" : file.type;
-      await saveItem(session, name, new Uint8Array(await file.arrayBuffer()), type, null);
-    }
+    const properties = propertiesIn({ ...typed, contentType });
+    await saveWithProperties(
+      session,
+      name,
+      file === null ? text : new Uint8Array(await file.arrayBuffer()),
+      properties,
+      null,
+    );
     done(name);
   };
   const choose = (chosen: File | null): void => {
@@ -38,10 +50,19 @@ export function NewKey({ session, prefix, done, close }: Options): VNode | null 
           <textarea rows={6} spellcheck={false} value={text} onInput={(event) => setText(event.currentTarget.value)} />
         </label>
       )}
+      {mistake !== null && (
+        <p class="notice bad" role="status">
+          This is not valid JSON. Line {mistake.line}: {mistake.advice}.
+        </p>
+      )}
       <label class="field">
         <span>…or a file</span>
         <input type="file" onChange={(event) => choose(event.currentTarget.files?.[0] ?? null)} />
       </label>
+      <details>
+        <summary>Type, lifetime and metadata</summary>
+        <PropertyFields typed={typed} change={setTyped} typeHint={`Empty: ${guessed}`} />
+      </details>
     </Dialog>
   );
 }

@@ -3,8 +3,10 @@
 import { percent } from "../../client/bytes.ts";
 import { type CopyResult, type Entry, RaftError } from "../../client/index.ts";
 import { entryOf, type JsonObject } from "../../client/json.ts";
+import { matchesFilter } from "../input.ts";
 import type { Session } from "../session.ts";
-import { bytesOfName, nameOf } from "./names.ts";
+import { bytesOfName, nameOf, shownName } from "./names.ts";
+import type { Properties } from "./properties.ts";
 
 /** A stored key as the page uses it. */
 export interface Item extends Omit<Entry, "updatedAt"> {
@@ -40,15 +42,51 @@ export async function listFolder(
     keysOnly: true,
     limit: pageItems,
     cursor,
+    ...session.reads,
     ...(revision !== 0 && { revision }),
   });
   const items = page.entries.map((entry) => itemOf(entry));
   return { folders: page.commonPrefixBytes.map(nameOf), items, cursor: page.cursor, revision: page.revision };
 }
 
+/** The state of a search. */
+export interface Matches {
+  readonly items: readonly Item[];
+  /** The number of keys that were compared. */
+  readonly searched: number;
+  readonly cursor: string | null;
+  /** 0 for the present one. */
+  readonly revision: number;
+}
+
+const maxSearchedPages = 10;
+
+/** Continues a search for names that contain a text. The API selects keys only by their beginning. */
+export async function findItems(session: Session, prefix: string, text: string, before: Matches): Promise<Matches> {
+  let found = before;
+  for (let pages = 0; pages < maxSearchedPages; pages += 1) {
+    const { items, searched, cursor, revision } = found;
+    const range = { prefix: bytesOfName(prefix), keysOnly: true, limit: 1000, cursor };
+    const page = await session.client.list({ ...range, ...session.reads, ...(revision !== 0 && { revision }) });
+    const matches = page.entries
+      .map((entry) => itemOf(entry))
+      .filter(({ name }) => matchesFilter(text, shownName(name.slice(prefix.length))));
+    found = {
+      items: [...items, ...matches],
+      searched: searched + page.entries.length,
+      cursor: page.cursor,
+      revision: revision || page.revision,
+    };
+    if (page.cursor === null || found.items.length - before.items.length >= pageItems) break;
+  }
+  return found;
+}
+
 /** The client's `get` returns neither the author nor the exact digits of the metadata. */
 export async function readItem(session: Session, name: string, revision = 0): Promise<Item> {
-  const at = revision === 0 ? "" : `&revision=${revision}`;
+  const at =
+    (revision === 0 ? "" : `&revision=${revision}`) +
+    (session.reads.consistency === "stale" ? "&consistency=stale" : "");
   const key = percent(bytesOfName(name));
   const json = hasPath(name)
     ? await readExactly<JsonObject>(session, `${pathOf(name)}?format=json${at}`)
@@ -66,10 +104,14 @@ const { parse, rawJSON } = JSON as unknown as {
 
 /** `JSON.stringify` writes the integers of the metadata with the digits that they had. */
 async function readExactly<Value>(session: Session, path: string): Promise<Value> {
-  return parse(await (await session.admin.request(path)).text(), (_, value, of) => {
+  return parseExactly(await (await session.admin.request(path)).text()) as Value;
+}
+
+function parseExactly(text: string): unknown {
+  return parse(text, (_, value, of) => {
     const isRounded = Number.isInteger(value) && !Number.isSafeInteger(value);
     return isRounded && of !== undefined ? (rawJSON?.(of.source) ?? value) : value;
-  }) as Value;
+  });
 }
 
 /** The first created keys of a folder, and the number of all. */
@@ -88,9 +130,20 @@ export async function readHistory(
   name: string,
   cursor: string | null,
 ): Promise<{ readonly changes: readonly Change[]; readonly cursor: string | null }> {
-  const page = await session.client.history(bytesOfName(name), { limit: 50, cursor });
+  const page = await session.client.history(bytesOfName(name), { limit: 50, cursor, ...session.reads });
   const changes = page.revisions.map(({ type, entry, updatedBy }) => ({ ...itemOf(entry, updatedBy), type }));
   return { changes, cursor: page.cursor };
+}
+
+/** Returns the time of a revision, or null if the history does not have it. The API has times only for the changes of a key. */
+export async function readTimeOf({ client }: Session, revision: number): Promise<Date | null> {
+  for await (const message of client.watch({ all: true, from: revision, signal: AbortSignal.timeout(3000) })) {
+    const entry = message.type === "changes" ? message.changes[0]?.entry : undefined;
+    if (entry?.modRevision !== revision) break;
+    const [change] = (await client.history(entry.keyBytes, { limit: 1, cursor: String(revision + 1) })).revisions;
+    return change?.entry.modRevision === revision ? change.updatedAt : null;
+  }
+  return null;
 }
 
 /** Stores a value if the key is as the user has seen it. Keeps its lease and its metadata. */
@@ -101,35 +154,62 @@ export async function saveItem(
   contentType: string,
   seen: Item | null,
 ): Promise<void> {
-  if (seen !== null && seen.metadata !== null && hasPath(name)) {
-    return await saveOver(session, seen, value, contentType);
+  await saveWithProperties(session, name, value, { contentType, lifetime: "keep" }, seen);
+}
+
+/** Stores a value if the key is as the user has seen it. */
+export async function saveWithProperties(
+  session: Session,
+  name: string,
+  value: Uint8Array | string,
+  { contentType, lifetime, metadata }: Properties,
+  seen: Item | null,
+): Promise<void> {
+  const ttlMs = typeof lifetime === "object" ? lifetime.ttlMs : undefined;
+  const keepLease = lifetime === "keep" && seen !== null && seen.lease !== null;
+  const parsed = metadata === undefined ? (seen?.metadata ?? null) : (parseExactly(metadata) as Item["metadata"]);
+  if (parsed === null || !hasPath(name)) {
+    await session.client.put(bytesOfName(name), value, {
+      contentType,
+      ...(seen === null ? { ifAbsent: true } : { ifRevision: seen.modRevision }),
+      ...(parsed !== null && { metadata: parsed }),
+      ...(ttlMs !== undefined && { ttlMs }),
+      ...(keepLease && { keepLease }),
+    });
+    return;
   }
-  const before =
-    seen === null
-      ? { ifAbsent: true }
-      : {
-          ifRevision: seen.modRevision,
-          metadata: seen.metadata,
-          ...(seen.lease !== null && { keepLease: true }),
-        };
-  await session.client.put(bytesOfName(name), value, { contentType, ...before });
+  const headers = {
+    "content-type": contentType,
+    ...(seen === null ? { "if-none-match": "*" } : { "if-match": `"${seen.modRevision}"` }),
+    "x-raft-metadata": metadata ?? (await readMetadata(session, name)) ?? JSON.stringify(parsed),
+  };
+  const body = typeof value === "string" ? encoder.encode(value) : new Uint8Array(value);
+  const query = { keep_lease: keepLease, ttl: ttlMs === undefined ? undefined : `${ttlMs}ms` };
+  await session.admin.request(pathOf(name), { method: "PUT", query, headers, body });
 }
 
 /** Only the header has the metadata as it was stored: a parser changes spaces, and the digits of numbers. */
-async function saveOver(session: Session, seen: Item, value: Uint8Array | string, contentType: string): Promise<void> {
-  const path = pathOf(seen.name);
-  const stored = await session.admin.request(path).catch((error: unknown) => {
+async function readMetadata(session: Session, name: string): Promise<string | null> {
+  const stored = await session.admin.request(pathOf(name)).catch((error: unknown) => {
     if (!(error instanceof RaftError && error.code === "key_not_found")) throw error;
     throw new RaftError("precondition_failed", "There is no such key.");
   });
   await stored.body?.cancel();
-  const headers = {
-    "content-type": contentType,
-    "if-match": `"${seen.modRevision}"`,
-    "x-raft-metadata": stored.headers.get("x-raft-metadata") ?? JSON.stringify(seen.metadata),
-  };
-  const body = typeof value === "string" ? encoder.encode(value) : new Uint8Array(value);
-  await session.admin.request(`${path}?keep_lease=true`, { method: "PUT", headers, body });
+  return stored.headers.get("x-raft-metadata");
+}
+
+/** As many as one transaction can delete. */
+export const maxSelected = 128;
+
+/** Deletes all of the keys if each is as the user has seen it, and otherwise none. */
+export async function deleteItems(session: Session, items: readonly Item[]): Promise<void> {
+  const { succeeded } = await session.client.txn({
+    if: items.map(({ keyBytes: key, modRevision: to }) => ({ key, target: "modRevision", to })),
+    success: items.map(({ keyBytes: key }) => ({ delete: { key } })),
+  });
+  if (!succeeded) {
+    throw new Error("One of these keys has changed in the meantime, so none was deleted. Reload the page.");
+  }
 }
 
 export async function deleteItem(session: Session, name: string, modRevision: number): Promise<void> {
@@ -189,9 +269,17 @@ export function putFolderBack(
   return session.client.copy({ prefix }, prefix, { revision, existing: replaces ? "replace" : "skip", onProgress });
 }
 
-export async function countFolder(session: Session, prefix: string): Promise<number> {
+export async function countFolder(session: Session, prefix: string, revision = 0): Promise<number> {
   const { results } = await session.client.txn({
-    success: [{ get: { prefix: bytesOfName(prefix), countOnly: true } }],
+    success: [
+      {
+        get: {
+          ...(prefix === "" ? { all: true } : { prefix: bytesOfName(prefix) }),
+          countOnly: true,
+          ...(revision !== 0 && { revision }),
+        },
+      },
+    ],
   });
   return results[0]?.count ?? 0;
 }

@@ -2,10 +2,11 @@
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { formatCount } from "../format.ts";
+import { formatCount, formatTime } from "../format.ts";
 import { useLoaded } from "../loading.ts";
 import { Button, Problem } from "../parts.tsx";
 import type { Session } from "../session.ts";
+import { readTimeOf } from "./store.ts";
 
 interface Options {
   readonly session: Session;
@@ -34,6 +35,10 @@ export function TimeSlider({ session, prefix, revision, choose }: Options): VNod
 function Slider({ session, prefix, revision, choose, close }: Options & { readonly close: () => void }): VNode | null {
   const range = useLoaded(() => readRange(session, prefix), session.group);
   const [moved, setMoved] = useState<number | null>(null);
+  const at = revision === 0 ? (range.value?.last ?? 0) : revision;
+  // A token with prefixes does not see the change of each revision.
+  const isDated = at > 1 && session.rights.prefixes.length === 0;
+  const time = useLoaded(async () => (isDated ? await readTimeOf(session, at) : null), String(at)).value;
   if (range.value === undefined) return <Problem error={range.error} retry={range.reload} />;
   const { first, last } = range.value;
   const shown = moved ?? (revision === 0 ? last : revision);
@@ -43,6 +48,7 @@ function Slider({ session, prefix, revision, choose, close }: Options & { readon
         <span>
           Revision {formatCount(shown)} of {formatCount(last)}
         </span>
+        <strong>{shown === at && time instanceof Date && formatTime(time)}</strong>
         <input
           type="range"
           min={first}
@@ -62,7 +68,7 @@ function Slider({ session, prefix, revision, choose, close }: Options & { readon
 
 /** The revisions that can be read. The store names the first one when it is asked for an earlier one. */
 async function readRange(session: Session, prefix: string): Promise<{ readonly first: number; readonly last: number }> {
-  const one = { prefix, limit: 1, keysOnly: true };
+  const one = { prefix, limit: 1, keysOnly: true, ...session.reads };
   const { revision: last } = await session.client.list(one);
   try {
     await session.client.list({ ...one, revision: 1 });

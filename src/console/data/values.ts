@@ -40,7 +40,8 @@ export function kindOf({ value, contentType }: Pick<Entry, "value" | "contentTyp
   return isJson(text) ? "json" : "text";
 }
 
-function isJson(text: string): boolean {
+/** Whether the text is a JSON object or array. */
+export function isJson(text: string): boolean {
   if (!/^\s*[[{]/.test(text)) return false;
   try {
     JSON.parse(text);
@@ -62,11 +63,7 @@ export function withLineEnds(edited: string, original: string): string {
   const old = original.split(lineEnd);
   const lines = edited.split(lineEnd);
   const growth = lines.length - old.length;
-  const shorter = Math.min(lines.length, old.length);
-  let before = 0;
-  while (before < shorter && lines[before] === old[before]) before += 1;
-  let behind = 0;
-  while (behind < shorter - before && lines.at(-1 - behind) === old.at(-1 - behind)) behind += 1;
+  const [before, behind] = commonEnds(old, lines);
   const endOf = (line: number): string => {
     const own = line < before ? ends[line] : line >= lines.length - behind ? ends[line - growth] : undefined;
     return own ?? ends[0] ?? "\n";
@@ -76,11 +73,14 @@ export function withLineEnds(edited: string, original: string): string {
 
 const token = /"(?:[^"\\]|\\.)*"|[[\]{}:,]|[^\s[\]{}:,"]+/g;
 
+/** Without a limit, the indented text would grow with the square of its depth. */
+const maxIndent = 32;
+
 /** Indents JSON, and leaves numbers and strings as they were written: parsing would lose digits. */
 export function indentJson(text: string): string {
   const parts = text.match(token) ?? [];
   let [shown, depth] = ["", 0];
-  const line = (): string => `\n${"  ".repeat(depth)}`;
+  const line = (): string => `\n${"  ".repeat(Math.min(depth, maxIndent))}`;
   for (const [at, part] of parts.entries()) {
     const isEmpty = /^[\]}]$/.test(part) && /^[[{]$/.test(parts[at - 1] ?? "");
     if (part === "]" || part === "}") {
@@ -120,9 +120,44 @@ export interface DiffLine {
 
 const maxDiffCells = 4_000_000;
 
-/** The lines that differ, by the longest common subsequence. */
+/** The lines that differ. A long text with one change needs no search. */
 export function diffLines(before: string, after: string): DiffLine[] {
   const [old, fresh] = [before.split("\n"), after.split("\n")];
+  const [head, tail] = commonEnds(old, fresh);
+  const same = (text: string): DiffLine => ({ sign: " ", text });
+  return [
+    ...old.slice(0, head).map(same),
+    ...diffMiddle(old.slice(head, old.length - tail), fresh.slice(head, fresh.length - tail)),
+    ...old.slice(old.length - tail).map(same),
+  ];
+}
+
+const contextLines = 3;
+
+/** Replaces each long run of unchanged lines by its length, so that the changes are in sight. */
+export function foldLines(lines: readonly DiffLine[]): (DiffLine | number)[] {
+  const folded: (DiffLine | number)[] = [];
+  for (const [at, line] of lines.entries()) {
+    const near = lines.slice(Math.max(0, at - contextLines), at + contextLines + 1);
+    const last = folded.at(-1);
+    if (lines.length <= 4 * contextLines || near.some(({ sign }) => sign !== " ")) folded.push(line);
+    else if (typeof last === "number") folded[folded.length - 1] = last + 1;
+    else folded.push(1);
+  }
+  return folded;
+}
+
+/** The numbers of equal lines at the beginning and at the end. */
+function commonEnds(old: readonly string[], fresh: readonly string[]): readonly [number, number] {
+  const shorter = Math.min(fresh.length, old.length);
+  let [head, tail] = [0, 0];
+  while (head < shorter && fresh[head] === old[head]) head += 1;
+  while (tail < shorter - head && fresh.at(-1 - tail) === old.at(-1 - tail)) tail += 1;
+  return [head, tail];
+}
+
+/** Compares by the longest common subsequence. */
+function diffMiddle(old: readonly string[], fresh: readonly string[]): DiffLine[] {
   if (old.length * fresh.length > maxDiffCells) {
     return [
       ...old.map((text) => ({ sign: "-" as const, text })),

@@ -1,7 +1,7 @@
 /** The data view: folders by `/`, a key with its value, and the whole store at an earlier revision. */
 
 import type { VNode } from "preact";
-import { useState } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 import { Button } from "../parts.tsx";
 import { describeRights, mayWrite } from "../rights.ts";
 import { go, linkTo, type Route } from "../route.ts";
@@ -11,15 +11,20 @@ import { Folder, type Link } from "./folder.tsx";
 import { useKeyFocus } from "./focus.ts";
 import { foldersOf, shownName } from "./names.ts";
 import { NewKey } from "./new-key.tsx";
+import { useOutage } from "./outage.ts";
 import { type PastFolder, UndoNotice } from "./put-back.tsx";
+import { SearchResults } from "./search.tsx";
 import { TimeSlider } from "./time.tsx";
 
-export function DataView({ session, route }: { readonly session: Session; readonly route: Route }): VNode | null {
+export function DataView({ session: own, route }: { readonly session: Session; readonly route: Route }): VNode | null {
   const { parameters } = route;
   const prefix = parameters.get("prefix") ?? "";
   const name = parameters.get("key");
   const revision = Number(parameters.get("revision") ?? 0) || 0;
   const group = parameters.get("group") ?? undefined;
+  const contains = parameters.get("contains") ?? "";
+  const hasOutage = useOutage(own, parameters.toString());
+  const session = useMemo(() => (hasOutage ? own.stale() : own), [own, hasOutage]);
   const [isAdding, setAdding] = useState(false);
   const [turn, setTurn] = useState(0);
   const changed = (): void => setTurn((before) => before + 1);
@@ -31,14 +36,22 @@ export function DataView({ session, route }: { readonly session: Session; readon
     changed();
     go(link({ revision: 0 }));
   };
-  const link = (to: { prefix?: string; key?: string; revision?: number }): string => {
+  const link: Link = (to) => {
     const at = to.revision ?? revision;
-    return linkTo("data", { group, prefix: to.prefix ?? prefix, key: to.key, revision: at === 0 ? "" : String(at) });
+    const folder = to.prefix === undefined ? { prefix, contains } : { prefix: to.prefix, contains: to.contains };
+    return linkTo("data", { group, ...folder, key: to.key, revision: at === 0 ? "" : String(at) });
   };
+  const listing = `${session.group} ${prefix} ${contains} ${revision} ${turn} ${hasOutage}`;
   useKeyFocus(name, (key) => link({ key }));
   return (
     <>
       <h1 class="unseen">Data</h1>
+      {hasOutage && (
+        <p class="notice outage" role="status">
+          <strong>The group is unavailable.</strong> You see what one node has stored, which may be out of date. You can
+          make changes again when the group has a leader. <a href={linkTo("cluster", { group })}>See what is wrong</a>
+        </p>
+      )}
       <div class={`data ${name === null ? "" : "open"}`}>
         <section class="listing" aria-label="Keys">
           <div class="heading">
@@ -49,8 +62,8 @@ export function DataView({ session, route }: { readonly session: Session; readon
               </Button>
             )}
           </div>
-          <PrefixSearch prefix={prefix} search={(wanted) => go(link({ prefix: wanted }))} />
-          {!mayWrite(session.rights) && <p class="muted">{describeRights(session.rights)}</p>}
+          <Search key={`${prefix} ${contains}`} prefix={prefix} contains={contains} link={link} />
+          {!mayWrite(own.rights) && <p class="muted">{describeRights(own.rights)}</p>}
           <TimeSlider
             session={session}
             prefix={prefix}
@@ -65,24 +78,37 @@ export function DataView({ session, route }: { readonly session: Session; readon
               {outcome.text} <Button onClick={() => setOutcome(null)}>Done</Button>
             </p>
           )}
-          <Folder
-            key={`${session.group} ${prefix} ${revision} ${turn}`}
-            session={session}
-            prefix={prefix}
-            revision={revision}
-            selected={name}
-            link={link}
-            changed={changed}
-            deleted={(folder) => {
-              setDeleted({ ...folder, group: session.group });
-              setOutcome(null);
-            }}
-            returned={returned}
-          />
+          {contains !== "" ? (
+            <SearchResults
+              key={listing}
+              session={session}
+              prefix={prefix}
+              text={contains}
+              revision={revision}
+              selected={name}
+              linkOf={(key) => link({ key })}
+              changed={changed}
+            />
+          ) : (
+            <Folder
+              key={listing}
+              session={session}
+              prefix={prefix}
+              revision={revision}
+              selected={name}
+              link={link}
+              changed={changed}
+              deleted={(folder) => {
+                setDeleted({ ...folder, group: session.group });
+                setOutcome(null);
+              }}
+              returned={returned}
+            />
+          )}
         </section>
         {name !== null && (
           <EntryPanel
-            key={`${session.group} ${name} ${revision}`}
+            key={`${session.group} ${name} ${revision} ${hasOutage}`}
             session={session}
             name={name}
             revision={revision}
@@ -123,32 +149,41 @@ function Trail({ prefix, link }: { readonly prefix: string; readonly link: Link 
   );
 }
 
-function PrefixSearch({
-  prefix,
-  search,
-}: {
+interface SearchOptions {
   readonly prefix: string;
-  readonly search: (prefix: string) => void;
-}): VNode | null {
-  const [text, setText] = useState<string | null>(null);
+  readonly contains: string;
+  readonly link: Link;
+}
+
+function Search({ prefix, contains, link }: SearchOptions): VNode | null {
+  const [isPartial, setPartial] = useState(contains !== "");
+  const [typed, setTyped] = useState<string | null>(null);
+  const text = typed ?? (isPartial ? contains : prefix);
   return (
     <form
       class="search"
       role="search"
       onSubmit={(event) => {
         event.preventDefault();
-        search(text ?? prefix);
-        setText(null);
+        go(link(isPartial ? { prefix, contains: text } : { prefix: text }));
       }}
     >
+      <select
+        aria-label="Kind of search"
+        value={isPartial ? "contains" : "begins"}
+        onChange={(event) => setPartial(event.currentTarget.value === "contains")}
+      >
+        <option value="begins">Begins with</option>
+        <option value="contains">Contains</option>
+      </select>
       <input
         type="search"
-        aria-label="Keys that begin with"
-        placeholder="Keys that begin with…"
+        aria-label={isPartial ? "Keys that contain" : "Keys that begin with"}
+        placeholder={isPartial ? "A part of a name…" : "A prefix…"}
         autocomplete="off"
         spellcheck={false}
-        value={text ?? prefix}
-        onInput={(event) => setText(event.currentTarget.value)}
+        value={text}
+        onInput={(event) => setTyped(event.currentTarget.value)}
       />
       <button class="button">Find</button>
     </form>

@@ -1,0 +1,53 @@
+/** Validates the type, the lifetime and the metadata that the user has typed for a key. */
+
+import { mistakeInJson } from "./json.ts";
+
+export interface TypedProperties {
+  readonly contentType: string;
+  /** A duration. Empty for none, and null to keep the lease of the key. */
+  readonly lifetime: string | null;
+  /** JSON. Empty for none. */
+  readonly metadata: string;
+}
+
+export interface Properties {
+  readonly contentType: string;
+  readonly lifetime: { readonly ttlMs: number } | "keep" | "none";
+  /** The header `X-Raft-Metadata`. Undefined keeps the stored one. */
+  readonly metadata?: string;
+}
+
+const unitsMs: Readonly<Record<string, number>> = { s: 1000, m: 60_000, min: 60_000, h: 3_600_000, d: 86_400_000 };
+
+/**
+ * Throws an `Error` for invalid text.
+ *
+ * @param shownMetadata the text of the field before the user typed
+ */
+export function propertiesIn(typed: TypedProperties, shownMetadata?: string): Properties {
+  const contentType = typed.contentType.trim();
+  if (!/^[ -~]+$/.test(contentType)) throw new Error("Enter a type such as text/plain or application/json.");
+  return {
+    contentType,
+    lifetime: typed.lifetime === null ? "keep" : lifetimeIn(typed.lifetime.trim()),
+    ...(typed.metadata !== shownMetadata && { metadata: metadataIn(typed.metadata.trim()) }),
+  };
+}
+
+function lifetimeIn(text: string): Properties["lifetime"] {
+  if (text === "") return "none";
+  const [, count, unit = ""] = /^(\d+) ?(s|min|m|h|d)$/.exec(text) ?? [];
+  const ttlMs = Number(count) * (unitsMs[unit] ?? 0);
+  if (ttlMs > 0 && Number.isSafeInteger(ttlMs)) return { ttlMs };
+  throw new Error(`“${text}” is not a valid lifetime. Enter a whole number with a unit, such as 90s, 10m, 12h or 30d.`);
+}
+
+/** A header is one line of ASCII. */
+function metadataIn(text: string): string {
+  if (text === "") return "null";
+  const mistake = mistakeInJson(text);
+  if (mistake !== null) throw new Error(`The metadata is not valid JSON: ${mistake.advice}.`);
+  return text
+    .replaceAll(/[\t\r\n]+/g, " ")
+    .replaceAll(/[^ -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
+}

@@ -1,0 +1,86 @@
+/** Lists keys with a box to select each, and deletes the selected ones. */
+
+import type { ComponentChildren, VNode } from "preact";
+import { useState } from "preact/hooks";
+import { formatBytes, formatTime, plural } from "../format.ts";
+import { Button, Dialog } from "../parts.tsx";
+import type { Session } from "../session.ts";
+import { shownName } from "./names.ts";
+import { deleteItems, type Item, maxSelected } from "./store.ts";
+
+interface Options {
+  readonly session: Session;
+  /** The beginning that all names share. */
+  readonly prefix: string;
+  readonly items: readonly Item[];
+  /** The open key. */
+  readonly current: string | null;
+  readonly linkOf: (name: string) => string;
+  readonly isEditable: boolean;
+  readonly changed: () => void;
+  /** The rows above the keys. */
+  readonly children?: ComponentChildren;
+}
+
+export function KeyList({ session, prefix, items, current, linkOf, isEditable, changed, children }: Options): VNode {
+  const [chosen, setChosen] = useState<readonly Item[]>([]);
+  const [isAsking, setAsking] = useState(false);
+  const toggle = (item: Item): void =>
+    setChosen(chosen.includes(item) ? chosen.filter((other) => other !== item) : [...chosen, item]);
+  return (
+    <>
+      <ul class={isEditable && items.length > 0 ? "keys selectable" : "keys"}>
+        {children}
+        {items.map((item) => (
+          <li key={item.name}>
+            {isEditable && (
+              <input
+                type="checkbox"
+                aria-label={`Select ${shownName(item.name)}`}
+                checked={chosen.includes(item)}
+                disabled={chosen.length >= maxSelected && !chosen.includes(item)}
+                onChange={() => toggle(item)}
+              />
+            )}
+            <a href={linkOf(item.name)} aria-current={item.name === current ? "true" : undefined}>
+              <span class="name">{shownName(item.name.slice(prefix.length)) || <em>(the prefix itself)</em>}</span>
+              <span class="facts">{factsOf(item)}</span>
+            </a>
+          </li>
+        ))}
+      </ul>
+      {chosen.length > 0 && (
+        <div class="selection actions">
+          <span role="status">
+            {plural(chosen.length, "key")} selected{chosen.length >= maxSelected && ", which is the maximum"}
+          </span>
+          <Button onClick={() => setChosen([])}>Select none</Button>
+          <Button kind="risky" onClick={() => setAsking(true)}>
+            Delete selected…
+          </Button>
+        </div>
+      )}
+      {isAsking && (
+        <Dialog
+          title={`Delete ${plural(chosen.length, "key")}?`}
+          action="Delete"
+          kind="danger"
+          perform={() => deleteItems(session, chosen).then(changed)}
+          close={() => {
+            setAsking(false);
+          }}
+        >
+          <pre class="value" tabIndex={0} aria-label="Selected keys">
+            {chosen.map(({ name }) => shownName(name)).join("\n")}
+          </pre>
+          <p class="muted">They stay in the history until that is compacted.</p>
+        </Dialog>
+      )}
+    </>
+  );
+}
+
+function factsOf({ valueBytes, updatedAt, lease }: Item): string {
+  const facts = [...(lease === null ? [] : ["expires"]), formatBytes(valueBytes)];
+  return [...facts, ...(updatedAt === null ? [] : [formatTime(updatedAt)])].join(" · ");
+}

@@ -1,0 +1,195 @@
+/** The first page: the health of a group, its keys, its last backup, and code to connect with. */
+
+import type { ComponentChildren, VNode } from "preact";
+import { useState } from "preact/hooks";
+import { type GroupState, RaftError } from "../client/index.ts";
+import { Findings } from "./cluster/findings.tsx";
+import { MemberDialog } from "./cluster/members.tsx";
+import { findingsIn, healthOf } from "./cluster/status.ts";
+import { formatAge, formatBytes, formatCount, formatTime, plural } from "./format.ts";
+import { type Loaded, useLoaded } from "./loading.ts";
+import { Button, Problem } from "./parts.tsx";
+import { defaultGroup, isAdmin, mayOpen, mayWrite } from "./rights.ts";
+import { linkTo } from "./route.ts";
+import { sentenceOf, type Session } from "./session.ts";
+import { snippetsFor } from "./snippets.ts";
+
+const intervalMs = 5000;
+
+export function Overview({ session, isLive }: { readonly session: Session; readonly isLive: boolean }): VNode {
+  const [replaced, setReplaced] = useState<string | null>(null);
+  // Polling an idle group would keep its objects in memory.
+  const status = useLoaded(
+    () => session.admin.status(),
+    session.group,
+    (state) => (state?.quiescent === true ? null : intervalMs),
+  );
+  const state = status.value;
+  return (
+    <>
+      <h1>Overview</h1>
+      <div class="tiles">
+        <Health session={session} status={status} />
+        <KeyCount session={session} />
+        {isAdmin(session.rights) && <LastBackup session={session} />}
+      </div>
+      <section aria-live="polite">
+        <Problem error={status.error} retry={status.reload} />
+        <Findings
+          findings={state === undefined ? [] : findingsIn(state).filter(({ level }) => level !== "good")}
+          replace={isAdmin(session.rights) ? setReplaced : null}
+        />
+      </section>
+      <Connect session={session} />
+      {isLive && mayOpen(session.rights, "live") && (
+        <section>
+          <h2>Watch a leader fail</h2>
+          <p>
+            This cluster runs on your machine, so you can stop its nodes and see what clients notice.{" "}
+            <a href={linkOf(session, "live", { tour: "1" })}>Take the tour of two minutes</a>.
+          </p>
+        </section>
+      )}
+      {state !== undefined && replaced !== null && (
+        <MemberDialog
+          session={session}
+          state={state}
+          action={{ kind: "replace", id: replaced }}
+          done={status.reload}
+          close={() => setReplaced(null)}
+        />
+      )}
+    </>
+  );
+}
+
+function linkOf({ group }: Session, view: string, parameters: Readonly<Record<string, string>> = {}): string {
+  return linkTo(view, { group: group === defaultGroup ? "" : group, ...parameters });
+}
+
+interface TileOptions {
+  readonly title: string;
+  readonly href: string;
+  /** Undefined while it is loading. */
+  readonly figure: string | undefined;
+  readonly error: unknown;
+  readonly level?: string | undefined;
+  readonly children: ComponentChildren;
+}
+
+function Tile({ title, href, figure, error, level = "", children }: TileOptions): VNode {
+  const hasFailed = error !== undefined;
+  return (
+    <a class="tile" href={href}>
+      <span class="muted">{title}</span>
+      <strong class={hasFailed || level === "" ? "" : `health-${level}`}>
+        {hasFailed ? "Unknown" : (figure ?? "…")}
+      </strong>
+      <small>{hasFailed ? sentenceOf(error) : children}</small>
+    </a>
+  );
+}
+
+function Health({ session, status }: { readonly session: Session; readonly status: Loaded<GroupState> }): VNode {
+  const health = status.value === undefined ? undefined : healthOf(status.value);
+  return (
+    <Tile
+      title="Health"
+      href={linkOf(session, "cluster")}
+      figure={health?.word}
+      level={health?.level}
+      error={status.error}
+    >
+      {health?.detail}
+    </Tile>
+  );
+}
+
+function KeyCount({ session }: { readonly session: Session }): VNode {
+  // This read wakes the group, so only a failure repeats it.
+  const { value, error } = useLoaded(
+    () => session.admin.usage(),
+    session.group,
+    (usage) => (usage === undefined ? intervalMs : null),
+  );
+  return (
+    <Tile title="Keys" href={linkOf(session, "data")} figure={value && formatCount(value.keys)} error={error}>
+      {value !== undefined &&
+        (value.keys === 0
+          ? "Write the first one with the code below."
+          : `${formatBytes(value.bytes)} of keys and values`)}
+    </Tile>
+  );
+}
+
+function LastBackup({ session }: { readonly session: Session }): VNode {
+  const { value, error } = useLoaded(() => session.admin.listBackups(), session.group);
+  const tile = { title: "Last backup", href: linkOf(session, "backups") };
+  if (error instanceof RaftError && error.code === "misconfigured") {
+    return (
+      <Tile {...tile} figure="Not set up" error={undefined}>
+        {sentenceOf(error)}
+      </Tile>
+    );
+  }
+  const last = value?.backups[0];
+  return (
+    <Tile
+      {...tile}
+      figure={value && (last === undefined ? "None yet" : formatAge(last.until, Date.now()))}
+      error={error}
+    >
+      {value !== undefined &&
+        (last === undefined
+          ? "Make the first one under Backups."
+          : `${plural(last.until_keys ?? last.keys, "key")}, as of ${formatTime(last.until)}`)}
+    </Tile>
+  );
+}
+
+function Connect({ session: { group, token, rights } }: { readonly session: Session }): VNode {
+  const [tool, setTool] = useState("curl");
+  const [copied, setCopied] = useState<string | null>(null);
+  const [problem, setProblem] = useState<unknown>();
+  const needsToken = token !== "";
+  const snippets = snippetsFor({
+    url: location.origin,
+    group,
+    needsToken,
+    prefix: rights.prefixes[0] ?? "",
+    mayWrite: mayWrite(rights),
+  });
+  const code = snippets[tool] ?? "";
+  const copy = async (): Promise<void> => {
+    try {
+      await navigator.clipboard.writeText(code);
+      setCopied(code);
+    } catch {
+      setProblem("The browser does not let this page copy. Select the text instead.");
+    }
+  };
+  return (
+    <section class="connect">
+      <h2>Connect</h2>
+      <div class="heading">
+        <div class="actions">
+          {Object.keys(snippets).map((name) => (
+            <button key={name} type="button" class="button" aria-pressed={name === tool} onClick={() => setTool(name)}>
+              {name}
+            </button>
+          ))}
+        </div>
+        <Button onClick={copy}>{copied === code ? "Copied" : "Copy"}</Button>
+      </div>
+      <pre class="value" tabIndex={0} aria-label="Code">
+        {code}
+      </pre>
+      <Problem error={problem} />
+      {needsToken && (
+        <p class="muted">
+          Set the variable <code>RAFT_TOKEN</code> to a token first.
+        </p>
+      )}
+    </section>
+  );
+}

@@ -1,0 +1,79 @@
+/** Tests how the console checks, colours, edits and compares JSON. */
+
+import { expect, test } from "vitest";
+import { mistakeInJson, partsOfJson, textsToCompare, textToEdit, textToStore } from "../../src/console/data/json.ts";
+import { diffLines, foldLines, indentJson } from "../../src/console/data/values.ts";
+
+test.each([
+  ['{\n"a": 1,\n}', 3, "a name in double quotes"],
+  ['{\n"a": 1\n"b": 2}', 3, "a comma or }"],
+  ['{"a" 1}', 1, "a colon"],
+  ["[[],\n{},\n01]", 3, "a value"],
+  ["[1,]", 1, "a value"],
+  ['["a\nb"]', 1, "a value"],
+  ["[\n1", 2, "a comma or ]"],
+  ["{}\n{}", 2, "the end of the text"],
+  ["", 1, "a value"],
+])("the mistake in %j is in line %i", (text, line, expected) => {
+  expect(mistakeInJson(text)).toEqual({ line, advice: `expected ${expected}` });
+});
+
+test("valid JSON has no mistake", () => {
+  expect(["1", ' {"a":[{},[],"\\"",-1e5,null]}\r\n'].map(mistakeInJson)).toEqual([null, null]);
+});
+
+test("colours tell names from values, and lose no character of an unfinished text", () => {
+  const coloured = partsOfJson('{"a" : "b:", "c":-1}').filter(({ kind }) => kind !== "plain");
+  expect(coloured.map(({ kind }) => kind)).toEqual(["name", "string", "name", "literal"]);
+  for (const text of ['{"a\\', '"a\\\n"', "<b>\u00A0\u2028'</b>", '"\\\u2028']) {
+    expect(
+      partsOfJson(text)
+        .map((part) => part.text)
+        .join(""),
+    ).toBe(text);
+  }
+});
+
+test("JSON of one line is edited in several, and stored in one with its digits", () => {
+  const stored = '{"id": 9007199254740993, "price": 1.10, "name": "a  b"}\n';
+  const shown = textToEdit(stored);
+  expect(shown.split("\n")).toHaveLength(5);
+  expect(textToStore(shown, stored)).toBe(stored);
+  expect(textToStore(shown.replace("1.10", "1.20"), stored)).toBe(
+    '{"id":9007199254740993,"price":1.20,"name":"a  b"}\n',
+  );
+  expect(textToStore("{ 1 2", stored)).toBe("{ 1 2");
+});
+
+test("other values keep their layout", () => {
+  for (const stored of ['{\n\t"a": 1}', "plain text"]) {
+    expect(textToEdit(stored)).toBe(stored);
+    expect(textToStore('{ "a": 2 }', stored)).toBe('{ "a": 2 }');
+  }
+});
+
+test("a comparison of long JSON shows the changed line with its neighbours", () => {
+  const list = (middle: number): string =>
+    JSON.stringify(Array.from({ length: 5000 }, (_, at) => (at === 100 ? middle : 0)));
+  const lines = foldLines(diffLines(...textsToCompare(list(1), list(2))));
+  expect(lines.map((line) => (typeof line === "number" ? line : line.sign + line.text.trim()))).toEqual([
+    98,
+    " 0,",
+    " 0,",
+    " 0,",
+    "-1,",
+    "+2,",
+    " 0,",
+    " 0,",
+    " 0,",
+    4897,
+  ]);
+});
+
+test("versions that differ in their layout alone are compared as they are stored", () => {
+  expect(textsToCompare("[1]", "[ 1 ]")).toEqual(["[1]", "[ 1 ]"]);
+});
+
+test("the indented form of deep JSON stays small", () => {
+  expect(indentJson("[".repeat(10_000) + "]".repeat(10_000)).length).toBeLessThan(2_000_000);
+});
