@@ -61,6 +61,7 @@ beforeEach(() => {
     calls: {
       call: (to, messages) => Promise.resolve((peers[to] ?? obeys)(messages)),
       sendPart: () => Promise.resolve({ result: "unreachable", detail: "no node responds" }),
+      ask: () => Promise.resolve(false),
       end: () => void (callsEnded += 1),
       rulesOf: (peer) => rulesOfPeers[peer] ?? 0,
       sizes: new PeerSizes(),

@@ -93,6 +93,7 @@ class SmallStore {
             return this.hasSilentPeer && peer === "n3" ? unreachable : obeys(messages);
           },
           sendPart: () => Promise.resolve(unreachable),
+          ask: () => Promise.resolve(false),
           end: () => {},
           rulesOf: () => newestRules,
           sizes: new PeerSizes(),
