@@ -1,5 +1,6 @@
 /** `GET /export` and `POST /import`: all keys of a group as lines of JSON. */
 
+import { compress } from "../api/body/decompress.ts";
 import { bodyCopies, memoryOf } from "../api/body/request-memory.ts";
 import type { GroupRequest } from "../api/group-request.ts";
 import { idempotencyOf } from "../api/headers.ts";
@@ -26,6 +27,8 @@ const notText =
   "In place of a snapshot of Consul, send the output of `consul kv export`.";
 /** How long the nodes of a page may be unreachable before an export ends. */
 const pageTimeoutMs = 30_000;
+/** An export keeps its page while it waits for the next one. */
+const exportPageBytes = 6 * 1024 * 1024;
 
 export const backupRoutes = [streamResource("/export", inGroup(exportKeys)), resource("/import", { POST: importKeys })];
 
@@ -33,15 +36,17 @@ async function exportKeys({ cluster, request, target, parameters }: GroupRequest
   const prefix = parameters.bound("prefix") ?? new Uint8Array(0);
   const withKeys = !parameters.flag("summary");
   const patient: Target = { ...target, timeoutMs: Math.max(target.timeoutMs, pageTimeoutMs) };
-  const reader = await RevisionReader.open(cluster, patient, { prefix, revision: parameters.revision() });
+  const wanted = { prefix, revision: parameters.revision() };
+  await Object.assign(memoryOf(request), { waitMs: patient.timeoutMs, use: "exports" }).reserve(exportPageBytes);
+  const reader = await RevisionReader.open(cluster, patient, wanted);
   const { revision, position } = reader;
   const header = { format: exportFormat, group: target.group, prefix, revision, timeMs: Date.now() };
-  const lines = streamOf(exportBytes(reader, header, withKeys));
+  const lines = exportBytes(reader, header, withKeys);
   const all = headersWith(position, { "content-type": "application/x-ndjson", "cache-control": uncached });
-  if (!acceptsGzip(request)) return new Response(lines, { headers: all });
+  if (!acceptsGzip(request)) return new Response(streamOf(lines), { headers: all });
   // The runtime would compress a plain body again.
   const compressed = { headers: { ...all, "content-encoding": "gzip" }, encodeBody: "manual" } as const;
-  return new Response(lines.pipeThrough(new CompressionStream("gzip")), compressed);
+  return new Response(streamOf(compress(lines)), compressed);
 }
 
 const gzip = /(?:^|[\s,])gzip\s*(?:;\s*q=(?!0(?:\.0*)?\s*(?:,|$))[\d.]+\s*)?(?:,|$)/i;

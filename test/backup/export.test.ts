@@ -1,6 +1,8 @@
 /** `GET /v1/export`: all keys at one revision, whole or with an error as its last line. */
 
-import { describe, expect, test, vi } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { compress } from "../../src/api/body/decompress.ts";
+import { useBudget } from "../support/use-budget.ts";
 import { failure } from "../api/client.ts";
 import { faults } from "../cluster/faults.ts";
 import { internalPath } from "../../src/protocol/calls.ts";
@@ -134,4 +136,32 @@ describe("an export", () => {
       (source["end"] as Record<string, unknown>)["content"],
     );
   });
+});
+
+test("an export waits while others have all memory for exports", async () => {
+  const budget = useBudget(1_000_000);
+  const client = new BackupClient();
+  const first = await client.get("/v1/export");
+  const second = client.get("/v1/export");
+  await vi.waitFor(() => expect(budget.share("exports").isWanted).toBe(true));
+  await first.text();
+  expect(await (await second).text()).toContain('"end"');
+  expect(budget.usedBytes("exports")).toBe(0);
+});
+
+test("a compressed export is written no faster than it is read", async () => {
+  // Like the platform's stream, this one accepts any amount.
+  vi.stubGlobal("CompressionStream", function () {
+    return new TransformStream({}, undefined, { highWaterMark: Number.POSITIVE_INFINITY });
+  });
+  onTestFinished(() => void vi.unstubAllGlobals());
+  let written = 0;
+  async function* lines(): AsyncGenerator<Uint8Array> {
+    for (; written < 100; written += 1) yield new Uint8Array(1000);
+  }
+  const compressed = compress(lines());
+  await compressed.next();
+  await new Promise((resolve) => setTimeout(resolve, 20));
+  expect(written).toBeLessThan(2);
+  await compressed.return();
 });

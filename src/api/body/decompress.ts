@@ -1,4 +1,4 @@
-/** Decompresses a body no faster than its reader takes the result. */
+/** Decompresses or compresses a body no faster than its reader takes the result. */
 
 import { unreadable } from "./body.ts";
 import { chunkReader } from "../../cluster/streams/chunk-reader.ts";
@@ -51,6 +51,28 @@ export async function* decompress(
     await closed;
   } finally {
     await memory?.reserveBuffer(0);
+    reader.cancel().catch(() => undefined);
+  }
+}
+
+/** This stream has no back pressure either, and would keep all that a slow reader has not taken. */
+export async function* compress(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
+  const { readable, writable } = new CompressionStream("gzip");
+  const [reader, writer] = [chunkReader(readable), writable.getWriter()];
+  let next = reader.read();
+  try {
+    for await (const chunk of chunks) {
+      const written = writer.write(chunk).catch(() => undefined);
+      for (; await settlesFirst(next, written, false); next = reader.read()) {
+        const compressed = await next;
+        if (compressed === undefined) return;
+        yield compressed.slice();
+      }
+    }
+    writer.close().catch(() => undefined);
+    for (let chunk = await next; chunk !== undefined; chunk = await reader.read()) yield chunk.slice();
+  } finally {
+    next.catch(() => undefined);
     reader.cancel().catch(() => undefined);
   }
 }
