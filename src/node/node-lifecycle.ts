@@ -277,6 +277,7 @@ export class NodeLifecycle {
     calls.notes = {
       clock: () => node.clockHeader,
       observeClock: (header) => node.observeClock(header),
+      missed: (peer) => node.leaderProbe.reported(peer),
       noteFor: (peer) => node.driver.replica.noteFor(peer),
       heard: (peer, note) => node.driver.receiveNote(peer, note, node.nowMs()),
     };

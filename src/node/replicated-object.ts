@@ -267,6 +267,7 @@ function answerPeer(take: Take, request: Uint8Array, running: RunningNode, reque
       [internalHeader.rules]: String(node.rules),
       [internalHeader.store]: node.storeHeader,
       [internalHeader.clock]: node.clockHeader,
+      ...(node.leaderProbe.takeReport(from) && { [internalHeader.missed]: "1" }),
     };
     return new Response(body, { headers: { ...headers, ...own } });
   } catch (error) {

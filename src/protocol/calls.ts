@@ -85,6 +85,8 @@ export const internalHeader = {
   doubted: "x-raft-doubted",
   /** Response to `subscribe`: the stream has a part every second, if need be an empty one. Without it, every ten seconds. */
   lively: "x-raft-lively",
+  /** Response to a leader's call: a caller has told this follower that it can't reach the leader (`LeaderProbe`). */
+  missed: "x-raft-missed",
   /** Request for a WebSocket: the subscription's request, or the name of a stream of commands, in base64url. */
   subscription: "x-raft-subscription",
   /** Request to `propose` and `proposeAll` that the caller may repeat. See `Attempt`. */

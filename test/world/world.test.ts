@@ -209,3 +209,19 @@ test("a caller that can't reach a healthy leader causes no election", async () =
   });
   expect(after).toBe(before);
 });
+
+test.each([
+  ["nobody", ""],
+  ["no Worker", "eu.worker"],
+])("a leader that %s can call hands over, although its heartbeats arrive", { timeout: 60_000 }, async (_, callers) => {
+  const answer = await play(async (world) => {
+    const user = await warm(world, "eu");
+    const deliveryOf = world.network.deliveryOf.bind(world.network);
+    world.network.deliveryOf = (passage) =>
+      passage.way === "request" && passage.from.startsWith(callers) && passage.to === "default/n1"
+        ? { kind: "lost", noticedAfterMs: null }
+        : deliveryOf(passage);
+    return await user.put("k", { "idempotency-key": "once" });
+  });
+  expect(answer.status).toBe(200);
+});

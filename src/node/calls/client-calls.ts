@@ -26,6 +26,7 @@ export interface ClientCall {
 export async function answerClient(call: ClientCall, node: Node): Promise<Response> {
   const { path, request } = call;
   const { headers } = request;
+  node.leaderProbe.called(headers.get(internalHeader.doubted) ?? headers.get(internalHeader.suspect));
   if (membersCalls.has(path)) {
     const outside = node.requests.nonMemberRefusal();
     if (outside !== null) return refuse(outside, node.answeredBy());

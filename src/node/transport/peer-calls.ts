@@ -38,6 +38,8 @@ export interface PeerNotes {
   /** See `internalHeader.clock`. */
   clock(): string;
   observeClock(header: string | null): void;
+  /** See `internalHeader.missed`. */
+  missed(peer: NodeId): void;
   noteFor(peer: NodeId): string;
   /** @param note null if the response had none */
   heard(peer: NodeId, note: string | null): void;
@@ -218,6 +220,7 @@ export class PeerCalls {
     // Only now is the response known to come from a member.
     this.notes?.observeClock(answered.headers.get(internalHeader.clock));
     this.notes?.heard(to, answered.headers.get(internalHeader.note));
+    if (answered.headers.has(internalHeader.missed)) this.notes?.missed(to);
     return answered.answer;
   }
 
