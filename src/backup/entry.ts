@@ -2,6 +2,7 @@
 
 import { Fields } from "../api/body/json-fields.ts";
 import type { Refuse } from "../api/parse.ts";
+import { encodeBase64 } from "../bytes/base64.ts";
 import { ByteWriter, utf8Bytes } from "../bytes/records.ts";
 import { parseForJson, writeExactJson } from "../bytes/exact-json.ts";
 import { repeatedName } from "../bytes/repeated-name.ts";
@@ -13,6 +14,7 @@ import {
   maxKeyBytes,
   maxMetadataBytes,
   maxTtlMs,
+  maxStoredValueBytes,
   maxValueBytes,
 } from "../kv/limits.ts";
 import { type Item, type LeaseId, type LeaseTerms, noLease, type Revisions } from "../kv/model.ts";
@@ -107,7 +109,9 @@ export function entryLine(entry: Entry, revisions: Revisions, lagMs?: number): s
   if (value === null) {
     return JSON.stringify({ ...keyJson(key), deleted: true, mod_revision: revisions.modRevision, ...times });
   }
-  const { value: text, encoding } = valueJson(value);
+  // With escapes, the text of a larger value could exceed the longest line of an import.
+  const { value: text, encoding } =
+    value.length > maxValueBytes ? { value: encodeBase64(value), encoding: "base64" as const } : valueJson(value);
   const line = JSON.stringify({
     ...keyJson(key),
     value: text,
@@ -195,7 +199,9 @@ export function checkedTtlMs(fields: Pick<Fields, "refuse">, name: string, ttlMs
 export function checkedEntry(fields: Pick<Fields, "refuse">, entry: Entry): Entry {
   const { key, value, contentType } = entry;
   if (key.length < 1 || key.length > maxKeyBytes) fields.refuse("key", `must be 1 to ${maxKeyBytes} bytes long`);
-  if ((value?.length ?? 0) > maxValueBytes) fields.refuse("value", `must be at most ${maxValueBytes} bytes long`);
+  if ((value?.length ?? 0) > maxStoredValueBytes) {
+    fields.refuse("value", `must be at most ${maxStoredValueBytes} bytes long`);
+  }
   if (isHeaderText(contentType, maxContentTypeLength)) return entry;
   return fields.refuse("content_type", `must be at most ${maxContentTypeLength} ASCII characters`);
 }

@@ -1,7 +1,7 @@
 /** Converts between messages of etcd's KV service and operations of the store. */
 
 import { maxReadOperations } from "../kv/codec.ts";
-import { maxKeyBytes, maxOperations, maxTxnDepth, maxValueBytes } from "../kv/limits.ts";
+import { maxKeyBytes, maxOperations, maxTxnDepth, maxStoredValueBytes } from "../kv/limits.ts";
 import { deleteOperation, hasWritten, putOperation, rangeOperation } from "../kv/operations.ts";
 import type {
   Compare,
@@ -59,7 +59,7 @@ export function readPut(request: PutRequest): PutOperation {
   demandKey(key);
   if (request.ignore_value && value.length > 0) throw invalidArgument("etcdserver: value is provided");
   if (request.ignore_lease && lease !== 0n) throw invalidArgument("etcdserver: lease is provided");
-  if (value.length > maxValueBytes) throw tooLarge();
+  if (value.length > maxStoredValueBytes) throw tooLarge();
   return putOperation({
     key,
     value,
@@ -122,7 +122,7 @@ function compareOf(compare: CompareRequest): Compare {
     case "MOD":
       return { ...span, result, target: "mod", operand: toNumber(compare.mod_revision) };
     case "VALUE":
-      if (compare.value.length > maxValueBytes) throw tooLarge();
+      if (compare.value.length > maxStoredValueBytes) throw tooLarge();
       return { ...span, result, target: "value", operand: compare.value };
     case "LEASE":
       return { ...span, result, target: "lease", operand: toLease(compare.lease) };

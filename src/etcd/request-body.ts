@@ -8,8 +8,8 @@ import { jsonMistake } from "../support/json-mistake.ts";
 import { smallBytes } from "../support/memory.ts";
 import { invalidArgument, statusOf } from "./status.ts";
 
-/** etcd takes 1.5 MiB, which is 2 MiB in base64. */
-export const maxDocumentBytes = 2 * 1024 * 1024;
+/** etcd takes 1.5 MiB, which is 2 MiB in base64. The rest is for the names of fields. */
+export const maxDocumentBytes = (2 * 1024 + 128) * 1024;
 
 /** An empty body is an empty object. Throws a `StatusError` if the body is invalid JSON or too large. */
 export async function readDocument(request: Request): Promise<unknown> {

@@ -6,7 +6,7 @@ import { DocumentReader, maxDocumentBytes } from "./request-body.ts";
 
 /** The maximum number of frames that a client may send ahead of the responses. It may create all its watches at once. */
 const maxWaiting = 20_000;
-const maxWaitingBytes = 4 * maxDocumentBytes;
+const maxWaitingBytes = 8 * 1024 * 1024;
 
 const encoder = new TextEncoder();
 

@@ -8,7 +8,7 @@ import {
   maxMetadataBytes,
   maxTtlMs,
   maxTxnDepth,
-  maxValueBytes,
+  maxStoredValueBytes,
 } from "./limits.ts";
 import {
   type Compare,
@@ -350,7 +350,7 @@ function readPut(reader: ByteReader): PutOperation {
   validate(previous !== undefined, "unknown level");
   const key = readKey(reader);
   const value = reader.bytes();
-  validate(value.length <= maxValueBytes, "value length");
+  validate(value.length <= maxStoredValueBytes, "value length");
   const put: PutOperation = {
     kind: "put",
     key,
@@ -439,7 +439,7 @@ function readCompare(reader: ByteReader): Compare {
   switch (target) {
     case "value": {
       const operand = reader.bytes();
-      validate(operand.length <= maxValueBytes, "value length");
+      validate(operand.length <= maxStoredValueBytes, "value length");
       return { ...span, result, target, operand };
     }
     case "lease":

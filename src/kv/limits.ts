@@ -6,6 +6,11 @@
  */
 export const maxKeyBytes = 2048;
 export const maxValueBytes = 1024 * 1024;
+/**
+ * From `exactRules` on the store takes etcd's largest request as a value. Only etcd's API and imports write such values, and
+ * all interfaces read them.
+ */
+export const maxStoredValueBytes = 1.5 * 1024 * 1024;
 /** In printable ASCII, so one character is one byte. */
 export const maxContentTypeLength = 256;
 export const maxIdempotencyKeyLength = 256;

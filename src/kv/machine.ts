@@ -21,7 +21,7 @@ import {
   noLease,
   type StoreRefusal,
 } from "./model.ts";
-import { hasLimits, namedKeys } from "./operations.ts";
+import { hasLargeValue, hasLimits, namedKeys } from "./operations.ts";
 import { encodeResult } from "./result-codec.ts";
 import { exactRules, newestRules, originRules, trimRules } from "./rules.ts";
 import { AutoCompaction, HistoryCompaction, type Retention } from "./store/compaction.ts";
@@ -439,6 +439,7 @@ function allowedBy(rules: number | undefined, command: Command | undefined): Com
   if (rules === undefined || rules >= exactRules) return command;
   if (isLine === true || ["reclaim", "trimSessions", "raise"].includes(body.kind)) return undefined;
   if (body.kind === "timer" && body.graceMs !== undefined) return undefined;
+  if (body.kind === "txn" && hasLargeValue(body)) return undefined;
   if (rules < trimRules && body.kind === "trimIdempotency") return undefined;
   if (rules >= originRules) return command;
   return origin !== undefined || (body.kind === "txn" && hasLimits(body)) ? undefined : command;

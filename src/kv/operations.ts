@@ -1,5 +1,6 @@
 /** Creates spans of keys, and operations with defaults. */
 
+import { maxValueBytes } from "./limits.ts";
 import {
   type Compare,
   type DeleteOperation,
@@ -118,6 +119,18 @@ export function hasLimits({ success, failure }: TxnOperation): boolean {
   const isLimited = (operation: Operation): boolean =>
     operation.kind === "txn" ? hasLimits(operation) : operation.kind === "increment" && operation.limits !== undefined;
   return [...success, ...failure].some(isLimited);
+}
+
+/** Whether a transaction puts or compares a value that only `exactRules` allow. */
+export function hasLargeValue({ compares, success, failure }: TxnOperation): boolean {
+  const isLarge = (operation: Operation): boolean =>
+    operation.kind === "txn"
+      ? hasLargeValue(operation)
+      : operation.kind === "put" && operation.value.length > maxValueBytes;
+  const comparesLarge = compares.some(
+    (compare) => compare.target === "value" && compare.operand.length > maxValueBytes,
+  );
+  return comparesLarge || success.some(isLarge) || failure.some(isLarge);
 }
 
 /** Whether a transaction may return more than a few items. */

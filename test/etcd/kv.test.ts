@@ -54,7 +54,7 @@ describe("a put", () => {
     [{ key: a, ignore_value: true, lease: "4711" }, 404, 5, "etcdserver: requested lease not found"],
     [{ key: a, lease: "2324035515505337393" }, 404, 5, "etcdserver: requested lease not found"],
     [{ key: base64("k".repeat(2049)) }, ...tooLarge],
-    [{ key: a, value: base64("v".repeat(1024 * 1024 + 1)) }, ...tooLarge],
+    [{ key: a, value: base64("v".repeat(1.5 * 1024 * 1024 + 1)) }, ...tooLarge],
     [{ key: a, value: base64("v".repeat(3 * 1024 * 1024)) }, ...tooLarge],
   ])("of %o is refused", async (request, ...error) => {
     const app = new EtcdApp();
@@ -63,7 +63,7 @@ describe("a put", () => {
   });
 
   test("of the largest value, under the longest key", async () => {
-    const [key, value] = ["k".repeat(2048), "v".repeat(1024 * 1024)];
+    const [key, value] = ["k".repeat(2048), "v".repeat(1.5 * 1024 * 1024)];
     const app = new EtcdApp();
     expect((await app.put(key, value)).status).toBe(200);
     expect(await app.value(key)).toBe(value);

@@ -6,7 +6,14 @@ import { ByteWriter } from "../../src/bytes/records.ts";
 import { maxReadOperations } from "../../src/kv/codec.ts";
 import { decodeAnswer, decodeQuery, encodeAnswer, encodeQuery } from "../../src/kv/query-codec.ts";
 import { decodeCommand, encodeCommand, withOrigin } from "../../src/kv/command-codec.ts";
-import { maxGetKeys, maxKeyBytes, maxPageItems, maxTtlMs, maxTxnDepth, maxValueBytes } from "../../src/kv/limits.ts";
+import {
+  maxGetKeys,
+  maxKeyBytes,
+  maxPageItems,
+  maxTtlMs,
+  maxTxnDepth,
+  maxStoredValueBytes,
+} from "../../src/kv/limits.ts";
 import type { CommandBody, Operation, PutOperation, Query, TxnOperation } from "../../src/kv/model.ts";
 import { putOperation } from "../../src/kv/operations.ts";
 import { decodeResult, encodeResult } from "../../src/kv/result-codec.ts";
@@ -134,12 +141,12 @@ describe("the limits of commands", () => {
       0,
       maxKeyBytes + 1,
     ],
-    ["value", (size) => accepts(txn(put({ value: filled(size) }))), 0, maxValueBytes],
+    ["value", (size) => accepts(txn(put({ value: filled(size) }))), 0, maxStoredValueBytes],
     [
       "compared value",
       (size) => accepts({ ...txn(), compares: [{ ...span, result: "equal", target: "value", operand: filled(size) }] }),
       0,
-      maxValueBytes,
+      maxStoredValueBytes,
     ],
     ["content type", (size) => accepts(txn(put({ contentType: "x".repeat(size) }))), 0, 256],
     ["metadata", (size) => accepts(txn(put({ metadata: "x".repeat(size) }))), 0, 1024],

@@ -1,7 +1,7 @@
 /** Estimates what a command adds to the storage, for a leader that has to decide whether it fits. */
 
 import type { LeaderView } from "../../state-machine.ts";
-import { maxContentTypeLength, maxKeyBytes, maxMetadataBytes, maxValueBytes } from "../limits.ts";
+import { maxContentTypeLength, maxKeyBytes, maxMetadataBytes, maxStoredValueBytes } from "../limits.ts";
 import {
   type Command,
   type CommandBody,
@@ -261,13 +261,13 @@ function maxWrittenBytes(step: Step): number {
   if (step.kind === "increment") return ofKept(maxNumberBytes);
   if (step.kind === "delete") return tableRowBytes(keyBytes);
   if (step.kind !== "put") return 0;
-  if (step.ignoreValue) return ofKept(maxValueBytes);
+  if (step.ignoreValue) return ofKept(maxStoredValueBytes);
   return bytesOfPut(keyBytes, step, step.lease === noLease && step.ttlMs === 0 ? 1 : 2);
 }
 
 function maxItemBytes(step: Step): number {
   const ofItem = (withValue: boolean): number =>
-    itemFrameBytes + maxKeyBytes + maxTextBytes + (withValue ? maxValueBytes : 0);
+    itemFrameBytes + maxKeyBytes + maxTextBytes + (withValue ? maxStoredValueBytes : 0);
   const many = Number.POSITIVE_INFINITY;
   if (step.kind === "range") {
     const items = step.rangeEnd === null ? 1 : step.limit > 0 ? step.limit : many;

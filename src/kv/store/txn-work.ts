@@ -1,6 +1,6 @@
 /** Limits how many keys a command reads, because it is applied in one turn, and no node may skip it. */
 
-import { maxValueBytes } from "../limits.ts";
+import { maxStoredValueBytes } from "../limits.ts";
 import type { Compare, RangeOperation, StoreRefusal, TxnOperation } from "../model.ts";
 import { exactRules, follows, limitedReadRules } from "../rules.ts";
 import type { DraftView } from "./draft-view.ts";
@@ -105,7 +105,7 @@ export class TxnWork {
   private *ofValues(): Generator<number, void> {
     const { index, meta, usages, maxReadKeys } = this.parts;
     const readers = [...partsOf(this.txn)].filter(readsValues);
-    const maxBytes = readers.reduce((sum, part) => sum + (isRange(part) ? meta.sizeBytes : maxValueBytes), 0);
+    const maxBytes = readers.reduce((sum, part) => sum + (isRange(part) ? meta.sizeBytes : maxStoredValueBytes), 0);
     if (maxBytes / valueBytesPerKey <= maxReadKeys) return;
     for (const part of readers) {
       const bytes = isRange(part) ? usages.ofRange(keyRange(part)).bytes : valueBytesOf(index, part.key);
@@ -206,7 +206,7 @@ function readBytesOf(index: KeyIndex, part: Part): number {
   if (!isRange(part)) return valueBytesOf(index, part.key);
   const bytes = index.valueBytesUpTo(keyRange(part), readValues.rows);
   const isLimited = "limit" in part && part.limit > 0 && part.sortTarget !== "value";
-  return isLimited ? Math.min(bytes, part.limit * maxValueBytes) : bytes;
+  return isLimited ? Math.min(bytes, part.limit * maxStoredValueBytes) : bytes;
 }
 
 function needsValues(part: Part): boolean {
