@@ -11,7 +11,7 @@ import { batchWrites, contestantNames, orderNames, type Segment } from "./bench/
 import type { Part, PartWritten } from "./bench/kv-object.ts";
 import { PageCounter } from "./bench/kv-pages.ts";
 import { readDeployment } from "./lib/deployment.ts";
-import { startWorkers } from "./lib/local-worker.ts";
+import { startWorkers } from "../src/local/local-worker.ts";
 
 const usage = `Measures writes of 100 bytes in workerd, in batches of 100, to new and to existing keys.
 

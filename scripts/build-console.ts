@@ -2,7 +2,7 @@
 
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { stopBundler } from "./lib/bundle.ts";
+import { stopBundler } from "../src/local/bundle.ts";
 import { bundleConsole, consolePolicy } from "./lib/console.ts";
 import { projectPath } from "./lib/deployment.ts";
 

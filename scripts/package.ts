@@ -1,12 +1,17 @@
-/** `npm run package`: installs the package in new projects, and does there what the documentation shows. */
+/**
+ * `npm run package`: installs the package in new projects, and does there what the documentation shows.
+ *
+ * With `--templates` it tries only the projects of `raftctl init`.
+ */
 
-import { cpSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { type Block, exampleHost, patternOf, readBlocks, readExamples, runExample } from "../test/support/examples.ts";
 import { projectPath } from "./lib/deployment.ts";
 import { formatTally } from "./lib/tally.ts";
 import { CommandError, Project } from "./package/project.ts";
+import { tryTemplates } from "./package/templates.ts";
 
 /** What a project installs beside the package. */
 interface Tools {
@@ -158,22 +163,13 @@ const projects: Project[] = [];
 
 async function tryIn(name: string, source: string, tools: Tools): Promise<void> {
   console.log(`${name}, hono ${tools.hono}, wrangler ${tools.wrangler}, typescript ${tools.typescript}`);
-  const project = new Project(join(folder, String(projects.length)));
-  projects.push(project);
-  await tryPackage(project, source, tools);
+  await tryPackage(open(String(projects.length)), source, tools);
 }
 
-/** Does what docs/replicated.md says about the template. */
-async function tryTemplate(source: string): Promise<void> {
-  console.log("template");
-  const project = new Project(join(folder, "template"));
+function open(name: string): Project {
+  const project = new Project(join(folder, name));
   projects.push(project);
-  const isOwn = (path: string): boolean => !/node_modules|\.wrangler/.test(path.slice(projectPath.length));
-  cpSync(resolve(projectPath, "docs/template"), project.folder, { recursive: true, filter: isOwn });
-  if (!(await check("is installed", () => project.run(`npm install --no-audit --no-fund '${source}'`)))) return;
-  await check("has types", () => project.run("npm run check"));
-  await check("passes its test", () => project.run("npm test"));
-  await check("is bundled", () => project.run("npx wrangler deploy --dry-run"));
+  return project;
 }
 
 async function isOnline(project: Project): Promise<boolean> {
@@ -193,9 +189,12 @@ try {
       .trim()
       .split("\n")
       .slice(-1);
-    await tryTemplate(join(folder, file ?? ""));
-    await tryIn("packed", join(folder, file ?? ""), oldestTools);
-    await tryIn("from git", `git+file://${projectPath}`, newestTools);
+    const packed = join(folder, file ?? "");
+    await tryTemplates(`file:${packed}`, open, check);
+    if (!process.argv.includes("--templates")) {
+      await tryIn("packed", packed, oldestTools);
+      await tryIn("from git", `git+file://${projectPath}`, newestTools);
+    }
   } else console.log("No package registry can be reached, so nothing is installed: skipped.");
 } finally {
   for (const project of projects) await project.stop();

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { internalHeader, internalOrigin, internalPath } from "../../src/protocol/calls.ts";
-import { readClusterStatus } from "../lib/cluster-status.ts";
+import { readClusterStatus } from "../../src/local/cluster-status.ts";
 import { generateMembers } from "../lib/deployment.ts";
 import type { LocalCluster } from "../lib/local-cluster.ts";
 import { type Arena, withArena } from "./contestants.ts";

@@ -1,8 +1,8 @@
 /** Measures what each mechanism for speed buys: the shipped Worker takes turns with a copy that lacks the mechanism. */
 
-import { bundleWorker } from "../lib/bundle.ts";
+import { bundleWorker } from "../../src/local/bundle.ts";
 import { readDeployment } from "../lib/deployment.ts";
-import { type LocalWorker, startWorkers } from "../lib/local-worker.ts";
+import { type LocalWorker, startWorkers } from "../../src/local/local-worker.ts";
 import { type ChoreFigures, chores, measureChore } from "./chores.ts";
 import { sendAll } from "./load.ts";
 import type { Options } from "./options.ts";

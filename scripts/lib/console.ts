@@ -5,7 +5,7 @@ import { resolve } from "node:path";
 import { build } from "esbuild";
 import { consolePolicy } from "../../src/api/routes/console.ts";
 import { projectPath } from "./deployment.ts";
-import type { LocalWorker } from "./local-worker.ts";
+import type { LocalWorker } from "../../src/local/local-worker.ts";
 
 /** The name of the console's Worker. */
 export const consoleName = "console";

@@ -6,6 +6,8 @@ import { parse } from "smol-toml";
 import { readMembers } from "../../src/env.ts";
 import type { MemberSpecification } from "../../src/protocol/calls.ts";
 
+export { generateMembers } from "../../src/local/stored-members.ts";
+
 /** The folder of package.json and wrangler.toml. */
 export const projectPath = resolve(import.meta.dirname, "../..");
 
@@ -40,15 +42,4 @@ export function readDeployment(): Deployment {
   }
   const members = readMembers({ RAFT_MEMBERS: variables["RAFT_MEMBERS"] });
   return { name, compatibilityDate, compatibilityFlags, variables, members, token };
-}
-
-/** The regions of wrangler.toml come first. */
-const spread = ["weur", "enam", "eeur", "wnam", "apac", "oc", "apac-ne", "sam", "me"];
-
-/** The voters `n1` to `n{count}`, with location hints if they are spread over the world. */
-export function generateMembers(count: number, isSpread = false): MemberSpecification[] {
-  return Array.from({ length: count }, (_, position) => {
-    const locationHint = isSpread ? spread[position] : undefined;
-    return { id: `n${position + 1}`, role: "voter", ...(locationHint !== undefined && { locationHint }) };
-  });
 }

@@ -41,16 +41,13 @@ export class Project {
   }
 
   /** Starts `wrangler dev` with these arguments, and returns its address when it serves. */
-  async serve(words: string): Promise<URL> {
-    const child = this.spawn(`npx wrangler dev --ip 127.0.0.1 --port 0 --inspector-port 0 ${words}`);
-    this.servers.add(child);
-    const output = collect(child);
-    for (const untilMs = performance.now() + startMs; performance.now() < untilMs; await sleep(100)) {
-      const [, address] = /Ready on (http:\S+)/.exec(output()) ?? [];
-      if (address !== undefined) return new URL(address);
-      if (child.exitCode !== null) break;
-    }
-    throw new CommandError(`wrangler dev ${words} does not serve:\n${output()}`);
+  serve(words: string): Promise<URL> {
+    return this.listen(`npx wrangler dev --ip 127.0.0.1 --port 0 --inspector-port 0 ${words}`, /Ready on (http:\S+)/);
+  }
+
+  /** Runs `npm start` with these arguments, and returns its address when it serves. */
+  start(words = ""): Promise<URL> {
+    return this.listen(`npm start -- --port 0 ${words}`, / on (http:[^\s,]+),[^]*Ctrl-C stops/);
   }
 
   /** Ends all servers, each with the processes that it has started. */
@@ -60,6 +57,18 @@ export class Project {
     for (const child of this.servers) end(child);
     this.servers.clear();
     if (running.length > 0) await Promise.all(ended);
+  }
+
+  private async listen(command: string, ready: RegExp): Promise<URL> {
+    const child = this.spawn(command);
+    this.servers.add(child);
+    const output = collect(child);
+    for (const untilMs = performance.now() + startMs; performance.now() < untilMs; await sleep(100)) {
+      const [, address] = ready.exec(output()) ?? [];
+      if (address !== undefined) return new URL(address);
+      if (child.exitCode !== null) break;
+    }
+    throw new CommandError(`${command} does not serve:\n${output()}`);
   }
 
   private spawn(command: string): ChildProcess {

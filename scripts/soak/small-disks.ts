@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { readDeployment } from "../lib/deployment.ts";
-import { startWorkers } from "../lib/local-worker.ts";
+import { startWorkers } from "../../src/local/local-worker.ts";
 
 export interface SmallDisks {
   /** The configured limit of each node. Missing: the platform's. */

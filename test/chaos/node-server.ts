@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import type { Deployment } from "../../scripts/lib/deployment.ts";
-import { startWorkers } from "../../scripts/lib/local-worker.ts";
+import { startWorkers } from "../../src/local/local-worker.ts";
 
 export interface NodeSettings {
   readonly node: string;

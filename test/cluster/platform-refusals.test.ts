@@ -1,7 +1,7 @@
 /** Tests what clients and operators learn when Cloudflare refuses the calls to nodes, with the platform's own texts. */
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { errors, platformError } from "../../scripts/network/rules.ts";
+import { errors, platformError } from "../../src/emulator/network/rules.ts";
 import { TestClient } from "../api/client.ts";
 
 let logged: string[] = [];

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { WebSocket } from "undici";
 import { readDeployment } from "../../scripts/lib/deployment.ts";
-import { startWorkers } from "../../scripts/lib/local-worker.ts";
+import { startWorkers } from "../../src/local/local-worker.ts";
 import { live, LiveError } from "../../src/live/index.ts";
 
 let miniflare: Miniflare;

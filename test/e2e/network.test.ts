@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { describe, test, type TestContext } from "vitest";
 import { heavyRequests, type HeavySizes, writeKeys } from "../../scripts/bench/heavy-requests.ts";
 import { type LocalCluster, type LocalClusterOptions, startLocalCluster } from "../../scripts/lib/local-cluster.ts";
-import type { Counts } from "../../scripts/network/world.ts";
+import type { Counts } from "../../src/emulator/network/world.ts";
 import {
   checkAcknowledged,
   checkContents,

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { mechanisms, withoutMechanism } from "../../scripts/bench/mechanisms.ts";
-import { bundleWorker } from "../../scripts/lib/bundle.ts";
+import { bundleWorker } from "../../src/local/bundle.ts";
 
 const script = await bundleWorker("src/worker.ts");
 

@@ -1,8 +1,8 @@
 /** The Worker of the tests, under the rules of Cloudflare's network. */
 
-import { controlNetwork, controlPath } from "../../scripts/network/control.ts";
-import { serveAtEdge } from "../../scripts/network/edge.ts";
-import { nodeOnNetwork } from "../../scripts/network/node.ts";
+import { controlNetwork, controlPath } from "../../src/emulator/network/control.ts";
+import { serveAtEdge } from "../../src/emulator/network/edge.ts";
+import { nodeOnNetwork } from "../../src/emulator/network/node.ts";
 import type { Env } from "../../src/env.ts";
 import { KeyValueNode as TestNode } from "./worker.ts";
 

@@ -1,6 +1,6 @@
 /** An isolate of the Worker, with its own view of the groups. */
 
-import { limits } from "../../scripts/network/rules.ts";
+import { limits } from "../../src/emulator/network/rules.ts";
 import { createApp } from "../../src/app.ts";
 import type { Env } from "../../src/env.ts";
 import { type Callee, connectionLost, type Server } from "./exchange.ts";

@@ -1,6 +1,6 @@
 /** A Durable Object with its storage, its alarm, and one instance after another. */
 
-import { limits } from "../../scripts/network/rules.ts";
+import { limits } from "../../src/emulator/network/rules.ts";
 import type { Env } from "../../src/env.ts";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import type { Node } from "../../src/node/node.ts";

@@ -1,7 +1,7 @@
 /** The shipped node with variables, a network and a state machine that apply the test's faults. */
 
 import { AsyncLocalStorage } from "node:async_hooks";
-import { lostCall, networkOver } from "../../scripts/lib/node-network.ts";
+import { lostCall, networkOver } from "../../src/emulator/node-network.ts";
 import type { Env } from "../../src/env.ts";
 import { KeyValueNode as ShippedNode } from "../../src/kv-node.ts";
 import { internalPath } from "../../src/protocol/calls.ts";

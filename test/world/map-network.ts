@@ -1,6 +1,6 @@
 /** Delivers messages after the distance between their places, behind the output gate of their sender. */
 
-import { distances, sickness } from "../../scripts/network/rules.ts";
+import { distances, sickness } from "../../src/emulator/network/rules.ts";
 import type { Random } from "../sim/random.ts";
 import { type Delivery, Network, type Passage } from "../system/network.ts";
 import { roundTripMs } from "./map.ts";

@@ -1,0 +1,63 @@
+/** `dev`: runs the project in this folder as a local cluster. */
+
+import { createRequire } from "node:module";
+import { dirname, join } from "node:path";
+import { pathToFileURL } from "node:url";
+import type { Command } from "commander";
+import { CliError, exitCode } from "../exit.ts";
+
+/** `src/local/dev.ts`, which is not part of this program's bundle. */
+interface DevModule {
+  develop(flags: object): Promise<void>;
+}
+
+/** Wrangler's own requirement, and the first release of Node 22 with `node:sqlite`. */
+const minNode = "22.13";
+
+export function addDevCommand(program: Command): void {
+  const dev = program
+    .command("dev")
+    .description("run the project in this folder, with all its nodes, on this machine")
+    .option("--port <port>", "port of 127.0.0.1 to listen on (8787)")
+    .option("--network", "follow the rules of Cloudflare's network: distances, commits, clock, limits and errors")
+    .option("--regions", "let messages take as long as between the regions of the nodes")
+    .option("--nodes <count>", "1 to 9 nodes; by default those of the stored state or of wrangler.toml")
+    .option("--state <folder>", "folder that keeps the state (.wrangler/state/local)")
+    .option("--fresh", "delete the state first")
+    .option("--env <name>", "environment of wrangler.toml, such as staging")
+    .addHelpText("after", "\nWith --token the cluster requires that token. POST /live/cron fires the cron trigger.")
+    .action(async () => {
+      const local = await loadFromProject();
+      try {
+        await local.develop(dev.optsWithGlobals());
+      } catch (error) {
+        // A failure may leave workerd running, which would keep this process alive.
+        setImmediate(() => process.exit());
+        throw error instanceof Error && error.name === "UsageError"
+          ? new CliError(error.message, exitCode.usage)
+          : error;
+      }
+    });
+}
+
+/** The cluster comes from the project's own copy of the package, because it must share classes with the project's Worker. */
+async function loadFromProject(): Promise<DevModule> {
+  if (process.versions.node.localeCompare(minNode, "en", { numeric: true }) < 0) {
+    const hint = "Update Node, or give the project its own: `npm install --save-dev node@24`, then `npm start`.";
+    throw new CliError(
+      `A local cluster needs Node ${minNode} or later, not ${process.versions.node}.`,
+      exitCode.usage,
+      hint,
+    );
+  }
+  return (await import(pathToFileURL(join(dirname(findTesting()), "dev.js")).href)) as DevModule;
+}
+
+function findTesting(): string {
+  try {
+    return createRequire(join(process.cwd(), "package.json")).resolve("durable-raft/testing");
+  } catch {
+    const hint = "Run `npm install` in your project. `raftctl init FOLDER` creates one.";
+    throw new CliError("durable-raft is not installed in this folder.", exitCode.usage, hint);
+  }
+}

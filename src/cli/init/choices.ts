@@ -1,0 +1,74 @@
+/** Takes the choices for a new project from the flags, from answers on a terminal, or from the defaults. */
+
+import { CliError, exitCode } from "../exit.ts";
+import { ask, canAsk } from "../input.ts";
+import type { Output } from "../terminal/output.ts";
+import { describeLatency, describeTolerance, jurisdictions, type Layout, parseLayout, presets } from "./layouts.ts";
+
+export interface InitFlags {
+  readonly replicated?: boolean;
+  readonly regions?: string;
+  readonly jurisdiction?: keyof typeof jurisdictions;
+  readonly from?: string;
+  readonly yes?: boolean;
+}
+
+export type Template = "store" | "replicated";
+
+export interface Choices {
+  readonly template: Template;
+  readonly layout: Layout;
+}
+
+export async function choose({ replicated, regions, jurisdiction, yes }: InitFlags, output: Output): Promise<Choices> {
+  if (jurisdiction !== undefined) return { template: "store", layout: jurisdictions[jurisdiction] };
+  const layout = regions === undefined ? undefined : parseLayout(regions);
+  if (yes === true) return { template: replicated === true ? "replicated" : "store", layout: layout ?? presets.europe };
+  const template = replicated === true ? "replicated" : await askForTemplate(output);
+  return { template, layout: layout ?? (await askForLayout(template, output)) };
+}
+
+function askForTemplate(output: Output): Promise<Template> {
+  return select<Template>(
+    output,
+    "What do you want to build?",
+    ["template", "what you get"],
+    [
+      { value: "store", cells: ["store", "a key-value store with its console and backups"] },
+      { value: "replicated", cells: ["replicated", "a replicated class of your own, with a page"] },
+    ],
+  );
+}
+
+function askForLayout(template: Template, output: Output): Promise<Layout> {
+  const layouts: Record<string, Layout> = { ...presets, ...(template === "store" && jurisdictions) };
+  const options = Object.entries(layouts).map(([name, layout]) => {
+    const where = layout.regions.join(" ") + (layout.jurisdiction === undefined ? "" : " (jurisdiction)");
+    return { value: layout, cells: [name, where, describeLatency(layout), describeTolerance(layout)] };
+  });
+  const question = "Where shall the nodes run? They never move.";
+  return select(output, question, ["preset", "nodes", "a write waits", "survives"], options);
+}
+
+/** Asks until the answer is the number or the first cell of an option. An empty answer selects the first option. */
+async function select<Value>(
+  output: Output,
+  question: string,
+  header: readonly string[],
+  options: readonly { readonly value: Value; readonly cells: readonly string[] }[],
+): Promise<Value> {
+  if (!canAsk()) {
+    throw new CliError("init has questions, but no terminal.", exitCode.usage, "Add --yes to take the defaults.");
+  }
+  const rows = output.formatTable([
+    ["", ...header],
+    ...options.map(({ cells }, position) => [`${position + 1}`, ...cells]),
+  ]);
+  process.stderr.write(`\n${question}\n\n${rows.map((row) => `  ${row}\n`).join("")}\n`);
+  for (;;) {
+    const answer = (await ask(`Choose 1 to ${options.length} [1]:`))?.trim();
+    if (answer === undefined) throw new CliError("Nothing was changed.", exitCode.refused);
+    const chosen = options.find(({ cells: [name] }, position) => ["", `${position + 1}`, name].includes(answer));
+    if (chosen !== undefined) return chosen.value;
+  }
+}

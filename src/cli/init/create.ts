@@ -1,0 +1,93 @@
+/** Writes a new project: the files of a template, and those that depend on the user's choices. */
+
+import { cpSync, existsSync, readdirSync, statSync, writeFileSync } from "node:fs";
+import { basename, join, resolve } from "node:path";
+import { CliError, exitCode } from "../exit.ts";
+import type { Output } from "../terminal/output.ts";
+import { type Choices, choose, type InitFlags } from "./choices.ts";
+import { describeLatency, describeTolerance } from "./layouts.ts";
+import { findPackage, originOf, readManifest, withAbsolutePath } from "./origin.ts";
+import { wranglerToml } from "./wrangler-toml.ts";
+
+/** R2 allows 63 characters, and the name of the longest bucket adds `-staging-backups`. */
+const maxNameLength = 47;
+
+export async function createProject(folder: string, flags: InitFlags, output: Output): Promise<void> {
+  requireEmpty(folder);
+  const name = workerName(folder);
+  const packagePath = findPackage();
+  const source = flags.from === undefined ? originOf(packagePath) : withAbsolutePath(flags.from, process.cwd());
+  const choices = await choose(flags, output);
+  const templates = join(packagePath, "docs/template");
+  cpSync(join(templates, choices.template), folder, { recursive: true });
+  cpSync(join(templates, "tsconfig.json"), join(folder, "tsconfig.json"));
+  const files = {
+    "package.json": packageJson(name, source, packagePath),
+    "wrangler.toml": wranglerToml(name, choices),
+    // npm leaves a file of this name out of a package.
+    ".gitignore": "node_modules\n.wrangler\n.dev.vars*\n",
+  };
+  for (const [path, text] of Object.entries(files)) writeFileSync(join(folder, path), text);
+  for (const line of nextSteps(folder, source, choices).split("\n")) await output.line(line);
+}
+
+/** A new repository counts as empty. */
+function requireEmpty(folder: string): void {
+  if (!existsSync(folder)) return;
+  if (statSync(folder).isDirectory() && readdirSync(folder).every((entry) => entry === ".git")) return;
+  throw new CliError(`${folder} is not an empty folder. Nothing was changed.`, exitCode.usage);
+}
+
+function workerName(folder: string): string {
+  const words =
+    basename(resolve(folder))
+      .toLowerCase()
+      .match(/[a-z\d]+/g) ?? [];
+  const name = words.join("-").slice(0, maxNameLength).replace(/-$/, "");
+  // npm can't install a package into a project of the same name.
+  return name === "" || name === "durable-raft" ? "raft" : name;
+}
+
+/** The project begins with the versions of the tools that this package is tested with. */
+function packageJson(name: string, source: string, packagePath: string): string {
+  const { devDependencies: tested = {} } = readManifest(packagePath);
+  const hasOldNode = userNodeVersion().localeCompare("22.19", "en", { numeric: true }) < 0;
+  const tools = ["@cloudflare/workers-types", ...(hasOldNode ? ["node"] : []), "typescript", "wrangler"];
+  const manifest = {
+    name,
+    private: true,
+    type: "module",
+    scripts: {
+      start: "raftctl dev",
+      test: "node --test",
+      check: "tsc",
+      deploy: "wrangler deploy --env=",
+      "deploy:staging": "wrangler deploy --env=staging",
+    },
+    dependencies: { "durable-raft": source },
+    devDependencies: Object.fromEntries(tools.map((tool) => [tool, `^${tested[tool]}`])),
+    allowScripts: { esbuild: true, ...(hasOldNode && { node: true }), workerd: true },
+  };
+  return `${JSON.stringify(manifest, null, 2)}\n`;
+}
+
+/** Under npx this program may run on the Node of another project, but npm names its own. */
+function userNodeVersion(): string {
+  return /\bnode\/v([\d.]+)/.exec(process.env["npm_config_user_agent"] ?? "")?.[1] ?? process.versions.node;
+}
+
+function nextSteps(folder: string, source: string, { template, layout }: Choices): string {
+  const inside = layout.jurisdiction === undefined ? "" : `, inside the jurisdiction ${layout.jurisdiction}`;
+  const path = /^[\w./-]+$/.test(folder) ? folder : `'${folder.replaceAll("'", String.raw`'\''`)}'`;
+  return `
+Created ${template === "store" ? "a store" : "a replicated class"} in ${folder}, with nodes in ${layout.regions.join(", ")}${inside}.
+A write waits about ${describeLatency(layout)} for a majority. A group survives ${describeTolerance(layout)}.
+durable-raft comes from ${source}
+
+  cd ${path}
+  npm install
+  npm start
+  npm test
+
+README.md says how to deploy it.`;
+}

@@ -1,0 +1,64 @@
+/** Chooses the regions of a project's nodes, and says what to expect of them. */
+
+import { isRegion, type Region, regions, roundTripMs } from "../../emulator/network/rules.ts";
+import { CliError, exitCode } from "../exit.ts";
+
+export interface Layout {
+  /** The region of each voter. */
+  readonly regions: readonly Region[];
+  readonly jurisdiction?: string;
+}
+
+/** The first one is the default. */
+export const presets = {
+  europe: { regions: ["weur", "enam", "eeur"] },
+  america: { regions: ["enam", "wnam", "weur"] },
+  asia: { regions: ["apac-se", "apac-ne", "oc"] },
+  world: { regions: ["enam", "weur", "wnam", "eeur", "apac"] },
+} as const satisfies Record<string, Layout>;
+
+/** Each of them has only two regions, so one region holds a majority. */
+export const jurisdictions = {
+  eu: { regions: ["weur", "eeur", "weur"], jurisdiction: "eu" },
+  us: { regions: ["enam", "wnam", "enam"], jurisdiction: "us" },
+} as const satisfies Record<string, Layout>;
+
+/** Reads the name of a preset, or a list of regions. */
+export function parseLayout(text: string): Layout {
+  if (Object.hasOwn(presets, text)) return presets[text as keyof typeof presets];
+  const listed = text.split(",").map((region) => region.trim());
+  if (!listed.every(isRegion)) {
+    const hint = `The presets are ${Object.keys(presets).join(", ")}. The regions are ${regions.join(", ")}.`;
+    const unknown = JSON.stringify(listed.find((region) => !isRegion(region)));
+    throw new CliError(`${unknown} is neither a preset nor a region.`, exitCode.usage, hint);
+  }
+  if (listed.length % 2 === 1 && listed.length <= 9) return { regions: listed };
+  const hint = "An even number of nodes survives no more losses than one node fewer.";
+  throw new CliError(`List 1, 3, 5, 7 or 9 regions, not ${listed.length}.`, exitCode.usage, hint);
+}
+
+/** The round trip from the leader to its nearest majority, which each write waits for. Any node can become the leader. */
+export function describeLatency({ regions: voters }: Layout): string {
+  const peersNeeded = Math.floor(voters.length / 2);
+  const times = voters.map((leader, position) => {
+    const peers = voters.filter((_, other) => other !== position);
+    return peers.map((peer) => roundTripMs(leader, peer)).toSorted((one, other) => one - other)[peersNeeded - 1] ?? 0;
+  });
+  const [minMs, maxMs] = [Math.min(...times), Math.max(...times)].map((timeMs) => Math.round(timeMs / 5) * 5);
+  return minMs === maxMs ? `${minMs} ms` : `${minMs} to ${maxMs} ms`;
+}
+
+/** The losses after which a majority is left. */
+export function describeTolerance({ regions: voters }: Layout): string {
+  const spare = Math.floor((voters.length - 1) / 2);
+  if (spare === 0) return "no loss";
+  const sizeOf = (region: Region): number => voters.filter((voter) => voter === region).length;
+  const largestFirst = [...new Set(voters)].toSorted((one, other) => sizeOf(other) - sizeOf(one));
+  const nodesIn = (count: number): number =>
+    largestFirst.slice(0, count).reduce((sum, region) => sum + sizeOf(region), 0);
+  const lost = largestFirst.findIndex((_, position) => nodesIn(position + 1) > spare);
+  const any = (count: number, noun: string): string => (count === 1 ? `any ${noun}` : `any ${count} ${noun}s`);
+  return lost === 0
+    ? `the loss of ${any(spare, "node")}, but not of ${largestFirst[0]}`
+    : `the loss of ${any(lost, "region")}`;
+}

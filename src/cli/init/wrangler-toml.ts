@@ -1,0 +1,102 @@
+/** Writes the wrangler.toml of a new project. */
+
+import type { Choices } from "./choices.ts";
+import { describeLatency, describeTolerance, type Layout } from "./layouts.ts";
+
+/** The tables that an environment does not inherit. */
+interface Scope {
+  /** Precedes the name of each table: empty, or such as `env.staging.`. */
+  readonly prefix: string;
+  readonly workerName: string;
+}
+
+export function wranglerToml(name: string, choices: Choices): string {
+  const staging = ownTables({ prefix: "env.staging.", workerName: `${name}-staging` }, choices);
+  return `${sharedTables(name, choices)}
+${ownTables({ prefix: "", workerName: name }, choices)}
+# A second Worker with data of its own: \`npm run deploy:staging\`. It inherits neither variables nor bindings.
+${staging.replaceAll(/^#.*\n/gm, "")}`;
+}
+
+function sharedTables(name: string, { template }: Choices): string {
+  const isStore = template === "store";
+  return `# node_modules/durable-raft/docs/configuration.md explains all settings.
+name = "${name}"
+main = "src/worker.ts"
+compatibility_date = "2026-10-01"
+compatibility_flags = ["enable_request_signal", "no_nodejs_global_timers", "global_fetch_strictly_public"]
+
+${isStore ? storeTables : pageTables}
+[[migrations]]
+tag = "v1"
+new_sqlite_classes = ["${isStore ? "KeyValueNode" : "Notes"}"]
+
+# A leader calls its peers for as long as it leads. A limit above the default needs Workers Paid.
+[limits]
+subrequests = 10_000_000
+
+# Stores what the nodes log, without a line or a trace for each heartbeat.
+[observability.logs]
+enabled = true
+invocation_logs = false
+
+[observability.traces]
+enabled = false
+`;
+}
+
+const storeTables = `# The console.
+[assets]
+directory = "node_modules/durable-raft/dist/site"
+binding = "RAFT_CONSOLE"
+
+# When the Worker makes its backups.
+[triggers]
+crons = ["0 * * * *"]
+`;
+
+const pageTables = `# The page. Requests for other paths reach the Worker.
+[assets]
+directory = "public"
+`;
+
+function ownTables({ prefix, workerName }: Scope, { template, layout }: Choices): string {
+  const [binding, className] = template === "store" ? ["RAFT_NODE", "KeyValueNode"] : ["NOTES", "Notes"];
+  const common = `[${prefix}durable_objects]
+bindings = [{ name = "${binding}", class_name = "${className}" }]
+# A deploy updates all nodes at once. By default, an object in use would run the old code for up to five minutes.
+code_update_strategy = { mode = "immediate" }
+
+[${prefix}vars]
+${members(layout)}`;
+  if (template !== "store") return common;
+  const { jurisdiction } = layout;
+  return `${common}# Only \`raftctl group put NAME\` creates a group beside "default", so a mistyped name creates none.
+RAFT_ACCESS = { createGroupsByUse = false }
+RAFT_BACKUP_PLAN = { groups = ["default", "*"], copyEveryDays = 1, keepDays = 30 }
+RAFT_HISTORY = { keepRevisions = 100_000 }
+# Selects one of the timings below. \`npm start\` and tests use "laptop".
+RAFT_PROFILE = "world"
+
+[${prefix}vars.RAFT_TIMINGS]
+world = { heartbeatMs = 500, electionMinMs = 2500, electionMaxMs = 5000, electionLimitMs = 10_000, idleAfterMs = 30_000 }
+laptop = { heartbeatMs = 50, electionMinMs = 150, electionMaxMs = 300, electionLimitMs = 1000, idleAfterMs = 2000 }
+
+[[${prefix}r2_buckets]]
+binding = "RAFT_BACKUPS"
+bucket_name = "${workerName}-backups"
+${jurisdiction === undefined ? "" : `jurisdiction = "${jurisdiction}"\n`}`;
+}
+
+function members(layout: Layout): string {
+  const { regions, jurisdiction } = layout;
+  const lines = regions.map((region, position) => `  { id = "n${position + 1}", locationHint = "${region}" },\n`);
+  const restriction = `# Cloudflare keeps all nodes inside it. Never change it: a name is another object in each jurisdiction.
+RAFT_JURISDICTION = "${jurisdiction}"
+`;
+  return `# A write waits about ${describeLatency(layout)} for a majority. A group survives ${describeTolerance(layout)}.
+# Objects never move, so change this list only before the first request.
+RAFT_MEMBERS = [
+${lines.join("")}]
+${jurisdiction === undefined ? "" : restriction}`;
+}

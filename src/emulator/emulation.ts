@@ -1,0 +1,60 @@
+/** Describes how a Worker is wrapped for a local cluster, without a change to its code. */
+
+import type { Env } from "../env.ts";
+import type { KeyValueNode } from "../kv-node.ts";
+import { ReplicatedObject } from "../node/replicated-object.ts";
+import { ClassObject } from "../replicated/class-object.ts";
+import { Replicated } from "../replicated/replicated.ts";
+
+/** Any class of nodes. The wrappers use only what `ReplicatedObject` has. */
+export type NodeClass = typeof KeyValueNode;
+
+export interface Handlers<Environment = Env> {
+  fetch(request: Request, env: Environment, context: ExecutionContext): Response | Promise<Response>;
+  scheduled?(controller: ScheduledController, env: Environment, context: ExecutionContext): void | Promise<void>;
+}
+
+/** A default export. */
+type Exported = Handlers | (new (context: ExecutionContext, env: Env) => Entrypoint);
+
+interface Entrypoint {
+  fetch(request: Request): Response | Promise<Response>;
+  scheduled?(controller: ScheduledController): void | Promise<void>;
+}
+
+/** The Worker of a project. */
+export interface Subject {
+  readonly worker: Exported;
+  /** Its classes of Durable Objects, by binding. */
+  readonly classes: Readonly<Record<string, { readonly prototype: unknown } | undefined>>;
+  /** Whether it is the shipped Worker, of which each emulated isolate can have an instance. */
+  readonly isShipped?: boolean;
+}
+
+/** The bindings whose objects are Raft nodes, the store's first. */
+export function nodeBindings({ classes }: Subject): readonly string[] {
+  const replicated = Object.keys(classes).filter((name) => classes[name]?.prototype instanceof Replicated);
+  return "RAFT_NODE" in classes ? ["RAFT_NODE", ...replicated] : replicated;
+}
+
+/** Returns the handlers of a default export, which may be an object or a `WorkerEntrypoint`. */
+export function handlersOf(worker: Exported): Handlers {
+  if (typeof worker !== "function") return worker;
+  const Entry = worker;
+  return {
+    fetch: (request, env, context) => new Entry(context, env).fetch(request),
+    ...("scheduled" in Entry.prototype && {
+      scheduled: (controller, env, context) => new Entry(context, env).scheduled?.(controller),
+    }),
+  };
+}
+
+/**
+ * Wraps the node inside each replicated class. A subclass of the class itself would not do, because `Replicated` refuses
+ * other handlers, and must get the very `env` that the Worker can import.
+ */
+export function wrapReplicatedClasses(wrap: (Node: NodeClass) => NodeClass): void {
+  const Wrapped = wrap(ReplicatedObject as unknown as NodeClass);
+  Object.setPrototypeOf(ClassObject, Wrapped);
+  Object.setPrototypeOf(ClassObject.prototype, Wrapped.prototype);
+}

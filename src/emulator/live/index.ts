@@ -1,0 +1,6 @@
+/** The wrappers of a local cluster. */
+
+export { wrapReplicatedClasses } from "../emulation.ts";
+export { liveNode as wrapNode } from "./node.ts";
+export { PlainObject } from "./plain-object.ts";
+export { liveWorker as wrapWorker } from "./worker.ts";

@@ -1,0 +1,83 @@
+/** Puts a class of nodes on a network that the live page and tests can watch and disturb. */
+
+import type { Env } from "../../env.ts";
+import { decodeFrame } from "../../node/transport/frame.ts";
+import { internalPath } from "../../protocol/calls.ts";
+import { readBody } from "../../protocol/short-body.ts";
+import type { Message } from "../../raft/message.ts";
+import type { NodeClass } from "../emulation.ts";
+import { lostCall, networkOver } from "../node-network.ts";
+import { type SeenMessage, slowMs, stage } from "./stage.ts";
+
+/** The address at which an object is told to crash. Only the live Worker calls it. */
+export const crashAddress = "https://live.internal/crash";
+
+export function liveNode(Node: NodeClass): NodeClass {
+  return class extends Node {
+    constructor(given: DurableObjectState, env: Env, ctx = given) {
+      super(given, { ...env, RAFT_NODE: liveNetwork(env.RAFT_NODE, ctx.id.name ?? "") }, ctx);
+    }
+
+    override async fetch(request: Request): Promise<Response> {
+      const object = this.ctx.id.name ?? "";
+      const isStopped = stage.faultOf(object) === "stopped";
+      if (isStopped && request.url === crashAddress) this.ctx.abort("stopped on the live page");
+      // Without a node's headers this counts as no response.
+      return isStopped || stage.isCutOff(object) ? new Response(null, { status: 503 }) : await super.fetch(request);
+    }
+
+    override async alarm(info?: AlarmInvocationInfo): Promise<void> {
+      if (stage.faultOf(this.ctx.id.name ?? "") !== "stopped") await super.alarm(info);
+    }
+  };
+}
+
+/** The calls between nodes, with the faults of the live page. */
+function liveNetwork(namespace: Env["RAFT_NODE"], from: string): Env["RAFT_NODE"] {
+  return networkOver(namespace, async (call) => {
+    const { to, url, init } = call;
+    stage.locate(to, call.locationHint);
+    const isLost = [from, to].some((object) => stage.faultOf(object) === "cut" || stage.isCutOff(object));
+    const isShown = stage.isWatched && url.endsWith(internalPath.raft);
+    if (isShown) show(from, to, await readBody(new Request(url, init)), isLost || stage.faultOf(to) === "stopped");
+    if (isLost) return await lostCall(call);
+    await delay(from, to);
+    const response = await call.send();
+    await delay(from, to);
+    if (isShown && response.ok) show(to, from, await readBody(response.clone()), false);
+    return response;
+  });
+}
+
+async function delay(from: string, to: string): Promise<void> {
+  const extra = [from, to].filter((object) => stage.faultOf(object) === "slow").length * slowMs;
+  const delayMs = extra + stage.delayMs(from, to);
+  if (delayMs > 0) await scheduler.wait(delayMs);
+}
+
+function show(from: string, to: string, bytes: Uint8Array, lost: boolean): void {
+  for (const message of decodeFrame(bytes).messages) {
+    const entries = message.type === "appendEntries" ? message.entries.length : 0;
+    stage.add({ from, to, kind: kindOf(message), entries, lost });
+  }
+}
+
+function kindOf(message: Message): SeenMessage["kind"] {
+  switch (message.type) {
+    case "heartbeat":
+      return "heartbeat";
+    case "appendEntries":
+      return message.entries.length > 0 ? "entries" : "heartbeat";
+    case "requestVote":
+      return "vote";
+    case "voteReply":
+      return message.granted ? "granted" : "refused";
+    case "appendReply":
+    case "heartbeatReply":
+      return "reply";
+    case "installSnapshot":
+      return "snapshot";
+    default:
+      return "other";
+  }
+}

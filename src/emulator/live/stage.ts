@@ -1,0 +1,94 @@
+/** Holds the messages between the nodes, and the faults that the live page or a test has caused. */
+
+export interface SeenMessage {
+  /** Counts all messages. */
+  readonly number: number;
+  readonly from: string;
+  readonly to: string;
+  readonly kind: "heartbeat" | "entries" | "reply" | "vote" | "granted" | "refused" | "snapshot" | "other";
+  /** How many entries it carries. */
+  readonly entries: number;
+  /** Whether a fault has swallowed it. */
+  readonly lost: boolean;
+}
+
+export type Fault = "stopped" | "cut" | "slow";
+
+export const livePath = "/live/";
+
+const keptMessages = 500;
+/** The page counts as closed when it has not asked for this long. */
+const watchMs = 3000;
+export const slowMs = 150;
+
+/** All objects of a local cluster run in one isolate, so they share it. */
+class Stage {
+  private readonly messages: SeenMessage[] = [];
+  private readonly faults = new Map<string, Fault>();
+  /** By the name of an object, and by the id of a node for all groups that have not named another region. */
+  private readonly regions = new Map<string, string>();
+  private readonly cutRegions = new Set<string>();
+  private watchedUntilMs = 0;
+  private count = 0;
+  /** One-way delays between regions, by the names of both. */
+  delayMs: (from: string, to: string) => number = () => 0;
+  isPlainObjectStopped = false;
+
+  get isWatched(): boolean {
+    return Date.now() < this.watchedUntilMs;
+  }
+
+  /** @param object the name of a node's object */
+  faultOf(object: string): Fault | undefined {
+    return this.faults.get(object);
+  }
+
+  allFaults(): readonly (readonly [string, Fault])[] {
+    return [...this.faults];
+  }
+
+  setFault(object: string, fault: Fault | null): void {
+    if (fault === null) this.faults.delete(object);
+    else this.faults.set(object, fault);
+  }
+
+  /** Only the first hint counts, because an object never moves. */
+  locate(objectOrNode: string, region: string | undefined): void {
+    if (region !== undefined && !this.regions.has(objectOrNode)) this.regions.set(objectOrNode, region);
+  }
+
+  get usedRegions(): readonly string[] {
+    return [...new Set(this.regions.values())];
+  }
+
+  cutOff(region: string): void {
+    this.cutRegions.add(region);
+  }
+
+  /** Whether the object's region can reach neither other regions nor the Worker. */
+  isCutOff(object: string): boolean {
+    if (this.cutRegions.size === 0) return false;
+    const region = this.regions.get(object) ?? this.regions.get(object.slice(object.indexOf("/") + 1));
+    return region !== undefined && this.cutRegions.has(region);
+  }
+
+  /** Ends all faults. */
+  heal(): void {
+    this.faults.clear();
+    this.cutRegions.clear();
+  }
+
+  add(message: Omit<SeenMessage, "number">): void {
+    this.count += 1;
+    this.messages.push({ ...message, number: this.count });
+    if (this.messages.length > keptMessages) this.messages.shift();
+  }
+
+  /** The messages after a number. */
+  after(number: number): readonly SeenMessage[] {
+    this.watchedUntilMs = Date.now() + watchMs;
+    return this.messages.filter((message) => message.number > number);
+  }
+}
+
+export const stage = new Stage();

@@ -1,0 +1,161 @@
+/** Adds the routes below `/live/` to a Worker: those of the console's live page, and those of tests. */
+
+import { isFromFirstAdmin } from "../../api/auth/auth.ts";
+import { unauthorized } from "../../api/auth/caller.ts";
+import { errorResponse } from "../../api/respond.ts";
+import { ClusterClient } from "../../cluster/cluster-client.ts";
+import { groupTarget } from "../../cluster/target.ts";
+import { type Env, isGroupName, readMembers } from "../../env.ts";
+import { objectName } from "../../protocol/calls.ts";
+import { parseJson } from "../../protocol/json.ts";
+import { groupEnvironment } from "../../replicated/deployment.ts";
+import { groupOf } from "../../replicated/object-names.ts";
+import { type Handlers, handlersOf, nodeBindings, type Subject } from "../emulation.ts";
+import { crashAddress } from "./node.ts";
+import { regionDelays } from "./regions.ts";
+import { type Fault, livePath, stage } from "./stage.ts";
+
+export interface LiveEnv extends Env {
+  readonly PLAIN_OBJECT: DurableObjectNamespace;
+  /** Whether calls take as long as between the regions of the nodes. */
+  readonly LIVE_REGIONS?: boolean;
+}
+
+interface Call {
+  readonly request: Request;
+  readonly env: LiveEnv;
+  readonly context: ExecutionContext;
+  readonly subject: Subject;
+  /** The decoded segments of the path that follow the name of the route. */
+  readonly operands: readonly string[];
+}
+
+/** All other paths belong to the Worker, also below `/live/`. */
+const routes = new Map<string, (call: Call) => Response | Promise<Response>>([
+  ["GET messages", messages],
+  ["POST nodes", setFault],
+  ["PUT plain", ({ request, env }) => env.PLAIN_OBJECT.getByName("plain").fetch(request)],
+  ["POST plain", togglePlainObject],
+  ["GET leader", findLeader],
+  ["POST regions", cutOff],
+  ["DELETE faults", heal],
+  ["POST cron", runCron],
+]);
+
+/** Long enough for several elections with the timing of a deployment. */
+const leaderTimeoutMs = 20_000;
+const faults: readonly string[] = ["stopped", "cut", "slow"] satisfies Fault[];
+
+/** @param serve handles the requests of clients; by default the Worker itself does */
+export function liveWorker(subject: Subject, serve?: Handlers["fetch"]): Handlers<LiveEnv> {
+  const worker = handlersOf(subject.worker);
+  const events = Object.entries(worker).filter(([name]) => ["scheduled", "queue", "email", "tail"].includes(name));
+  return {
+    ...Object.fromEntries(events),
+    async fetch(request, env, context) {
+      if (env.LIVE_REGIONS === true) stage.delayMs = regionDelays(env.RAFT_MEMBERS);
+      const { pathname } = new URL(request.url);
+      const [name, ...segments] = pathname.startsWith(livePath) ? pathname.slice(livePath.length).split("/") : [];
+      const route = name === undefined ? undefined : routes.get(`${request.method} ${name}`);
+      if (route === undefined) return await (serve?.(request, env, context) ?? worker.fetch(request, env, context));
+      if (!(await isFromFirstAdmin(request, env))) return errorResponse(unauthorized(), undefined);
+      try {
+        return await route({ request, env, context, subject, operands: segments.map(decodeURIComponent) });
+      } catch (error) {
+        return new Response(`${error instanceof Error ? error.message : String(error)}\n`, { status: 500 });
+      }
+    },
+  };
+}
+
+/** The environment of the class that `?binding=` names, by default that of the first one. */
+function groupEnvironmentOf({ request, env, subject }: Call): Env {
+  const bindings = nodeBindings(subject);
+  const binding = new URL(request.url).searchParams.get("binding") ?? bindings[0];
+  if (binding === undefined) throw new Error("The Worker has no binding of Raft nodes.");
+  if (!bindings.includes(binding)) throw new Error(`${binding} is not a binding of nodes. Use ${bindings.join(", ")}.`);
+  return groupEnvironment(Reflect.get(env, binding) as DurableObjectNamespace, env);
+}
+
+const done = (): Response => new Response(null, { status: 204 });
+
+function messages({ request, operands: [group = ""] }: Call): Response {
+  const after = Number(new URL(request.url).searchParams.get("after") ?? 0);
+  const isOfGroup = (object: string): boolean => object.startsWith(`${group}/`);
+  const name = (object: string): string => object.slice(group.length + 1);
+  const found = stage.after(after);
+  const shown = found.filter(({ from }) => isOfGroup(from));
+  return Response.json({
+    last: found.at(-1)?.number ?? after,
+    messages: shown.map((message) => ({ ...message, from: name(message.from), to: name(message.to) })),
+    faults: Object.fromEntries(
+      stage
+        .allFaults()
+        .filter(([object]) => isOfGroup(object))
+        .map(([object, fault]) => [name(object), fault]),
+    ),
+    plainObjectStopped: stage.isPlainObjectStopped,
+  });
+}
+
+/** The body is `{"fault": "stopped"}`, or null to end it. */
+async function setFault(call: Call): Promise<Response> {
+  const { request, operands } = call;
+  const [name = "", node = ""] = operands;
+  const object = objectName(isGroupName(name) ? name : await groupOf(name), node);
+  const { fault = null } = (parseJson(new Uint8Array(await request.arrayBuffer())) ?? {}) as { fault?: string | null };
+  if (fault !== null && !faults.includes(fault)) return new Response("Unknown fault.", { status: 400 });
+  const { RAFT_NODE: nodes } = groupEnvironmentOf(call);
+  stage.setFault(object, fault as Fault | null);
+  // The call fails with the object.
+  if (fault === "stopped") {
+    const stub = nodes.getByName(object);
+    await stub.fetch(crashAddress).catch(() => undefined);
+  }
+  return done();
+}
+
+function togglePlainObject(): Response {
+  stage.isPlainObjectStopped = !stage.isPlainObjectStopped;
+  return done();
+}
+
+/** Wakes the group, and waits until it has a leader. */
+async function findLeader(call: Call): Promise<Response> {
+  const target = groupTarget(groupEnvironmentOf(call), await groupOf(call.operands[0] ?? ""), leaderTimeoutMs);
+  const { id, members } = (await new ClusterClient().leaderStatus(target)).status;
+  return Response.json({ id, region: members.find((member) => member.id === id)?.locationHint ?? null });
+}
+
+/** Refuses a region without nodes, because a test would pass without having caused a fault. */
+function cutOff(call: Call): Response {
+  const [region = ""] = call.operands;
+  for (const { id, locationHint } of readMembers(groupEnvironmentOf(call))) stage.locate(id, locationHint);
+  const { usedRegions } = stage;
+  if (!usedRegions.includes(region)) {
+    return new Response(`No node is in ${region}. The nodes are in: ${usedRegions.join(", ")}.\n`, { status: 400 });
+  }
+  stage.cutOff(region);
+  return done();
+}
+
+function heal(): Response {
+  stage.heal();
+  return done();
+}
+
+/** Runs the handler of the cron trigger to its end, with the work that it has passed to `waitUntil`. */
+async function runCron({ request, env, context, subject }: Call): Promise<Response> {
+  const worker = handlersOf(subject.worker);
+  if (worker.scheduled === undefined) return new Response("The Worker has no handler scheduled().\n", { status: 404 });
+  const cron = new URL(request.url).searchParams.get("cron") ?? "0 * * * *";
+  const pending: Promise<unknown>[] = [];
+  const waitUntil = context.waitUntil.bind(context);
+  context.waitUntil = (work) => {
+    pending.push(work);
+    waitUntil(work);
+  };
+  await worker.scheduled({ cron, scheduledTime: Date.now(), noRetry: () => {} }, env, context);
+  await Promise.all(pending);
+  return new Response("The cron trigger has run.\n");
+}

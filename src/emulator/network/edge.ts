@@ -1,0 +1,132 @@
+/** Serves requests as Cloudflare's edge does: in many short-lived isolates, and with an end to each request's work. */
+
+import { createApp } from "../../app.ts";
+import type { Env } from "../../env.ts";
+import type { Handlers } from "../emulation.ts";
+import { bucketOnNetwork } from "./bucket.ts";
+import { namespaceOnNetwork } from "./calls.ts";
+import { CallSlots, type Context, contexts, setRealTimer } from "./context.ts";
+import { realTime } from "./real-time.ts";
+import { isolates, isRegion, limits, places, type Region, regions } from "./rules.ts";
+import { homeRegion, type Site, world } from "./world.ts";
+
+/** The region in which a request enters. */
+const regionHeader = "x-network-region";
+/** Requests with the same name here share an isolate. Without it, chance selects one. */
+const isolateHeader = "x-network-isolate";
+
+/** An app has all that an isolate knows of groups and tokens. The state of modules stays shared. */
+interface Isolate {
+  readonly app: Handlers;
+  readonly env: Env;
+  readonly endsAtMs: number;
+}
+
+/** A project's Worker. It has one instance, which all isolates share. */
+interface OwnWorker {
+  readonly worker: Handlers;
+  /** The bindings of its nodes. */
+  readonly bindings: readonly string[];
+}
+
+const running = new Map<string, Isolate>();
+
+/** @param own serves in place of the shipped Worker */
+export async function serveAtEdge(
+  given: Request,
+  env: Env,
+  execution: ExecutionContext,
+  own?: OwnWorker,
+): Promise<Response> {
+  const region = given.headers.get(regionHeader) ?? homeRegion;
+  if (!isRegion(region)) {
+    return new Response(`${regionHeader} must be one of ${regions.join(", ")}.\n`, { status: 400 });
+  }
+  const isolate = isolateFor(region, given.headers.get(isolateHeader), env, own);
+  const context = new RequestContext(region);
+  given.signal.addEventListener("abort", () => context.responded());
+  const request = normalize(given, region);
+  const response = await contexts.run(context, async () => isolate.app.fetch(request, isolate.env, execution));
+  // The work of an upgraded request lasts as long as its socket.
+  if (response.webSocket) return response;
+  if (response.body === null) {
+    context.responded();
+    return response;
+  }
+  const { readable, writable } = new IdentityTransformStream();
+  const sent = (): void => context.responded();
+  contexts.run(context, () => void response.body?.pipeTo(writable).then(sent, sent));
+  return new Response(readable, response);
+}
+
+function isolateFor(region: Region, name: string | null, env: Env, own?: OwnWorker): Isolate {
+  const nowMs = realTime.nowMs();
+  for (const [key, { endsAtMs }] of running) {
+    if (endsAtMs <= nowMs) running.delete(key);
+  }
+  const key = `${region} ${name === null ? Math.floor(Math.random() * isolates.perRegion.value) : `named ${name}`}`;
+  const isolate = running.get(key) ?? startIsolate(env, nowMs, own);
+  running.set(key, isolate);
+  return isolate;
+}
+
+function startIsolate(env: Env, nowMs: number, own?: OwnWorker): Isolate {
+  world.counts.isolates += 1;
+  // The runtime calls some callbacks of streams outside of their request's context.
+  const callerOf = (): Context => contexts.getStore() ?? new RequestContext(homeRegion);
+  const onNetwork = (name: string): [string, Env["RAFT_NODE"]] => [
+    name,
+    namespaceOnNetwork(Reflect.get(env, name) as Env["RAFT_NODE"], callerOf),
+  ];
+  const bindings = {
+    ...Object.fromEntries((own?.bindings ?? ["RAFT_NODE"]).map(onNetwork)),
+    ...(env.RAFT_BACKUPS !== undefined && { RAFT_BACKUPS: bucketOnNetwork(env.RAFT_BACKUPS) }),
+  };
+  return { app: own?.worker ?? createApp(), env: { ...env, ...bindings }, endsAtMs: nowMs + isolates.lifetimeMs.value };
+}
+
+/** The edge folds repeated slashes in a path and adds the caller's place. Cloudflare Access turns its cookie into a header. */
+function normalize(given: Request, region: Region): Request {
+  const url = given.url.replace(/(?<=\/\/[^/]*)\/[^?]*/, (path) => path.replaceAll(/\/{2,}/g, "/"));
+  const jwt = /(?:^|;\s*)CF_Authorization=([^;]+)/.exec(given.headers.get("cookie") ?? "")?.[1];
+  const [longitude, latitude] = places.value[region].map(String);
+  const request = new Request(new Request(url, given), { cf: { longitude, latitude } });
+  if (jwt !== undefined) request.headers.set("cf-access-jwt-assertion", jwt);
+  return request;
+}
+
+class RequestContext implements Context {
+  readonly object = null;
+  readonly site: Site;
+  readonly slots = new CallSlots();
+  private endsAtMs = Number.POSITIVE_INFINITY;
+
+  constructor(region: Region) {
+    this.site = { region, durableAtMs: 0 };
+  }
+
+  /** Called when the whole response is sent, or the client has left. */
+  responded(): void {
+    this.endsAtMs = Math.min(this.endsAtMs, realTime.nowMs() + limits.workAfterResponseMs.value);
+  }
+
+  depth(): number {
+    return 1;
+  }
+
+  dropsWork(): boolean {
+    const isOver = realTime.nowMs() >= this.endsAtMs;
+    if (isOver) world.counts.ended_work += 1;
+    return isOver;
+  }
+
+  nowMs(): number {
+    return realTime.nowMs();
+  }
+
+  setTimer(work: () => void, afterMs: number): () => void {
+    return setRealTimer(() => {
+      if (!this.dropsWork()) work();
+    }, afterMs);
+  }
+}

@@ -1,0 +1,124 @@
+/** Puts a class of nodes on the network: its clock, its commits and its calls. */
+
+import type { Env } from "../../env.ts";
+import type { NodeClass } from "../emulation.ts";
+import { depthHeader, namespaceOnNetwork } from "./calls.ts";
+import { CallSlots, type Context, contexts } from "./context.ts";
+import { ObjectClock } from "./object-clock.ts";
+import { realTime } from "./real-time.ts";
+import { drawCommitMs, limits, platformError } from "./rules.ts";
+import { homeRegion, type Site, world } from "./world.ts";
+
+export function nodeOnNetwork(Node: NodeClass): NodeClass {
+  return class extends Node {
+    // A name of TypeScript's `private` could be one of the base class, too.
+    readonly #context: ObjectContext;
+
+    constructor(given: DurableObjectState, env: Env, ctx = given) {
+      const context = new ObjectContext(ctx);
+      super(given, { ...env, RAFT_NODE: namespaceOnNetwork(env.RAFT_NODE, () => context) }, ctx);
+      this.#context = context;
+    }
+
+    override fetch(request: Request): Promise<Response> {
+      return this.#context.serve(Number(request.headers.get(depthHeader) ?? 1), () => super.fetch(request));
+    }
+
+    override alarm(info?: AlarmInvocationInfo): Promise<void> {
+      return this.#context.serve(limits.depthOfAlarm.value, () => super.alarm(info));
+    }
+
+    override webSocketMessage(socket: WebSocket, message: string | ArrayBuffer): Promise<void> {
+      return this.#context.serve(1, () => super.webSocketMessage(socket, message));
+    }
+
+    override webSocketClose(socket: WebSocket): void {
+      contexts.run(this.#context, () => super.webSocketClose(socket));
+    }
+
+    override webSocketError(socket: WebSocket): void {
+      contexts.run(this.#context, () => super.webSocketError(socket));
+    }
+  };
+}
+
+/** One instance of an object. It keeps no timer of its own, so workerd evicts an idle object as the network does. */
+class ObjectContext implements Context {
+  readonly object: string;
+  readonly site: Site;
+  readonly slots = new CallSlots();
+  private readonly clock = new ObjectClock(realTime, Math.random, {
+    lagged: (lagMs) => world.recordMax("max_clock_lag_ms", lagMs),
+    held: (chain) => world.recordMax("max_timer_chain", chain),
+  });
+  /** The oldest first. The newest one stays after its response, until another one comes (workerd, `IncomingRequest`). */
+  private requests: { readonly depth: number; isAnswered: boolean }[] = [];
+  private committedTurn = 0;
+
+  constructor({ id, storage }: DurableObjectState) {
+    this.object = id.name ?? String(id);
+    this.site = world.place(this.object, undefined, homeRegion);
+    world.counts.object_starts += 1;
+    this.watch(storage);
+  }
+
+  depth(): number {
+    return this.requests.at(-1)?.depth ?? 1;
+  }
+
+  dropsWork(): boolean {
+    return false;
+  }
+
+  nowMs(): number {
+    return this.clock.nowMs();
+  }
+
+  setTimer(work: () => void, afterMs: number): () => void {
+    return this.clock.setTimer(work, afterMs);
+  }
+
+  async serve<Result>(depth: number, work: () => Promise<Result>): Promise<Result> {
+    const request = { depth, isAnswered: false };
+    this.requests = [...this.requests.filter(({ isAnswered }) => !isAnswered), request];
+    try {
+      return await contexts.run(this, work);
+    } finally {
+      request.isAnswered = true;
+      if (this.requests.at(-1) !== request) this.requests = this.requests.filter((other) => other !== request);
+    }
+  }
+
+  private watch(storage: DurableObjectStorage): void {
+    const { sql } = storage;
+    const [exec, setAlarm] = [sql.exec.bind(sql), storage.setAlarm.bind(storage)];
+    sql.exec = <Row extends Record<string, SqlStorageValue>>(query: string, ...bindings: unknown[]) => {
+      refuseAtLimit();
+      const cursor = exec<Row>(query, ...bindings);
+      if (cursor.rowsWritten > 0) this.commit();
+      return cursor;
+    };
+    storage.setAlarm = async (time, options) => {
+      refuseAtLimit();
+      if (Number(time) <= this.nowMs()) world.counts.past_alarms += 1;
+      if (options?.allowUnconfirmed !== true) this.commit();
+      await setAlarm(time, options);
+    };
+  }
+
+  /** The writes of a turn are one commit. */
+  private commit(): void {
+    const { turn } = this.clock;
+    if (turn === this.committedTurn) return;
+    this.committedTurn = turn;
+    const { site } = this;
+    const nowMs = realTime.nowMs();
+    site.durableAtMs = Math.max(site.durableAtMs, nowMs + drawCommitMs(site.durableAtMs > nowMs, Math.random));
+  }
+}
+
+/** The limits of an account also end the storage operations of running objects. */
+function refuseAtLimit(): void {
+  const { refusal } = world.faults;
+  if (refusal === "spendingLimit" || refusal === "quota") throw platformError(refusal);
+}

@@ -1,0 +1,24 @@
+/** The wrappers of a local cluster under the rules of Cloudflare's network. */
+
+import { isFromFirstAdmin } from "../../api/auth/auth.ts";
+import { type Handlers, handlersOf, nodeBindings, type NodeClass, type Subject } from "../emulation.ts";
+import { liveNode } from "../live/node.ts";
+import { type LiveEnv, liveWorker } from "../live/worker.ts";
+import { controlNetwork, controlPath } from "./control.ts";
+import { serveAtEdge } from "./edge.ts";
+import { nodeOnNetwork } from "./node.ts";
+
+export { PlainObject, wrapReplicatedClasses } from "../live/index.ts";
+
+export function wrapNode(Node: NodeClass): NodeClass {
+  return nodeOnNetwork(liveNode(Node));
+}
+
+export function wrapWorker(subject: Subject): Handlers<LiveEnv> {
+  const own = { worker: handlersOf(subject.worker), bindings: nodeBindings(subject) };
+  return liveWorker(subject, async (request, env, context) => {
+    const isControl = new URL(request.url).pathname === controlPath && (await isFromFirstAdmin(request, env));
+    if (isControl) return await controlNetwork(request);
+    return await serveAtEdge(request, env, context, subject.isShipped === true ? undefined : own);
+  });
+}

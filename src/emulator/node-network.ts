@@ -1,0 +1,38 @@
+/** Puts a network of its own between a node and its peers, which can lose, delay or repeat calls. */
+
+import type { Env } from "../env.ts";
+
+export interface PeerCall {
+  /** The name of the peer's object. */
+  readonly to: string;
+  readonly url: string;
+  readonly init: RequestInit;
+  readonly locationHint: string | undefined;
+  /** Delivers the call, as it was made or with another `init`. */
+  send(init?: RequestInit): Promise<Response>;
+}
+
+type Options = DurableObjectNamespaceGetDurableObjectOptions;
+
+/** Returns a namespace for a node, of which it uses only `getByName` and `fetch`. `carry` makes each call. */
+export function networkOver(
+  namespace: Env["RAFT_NODE"],
+  carry: (call: PeerCall) => Promise<Response>,
+): Env["RAFT_NODE"] {
+  const network = {
+    getByName: (to: string, options?: Options) => ({
+      fetch: (url: string, init: RequestInit) => {
+        const send = (sent = init): Promise<Response> => namespace.getByName(to, options).fetch(url, sent);
+        return carry({ to, url, init, locationHint: options?.locationHint, send });
+      },
+    }),
+  };
+  return network as unknown as Env["RAFT_NODE"];
+}
+
+/** A call whose request or response is lost. It ends when the caller gives up. */
+export function lostCall({ init: { signal } }: PeerCall): Promise<never> {
+  return new Promise((_, reject) => {
+    signal?.addEventListener("abort", () => reject(signal.reason as Error));
+  });
+}

@@ -1,0 +1,101 @@
+/** Runs a whole cluster in one workerd process: each node as an object, behind the Worker that serves the API. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { type MemberSpecification, objectName } from "../protocol/calls.ts";
+import { type LocalWorker, startWorkers } from "./local-worker.ts";
+import type { Project } from "./project.ts";
+import { lockState } from "./state-lock.ts";
+
+export interface ClusterSettings {
+  /** The folder of the nodes' databases. Only one process at a time can use it. */
+  readonly statePath: string;
+  /** The port of 127.0.0.1 to listen on; by default 0, which selects a free one. */
+  readonly port?: number;
+  /** The members of a new group; by default those of wrangler.toml. */
+  readonly members?: readonly MemberSpecification[];
+  /** Variables that extend or override those of wrangler.toml. */
+  readonly variables?: Readonly<Record<string, unknown>>;
+  /** Opens V8's inspector, at the address that `inspectorUrl` returns. */
+  readonly withInspector?: boolean;
+  /** Called with each line that the Worker, the nodes and workerd log. */
+  readonly onLog?: (line: string) => void;
+}
+
+export interface LocalCluster {
+  readonly url: URL;
+  readonly members: readonly MemberSpecification[];
+  /** The header Authorization, if the variables have an `API_TOKEN`. */
+  readonly headers: Record<string, string>;
+  /** The object of a node, for calls like the Worker's. */
+  object(node: string, group?: string): Promise<DurableObjectStub>;
+  /** The address of a Worker: a companion by its name, or the cluster's own. */
+  addressOf(worker?: string): Promise<URL>;
+  /** The inspector's WebSocket for the isolate of the Worker and its nodes. Throws without `withInspector`. */
+  inspectorUrl(): Promise<URL>;
+  /** Waits until a leader serves. Throws after `timeoutMs`. */
+  untilReady(timeoutMs: number): Promise<void>;
+  stop(): Promise<void>;
+}
+
+const objectBinding = "RAFT_NODE";
+
+/** Throws a `StateInUseError`, or a `MiniflareError` with the code `ERR_ADDRESS_IN_USE`. */
+export async function runCluster(project: Project, options: ClusterSettings): Promise<LocalCluster> {
+  const { statePath, port = 0, members = project.members, onLog = () => {} } = options;
+  const { name } = project.worker;
+  const variables: Readonly<Record<string, unknown>> = {
+    ...project.worker.variables,
+    RAFT_PROFILE: "laptop",
+    RAFT_OPEN: "loopback",
+    ...options.variables,
+    RAFT_MEMBERS: members,
+  };
+  const worker: LocalWorker = { ...project.worker, port, variables };
+  const unlockState = lockState(statePath);
+  const workers = [worker, ...project.companions];
+  const withInspector = options.withInspector === true;
+  const settings = { statePath, onLog, withInspector, projectPath: project.path };
+  const miniflare = await startWorkers(workers, settings).catch((error: unknown) => {
+    unlockState();
+    throw error;
+  });
+  const url = await (worker.routesAssets === true ? miniflare.ready : miniflare.unsafeGetDirectURL(name));
+  const token = (variables["API_TOKEN"] as string | undefined)?.trim() ?? "";
+  const headers = token === "" ? {} : { authorization: `Bearer ${token}` };
+  return {
+    url,
+    headers,
+    members,
+    object: async (node, group = "default") => {
+      const objects = await miniflare.getDurableObjectNamespace(objectBinding);
+      return objects.getByName(objectName(group, node)) as unknown as DurableObjectStub;
+    },
+    addressOf: (workerName = name) => miniflare.unsafeGetDirectURL(workerName),
+    inspectorUrl: async () => new URL(`/core:user:${name}`, await miniflare.getInspectorURL()),
+    untilReady: (timeoutMs) => untilReady(url, headers, timeoutMs),
+    stop: async () => {
+      await miniflare.dispose();
+      unlockState();
+    },
+  };
+}
+
+async function untilReady(url: URL, headers: LocalCluster["headers"], timeoutMs: number): Promise<void> {
+  const signal = AbortSignal.timeout(timeoutMs);
+  const ask = (): Promise<string> => askReady(url, { headers, signal });
+  for (let answer = await ask(); answer !== "ready"; answer = await ask()) {
+    if (signal.aborted) throw new Error(`no leader served within ${timeoutMs / 1000} s: ${answer}`);
+    await sleep(50);
+  }
+}
+
+/** Returns `ready`, or the reason why not. `/readyz` would also create the system group, which few local clusters need. */
+async function askReady(url: URL, init: RequestInit): Promise<string> {
+  try {
+    const response = await fetch(new URL("/v1/groups/default/readyz", url), init);
+    const text = await response.text();
+    return response.ok ? "ready" : text;
+  } catch (error) {
+    return String(error);
+  }
+}

@@ -1,0 +1,92 @@
+/** Reads a project's Wrangler configuration, to run the same deployment on this machine. */
+
+import { existsSync } from "node:fs";
+import { dirname, extname, join, resolve } from "node:path";
+import type { WorkerOptions } from "miniflare";
+import { readMembers } from "../env.ts";
+import type { MemberSpecification } from "../protocol/calls.ts";
+import { groupEnvironment } from "../replicated/deployment.ts";
+import type { LocalWorker } from "./local-worker.ts";
+import { loadTool, packagePath } from "./tools.ts";
+
+export interface Project {
+  /** The folder from which its tools are loaded; by default this package's. */
+  readonly path?: string;
+  readonly worker: LocalWorker;
+  /** Other Workers in the same process. */
+  readonly companions: readonly LocalWorker[];
+  /** The nodes of a new group. */
+  readonly members: readonly MemberSpecification[];
+  /** The Worker's own classes of Durable Objects by binding, if `worker.objects` does not list them. */
+  readonly classes?: Readonly<Record<string, string>>;
+  /** `[define]` of the configuration. */
+  readonly define?: Readonly<Record<string, string>>;
+  /** The files whose change calls for a restart. */
+  readonly files?: readonly string[];
+  /** Whether its Worker is the one of this package. */
+  readonly isShipped?: boolean;
+}
+
+/** The part of a Wrangler configuration that is used here. */
+interface Configuration {
+  readonly name?: string;
+  readonly compatibility_date?: string;
+  readonly compatibility_flags: readonly string[];
+  readonly assets?: { readonly binding?: string };
+  readonly durable_objects: {
+    readonly bindings: readonly { readonly name: string; readonly class_name: string; readonly script_name?: string }[];
+  };
+}
+
+/** Returns the Wrangler configuration in a folder, in Wrangler's order of preference. */
+export function findConfiguration(folder: string): string | undefined {
+  return ["json", "jsonc", "toml"].map((ending) => join(folder, `wrangler.${ending}`)).find(existsSync);
+}
+
+/** The absolute path of a module of this package, such as `worker`: in `dist`, or in `src` if this runs from there. */
+export function shippedModule(name: string): string {
+  return resolve(import.meta.dirname, "..", name + extname(import.meta.filename));
+}
+
+/** The store as this package ships it, for a project that has no Worker of its own. */
+export function readShippedProject(path: string): Project {
+  const { worker, ...project } = readProject(join(packagePath, "wrangler.toml"), undefined, path);
+  const entry = shippedModule("worker");
+  return { ...project, worker: { ...worker, entry, buckets: ["RAFT_BACKUPS"] }, isShipped: true };
+}
+
+/**
+ * Reads all bindings as `wrangler dev` does, with the secrets of `.dev.vars`. Throws an `Error` that names the mistake.
+ *
+ * @param environment the name of an `[env]` in the configuration
+ */
+export function readProject(file: string, environment?: string, path = dirname(file)): Project {
+  const wrangler = loadTool("wrangler", path);
+  const config = wrangler.unstable_readConfig({ config: file, env: environment ?? "" }) as Configuration;
+  const { workerOptions, main, define } = wrangler.unstable_getMiniflareWorkerOptions(config as never, environment);
+  const { name, compatibility_date: compatibilityDate, compatibility_flags: compatibilityFlags, assets } = config;
+  if (name === undefined || main === undefined || compatibilityDate === undefined) {
+    throw new Error(`${file} must have a name, a main and a compatibility_date`);
+  }
+  // The bundle is one script, so it needs no rules for modules.
+  const { bindings = {}, modulesRules: _rules, ...rest } = workerOptions as Record<string, Record<string, unknown>>;
+  // workerd refuses every use of a jurisdiction (2026-12).
+  const { RAFT_JURISDICTION: _, ...variables } = bindings;
+  const own = config.durable_objects.bindings.filter(({ script_name: script = name }) => script === name);
+  const [configured] = loadTool("miniflare", path).convertV4MiniflareOptions({
+    workers: [{ ...rest, name, modules: true, script: "" }],
+  }).workers as readonly WorkerOptions[];
+  const worker: LocalWorker = {
+    name,
+    entry: main,
+    compatibilityDate,
+    compatibilityFlags,
+    variables: { RAFT_CHECK_METHODS: true, ...variables },
+    ...(configured !== undefined && { configured }),
+    // The Worker serves the console itself.
+    routesAssets: assets !== undefined && assets.binding !== "RAFT_CONSOLE",
+  };
+  const members = readMembers(groupEnvironment(undefined as never, variables));
+  const classes = Object.fromEntries(own.map((binding) => [binding.name, binding.class_name]));
+  return { path, worker, companions: [], members, classes, define, files: [file, join(dirname(file), ".dev.vars")] };
+}

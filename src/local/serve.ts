@@ -1,0 +1,187 @@
+/** Runs a local cluster in a terminal until Ctrl-C: the body of `npm start` and `raftctl dev`. */
+
+import { mkdirSync, openSync, writeSync } from "node:fs";
+import { dirname, relative, resolve } from "node:path";
+import { readClusterStatus } from "./cluster-status.ts";
+import { servesStore } from "./control.ts";
+import { classesOf, emulate, variablesOf } from "./emulate.ts";
+import { type LocalCluster, runCluster } from "./local-cluster.ts";
+import { parseRoleChange } from "./node-log.ts";
+import type { Project } from "./project.ts";
+import { listenForKeys } from "./start-keys.ts";
+import { describeNodes, messageOf, print, warnOfEvenVoters } from "./start-messages.ts";
+import type { StartOptions } from "./start-options.ts";
+import { claimStateFolder, forgetState } from "./state-folder.ts";
+import { chooseMembers, storeMembers } from "./stored-members.ts";
+import { whenChanged } from "./watch-files.ts";
+
+/** How long a group may have no leader before its nodes are described. */
+const patienceMs = 5000;
+
+/**
+ * Returns when the cluster serves. Throws an `Error` with a message for the terminal.
+ *
+ * @param readProject is called for each start
+ * @param isOwn whether the Worker is the user's: a change of its files then restarts the cluster, and its log is printed
+ */
+export async function serve(
+  options: StartOptions,
+  readProject: () => Project | Promise<Project>,
+  isOwn = false,
+): Promise<void> {
+  const { nodes, statePath, fresh, regions, network, demo } = options;
+  endWithOthers();
+  claimStateFolder(statePath);
+  if (fresh) forgetState(statePath);
+  const members = chooseMembers(statePath, nodes, regions || network);
+  const log = openLog(resolve(statePath, "nodes.log"), isOwn);
+  const build = async (): Promise<Project> => await emulate(await readProject(), options);
+  const start = (built: Project, port: number): Promise<LocalCluster> => {
+    const settings = { statePath, port, variables: variablesOf(built, options), onLog: log.write };
+    return runCluster(built, { ...settings, ...(members && { members }) }).catch((error: unknown) => {
+      const isTaken = error instanceof Error && "code" in error && error.code === "ERR_ADDRESS_IN_USE";
+      throw isTaken ? new Error(`port ${port} is taken: choose another with --port`) : error;
+    });
+  };
+  const project = await build();
+  let cluster = await start(project, options.port);
+  storeMembers(statePath, cluster.members);
+  const isStore = project.isShipped === true || (await servesStore(cluster, classesOf(project)));
+  if (isStore) await untilLed(cluster);
+  if (isStore) await printWelcome(cluster, statePath, demo);
+  else printAddress(cluster, statePath);
+  if (network) printNetworkHelp(cluster, isStore ? "v1/kv/greeting" : "");
+  const ids = cluster.members.map(({ id }) => id);
+  if (isStore) listenForKeys(() => cluster, ids);
+  log.announceLeaders();
+  if (!isOwn) return;
+  let isRunning = true;
+  void whenChanged(
+    project.files ?? [],
+    async () => {
+      // After a mistake in the code, the cluster keeps running the last version.
+      const changed = await build();
+      if (isRunning) await cluster.stop();
+      isRunning = false;
+      cluster = await start(changed, Number(cluster.url.port));
+      isRunning = true;
+      print("Restarted with the changed files.");
+      return changed.files ?? [];
+    },
+    (error) => print(messageOf(error)),
+  );
+}
+
+/** Waits without end, because a group that has lost its majority still serves stale reads and can be recovered. */
+async function untilLed(cluster: LocalCluster): Promise<void> {
+  let printed = "";
+  for (;;) {
+    const isLed = await cluster.untilReady(patienceMs).then(
+      () => true,
+      () => false,
+    );
+    if (isLed) return;
+    const nodes = describeNodes(await readClusterStatus(cluster.url, cluster.headers)).join("\n  ");
+    if (nodes !== printed) {
+      print(`
+  No leader on ${cluster.url.origin} yet:
+
+  ${nodes}
+
+  If a majority is lost for good, see "Lose a majority" in docs/operations.md.
+`);
+    }
+    printed = nodes;
+  }
+}
+
+/**
+ * Ends on signals, and when npm ends, because a hangup or SIGKILL of npm alone would leave this process running.
+ * Miniflare stops workerd in its handler of "exit", which is synchronous. Its own signal handlers run too late to set
+ * another exit code.
+ */
+function endWithOthers(): void {
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.once(signal, () => process.exit(0));
+  if (process.env["npm_lifecycle_event"] === undefined) return;
+  const parent = process.ppid;
+  setInterval(() => {
+    if (process.ppid !== parent) process.exit(0);
+  }, 250).unref();
+}
+
+/** Writes lines to a file. Once the cluster has started, also prints changes of the leader and the application's own lines. */
+function openLog(
+  path: string,
+  showsOwnLines: boolean,
+): { readonly write: (line: string) => void; readonly announceLeaders: () => void } {
+  mkdirSync(dirname(path), { recursive: true });
+  const file = openSync(path, "a");
+  let announcing = false;
+  const write = (line: string): void => {
+    writeSync(file, `${line}\n`);
+    if (!announcing) return;
+    if (showsOwnLines && !line.startsWith('{"event":')) print(line);
+    const change = parseRoleChange(line);
+    if (change?.role !== "leader") return;
+    const group = change.group === "default" ? "" : `${change.group}: `;
+    print(`${group}${change.node} leads in term ${change.term}`);
+  };
+  const announceLeaders = (): void => {
+    announcing = true;
+  };
+  return { write, announceLeaders };
+}
+
+async function printWelcome(cluster: LocalCluster, statePath: string, demo: boolean): Promise<void> {
+  const status = await readClusterStatus(cluster.url, cluster.headers);
+  const { leader, term } = status;
+  const leadership = leader === null ? "no leader at the moment" : `${leader} leads in term ${term}`;
+  const { href: base } = cluster.url;
+  const count = cluster.members.length;
+  print(`
+  ${count} ${count === 1 ? "node" : "nodes"} on ${cluster.url.origin}, ${leadership}
+
+  curl -X PUT ${base}v1/kv/greeting --data-binary 'hello'${credentialOf(cluster)}
+  curl ${base}v1/kv/greeting${credentialOf(cluster)}
+  curl ${base}v1/cluster${credentialOf(cluster)}
+
+  ${demo ? `A tour of two minutes: ${base}#/live?tour=1` : `In a browser: ${base}`}
+
+  Fire the cron trigger: curl -X POST ${base}live/cron${credentialOf(cluster)}
+
+  ${describeState(statePath)}
+`);
+  const warning = warnOfEvenVoters(status);
+  if (warning !== null) print(`  ${warning}\n`);
+}
+
+/** A replicated object starts with its first call, so there is no leader to name yet. */
+function printAddress({ url, members }: LocalCluster, statePath: string): void {
+  const nodes = members.length === 1 ? "1 node" : `${members.length} nodes`;
+  print(`\n  Your Worker is on ${url.origin}, with ${nodes} for each object\n\n  ${describeState(statePath)}\n`);
+}
+
+function describeState(statePath: string): string {
+  return `State is kept in ${brief(statePath)}, where nodes.log is what the nodes log. Ctrl-C stops.`;
+}
+
+function printNetworkHelp(cluster: LocalCluster, examplePath: string): void {
+  const { href: base } = cluster.url;
+  print(`  The rules of Cloudflare's network are in force. Requests enter in weur, unless they name a region:
+
+  curl ${base}${examplePath} -H 'X-Network-Region: apac'${credentialOf(cluster)}
+  curl ${base}live/network${credentialOf(cluster)}
+  curl -X PUT ${base}live/network -d '{"regions": {"weur": "sick"}}'${credentialOf(cluster)}
+`);
+}
+
+/** The end of a printed command. It names the token, so that the secret stays out of the terminal. */
+function credentialOf({ headers }: LocalCluster): string {
+  return "authorization" in headers ? ' -H "Authorization: Bearer $API_TOKEN"' : "";
+}
+
+/** The path as a user would type it here. */
+function brief(path: string): string {
+  const fromHere = relative(process.cwd(), path);
+  return fromHere.startsWith("..") ? path : fromHere;
+}

@@ -1,0 +1,144 @@
+/** `durable-raft/testing`: runs a cluster in a test, and causes faults in it. */
+
+/// <reference lib="esnext.disposable" preserve="true" />
+
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { connect, type ConnectOptions, type RaftClient } from "../client/index.ts";
+import { control, servesStore } from "./control.ts";
+import { classesOf, emulate, variablesOf } from "./emulate.ts";
+import { type LocalCluster, runCluster } from "./local-cluster.ts";
+import { findConfiguration, readProject, readShippedProject } from "./project.ts";
+
+export interface TestClusterOptions {
+  /**
+   * The Wrangler configuration of the Worker to run; by default the one in the current folder. Without one there, or with
+   * null, the store runs as this package ships it.
+   */
+  readonly config?: string | null;
+  /** The name of an `[env]` in the configuration. */
+  readonly env?: string;
+  /** Variables and secrets that extend or override those of the configuration. */
+  readonly vars?: Readonly<Record<string, unknown>>;
+  /** The `API_TOKEN` to require; by default the project's, or none. */
+  readonly token?: string;
+  /** Adds the distances, limits and timing of Cloudflare's network. An election then takes seconds. */
+  readonly network?: boolean;
+  /** The port of 127.0.0.1 to listen on; by default a free one. */
+  readonly port?: number;
+  /** Called with each line that the Worker and the nodes log. */
+  readonly onLog?: (line: string) => void;
+}
+
+/** Selects a Raft group. */
+export interface GroupOptions {
+  /** A group of the store, or the name of a replicated object; by default `default`. */
+  readonly group?: string;
+  /** The binding of a replicated class; by default `RAFT_NODE`, or else that of the first class. */
+  readonly binding?: string;
+}
+
+export interface TestNode {
+  readonly id: string;
+  /** Its location hint, if it has one. */
+  readonly region: string | null;
+}
+
+/** A Worker with all its nodes, in one workerd process. Its data is in a temporary folder. */
+export interface TestCluster extends AsyncDisposable {
+  /** The Worker's origin, such as `http://127.0.0.1:40123`. */
+  readonly url: string;
+  /** Returns a client of the store, with the address and the token. */
+  connect(options?: ConnectOptions): RaftClient;
+  /** Calls the Worker at a path. Adds the token, unless the request has a header Authorization. */
+  fetch(path: string, init?: RequestInit): Promise<Response>;
+  /** Waits until the group has a leader. Throws after 20 seconds. */
+  leader(options?: GroupOptions): Promise<TestNode>;
+  /** Crashes the leader, and returns it. It keeps its storage, and stays down until `heal`. */
+  stopLeader(options?: GroupOptions): Promise<TestNode>;
+  /** Cuts the nodes in a region off from all others and from the Worker, until `heal`. Throws if it has no node. */
+  cutOff(region: string): Promise<void>;
+  /** Starts all stopped nodes, and reconnects all regions. */
+  heal(): Promise<void>;
+  /** Runs the Worker's `scheduled` handler to its end, and throws if it fails. */
+  runCron(cron?: string): Promise<void>;
+  /** Deletes all data and ends all faults. The address stays, but clients remember the old data: `connect` again. */
+  reset(): Promise<void>;
+  /** Ends the process, and deletes its data. */
+  stop(): Promise<void>;
+}
+
+const readyMs = 30_000;
+
+/**
+ * Starts the project's Worker with its nodes, and returns when it serves. Needs Wrangler in the project.
+ *
+ *     await using cluster = await startCluster();
+ *     await cluster.stopLeader();
+ *     await cluster.connect().put("key", "value");
+ */
+export async function startCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
+  const { config = findConfiguration(process.cwd()) ?? null, env, network = false, token, onLog = () => {} } = options;
+  const read = config === null ? readShippedProject(process.cwd()) : readProject(resolve(config), env);
+  const project = await emulate(read, { network });
+  const variables = { ...options.vars, ...variablesOf(project, { network, token }) };
+  const start = async (port: number): Promise<LocalCluster> => {
+    const statePath = mkdtempSync(join(tmpdir(), "durable-raft-test-"));
+    let started: LocalCluster | undefined;
+    const stop = async (): Promise<void> => {
+      await started?.stop();
+      started = undefined;
+      rmSync(statePath, { recursive: true, force: true });
+    };
+    try {
+      started = await runCluster(project, { statePath, port, variables, onLog });
+      if (await servesStore(started, classesOf(project))) await started.untilReady(readyMs);
+      return { ...started, stop };
+    } catch (error) {
+      await stop();
+      throw error;
+    }
+  };
+  return testCluster(await start(options.port ?? 0), start);
+}
+
+function testCluster(first: LocalCluster, start: (port: number) => Promise<LocalCluster>): TestCluster {
+  let running = first;
+  const { url, headers } = first;
+  const token = headers["authorization"]?.slice("Bearer ".length);
+  const leader = async (options: GroupOptions = {}): Promise<TestNode> =>
+    JSON.parse(await control(running, "GET", pathOf("leader", options))) as TestNode;
+  return {
+    url: url.origin,
+    connect: (options) => connect({ url: url.origin, ...(token !== undefined && { token }), ...options }),
+    fetch: (path, init) => {
+      const all = new Headers(headers);
+      for (const [name, value] of new Headers(init?.headers)) all.set(name, value);
+      return fetch(new URL(path, url), { ...init, headers: all });
+    },
+    leader,
+    stopLeader: async (options = {}) => {
+      const node = await leader(options);
+      await control(running, "POST", pathOf("nodes", options, node.id), { fault: "stopped" });
+      return node;
+    },
+    cutOff: async (region) => void (await control(running, "POST", `regions/${encodeURIComponent(region)}`)),
+    heal: async () => void (await control(running, "DELETE", "faults")),
+    runCron: async (cron) => void (await control(running, "POST", `cron${queryOf("cron", cron)}`)),
+    reset: async () => {
+      await running.stop();
+      running = await start(Number(url.port));
+    },
+    stop: () => running.stop(),
+    [Symbol.asyncDispose]: () => running.stop(),
+  };
+}
+
+function pathOf(route: string, { group = "default", binding }: GroupOptions, ...rest: readonly string[]): string {
+  return [route, group, ...rest].map(encodeURIComponent).join("/") + queryOf("binding", binding);
+}
+
+function queryOf(name: string, value: string | undefined): string {
+  return value === undefined ? "" : `?${name}=${encodeURIComponent(value)}`;
+}

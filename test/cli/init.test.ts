@@ -1,0 +1,90 @@
+/** Tests the projects that `raftctl init` writes. `npm run package` installs and runs them. */
+
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { parse } from "smol-toml";
+import { afterAll, expect, test, vi } from "vitest";
+import { readDeployment } from "../../scripts/lib/deployment.ts";
+import { readBackupPlan } from "../../src/backup/plan.ts";
+import type { InitFlags } from "../../src/cli/init/choices.ts";
+import { createProject } from "../../src/cli/init/create.ts";
+import { describeLatency, describeTolerance, jurisdictions, parseLayout } from "../../src/cli/init/layouts.ts";
+import { originOf } from "../../src/cli/init/origin.ts";
+import { Output } from "../../src/cli/terminal/output.ts";
+import { type Env, readAccessSettings, readMembers, readTiming, refuseUnknownTables } from "../../src/env.ts";
+
+const root = mkdtempSync(join(tmpdir(), "durable-raft-init-"));
+afterAll(() => rmSync(root, { recursive: true }));
+
+interface Scope {
+  readonly vars: Env;
+  readonly r2_buckets?: readonly object[];
+}
+
+async function init(name: string, flags: InitFlags): Promise<Scope & { readonly env: { readonly staging: Scope } }> {
+  const output = new Output({ json: false, colour: false });
+  vi.spyOn(output, "write").mockResolvedValue();
+  await createProject(join(root, name), { yes: true, ...flags }, output);
+  return parse(readFileSync(join(root, name, "wrangler.toml"), "utf8")) as never;
+}
+
+test("the store has valid settings with the shipped timing, and its staging has the same with another bucket", async () => {
+  const { vars, env, r2_buckets: buckets } = await init("My Shop", {});
+  refuseUnknownTables(vars);
+  expect(readMembers(vars)).toEqual(readDeployment().members);
+  expect(readTiming(vars)).toEqual(readTiming(readDeployment().variables as never));
+  expect(readAccessSettings(vars).createGroupsByUse).toBe(false);
+  expect(readBackupPlan(vars).groups).toContain("*");
+  expect(env.staging.vars).toEqual(vars);
+  expect([buckets, env.staging.r2_buckets]).toMatchObject([
+    [{ bucket_name: "my-shop-backups" }],
+    [{ bucket_name: "my-shop-staging-backups" }],
+  ]);
+});
+
+test("a jurisdiction restricts the nodes and the bucket, also in staging", async () => {
+  const project = await init("eu", { jurisdiction: "eu" });
+  const restricted = { vars: { RAFT_JURISDICTION: "eu" }, r2_buckets: [{ jurisdiction: "eu" }] };
+  expect([project, project.env.staging]).toMatchObject([restricted, restricted]);
+});
+
+test("--replicated writes a class with a page and a test", async () => {
+  const { vars } = await init("notes", { replicated: true, regions: "world", from: "github:some/fork" });
+  expect(readMembers(vars)).toHaveLength(5);
+  expect(readdirSync(join(root, "notes"))).toEqual(expect.arrayContaining([".gitignore", "public", "src", "test"]));
+  expect(JSON.parse(readFileSync(join(root, "notes/package.json"), "utf8"))).toMatchObject({
+    dependencies: { "durable-raft": "github:some/fork" },
+  });
+});
+
+test("writes nothing after a mistake", async () => {
+  mkdirSync(join(root, "used"));
+  writeFileSync(join(root, "used/precious"), "");
+  await expect(init("used", {})).rejects.toThrow("is not an empty folder");
+  expect(readdirSync(join(root, "used"))).toEqual(["precious"]);
+  await expect(init("new", { regions: "weur,mars,enam" })).rejects.toThrow('"mars" is neither');
+  await expect(init("new", { regions: "weur,enam" })).rejects.toThrow("not 2");
+  await expect(init("new", { yes: false })).rejects.toThrow("no terminal");
+  expect(existsSync(join(root, "new"))).toBe(false);
+});
+
+test.each([
+  [parseLayout("europe"), "30 to 110 ms", "the loss of any region"],
+  [parseLayout("world"), "110 to 185 ms", "the loss of any 2 regions"],
+  [parseLayout("weur,weur,enam,enam,eeur"), "30 to 110 ms", "the loss of any region"],
+  [parseLayout("weur"), "0 ms", "no loss"],
+  [jurisdictions.eu, "5 to 30 ms", "the loss of any node, but not of weur"],
+])("%j waits %s and survives %s", (layout, latency, tolerance) => {
+  expect([describeLatency(layout), describeTolerance(layout)]).toEqual([latency, tolerance]);
+});
+
+test.each([
+  ["git+ssh://git@example.com/fork.git", "git+ssh://git@example.com/fork.git"],
+  ["^0.1.0", "^0.1.0"],
+  ["file:../durable-raft-0.1.0.tgz", `file:${join(root, "durable-raft-0.1.0.tgz")}`],
+])("a package that was installed from %s comes from there again", (source, expected) => {
+  const host = mkdtempSync(join(root, "host-"));
+  writeFileSync(join(host, "package.json"), JSON.stringify({ dependencies: { "durable-raft": source } }));
+  expect(originOf(join(host, "node_modules/durable-raft"))).toBe(expected);
+});

@@ -1,0 +1,79 @@
+/** Tests `durable-raft/testing` on a project with the store and a replicated class. */
+
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { jurisdictions } from "../../src/cli/init/layouts.ts";
+import { wranglerToml } from "../../src/cli/init/wrangler-toml.ts";
+import { startCluster, type TestCluster } from "../../src/local/testing.ts";
+import { projectPath } from "../support/source-tree.ts";
+
+const counterBinding = '{ name = "COUNTERS", class_name = "Counter" }';
+const settings = wranglerToml("tested", { template: "store", layout: jurisdictions.eu })
+  .replace("src/worker.ts", join(projectPath, "test/support/project-worker.ts"))
+  .replace(/^\[assets\]\n(?:.+\n)+/m, "")
+  .replace('["KeyValueNode"]', '["KeyValueNode", "Counter"]')
+  .replaceAll("bindings = [", `$&${counterBinding}, `);
+
+const folder = mkdtempSync(join(tmpdir(), "durable-raft-project-"));
+let cluster: TestCluster;
+
+beforeAll(async () => {
+  writeFileSync(join(folder, "wrangler.toml"), settings);
+  writeFileSync(join(folder, ".dev.vars"), "API_TOKEN=of-this-test\n");
+  cluster = await startCluster({ config: join(folder, "wrangler.toml"), env: "staging" });
+});
+
+afterAll(async () => {
+  await cluster.stop();
+  rmSync(folder, { recursive: true });
+});
+
+const count = async (): Promise<unknown> => await (await cluster.fetch("/count")).json();
+
+test("serves from nodes in the jurisdiction, with the project's token, and creates no group by use", async () => {
+  await cluster.connect().put("key", "value");
+  expect((await fetch(`${cluster.url}/v1/kv/key`)).status).toBe(401);
+  expect((await fetch(`${cluster.url}/live/cron`, { method: "POST" })).status).toBe(401);
+  await expect(cluster.connect({ group: "mistyped" }).getText("key")).rejects.toMatchObject({
+    code: "group_not_found",
+  });
+});
+
+test("runs the cron trigger to its end", async () => {
+  await cluster.runCron();
+  expect(await (await cluster.fetch("/v1/backups")).json()).toMatchObject({ backups: [{}] });
+});
+
+test("stops the leader of the store, and another node leads", async () => {
+  const stopped = await cluster.stopLeader();
+  expect(await cluster.connect().getText("key")).toBe("value");
+  expect((await cluster.leader()).id).not.toBe(stopped.id);
+  await cluster.heal();
+});
+
+test("stops the leader of a replicated object", async () => {
+  const object = { binding: "COUNTERS", group: "any name/at all" };
+  expect(await count()).toBe(1);
+  const stopped = await cluster.stopLeader(object);
+  expect(await count()).toBe(2);
+  expect((await cluster.leader(object)).id).not.toBe(stopped.id);
+  await expect(cluster.leader({ binding: "OTHER" })).rejects.toThrow("Use RAFT_NODE, COUNTERS.");
+  await cluster.heal();
+});
+
+test("cuts off a region, which only a minority survives", async () => {
+  await expect(cluster.cutOff("apac")).rejects.toThrow("No node is in apac.");
+  await cluster.cutOff("eeur");
+  await cluster.connect().put("key", "without eeur");
+  await cluster.heal();
+  await cluster.cutOff("weur");
+  await expect(cluster.connect({ timeoutMs: 700 }).getText("key")).rejects.toThrow(/no_leader|unavailable|timeout/);
+});
+
+test("resets data and faults, at the same address", async () => {
+  await cluster.reset();
+  expect((await cluster.fetch("/v1/kv/key")).status).toBe(404);
+  expect(await count()).toBe(1);
+});
