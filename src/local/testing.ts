@@ -6,6 +6,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { connect, type ConnectOptions, type RaftClient } from "../client/index.ts";
+import { readMembers } from "../env.ts";
 import { control, servesStore } from "./control.ts";
 import { classesOf, emulate, variablesOf } from "./emulate.ts";
 import { type LocalCluster, runCluster } from "./local-cluster.ts";
@@ -82,7 +83,8 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
   const { config = findConfiguration(process.cwd()) ?? null, env, network = false, token, onLog = () => {} } = options;
   const read = config === null ? readShippedProject(process.cwd()) : readProject(resolve(config), env);
   const project = await emulate(read, { network });
-  const variables = { ...options.vars, ...variablesOf(project, { network, token }) };
+  const variables = { ...variablesOf(project, { network, token }), ...options.vars };
+  const members = readMembers({ RAFT_MEMBERS: variables["RAFT_MEMBERS"] ?? project.members });
   const start = async (port: number): Promise<LocalCluster> => {
     const statePath = mkdtempSync(join(tmpdir(), "durable-raft-test-"));
     let started: LocalCluster | undefined;
@@ -92,7 +94,7 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
       rmSync(statePath, { recursive: true, force: true });
     };
     try {
-      started = await runCluster(project, { statePath, port, variables, onLog });
+      started = await runCluster(project, { statePath, port, members, variables, onLog });
       if (await servesStore(started, classesOf(project))) await started.untilReady(readyMs);
       return { ...started, stop };
     } catch (error) {
