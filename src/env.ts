@@ -13,6 +13,8 @@ export interface Env {
   readonly RAFT_PROFILE: unknown;
   /** Timings by name. */
   readonly RAFT_TIMINGS: unknown;
+  /** The jurisdiction to which all nodes are restricted, such as `eu`. Missing: none. */
+  readonly RAFT_JURISDICTION?: string | undefined;
   /** How much of the log nodes keep, and how they send snapshots. Missing fields have defaults. */
   readonly RAFT_LOG?: unknown;
   /** How much history the key-value store keeps. Missing: all of it. */
@@ -122,6 +124,14 @@ export function readMembers(env: Pick<Env, "RAFT_MEMBERS">): readonly MemberSpec
   }
   if (!members.some((member) => member.role === "voter")) throw new Error("RAFT_MEMBERS must list at least one voter");
   return members;
+}
+
+/** The environment with a namespace that is restricted to `RAFT_JURISDICTION`. The platform refuses an unknown name. */
+export function inJurisdiction(env: Env): Env {
+  const name = env.RAFT_JURISDICTION as DurableObjectJurisdiction | undefined;
+  if (name === undefined) return env;
+  // Without the variable, a namespace is not restricted twice.
+  return { ...env, RAFT_NODE: env.RAFT_NODE.jurisdiction(name), RAFT_JURISDICTION: undefined };
 }
 
 /** The upper limit of election timeouts, in milliseconds. */

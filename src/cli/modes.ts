@@ -259,6 +259,16 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
   ],
   bench: [{ uses: [...store, "--clients", "--duration", "--size", table] }],
 
+  init: [
+    {
+      name: "--replicated",
+      when: has("--replicated"),
+      uses: ["--replicated", "--regions", "--from", "--yes"],
+      hints: { "--jurisdiction": "A replicated object cannot be restricted to a jurisdiction." },
+    },
+    { uses: ["--regions", "--jurisdiction", "--from", "--yes"], oneOf: [["--regions", "--jurisdiction"]] },
+  ],
+  dev: [{ uses: ["--port", "--nodes", "--state", "--fresh", "--regions", "--network", "--env", "--token"] }],
   login: [
     { name: "with an address", when: hasOperands(1), uses: store.filter((flag) => flag !== "--url") },
     { uses: store },

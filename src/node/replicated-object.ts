@@ -1,7 +1,7 @@
 /** The Durable Object of a Raft node: dispatches the platform's events. */
 
 import { DurableObject } from "cloudflare:workers";
-import type { Env } from "../env.ts";
+import { type Env, inJurisdiction } from "../env.ts";
 import { internalHeader, internalOrigin, internalPath, objectName } from "../protocol/calls.ts";
 import { parseJson } from "../protocol/json.ts";
 import { readBody, responseParts } from "../protocol/short-body.ts";
@@ -56,7 +56,7 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
     const timers = this.#timers;
     this.lifecycle = new NodeLifecycle({
       ctx,
-      env,
+      env: inJurisdiction(env),
       timers,
       budget: this.callBudget,
       createStateMachine: (sql) => this.createStateMachine(sql),
@@ -66,7 +66,7 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
         this.commands.resume(node);
       },
     });
-    this.lifecycleCalls = new LifecycleCalls(this.lifecycle, env);
+    this.lifecycleCalls = new LifecycleCalls(this.lifecycle, inJurisdiction(env));
     const running = (): Node | null => this.running?.node ?? null;
     this.subscribers = new Subscribers(ctx, timers, running);
     const createReader = (name: string): MessageReader | null => this.createMessageReader(name);

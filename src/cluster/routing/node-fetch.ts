@@ -1,5 +1,6 @@
 /** Sends one call to a node's object, and reads the answer within the budget of memory. */
 
+import { inJurisdiction } from "../../env.ts";
 import { linesHeader } from "../../protocol/batch.ts";
 import {
   encodeAttempt,
@@ -71,7 +72,7 @@ export function fetchNode(member: MemberSpecification, call: NodeCall, request: 
     : { retry: { maxRetries: 0 } };
   // wrangler.toml may name regions that these types do not know.
   if (member.locationHint !== undefined) options.locationHint = member.locationHint as DurableObjectLocationHint;
-  const stub = call.env.RAFT_NODE.getByName(objectName(call.group, member.id), options);
+  const stub = inJurisdiction(call.env).RAFT_NODE.getByName(objectName(call.group, member.id), options);
   const { path = call.path, method = "POST", headers, body = null } = request;
   const signal = request.signal ?? AbortSignal.timeout(Math.max(1, call.timeoutMs));
   const { maxStalenessMs, minIndex } = call.bounds ?? {};
