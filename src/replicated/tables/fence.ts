@@ -32,7 +32,9 @@ export function withinFence(statement: Statement): Statement {
   if (known !== undefined) return known;
   if (statement.kind === "pragma") refuseSettings(statement);
   else if (statement.kind !== "read") refuseChanges(statement);
-  const text = statement.kind === "define" ? withQuietTrigger(statement) : withOwnTables(withOwnSchema(statement));
+  // The log and snapshots have definitions as UTF-8, so the leader must run that text, too.
+  const text =
+    statement.kind === "define" ? withQuietTrigger(statement).toWellFormed() : withOwnTables(withOwnSchema(statement));
   const found = text === statement.text ? statement : { text, tokens: tokensOf(text), kind: statement.kind };
   fenced.set(statement, found);
   return found;

@@ -504,6 +504,8 @@ function repeatable(last: Written | null, schema: WatchedSchema, takesDates: boo
     const { statement, change } = written;
     if (
       change === null ||
+      // The log has statements as UTF-8, and the platform passes a lone surrogate on to SQLite.
+      !statement.text.isWellFormed() ||
       schema.hasVaryingCode ||
       (takesDates ? variesBesideDates : mayVary)(statement.tokens) ||
       readsSearch(withTriggers(statement, schema).flat(), schema) ||

@@ -738,3 +738,16 @@ test("nodes insert parents before their children, or SQLite would read all child
   const tables = exec.mock.calls.flatMap(([text]) => /^INSERT INTO "(\w+)"/.exec(text)?.[1] ?? []);
   expect(tables.slice(-2)).toEqual(["users", "posts"]);
 });
+
+test("the log has no statement that the leader has run with a lone surrogate", () => {
+  const node = new ClassNode(new Any(["CREATE TABLE t (a)", "CREATE TABLE u (a DEFAULT 'cut \ud83d')"]), {
+    isEmpty: true,
+  });
+  const exec = vi.spyOn(node.sql, "exec");
+  node.apply(write("run", `${series(10_001)} INSERT INTO t SELECT i FROM s`, "INSERT INTO u VALUES ('cut \ud83d')"));
+  const texts = exec.mock.calls.map(([text]) => text).filter((text) => text.includes("'cut "));
+  expect(new Set(texts.filter((text) => /^(?:CREATE TABLE|INSERT INTO) u /.test(text)))).toEqual(
+    new Set(["CREATE TABLE u (a DEFAULT 'cut \ufffd')", "INSERT INTO u VALUES ('cut \ud83d')"]),
+  );
+  expect(node.sql.exec("SELECT count(*) AS count FROM u").toArray()).toEqual([{ count: 1 }]);
+});
