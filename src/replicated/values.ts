@@ -130,9 +130,15 @@ class ValueEncoder {
     } else if (value instanceof Set) {
       writer.u8(tag.set).u32(value.size);
       for (const item of value) this.write(item, depth + 1);
-    } else if (value instanceof RegExp) writer.u8(tag.regExp).text(value.source).text(value.flags);
+    } else if (value instanceof RegExp) this.regExp(value);
     else if (value instanceof Error) this.error(value, depth);
     else this.plain(value, depth);
+  }
+
+  /** UTF-8 would change a lone surrogate, and the changed pattern can be invalid. */
+  private regExp({ source, flags }: RegExp): void {
+    if (!source.isWellFormed()) throw this.refusal("a regular expression with a lone surrogate");
+    this.writer.u8(tag.regExp).text(source).text(flags);
   }
 
   private view(value: ArrayBufferView): void {

@@ -50,6 +50,7 @@ describe("a copy", () => {
   test.each([
     ["a function", () => 1],
     ["a symbol", Symbol("s")],
+    ["a regular expression with a lone surrogate", new RegExp(`[${String.fromCharCode(0xdc_00)}-\ue000]`)],
     ["an object of the class Chance", new Chance(new Uint8Array(32))],
     ["an object of the class Float16Array", new Float16Array(1)],
   ])("of %s is refused", (name, value) => {
