@@ -274,9 +274,13 @@ export class ClassSql implements Sql {
 
   private refuseSearchSettings({ tokens }: Statement): void {
     const { searches } = this.capture.watch();
-    const at = tokens.findIndex(({ key }) => key === "into") + 1;
-    const isSearch = at > 0 && searches.some((name) => folded(name) === tokens[at]?.value);
-    if (!isSearch || tokens[at + 2]?.value !== tokens[at]?.value || tokens[at + 4]?.value !== "rank") return;
+    const into = tokens.findIndex(({ key }) => key === "into");
+    const at = into + (tokens[into + 2]?.key === "." ? 3 : 1);
+    const target = tokens[at]?.value;
+    if (into < 0 || !searches.some((name) => folded(name) === target)) return;
+    const end = tokens.findIndex(({ key }, position) => position > at && [")", "values", "select"].includes(key));
+    const columns = tokens.slice(at + 1, end).map(({ value }) => value);
+    if (![target ?? "", "rank"].every((column) => columns.includes(column))) return;
     throw new Error(
       "The settings of a full-text index would reach one node only. Pass them in each query, such as to bm25().",
     );

@@ -85,16 +85,19 @@ export function requireContent({ entries, tables }: WatchedSchema): void {
   }
 }
 
-/** A full-text index whose rows lack numbers, or share them, depends on its past. One that a node has built anew would differ. */
+/**
+ * A full-text index whose rows lack numbers, or share them as the texts `1` and `01` do, depends on its past. One that a node has
+ * built anew would differ.
+ */
 function requireRowNumbers(sql: Sql, search: SchemaEntry): void {
   const [table = "", column = "rowid"] = [optionOf(search, "content"), optionOf(search, "content_rowid")];
   const select = `SELECT 1 FROM pragma_table_xinfo(?1) AS c WHERE c.name = ?2 COLLATE NOCASE
     AND NOT (c.pk > 0 AND NOT EXISTS (SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk'))
-    AND NOT (c."notnull" AND EXISTS (SELECT 1 FROM pragma_index_list(?1) AS i WHERE i."unique" AND NOT i.partial
-      AND (SELECT group_concat(cid) FROM pragma_index_info(i.name)) = CAST(c.cid AS TEXT)))`;
+    AND NOT (c."notnull" AND instr(upper(c.type), 'INT') AND EXISTS (SELECT 1 FROM pragma_index_list(?1) AS i
+      WHERE i."unique" AND NOT i.partial AND (SELECT group_concat(cid) FROM pragma_index_info(i.name)) = CAST(c.cid AS TEXT)))`;
   if (sql.exec(select, table, column).toArray().length === 0) return;
   throw new Error(
-    `The content_rowid of ${search.name} must be the rowid of ${table}, or a column that is NOT NULL and UNIQUE. ` +
+    `The content_rowid of ${search.name} must be the rowid of ${table}, or an INTEGER column that is NOT NULL and UNIQUE. ` +
       "Otherwise the index could differ from node to node.",
   );
 }

@@ -471,6 +471,8 @@ test.each([
   ["n INTEGER PRIMARY KEY", true],
   ["n INTEGER NOT NULL UNIQUE", true],
   ["n INTEGER UNIQUE", false],
+  ["n TEXT NOT NULL UNIQUE", false],
+  ["n NOT NULL UNIQUE", false],
   ["n INTEGER NOT NULL, UNIQUE (n, a)", false],
 ])("whether a full-text index can number its rows by %s: %s", (column, isAllowed) => {
   const search = "CREATE VIRTUAL TABLE f USING fts5(a, content = 't', content_rowid = 'n')";
@@ -750,4 +752,13 @@ test("the log has no statement that the leader has run with a lone surrogate", (
     new Set(["CREATE TABLE u (a DEFAULT 'cut \ufffd')", "INSERT INTO u VALUES ('cut \ud83d')"]),
   );
   expect(node.sql.exec("SELECT count(*) AS count FROM u").toArray()).toEqual([{ count: 1 }]);
+});
+
+test.each([
+  "f (f, rank) VALUES ('rank', 'bm25(2)')",
+  "f (rank, f) VALUES ('bm25(2)', 'rank')",
+  "main.f (f, rank) SELECT 'pgsz', 99",
+])("a setting of a full-text index is refused: %s", (insert) => {
+  const tables = ["CREATE TABLE t (a)", "CREATE VIRTUAL TABLE f USING fts5(a, content = 't')"];
+  expect(failureOf(...tables, `INSERT INTO ${insert}`)).toContain("would reach one node only");
 });
