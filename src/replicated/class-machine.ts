@@ -18,6 +18,7 @@ import { ClassState, hasEarlierRelease } from "./class-state.ts";
 import { CommandRunner } from "./command-runner.ts";
 import type { DeferredCall } from "./deferred-calls.ts";
 import { Effects } from "./effects/effects.ts";
+import { FatalTimers } from "./fatal-timers.ts";
 import { KeptResults } from "./kept-results.ts";
 import { isHalfRestored } from "./marks.ts";
 import { Live } from "./sockets/live.ts";
@@ -51,6 +52,7 @@ export const partNumbers = { schedules: 0, effects: 1, presence: 2 } as const;
 /** The entries of one batch have about so many bytes at most, unless a single command has more. */
 const maxBatchBytes = 4_000_000;
 const defines = /\b(?:CREATE|ALTER|DROP)\b/i;
+const timer = encodeTimer();
 const nothing = encodeResult({ kind: "returned", value: undefined }, "");
 
 /** What the leader proposes for a command, and what it calls when that is applied. */
@@ -81,6 +83,7 @@ export class ClassMachine implements StateMachine {
   private readonly pieces: Pieces;
   private readonly state: ClassState;
   private readonly live: Live;
+  private readonly fatalTimers: FatalTimers;
   /** The last entry of the log that this instance has applied. */
   private appliedIndex = 0;
   private awaited: Awaited | null = null;
@@ -138,6 +141,7 @@ export class ClassMachine implements StateMachine {
     this.methods = new Methods(host);
     this.results = new KeptResults(sql);
     this.pieces = new Pieces(partTables);
+    this.fatalTimers = new FatalTimers(given);
     const { methods, results, inOrder: parts } = this;
     this.commands = new CommandRunner({ sql, object, methods, recorder, runner, results, messages, parts });
     this.state = new ClassState(host, methods);
@@ -178,6 +182,7 @@ export class ClassMachine implements StateMachine {
     if (this.partTables.areNeeded) this.partTables.create();
     const prepared =
       this.takeAwaited(commands, next) ?? this.preparedBefore(commands, next) ?? this.prepareNow(commands, next);
+    if (prepared.length > 0) this.fatalTimers.end();
     this.keep(commands, next, prepared);
     let index = next.index - 1;
     this.proposed.clear();
@@ -207,6 +212,8 @@ export class ClassMachine implements StateMachine {
       const record = recordIn(committed.command);
       return record === undefined ? nothing : this.applyRecord(record, committed);
     });
+    // Another node can have become the leader before this one has run its watched timer.
+    this.fatalTimers.end();
     this.state.write();
     return results;
   }
@@ -250,7 +257,9 @@ export class ClassMachine implements StateMachine {
   /** An idle object migrates, too, because a new member needs the same tables. */
   nextTimerMs(): number | null {
     this.partsDueMs ??= Math.min(...this.inOrder.map((part) => part.nextTimerMs?.() ?? Infinity));
-    const nextMs = Math.min(this.state.nextMigrationMs, this.refusal === null ? this.partsDueMs : Infinity);
+    const dueMs = this.refusal === null ? this.partsDueMs : Infinity;
+    const startMs = dueMs === Infinity ? dueMs : Math.max(dueMs, this.fatalTimers.pauseEndsMs);
+    const nextMs = Math.min(this.state.nextMigrationMs, startMs);
     return nextMs === Infinity ? null : nextMs;
   }
 
@@ -359,6 +368,7 @@ export class ClassMachine implements StateMachine {
   private prepareNow(commands: readonly Uint8Array[], next: NextEntry): readonly Prepared[] {
     const { runs } = this.methods.counts;
     let first: readonly Prepared[] | null = null;
+    if (this.beginWatch(commands, next)) return [];
     try {
       first = this.runner.now(undone(this.prepareAll(commands, next)));
       if (this.object.hasGoneOn === undefined || this.methods.counts.runs === runs) return first;
@@ -376,6 +386,22 @@ export class ClassMachine implements StateMachine {
       resume?.();
     });
     return [];
+  }
+
+  /** Returns whether a late timer has to wait until this node has stored that it runs. */
+  private beginWatch(commands: readonly Uint8Array[], next: NextEntry): boolean {
+    const { sync } = this.object;
+    if (sync === undefined || !equalBytes(commands[0] ?? nothing, timer)) return false;
+    const lateMs = (): number => this.parts.schedules.lateMs(next.timeMs, this.state.now().timeMs);
+    if (!this.fatalTimers.begin(next.timeMs, lateMs)) return false;
+    this.awaited = { commands, next, outcome: null };
+    const resume = next.postpone?.();
+    // The transaction of this turn ends first.
+    void Promise.allSettled([Promise.resolve().then(sync)]).then(() => {
+      this.awaited = null;
+      resume?.();
+    });
+    return true;
   }
 
   /**
@@ -396,7 +422,8 @@ export class ClassMachine implements StateMachine {
       // Entries of another leader can have come meanwhile.
       this.capture.startNoting();
       const { lateUses } = this.methods.counts;
-      const prepared = await this.runner.later(undone(this.prepareAll(awaited.commands, awaited.next)));
+      const running = this.runner.later(undone(this.prepareAll(awaited.commands, awaited.next)));
+      const prepared = await running.finally(() => this.fatalTimers.end());
       // The refusal can have stopped a library for good, such as one with a chain of promises. Only a new instance has a new one.
       if (first !== null && this.methods.counts.lateUses === lateUses) {
         throw new Error("A method has left work to a library, which did not repeat it. Declare the method as async.");

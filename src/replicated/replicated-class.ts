@@ -88,6 +88,8 @@ export interface ReplicatedClass extends Transactions {
   readonly hasGoneOn?: () => Promise<boolean>;
   /** Returns the function that throws an error if code has written past its scope since. Missing: no code can. */
   readonly watchWrites?: () => () => void;
+  /** Waits until all writes of the node are durable. Missing: no code of the class can end its node. */
+  readonly sync?: () => Promise<void>;
   /** Whether each method runs twice, and one that differs is refused. */
   readonly checksMethods: boolean;
   /** What differs from node to node, for a command that runs now. */

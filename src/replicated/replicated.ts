@@ -456,6 +456,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       },
       linger: (scope) => this.#linger(scope),
       hasGoneOn: () => this.#hasGoneOn(),
+      sync: () => this.#storage.sync(),
       attemptAsync: (work) => this.#storage.transaction(work),
       checksMethods: checksMethods(this.#nodeEnv),
       clients: this.#clients,

@@ -86,6 +86,12 @@ export class Schedules implements Part {
     return nextMs === null || isHalfRestored(this.sql) ? null : nextMs;
   }
 
+  /** By how much the first method that is due is late. Unlike the cluster's time, `timeMs` goes on without a leader. */
+  lateMs(clusterMs: number, timeMs: number): number {
+    const select = "SELECT time_ms FROM replicated_schedules WHERE due_ms <= ? ORDER BY due_ms, id LIMIT 1";
+    return timeMs - (this.sql.exec<{ time_ms: number }>(select, clusterMs).toArray()[0]?.time_ms ?? timeMs);
+  }
+
   timeHasCome(command: CommandContext): void {
     if (isHalfRestored(this.sql)) return;
     const due = this.sql

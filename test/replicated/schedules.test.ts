@@ -159,3 +159,24 @@ test("a leader that has lost its place over a slow method does not run it again,
   expect(notesOf(node)).toEqual(["slow", "between", "again"]);
   runs.mockRestore();
 });
+
+test.each([
+  ["has ended", 30_010],
+  ["has not ended", 10],
+])("after a late method %s its node, the next instance starts timers at %i", async (fate, startMs) => {
+  const node = new ClassNode(new Diary());
+  node.apply(write("later", 10, "late"));
+  node.nowMs = 5000;
+  Object.assign(node.object, { sync: () => Promise.resolve() });
+  const { machine, sql } = node;
+  const resume = vi.fn<() => void>();
+  const next = { index: node.index + 1, timeMs: 10, most: 8, rules: machine.rules, postpone: () => resume };
+  expect(machine.prepare([machine.timerCommand()], next)).toEqual([]);
+  await vi.waitFor(() => expect(resume).toHaveBeenCalledOnce());
+  // A node that ends stores nothing of this turn.
+  if (fate === "has not ended") machine.prepare([machine.timerCommand()], next);
+  const restarted = new ClassNode(new Diary(), { sql });
+  expect(restarted.machine.nextTimerMs()).toBe(startMs);
+  ring(restarted, startMs);
+  expect(notesOf(restarted)).toEqual(["late"]);
+});
