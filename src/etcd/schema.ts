@@ -1,4 +1,4 @@
-/** Declares message types once for the reader, the writer and the compiler. */
+/** Declares message types once for JSON, Protocol Buffers and the compiler. */
 
 /**
  * Field types with their Protocol Buffers names. 64-bit numbers are read as bigints, because a double would lose
@@ -30,6 +30,8 @@ export interface MessageType<Fields extends FieldTypes> {
   readonly kind: "message";
   readonly name: string;
   readonly fields: Fields;
+  /** The name of each field by its number in Protocol Buffers. */
+  readonly numbered: ReadonlyMap<number, string>;
   /** Mutually exclusive fields. A message with two of them is refused. */
   readonly oneOf: readonly string[];
 }
@@ -91,13 +93,20 @@ export type Received<Type extends AnyMessageType> = ReceivedFields<Type["fields"
 /** A message to write: missing fields and defaults are not sent. */
 export type Sent<Type extends AnyMessageType> = SentFields<Type["fields"]>;
 
+/** The number and the type of each field. */
+type Declarations = Readonly<Record<string, readonly [number: number, type: FieldType]>>;
+type TypesOf<Declared extends Declarations> = { readonly [Field in keyof Declared]: Declared[Field][1] };
+
 /** `oneOf` lists mutually exclusive fields: a message has at most one of them. */
-export function message<const Fields extends FieldTypes>(
+export function message<const Declared extends Declarations>(
   name: string,
-  fields: Fields,
-  oneOf: readonly (keyof Fields & string)[] = [],
-): MessageType<Fields> {
-  return { kind: "message", name, fields, oneOf };
+  declared: Declared,
+  oneOf: readonly (keyof Declared & string)[] = [],
+): MessageType<TypesOf<Declared>> {
+  const entries = Object.entries(declared);
+  const fields = Object.fromEntries(entries.map(([field, [, type]]) => [field, type])) as TypesOf<Declared>;
+  const numbered = new Map(entries.map(([field, [number]]) => [number, field]));
+  return { kind: "message", name, fields, numbered, oneOf };
 }
 
 export function enumeration<const Name extends string>(
