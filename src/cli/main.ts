@@ -11,7 +11,11 @@ import { visible } from "./terminal/visible.ts";
 import { prepareWords } from "./words.ts";
 
 /*!
- * This program contains these packages.
+ * This program contains this package under the Apache License, Version 2.0. The file LICENSE.grpc-js has its text.
+ * @grpc/grpc-js: Copyright 2019 gRPC authors
+ *
+ * It contains these packages under the MIT License.
+ * @js-sdsl/ordered-map: Copyright (c) 2021 Zilong Yao
  * commander: Copyright (c) 2011 TJ Holowaychuk <tj@vision-media.ca>
  * csv-parse: Copyright (c) 2010 Adaltas
  *

@@ -1,0 +1,90 @@
+/** `grpc-proxy`: serves etcd's gRPC API on this machine, in front of the store. */
+
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { type Command, InvalidArgumentError } from "commander";
+import { type Context, contextOf, untilInterrupted } from "../context.ts";
+import { CliError, exitCode, sentenceOf } from "../exit.ts";
+import type { Certificates } from "../grpc/listener.ts";
+import { serviceTokenHeaders } from "../service-token.ts";
+
+interface ProxyFlags {
+  readonly listen: string;
+  readonly advertiseClientUrl?: readonly string[];
+  readonly certFile?: string;
+  readonly keyFile?: string;
+  readonly trustedCaFile?: string;
+}
+
+/** While the store is unreachable, each call fails for the same reason. */
+const repeatAfterMs = 10_000;
+
+export function addGrpcProxyCommand(program: Command): void {
+  const command = program
+    .command("grpc-proxy")
+    .description("serve etcd's gRPC API for etcdctl, Kubernetes and other clients")
+    .option("--listen <address>", "IP address and port; any but loopback needs all three files", "127.0.0.1:2379")
+    .option("--cert-file <file>", "certificate of the proxy, for TLS")
+    .option("--key-file <file>", "key of that certificate")
+    .option("--trusted-ca-file <file>", "accept only clients with a certificate from this authority")
+    .option("--advertise-client-url <urls>", "addresses in the list of members, separated by commas", parseUrls)
+    .action((flags: ProxyFlags) => serve(flags, contextOf(command)));
+}
+
+async function serve(flags: ProxyFlags, { connection, output }: Context): Promise<void> {
+  const { url, group, token } = connection.settings;
+  const certificates = readCertificates(flags);
+  const interrupted = untilInterrupted();
+  // Other commands should not wait for the gRPC library to load.
+  const { startGrpcProxy } = await import("../grpc/proxy.ts");
+  const proxy = await startGrpcProxy({
+    url,
+    group,
+    token,
+    headers: serviceTokenHeaders(),
+    listen: flags.listen,
+    certificates,
+    clientUrls: flags.advertiseClientUrl,
+    onProblem: withoutRepetitions((sentence) => output.note(sentence, "yellow")),
+  });
+  if (output.isJson) await output.json({ listen: proxy.url, url, group: connection.group });
+  else await output.line(`Serving ${connection.name} on ${proxy.url}`);
+  if (token !== undefined) output.note("Clients without credentials have the rights of the proxy's token.");
+  if (!interrupted.aborted) await once(interrupted, "abort");
+  await proxy.stop();
+}
+
+function readCertificates({ certFile, keyFile, trustedCaFile }: ProxyFlags): Certificates | undefined {
+  if ((certFile ?? keyFile ?? trustedCaFile) === undefined) return undefined;
+  if (certFile === undefined || keyFile === undefined) {
+    throw new CliError("TLS needs both --cert-file and --key-file.", exitCode.usage);
+  }
+  return {
+    cert: read(certFile),
+    key: read(keyFile),
+    trustedCa: trustedCaFile === undefined ? undefined : read(trustedCaFile),
+  };
+}
+
+function read(path: string): Buffer {
+  try {
+    return readFileSync(path);
+  } catch (error) {
+    throw new CliError(`${path} cannot be read: ${sentenceOf(error)}`, exitCode.usage);
+  }
+}
+
+function parseUrls(text: string): string[] {
+  const urls = text.split(",").map((url) => url.trim());
+  if (urls.every((url) => /^https?:\/\/[^/]+$/.test(url) && URL.canParse(url))) return urls;
+  throw new InvalidArgumentError("Write addresses such as https://10.0.0.1:2379.");
+}
+
+function withoutRepetitions(print: (sentence: string) => void): (sentence: string) => void {
+  let last = { sentence: "", atMs: 0 };
+  return (sentence) => {
+    if (sentence === last.sentence && performance.now() - last.atMs < repeatAfterMs) return;
+    last = { sentence, atMs: performance.now() };
+    print(sentence);
+  };
+}

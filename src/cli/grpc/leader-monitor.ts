@@ -1,0 +1,79 @@
+/** Finds out whether the group has a leader, for calls that require one and for health checks. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { grpcCode, hasCode, noLeader } from "./status.ts";
+import type { Caller, Upstream } from "./upstream.ts";
+
+export interface MonitorTiming {
+  /** How long a result holds. All calls share it, so the proxy sends at most one probe in this time. */
+  readonly intervalMs: number;
+  /** How long probes must fail. An election or one lost connection must not end all watches. */
+  readonly patienceMs: number;
+}
+
+/** The store itself gives up after 10 seconds. */
+const probeTimeoutMs = 15_000;
+
+/** Sends no probe while no call asks, so that an idle group stays quiescent. */
+export class LeaderMonitor {
+  private readonly upstream: Upstream;
+  private readonly timing: MonitorTiming;
+  private readonly stopped: AbortSignal;
+  private last = { hasLeader: true, untilMs: 0 };
+  private probing: Promise<boolean> | undefined;
+
+  constructor(
+    upstream: Upstream,
+    stopped: AbortSignal,
+    timing: MonitorTiming = { intervalMs: 5000, patienceMs: 3000 },
+  ) {
+    this.upstream = upstream;
+    this.stopped = stopped;
+    this.timing = timing;
+  }
+
+  async hasLeader({ token }: Caller): Promise<boolean> {
+    if (performance.now() < this.last.untilMs) return this.last.hasLeader;
+    this.probing ??= this.probeUntilSure(token).finally(() => (this.probing = undefined));
+    return await this.probing;
+  }
+
+  async require(caller: Caller): Promise<void> {
+    if (!(await this.hasLeader(caller))) throw noLeader();
+  }
+
+  /** Yields the present state and each change of it. Throws when the call ends. */
+  async *changes(caller: Caller): AsyncGenerator<boolean, never> {
+    let known: boolean | undefined;
+    for (;;) {
+      const hasLeader = await this.hasLeader(caller);
+      if (hasLeader !== known) yield hasLeader;
+      known = hasLeader;
+      await sleep(Math.max(1, this.last.untilMs - performance.now()), undefined, { signal: caller.signal });
+    }
+  }
+
+  private async probeUntilSure(token: string | undefined): Promise<boolean> {
+    const { intervalMs, patienceMs } = this.timing;
+    const startMs = performance.now();
+    let hasLeader = await this.probe(token);
+    while (!hasLeader && performance.now() - startMs < patienceMs) {
+      await sleep(patienceMs / 6, undefined, { signal: this.stopped });
+      hasLeader = await this.probe(token);
+    }
+    // A leader that has returned should be noticed soon.
+    this.last = { hasLeader, untilMs: performance.now() + (hasLeader ? intervalMs : intervalMs / 5) };
+    return hasLeader;
+  }
+
+  /** The leader must confirm this read with a majority. A refusal of one caller's token says nothing against the leader. */
+  private async probe(token: string | undefined): Promise<boolean> {
+    const caller = { token, signal: AbortSignal.timeout(probeTimeoutMs) };
+    try {
+      await (await this.upstream.post("v3/lease/timetolive", {}, caller)).text();
+      return true;
+    } catch (error) {
+      return !hasCode(error, grpcCode.unavailable);
+    }
+  }
+}

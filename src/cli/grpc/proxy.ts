@@ -1,0 +1,183 @@
+/** Serves etcd's gRPC API over HTTP/2, in front of a store. */
+
+import { setMaxListeners } from "node:events";
+import { promisify } from "node:util";
+import {
+  logVerbosity,
+  type sendUnaryData,
+  Server,
+  ServerCredentials,
+  type ServerDuplexStream,
+  type ServerUnaryCall,
+  setLogVerbosity,
+} from "@grpc/grpc-js";
+import { CliError, exitCode, sentenceOf } from "../exit.ts";
+import { HttpUpstream, type UpstreamOptions } from "./http-upstream.ts";
+import { LeaderMonitor, type MonitorTiming } from "./leader-monitor.ts";
+import { type Certificates, checkListener } from "./listener.ts";
+import { type GrpcMethod, grpcMethods, isUnary } from "./methods.ts";
+import { grpcCode, GrpcError, serverStopped } from "./status.ts";
+import { type GrpcCall, Translator } from "./translator.ts";
+
+export interface GrpcProxyOptions extends UpstreamOptions {
+  /** An IP address and a port, such as `127.0.0.1:2379`. Port 0 selects a free one. */
+  readonly listen: string;
+  /** Needed, with a trusted authority, for any address but loopback. */
+  readonly certificates?: Certificates | undefined;
+  /** The `clientURLs` of all members. By default the address that the client has called. */
+  readonly clientUrls?: readonly string[] | undefined;
+  readonly leaderTiming?: MonitorTiming;
+}
+
+export interface GrpcProxy {
+  /** The endpoint for clients, such as `http://127.0.0.1:2379`. */
+  readonly url: string;
+  /** Ends streams so that their clients resume elsewhere, and gives other calls five seconds to finish. */
+  stop(): Promise<void>;
+}
+
+const drainMs = 5000;
+const serverOptions = {
+  // etcd's limit of 1.5 MiB and its allowance for gRPC. The store refuses the requests in between, with etcd's text.
+  "grpc.max_receive_message_length": 2 * 1024 * 1024,
+  // The watches and the waiting locks of a client that has vanished must end.
+  "grpc.keepalive_time_ms": 60_000,
+  "grpc.enable_channelz": 0,
+};
+
+/** Resolves when the proxy listens. Throws a `CliError` if the address or the certificates cannot be used. */
+export async function startGrpcProxy(options: GrpcProxyOptions): Promise<GrpcProxy> {
+  const proxy = new ProxyServer(options);
+  await proxy.listen();
+  return proxy;
+}
+
+type UnaryCall = ServerUnaryCall<Buffer, Buffer>;
+type StreamCall = ServerDuplexStream<Buffer, Buffer>;
+
+class ProxyServer implements GrpcProxy {
+  url = "";
+  private readonly options: GrpcProxyOptions;
+  private readonly server = new Server(serverOptions);
+  private readonly stopping = new AbortController();
+  private readonly upstream: HttpUpstream;
+  private readonly translator: Translator;
+
+  constructor(options: GrpcProxyOptions) {
+    const { signal } = this.stopping;
+    // Each stream listens to it.
+    setMaxListeners(0, signal);
+    this.options = options;
+    this.upstream = new HttpUpstream(options);
+    this.translator = new Translator(this.upstream, new LeaderMonitor(this.upstream, signal, options.leaderTiming));
+    for (const [path, method] of grpcMethods) this.register(path, method);
+  }
+
+  async listen(): Promise<void> {
+    const { listen, certificates } = this.options;
+    const { host, port } = checkListener(listen, certificates);
+    // The library would print a failure to listen, which the caller reports.
+    if (process.env["GRPC_VERBOSITY"] === undefined) setLogVerbosity(logVerbosity.NONE);
+    const bind = promisify(this.server.bindAsync.bind(this.server));
+    const bound = await bind(`${host}:${port}`, credentialsOf(certificates)).catch((error: unknown) => {
+      const cause = /\bE[A-Z]{4,}\b/.exec(sentenceOf(error))?.[0] ?? sentenceOf(error);
+      throw new CliError(`Cannot listen on ${listen}: ${cause}.`, exitCode.usage, "Name another address.");
+    });
+    this.url = `${certificates === undefined ? "http" : "https"}://${host}:${bound}`;
+  }
+
+  async stop(): Promise<void> {
+    await new Promise<void>((resolve) => {
+      const timer = setTimeout(resolve, drainMs);
+      this.server.tryShutdown(() => resolve(clearTimeout(timer)));
+      this.stopping.abort();
+    });
+    this.server.forceShutdown();
+    this.upstream.close();
+  }
+
+  /** The library passes bytes, so that the translator reports malformed messages. A stream of responses is the same on the wire with one request or many. */
+  private register(path: string, method: GrpcMethod): void {
+    const unchanged = (bytes: Buffer): Buffer => bytes;
+    const unary = (call: UnaryCall, respond: sendUnaryData<Buffer>): void => this.serveUnary(method, call, respond);
+    const stream = (call: StreamCall): void => this.serveStream(method, call);
+    if (isUnary(method)) this.server.register(path, unary, unchanged, unchanged, "unary");
+    else this.server.register(path, stream, unchanged, unchanged, "bidi");
+  }
+
+  private serveUnary(method: GrpcMethod, call: UnaryCall, respond: sendUnaryData<Buffer>): void {
+    const ended = new AbortController();
+    const abort = (): void => ended.abort();
+    call.on("cancelled", abort);
+    this.translator
+      .unary(this.callOf(method, call, ended.signal), call.request)
+      // The library also reports the regular end of a call as a cancellation.
+      .finally(() => call.off("cancelled", abort))
+      .then(
+        (bytes) => respond(null, bytes),
+        (error: unknown) => respond(this.statusOf(error)),
+      );
+  }
+
+  private serveStream(method: GrpcMethod, call: StreamCall): void {
+    const ended = new AbortController();
+    const end = (error?: unknown): void => {
+      if (ended.signal.aborted) return;
+      ended.abort();
+      // The library sends the status after the messages that were written.
+      if (error === undefined) call.end();
+      else call.emit("error", this.statusOf(error));
+    };
+    call.on("cancelled", () => ended.abort());
+    const stop = (): void => end(serverStopped());
+    if (this.stopping.signal.aborted) return stop();
+    this.stopping.signal.addEventListener("abort", stop);
+    ended.signal.addEventListener("abort", () => this.stopping.signal.removeEventListener("abort", stop));
+    const requests = call.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>;
+    const send = (bytes: Buffer): Promise<void> => write(call, bytes, ended.signal);
+    this.translator.stream({ ...this.callOf(method, call, ended.signal), requests, send }).then(() => end(), end);
+  }
+
+  private callOf(method: GrpcMethod, call: UnaryCall | StreamCall, signal: AbortSignal): GrpcCall {
+    const first = (name: string): string | undefined =>
+      call.metadata
+        .get(name)
+        .find((text) => text !== "")
+        ?.toString();
+    return {
+      method,
+      signal,
+      token: (first("token") ?? first("authorization"))?.replace(/^Bearer +/i, ""),
+      requiresLeader: first("hasleader") === "true",
+      clientUrls: this.options.clientUrls ?? [this.urlAt(call.getHost())],
+    };
+  }
+
+  /** Some clients send an authority that is not an address. */
+  private urlAt(authority: string): string {
+    return /^(?:[\w.-]+|\[[\da-f:]+\]):\d+$/i.test(authority) ? this.url.replace(/\/\/.*/, `//${authority}`) : this.url;
+  }
+
+  private statusOf(error: unknown): { readonly code: number; readonly details: string } {
+    if (error instanceof GrpcError) return { code: error.code, details: error.message };
+    if (this.stopping.signal.aborted) return this.statusOf(serverStopped());
+    this.options.onProblem?.(`A call has failed in the proxy: ${sentenceOf(error)}`);
+    return { code: grpcCode.unknown, details: "etcdserver: internal error" };
+  }
+}
+
+/** Resolves when the connection has taken the message. Rejects when the call has ended, because the library then never calls back. */
+function write(call: StreamCall, bytes: Buffer, ended: AbortSignal): Promise<void> {
+  return new Promise((resolve, reject) => {
+    ended.throwIfAborted();
+    const fail = (): void => reject(ended.reason as Error);
+    ended.addEventListener("abort", fail);
+    call.write(bytes, () => resolve(ended.removeEventListener("abort", fail)));
+  });
+}
+
+function credentialsOf(certificates: Certificates | undefined): ServerCredentials {
+  if (certificates === undefined) return ServerCredentials.createInsecure();
+  const { cert, key, trustedCa = null } = certificates;
+  return ServerCredentials.createSsl(trustedCa, [{ cert_chain: cert, private_key: key }], trustedCa !== null);
+}

@@ -1,0 +1,151 @@
+/** Serves calls of etcd's gRPC API with the store's JSON gateway, without knowing the transport of either. */
+
+import type { Buffer } from "node:buffer";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { LeaderMonitor } from "./leader-monitor.ts";
+import type { GrpcMethod } from "./methods.ts";
+import { snapshotMessages } from "./snapshot.ts";
+import { connectionLost, grpcCode, GrpcError, hasCode, malformedRequest, noLeader } from "./status.ts";
+import { decodeMessage, encodeMessage, type JsonMessage } from "./transcode.ts";
+import { type Caller, parseResponse, parseResult, type Upstream } from "./upstream.ts";
+
+export interface GrpcCall extends Caller {
+  readonly method: GrpcMethod;
+  /** The metadata `hasleader`: the client prefers an error to a server that is cut off from the leader. */
+  readonly requiresLeader: boolean;
+  /** The addresses at which the client reaches proxies. */
+  readonly clientUrls: readonly string[];
+}
+
+export interface GrpcStream extends GrpcCall {
+  readonly requests: AsyncIterable<Uint8Array>;
+  /** Resolves when the connection accepts the next message. */
+  send(bytes: Buffer): Promise<void>;
+}
+
+interface ExchangeState {
+  /** The number of requests minus that of responses. */
+  unanswered: number;
+  hasAllRequests: boolean;
+  /** The reason why the requests have ended early. */
+  failure?: Error;
+}
+
+/** etcd's Go client opens a watch stream again without a pause of its own. */
+const resumePauseMs = 200;
+
+/** Has no state beside the calls in progress. Its methods throw a `GrpcError` for the client. */
+export class Translator {
+  private readonly upstream: Upstream;
+  private readonly leader: LeaderMonitor;
+
+  constructor(upstream: Upstream, leader: LeaderMonitor) {
+    this.upstream = upstream;
+    this.leader = leader;
+  }
+
+  async unary(call: GrpcCall, bytes: Uint8Array): Promise<Buffer> {
+    const { kind, request, response } = call.method;
+    const json = decodeMessage(request, bytes);
+    if (call.requiresLeader) await this.leader.require(call);
+    const result = kind === "healthCheck" ? this.checkHealth(call, json) : this.forward(call, json);
+    return encodeMessage(response, await result);
+  }
+
+  /** Resolves at the regular end of the stream. The transport then aborts the call's signal, which ends all work for it. */
+  async stream(call: GrpcStream): Promise<void> {
+    if (!call.requiresLeader) return await this.relay(call);
+    await this.leader.require(call);
+    await Promise.race([this.relay(call), this.failWithoutLeader(call)]);
+  }
+
+  private async forward(call: GrpcCall, request: JsonMessage): Promise<JsonMessage> {
+    const body = await this.upstream.post(`v3/${call.method.path}`, request, call);
+    const response = parseResponse(await body.text());
+    // Clients continue with the addresses of the members, and the store's own address does not serve gRPC.
+    const { member = [], members = [] } = response;
+    for (const one of [member, members].flat() as JsonMessage[]) one["clientURLs"] = call.clientUrls;
+    return response;
+  }
+
+  private async failWithoutLeader(call: GrpcCall): Promise<void> {
+    for await (const hasLeader of this.leader.changes(call)) if (!hasLeader) throw noLeader();
+  }
+
+  private async relay(call: GrpcStream): Promise<void> {
+    const { kind, response } = call.method;
+    try {
+      for await (const json of this.responses(call)) await call.send(encodeMessage(response, json));
+    } catch (error) {
+      if (kind !== "watch" || !hasCode(error, grpcCode.unavailable, grpcCode.resourceExhausted)) throw error;
+      // etcd's watches outlast an election and an overload. Its Go client would give them up after the store's texts for these.
+      await sleep(resumePauseMs, undefined, { signal: call.signal });
+      throw connectionLost();
+    }
+  }
+
+  private async *responses(call: GrpcStream): AsyncGenerator<JsonMessage, void> {
+    const { kind, path } = call.method;
+    if (kind === "watch" || kind === "keepAlive") return yield* this.exchange(call);
+    const request = await firstRequest(call);
+    if (kind === "snapshot") return yield* snapshotMessages(this.upstream, call);
+    if (kind === "healthWatch") return yield* this.watchHealth(call, request);
+    for await (const line of (await this.upstream.post(`v3/${path}`, request, call)).lines()) yield parseResult(line);
+    throw connectionLost();
+  }
+
+  /**
+   * Passes requests and responses on, and neither waits for the other. After the client's last request a watch continues,
+   * and a stream of renewals ends with the last response.
+   */
+  private async *exchange(call: GrpcStream): AsyncGenerator<JsonMessage, void> {
+    const { kind, path, request } = call.method;
+    const ended = new AbortController();
+    call.signal.throwIfAborted();
+    call.signal.addEventListener("abort", () => ended.abort(), { once: true });
+    const socket = await this.upstream.connect(`v3/${path}`, { token: call.token, signal: ended.signal });
+    const state: ExchangeState = {
+      unanswered: 0,
+      hasAllRequests: false,
+    };
+    const isComplete = (): boolean => kind === "keepAlive" && state.hasAllRequests && state.unanswered === 0;
+    const passRequests = async (): Promise<void> => {
+      for await (const bytes of call.requests) {
+        state.unanswered += 1;
+        await socket.send(JSON.stringify(decodeMessage(request, bytes)));
+      }
+      state.hasAllRequests = true;
+      if (isComplete()) ended.abort();
+    };
+    passRequests().catch((error: unknown) => {
+      state.failure = error as Error;
+      ended.abort();
+    });
+    for await (const text of socket.texts) {
+      yield parseResult(text);
+      state.unanswered -= 1;
+      if (isComplete()) return;
+    }
+    if (!isComplete()) throw state.failure ?? connectionLost();
+  }
+
+  /** As in etcd, only the server as a whole has a state. Its name is empty. */
+  private async checkHealth(call: GrpcCall, { service = "" }: JsonMessage): Promise<JsonMessage> {
+    if (service !== "") throw new GrpcError(grpcCode.notFound, "unknown service");
+    return healthOf(await this.leader.hasLeader(call));
+  }
+
+  private async *watchHealth(call: GrpcCall, { service = "" }: JsonMessage): AsyncGenerator<JsonMessage, void> {
+    if (service !== "") return yield { status: "SERVICE_UNKNOWN" };
+    for await (const hasLeader of this.leader.changes(call)) yield healthOf(hasLeader);
+  }
+}
+
+function healthOf(hasLeader: boolean): JsonMessage {
+  return { status: hasLeader ? "SERVING" : "NOT_SERVING" };
+}
+
+async function firstRequest({ method, requests }: GrpcStream): Promise<JsonMessage> {
+  for await (const bytes of requests) return decodeMessage(method.request, bytes);
+  throw malformedRequest("the call has no request");
+}
