@@ -1,0 +1,126 @@
+/** Measures the proxy in one run beside the store's JSON API and a real etcd. */
+
+import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
+import { Agent, type IncomingMessage, request } from "node:http";
+import { text } from "node:stream/consumers";
+import { Etcd3 } from "etcd3";
+import { type EtcdServer, hint, isInstalled, startEtcd } from "../../test/etcd/compare/etcd-server.ts";
+import { Etcdctl, etcdctlSuite } from "./etcdctl.ts";
+import type { Suite } from "./suite.ts";
+
+const [warmUpRounds, rounds] = [100, 200];
+const maxAddedShare = 1 / 5;
+const [leases, maxRoundTrips] = [1000, 3];
+const [key, value] = [Buffer.from("speed"), Buffer.alloc(256, "x")];
+
+type Operation = "put" | "range";
+type Way = (operation: Operation) => Promise<unknown>;
+
+export const speedSuite: Suite = {
+  hint: etcdctlSuite.hint,
+  async run(stage, check) {
+    const { url } = await stage.startProxy();
+    const client = new Etcd3({ hosts: url });
+    const etcd = isInstalled ? await startEtcd() : undefined;
+    if (etcd === undefined) console.log(hint);
+    const ways = new Map([
+      ["JSON", overJson(stage.cluster.url.origin, stage.cluster.headers)],
+      ["proxy", overGrpc(client)],
+      ...etcdWays(etcd),
+    ]);
+    for (const operation of ["put", "range"] as const) {
+      await check(`the proxy adds at most a fifth to the median ${operation}`, async () => {
+        const medians = await mediansOf(ways, operation);
+        console.log(`${operation}: ${Array.from(medians, ([way, ms]) => `${way} ${ms.toFixed(2)} ms`).join(", ")}`);
+        const added = (medians.get("proxy") ?? 0) / (medians.get("JSON") ?? 0) - 1;
+        assert.ok(added <= maxAddedShare, `it adds ${Math.round(added * 100)}%`);
+      });
+    }
+    etcd?.stop();
+    await check(`${leases} renewals on one stream take at most ${maxRoundTrips} round trips`, () =>
+      measureRenewals(client),
+    );
+    await check("etcdctl check perf --load=s", async () => {
+      console.log((await new Etcdctl(url).run("check perf --load=s")).match(/PASS.*/g)?.join("\n"));
+    });
+  },
+};
+
+/** Both ways to etcd show how much of the difference is due to the clients. */
+function etcdWays(etcd: EtcdServer | undefined): [string, Way][] {
+  if (etcd === undefined) return [];
+  return [
+    ["etcd's JSON", overJson(etcd.url, {})],
+    ["etcd's gRPC", overGrpc(new Etcd3({ hosts: etcd.url }))],
+  ];
+}
+
+function overGrpc({ kv }: Etcd3): Way {
+  return (operation) => (operation === "put" ? kv.put({ key, value }) : kv.range({ key }));
+}
+
+function overJson(url: string, headers: Record<string, string>): Way {
+  const agent = new Agent({ keepAlive: true, timeout: 4000 });
+  return async (operation) => {
+    const body = { key: key.toString("base64"), ...(operation === "put" && { value: value.toString("base64") }) };
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      request(`${url}/v3/kv/${operation}`, { method: "POST", headers, agent }, resolve)
+        .on("error", reject)
+        .end(JSON.stringify(body));
+    });
+    assert.equal(response.statusCode, 200);
+    return JSON.parse(await text(response)) as unknown;
+  };
+}
+
+/** The ways take turns, so that each meets the same load of the machine. */
+async function mediansOf(ways: ReadonlyMap<string, Way>, operation: Operation): Promise<Map<string, number>> {
+  const samples = Array.from(ways, ([name, way]) => ({ name, way, timesMs: [] as number[] }));
+  for (let round = 0; round < warmUpRounds + rounds; round += 1) {
+    for (const { way, timesMs } of samples) timesMs.push(await timeOf(() => way(operation)));
+  }
+  return new Map(samples.map(({ name, timesMs }) => [name, medianOf(timesMs.slice(warmUpRounds))]));
+}
+
+async function measureRenewals({ leaseClient }: Etcd3): Promise<void> {
+  const ids: string[] = [];
+  while (ids.length < leases) {
+    const granted = await Promise.all(Array.from({ length: 50 }, () => leaseClient.leaseGrant({ TTL: 600 })));
+    ids.push(...granted.map(({ ID }) => ID));
+  }
+  const stream = await leaseClient.leaseKeepAlive();
+  let onResponse = (_ttl: string): void => {};
+  let onError = (_error: Error): void => {};
+  stream.on("data", ({ TTL }) => onResponse(TTL)).on("error", (error) => onError(error));
+  const renew = (count: number) =>
+    new Promise<void>((resolve, reject) => {
+      let left = count;
+      onError = reject;
+      onResponse = (ttl) => {
+        left -= 1;
+        if (ttl !== "600") reject(new Error("a lease has ended"));
+        else if (left === 0) resolve();
+      };
+      for (const ID of ids.slice(0, count)) stream.write({ ID });
+    });
+  const medianMs = async (count: number, times: number): Promise<number> => {
+    const timesMs: number[] = [];
+    while (timesMs.length < times) timesMs.push(await timeOf(() => renew(count)));
+    return medianOf(timesMs);
+  };
+  const [oneMs, allMs] = [await medianMs(1, 21), await medianMs(leases, 5)];
+  stream.cancel();
+  console.log(`renewals: one ${oneMs.toFixed(1)} ms, ${leases} ${allMs.toFixed(1)} ms`);
+  assert.ok(allMs <= maxRoundTrips * oneMs, `they take as long as ${(allMs / oneMs).toFixed(1)} round trips`);
+}
+
+async function timeOf(action: () => Promise<unknown>): Promise<number> {
+  const startMs = performance.now();
+  await action();
+  return performance.now() - startMs;
+}
+
+function medianOf(values: readonly number[]): number {
+  return values.toSorted((one, other) => one - other)[Math.floor(values.length / 2)] ?? Number.NaN;
+}

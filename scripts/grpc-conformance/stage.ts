@@ -1,0 +1,108 @@
+/** A local cluster with a token, and proxies in front of it. */
+
+import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { createKeyPair, type KeyPair } from "../../test/cli/grpc/certificates.ts";
+import { readClusterStatus } from "../lib/cluster-status.ts";
+import { type LocalCluster, startLocalCluster } from "../lib/local-cluster.ts";
+import { Program } from "./program.ts";
+import { eventually } from "./suite.ts";
+
+export interface RunningProxy {
+  readonly url: string;
+  /** Stops it by this signal, and starts it again at the same address. */
+  restart(signal: NodeJS.Signals): Promise<void>;
+}
+
+export interface SecureProxy extends RunningProxy {
+  readonly authority: KeyPair;
+  readonly client: KeyPair;
+}
+
+export class Stage {
+  readonly cluster: LocalCluster;
+  /** Deleted at the end. */
+  readonly folder: string;
+  private readonly raftctlPath: string;
+  private readonly token: string;
+
+  private constructor(cluster: LocalCluster, folder: string, raftctlPath: string, token: string) {
+    this.cluster = cluster;
+    this.folder = folder;
+    this.raftctlPath = raftctlPath;
+    this.token = token;
+  }
+
+  static async start(raftctlPath: string, isNetwork: boolean): Promise<Stage> {
+    const folder = mkdtempSync(join(tmpdir(), "durable-raft-grpc-"));
+    const token = randomUUID();
+    const cluster = await startLocalCluster({
+      entry: isNetwork ? "scripts/network/worker.ts" : "scripts/live/worker.ts",
+      objects: { PLAIN_OBJECT: "PlainObject" },
+      variables: { API_TOKEN: token, ...(isNetwork && { RAFT_PROFILE: "world" }) },
+      statePath: join(folder, "state"),
+    });
+    await cluster.untilReady(60_000);
+    return new Stage(cluster, folder, raftctlPath, token);
+  }
+
+  raftctl(words: readonly string[], hasToken = true): Program {
+    const variables = {
+      RAFT_URL: this.cluster.url.origin,
+      XDG_CONFIG_HOME: this.folder,
+      ...(hasToken && { RAFT_TOKEN: this.token }),
+    };
+    return new Program(process.execPath, [this.raftctlPath, ...words], variables);
+  }
+
+  async startProxy(words: readonly string[] = [], hasToken = true): Promise<RunningProxy> {
+    const serving = / on (https?:\/\/(\S+))\n/;
+    let program = this.raftctl(["grpc-proxy", "--listen", "127.0.0.1:0", ...words], hasToken);
+    const [, url = "", address = ""] = await program.prints(serving);
+    const restart = async (signal: NodeJS.Signals): Promise<void> => {
+      assert.equal(await program.kill(signal), signal === "SIGKILL" ? null : 0);
+      program = this.raftctl(["grpc-proxy", "--listen", address, ...words], hasToken);
+      await program.prints(serving);
+    };
+    return { url, restart };
+  }
+
+  /** A proxy that accepts only clients with a certificate. */
+  async startSecureProxy(): Promise<SecureProxy> {
+    const authority = createKeyPair(this.folder, "authority");
+    const { cert, key } = createKeyPair(this.folder, "proxy", authority);
+    const proxy = await this.startProxy(["--cert-file", cert, "--key-file", key, "--trusted-ca-file", authority.cert]);
+    return { ...proxy, authority, client: createKeyPair(this.folder, "client", authority) };
+  }
+
+  leader(): Promise<string> {
+    const { url, headers } = this.cluster;
+    return eventually(async () => (await readClusterStatus(url, headers)).leader ?? assert.fail("no node leads"));
+  }
+
+  /** Runs `action` while these nodes are stopped. */
+  async without(nodes: readonly string[], action: () => Promise<unknown>): Promise<void> {
+    for (const node of nodes) await this.setFault(node, "stopped");
+    try {
+      await action();
+    } finally {
+      for (const node of nodes) await this.setFault(node, null);
+      await this.cluster.untilReady(60_000);
+    }
+  }
+
+  async stop(): Promise<void> {
+    await this.cluster.stop();
+    rmSync(this.folder, { recursive: true });
+  }
+
+  private async setFault(node: string, fault: "stopped" | null): Promise<void> {
+    const { url, headers } = this.cluster;
+    const init = { method: "POST", headers, body: JSON.stringify({ fault }) };
+    const response = await fetch(new URL(`/live/nodes/default/${node}`, url), init);
+    assert.ok(response.ok, await response.text());
+  }
+}
