@@ -4,7 +4,7 @@ import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { etcd3Suite } from "./grpc-conformance/etcd3.ts";
 import { etcdctlSuite, outageSuite } from "./grpc-conformance/etcdctl.ts";
-import { kubernetesSuite } from "./grpc-conformance/kubernetes.ts";
+import { apiServerSuite, controllersSuite } from "./grpc-conformance/kubernetes.ts";
 import { endPrograms } from "./grpc-conformance/program.ts";
 import { speedSuite } from "./grpc-conformance/speed.ts";
 import { Stage } from "./grpc-conformance/stage.ts";
@@ -12,7 +12,7 @@ import type { Check, Suite } from "./grpc-conformance/suite.ts";
 import { projectPath } from "./lib/deployment.ts";
 import { formatTally, skippedExitCode } from "./lib/tally.ts";
 
-const usage = `npm run conformance:grpc -- [etcd3] [etcdctl] [outage] [kubernetes] [options]
+const usage = `npm run conformance:grpc -- [etcd3] [etcdctl] [outage] [kube-apiserver] [kube-controller-manager] [options]
 
   Runs the named suites, or all whose clients are installed. All servers listen on 127.0.0.1.
 
@@ -26,7 +26,8 @@ const suites: Readonly<Record<string, Suite>> = {
   etcd3: etcd3Suite,
   etcdctl: etcdctlSuite,
   outage: outageSuite,
-  kubernetes: kubernetesSuite,
+  "kube-apiserver": apiServerSuite,
+  "kube-controller-manager": controllersSuite,
 };
 
 const { values, positionals } = parseArgs({
@@ -51,7 +52,7 @@ for (const [name, suite] of values.speed ? [["speed", speedSuite] as const] : na
   if (suite.hint === undefined) await runSuite(name, suite);
   else console.log(`skipped  ${name}: ${suite.hint}`);
 }
-await started?.stop();
+await started?.cluster.stop();
 console.log(formatTally(tally));
 process.exit(tally.failed > 0 ? 1 : tally.passed > 0 ? 0 : skippedExitCode);
 
@@ -66,6 +67,8 @@ async function runSuite(name: string, suite: Suite): Promise<void> {
     if (failure !== undefined) console.log(failure.slice(0, 3000));
     return failure === undefined;
   };
-  await suite.run(started, check).catch((error: unknown) => check("runs to its end", () => Promise.reject(error)));
+  await suite
+    .run(started, check)
+    .catch((error: unknown) => check("runs to its end", () => Promise.reject(new Error(String(error)))));
   await endPrograms();
 }

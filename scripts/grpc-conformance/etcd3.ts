@@ -1,9 +1,9 @@
 /** Checks the package `etcd3` of npm. */
 
 import assert from "node:assert/strict";
-import { Buffer } from "node:buffer";
 import { once } from "node:events";
 import { Etcd3, EtcdLeaseInvalidError, EtcdLockFailedError } from "etcd3";
+import { Buffer } from "../../test/cli/grpc/node-buffer.ts";
 import type { RunningProxy, Stage } from "./stage.ts";
 import { type Check, eventually, type Suite } from "./suite.ts";
 
@@ -89,12 +89,12 @@ async function outlast(client: Etcd3, proxy: RunningProxy, stage: Stage): Promis
   const lease = client.lease(60);
   await lease.put("kept").value("1");
   const values: string[] = [];
-  const watcher = await client.watch().key("step").create();
+  const watcher = await client.watch().key("counter").create();
   watcher.on("put", ({ value }) => values.push(String(value)));
   // The condition makes a repetition harmless.
   const write = async (version: number): Promise<void> => {
     await eventually(() =>
-      client.if("step", "Version", "==", version).then(client.put("step").value(version)).commit(),
+      client.if("counter", "Version", "==", version).then(client.put("counter").value(version)).commit(),
     );
     await eventually(() => assert.ok(values.includes(String(version))));
   };

@@ -10,19 +10,19 @@ import { type Check, eventually, type Suite } from "./suite.ts";
 const space = "/api/v1/namespaces/default";
 const configMaps = `${space}/configmaps`;
 
-export const kubernetesSuite: Suite = {
-  hint: ["kube-apiserver", "kube-controller-manager", "kubectl", "openssl"].every(isInstalled)
-    ? undefined
-    : "put openssl and conda-forge's kubernetes-server and kubernetes-client on PATH",
+const hint = ["kube-apiserver", "kube-controller-manager", "kubectl", "openssl"].every(isInstalled)
+  ? undefined
+  : "put openssl and conda-forge's kubernetes-server and kubernetes-client on PATH";
+
+export const apiServerSuite: Suite = {
+  hint,
   async run(stage, check) {
     console.log((await new Program("kube-apiserver", ["--version"]).finish()).trim());
-    const proxy = await stage.startSecureProxy();
-    const kube = new ControlPlane(stage.folder, proxy, await freePort());
-    if (!(await check("the API server starts, with a client certificate", () => kube.restartServer()))) return;
+    const kube = new ControlPlane(stage.folder, await stage.startSecureProxy(), await freePort());
+    if (!(await check("it starts, with a client certificate", () => kube.restartServer()))) return;
     await checkObjects(kube, check);
     await checkLists(kube, check);
-    await Promise.all([checkExpiry(kube, check), checkControllers(kube, proxy, stage, check)]);
-    await check("the API server restarts with 50 MB of Secrets", async () => {
+    await check("it restarts with 50 MB of Secrets", async () => {
       for (let index = 0; index < 100; index += 1) {
         const data = { content: randomBytes(500_000).toString("base64") };
         await kube.text(`${space}/secrets`, "POST", { metadata: { name: `secret-${index}` }, data });
@@ -30,6 +30,16 @@ export const kubernetesSuite: Suite = {
       await kube.restartServer();
       assert.equal((await kube.json(`${space}/secrets?resourceVersion=0`)).items.length, 100);
     });
+  },
+};
+
+export const controllersSuite: Suite = {
+  hint,
+  async run(stage, check) {
+    const proxy = await stage.startSecureProxy();
+    const kube = new ControlPlane(stage.folder, proxy, await freePort());
+    await kube.restartServer();
+    await Promise.all([checkExpiry(kube, check), checkControllers(kube, proxy, stage, check)]);
   },
 };
 
@@ -98,9 +108,9 @@ async function checkExpiry(kube: ControlPlane, check: Check): Promise<void> {
     await eventually(() => assert.rejects(kube.text(`${space}/events/brief`), /Error: 404/), 60_000);
   });
   await check("the API server compacts, and an old page is gone", async () => {
-    const { metadata } = await eventually(() => kube.json(`${configMaps}?limit=1`));
+    const { metadata } = await eventually(() => kube.json("/api/v1/namespaces?limit=1"));
     await eventually(
-      () => assert.rejects(kube.text(`${configMaps}?limit=1&continue=${metadata.continue}`), /Error: 410/),
+      () => assert.rejects(kube.text(`/api/v1/namespaces?limit=1&continue=${metadata.continue}`), /Error: 410/),
       120_000,
     );
   });

@@ -1,10 +1,10 @@
 /** Measures the proxy in one run beside the store's JSON API and a real etcd. */
 
 import assert from "node:assert/strict";
-import { Buffer } from "node:buffer";
 import { Agent, type IncomingMessage, request } from "node:http";
 import { text } from "node:stream/consumers";
 import { Etcd3 } from "etcd3";
+import { Buffer } from "../../test/cli/grpc/node-buffer.ts";
 import { type EtcdServer, hint, isInstalled, startEtcd } from "../../test/etcd/compare/etcd-server.ts";
 import { Etcdctl, etcdctlSuite } from "./etcdctl.ts";
 import type { Suite } from "./suite.ts";

@@ -24,7 +24,7 @@ export interface SecureProxy extends RunningProxy {
 
 export class Stage {
   readonly cluster: LocalCluster;
-  /** Deleted at the end. */
+  /** Deleted when this process ends. */
   readonly folder: string;
   private readonly raftctlPath: string;
   private readonly token: string;
@@ -45,6 +45,7 @@ export class Stage {
       variables: { API_TOKEN: token, ...(isNetwork && { RAFT_PROFILE: "world" }) },
       statePath: join(folder, "state"),
     });
+    process.on("exit", () => rmSync(folder, { recursive: true, force: true, maxRetries: 3 }));
     await cluster.untilReady(60_000);
     return new Stage(cluster, folder, raftctlPath, token);
   }
@@ -92,11 +93,6 @@ export class Stage {
       for (const node of nodes) await this.setFault(node, null);
       await this.cluster.untilReady(60_000);
     }
-  }
-
-  async stop(): Promise<void> {
-    await this.cluster.stop();
-    rmSync(this.folder, { recursive: true });
   }
 
   private async setFault(node: string, fault: "stopped" | null): Promise<void> {

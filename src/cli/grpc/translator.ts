@@ -136,8 +136,8 @@ export class Translator {
   }
 
   private async *watchHealth(call: GrpcCall, { service = "" }: JsonMessage): AsyncGenerator<JsonMessage, void> {
-    if (service !== "") return yield { status: "SERVICE_UNKNOWN" };
-    for await (const hasLeader of this.leader.changes(call)) yield healthOf(hasLeader);
+    if (service !== "") yield { status: "SERVICE_UNKNOWN" };
+    else for await (const hasLeader of this.leader.changes(call)) yield healthOf(hasLeader);
   }
 }
 

@@ -1,12 +1,12 @@
 /** Serves the Worker over fake nodes on loopback, with WebSockets and failures that a test controls. */
 
-import { Buffer } from "node:buffer";
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { Duplex } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { EtcdApp } from "../../etcd/etcd-app.ts";
+import { Buffer } from "./node-buffer.ts";
 
 export const apiToken = "the-token-of-the-deployment";
 

@@ -1,6 +1,5 @@
 /** Tests the proxy between a gRPC client and the Worker. */
 
-import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import type { ServerResponse } from "node:http";
@@ -23,6 +22,7 @@ import { contentBytesOf } from "../../../src/cli/grpc/snapshot-file.ts";
 import { decodeMessage, encodeMessage, type JsonMessage } from "../../../src/cli/grpc/transcode.ts";
 import { createKeyPair, hasOpenssl, type KeyPair } from "./certificates.ts";
 import { apiToken, type FakeSocket, FakeStore } from "./fake-store.ts";
+import { Buffer } from "./node-buffer.ts";
 
 type Entries = Readonly<Record<string, string>>;
 

@@ -1,6 +1,5 @@
 /** Compares the proxy's Protocol Buffers with another library and another copy of etcd's definitions. */
 
-import { Buffer } from "node:buffer";
 import { join } from "node:path";
 import * as fc from "fast-check";
 import protobuf from "protobufjs";
@@ -12,6 +11,7 @@ import * as messages from "../../../src/etcd/messages.ts";
 import { methods } from "../../../src/etcd/methods.ts";
 import type { AnyMessageType, FieldType } from "../../../src/etcd/schema.ts";
 import { projectPath } from "../../support/source-tree.ts";
+import { Buffer } from "./node-buffer.ts";
 
 const definitions = new protobuf.Root().loadSync(join(projectPath, "node_modules/etcd3/proto/rpc.proto"), {
   keepCase: true,

@@ -1,11 +1,11 @@
 /** Tests how the proxy reads frames, and what it does when its client does not read. */
 
-import { Buffer } from "node:buffer";
 import { Duplex } from "node:stream";
 import * as fc from "fast-check";
 import { afterEach, expect, test, vi } from "vitest";
 import { maxUnreadBytes, StoreSocket } from "../../../src/cli/grpc/web-socket.ts";
 import { serverFrame } from "./fake-store.ts";
+import { Buffer } from "./node-buffer.ts";
 
 function open(): { readonly socket: StoreSocket; readonly connection: Duplex; readonly opcodes: number[] } {
   const opcodes: number[] = [];
