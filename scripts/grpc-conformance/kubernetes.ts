@@ -23,10 +23,13 @@ export const apiServerSuite: Suite = {
     await checkObjects(kube, check);
     await checkLists(kube, check);
     await check("it restarts with 50 MB of Secrets", async () => {
-      for (let index = 0; index < 100; index += 1) {
-        const data = { content: randomBytes(500_000).toString("base64") };
-        await kube.text(`${space}/secrets`, "POST", { metadata: { name: `secret-${index}` }, data });
-      }
+      const createEach = async (_: unknown, writer: number): Promise<void> => {
+        for (let index = 0; index < 20; index += 1) {
+          const data = { content: randomBytes(500_000).toString("base64") };
+          await kube.text(`${space}/secrets`, "POST", { metadata: { name: `secret-${writer}-${index}` }, data });
+        }
+      };
+      await Promise.all(Array.from({ length: 5 }, createEach));
       await kube.restartServer();
       assert.equal((await kube.json(`${space}/secrets?resourceVersion=0`)).items.length, 100);
     });
