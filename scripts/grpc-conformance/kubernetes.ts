@@ -122,8 +122,21 @@ async function checkExpiry(kube: ControlPlane, check: Check): Promise<void> {
 async function checkControllers(kube: ControlPlane, proxy: RunningProxy, stage: Stage, check: Check): Promise<void> {
   const managers = [kube.startControllers(), kube.startControllers()];
   const leading = (): Program[] => managers.filter(({ log }) => /successfully acquired lease/i.test(log));
+  const report = (): string =>
+    managers
+      .map(
+        ({ log }) =>
+          log
+            .match(/^.*leaderelection.*$/gm)
+            ?.slice(-4)
+            .join("\n") ?? log.slice(-1000),
+      )
+      .join("\n\n");
   const hasPods = (count: number) =>
-    eventually(async () => assert.equal((await kube.json(`${space}/pods`)).items.length, count), 60_000);
+    eventually(async () => {
+      const { items } = await kube.json(`${space}/pods`);
+      assert.ok(items.length === count, `${items.length} Pods after:\n${report()}`);
+    }, 60_000);
   const scale = async (count: number): Promise<void> => {
     await eventually(() => kube.kubectl(`scale deployment web --replicas=${count}`).finish());
     await hasPods(count);
@@ -131,20 +144,20 @@ async function checkControllers(kube: ControlPlane, proxy: RunningProxy, stage: 
   await check("one of two controller managers is elected, and creates the Pods of a Deployment", async () => {
     await kube.kubectl("create deployment web --image=none --replicas=2").finish();
     await hasPods(2);
-    assert.equal(leading().length, 1);
+    assert.equal(leading().length, 1, report());
   });
   await check("it stays elected through a restart of the proxy", async () => {
     await proxy.restart("SIGTERM");
     await scale(3);
-    assert.equal(leading().length, 1);
+    assert.equal(leading().length, 1, report());
   });
   await check("the other one takes over while the leader of the store is stopped", async () => {
     await stage.without([await stage.leader()], async () => {
       await scale(4);
-      assert.equal(leading().length, 1);
+      assert.equal(leading().length, 1, report());
       await leading()[0]?.kill();
       await scale(5);
-      assert.equal(leading().length, 2);
+      assert.equal(leading().length, 2, report());
     });
   });
   await Promise.all(managers.map((manager) => manager.kill()));
