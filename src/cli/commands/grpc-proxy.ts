@@ -2,7 +2,7 @@
 
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { type Command, InvalidArgumentError } from "commander";
+import type { Command } from "commander";
 import { type Context, contextOf, untilInterrupted } from "../context.ts";
 import { CliError, exitCode, sentenceOf } from "../exit.ts";
 import type { Certificates } from "../grpc/listener.ts";
@@ -10,7 +10,7 @@ import { serviceTokenHeaders } from "../service-token.ts";
 
 interface ProxyFlags {
   readonly listen: string;
-  readonly advertiseClientUrl?: readonly string[];
+  readonly advertiseClientUrl?: string;
   readonly certFile?: string;
   readonly keyFile?: string;
   readonly trustedCaFile?: string;
@@ -27,7 +27,7 @@ export function addGrpcProxyCommand(program: Command): void {
     .option("--cert-file <file>", "certificate of the proxy, for TLS")
     .option("--key-file <file>", "key of that certificate")
     .option("--trusted-ca-file <file>", "accept only clients with a certificate from this authority")
-    .option("--advertise-client-url <urls>", "addresses in the list of members, separated by commas", parseUrls)
+    .option("--advertise-client-url <urls>", "addresses in the list of members, separated by commas")
     .action((flags: ProxyFlags) => serve(flags, contextOf(command)));
 }
 
@@ -44,7 +44,7 @@ async function serve(flags: ProxyFlags, { connection, output }: Context): Promis
     headers: serviceTokenHeaders(),
     listen: flags.listen,
     certificates,
-    clientUrls: flags.advertiseClientUrl,
+    clientUrls: flags.advertiseClientUrl?.split(",").map(checkClientUrl),
     onProblem: withoutRepetitions((sentence) => output.note(sentence, "yellow")),
   });
   if (output.isJson) await output.json({ listen: proxy.url, url, group: connection.group });
@@ -74,10 +74,9 @@ function read(path: string): Buffer {
   }
 }
 
-function parseUrls(text: string): string[] {
-  const urls = text.split(",").map((url) => url.trim());
-  if (urls.every((url) => /^https?:\/\/[^/]+$/.test(url) && URL.canParse(url))) return urls;
-  throw new InvalidArgumentError("Write addresses such as https://10.0.0.1:2379.");
+function checkClientUrl(url: string): string {
+  if (/^https?:\/\/[^/\s]+$/.test(url) && URL.canParse(url)) return url;
+  throw new CliError(`${JSON.stringify(url)} is not an address such as https://10.0.0.1:2379.`, exitCode.usage);
 }
 
 function withoutRepetitions(print: (sentence: string) => void): (sentence: string) => void {

@@ -5,7 +5,7 @@ import { createHash } from "node:crypto";
 import { sectorBytes } from "./snapshot-file.ts";
 import { connectionLost, grpcCode, hasCode } from "./status.ts";
 import type { JsonMessage } from "./transcode.ts";
-import { type Caller, parseResponse, parseResult, type Upstream } from "./upstream.ts";
+import { type Caller, parseMessage, parseResult, type Upstream } from "./upstream.ts";
 
 /** The size of etcd's messages. */
 const blobBytes = 32 * 1024;
@@ -46,7 +46,7 @@ async function* exportParts(lines: AsyncIterable<string>): AsyncGenerator<Buffer
     yield Buffer.from(text);
     text = "";
   }
-  if (parseResponse(last)["end"] === undefined) throw connectionLost();
+  if (parseMessage(last)["end"] === undefined) throw connectionLost();
   yield Buffer.from(text);
 }
 

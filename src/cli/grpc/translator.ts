@@ -7,7 +7,7 @@ import type { GrpcMethod } from "./methods.ts";
 import { snapshotMessages } from "./snapshot.ts";
 import { connectionLost, grpcCode, GrpcError, hasCode, malformedRequest, noLeader } from "./status.ts";
 import { decodeMessage, encodeMessage, type JsonMessage } from "./transcode.ts";
-import { type Caller, parseResponse, parseResult, type Upstream } from "./upstream.ts";
+import { type Caller, parseMessage, parseResult, type Upstream } from "./upstream.ts";
 
 export interface GrpcCall extends Caller {
   readonly method: GrpcMethod;
@@ -61,7 +61,7 @@ export class Translator {
 
   private async forward(call: GrpcCall, request: JsonMessage): Promise<JsonMessage> {
     const body = await this.upstream.post(`v3/${call.method.path}`, request, call);
-    const response = parseResponse(await body.text());
+    const response = parseMessage(await body.text());
     // Clients continue with the addresses of the members, and the store's own address does not serve gRPC.
     const { member = [], members = [] } = response;
     for (const one of [member, members].flat() as JsonMessage[]) one["clientURLs"] = call.clientUrls;

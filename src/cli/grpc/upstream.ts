@@ -33,7 +33,7 @@ export interface Upstream {
 }
 
 /** Reads a response, or one line of a stream. Throws a `GrpcError` if it is an error or incomplete. */
-export function parseResponse(text: string): JsonMessage {
+export function parseMessage(text: string): JsonMessage {
   const json = parseObject(text);
   if (json === undefined) throw connectionLost();
   if (json["error"] !== undefined) throw etcdErrorIn(json) ?? connectionLost();
@@ -42,7 +42,7 @@ export function parseResponse(text: string): JsonMessage {
 
 /** Reads one line of a stream. */
 export function parseResult(line: string): JsonMessage {
-  return (parseResponse(line)["result"] ?? {}) as JsonMessage;
+  return (parseMessage(line)["result"] ?? {}) as JsonMessage;
 }
 
 /** Undefined unless the body is an error of etcd's API. A page of a proxy in front of the store is not. */
