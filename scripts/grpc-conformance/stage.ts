@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createKeyPair, type KeyPair } from "../../test/cli/grpc/certificates.ts";
-import { readClusterStatus } from "../lib/cluster-status.ts";
+import { readClusterStatus } from "../../src/local/cluster-status.ts";
 import { type LocalCluster, startLocalCluster } from "../lib/local-cluster.ts";
 import { Program } from "./program.ts";
 import { eventually } from "./suite.ts";
@@ -40,7 +40,7 @@ export class Stage {
     const folder = mkdtempSync(join(tmpdir(), "durable-raft-grpc-"));
     const token = randomUUID();
     const cluster = await startLocalCluster({
-      entry: isNetwork ? "scripts/network/worker.ts" : "scripts/live/worker.ts",
+      entry: isNetwork ? "test/support/network-worker.ts" : "scripts/live/worker.ts",
       objects: { PLAIN_OBJECT: "PlainObject" },
       variables: { API_TOKEN: token, ...(isNetwork && { RAFT_PROFILE: "world" }) },
       statePath: join(folder, "state"),

@@ -269,6 +269,22 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
     { uses: ["--regions", "--jurisdiction", "--from", "--yes"], oneOf: [["--regions", "--jurisdiction"]] },
   ],
   dev: [{ uses: ["--port", "--nodes", "--state", "--fresh", "--regions", "--network", "--env", "--token"] }],
+  "grpc-proxy": [
+    {
+      uses: [
+        "--url",
+        "--token",
+        "--group",
+        "--json",
+        "--listen",
+        "--advertise-client-url",
+        "--cert-file",
+        "--key-file",
+        "--trusted-ca-file",
+      ],
+      hints: { "--user": "Clients of the proxy send their own users." },
+    },
+  ],
   login: [
     { name: "with an address", when: hasOperands(1), uses: store.filter((flag) => flag !== "--url") },
     { uses: store },

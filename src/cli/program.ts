@@ -11,6 +11,7 @@ import { addCopyCommands } from "./commands/copy.ts";
 import { addDevCommand } from "./commands/dev.ts";
 import { addExportCommand } from "./commands/export.ts";
 import { addGroupCommand } from "./commands/group.ts";
+import { addGrpcProxyCommand } from "./commands/grpc-proxy.ts";
 import { addImportCommand } from "./commands/import.ts";
 import { addInitCommand } from "./commands/init.ts";
 import { addLeaseCommand } from "./commands/lease.ts";
@@ -78,6 +79,7 @@ export function createProgram(): Command {
   program.commandsGroup("This machine:");
   addInitCommand(program);
   addDevCommand(program);
+  addGrpcProxyCommand(program);
   addLoginCommands(program);
   addCompletionCommands(program);
   checkOptionsOf(program);

@@ -7,23 +7,23 @@ import { readMessage, writeMessage } from "../../src/etcd/message-json.ts";
 import { enumeration, message, repeated } from "../../src/etcd/schema.ts";
 import { StatusError } from "../../src/etcd/status.ts";
 
-const inner = message("Inner", { name: "string" });
+const inner = message("Inner", { name: [1, "string"] });
 const sample = message(
   "Sample",
   {
-    key: "bytes",
-    range_end: "bytes",
-    lease: "int64",
-    ID: "uint64",
-    hash: "uint32",
-    more: "bool",
-    name: "string",
-    order: enumeration("Order", ["NONE", "ASCEND"]),
-    kv: inner,
-    kvs: repeated(inner),
-    leases: repeated("int64"),
-    left: "int64",
-    right: "int64",
+    key: [1, "bytes"],
+    range_end: [2, "bytes"],
+    lease: [3, "int64"],
+    ID: [4, "uint64"],
+    hash: [5, "uint32"],
+    more: [6, "bool"],
+    name: [7, "string"],
+    order: [8, enumeration("Order", ["NONE", "ASCEND"])],
+    kv: [9, inner],
+    kvs: [10, repeated(inner)],
+    leases: [11, repeated("int64")],
+    left: [12, "int64"],
+    right: [13, "int64"],
   },
   ["left", "right"],
 );

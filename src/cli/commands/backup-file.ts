@@ -1,11 +1,12 @@
 /** Writes a backup to a file, and uploads it for a restore. */
 
-import { createReadStream, statSync } from "node:fs";
+import { createReadStream } from "node:fs";
 import { pipeline, Readable } from "node:stream";
 import { createGzip, gunzipSync } from "node:zlib";
 import { type ImportOptions, type ImportResult, RaftError } from "../../client/index.ts";
 import type { Context } from "../context.ts";
 import { refuseEmptying, writePath } from "../files/paths.ts";
+import { contentBytesOf } from "../grpc/snapshot-file.ts";
 import { formatBytes } from "../terminal/format.ts";
 import { Progress } from "../terminal/progress.ts";
 
@@ -112,10 +113,10 @@ export async function send(
   options: ImportOptions,
   { connection }: Context,
 ): Promise<ImportResult> {
-  const { size } = statSync(path);
+  const size = await contentBytesOf(path);
   const progress = new Progress(verb, size, formatBytes);
   let bytes = 0;
-  const body = createReadStream(path).on("data", (chunk) => {
+  const body = createReadStream(path, { end: Math.max(0, size - 1) }).on("data", (chunk) => {
     bytes += chunk.length;
     progress.update(bytes);
   });
