@@ -2,7 +2,7 @@
 
 import type { Project } from "../src/local/project.ts";
 import { serve } from "../src/local/serve.ts";
-import { messageOf } from "../src/local/start-messages.ts";
+import { messageOf, print } from "../src/local/start-messages.ts";
 import { parseStartFlags, readStartOptions, startUsage, UsageError } from "../src/local/start-options.ts";
 import { projectPath, readDeployment } from "./lib/deployment.ts";
 
@@ -11,7 +11,9 @@ try {
   if (flags.help === true) console.log(startUsage);
   else {
     const options = readStartOptions(flags, projectPath);
-    await serve({ ...options, token: options.token ?? readDeployment().token }, readProject);
+    const token = options.token ?? readDeployment().token;
+    const url = await serve({ ...options, token }, readProject);
+    if (flags.grpc === true) await serveGrpc(url, options.port === 0 ? 0 : 2379);
   }
 } catch (error) {
   console.error(`npm start: ${messageOf(error)}`);
@@ -22,4 +24,11 @@ try {
 async function readProject(): Promise<Project> {
   const { readOwnProject } = await import("./lib/local-cluster.ts");
   return await readOwnProject({ withConsole: true });
+}
+
+/** The proxy has no token, so its clients need the same credentials as all others. */
+async function serveGrpc({ origin }: URL, port: number): Promise<void> {
+  const { startGrpcProxy } = await import("../src/cli/grpc/proxy.ts");
+  const proxy = await startGrpcProxy({ url: origin, listen: `127.0.0.1:${port}`, onProblem: print });
+  print(`  For etcd's gRPC clients: etcdctl --endpoints ${new URL(proxy.url).host} get greeting\n`);
 }

@@ -9,7 +9,7 @@ export async function develop(flags: StartFlags & { readonly env?: string }): Pr
   const folder = process.cwd();
   const options = readStartOptions(flags, folder);
   const file = findConfiguration(folder);
-  if (file !== undefined) return await serve(options, () => readProject(file, flags.env), true);
+  if (file !== undefined) return void (await serve(options, () => readProject(file, flags.env), true));
   if (flags.env !== undefined) throw new UsageError("--env needs a wrangler.toml in this folder");
   await serve(options, () => readShippedProject(folder));
 }

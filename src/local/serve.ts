@@ -19,7 +19,7 @@ import { whenChanged } from "./watch-files.ts";
 const patienceMs = 5000;
 
 /**
- * Returns when the cluster serves. Throws an `Error` with a message for the terminal.
+ * Returns its address when the cluster serves. Throws an `Error` with a message for the terminal.
  *
  * @param readProject is called for each start
  * @param isOwn whether the Worker is the user's: a change of its files then restarts the cluster, and its log is printed
@@ -28,7 +28,7 @@ export async function serve(
   options: StartOptions,
   readProject: () => Project | Promise<Project>,
   isOwn = false,
-): Promise<void> {
+): Promise<URL> {
   const { nodes, statePath, fresh, regions, network, demo } = options;
   endWithOthers();
   claimStateFolder(statePath);
@@ -54,7 +54,7 @@ export async function serve(
   const ids = cluster.members.map(({ id }) => id);
   if (isStore) listenForKeys(() => cluster, ids);
   log.announceLeaders();
-  if (!isOwn) return;
+  if (!isOwn) return cluster.url;
   let isRunning = true;
   void whenChanged(
     project.files ?? [],
@@ -70,6 +70,7 @@ export async function serve(
     },
     (error) => print(messageOf(error)),
   );
+  return cluster.url;
 }
 
 /** Waits without end, because a group that has lost its majority still serves stale reads and can be recovered. */

@@ -15,6 +15,7 @@ export const startUsage = `Runs a cluster on this machine, inside workerd, on 12
   --regions   let messages take as long as between the regions of the nodes
   --network   follow the rules of Cloudflare's network: its distances, commits, clock, limits and errors (docs/testing.md)
   --token T   require this API_TOKEN
+  --grpc      also serve etcd's gRPC API, on port 2379; with --port 0 on a free one
   --demo      print the address of a guided tour of two minutes
   --help      show this text`;
 
@@ -48,10 +49,12 @@ export class UsageError extends Error {
 }
 
 /** Throws a `UsageError` for an unknown option. */
-export function parseStartFlags(words: readonly string[]): StartFlags & { readonly help?: boolean } {
+export function parseStartFlags(
+  words: readonly string[],
+): StartFlags & { readonly grpc?: boolean; readonly help?: boolean } {
   const [text, flag] = [{ type: "string" }, { type: "boolean" }] as const;
   const texts = { nodes: text, port: text, state: text, token: text };
-  const flags = { fresh: flag, regions: flag, network: flag, demo: flag, help: { ...flag, short: "h" } };
+  const flags = { fresh: flag, regions: flag, network: flag, demo: flag, grpc: flag, help: { ...flag, short: "h" } };
   try {
     return parseArgs({ args: [...words], options: { ...texts, ...flags } }).values;
   } catch (error) {
