@@ -416,6 +416,15 @@ describe("a progress request", () => {
     expect(await client.next(1)).toEqual([{ revision: 9, watch_id: "-1" }]);
   });
 
+  test("is answered before a later cancellation", async () => {
+    const client = new Client(create(), { progress_request: {} }, { cancel_request: {} });
+    expect(await client.next(3)).toEqual([
+      { revision: 5, created: true },
+      { revision: 5, watch_id: "-1" },
+      { revision: 5, canceled: true },
+    ]);
+  });
+
   test("is ignored before the first watch, and while a watch has not begun", async () => {
     const client = new Client({ progress_request: {} }, {}, create({ start_revision: 9 }), { progress_request: {} });
     expect(await client.next(1)).toEqual([{ revision: 5, created: true }]);

@@ -73,6 +73,8 @@ export class WatchSession {
   private sentRevision = 0;
   /** How many progress requests are open. */
   private progressRequests = 0;
+  /** Resolves when they have been answered or given up. */
+  private progressAnswered = Promise.resolve();
   private round: ProgressRound<Watcher> | null = null;
   /** A watch that has left a progress request open, because the history that would show its progress is compacted. */
   private unproven: Watcher | null = null;
@@ -200,6 +202,8 @@ export class WatchSession {
 
   /** An unknown id is ignored, as in etcd. A revision that has begun in fragments is completed first. */
   private async cancel(id: bigint): Promise<void> {
+    // Without its last watch, the stream would ignore the progress requests that came before.
+    await this.progressAnswered;
     const watcher = this.watchers.get(id);
     if (watcher === undefined) return;
     const canceled = { header: header(this.call, await this.standing()), watch_id: id, canceled: true };
@@ -212,7 +216,7 @@ export class WatchSession {
     // A client that does not read must not make them pile up.
     if (this.progressRequests === maxProgressRequests) return;
     this.progressRequests += 1;
-    if (this.progressRequests === 1) this.answerProgress().catch(this.fail);
+    if (this.progressRequests === 1) this.progressAnswered = this.answerProgress().catch(this.fail);
   }
 
   /** Requests that arrive during a round share the next one. */
