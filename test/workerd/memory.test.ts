@@ -61,9 +61,16 @@ test("a compressed body takes few timers, and each slice is expanded only when t
     for (; givenBytes < compressed.length; givenBytes += 2048) yield compressed.subarray(givenBytes, givenBytes + 2048);
     takenAtEnd = takenBytes;
   }
-  const timers = vi.spyOn(globalThis, "setTimeout");
-  onTestFinished(() => timers.mockRestore());
+  // Nodes of earlier tests live on in this isolate, and set timers of their own.
+  const { setTimeout } = globalThis;
+  let timers = 0;
+  const spy = vi.spyOn(globalThis, "setTimeout").mockImplementation((...values) => {
+    if (new Error("timer").stack?.includes("/decompress.ts")) timers += 1;
+    return setTimeout(...values);
+  });
+  onTestFinished(() => spy.mockRestore());
   for await (const chunk of decompress(slices(), "gzip")) takenBytes += chunk.length;
   expect([takenAtEnd, takenBytes]).toEqual([plain.length, plain.length]);
-  expect(timers.mock.calls.length).toBeLessThan(compressed.length / 2048 / 2);
+  expect(timers).toBeGreaterThan(0);
+  expect(timers).toBeLessThan(compressed.length / 2048 / 2);
 });
