@@ -59,7 +59,12 @@ interface RunOptions {
 async function run(words: readonly string[], options: RunOptions = {}): Promise<Result> {
   const { url, input = "", endAfter, onOutput } = options;
   const child = spawn(process.execPath, [program, ...words], {
-    env: { PATH: process.env["PATH"], XDG_CONFIG_HOME: join(folder, "settings"), RAFT_URL: url ?? cluster.url.origin },
+    env: {
+      PATH: process.env["PATH"],
+      XDG_CONFIG_HOME: join(folder, "settings"),
+      RAFT_URL: url ?? cluster.url.origin,
+      NODE_COMPILE_CACHE: join(folder, ".compiled"),
+    },
   });
   let output = "";
   let errors = "";

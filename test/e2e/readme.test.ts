@@ -4,7 +4,6 @@ import { execFile, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
 import { promisify } from "node:util";
-import { buildSync } from "esbuild";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type LocalCluster, startLocalCluster } from "../../scripts/lib/local-cluster.ts";
 import {
@@ -17,6 +16,7 @@ import {
   withoutBlocks,
 } from "../support/examples.ts";
 import { isLong } from "../support/extent.ts";
+import { buildRaftctl } from "../support/raftctl.ts";
 import { projectPath } from "../support/source-tree.ts";
 
 const pages = [
@@ -35,7 +35,7 @@ beforeAll(() => {
   // Inside the project, so that the compiler finds its types.
   mkdirSync(resolve(projectPath, ".wrangler"), { recursive: true });
   folder = mkdtempSync(resolve(projectPath, ".wrangler/readme-"));
-  buildRaftctl();
+  buildRaftctl(folder);
 });
 
 afterAll(async () => {
@@ -88,14 +88,6 @@ async function runSession({ shell, examples }: Session, host: string): Promise<s
   };
   const { stdout } = await promisify(execFile)(shell, ["-c", typed], { cwd: folder, env });
   return stdout.replaceAll("\r\n", "\n").split(separator);
-}
-
-/** Builds `raftctl` for the examples, in the folder that their PATH begins with. */
-function buildRaftctl(): void {
-  const outfile = join(folder, "raftctl.cjs");
-  const entryPoints = [resolve(projectPath, "src/cli/main.ts")];
-  buildSync({ entryPoints, outfile, bundle: true, platform: "node", logLevel: "error" });
-  writeFileSync(join(folder, "raftctl"), `#!/bin/sh\nexec '${process.execPath}' '${outfile}' "$@"\n`, { mode: 0o755 });
 }
 
 /** Runs the sessions one after the other against the store, or against a program. */

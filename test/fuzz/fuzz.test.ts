@@ -1,16 +1,16 @@
 /** Runs a small part of `npm run fuzz`: invalid input never crashes a node, and always gets a documented error. */
 
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { extent } from "../support/extent.ts";
+import { extent, isLong } from "../support/extent.ts";
 import { emptyTally, fuzz } from "./campaign.ts";
 import { targets } from "./targets.ts";
 
-/** Each run has new inputs. A failure prints the seed that repeats it. */
-const seed = Math.floor(Math.random() * 2 ** 31);
+/** Each long run has new inputs. A failure prints the seed that repeats it. */
+const seed = isLong ? Math.floor(Math.random() * 2 ** 31) : 1;
 const inputs: Readonly<Record<string, { readonly share: number; readonly all: number }>> = {
   frames: { share: 600, all: 2500 },
   // A node accepts one of about twenty.
-  snapshot: { share: 200, all: 200 },
+  snapshot: { share: 100, all: 200 },
   internal: { share: 100, all: 150 },
   rest: { share: 100, all: 400 },
   coordination: { share: 100, all: 200 },

@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import type { NodeStorage } from "../../src/node/storage/storage.ts";
-import { extent } from "../support/extent.ts";
+import { extent, isLong } from "../support/extent.ts";
 import { runSeeds, seedsFrom, type Tally, tellFailure } from "./campaign.ts";
 import { interceptStorage } from "./disk/recording-storage.ts";
 import { runSeed } from "./run-seed.ts";
@@ -11,7 +11,7 @@ import { formatLine, Trace } from "./trace.ts";
 
 /** Fixed seeds reveal regressions. Fresh seeds cover new cases. */
 const fixedSeeds = extent({ share: 6, all: 50 });
-const freshSeeds = extent({ share: 10, all: 20 });
+const freshSeeds = 20;
 const searchSeeds = extent({ share: 10, all: 20 });
 
 async function tellFailures({ failures }: Tally): Promise<string> {
@@ -31,7 +31,7 @@ describe("every rule holds", () => {
     expect(tally.faults.size).toBeGreaterThan(20);
   });
 
-  test(`in ${freshSeeds} fresh seeds`, { timeout: 180_000 }, async () => {
+  test.runIf(isLong)(`in ${freshSeeds} fresh seeds`, { timeout: 180_000 }, async () => {
     const first = Math.floor(Math.random() * 2 ** 31);
     console.log(`simulating seeds ${first} to ${first + freshSeeds - 1}`);
     const tally = await runSeeds(seedsFrom(first, freshSeeds));

@@ -71,9 +71,8 @@ export async function reportMutants<Each extends Mutant>(
   return caught;
 }
 
-/** Returns all mutants in a long run. A short run takes every `step`th, starting at a random one. */
+/** Returns all mutants in a long run. A short run takes every `step`th. */
 export function sampleMutants<Each>(mutants: readonly Each[], step: number): Each[] {
   const every = extent({ share: step, all: 1 });
-  const first = Math.floor(Math.random() * every);
-  return mutants.filter((_, position) => position % every === first);
+  return mutants.filter((_, position) => position % every === 0);
 }

@@ -17,6 +17,15 @@ export interface Running {
   readonly result: Promise<Result>;
 }
 
+/** Puts the command into a folder for the PATH. It is started hundreds of times, so Node keeps what it has compiled. */
+export function buildRaftctl(folder: string): void {
+  const outfile = join(folder, "raftctl.cjs");
+  const entryPoints = [join(projectPath, "src/cli/main.ts")];
+  buildSync({ entryPoints, outfile, bundle: true, platform: "node", logLevel: "error" });
+  const command = `NODE_COMPILE_CACHE='${join(folder, ".compiled")}' exec '${process.execPath}' '${outfile}' "$@"`;
+  writeFileSync(join(folder, "raftctl"), `#!/bin/sh\n${command}\n`, { mode: 0o755 });
+}
+
 export class Raftctl {
   private readonly folder: string;
   private readonly url: string;
@@ -26,12 +35,7 @@ export class Raftctl {
   constructor(folder: string, url: string) {
     this.folder = folder;
     this.url = url;
-    const outfile = join(folder, "raftctl.cjs");
-    const entryPoints = [join(projectPath, "src/cli/main.ts")];
-    buildSync({ entryPoints, outfile, bundle: true, platform: "node", logLevel: "error" });
-    writeFileSync(join(folder, "raftctl"), `#!/bin/sh\nexec '${process.execPath}' '${outfile}' "$@"\n`, {
-      mode: 0o755,
-    });
+    buildRaftctl(folder);
   }
 
   /** Starts a script of bash in a session of its own. */
