@@ -15,6 +15,7 @@ import type {
 } from "../state-machine.ts";
 import { decodeCall, decodeCommand, decodeResult, encodeResult, encodeTimer } from "./call-codec.ts";
 import { ClassState, hasEarlierRelease } from "./class-state.ts";
+import { CommandPreparer, type Prepared } from "./command-preparer.ts";
 import { CommandRunner } from "./command-runner.ts";
 import type { DeferredCall } from "./deferred-calls.ts";
 import { Effects } from "./effects/effects.ts";
@@ -22,14 +23,7 @@ import { FatalTimers } from "./fatal-timers.ts";
 import { KeptResults } from "./kept-results.ts";
 import { isHalfRestored } from "./marks.ts";
 import { Live } from "./sockets/live.ts";
-import {
-  type CommandRecord,
-  decodeRecord,
-  encodeNoMigration,
-  encodeRecord,
-  isOfMigration,
-  type LogRecord,
-} from "./log-record.ts";
+import { type CommandRecord, decodeRecord, isOfMigration, type LogRecord } from "./log-record.ts";
 import { Messages } from "./sockets/messages.ts";
 import { Methods } from "./methods.ts";
 import type { Part } from "./parts.ts";
@@ -40,7 +34,7 @@ import { changeOf, Recorder } from "./tables/recorder.ts";
 import type { Parts, ReplicatedClass } from "./replicated-class.ts";
 import { RowCapture } from "./tables/row-capture.ts";
 import { Schedules } from "./schedules.ts";
-import { MustAwait, NeedsNewInstance, quiet, Runner, type Steps, undone } from "./steps.ts";
+import { MustAwait, Runner } from "./steps.ts";
 import { forgetStatistics } from "./tables/statistics.ts";
 import { StoredValues } from "./tables/stored-values.ts";
 import { exportMethod, exportRanges, type ExportRequest } from "./transfer/table-export.ts";
@@ -49,24 +43,8 @@ import { createImports, halfRestored } from "./transfer/table-import.ts";
 /** The numbers of the parts in commands, which never change. */
 export const partNumbers = { schedules: 0, effects: 1, presence: 2 } as const;
 
-/** The entries of one batch have about so many bytes at most, unless a single command has more. */
-const maxBatchBytes = 4_000_000;
 const defines = /\b(?:CREATE|ALTER|DROP)\b/i;
-const timer = encodeTimer();
 const nothing = encodeResult({ kind: "returned", value: undefined }, "");
-
-/** What the leader proposes for a command, and what it calls when that is applied. */
-interface Prepared {
-  readonly entries: readonly Uint8Array[];
-  readonly deferred: readonly DeferredCall[];
-}
-
-/** Commands whose outcome is known between two turns of the node. The next turn finds it. */
-interface Awaited {
-  readonly commands: readonly Uint8Array[];
-  readonly next: NextEntry;
-  outcome: { readonly prepared: readonly Prepared[] } | { readonly error: unknown } | null;
-}
 
 export class ClassMachine implements StateMachine {
   private readonly sql: Sql;
@@ -76,7 +54,7 @@ export class ClassMachine implements StateMachine {
   /** By the numbers with which commands name them. */
   private readonly inOrder: readonly Part[];
   private readonly methods: Methods;
-  private readonly commands: CommandRunner;
+  private readonly preparer: CommandPreparer;
   private readonly runner: Runner;
   private readonly capture: RowCapture;
   private readonly results: KeptResults;
@@ -86,14 +64,7 @@ export class ClassMachine implements StateMachine {
   private readonly fatalTimers: FatalTimers;
   /** The last entry of the log that this instance has applied. */
   private appliedIndex = 0;
-  private awaited: Awaited | null = null;
   private mayHaveStatistics = true;
-  /**
-   * The last timer or report that this node has prepared, until anything changes the tables. Its method can take longer than an
-   * election, and no caller gives up on it. Each leader in turn would run it, and lose its entry.
-   */
-  private unapplied: { readonly command: Uint8Array; readonly rules: number; readonly prepared: Prepared } | null =
-    null;
   /** When a part has something to do. Null if their tables have changed since. Most calls leave them alone. */
   private partsDueMs: number | null = null;
   /** The columns of all tables but those of `partTables`, for digests. Null if the definitions may have changed since. */
@@ -143,8 +114,20 @@ export class ClassMachine implements StateMachine {
     this.pieces = new Pieces(partTables);
     this.fatalTimers = new FatalTimers(given);
     const { methods, results, inOrder: parts } = this;
-    this.commands = new CommandRunner({ sql, object, methods, recorder, runner, results, messages, parts });
+    const commands = new CommandRunner({ sql, object, methods, recorder, runner, results, messages, parts });
     this.state = new ClassState(host, methods);
+    this.preparer = new CommandPreparer({
+      object,
+      methods,
+      runner,
+      capture,
+      commands,
+      state: this.state,
+      schedules: this.parts.schedules,
+      fatalTimers: this.fatalTimers,
+      appliedIndex: () => this.appliedIndex,
+      finish: (record, index) => this.finish(record, index),
+    });
     this.live = new Live(messages, presence, {
       ...object.clients,
       appliedIndex: () => this.appliedIndex,
@@ -175,15 +158,12 @@ export class ClassMachine implements StateMachine {
 
   /** Runs the commands one after the other, and undoes what they have changed. Returns nothing while their code may go on. */
   prepare(commands: readonly Uint8Array[], next: NextEntry): readonly (readonly Uint8Array[])[] {
-    if (this.awaited?.outcome === null) return [];
+    if (this.preparer.isWaiting) return [];
     this.capture.startNoting();
     this.capture.isInDeploy = hasEarlierRelease(next.rules);
     this.planAlike(next.rules);
     if (this.partTables.areNeeded) this.partTables.create();
-    const prepared =
-      this.takeAwaited(commands, next) ?? this.preparedBefore(commands, next) ?? this.prepareNow(commands, next);
-    if (prepared.length > 0) this.fatalTimers.end();
-    this.keep(commands, next, prepared);
+    const prepared = this.preparer.prepare(commands, next);
     let index = next.index - 1;
     this.proposed.clear();
     for (const one of prepared) {
@@ -198,7 +178,7 @@ export class ClassMachine implements StateMachine {
   apply(commands: readonly CommittedCommand[]): Uint8Array[] {
     const results = commands.map((committed) => {
       this.appliedIndex = committed.index;
-      this.unapplied = null;
+      this.preparer.forget();
       this.planAlike(committed.rules ?? this.rules);
       const expected = this.ownEntries.get(committed.index);
       this.ownEntries.delete(committed.index);
@@ -283,7 +263,7 @@ export class ClassMachine implements StateMachine {
   }
 
   recovered(): void {
-    this.unapplied = null;
+    this.preparer.forget();
     this.parts.messages.recovered();
   }
 
@@ -353,137 +333,6 @@ export class ClassMachine implements StateMachine {
         this.object.failed("a call of a binding", error);
       }
     }
-  }
-
-  private keep([command]: readonly Uint8Array[], { rules }: NextEntry, [prepared]: readonly Prepared[]): void {
-    if (command === undefined || prepared === undefined || decodeCommand(command)?.kind === "call") return;
-    this.unapplied = { command, rules, prepared };
-  }
-
-  private preparedBefore([command = nothing]: readonly Uint8Array[], { rules }: NextEntry): readonly Prepared[] | null {
-    const { unapplied } = this;
-    return unapplied?.rules === rules && equalBytes(unapplied.command, command) ? [unapplied.prepared] : null;
-  }
-
-  private prepareNow(commands: readonly Uint8Array[], next: NextEntry): readonly Prepared[] {
-    const { runs } = this.methods.counts;
-    let first: readonly Prepared[] | null = null;
-    if (this.beginWatch(commands, next)) return [];
-    try {
-      first = this.runner.now(undone(this.prepareAll(commands, next)));
-      if (this.object.hasGoneOn === undefined || this.methods.counts.runs === runs) return first;
-    } catch (error) {
-      if (!(error instanceof MustAwait)) throw error;
-    }
-    const awaited: Awaited = { commands, next, outcome: null };
-    const { appliedIndex } = this;
-    this.awaited = awaited;
-    const resume = next.postpone?.();
-    void this.prepareLater(awaited, first).then(() => {
-      // This node may lead no more by its next turn.
-      const outcome = this.appliedIndex === appliedIndex ? awaited.outcome : null;
-      if (outcome !== null && "prepared" in outcome) this.keep(commands, next, outcome.prepared);
-      resume?.();
-    });
-    return [];
-  }
-
-  /** Returns whether a late timer has to wait until this node has stored that it runs. */
-  private beginWatch(commands: readonly Uint8Array[], next: NextEntry): boolean {
-    const { sync } = this.object;
-    if (sync === undefined || !equalBytes(commands[0] ?? nothing, timer)) return false;
-    const lateMs = (): number => this.parts.schedules.lateMs(next.timeMs, this.state.now().timeMs);
-    if (!this.fatalTimers.begin(next.timeMs, lateMs)) return false;
-    this.awaited = { commands, next, outcome: null };
-    const resume = next.postpone?.();
-    // The transaction of this turn ends first.
-    void Promise.allSettled([Promise.resolve().then(sync)]).then(() => {
-      this.awaited = null;
-      resume?.();
-    });
-    return true;
-  }
-
-  /**
-   * Only a transaction that awaits can keep what a method leaves to microtasks, and it costs about as much as the rest of a call. So
-   * synchronous code runs without one, and its outcome counts if no code has gone on.
-   *
-   * @param first that outcome; null if the code is known to await
-   */
-  private async prepareLater(awaited: Awaited, first: readonly Prepared[] | null): Promise<void> {
-    try {
-      // The turn of the node ends first, because all that is written from here on is undone. So does what the first run has started.
-      const hasGoneOn = await (this.object.hasGoneOn?.() ?? quiet().then(() => false));
-      if (first !== null && !hasGoneOn) {
-        awaited.outcome = { prepared: first };
-        return;
-      }
-      if (hasGoneOn) this.state.forgetAttempt();
-      // Entries of another leader can have come meanwhile.
-      this.capture.startNoting();
-      const { lateUses } = this.methods.counts;
-      const running = this.runner.later(undone(this.prepareAll(awaited.commands, awaited.next)));
-      const prepared = await running.finally(() => this.fatalTimers.end());
-      // The refusal can have stopped a library for good, such as one with a chain of promises. Only a new instance has a new one.
-      if (first !== null && this.methods.counts.lateUses === lateUses) {
-        throw new Error("A method has left work to a library, which did not repeat it. Declare the method as async.");
-      }
-      awaited.outcome = { prepared };
-    } catch (error) {
-      // The node has not failed, so this must not count towards a pause.
-      if (error instanceof NeedsNewInstance) await this.object.instance?.restart(error.message).catch(() => undefined);
-      awaited.outcome = { error };
-    }
-  }
-
-  /** Returns null if the log or the commands are no longer those that the outcome is for. */
-  private takeAwaited(commands: readonly Uint8Array[], next: NextEntry): readonly Prepared[] | null {
-    const { awaited } = this;
-    this.awaited = null;
-    if (awaited?.outcome === null || awaited?.next.index !== next.index || awaited.next.rules > next.rules) return null;
-    if ("error" in awaited.outcome) throw awaited.outcome.error;
-    const other = awaited.commands.findIndex((command, at) => !equalBytes(command, commands[at] ?? nothing));
-    return other === 0 ? null : awaited.outcome.prepared.slice(0, other < 0 ? undefined : other);
-  }
-
-  private *prepareAll(commands: readonly Uint8Array[], next: NextEntry): Steps<readonly Prepared[]> {
-    if (this.object.instance?.isOutdated === true) throw new NeedsNewInstance("Another node has written");
-    const prepared: Prepared[] = [];
-    let [index, bytes] = [next.index, 0];
-    const hanging = (): number => this.object.instance?.hanging.size ?? 0;
-    const hangingBefore = hanging();
-    this.methods.followsHangingCode = hangingBefore > 0;
-    try {
-      for (const [at, command] of commands.entries()) {
-        const entries = yield* this.prepareNext(command, { ...next, index }, at === commands.length - 1);
-        prepared.push({ entries, deferred: this.methods.deferred.splice(0) });
-        index += entries.length;
-        bytes += entries.reduce((sum, { length }) => sum + length, 0);
-        if (bytes >= maxBatchBytes || hanging() > hangingBefore) break;
-      }
-      return prepared;
-    } finally {
-      this.methods.deferred.length = 0;
-    }
-  }
-
-  /** A command first creates or migrates the tables, so that it meets those that its code expects. */
-  private *prepareNext(command: Uint8Array, next: NextEntry, isLast: boolean): Steps<readonly Uint8Array[]> {
-    const { state } = this;
-    const isTimer = decodeCommand(command)?.kind === "timer";
-    const mistake = this.object.mistake();
-    const migration = mistake === null ? yield* state.advance(next) : null;
-    const error = mistake ?? state.refusal;
-    if (isTimer && (error !== null || next.timeMs >= state.nextMigrationMs)) {
-      return migration === null ? [encodeNoMigration()] : encodeRecord(migration);
-    }
-    if (error !== null) {
-      const result = encodeResult({ kind: "threw", error }, "");
-      return encodeRecord({ kind: "command", timeMs: state.timeMs, kept: null, result, changes: [] });
-    }
-    const record = yield* this.commands.run(command, next, state.timeMs);
-    if (!isLast) this.finish(record, next.index);
-    return [...(migration === null ? [] : encodeRecord(migration)), ...encodeRecord(record)];
   }
 
   private applyRecord(record: LogRecord, committed: CommittedCommand): Uint8Array {
