@@ -1,13 +1,14 @@
 /** Tests `raftctl` as a user has it: from the packed package, as a process, against a cluster. */
 
 import { execFileSync, spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer as createHttpServer } from "node:http";
-import { createServer } from "node:net";
+import { type AddressInfo, connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { type LocalCluster, startLocalCluster } from "../../scripts/lib/local-cluster.ts";
 import { type EtcdServer, isInstalled, startEtcd } from "../etcd/compare/etcd-server.ts";
 import { projectPath } from "../support/source-tree.ts";
@@ -86,13 +87,17 @@ function bytesIn(output: string): Uint8Array {
   return Uint8Array.from(output, (character) => character.charCodeAt(0));
 }
 
-/** An address where nothing listens. */
+/** An address at which nothing listens. An outgoing connection holds its port, or a server of another test could get it. */
 async function closedUrl(): Promise<string> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const { port } = server.address() as { readonly port: number };
-  await new Promise((resolve) => server.close(resolve));
-  return `http://127.0.0.1:${port}`;
+  const server = createServer().listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const socket = connect((server.address() as AddressInfo).port, "127.0.0.1");
+  onTestFinished(() => {
+    socket.destroy();
+    server.close();
+  });
+  await once(socket, "connect");
+  return `http://127.0.0.1:${socket.localPort}`;
 }
 
 /** What works the same with both servers. */
