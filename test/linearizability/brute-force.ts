@@ -1,7 +1,13 @@
 /** Checks linearizability by definition: tries all orders of a small history. */
 
-import type { Operation } from "./history.ts";
-import type { Condition, KeyValueAnswer, KeyValueCall, Seen, WriteCall } from "./key-value-call.ts";
+import type { Operation } from "../../src/linearizability/history.ts";
+import type {
+  Condition,
+  KeyValueAnswer,
+  KeyValueCall,
+  Seen,
+  WriteCall,
+} from "../../src/linearizability/key-value-call.ts";
 
 type KeyValueOperation = Operation<KeyValueCall, KeyValueAnswer>;
 

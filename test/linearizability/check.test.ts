@@ -1,12 +1,12 @@
 /** Tests the checker on long histories: its findings, its effort, and its limits. */
 
 import { describe, expect, test } from "vitest";
-import { checkLinearizability } from "./check.ts";
-import type { Operation } from "./history.ts";
-import type { KeyValueAnswer, KeyValueCall } from "./key-value-call.ts";
-import { keyValueModel, modelOfRevisions } from "./key-value-model.ts";
+import { checkLinearizability } from "../../src/linearizability/check.ts";
+import type { Operation } from "../../src/linearizability/history.ts";
+import type { KeyValueAnswer, KeyValueCall } from "../../src/linearizability/key-value-call.ts";
+import { keyValueModel, modelOfRevisions } from "../../src/linearizability/key-value-model.ts";
 import { makeHistory } from "./long-history.ts";
-import { partitionOf } from "./partition.ts";
+import { partitionOf } from "../../src/linearizability/partition.ts";
 
 type KeyValueOperation = Operation<KeyValueCall, KeyValueAnswer>;
 

@@ -3,9 +3,9 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { isLinearizable, isLinearizableByCount } from "./brute-force.ts";
-import { checkLinearizability } from "./check.ts";
-import { historyUntil } from "./history.ts";
-import { keyValueModel, modelOfRevisions } from "./key-value-model.ts";
+import { checkLinearizability } from "../../src/linearizability/check.ts";
+import { historyUntil } from "../../src/linearizability/history.ts";
+import { keyValueModel, modelOfRevisions } from "../../src/linearizability/key-value-model.ts";
 import { histories } from "./random-history.ts";
 
 const runs = { numRuns: 2000 };

@@ -1,10 +1,10 @@
 /** Tests the model with histories whose validity is obvious. */
 
 import { describe, expect, test } from "vitest";
-import { checkLinearizability } from "./check.ts";
-import type { Operation } from "./history.ts";
-import type { Condition, KeyValueAnswer, KeyValueCall, Seen, Step } from "./key-value-call.ts";
-import { keyValueModel } from "./key-value-model.ts";
+import { checkLinearizability } from "../../src/linearizability/check.ts";
+import type { Operation } from "../../src/linearizability/history.ts";
+import type { Condition, KeyValueAnswer, KeyValueCall, Seen, Step } from "../../src/linearizability/key-value-call.ts";
+import { keyValueModel } from "../../src/linearizability/key-value-model.ts";
 
 type KeyValueOperation = Operation<KeyValueCall, KeyValueAnswer>;
 type Times = readonly [fromMs: number, toMs: number];

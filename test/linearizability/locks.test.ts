@@ -1,9 +1,9 @@
 /** Tests the model of locks with valid and invalid histories. */
 
 import { describe, expect, test } from "vitest";
-import { checkLinearizability } from "./check.ts";
-import type { Operation } from "./history.ts";
-import { type LockAnswer, type LockCall, lockModel } from "./lock-model.ts";
+import { checkLinearizability } from "../../src/linearizability/check.ts";
+import type { Operation } from "../../src/linearizability/history.ts";
+import { type LockAnswer, type LockCall, lockModel } from "../../src/linearizability/lock-model.ts";
 
 function operation(
   kind: LockCall["kind"],

@@ -1,8 +1,8 @@
 /** Generates long histories of many clients and an atomic store, to test the checker. */
 
 import { Random } from "../sim/random.ts";
-import type { Operation } from "./history.ts";
-import type { KeyValueAnswer, KeyValueCall } from "./key-value-call.ts";
+import type { Operation } from "../../src/linearizability/history.ts";
+import type { KeyValueAnswer, KeyValueCall } from "../../src/linearizability/key-value-call.ts";
 
 export interface LongHistory {
   readonly seed: number;

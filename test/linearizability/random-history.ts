@@ -1,8 +1,8 @@
 /** Generates random small histories: valid ones without some responses, some of them then falsified. */
 
 import * as fc from "fast-check";
-import type { Operation } from "./history.ts";
-import type { Condition, KeyValueAnswer, KeyValueCall, Seen } from "./key-value-call.ts";
+import type { Operation } from "../../src/linearizability/history.ts";
+import type { Condition, KeyValueAnswer, KeyValueCall, Seen } from "../../src/linearizability/key-value-call.ts";
 
 type KeyValueOperation = Operation<KeyValueCall, KeyValueAnswer>;
 

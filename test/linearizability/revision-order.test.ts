@@ -1,7 +1,7 @@
 /** Tests the check that revisions rise with time over all keys. */
 
 import { expect, test } from "vitest";
-import { checkRevisionOrder, type RevisionSeen } from "./revision-order.ts";
+import { checkRevisionOrder, type RevisionSeen } from "../../src/linearizability/revision-order.ts";
 
 const at = (invokedAtMs: number, atMs: number, revision: number, isWrite: boolean): RevisionSeen => ({
   text: `${isWrite ? "put" : "get"} at ${invokedAtMs}`,

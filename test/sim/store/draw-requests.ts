@@ -2,7 +2,7 @@
 
 import type { Command, CommandBody, Compare, LeaseId, Operation, Query } from "../../../src/kv/model.ts";
 import { bytes, increment, list, put, range, remove, txn } from "../../kv/store/requests.ts";
-import type { KeyValueCall } from "../../linearizability/key-value-call.ts";
+import type { KeyValueCall } from "../../../src/linearizability/key-value-call.ts";
 import type { Random } from "../random.ts";
 import type { StoreSettings } from "../settings.ts";
 

@@ -1,10 +1,10 @@
 /** The history of the keys that only clients change, for the linearizability checker. */
 
 import type { CommandResult, Item, OperationResult, QueryAnswer, TxnResult } from "../../../src/kv/model.ts";
-import { checkLinearizability } from "../../linearizability/check.ts";
-import type { Operation } from "../../linearizability/history.ts";
-import type { KeyValueAnswer, KeyValueCall, Seen } from "../../linearizability/key-value-call.ts";
-import { modelOfRevisions } from "../../linearizability/key-value-model.ts";
+import { checkLinearizability } from "../../../src/linearizability/check.ts";
+import type { Operation } from "../../../src/linearizability/history.ts";
+import type { KeyValueAnswer, KeyValueCall, Seen } from "../../../src/linearizability/key-value-call.ts";
+import { modelOfRevisions } from "../../../src/linearizability/key-value-model.ts";
 import { text } from "../../kv/store/requests.ts";
 import { demand } from "../check/violation.ts";
 

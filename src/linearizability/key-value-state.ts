@@ -70,7 +70,7 @@ export function write(
   values: ReadonlyMap<string, string | null>,
   revision: number | null,
 ): KeyValueState | null {
-  if (revision !== null && (revision <= state.floor || !hasRoom(state, revision))) return null;
+  if (revision !== null && (revision <= state.floor || !hasFreeRevisions(state, revision))) return null;
   const kept = state.writes.flatMap((before) => {
     const left = without(before, values);
     if (left.values.size === 0) return [];
@@ -84,7 +84,7 @@ export function write(
 }
 
 /** Returns whether all writes with unknown revisions fit below a revision. */
-export function hasRoom({ floor, opened, gap }: KeyValueState, below: number): boolean {
+export function hasFreeRevisions({ floor, opened, gap }: KeyValueState, below: number): boolean {
   return opened === 0 || gap === null || opened <= gap(floor, below);
 }
 

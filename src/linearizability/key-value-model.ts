@@ -14,7 +14,7 @@ import {
   describeState,
   find,
   fingerprint,
-  hasRoom,
+  hasFreeRevisions,
   type KeyValueState,
   nothingStored,
   tell,
@@ -55,7 +55,7 @@ export const keyValueModel: Model<KeyValueState, KeyValueCall, KeyValueAnswer> =
 
   step(state, call, answer) {
     const { storeRevision } = answer ?? {};
-    if (storeRevision !== undefined && !hasRoom(state, storeRevision + 1)) return [];
+    if (storeRevision !== undefined && !hasFreeRevisions(state, storeRevision + 1)) return [];
     switch (call.kind) {
       case "get":
         if (answer === null) return [state];
@@ -92,7 +92,7 @@ export const keyValueModel: Model<KeyValueState, KeyValueCall, KeyValueAnswer> =
     return revision === undefined ? null : 2 * revision + (changes ? 0 : 1);
   },
 
-  mayFollow: (state, place) => hasRoom(state, place % 2 === 0 ? place / 2 : (place + 1) / 2),
+  mayFollow: (state, place) => hasFreeRevisions(state, place % 2 === 0 ? place / 2 : (place + 1) / 2),
 
   burden: ({ opened }) => opened,
 

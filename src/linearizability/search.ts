@@ -71,8 +71,8 @@ export class Search<State, Call, Answer> {
   private readonly ordered: Uint8Array;
   private orderedCount = 0;
   /** The completed operations with a known place, in that order. */
-  private readonly byPlace: readonly number[];
-  /** All operations before this rank of `byPlace` are in the order. */
+  private readonly byOrdinal: readonly number[];
+  /** All operations before this rank of `byOrdinal` are in the order. */
   private lowestRank = 0;
   /** One bit for each unknown operation in the order. */
   private used = 0n;
@@ -92,10 +92,10 @@ export class Search<State, Call, Answer> {
         this.completed.push({ operation, call, invokedAtMs, ...completion, place, rank: Number.POSITIVE_INFINITY });
       }
     }
-    this.byPlace = [...this.completed.keys()]
+    this.byOrdinal = [...this.completed.keys()]
       .filter((position) => this.at(position).place !== null)
-      .toSorted((one, other) => this.placeOf(one) - this.placeOf(other));
-    for (const [rank, position] of this.byPlace.entries()) this.at(position).rank = rank;
+      .toSorted((one, other) => this.ordinalOf(one) - this.ordinalOf(other));
+    for (const [rank, position] of this.byOrdinal.entries()) this.at(position).rank = rank;
     const { length } = this.completed;
     this.next = Int32Array.from({ length: length + 1 }, (_, position) => (position + 1) % (length + 1));
     this.previous = Int32Array.from({ length: length + 1 }, (_, position) => (position + length) % (length + 1));
@@ -147,7 +147,7 @@ export class Search<State, Call, Answer> {
     const candidates: number[] = [];
     // An operation that was invoked after the earliest response must follow the operation with that response.
     let untilMs = Number.POSITIVE_INFINITY;
-    const lowest = this.lowestPlace();
+    const lowest = this.lowestOrdinal();
     for (let position = this.next[length] ?? length; position !== length; position = this.next[position] ?? length) {
       const { invokedAtMs, atMs, place } = this.at(position);
       if (invokedAtMs > untilMs) break;
@@ -163,14 +163,14 @@ export class Search<State, Call, Answer> {
   }
 
   /** The lowest known place among the operations that are not yet in the order. */
-  private lowestPlace(): number {
-    const { byPlace, ordered } = this;
-    while (this.lowestRank < byPlace.length && ordered[byPlace[this.lowestRank] ?? 0] === 1) this.lowestRank += 1;
-    const lowest = byPlace[this.lowestRank];
-    return lowest === undefined ? Number.POSITIVE_INFINITY : this.placeOf(lowest);
+  private lowestOrdinal(): number {
+    const { byOrdinal, ordered } = this;
+    while (this.lowestRank < byOrdinal.length && ordered[byOrdinal[this.lowestRank] ?? 0] === 1) this.lowestRank += 1;
+    const lowest = byOrdinal[this.lowestRank];
+    return lowest === undefined ? Number.POSITIVE_INFINITY : this.ordinalOf(lowest);
   }
 
-  private placeOf(position: number): number {
+  private ordinalOf(position: number): number {
     return this.at(position).place ?? Number.POSITIVE_INFINITY;
   }
 
@@ -206,7 +206,7 @@ export class Search<State, Call, Answer> {
 
   private unknownMoves({ state, without, untilMs }: Frame<State>): Move<State>[] {
     const moves: Move<State>[] = [];
-    const lowest = this.lowestPlace();
+    const lowest = this.lowestOrdinal();
     for (const [position, { call, invokedAtMs }] of this.unknown.entries()) {
       if (invokedAtMs > untilMs) break;
       if ((this.used >> BigInt(position)) & 1n) continue;
