@@ -14,8 +14,7 @@ export class Etcdctl {
   private readonly options: readonly string[];
 
   constructor(url: string, ...options: readonly string[]) {
-    // For some commands, etcdctl 3.4 sends the endpoint as the authority of HTTP/2, where a scheme is invalid.
-    this.options = [`--endpoints=${new URL(url).host}`, "--dial-timeout=20s", "--command-timeout=30s", ...options];
+    this.options = [`--endpoints=${url}`, "--dial-timeout=20s", "--command-timeout=30s", ...options];
   }
 
   /** @param words separated by spaces */

@@ -1,17 +1,16 @@
 /** Serves etcd's gRPC API over HTTP/2, in front of a store. */
 
-import { setMaxListeners } from "node:events";
-import { promisify } from "node:util";
+import { once, setMaxListeners } from "node:events";
+import type { AddressInfo, Server as Acceptor, Socket } from "node:net";
 import {
-  logVerbosity,
   type sendUnaryData,
   Server,
   ServerCredentials,
   type ServerDuplexStream,
   type ServerUnaryCall,
-  setLogVerbosity,
 } from "@grpc/grpc-js";
 import { CliError, exitCode, sentenceOf } from "../exit.ts";
+import { createAcceptor } from "./connections.ts";
 import { HttpUpstream, type UpstreamOptions } from "./http-upstream.ts";
 import { LeaderMonitor, type MonitorTiming } from "./leader-monitor.ts";
 import { type Certificates, checkListener } from "./listener.ts";
@@ -62,6 +61,8 @@ class ProxyServer implements GrpcProxy {
   private readonly stopping = new AbortController();
   private readonly upstream: HttpUpstream;
   private readonly translator: Translator;
+  private readonly sockets = new Set<Socket>();
+  private acceptor: Acceptor | undefined;
 
   constructor(options: GrpcProxyOptions) {
     const { signal } = this.stopping;
@@ -76,23 +77,30 @@ class ProxyServer implements GrpcProxy {
   async listen(): Promise<void> {
     const { listen, certificates } = this.options;
     const { host, port } = checkListener(listen, certificates);
-    // The library would print a failure to listen, which the caller reports.
-    if (process.env["GRPC_VERBOSITY"] === undefined) setLogVerbosity(logVerbosity.NONE);
-    const bind = promisify(this.server.bindAsync.bind(this.server));
-    const bound = await bind(`${host}:${port}`, credentialsOf(certificates)).catch((error: unknown) => {
+    const injector = this.server.createConnectionInjector(ServerCredentials.createInsecure());
+    const acceptor = createAcceptor(certificates, (connection) => injector.injectConnection(connection));
+    this.acceptor = acceptor.on("connection", (socket) => {
+      this.sockets.add(socket.on("close", () => this.sockets.delete(socket)));
+    });
+    await once(acceptor.listen(port, host.replace(/[[\]]/g, "")), "listening").catch((error: unknown) => {
       const cause = /\bE[A-Z]{4,}\b/.exec(sentenceOf(error))?.[0] ?? sentenceOf(error);
       throw new CliError(`Cannot listen on ${listen}: ${cause}.`, exitCode.usage, "Name another address.");
     });
+    acceptor.on("error", (error) => this.options.onProblem?.(`A connection has failed: ${sentenceOf(error)}`));
+    const { port: bound } = acceptor.address() as AddressInfo;
     this.url = `${certificates === undefined ? "http" : "https"}://${host}:${bound}`;
   }
 
   async stop(): Promise<void> {
     await new Promise<void>((resolve) => {
       const timer = setTimeout(resolve, drainMs);
-      this.server.tryShutdown(() => resolve(clearTimeout(timer)));
+      this.acceptor?.close(() => resolve(clearTimeout(timer)));
+      // It tells the clients to leave, but does not wait for connections that it has not accepted itself.
+      this.server.tryShutdown(() => {});
       this.stopping.abort();
     });
     this.server.forceShutdown();
+    for (const socket of this.sockets) socket.destroy();
     this.upstream.close();
   }
 
@@ -174,10 +182,4 @@ function write(call: StreamCall, bytes: Buffer, ended: AbortSignal): Promise<voi
     ended.addEventListener("abort", fail);
     call.write(bytes, () => resolve(ended.removeEventListener("abort", fail)));
   });
-}
-
-function credentialsOf(certificates: Certificates | undefined): ServerCredentials {
-  if (certificates === undefined) return ServerCredentials.createInsecure();
-  const { cert, key, trustedCa = null } = certificates;
-  return ServerCredentials.createSsl(trustedCa, [{ cert_chain: cert, private_key: key }], trustedCa !== null);
 }

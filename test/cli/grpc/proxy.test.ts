@@ -1,10 +1,14 @@
 /** Tests the proxy between a gRPC client and the Worker. */
 
 import { createHash } from "node:crypto";
+import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import type { ServerResponse } from "node:http";
+import { connect as connectHttp2 } from "node:http2";
+import { connect as connectTcp } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
 import {
   type ChannelCredentials,
   Client,
@@ -171,7 +175,11 @@ describe("a unary call", () => {
       store.override = failure;
       expect(await statusOf("/Put", { key })).toBe(lost);
     }
-    store.close();
+    // Nothing listens at the port of an outgoing connection, and no server of another test can get it.
+    const holder = connectTcp(Number(new URL(url).port), "127.0.0.1");
+    cleanups.push(() => holder.destroy());
+    await once(holder, "connect");
+    url = `http://127.0.0.1:${holder.localPort}`;
     await start();
     expect(await statusOf("/Put", { key })).toBe("14 there is no connection available");
     expect(problems.at(-1)).toBe(`${url} cannot be reached: ECONNREFUSED.`);
@@ -225,6 +233,25 @@ describe("the listener", () => {
       expect(() => checkListener(address, undefined)).toThrow("is not an IP address with a port");
     },
   );
+
+  test("serves clients whose authority is not valid in HTTP/2, also after it has left the table of headers", async () => {
+    store.override = (response) => response.end(JSON.stringify({ members: [{ ID: "1" }] }));
+    const session = connectHttp2(proxy.url);
+    cleanups.push(() => session.destroy());
+    const path = "/etcdserverpb.Cluster/MemberList";
+    const invalid = ["#initially=[http://127.0.0.1:2379]", "http://a:1", "/", `{${"a/".repeat(200)}}`];
+    const valid = ["Etcd-0.XZ_q.example:2379", "[2001:db8:1111:2222:aaaa:cccc:1111:2222]:2379"];
+    for (let round = 0; round < 4; round += 1) {
+      for (const authority of [...invalid, ...valid]) {
+        const headers = { ":method": "POST", ":path": path, ":authority": authority, filler: `${round}`.repeat(1500) };
+        const stream = session.request({ ...headers, "content-type": "application/grpc" }).end(Buffer.alloc(5));
+        const body = await buffer(stream);
+        expect(decodeMessage(grpcMethods.get(path)!.response, body.subarray(5))).toEqual({
+          members: [{ ID: "1", clientURLs: [valid.includes(authority) ? `http://${authority}` : proxy.url] }],
+        });
+      }
+    }
+  });
 
   test("reports a port that is taken", async () => {
     await expect(start({ listen: new URL(proxy.url).host })).rejects.toThrow("EADDRINUSE");
