@@ -193,12 +193,15 @@ export class History {
   changesWithin(range: KeyRange, after: number, last: number, limit: number): Change[] {
     const found: Change[] = [];
     for (let position = after; position < last && found.length < limit;) {
-      const block = this.pending.blockAfter(position);
+      let block = this.pending.blockAfter(position);
+      while (block !== undefined && block.firstPosition <= last && isDisjoint(range, block.keys)) {
+        block = this.pending.blockAfter(block.lastPosition);
+      }
       const written = Math.min(last, (block?.firstPosition ?? Number.POSITIVE_INFINITY) - 1);
       if (position < written) found.push(...this.writtenChanges(range, position, written, limit - found.length));
       if (block === undefined || block.firstPosition > last) break;
       if (found.length < limit) {
-        const changes = isDisjoint(range, block.keys) ? [] : this.changesOfBlock(block);
+        const changes = this.changesOfBlock(block);
         const isWanted = ({ state }: Change): boolean =>
           state.position > position && state.position <= last && isWithin(state.key, range);
         found.push(...changes.filter(isWanted).slice(0, limit - found.length));

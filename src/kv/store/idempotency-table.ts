@@ -24,6 +24,7 @@ const rowBytes = 150;
 /** How much one command trims, so that no turn takes long: no further row after so many bytes of results. */
 const trimLimits = { rows: 1024, bytes: 4 * 1024 * 1024 } as const;
 
+const emptyResults = "UPDATE kv_remembered SET result = x'' WHERE length(result) > 0 AND";
 const columns = ["slot", "key", "time_ms", "fingerprint", "result"];
 
 /**
@@ -99,7 +100,8 @@ export class IdempotencyTable {
     );
     meta.remembered += 1;
     meta.rememberedFrom = Math.max(meta.rememberedFrom, meta.remembered - limits.commands);
-    while (meta.rememberedBytes > limits.bytes && meta.rememberedFrom < meta.remembered - 1) this.deleteOldest();
+    // Any number of the oldest commands can be without a result already.
+    for (let rows = 1; this.hasExcess; rows = Math.min(2 * rows, trimLimits.rows)) this.deleteOldest(rows);
   }
 
   /** Stores commands whose results are deleted: the same as an `insert` for each. */
@@ -164,13 +166,29 @@ export class IdempotencyTable {
     return newest - ((newest - slot + limits.commands) % limits.commands);
   }
 
-  private deleteOldest(): void {
+  /** Whether results must be deleted. The newest one stays. */
+  private get hasExcess(): boolean {
+    const { meta, limits } = this;
+    return meta.rememberedBytes > limits.bytes && meta.rememberedFrom < meta.remembered - 1;
+  }
+
+  /** Deletes the oldest result, and while there is an excess those in the next slots, so many at most. */
+  private deleteOldest(most: number): void {
     const { sql, meta, limits } = this;
-    const slot = this.slotOf(meta.rememberedFrom);
-    meta.rememberedBytes -= this.bytesOf("slot = ?", slot);
-    if (limits.formerCommands === null) sql.exec("DELETE FROM kv_remembered WHERE slot = ?", slot);
-    else sql.exec("UPDATE kv_remembered SET result = ? WHERE slot = ?", deletedResult, slot);
-    meta.rememberedFrom += 1;
+    const first = this.slotOf(meta.rememberedFrom);
+    const end = first === meta.rememberedFrom % limits.commands ? Math.min(first + most, limits.commands) : first + 1;
+    const slots = "slot >= ?1 AND slot < ?2";
+    const statement = `SELECT slot, time_ms, length(result) AS bytes FROM kv_remembered WHERE ${slots} ORDER BY slot`;
+    const rows = sql.exec<OldestRow>(statement, first, end).toArray();
+    let count = 0;
+    do {
+      const row = rows[count];
+      if (row?.slot === first + count) meta.rememberedBytes -= row.bytes;
+      meta.rememberedFrom += 1;
+      count += 1;
+    } while (this.hasExcess && rows[count]?.slot === first + count);
+    const change = limits.formerCommands === null ? "DELETE FROM kv_remembered WHERE" : emptyResults;
+    sql.exec(`${change} ${slots}`, first, first + count);
   }
 
   /** The slot of a command, given by its sequence number from 0. It may date from before the ring grew. */

@@ -24,8 +24,8 @@ export interface PendingDeletion extends DeletionTarget {
   readonly firstPosition: number;
   readonly lastPosition: number;
   /**
-   * Divides the keys and their positions into blocks, as far as readers have needed them: to find all takes as long as to
-   * count the keys. No later write changes them.
+   * Divides the keys without a row and their positions into blocks, as far as they were needed: to find all takes as long
+   * as to count the keys. No later write makes one wrong. The key of a written row can be in another block than its position.
    */
   readonly starts: BlockStart[];
 }
@@ -193,9 +193,8 @@ export class PendingDeletions {
 
   /** The reserved position of a key, given its newest row. */
   positionOf(deletion: PendingDeletion, { key }: KeyState): number {
-    const { firstPosition, keys } = this.blockOf(deletion, (start) => start.key <= key);
-    let before = 0;
-    for (const part of this.partsBefore(deletion, { from: keys.from, to: key })) before += this.countIn(deletion, part);
+    const { firstPosition, keys } = this.blockOf(deletion, (start) => start.key <= key, true);
+    const before = this.countIn(deletion, { from: keys.from, to: key });
     return this.unwrittenFrom(firstPosition, before + 1).at(-1) ?? firstPosition;
   }
 
@@ -262,36 +261,52 @@ export class PendingDeletions {
     return { range: { from, to }, existing: conditions.join(" AND ") };
   }
 
-  /** The last block whose start satisfies `isFound`. All blocks before it must satisfy it too. */
-  private blockOf(deletion: PendingDeletion, isFound: (start: BlockStart) => boolean): DeletionBlock {
+  /**
+   * The last block whose start satisfies `isFound`. All blocks before it must satisfy it too.
+   * @param mayHaveGrown whether to divide the block again if keys have been added to it
+   */
+  private blockOf(
+    deletion: PendingDeletion,
+    isFound: (start: BlockStart) => boolean,
+    mayHaveGrown = false,
+  ): DeletionBlock {
     const { starts } = deletion;
     for (let at = Math.max(lastIndex(starts, isFound), 0); ; at += 1) {
       const start = starts[at];
       if (start === undefined) throw new Error("a pending deletion has no such block");
-      const next = starts[at + 1] ?? this.startAfter(deletion, start);
-      if (next !== undefined) starts[at + 1] = next;
-      if (next !== undefined && isFound(next)) continue;
-      const lastPosition = next === undefined ? deletion.lastPosition : next.position - 1;
-      const keys = { from: start.key, to: next?.key ?? deletion.range.to };
-      return { deletion, firstPosition: start.position, lastPosition, keys };
+      let end = starts[at + 1] ?? { position: deletion.lastPosition + 1, key: deletion.range.to };
+      const isLarge =
+        end.position - start.position > this.blockRows ||
+        (mayHaveGrown && this.keyAfter(deletion, start, end, 2 * this.blockRows) !== undefined);
+      if (isLarge) {
+        end = this.startBetween(deletion, start, end);
+        starts.splice(at + 1, 0, end);
+        if (isFound(end)) continue;
+      }
+      const keys = { from: start.key, to: end.key };
+      return { deletion, firstPosition: start.position, lastPosition: end.position - 1, keys };
     }
   }
 
-  private startAfter(deletion: PendingDeletion, { position, key }: BlockStart): BlockStart | undefined {
-    const { blockRows } = this;
-    let skipped = blockRows;
-    for (const part of this.partsBefore(deletion, { from: key, to: deletion.range.to })) {
-      const end = `ORDER BY ${keyColumn(deletion)} LIMIT 1 OFFSET ${skipped}`;
-      const [row] = this.select<{ key: ArrayBuffer }>("SELECT k.key AS key", deletion, part, end);
-      if (row !== undefined) {
-        return {
-          position: this.unwrittenFrom(position, blockRows + 1).at(-1) ?? position,
-          key: latin1FromBytes(row.key),
-        };
-      }
-      skipped -= this.countIn(deletion, part);
-    }
-    return undefined;
+  /** Where a block must end to have at most `blockRows` positions, and as many keys, of the deletion or not. */
+  private startBetween(deletion: PendingDeletion, start: BlockStart, end: BlockStart): BlockStart {
+    const position = Math.min(start.position + this.blockRows, end.position);
+    const unwritten = this.unwrittenBetween(start.position, position);
+    const key = this.keyAfter(deletion, start, end, this.blockRows) ?? end.key;
+    const keys = { from: start.key, to: key };
+    const count = this.countIn(deletion, keys);
+    if (key === end.key && count < unwritten.length) throw new Error(wrongNumber);
+    if (count <= unwritten.length) return { position: unwritten[count] ?? position, key };
+    return { position, key: this.statesOf(deletion, keys, unwritten.length + 1).at(-1)?.key ?? key };
+  }
+
+  /** The key that follows so many between two starts. All keys count that a search for those of the deletion reads. */
+  private keyAfter({ lease }: PendingDeletion, start: BlockStart, end: BlockStart, rows: number): KeyText | undefined {
+    const source = lease === null ? "kv_keys WHERE" : "kv_lease_keys WHERE lease = ?4 AND";
+    const statement = `SELECT key FROM ${source} key >= ?1 AND key < ?2 ORDER BY key LIMIT 1 OFFSET ?3`;
+    const bindings = [bytesFromLatin1(start.key), bytesFromLatin1(end.key), rows, ...(lease === null ? [] : [lease])];
+    const [row] = this.sql.exec<{ key: ArrayBuffer }>(statement, ...bindings).toArray();
+    return row && latin1FromBytes(row.key);
   }
 
   /** The newest rows of the first keys in a range that have no row of the deletion. */
@@ -307,8 +322,12 @@ export class PendingDeletions {
     return states;
   }
 
-  private countIn(deletion: PendingDeletion, part: DeletedRange): number {
-    return this.select<{ count: number }>("SELECT count(*) AS count", deletion, part, "")[0]?.count ?? 0;
+  private countIn(deletion: PendingDeletion, keys: KeyRange): number {
+    let count = 0;
+    for (const part of this.partsBefore(deletion, keys)) {
+      count += this.select<{ count: number }>("SELECT count(*) AS count", deletion, part, "")[0]?.count ?? 0;
+    }
+    return count;
   }
 
   /** Divides a range where deletions before this one begin and end. Those that have finished since do no harm. */
@@ -333,15 +352,19 @@ export class PendingDeletions {
 
   /** The first positions without a row, from this one on. A key that was put again has its row already. */
   private unwrittenFrom(firstPosition: number, count: number): number[] {
-    const positions: number[] = [];
-    for (let from = firstPosition; positions.length < count;) {
-      const to = from + count - positions.length;
-      const statement = "SELECT position FROM kv_revisions WHERE position >= ? AND position < ?";
-      const rows = this.sql.exec<{ position: number }>(statement, from, to).toArray();
-      const written = new Set(rows.map(({ position }) => position));
-      for (; from < to; from += 1) if (!written.has(from)) positions.push(from);
+    const positions = this.unwrittenBetween(firstPosition, firstPosition + count);
+    for (let from = firstPosition + count; positions.length < count; from += this.blockRows) {
+      positions.push(...this.unwrittenBetween(from, from + this.blockRows));
     }
-    return positions;
+    return positions.slice(0, count);
+  }
+
+  private unwrittenBetween(from: number, to: number): number[] {
+    if (from === to) return [];
+    const statement = "SELECT position FROM kv_revisions WHERE position >= ? AND position < ?";
+    const rows = this.sql.exec<{ position: number }>(statement, from, to).toArray();
+    const written = new Set(rows.map(({ position }) => position));
+    return Array.from({ length: to - from }, (_, at) => from + at).filter((position) => !written.has(position));
   }
 
   /** Selects from the keys in a range that a deletion deletes, and whose rows are not written. */

@@ -2,10 +2,14 @@
 
 import { expect, test } from "vitest";
 import { decodeCommand, encodeCommand } from "../../../src/kv/command-codec.ts";
+import { IdempotencyTable, deletedResult } from "../../../src/kv/store/idempotency-table.ts";
+import { openStore } from "../../../src/kv/store/schema.ts";
 import { type CommandBody, type Compare, fingerprintBytes, type Operation } from "../../../src/kv/model.ts";
 import { trimRules } from "../../../src/kv/rules.ts";
 import { defaultIndexLimits } from "../../../src/kv/store/key-index.ts";
 import { maxPendingDeletions } from "../../../src/kv/store/writer.ts";
+import type { SqlCursor, SqlRow, SqlValue } from "../../../src/state-machine.ts";
+import { NodeSql } from "../../support/node-sql.ts";
 import { TestStore } from "./harness.ts";
 import { bytes, put, range, remove, txn } from "./requests.ts";
 
@@ -142,4 +146,67 @@ test("a nested transaction with thousands of ranges is refused before they are c
     depth === 0 ? remove(path, `${path}z`) : txn(times(12, (at) => nested(depth - 1, `${path}/${at}`)));
   expect(new TestStore().run(txn([nested(3, "")]))).toMatchObject(tooMuch);
   expect(new TestStore().run(txn([nested(2, "")]))).toMatchObject({ status: "txn" });
+});
+
+/** Counts statements, and the rows of `kv_keys` that the counts of a pending deletion pass over. */
+class MeteredSql extends NodeSql {
+  work = { statements: 0, keys: 0 };
+
+  override exec<Row extends SqlRow>(statement: string, ...bindings: SqlValue[]): SqlCursor<Row> {
+    this.work.statements += 1;
+    if (statement.startsWith("SELECT count(*) AS count FROM kv_keys AS k WHERE k.key >= ?2")) {
+      const keys = "SELECT count(*) AS count FROM kv_keys WHERE key >= ? AND key < ?";
+      this.work.keys += super.exec<{ count: number }>(keys, ...bindings.slice(1, 3)).toArray()[0]!.count;
+    }
+    return super.exec<Row>(statement, ...bindings);
+  }
+
+  workOf(action: () => unknown): MeteredSql["work"] {
+    this.work = { statements: 0, keys: 0 };
+    action();
+    return this.work;
+  }
+}
+
+const numbered = (from: number, to: number): Operation[] =>
+  times(to - from, (at) => put(`q/${String(from + at).padStart(5, "0")}`, ""));
+const clear = txn([remove("q/", "q0")]);
+
+type Step = (store: TestStore) => unknown;
+
+test.each<[string, Step, Step]>([
+  ["deleted before", (store) => (runAll(store, numbered(0, 1000)), store.run(clear), settle(store)), () => {}],
+  ["added since", () => {}, (store) => runAll(store, [...numbered(1099, 1100), ...numbered(0, 1000)])],
+  ["put again", (store) => runAll(store, numbered(0, 1000)), (store) => runAll(store, numbered(0, 1000))],
+])("the puts under a pending deletion pass once over the keys that were %s", (_, before, after) => {
+  const sql = new MeteredSql();
+  const store = new TestStore({ index: { ...defaultIndexLimits, deletedRows: 16 } }, sql);
+  before(store);
+  runAll(store, numbered(1000, 1100));
+  store.run(clear);
+  after(store);
+  for (const from of [1000, 1040]) {
+    const work = sql.workOf(() => store.run(txn(numbered(from, from + 40).toReversed())));
+    expect(work.keys).toBeGreaterThan(0);
+    expect(work.keys).toBeLessThan(2000);
+    expect(work.statements).toBeLessThan(800);
+    store.restart();
+  }
+  settle(store);
+  expect(store.rows("kv_deletions")).toBe(0);
+});
+
+test("a large result replaces an old one in few statements, however many keys without results come first", () => {
+  const sql = new MeteredSql();
+  const meta = openStore(sql);
+  const table = new IdempotencyTable(sql, meta, { commands: 10_000, bytes: 150, formerCommands: 100 });
+  const keyOf = (key: string): Pick<typeof once, "key" | "fingerprint"> => ({ key, fingerprint: once.fingerprint });
+  table.insertKeys(
+    times(5000, (at) => keyOf(`line ${at}`)),
+    0,
+  );
+  for (const key of ["first", "second"]) table.insert(keyOf(key), 0, new Uint8Array(60));
+  expect(sql.workOf(() => table.insert(keyOf("third"), 0, new Uint8Array(60))).statements).toBeLessThan(60);
+  const results = ["first", "second", "third"].map((key) => table.lookup({ ...once, key }, 0));
+  expect(results).toEqual([deletedResult, new Uint8Array(60), new Uint8Array(60)]);
 });
