@@ -57,6 +57,7 @@ const kinds = ["returned", "threw", "notARead"] as const;
 
 /** Throws a `TypeError` for arguments that can't be copied. */
 export function encodeCall({ method, args }: Call): Uint8Array<ArrayBuffer> {
+  if (typeof method !== "string") throw new TypeError("The name of a method is a string.");
   const values = encodeValue(args, `The arguments of ${method}() contain`);
   return new ByteWriter(values.length + 32).u8(formatVersion).text(method).raw(values).finish();
 }

@@ -72,13 +72,29 @@ export function targetOf(effect: Effect, hosts: readonly string[]): string {
     requireRequest(effect);
     return `fetch ${new URL(effect.fetch).origin}`;
   }
-  if ("queue" in effect) return `queue ${effect.queue}`;
-  if ("service" in effect) return `service ${effect.service}`;
+  if ("queue" in effect) return `queue ${textIn(effect, "queue")}`;
+  if ("service" in effect) {
+    requireCall(effect);
+    return `service ${textIn(effect, "service")}`;
+  }
   if ("object" in effect) {
+    requireCall(effect);
     if (typeof effect.name !== "string") throw new TypeError("The name of an object is a string.");
-    return `object ${effect.object}/${effect.name}`;
+    return `object ${textIn(effect, "object")}/${effect.name}`;
   }
   throw new TypeError("An effect has one of the fields fetch, queue, service and object.");
+}
+
+function textIn<Kind extends Effect>(effect: Kind, field: keyof Kind & string): string {
+  const value = effect[field];
+  if (typeof value === "string") return value;
+  throw new TypeError(`The field ${field} of an effect must be a string.`);
+}
+
+function requireCall(effect: ServiceEffect | ObjectEffect): void {
+  textIn(effect, "call");
+  if (effect.args === undefined || Array.isArray(effect.args)) return;
+  throw new TypeError("The field args of an effect must be an array.");
 }
 
 /** A request that can never be built would hold up those behind it. */

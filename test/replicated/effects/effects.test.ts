@@ -228,3 +228,21 @@ test("effects wait while a migration fails, because their results could not be s
   }
   expect(targets).toEqual([["queue ORDERS"], []]);
 });
+
+test.each([
+  [{ object: "O", name: "a", call: 7 }, "call of an effect must be a string"],
+  [{ object: "O", name: "a", call: "add", args: 5 }, "args of an effect must be an array"],
+  [{ object: 1, name: "a", call: "add" }, "object of an effect must be a string"],
+  [{ service: {}, call: "add" }, "service of an effect must be a string"],
+  [{ service: "S" }, "call of an effect must be a string"],
+  [{ queue: null, message: 1 }, "queue of an effect must be a string"],
+])("the effect %j is refused in its call", (effect, reason) => {
+  const one = node();
+  expect(one.apply(write("ask", effect))).toMatchObject({ error: { message: `The field ${reason}.` } });
+  expect(one.effects.targets()).toEqual([]);
+});
+
+test("a stored effect whose method is not a text can't spoil the records that follow it", () => {
+  expect(() => write(7 as never)).toThrow("The name of a method is a string.");
+  expect(node().apply(write("ask", message("a")))).toMatchObject({ kind: "returned" });
+});
