@@ -94,6 +94,11 @@ export function decodeCall(bytes: Uint8Array): Call | undefined {
   return decoded(bytes, readCall);
 }
 
+/** Whether a command is a call, without the work of decoding its arguments. */
+export function isCall(command: Uint8Array): boolean {
+  return command[0] === formatVersion && commandKinds[command[1] ?? 0] === "call";
+}
+
 /** Undefined for bytes that are not a command. */
 export function decodeCommand(bytes: Uint8Array): Command | undefined {
   return decoded(bytes, (reader): Command => {

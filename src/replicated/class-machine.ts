@@ -92,7 +92,7 @@ export class ClassMachine implements StateMachine {
       // Without code that can run, no result is stored, and each effect would be made again at once.
       (queue) =>
         object.makeEffects({
-          targets: () => (this.refusal === null ? queue.targets() : []),
+          targets: () => (this.refusal === null && !this.fatalTimers.pausesEffects ? queue.targets() : []),
           next: (target, after) => queue.next(target, after),
         }),
       (id, reason) => object.effectGivenUp(id, reason),
@@ -123,7 +123,8 @@ export class ClassMachine implements StateMachine {
       capture,
       commands,
       state: this.state,
-      schedules: this.parts.schedules,
+      parts: this.parts,
+      effectsPart: partNumbers.effects,
       fatalTimers: this.fatalTimers,
       appliedIndex: () => this.appliedIndex,
       finish: (record, index) => this.finish(record, index),
@@ -179,6 +180,7 @@ export class ClassMachine implements StateMachine {
     const results = commands.map((committed) => {
       this.appliedIndex = committed.index;
       this.preparer.forget();
+      this.fatalTimers.pass(committed.timeMs);
       this.planAlike(committed.rules ?? this.rules);
       const expected = this.ownEntries.get(committed.index);
       this.ownEntries.delete(committed.index);

@@ -2,7 +2,7 @@
 
 import { equalBytes } from "../bytes/compare.ts";
 import type { NextEntry } from "../state-machine.ts";
-import { decodeCommand, encodeResult, encodeTimer } from "./call-codec.ts";
+import { decodeCommand, encodeResult, encodeTimer, isCall } from "./call-codec.ts";
 import type { ClassState } from "./class-state.ts";
 import type { CommandRunner } from "./command-runner.ts";
 import type { DeferredCall } from "./deferred-calls.ts";
@@ -38,7 +38,9 @@ interface PreparerHost {
   readonly capture: RowCapture;
   readonly commands: CommandRunner;
   readonly state: ClassState;
-  readonly schedules: Parts["schedules"];
+  readonly parts: Parts;
+  /** The number by which commands name the effects. */
+  readonly effectsPart: number;
   readonly fatalTimers: FatalTimers;
   appliedIndex(): number;
   /** Stores the result and the time of a command, as applying it does. */
@@ -79,7 +81,7 @@ export class CommandPreparer {
   }
 
   private keep([command]: readonly Uint8Array[], { rules }: NextEntry, [prepared]: readonly Prepared[]): void {
-    if (command === undefined || prepared === undefined || decodeCommand(command)?.kind === "call") return;
+    if (command === undefined || prepared === undefined || isCall(command)) return;
     this.unapplied = { command, rules, prepared };
   }
 
@@ -111,12 +113,10 @@ export class CommandPreparer {
     return [];
   }
 
-  /** Returns whether a late timer has to wait until this node has stored that it runs. */
+  /** Returns whether a method that may have ended earlier leaders has to wait until this node has stored that it runs. */
   private beginWatch(commands: readonly Uint8Array[], next: NextEntry): boolean {
     const { sync } = this.host.object;
-    if (sync === undefined || !equalBytes(commands[0] ?? nothing, timer)) return false;
-    const lateMs = (): number => this.host.schedules.lateMs(next.timeMs, this.host.state.now().timeMs);
-    if (!this.host.fatalTimers.begin(next.timeMs, lateMs)) return false;
+    if (sync === undefined || !this.needsWatch(commands, next.timeMs)) return false;
     this.awaited = { commands, next, outcome: null };
     const resume = next.postpone?.();
     // The transaction of this turn ends first.
@@ -125,6 +125,20 @@ export class CommandPreparer {
       resume?.();
     });
     return true;
+  }
+
+  private needsWatch(commands: readonly Uint8Array[], clusterMs: number): boolean {
+    const { parts, effectsPart, fatalTimers, state } = this.host;
+    const lateMs = (): number => {
+      const { timeMs } = state.now();
+      return Math.max(parts.schedules.lateMs(clusterMs, timeMs), parts.effects.lateMs(clusterMs, timeMs));
+    };
+    if (equalBytes(commands[0] ?? nothing, timer) && fatalTimers.begin(clusterMs, lateMs)) return true;
+    const isInherited = (bytes: Uint8Array): boolean => {
+      const command = isCall(bytes) ? undefined : decodeCommand(bytes);
+      return command?.kind === "part" && command.part === effectsPart && parts.effects.reportsInherited(command.rest);
+    };
+    return commands.some(isInherited) && fatalTimers.beginResults(clusterMs);
   }
 
   /**

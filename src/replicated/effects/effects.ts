@@ -1,6 +1,6 @@
 /** Keeps the effects that methods asked for until they have happened or were given up. */
 
-import { type ByteReader, ByteWriter } from "../../bytes/records.ts";
+import { type ByteReader, ByteWriter, MalformedError } from "../../bytes/records.ts";
 import type { Sql } from "../../state-machine.ts";
 import { type Effect, type EffectResult, targetOf } from "./effect.ts";
 import type { CommandContext, Part } from "../parts.ts";
@@ -61,6 +61,8 @@ export class Effects implements Part, EffectQueue {
   private readonly sql: Sql;
   private readonly changed: (queue: EffectQueue) => void;
   private readonly givenUp: (id: string, reason: string) => void;
+  /** The numbers of the effects that methods have asked for on this instance. */
+  private readonly own = { first: Infinity, last: 0 };
 
   /**
    * @param changed called on each node after commands were applied
@@ -93,6 +95,8 @@ export class Effects implements Part, EffectQueue {
     const id = crypto.randomUUID();
     const number = command.nextNumber();
     this.count(target, command);
+    this.own.first = Math.min(this.own.first, number);
+    this.own.last = number;
     const endsMs = command.timeMs + Math.ceil(withinMs);
     const insert = "INSERT INTO replicated_effects VALUES (?, ?, ?, ?, ?, ?)";
     this.sql.exec(insert, target, number, id, endsMs, method, encoded);
@@ -126,6 +130,23 @@ export class Effects implements Part, EffectQueue {
       SELECT min(due_ms) AS first_ms FROM replicated_targets WHERE is_paused = 0 UNION ALL
       SELECT min(due_ms) FROM replicated_targets WHERE is_paused = 1)`;
     return this.sql.exec<{ next_ms: number | null }>(next).toArray()[0]?.next_ms ?? null;
+  }
+
+  /** By how much the timer is late that gives up an effect, and so runs its method. */
+  lateMs(clusterMs: number, timeMs: number): number {
+    const select = `SELECT min((SELECT ends_ms FROM replicated_effects AS e WHERE e.target = t.target ORDER BY number LIMIT 1))
+      AS ends_ms FROM replicated_targets AS t WHERE is_paused = 0 AND due_ms <= ?`;
+    return timeMs - (this.sql.exec<{ ends_ms: number | null }>(select, clusterMs).toArray()[0]?.ends_ms ?? timeMs);
+  }
+
+  /** Whether a report is about an effect that this instance has taken over. Its method may have ended earlier leaders. */
+  reportsInherited(reader: ByteReader): boolean {
+    try {
+      return decodeAttempts(reader).some(({ number }) => number < this.own.first || number > this.own.last);
+    } catch (error) {
+      if (error instanceof MalformedError) return false;
+      throw error;
+    }
   }
 
   /** Begins the next tries, and gives up those of which no leader has reported a result. */

@@ -1,6 +1,6 @@
 /** Tests the effects that methods ask for, from their call to their result. */
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { ByteReader } from "../../../src/bytes/records.ts";
 import { encodePartCommand, encodeResult } from "../../../src/replicated/call-codec.ts";
 import { partNumbers } from "../../../src/replicated/class-machine.ts";
@@ -245,4 +245,50 @@ test.each([
 test("a stored effect whose method is not a text can't spoil the records that follow it", () => {
   expect(() => write(7 as never)).toThrow("The name of a method is a string.");
   expect(node().apply(write("ask", message("a")))).toMatchObject({ kind: "returned" });
+});
+
+/** Gives the command to a new instance, which stores that it runs. Returns the instance after that one. */
+async function afterWatched(
+  { sql, index }: ClassNode,
+  command: Uint8Array,
+  timeMs: number,
+  isFatal: boolean,
+): Promise<ClassNode> {
+  const heir = Object.assign(new ClassNode(new Shop(), { sql }), { nowMs: timeMs });
+  Object.assign(heir.object, { sync: () => Promise.resolve() });
+  const resume = vi.fn<() => void>();
+  const next = { index: index + 1, timeMs, most: 8, rules: heir.machine.rules, postpone: () => resume };
+  expect(heir.machine.prepare([command], next)).toEqual([]);
+  await vi.waitFor(() => expect(resume).toHaveBeenCalledOnce());
+  // A node that ends stores nothing of this turn.
+  if (!isFatal) heir.machine.prepare([command], next);
+  return Object.assign(new ClassNode(new Shop(), { sql }), { index });
+}
+
+test.each([true, false])("effects pause only after the method for a result has ended its node: %s", async (isFatal) => {
+  const one = node();
+  one.apply(write("ask", message("a")));
+  const next = await afterWatched(one, report(attempt(due(one, "queue Q"), "returned", 1)), 0, isFatal);
+  const offered: (readonly string[])[] = [];
+  Object.assign(next.object, { makeEffects: (queue: EffectQueue) => offered.push(queue.targets()) });
+  for (const timeMs of [minuteMs - 1, minuteMs]) {
+    next.apply(next.machine.timerCommand(), { timeMs });
+    next.machine.publish();
+  }
+  expect(offered).toEqual([isFatal ? [] : ["queue Q"], ["queue Q"]]);
+});
+
+test("timers pause after the method of an effect that was given up has ended its node", async () => {
+  const one = node();
+  one.apply(write("ask", message("a")));
+  const next = await afterWatched(one, one.machine.timerCommand(), hourMs + minuteMs, true);
+  expect(next.machine.nextTimerMs()).toBe(hourMs + 2 * minuteMs);
+});
+
+test("the result of an effect that this instance has asked for needs no commit before it", () => {
+  const one = node();
+  Object.assign(one.object, { sync: () => Promise.resolve() });
+  one.apply(write("ask", message("a")));
+  one.apply(report(attempt(due(one, "queue Q"), "returned", 1)));
+  expect(eventsOf(one)).toEqual(["1"]);
 });
