@@ -7,6 +7,7 @@ import type { Sql, SqlCursor, SqlRow, SqlValue, StateMachine } from "../../state
 import { messageOf } from "../refusals.ts";
 import { DefinedSnapshots, definitionsTable } from "./defined-snapshots.ts";
 import { countingTables, isVirtual, machineTables, optionOf, readDefinitions } from "./definitions.ts";
+import { refuseHidingNames } from "./own-names.ts";
 import { decodePage } from "./page-codec.ts";
 import type { Page } from "./snapshot-store.ts";
 import { quoted, readSchema, readShape, type SchemaEntry } from "./table-shape.ts";
@@ -49,6 +50,7 @@ export class MachineSnapshots extends DefinedSnapshots {
   refusal(): string | null {
     const ordinary = machineTables(this.sql).map(folded);
     try {
+      refuseHidingNames(readSchema(this.sql));
       const { tables, changesTables } = this.machine;
       // A command may still have to create some of them.
       for (const table of tables.filter((one) => changesTables === undefined || readSchema(this.sql, one).length > 0)) {

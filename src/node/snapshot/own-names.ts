@@ -64,3 +64,15 @@ export function isOwnNameIn(column: string): string {
   const patterns = prefixes.map((prefix) => `${column} GLOB '${prefix}*'`);
   return `(${column} IN (${names.map((name) => `'${name}'`).join(", ")}) OR ${patterns.join(" OR ")})`;
 }
+
+/** The functions by which the library learns about tables. A test compares them with the source. */
+const pragmas = /^pragma_(?:foreign_key_(?:check|list)|index_(?:x?info|list)|quick_check|table_(?:x?info|list))$/i;
+
+/** Throws an error for a table or view that SQLite would take in place of a function that the library needs. */
+export function refuseHidingNames(entries: readonly { readonly type: string; readonly name: string }[]): void {
+  const found = entries.find(({ type, name }) => (type === "table" || type === "view") && pragmas.test(name));
+  if (found === undefined) return;
+  throw new Error(
+    `The ${found.type} ${found.name} hides a function of SQLite that the node needs. Give it another name.`,
+  );
+}

@@ -2,6 +2,7 @@
 
 import { DefinedSnapshots } from "../../node/snapshot/defined-snapshots.ts";
 import { isVirtual, machineTables, optionOf } from "../../node/snapshot/definitions.ts";
+import { refuseHidingNames } from "../../node/snapshot/own-names.ts";
 import { TableCut } from "../../node/snapshot/table-cut.ts";
 import { listed, quoted, readSchema, readShape, type SchemaEntry } from "../../node/snapshot/table-shape.ts";
 import { simpleConfiguration } from "../../raft/configuration.ts";
@@ -74,6 +75,7 @@ function rehearse(sql: Sql, { tables }: WatchedSchema): void {
 
 /** Throws an error for a virtual table that a node could not derive from an ordinary one. */
 export function requireContent({ entries, tables }: WatchedSchema): void {
+  refuseHidingNames(entries);
   refuseShadowNames(entries);
   for (const entry of entries.filter(isVirtual)) {
     const isSearch = tokensOf(entry.sql).some(({ value }, at, all) => value === "fts5" && all[at - 1]?.key === "using");

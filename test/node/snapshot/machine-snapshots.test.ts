@@ -292,4 +292,9 @@ describe("a snapshot of a user's state machine", () => {
   ])("is refused if a table is %s", (_, schema) => {
     expect(start(schema).store.refusal()).toContain("t is missing, or not an ordinary table");
   });
+
+  test("is refused if another table hides a function that snapshots need", () => {
+    const schema = ["CREATE TABLE t (a)", "CREATE TABLE pragma_foreign_key_list (a)"];
+    expect(start(schema).store.refusal()).toContain("hides a function of SQLite");
+  });
 });

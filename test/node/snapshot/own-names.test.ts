@@ -1,7 +1,7 @@
 /** Tests that no table of the library can pass for one of a class. */
 
 import { expect, test } from "vitest";
-import { isLocalName, isOwnName } from "../../../src/node/snapshot/own-names.ts";
+import { isLocalName, isOwnName, refuseHidingNames } from "../../../src/node/snapshot/own-names.ts";
 import { readTree } from "../../support/source-tree.ts";
 
 test("each table and index that the source creates is known as the library's", () => {
@@ -17,4 +17,13 @@ test("each table and index that the source creates is known as the library's", (
 
 test("a class can have names that only begin like them", () => {
   expect(["raft_trips", "raft_logs", "replicated_orders"].filter(isOwnName)).toEqual([]);
+});
+
+test("no table or view can hide a pragma that the source reads", () => {
+  const names = readTree()
+    .filter(({ path }) => /^src\/(?:node|replicated|sql)\//.test(path))
+    .flatMap(({ text }) => text.match(/\bpragma_\w+/g) ?? []);
+  expect(names.length).toBeGreaterThan(20);
+  for (const name of new Set(names)) expect(() => refuseHidingNames([{ type: "view", name }])).toThrow(name);
+  expect(() => refuseHidingNames([{ type: "table", name: "pragma_notes" }])).not.toThrow();
 });

@@ -762,3 +762,11 @@ test.each([
   const tables = ["CREATE TABLE t (a)", "CREATE VIRTUAL TABLE f USING fts5(a, content = 't')"];
   expect(failureOf(...tables, `INSERT INTO ${insert}`)).toContain("would reach one node only");
 });
+
+test.each([
+  "CREATE TABLE pragma_foreign_key_list (a)",
+  "CREATE VIEW PRAGMA_foreign_key_check AS SELECT 1",
+  "CREATE TABLE t (a); ALTER TABLE t RENAME TO pragma_quick_check",
+])("a name that hides a function from the node is refused: %s", (statement) => {
+  expect(failureOf(statement)).toContain("hides a function of SQLite");
+});
