@@ -24,7 +24,7 @@ import { attributesOf, settingsOf } from "./membership/attributes.ts";
 import type { Survivor } from "./membership/recovery.ts";
 import { log } from "./metrics/log-lines.ts";
 import { Node } from "./node.ts";
-import { type Crash, crashes, isStorageFull, pauseMsAfter, shortenLog, storeSizeOf } from "./capacity/crash-history.ts";
+import { type Crash, crashes, isStorageFull, pauseMsAfter, startAfter, storeSizeOf } from "./capacity/crash-history.ts";
 import type { SnapshotStore } from "./snapshot/snapshot-store.ts";
 import { literal } from "./snapshot/table-shape.ts";
 import type { Identity, NodeName, StoredNode } from "./storage/storage.ts";
@@ -211,8 +211,7 @@ export class NodeLifecycle {
     });
     // After the measurement, because it may delete what has filled the disk.
     const snapshots = host.createSnapshots(sql);
-    const stored =
-      crash?.isFull === true ? { ...opened, log: shortenLog(sqlStorage, snapshots, opened.log, crash) } : opened;
+    const stored = crash === null ? opened : { ...opened, log: startAfter(crash, sqlStorage, snapshots, opened.log) };
     const timing = readTiming(env);
     const clock = new MonotonicClock();
     const callTimeoutMs = Math.min(Math.max(2 * timing.electionMaxMs, minCallTimeoutMs), maxCallTimeoutMs);

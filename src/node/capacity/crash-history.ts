@@ -123,11 +123,19 @@ export function storeSizeOf(
   return () => ({ bytes: sql.databaseSize, limit: crashes.limitOf(object, configuredLimit(), Date.now()) });
 }
 
+/** Removes what may have ended the last instance. Returns the log, which can be shorter. */
+export function startAfter(crash: Crash, storage: NodeStorage, snapshots: SnapshotStore, log: StoredLog): StoredLog {
+  if (crash.isFull) return shortenLog(storage, snapshots, log, crash);
+  // A cut saves each changed row with a few more bytes, which can be more than SQLite takes.
+  if (/\bstring or blob too big\b/.test(crash.reason)) snapshots.closeCut();
+  return log;
+}
+
 /**
  * Deletes snapshots in transfer, which are sent again, and the applied part of the log, after the storage was full. Returns the
  * shorter log. The first time it keeps a quarter, for followers that would need a snapshot otherwise.
  */
-export function shortenLog(storage: NodeStorage, snapshots: SnapshotStore, log: StoredLog, crash: Crash): StoredLog {
+function shortenLog(storage: NodeStorage, snapshots: SnapshotStore, log: StoredLog, crash: Crash): StoredLog {
   snapshots.discardStaging();
   snapshots.closeCut();
   const appliedBytes = storage.bytesUpTo(log.appliedIndex);

@@ -1,7 +1,12 @@
 /** Pauses between the instances of a node that fails repeatedly, and the learned limit of a full storage. */
 
 import { expect, test } from "vitest";
-import { pauseMsAfter, CrashHistory } from "../../../src/node/capacity/crash-history.ts";
+import { pauseMsAfter, CrashHistory, startAfter } from "../../../src/node/capacity/crash-history.ts";
+import { DefinedSnapshots } from "../../../src/node/snapshot/defined-snapshots.ts";
+import { SqlNodeStorage } from "../../../src/node/storage/sql-storage.ts";
+import { simpleConfiguration } from "../../../src/raft/configuration.ts";
+import type { StoredLog } from "../../../src/raft/log.ts";
+import { NodeSql } from "../../support/node-sql.ts";
 
 test("pauses grow with each failure in a row, up to five minutes, and begin anew after a calm time", () => {
   const crashes = new CrashHistory();
@@ -34,4 +39,21 @@ test("a storage that was full has the size at which it was full as its limit, fo
   crashes.measured("g/n1", 3000);
   expect(crashes.limitOf("g/n1", 10_000, 1)).toBe(6000);
   expect(crashes.limitOf("g/n1", 10_000, 3_600_000)).toBe(10_000);
+});
+
+test.each([
+  [
+    "A statement of the log ended with Error: string or blob too big: SQLITE_TOOBIG, and on the leader with success.",
+    false,
+  ],
+  ["Error: the state machine failed", true],
+])("after the crash %j, an outgoing snapshot remains: %s", (reason, remains) => {
+  const sql = new NodeSql();
+  sql.exec("CREATE TABLE t AS SELECT 1 AS a");
+  const snapshot = { index: 1, term: 1, timeMs: 0, configuration: simpleConfiguration(["n1", "n2"]) };
+  new DefinedSnapshots(sql).openCut("cut", "n2", snapshot, ["t"]);
+  const [snapshots, log] = [new DefinedSnapshots(sql), { appliedIndex: 1 } as StoredLog];
+  const storage = new SqlNodeStorage(sql, (work) => work());
+  expect(startAfter({ count: 1, atMs: 0, reason, isFull: false }, storage, snapshots, log)).toBe(log);
+  expect(snapshots.cut() !== null).toBe(remains);
 });
