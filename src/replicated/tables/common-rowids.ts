@@ -37,7 +37,8 @@ export function markRowids(sql: Sql, schema: WatchedSchema): void {
  * @param sql is recorded
  */
 export function shareRowids(sql: Sql, schema: WatchedSchema): void {
-  let left = maxRowids;
+  // A table or view of the class can hide the function that takes the rowids.
+  let left = schema.entries.some(({ name }) => /^json_each$/i.test(name)) ? 0 : maxRowids;
   for (const { name, rowid, order } of keyedTables(sql, schema)) {
     const [table, sorted] = [quoted(name), `ORDER BY ${listed(order)}`];
     const select = `SELECT ${rowid} AS id FROM ${table} ${sorted} LIMIT ?`;

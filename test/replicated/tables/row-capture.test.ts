@@ -2,6 +2,8 @@
 
 import { expect, test, vi } from "vitest";
 import { DefinedSnapshots } from "../../../src/node/snapshot/defined-snapshots.ts";
+import { shareRowids } from "../../../src/replicated/tables/common-rowids.ts";
+import { readWatchedSchema } from "../../../src/replicated/tables/watched-schema.ts";
 import { exportRanges } from "../../../src/replicated/transfer/table-export.ts";
 import type { Sql } from "../../../src/state-machine.ts";
 import { Random } from "../../sim/random.ts";
@@ -769,4 +771,12 @@ test.each([
   "CREATE TABLE t (a); ALTER TABLE t RENAME TO pragma_quick_check",
 ])("a name that hides a function from the node is refused: %s", (statement) => {
   expect(failureOf(statement)).toContain("hides a function of SQLite");
+});
+
+test("the nodes of an earlier release get common rowids although a table is named json_each", () => {
+  const sql = new NodeSql();
+  sql.exec("CREATE TABLE json_each (k TEXT PRIMARY KEY)");
+  sql.exec("INSERT INTO json_each VALUES ('z'), ('a')");
+  shareRowids(sql, readWatchedSchema(sql));
+  expect(sql.exec("SELECT k FROM json_each ORDER BY rowid").toArray()).toEqual([{ k: "a" }, { k: "z" }]);
 });
