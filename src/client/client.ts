@@ -75,8 +75,7 @@ export class RaftClient {
         .trim()
         .replace(/^(?!https?:)/i, "http://")
         .replace(/\/+$/, ""),
-      // An unset variable is often empty.
-      token: token.trim() || undefined,
+      token: () => token.trim(),
       group: typeof group === "string" ? group.trim() : group,
       cache,
       fetch: fetchOf(options),
@@ -279,7 +278,7 @@ export class RaftClient {
     return coordination.renewWaiter(this.api, "locks", name, waiter, options);
   }
 
-  /** Returns false if the lock was no longer held. */
+  /** Returns false if the lock was no longer held. After a lost answer, a lock that is gone counts as released. */
   unlock(name: string, waiter: types.PlaceName, options: CallOptions = {}): Promise<boolean> {
     return coordination.leaveQueue(this.api, "locks", name, waiter, options);
   }

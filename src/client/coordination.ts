@@ -114,7 +114,7 @@ export async function renewWaiter(
   return await api.call(wanted, checked(options, callOptions), ttlIn);
 }
 
-/** Returns false if the place no longer existed. */
+/** Returns false if the place no longer existed, unless an attempt whose answer was lost may have removed it. */
 export async function leaveQueue(
   api: Api,
   kind: QueueKind,
@@ -128,7 +128,7 @@ export async function leaveQueue(
     await api.call(wanted, checked(options, callOptions), (text) => jsonWith(text, "token", "revision"));
     return true;
   } catch (error) {
-    if (error instanceof RaftError && error.code === words[kind].missing) return false;
+    if (error instanceof RaftError && error.code === words[kind].missing) return error.ambiguous;
     throw error;
   }
 }
@@ -182,5 +182,5 @@ function waiterQuery(waiter: PlaceName): Record<string, string> {
   const { token, lease } = Object(waiter) as Partial<WaiterJson>;
   if (token !== undefined) return { token: String(token) };
   if (lease !== undefined) return { lease };
-  throw invalid("Pass { token } or { lease } to name the holder.");
+  throw invalid("Pass { token } or { lease }.");
 }

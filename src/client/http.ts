@@ -19,7 +19,8 @@ export type CacheMode = "no-store" | "default" | "force-cache";
 
 export interface Server {
   readonly url: string;
-  readonly token: string | undefined;
+  /** A function, so that a client that is printed does not show it. Empty for none. */
+  readonly token: () => string;
   readonly group: string | undefined;
   readonly fetch: Fetch;
   /** Whether the caller gave a `fetch`, which a WebSocket of the runtime would bypass. */
@@ -210,7 +211,7 @@ export function addressOf({ url, group }: Server, path: string, query: Query = {
 }
 
 export function headersOf({ token }: Server, { headers }: Pick<ApiRequest, "headers">): Record<string, string> {
-  return { ...headers, ...(token !== undefined && { authorization: `Bearer ${token}` }) };
+  return { ...headers, ...(token() && { authorization: `Bearer ${token()}` }) };
 }
 
 /** Whether the connection failed before anything was sent. Browsers do not report that. */

@@ -73,7 +73,7 @@ async function dialed(
 ): Promise<Socket | undefined> {
   const { WebSocket: Opened } = globalThis as unknown as { readonly WebSocket: SocketClass };
   const url = address.replace(/^http/i, "ws");
-  const socket = server.token === undefined ? new Opened(url) : new Opened(url, { headers: headersOf(server, {}) });
+  const socket = server.token() ? new Opened(url, { headers: headersOf(server, {}) }) : new Opened(url);
   return await new Promise((resolve, reject) => {
     // At once: in Deno the first message can follow before anything that waits for this promise runs.
     socket.addEventListener("open", () => resolve(read(socket)));

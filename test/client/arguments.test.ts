@@ -1,5 +1,6 @@
 /** Tests that arguments that make no sense are refused at once, with a `RaftError`. */
 
+import { inspect } from "node:util";
 import { expect, test, vi } from "vitest";
 import { connect, type Fetch, type RaftClient, RaftError } from "../../src/client/index.ts";
 import { TestWorker } from "../cluster/test-worker.ts";
@@ -197,4 +198,9 @@ test("an undefined branch does not replace the one with its other name", async (
   const txn = { if: [{ key: "none", exists: true }], failure: [{ put: { key: "b", value: "1" } }], else: undefined };
   await raft.txn(txn);
   expect(await raft.getText("b")).toBe("1");
+});
+
+test("a client that is printed does not show its token", () => {
+  const client = connect({ fetch, token: "dr_secret", stream: true });
+  expect(inspect(client, { depth: null }) + JSON.stringify(client)).not.toContain("dr_secret");
 });

@@ -54,6 +54,14 @@ test("a write whose answers are lost takes effect once", async () => {
   expect(raft.sent.length).toBe(5);
 });
 
+test("an unlock whose answer is lost says that it released the lock", async () => {
+  const raft = clientOf([(proceed) => proceed(), lost]);
+  const lock = await raft.lock("l", { ttlMs: 60_000 });
+  if (!lock.held) throw new Error("the lock is taken");
+  expect(await raft.unlock("l", { token: lock.token })).toBe(true);
+  expect(await raft.unlock("l", { token: lock.token })).toBe(false);
+});
+
 test("only the retry of a write that may have taken effect says how old it is", async () => {
   const elapsed: (string | null)[] = [];
   const noting =

@@ -20,7 +20,7 @@ class EagerSocket extends EventTarget {
 
 test("a message that follows the opening at once is read", async () => {
   vi.stubGlobal("WebSocket", EagerSocket);
-  const server = { url: "http://localhost", token: undefined, group: undefined, timeoutMs: 1000, attempts: 1 };
+  const server = { url: "http://localhost", token: () => "", group: undefined, timeoutMs: 1000, attempts: 1 };
   const end = new AbortController();
   const socket = await openSocket({ ...server, fetch, hasOwnFetch: false }, { path: "/watch" }, end.signal);
   expect(await socket?.next()).toBe("first");
