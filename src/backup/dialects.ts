@@ -9,7 +9,11 @@ import { checkedEntry, checkedTtlMs, dumpedMetadata, type Entry, type Lifetime, 
 import type { TextPart } from "./text-parts.ts";
 
 /** `lines` are the entries of an export without its first line, also in a list. */
-export type Dialect = "lines" | "workers-kv" | "consul" | "etcd";
+export const dialects = ["lines", "workers-kv", "consul", "etcd"] as const;
+export type Dialect = (typeof dialects)[number];
+
+/** The names of the keys in a dump of Workers KV can be those of any other format's fields. */
+export const bulkAdvice = "If each member is a key of Workers KV, add format=workers-kv.";
 
 /** A value of a dump in one of these dialects. `entry` is null for a value that is not a key. */
 export interface Dialectal {
@@ -33,19 +37,24 @@ const ownFields = ["key_encoding", "encoding", "content_type", "ttl_ms"];
 /** The lists that `Values` divides: the keys in the output of `etcdctl get -w json`. */
 export const listsOfKeys = /^"kvs"\s*:\s*$/;
 
-/** @param known the dialect of the values before. The first value of a dump shows it */
-export function readDialect({ number, text }: TextPart, known: Dialect | null, nowMs: number): Dialectal {
+/**
+ * @param known the dialect of the values before. The first value of a dump shows it
+ * @param isNamed whether the request has named that dialect
+ */
+export function readDialect(part: TextPart, known: Dialect | null, isNamed: boolean, nowMs: number): Dialectal {
+  const { number, text, isNested } = part;
   const path = `Value ${number}`;
   if (text.startsWith('"') && /^\s*:/.test(text.slice(stringEnd(text, 0)))) return readMember(text, path, known, nowMs);
   const json = parseJsonText(text, path);
   if (!isObject(json)) throw new ApiError("invalid_body", `${path} must be an object with a key and its value.`);
-  const dialect = known ?? dialectOf(json, path);
+  const dialect = known ?? (isNested ? "etcd" : dialectOf(json, path));
+  if (isNested && dialect !== "etcd") throw foreign(`${path} is in a list "kvs"`, dialect);
   switch (dialect) {
     case "lines":
       return { dialect, entry: readEntry(json, path) };
     case "workers-kv":
-      if (ownFields.some((name) => name in json)) return { dialect: "lines", entry: readEntry(json, path) };
-      return workersKvValue(json, path, nowMs);
+      if (isNamed || !ownFields.some((name) => name in json)) return workersKvValue(json, path, nowMs);
+      return { dialect: "lines", entry: readEntry(json, path) };
     case "consul":
       return { dialect, ...consulValue(json, path) };
     case "etcd":
@@ -55,7 +64,12 @@ export function readDialect({ number, text }: TextPart, known: Dialect | null, n
 
 function dialectOf(json: Json, path: string): Dialect {
   if ("flags" in json || "Flags" in json) return "consul";
-  if ("mod_revision" in json) return "etcd";
+  if ("mod_revision" in json) {
+    // An export has the same fields in another order, and its text can look like base64.
+    if (Object.keys(json)[1] === "create_revision") return "etcd";
+    const advice = "Add format=etcd if its key and value are base64, and format=lines if they are as in an export.";
+    throw new ApiError("invalid_body", `${path} can be a key of etcd or of an export. ${advice}`);
+  }
   if ("key" in json && "value" in json) return "workers-kv";
   const isList = "name" in json && !("value" in json);
   const advice = isList ? " This is a list of keys: pass it to `wrangler kv bulk get`, and send the output." : "";
@@ -65,18 +79,37 @@ function dialectOf(json: Json, path: string): Dialect {
 /** A member of an object that has a key of Workers KV as its name, or of what etcdctl prints around its keys. */
 function readMember(text: string, path: string, known: Dialect | null, nowMs: number): Dialectal {
   const [[name, value] = ["", null]] = Object.entries(parseJsonText(`{${text}}`, path) as Json);
-  if (known === "etcd" || (known === null && isAroundKeys(name, value))) return aroundKeys(name, value);
-  const dialect = "workers-kv";
-  // `wrangler kv bulk get` prints null for a key that does not exist.
-  if (value === null || (isObject(value) && value["value"] === null)) return { dialect, entry: null };
-  const { key: extra, ...content } = isObject(value) ? value : { value };
   const named = `${path} (${JSON.stringify(name.slice(0, maxShownLength))})`;
+  if (known === "etcd" || (known === null && isAroundKeys(name, value))) return aroundKeys(name, value, named);
+  const dialect = "workers-kv";
+  if (known !== null && known !== dialect) throw foreign(`${named} is a member of an object`, known);
+  const { key: extra, ...content } = isObject(value) ? value : { value };
+  // `wrangler kv bulk get` prints null for a key that does not exist.
+  const isMissing = content["value"] === null && Object.values(content).every((one) => one === null);
+  if (isMissing && extra === undefined) return { dialect, entry: null };
   if (extra === undefined) return { ...workersKvValue({ ...content, key: name }, named, nowMs), name };
   throw new ApiError("invalid_body", `${path} must be a key with its value.`);
 }
 
-function aroundKeys(name: string, value: unknown): Dialectal {
+function foreign(sentence: string, dialect: Dialect): ApiError {
+  return new ApiError("invalid_body", `${sentence}, which the format ${dialect} does not have.`);
+}
+
+/** Whether the JSON can be the output of `wrangler kv bulk get`. */
+export function mayBeBulk(json: unknown): boolean {
+  const isValue = (one: unknown): boolean => one === null || typeof one === "string";
+  return isObject(json) && Object.values(json).every((one) => isValue(isObject(one) ? one["value"] : one));
+}
+
+/** Any other member may hold keys, as in the output of `etcdctl txn`. */
+function aroundKeys(name: string, value: unknown, named: string): Dialectal {
   const around = { dialect: "etcd", entry: null } as const;
+  const isKnown =
+    (name === "header" && isObject(value) && !("value" in value)) ||
+    (name === "count" && /^\d+$/.test(String(value))) ||
+    (name === "more" && typeof value === "boolean") ||
+    (name === "kvs" && value === null);
+  if (!isKnown) throw new ApiError("invalid_body", `${named} is not part of the output of \`etcdctl get -w json\`.`);
   if (name === "more" && value === true) return { ...around, loss: 'The dump has "more":true: a limit truncated it.' };
   // The gateway of etcd writes numbers as strings.
   return name === "count" && Number(value) > 0 ? { ...around, count: Number(value) } : around;

@@ -6,7 +6,7 @@ import type { LeaseId } from "../kv/model.ts";
 import { Checksum } from "../kv/store/checksum.ts";
 import { isObject } from "../protocol/json.ts";
 import { YieldPoints, pause } from "../support/time.ts";
-import { type Dialect, listsOfKeys, readDialect } from "./dialects.ts";
+import { bulkAdvice, type Dialect, listsOfKeys, mayBeBulk, readDialect } from "./dialects.ts";
 import { ContentChecksum, type Entry, hexOf, readEntry } from "./entry.ts";
 import { archiveFormat, exportFormat } from "./export.ts";
 import { Lines, maxPartLength, type TextDivider, type TextPart, Values } from "./text-parts.ts";
@@ -27,8 +27,8 @@ export interface ExportSource {
 
 /** The formats that a client may send, by the start of a line. */
 const startOfLine = /^\{\s*"(?:export|end|key|key_encoding|value|encoding|content_type|metadata|ttl_ms|lease)"\s*:/;
-/** The output of `wrangler kv bulk get` has several lines, and its keys can have any of these names. */
-const startOfBulk = /^\{[ \t\r]*\n/;
+/** The output of `wrangler kv bulk get` has several lines unless `jq -c` has joined them. Its keys can have any name. */
+const startOfBulk = /^\{(?:[ \t\r]*\n|\s*"(?:export|end|key|value)"\s*:\s*\{\s*"value")/;
 /** The start of an entry or of an export that was indented. */
 const indentedLine =
   /^\{[^\S\n]*\n\s*(?:"export"\s*:\s*\{\s*"format"|"key"\s*:\s*"(?:[^"\\]|\\.)*",\s*"(?:key_encoding|value|deleted)"\s*:|"value"\s*:\s*"(?:[^"\\]|\\.)*",\s*"key"\s*:)/;
@@ -68,6 +68,7 @@ export class DumpReader {
   /** The first signs of loss, if they are accepted. */
   readonly losses: string[] = [];
   private readonly acceptsLoss: boolean;
+  private readonly named: Dialect | undefined;
   /** The number of keys in the source, if the dump states it. */
   private count = 0;
   /** The keys of etcd before the first one with a value. Null after that one. */
@@ -94,8 +95,13 @@ export class DumpReader {
   /** Waits for the memory of so many characters. Called for long lines and values, once after each, and for many leases. */
   reserve: (length: number) => Promise<void> = () => Promise.resolve();
 
-  /** @param acceptsLoss whether to read on after a sign that the dump lacks keys or has damaged values */
-  constructor(chunks: AsyncIterable<string>, nowMs: number, acceptsLoss = false) {
+  /**
+   * @param acceptsLoss whether to read on after a sign that the dump lacks keys or has damaged values
+   * @param named the format, if it is not to be detected
+   */
+  constructor(chunks: AsyncIterable<string>, nowMs: number, acceptsLoss = false, named?: Dialect) {
+    this.named = named;
+    this.format = named ?? null;
     this.acceptsLoss = acceptsLoss;
     this.chunks = chunks;
     this.nowMs = nowMs;
@@ -144,15 +150,17 @@ export class DumpReader {
   private dividerOf(whole: string, blankLines: number): TextDivider {
     const start = whole.trimStart();
     if (start === "") throw new ApiError("invalid_body", `The body is empty. It must be ${accepted}.`);
-    if (startOfEtcdLine.test(start)) {
+    const { named } = this;
+    if ((named ?? "etcd") === "etcd" && startOfEtcdLine.test(start)) {
       this.format = "etcd";
       return new Lines(blankLines);
     }
-    if (indentedLine.test(start)) {
-      const advice = "Write each entry on one line, as `jq -c` does.";
+    if (named !== "workers-kv" && indentedLine.test(start)) {
+      const advice = `Write each entry on one line, as \`jq -c\` does. ${bulkAdvice}`;
       throw new ApiError("invalid_body", `The first entry spans several lines. ${advice}`);
     }
-    if (startOfLine.test(start) && !startOfBulk.test(start)) {
+    const seemsOfLines = startOfLine.test(start) && !startOfBulk.test(start);
+    if (named === undefined ? seemsOfLines : named === "lines" && start.startsWith("{")) {
       this.format = "lines";
       this.isOfLines = true;
       return new Lines(blankLines);
@@ -166,7 +174,7 @@ export class DumpReader {
 
   private read(parts: readonly TextPart[]): DumpedEntry[] {
     return parts.flatMap((part) => {
-      const entry = this.isOfLines ? this.readLine(part) : this.readValue(part);
+      const entry = this.readPart(part);
       this.lastNumber = part.number;
       if (entry === null) return [];
       this.keys += 1;
@@ -174,6 +182,18 @@ export class DumpReader {
       const { prefixBytes = 0, source } = this.section ?? {};
       return this.unlessHeld({ ...entry, prefixBytes, ...(source && { source }) });
     });
+  }
+
+  private readPart(part: TextPart): Entry | null {
+    try {
+      return this.isOfLines ? this.readLine(part) : this.readValue(part);
+    } catch (error) {
+      // Only its first names have made it a line.
+      const isGuess = this.named === undefined && this.lastNumber === 0 && this.format !== null;
+      if (!isGuess || !(error instanceof ApiError)) throw error;
+      if (!mayBeBulk(parseLine(part.text, `Line ${part.number}`))) throw error;
+      throw new ApiError(error.code, `${error.message} ${bulkAdvice}`);
+    }
   }
 
   /** etcd leaves out an empty value, so only a dump without any value shows a loss. It must not empty existing keys. */
@@ -201,7 +221,14 @@ export class DumpReader {
 
   private readValue(part: TextPart): Entry | null {
     const known = this.format === "export" ? null : this.format;
-    const { dialect, entry, loss, count = 0, name, space } = readDialect(part, known, this.nowMs);
+    const {
+      dialect,
+      entry,
+      loss,
+      count = 0,
+      name,
+      space,
+    } = readDialect(part, known, this.named !== undefined, this.nowMs);
     if (loss !== undefined) this.lose(loss, dialect === "etcd");
     if (name !== undefined) this.checkName(name);
     if (this.space !== undefined && space !== this.space) {
@@ -217,13 +244,12 @@ export class DumpReader {
 
   /** Records with unknown fields look like the keys of Workers KV, whose names would be those of the fields. */
   private checkName(name: string): void {
-    const partner = partners.get(name);
+    const partner = this.named === undefined ? partners.get(name) : undefined;
     const other = [name, partner].find((one) => one !== undefined && this.names.has(one));
     if (other !== undefined) {
       const seen = other === name ? `${JSON.stringify(name)} twice` : `"${other}" and "${name}"`;
-      this.lose(
-        `The dump has the names ${seen}, so they seem to be fields and not keys. A line must begin with "key".`,
-      );
+      const advice = `A line must begin with "key".${other === name ? "" : ` ${bulkAdvice}`}`;
+      this.lose(`The dump has the names ${seen}, so they seem to be fields and not keys. ${advice}`);
     }
     if (this.names.size < maxNames) this.names.add(name);
   }
@@ -231,8 +257,8 @@ export class DumpReader {
   private readLine({ number, text }: TextPart): Entry | null {
     const path = `Line ${number}`;
     const json = parseLine(text, path);
-    const [name = ""] = isObject(json) ? Object.keys(json) : [];
-    const frame = isObject(json) ? json[name] : undefined;
+    const [name = "", other] = isObject(json) ? Object.keys(json) : [];
+    const frame = isObject(json) && other === undefined ? json[name] : undefined;
     if (isObject(frame) && name === "export") {
       if (this.section !== null) {
         this.lose(`${path} begins an export, but the previous one is truncated: it has no last line with "end".`);
@@ -246,11 +272,12 @@ export class DumpReader {
       this.revision = this.section.wholeRevision;
       this.unframedKeys = 0;
     } else if (isObject(frame) && name === "end") {
+      const end = new Fields(frame, path, endFields);
       if (this.section === null && Number(frame["keys"]) > this.unframedKeys) {
         this.lose(`${path} ends an export of ${String(frame["keys"])} keys, but only ${this.unframedKeys} precede it.`);
       }
       this.hasUncheckedLines ||= this.section === null;
-      this.section?.finish(new Fields(frame, path, endFields), this.content);
+      this.section?.finish(end, this.content);
       this.unframedKeys = 0;
       this.section = null;
       return null;
@@ -259,7 +286,7 @@ export class DumpReader {
       throw new ApiError("invalid_body", `${path}: the export was not completed. ${cause}`);
     }
     this.section?.add(text);
-    if (name === "export") return null;
+    if (isObject(frame) && name === "export") return null;
     const entry = readEntry(json, path);
     this.section?.check(entry, path);
     this.checkLease(entry.lifetime?.lease ?? null, path);

@@ -14,6 +14,7 @@ import type { Target } from "../cluster/target.ts";
 import { maxTtlMs } from "../kv/limits.ts";
 import { smallBytes } from "../support/memory.ts";
 import { Comparison } from "./comparison.ts";
+import { dialects } from "./dialects.ts";
 import { DumpReader } from "./dump.ts";
 import { exportBytes, exportFormat, RevisionReader } from "./export.ts";
 import { ExportSuccession } from "./export-succession.ts";
@@ -76,7 +77,8 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
   const [dryRun, ifAbsent] = [parameters.firmFlag("dry_run"), parameters.firmFlag("if_absent")];
   const prefix = parameters.firmBound("prefix");
   const upload = new Upload(request);
-  const dump = new DumpReader(upload.text(notText), Date.now(), parameters.firmFlag("accept_loss"));
+  const [acceptsLoss, named] = [parameters.firmFlag("accept_loss"), parameters.choice("format", dialects)];
+  const dump = new DumpReader(upload.text(notText), Date.now(), acceptsLoss, named);
   const store = new StoreClient(cluster, target).withTimeout(Math.max(target.timeoutMs, pageTimeoutMs));
   const comparison = new Comparison(Date.now());
   const succession = dryRun || prefix !== null ? null : ExportSuccession.of(store, dump);

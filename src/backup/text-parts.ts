@@ -7,6 +7,8 @@ import { ApiError } from "../cluster/errors.ts";
 export interface TextPart {
   readonly number: number;
   readonly text: string;
+  /** Set for a value in the list of a member. */
+  readonly isNested?: true;
 }
 
 /** A value of 1 MiB whose bytes are all escaped as six characters, with its key and metadata. */
@@ -67,7 +69,7 @@ export class Lines implements TextDivider {
 
 /** The name of a list, with the blanks after it. */
 const maxNameLength = 1024;
-const [comma, colon] = [0x2c, 0x3a];
+const [comma, colon, bracket] = [0x2c, 0x3a, 0x5b];
 
 /**
  * The values of a list, and the members of an object such as `"a": 1`. If a member has a list that `lists` names, the values
@@ -103,7 +105,7 @@ export class Values extends JsonSplitter implements TextDivider {
       if (depth === level - 1) this.close();
       if (depth < level) this.level = 1;
     } else if (code === comma && depth === level) this.close();
-    else if (nesting > 0 && depth === 2 && this.isAtList()) {
+    else if (code === bracket && depth === 2 && this.isAtList()) {
       this.cut();
       this.level = 2;
       this.number = 0;
@@ -117,7 +119,7 @@ export class Values extends JsonSplitter implements TextDivider {
   private close(): void {
     if (!this.isOpen) return;
     this.number += 1;
-    this.found.push({ number: this.number, text: this.cut() });
+    this.found.push({ number: this.number, text: this.cut(), ...(this.level === 2 && { isNested: true }) });
   }
 }
 

@@ -219,6 +219,7 @@ function isJson(response: Response): boolean {
 function withOptions(error: RaftError): RaftError {
   const sentence = sentenceOf(error)
     .replace("accept_loss=true", "--accept-loss")
+    .replaceAll(/\bformat=(?=lines|workers-kv|etcd)/g, "--format ")
     .replace("allow_empty=true", "--allow-empty")
     .replace("use another Idempotency-Key", "leave out --continue")
     .replace("with its epoch,", "with --epoch")

@@ -294,6 +294,8 @@ interface LoadOptions extends CallOptions {
 export interface ImportOptions extends LoadOptions {
   /** Imports a dump even if it shows signs of data loss. */
   readonly accept_loss?: boolean | undefined;
+  /** Default: detected from the content. */
+  readonly format?: "lines" | "workers-kv" | "consul" | "etcd" | undefined;
 }
 
 export interface RestoreOptions extends LoadOptions {

@@ -55,6 +55,17 @@ test.each([
   expect(await again.json()).toMatchObject({ format, keys, replaced: keys - expired, expired });
 });
 
+test.each(["kvs", "end", "export", "key", "value"])("a key of Workers KV may have the name %s", async (name) => {
+  for (const indent of [0, 2]) {
+    const client = new BackupClient();
+    await client.imported(JSON.stringify({ [name]: { value: "1" }, z: { value: "2" } }, undefined, indent));
+    expect(await client.entries("copy")).toMatchObject([
+      { key: name, value: "1" },
+      { key: "z", value: "2" },
+    ]);
+  }
+});
+
 test("the list that `raftctl export` writes keeps its encodings, types and lifetimes", async () => {
   const client = new BackupClient();
   const entries = [
@@ -83,6 +94,14 @@ test.each([
   ['{"success":true,"result":{}}', 'Value 1 ("success").value must be a string.'],
   ['{\n "key": "a",\n "value": "1"\n}', "on one line, as `jq -c` does"],
   ['[{"key":"a","value":"1"}]]\n[{"key":"b","value":"2"}][', "unmatched bracket"],
+  ['{"export":"1","b":"2"}', "Line 1 has an unknown field export"],
+  ['{"end":{"keys":0},"key":"a","value":"1"}', "Line 1 has an unknown field end"],
+  ['{"end":{"metadata":1,"value":"1"}}', "format=workers-kv"],
+  ['{"header":{"cluster_id":1},"succeeded":true,"responses":[]}', '("succeeded") is not part of the output'],
+  ['{"header":{"cluster_id":1},"kvs":[],"other":[{"key":"Yg=="}]}', '("other") is not part of the output'],
+  ['{"a":"1","kvs":[{"key":"YQ==","value":"YQ=="}]}', 'is in a list "kvs"'],
+  ['{"a":{"value":null,"unit":"ms"}}', "unknown field unit"],
+  ['[{"key":"user","value":"root","create_revision":1,"mod_revision":1}]', "format=etcd"],
   ['["a"]', "Value 1 must be an object with a key and its value."],
   ['{"put":{"key":"a","value":"1"}}', "Value 1 must be a key with its value."],
   ['[{"key":"a","flags":0,"value":"?"}]', "Value 1.value must be base64."],

@@ -31,6 +31,7 @@ export interface RestoreFlags {
   readonly keepExisting?: boolean;
   readonly leaseTtl?: number;
   readonly acceptLoss?: boolean;
+  readonly format?: ImportOptions["format"];
   readonly dryRun?: boolean;
   readonly continue?: string;
 }

@@ -60,6 +60,14 @@ export function addBackupCommands(program: Command): void {
     .addOption(
       new Option("--lease-ttl <duration>", "lifetime of leases for which the dump has none").argParser(parseLifetime),
     )
+    .addOption(
+      new Option("--format <format>", "default: detected from the content").choices([
+        "lines",
+        "workers-kv",
+        "consul",
+        "etcd",
+      ]),
+    )
     .option("--accept-loss", "restore a dump that shows signs of missing keys or damaged values")
     .option("--continue <id>", "resume an interrupted restore")
     .action(async (path: string | undefined, flags: RestoreFlags) => {
@@ -212,7 +220,7 @@ function interruptible(
 
 /** The server detects a damaged file only at its end, so a dry run comes first. */
 async function restoreFromFile(path: string, flags: RestoreFlags, context: Context): Promise<Send> {
-  const options = { ...importOptionsOf(flags), accept_loss: flags.acceptLoss };
+  const options = { ...importOptionsOf(flags), accept_loss: flags.acceptLoss, format: flags.format };
   const plan = await untilComplete(() => send(path, "checked", { ...options, dry_run: true }, context), "", true);
   if (flags.dryRun === true) return async () => plan;
   return interruptible(flags, context.output, (id, signal) =>
