@@ -5,6 +5,9 @@ import { CliError, exitCode } from "./exit.ts";
 export type Notation = "text" | "hex" | "base64";
 
 export const maxKeyBytes = 2048;
+export const maxValueBytes = 1 << 20;
+/** Only etcd's API and imports write values above `maxValueBytes`. */
+export const maxStoredValueBytes = 1.5 * maxValueBytes;
 
 const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
@@ -44,6 +47,12 @@ export function jsonOf(bytes: Uint8Array, field: string, encodingField: string):
   const text = textOf(bytes);
   if (text !== undefined) return { [field]: text };
   return { [field]: fromBytes(bytes, "base64"), [encodingField]: "base64" };
+}
+
+/** The fields of a value in a dump. With escapes, the text of a large one could exceed the longest line of an import. */
+export function dumpedValue(value: Uint8Array): Record<string, string> {
+  if (value.length <= maxValueBytes) return jsonOf(value, "value", "encoding");
+  return { value: fromBytes(value, "base64"), encoding: "base64" };
 }
 
 /** The first bytes after all those with this prefix. Undefined if there are none. */

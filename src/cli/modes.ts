@@ -146,6 +146,7 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
   import: [
     ...importModes("of an .env file", isFormat("env"), ["--comments", "--escapes"]),
     ...importModes("of JSON", isFormat("json", "ndjson"), columns),
+    ...importModes("of an object", isFormat("object"), []),
     ...importModes("of a table", isFormat("csv", "tsv"), [
       ...columns,
       "--no-header",
@@ -173,7 +174,7 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
     {
       name: "of a file",
       when: hasOperands(1),
-      uses: [...restore, "--lease-ttl", "--accept-loss"],
+      uses: [...restore, "--lease-ttl", "--accept-loss", "--format"],
       oneOf: [
         ["--into", "--group"],
         ["--dry-run", "--continue"],

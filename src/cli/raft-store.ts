@@ -21,8 +21,8 @@ import {
 } from "../client/index.ts";
 import { percent } from "../client/bytes.ts";
 import { errorOf, isTransient, sentenceOf } from "../client/errors.ts";
-import { maxKeyBytes, textOf } from "./bytes.ts";
-import { hasRoundedNumber } from "./files/record.ts";
+import { dumpedValue, jsonOf, maxKeyBytes, textOf } from "./bytes.ts";
+import { type FileRecord, hasRoundedNumber } from "./files/record.ts";
 import { linesOf } from "./lines.ts";
 import { changeOf, copyOf, type ExportLine, leaseOf, statusOf } from "./raft-json.ts";
 import type {
@@ -114,6 +114,13 @@ export class RaftStore implements Store {
 
   async writeMany(operations: readonly Operation[]): Promise<readonly (OperationResult | RaftError)[]> {
     return await this.client.batch(operations, { signal: this.absent });
+  }
+
+  async writeLarge({ key, value, contentType, metadata, ttlMs }: FileRecord, keepExisting: boolean): Promise<boolean> {
+    const extra = { content_type: contentType, metadata, ttl_ms: ttlMs ?? undefined };
+    const line = JSON.stringify({ ...jsonOf(key, "key", "key_encoding"), ...dumpedValue(value), ...extra });
+    const { skipped } = await this.admin.importKeys(line, { if_absent: keepExisting, signal: this.absent });
+    return skipped === 0;
   }
 
   async *copies(prefix: string, revision?: number): AsyncGenerator<Copy, void> {

@@ -15,6 +15,7 @@ import type {
   Txn,
   TypedTxnResult,
 } from "../client/index.ts";
+import type { FileRecord } from "./files/record.ts";
 import { RaftError } from "../client/index.ts";
 
 export interface EntriesOptions {
@@ -129,6 +130,8 @@ export interface Store {
   readonly maxWrites: number;
   /** Makes writes in one request. Each of them can fail alone. */
   writeMany(operations: readonly Operation[]): Promise<readonly (OperationResult | RaftError)[]>;
+  /** Writes a value above `maxValueBytes`, if `writeMany` can't. Returns false if it has kept an existing key. */
+  writeLarge?(record: FileRecord, keepExisting: boolean): Promise<boolean>;
   /** The keys with a prefix at one revision, with their lifetimes. */
   copies(prefix: string, revision: number | undefined, warn: Warn): AsyncIterable<Copy>;
   follow(span: Span, options: FollowOptions): AsyncIterable<Change>;

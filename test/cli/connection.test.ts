@@ -30,6 +30,21 @@ function valuesOf(etcd: boolean, span: Span, options?: EntriesOptions): Promise<
   });
 }
 
+test("a value above 1 MiB is written whole, even if its text needs escapes", async () => {
+  const raft = serve();
+  const record = {
+    key: Uint8Array.of(97),
+    value: new Uint8Array(1_500_000).fill(1),
+    contentType: "text/plain",
+    line: 1,
+  };
+  const write = (keepExisting: boolean): Promise<boolean | undefined> =>
+    connection(false).run(async (store) => await store.writeLarge?.(record, keepExisting));
+  expect([await write(false), await write(true)]).toEqual([true, false]);
+  const { value, contentType } = (await raft.get("a")) ?? {};
+  expect([value?.length, contentType]).toEqual([record.value.length, record.contentType]);
+});
+
 test.each([false, true])("all pages show the revision that was asked for (etcd: %s)", async (etcd) => {
   const raft = serve();
   const keys = Array.from({ length: 102 }, (_, at) => `k${100 + at}`);

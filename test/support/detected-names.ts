@@ -1,4 +1,4 @@
-/** The names by which the server and raftctl tell the formats of dumps apart. Keys can have them too. */
+/** The names by which the server and raftctl tell the formats of dumps apart. */
 
 export const detectedNames = [
   "export end error format keys content checksum key key_encoding value encoding content_type metadata ttl_ms lease",

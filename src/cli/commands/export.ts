@@ -1,7 +1,7 @@
 /** `export`: writes keys to a file. */
 
 import { type Command, Option } from "commander";
-import { jsonOf, toBytes } from "../bytes.ts";
+import { dumpedValue, jsonOf, toBytes } from "../bytes.ts";
 import { type Context, contextOf, parseCount, show } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { isStandard, refuseEmptying, writePath } from "../files/paths.ts";
@@ -13,7 +13,7 @@ import { plural } from "../terminal/format.ts";
 import { Progress } from "../terminal/progress.ts";
 
 interface ExportFlags {
-  readonly format?: Exclude<Format, "env" | "tsv">;
+  readonly format?: Exclude<Format, "env" | "tsv" | "object">;
   readonly prefix: string;
   readonly revision?: number;
   readonly allowEmpty?: boolean;
@@ -37,7 +37,7 @@ export function addExportCommand(program: Command): void {
     .action(async (given: string | undefined, flags: ExportFlags) => {
       const path = given ?? "-";
       const format = flags.format ?? formatOf(path) ?? (isStandard(path, "output") ? "ndjson" : undefined);
-      if (format === undefined || format === "env" || format === "tsv") {
+      if (format === undefined || format === "env" || format === "tsv" || format === "object") {
         throw new CliError("Name the format with --format.", exitCode.usage, "csv, json or ndjson");
       }
       await exportTo(path, writers[format], flags, contextOf(exporter));
@@ -108,7 +108,7 @@ function csvEntry({ keyBytes, value, contentType: given, metadata, ttlMs }: Copy
 function jsonEntry({ keyBytes, value, contentType, metadata, ttlMs }: Copy): string {
   return JSON.stringify({
     ...jsonOf(keyBytes, "key", "key_encoding"),
-    ...jsonOf(value ?? new Uint8Array(), "value", "encoding"),
+    ...dumpedValue(value ?? new Uint8Array()),
     ...(contentType !== "" && contentType !== noType && { content_type: contentType }),
     ...(metadata !== null && { metadata }),
     ...(ttlMs !== null && { ttl_ms: ttlMs }),

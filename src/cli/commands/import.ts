@@ -2,13 +2,14 @@
 
 import { type Command, Option } from "commander";
 import { type Json, type Operation, RaftError } from "../../client/index.ts";
-import { jsonOf, maxKeyBytes, textOf, toBytes } from "../bytes.ts";
+import { jsonOf, maxKeyBytes, maxStoredValueBytes, maxValueBytes, textOf, toBytes } from "../bytes.ts";
 import { type Context, contextOf, reportChange, show } from "../context.ts";
 import { CliError, exitCode, exitCodeOf, PartlyDone, sentenceOf } from "../exit.ts";
 import { refuseBinary } from "../files/decode-text.ts";
 import { type Format, formatOf, formats, readRecords } from "../files/read-file.ts";
 import { type FileChoices, type FileRecord, OpenQuestion } from "../files/record.ts";
 import { ask, canAsk, readPath } from "../input.ts";
+import type { Store } from "../store.ts";
 import type { Output } from "../terminal/output.ts";
 import { formatBytes, formatDuration, plural } from "../terminal/format.ts";
 import { Progress } from "../terminal/progress.ts";
@@ -28,7 +29,6 @@ const lanes = 4;
 const firstRows = 10;
 /** The preview shows the last rows too, because totals and notes appear there. */
 const lastRows = 3;
-const maxValueBytes = 1 << 20;
 
 export function addImportCommand(program: Command): void {
   const importer = program
@@ -135,9 +135,9 @@ function checked(record: FileRecord, prefix: string): FileRecord {
       exitCode.usage,
     );
   }
-  if (record.value.length > maxValueBytes) {
+  if (record.value.length > maxStoredValueBytes) {
     const size = formatBytes(record.value.length);
-    throw new CliError(`${location} The value has ${size}, and at most 1 MiB is allowed.`, exitCode.usage);
+    throw new CliError(`${location} The value has ${size}, and at most 1.5 MiB is allowed.`, exitCode.usage);
   }
   return { ...record, key };
 }
@@ -178,11 +178,11 @@ async function store(records: readonly FileRecord[], flags: ImportFlags, context
     const requests = requestsOf(records, target.maxWrites);
     const work = async (): Promise<void> => {
       for (const request of requests) {
-        const results = await target.writeMany(request.map((record) => operationOf(record, keepExisting)));
+        const results = await write(request, keepExisting, target);
         for (const [position, result] of results.entries()) {
           if (result instanceof RaftError) failures.push({ error: result, line: request[position]?.line ?? 0 });
-          else if (result.kind === "txn" && !result.succeeded) kept += 1;
-          else stored += 1;
+          else if (result) stored += 1;
+          else kept += 1;
         }
         progress.update(stored + kept);
         // That also ends the requests for the other lanes.
@@ -200,6 +200,19 @@ async function store(records: readonly FileRecord[], flags: ImportFlags, context
   }
   const line = `${plural(stored, "key")} stored${kept > 0 ? `, ${kept} kept` : ""}`;
   await reportChange(context, { stored, ...(keepExisting && { kept }) }, line);
+}
+
+/** Returns for each record whether it was stored. */
+async function write(
+  request: readonly FileRecord[],
+  keepExisting: boolean,
+  target: Store,
+): Promise<(boolean | RaftError)[]> {
+  // Such a value is alone in its request.
+  const large = request.find(({ value }) => value.length > maxValueBytes);
+  if (large !== undefined && target.writeLarge !== undefined) return [await target.writeLarge(large, keepExisting)];
+  const results = await target.writeMany(request.map((record) => operationOf(record, keepExisting)));
+  return results.map((result) => (result instanceof RaftError ? result : result.kind !== "txn" || result.succeeded));
 }
 
 /** Names the first line that has failed. The other exit codes would promise that nothing was written. */

@@ -35,7 +35,10 @@ export function readJsonLines(text: string, choices: FileChoices): FileRecord[] 
   const values = lines.every(({ json }) => isJson(json)) ? lines : (splitValues(text) ?? lines);
   return values.flatMap((value) => {
     checkJson(value.json, value.line);
-    return itemOf(value, choices);
+    const parts = value.json.includes('"items"') ? (splitJson(value.json, value.line) ?? []) : [];
+    const isEntry = parts.some(({ name }) => name === (choices.key ?? "key"));
+    const items = isEntry ? undefined : itemsOf(parts);
+    return items === undefined ? itemOf(value, choices) : readPage(parts, items, choices);
   });
 }
 
@@ -44,30 +47,58 @@ function readWhole(text: string, choices: FileChoices): FileRecord[] {
   if (parts === undefined) throw wrongFile(1, "The JSON must be an object or a list.");
   const isList = text.trimStart().startsWith("[");
   if (isList) return parts.flatMap((part) => itemOf(part, choices));
-  // `raftctl get --json` and a page of the HTTP API wrap the items.
-  const items = parts.find(({ name }) => name === "items");
-  const isPage = items !== undefined && parts.every(({ name }) => ["items", "cursor", "revision"].includes(name));
-  if (isPage) {
-    const hasMore = parts.some(({ name, json }) => name === "cursor" && json !== "null");
-    if (hasMore) {
-      choices.warn?.("The file is one page of a longer list: it has a cursor, and the keys after it are missing.");
-    }
-    return readWhole(items.json, choices);
+  const items = itemsOf(parts);
+  if (items !== undefined) {
+    const isChosen = choices.key !== undefined && parts.every(({ name }) => pageFields.has(name));
+    if (isPage(parts) || isChosen) return readPage(parts, items, choices);
+    throw ambiguous("a list of entries in items", "--format ndjson for the entries");
   }
   const names = new Set(parts.map(({ name }) => name));
-  if (names.has("header") && names.has("kvs")) throw dumpRefused("output of etcdctl");
+  if (names.has("header") && names.has("kvs")) throw dumpRefused("output of etcdctl", asMembers);
   if (parts.length > 0 && parts.every(({ json }) => isBulkValue(json)) && choices.isFormatNamed !== true) {
-    throw dumpRefused("a dump of Workers KV");
+    throw dumpRefused("a dump of Workers KV", asMembers);
   }
-  const isEntry = names.has("key") && names.has("value") && parts.every(({ name }) => isOfItem(name));
-  if (isEntry && choices.isFormatNamed !== true) {
-    const hint = "Choose --format ndjson for one entry, and --format json for a key with the name of each member.";
-    throw new CliError(
-      "The object can be one entry, or a key and a value for each of its members.",
-      exitCode.usage,
-      hint,
-    );
+  if (names.has("key") && names.has("value") && choices.isFormatNamed !== true) {
+    throw ambiguous("one entry", "--format ndjson for one entry");
   }
+  return readJsonObject(text, choices);
+}
+
+const asMembers = "--format object for a key with the name of each member";
+
+function ambiguous(reading: string, choice: string): CliError {
+  const sentence = `The object can be ${reading}, or a key and a value for each of its members.`;
+  return new CliError(sentence, exitCode.usage, `Choose ${choice}, and ${asMembers}.`);
+}
+
+const pageFields = new Set(["items", "cursor", "revision"]);
+
+/** The member `items`, if it can hold entries. `raftctl get --json` and a page of the HTTP API wrap them so. */
+function itemsOf(parts: readonly JsonPart[]): JsonPart | undefined {
+  const items = parts.find(({ name, json }) => name === "items" && json.startsWith("["));
+  if (items === undefined) return undefined;
+  const listed = splitJson(items.json) ?? [];
+  if (!listed.every(({ json }) => json.startsWith("{"))) return undefined;
+  const isKeyed = listed.length > 0 && listed.every(({ json }) => splitJson(json)?.some(({ name }) => name === "key"));
+  return isKeyed || parts.every(({ name }) => pageFields.has(name)) ? items : undefined;
+}
+
+function isPage(parts: readonly JsonPart[]): boolean {
+  const hasRevision = parts.some(({ name, json }) => name === "revision" && /^\d+$/.test(json));
+  return hasRevision && parts.every(({ name }) => pageFields.has(name));
+}
+
+function readPage(parts: readonly JsonPart[], items: JsonPart, choices: FileChoices): FileRecord[] {
+  if (parts.some(({ name, json }) => name === "cursor" && json !== "null")) {
+    choices.warn?.("The file is one page of a longer list: it has a cursor, and the keys after it are missing.");
+  }
+  return readWhole(items.json, choices);
+}
+
+/** Each member of an object is a key, whatever its name. */
+export function readJsonObject(text: string, choices: FileChoices): FileRecord[] {
+  const parts = text.trimStart().startsWith("{") ? splitJson(text) : undefined;
+  if (parts === undefined) throw wrongFile(1, "The JSON must be an object.");
   if ([choices.key, choices.value, choices.rows].some((choice) => choice !== undefined)) {
     throw new CliError(
       "Each member of this object is a key, so --key, --value and --rows do not apply.",
@@ -106,7 +137,9 @@ function itemOf({ json, line }: JsonPart, choices: FileChoices): FileRecord | []
     throw wrongFile(line, "The object has no key.", "Skip such objects with --skip-without-key.");
   }
   // A change from a watch has other fields, too.
-  const isEncoded = fields.some(({ name, json: value }) => name === "encoding" && /^"(?:utf8|base64)"$/.test(value));
+  const isEncoded = fields.some(
+    ({ name, json: value }) => /^(?:key_)?encoding$/.test(name) && /^"(?:utf8|base64)"$/.test(value),
+  );
   const isItem = isEncoded || fields.every(({ name }) => isOfItem(name));
   if (isItem && choices.key === undefined && choices.value === undefined && choices.rows !== true) {
     return storedItem(fields, line);
@@ -133,16 +166,18 @@ const dumps: Readonly<Record<string, string>> = {
 };
 
 function refuseDump(fields: readonly JsonPart[], { key }: FileChoices): void {
-  const [dump] = fields.flatMap(({ name }) => (Object.hasOwn(dumps, name) ? [dumps[name] ?? ""] : []));
-  if (dump !== undefined && key === undefined) throw dumpRefused(dump);
+  const names = fields.map(({ name }) => name);
+  // This store writes the value second, or names its encoding.
+  const isOfEtcd = names[0] === "key" && names[1] === "create_revision" && !names.includes("encoding");
+  const [dump] = isOfEtcd
+    ? ["a dump of etcd"]
+    : names.flatMap((name) => (Object.hasOwn(dumps, name) ? [dumps[name]] : []));
+  if (dump !== undefined && key === undefined) throw dumpRefused(dump, "the field of the keys with --key");
 }
 
-function dumpRefused(dump: string): CliError {
-  return new CliError(
-    `This is ${dump}.`,
-    exitCode.usage,
-    "`raftctl restore` reads it with its encodings and lifetimes.",
-  );
+function dumpRefused(dump: string, choice: string): CliError {
+  const hint = `\`raftctl restore\` reads it with its encodings and lifetimes. If it is not, choose ${choice}.`;
+  return new CliError(`This is ${dump}.`, exitCode.usage, hint);
 }
 
 function isOfItem(name: string): boolean {

@@ -4,11 +4,11 @@ import { extname } from "node:path";
 import { CliError, exitCode } from "../exit.ts";
 import { decodeText } from "./decode-text.ts";
 import { readEnv } from "./env-file.ts";
-import { readJson, readJsonLines } from "./json-file.ts";
+import { readJson, readJsonLines, readJsonObject } from "./json-file.ts";
 import type { FileChoices, FileRecord } from "./record.ts";
 import { readTable } from "./table.ts";
 
-export const formats = ["csv", "tsv", "json", "ndjson", "env"] as const;
+export const formats = ["csv", "tsv", "json", "ndjson", "object", "env"] as const;
 export type Format = (typeof formats)[number];
 
 const extensions: Readonly<Record<string, Format>> = {
@@ -41,5 +41,6 @@ const readersOf: Readonly<Record<Format, (text: string, choices: FileChoices) =>
   tsv: readTable,
   json: readJson,
   ndjson: readJsonLines,
+  object: readJsonObject,
   env: readEnv,
 };

@@ -100,6 +100,11 @@ function titled(tables: readonly Table[], choices: FileChoices): Reading {
   const above = rows.slice(0, first - 1).find(({ cells }) => countFull(cells) >= countFull(header.cells));
   const isNamed = choices.key !== undefined || findColumn(header.cells, "value") !== -1;
   if (above !== undefined && !isNamed) throw openHeader(above, header);
+  if (above !== undefined && choices.key === undefined) {
+    choices.warn?.(
+      `Line ${header.line} is the header, and the rows above it are skipped. If they have keys, add --no-header.`,
+    );
+  }
   return { separator, first, columns: columnsOf(header, choices, key) };
 }
 

@@ -50,6 +50,15 @@ describe("JSON", () => {
     expect(read(`{"items":[${entries.join()}],"cursor":null,"revision":7}`, "json")).toEqual(expected);
   });
 
+  test("is a page of the HTTP API only if its items are a list", () => {
+    expect(read('{"items":{"a":1}}', "json")).toEqual([["items", '{"a":1}']]);
+    expect(read('{"items":"7"}', "json")).toEqual([["items", "7"]]);
+  });
+
+  test("does not take the base64 of etcd for text", () => {
+    expect(refusal('{"key":"YQ==","create_revision":1,"value":"Yg=="}', "ndjson")).toContain("a dump of etcd");
+  });
+
   test("has what the HTTP API says of a key, and still its encoding", () => {
     const entry =
       '{"key":"a","value":"Mg==","encoding":"base64","updated_at":"2030-01-01T00:00:00Z","updated_by":"ann"}';
@@ -115,6 +124,12 @@ test("a table that repeats its header is a question, and notes among its rows ge
   const records = read(text, "csv", { repeatedHeader: "skip", warn: (sentence) => warnings.push(sentence) });
   expect(records.map(([key]) => key)).toEqual(["a", "# other", "b", "Total"]);
   expect(warnings.map((sentence) => sentence.split(":")[0])).toEqual(["Line 3", "Line 6"]);
+});
+
+test("the rows above a key named key are not dropped in silence", () => {
+  const warnings: string[] = [];
+  read("a,1\nkey,value\nb,2\n", "csv", { warn: (sentence) => warnings.push(sentence) });
+  expect(warnings).toEqual([expect.stringContaining("--no-header")]);
 });
 
 test("a lifetime that the store would refuse is refused before any write", () => {
