@@ -21,6 +21,8 @@ export interface Env {
   readonly RAFT_HISTORY?: unknown;
   /** How much a node may store. Missing: what the platform allows. */
   readonly RAFT_STORE?: unknown;
+  /** Lets each group replace its missing nodes. Missing: no group does. */
+  readonly RAFT_REPAIR?: unknown;
   /** The bucket for backups. Missing: none are made. */
   readonly RAFT_BACKUPS?: R2Bucket;
   /** Which groups the Worker's triggers back up, and for how long. Missing fields have defaults. */
@@ -268,6 +270,38 @@ export function readStoreLimit(env: Pick<Env, "RAFT_STORE">): number {
   return maxBytes;
 }
 
+/** `[vars.RAFT_REPAIR]` in wrangler.toml. */
+export interface Repair {
+  /** How long a node is unreachable before it is replaced. */
+  readonly afterMs: number;
+  /** Where a new node may go if its own region is sick, the preferred region first. */
+  readonly spareRegions: readonly string[];
+}
+
+const jurisdictionRegions = new Map([
+  ["eu", ["weur", "eeur"]],
+  ["us", ["enam", "wnam"]],
+  ["fedramp", ["enam", "wnam"]],
+]);
+
+/** Null if groups do not repair themselves. Throws an `Error` that names the mistake. */
+export function readRepair(env: Pick<Env, "RAFT_REPAIR" | "RAFT_JURISDICTION">): Repair | null {
+  const { RAFT_REPAIR: given, RAFT_JURISDICTION: jurisdiction = "" } = env;
+  if (given === undefined) return null;
+  if (!isObject(given)) throw new Error('RAFT_REPAIR must be a table, such as { spareRegions = ["wnam"] }');
+  refuseUnknown(given, ["afterMs", "spareRegions"], "RAFT_REPAIR");
+  const { afterMs = 1_800_000, spareRegions = [] } = given;
+  if (typeof afterMs !== "number" || !Number.isSafeInteger(afterMs) || afterMs < 1000) {
+    throw new Error("RAFT_REPAIR.afterMs must be a whole number of at least 1000");
+  }
+  const allowed: readonly unknown[] = jurisdictionRegions.get(jurisdiction) ?? regions;
+  if (!Array.isArray(spareRegions) || !spareRegions.every((region): region is string => allowed.includes(region))) {
+    const because = allowed === regions ? "" : `, because RAFT_JURISDICTION is ${jurisdiction}`;
+    throw new Error(`RAFT_REPAIR.spareRegions must be a list of some of ${allowed.join(", ")}${because}`);
+  }
+  return { afterMs, spareRegions };
+}
+
 /** `[vars.RAFT_ACCESS]` in wrangler.toml. */
 export interface AccessSettings {
   /** False: only `PUT /v1/groups/{group}` creates a group. */
@@ -297,6 +331,7 @@ const tableNames = [
   "RAFT_LOG",
   "RAFT_HISTORY",
   "RAFT_STORE",
+  "RAFT_REPAIR",
   "RAFT_BACKUP_PLAN",
   "RAFT_JWT",
   "RAFT_ACCESS",

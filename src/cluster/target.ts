@@ -6,6 +6,7 @@ import {
   isIdentifier,
   readAccessSettings,
   readMembers,
+  readRepair,
   refuseUnknownTables,
   systemGroup,
 } from "../env.ts";
@@ -87,6 +88,8 @@ const knownSettings = new WeakMap<Env, AccessSettings>();
 export function accessSettingsOf(env: Env): AccessSettings {
   return readOnce(knownSettings, env, () => {
     refuseUnknownTables(env);
+    // Only nodes use it, and a node that fails to start can't name the cause to a caller.
+    readRepair(env);
     return readAccessSettings(env);
   });
 }

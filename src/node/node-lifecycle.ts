@@ -14,6 +14,7 @@ import { generationOf } from "./membership/identity.ts";
 import { MemberRecord, recordMembers } from "./membership/member-record.ts";
 import { MembershipStorage } from "./membership/membership-storage.ts";
 import { RecoveryNotices } from "./membership/peer-probes.ts";
+import { repairEnvironment } from "./membership/repairer.ts";
 import { messageOf } from "./refusals.ts";
 import { defaultSnapshotLimits } from "./snapshot/snapshots.ts";
 import { SqlNodeStorage } from "./storage/sql-storage.ts";
@@ -263,6 +264,7 @@ export class NodeLifecycle {
       claimCapacityFor: (peer) => budget.claimCapacityFor(objectOf(peer)),
       setMembers: (ids) => budget.configure(ids.filter((id) => id !== stored.identity.node).map(objectOf), stallMs),
       storeSize: size,
+      repair: repairEnvironment(this.limitedEnv),
       abort: (reason, entry) => {
         crashes.record(name, reason, Date.now(), entry);
         this.hasEnded = true;

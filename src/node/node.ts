@@ -15,6 +15,7 @@ import type { GroupMembership, NodeView } from "./membership/group-membership.ts
 import { Driver, type DriverHost } from "./turn/driver.ts";
 import { generationOf } from "./membership/identity.ts";
 import { PeerProbes } from "./membership/peer-probes.ts";
+import { type RepairEnvironment, Repairer } from "./membership/repairer.ts";
 import { NodeEvents, NodeMetrics } from "./metrics/node-metrics.ts";
 import type { EntryId } from "./turn/applier.ts";
 import type { AnsweredBy } from "./calls/answers.ts";
@@ -38,6 +39,8 @@ export interface NodeEnvironment
   readonly timer: AlarmTimer;
   readonly timers: Timers;
   readonly join: AdministrationHost["join"];
+  /** Missing or null: the group does not repair itself. */
+  readonly repair?: RepairEnvironment | null;
   /** The size of this node's storage. */
   storeSize(): StoreSize;
   /** @param entry at which the state machine has thrown, if that is known */
@@ -74,6 +77,7 @@ export class Node implements Cache {
   readonly capacity: CapacityKeeper;
   readonly scheduler: Scheduler;
   private readonly cacheLimit: CacheLimit;
+  private readonly repairer: Repairer | null = null;
   private pause: Pause | null = null;
 
   constructor(stored: StoredNode, options: RaftOptions, environment: NodeEnvironment) {
@@ -98,6 +102,10 @@ export class Node implements Cache {
       joinRequest: (force) => this.membership.joinRequest(this.driver.raft.log.appliedIndex, force),
       transferEnded: (to, moved) => this.events.transferEnded(to, moved),
     });
+    if (environment.repair) {
+      this.repairer = new Repairer(this, environment.repair);
+      environment.timer.arm(this.repairer.deadlineMs);
+    }
   }
 
   /** The name of this node's object. */
@@ -142,6 +150,7 @@ export class Node implements Cache {
     this.environment.timer.fired();
     if (this.pause !== null) this.environment.timer.arm(this.pause.endsAtMs);
     this.driver.onTimer(this.nowMs());
+    this.repairer?.alarm();
     this.capacity.reclaim();
     this.limitCaches();
   }
@@ -337,7 +346,7 @@ export class Node implements Cache {
       limits: fitLimits(environment.limits, () => this.capacity.limitBytes()),
       sendPart: (to, part) => void this.peers.sendPart(to, part),
       send: (to, messages) => this.peers.transport.send(to, messages),
-      arm: (deadlineMs) => environment.timer.arm(deadlineMs),
+      arm: (deadlineMs) => environment.timer.arm(Math.min(deadlineMs, this.repairer?.deadlineMs ?? Infinity)),
       toSystemMs: (timeMs) => environment.clock.toSystemMs(timeMs),
       scheduler: this.scheduler,
       memory: isolate.memory(),

@@ -33,9 +33,15 @@ const caughtUpWithin = 1000;
 
 export class Administration {
   private readonly host: AdministrationHost;
+  private changesUnderWay = 0;
 
   constructor(host: AdministrationHost) {
     this.host = host;
+  }
+
+  /** Whether a caller waits for a change. */
+  get isChanging(): boolean {
+    return this.changesUnderWay > 0;
   }
 
   /**
@@ -46,10 +52,20 @@ export class Administration {
    * the change. So the group has no leader only for the time of the transfer.
    */
   async change(request: ChangeRequest, timeoutMs: number): Promise<Ended> {
+    this.changesUnderWay += 1;
+    try {
+      return await this.makeChange(request, timeoutMs);
+    } finally {
+      this.changesUnderWay -= 1;
+    }
+  }
+
+  private async makeChange(request: ChangeRequest, timeoutMs: number): Promise<Ended> {
     const { driver } = this.host;
     const untilMs = this.host.nowMs() + timeoutMs;
     if (request.settings !== undefined) {
-      const outcome = await driver.proposals.change(settingsChange(request.settings), untilMs, this.host.nowMs());
+      const change = settingsChange(driver.raft.configuration, request.settings);
+      const outcome = await driver.proposals.change(change, untilMs, this.host.nowMs());
       return outcome.done ? { done: true, body: driver.raft.configuration } : outcome;
     }
     await this.gatherContacts();
@@ -155,13 +171,10 @@ export class Administration {
   }
 
   private plan(request: ChangeRequest): ChangePlan | Refused {
-    const { id: self, leadership, configuration, log } = this.host.driver.raft;
+    const { id: self, leadership, configuration } = this.host.driver.raft;
     if (leadership === null) return notLeader;
     const inContact = (id: NodeId): boolean => this.hears(leadership, id);
-    const caughtUp = (id: NodeId): boolean => {
-      const peer = leadership.peers.get(id);
-      return peer?.state === "replicate" && log.lastIndex - peer.matchIndex <= caughtUpWithin && inContact(id);
-    };
+    const caughtUp = (id: NodeId): boolean => this.isCaughtUp(leadership, id);
     const plan = planChange(request, { self, configuration, inContact, caughtUp });
     return "done" in plan || plan.voters.some((id) => this.mayLead(id)) ? plan : noneMayLead;
   }
@@ -171,7 +184,13 @@ export class Administration {
     return !this.host.driver.snapshots.isDivergent(id);
   }
 
-  private hears(leadership: Leader, id: NodeId): boolean {
+  isCaughtUp(leadership: Leader, id: NodeId): boolean {
+    const peer = leadership.peers.get(id);
+    const { lastIndex } = this.host.driver.raft.log;
+    return peer?.state === "replicate" && lastIndex - peer.matchIndex <= caughtUpWithin && this.hears(leadership, id);
+  }
+
+  hears(leadership: Leader, id: NodeId): boolean {
     const contactMs = leadership.peers.get(id)?.lastContactMs ?? null;
     return contactMs !== null && this.host.nowMs() - contactMs <= this.host.driver.raft.timing.electionMaxMs;
   }
@@ -185,7 +204,7 @@ export class Administration {
   }
 
   /** Returns the attributes of each newcomer. */
-  private async joinAll(newcomers: readonly Newcomer[], force: boolean): Promise<Joined | Refused> {
+  async joinAll(newcomers: readonly Newcomer[], force: boolean): Promise<Joined | Refused> {
     const request = this.host.joinRequest(force);
     const joined: Joined = new Map();
     const ask = async (newcomer: Newcomer): Promise<Refused | null> => {

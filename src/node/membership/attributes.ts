@@ -22,15 +22,20 @@ export function attributesOf({ attributes }: Configuration, id: NodeId): MemberA
   return JSON.parse(attributes[id] ?? "null") as MemberAttributes | null;
 }
 
-export function settingsOf({ attributes }: Configuration): GroupSettings {
-  // Only `settingsChange` writes this text.
+function groupAttributesOf({ attributes }: Configuration): GroupSettings & { readonly repair?: unknown } {
+  // Only `settingsChange` and `repairChange` write this text.
   return JSON.parse(attributes[wholeGroup] ?? "{}") as GroupSettings;
 }
 
-/** Returns the change that replaces the settings. */
-export function settingsChange(settings: GroupSettings): ConfigurationChange {
-  const change = { type: "remove", id: wholeGroup, attributes: JSON.stringify(settings) } as const;
-  return { changes: [change], transition: "auto" };
+export function settingsOf(configuration: Configuration): GroupSettings {
+  const { repair: _, ...settings } = groupAttributesOf(configuration);
+  return settings;
+}
+
+/** Returns the change that replaces the settings, and keeps the state of the group's repair. */
+export function settingsChange(configuration: Configuration, settings: GroupSettings): ConfigurationChange {
+  const attributes = JSON.stringify({ ...settings, repair: groupAttributesOf(configuration).repair });
+  return { changes: [{ type: "remove", id: wholeGroup, attributes }], transition: "auto" };
 }
 
 /** Returns the location hint of a node in wrangler.toml. */

@@ -1,0 +1,253 @@
+/** Decides the next step of a group's repair. */
+
+import type { Repair } from "../../env.ts";
+import { maxLearners } from "../../protocol/membership.ts";
+import { type Configuration, isMember, members } from "../../raft/configuration.ts";
+import type { MemberChange, NodeId } from "../../raft/entry.ts";
+import { majority } from "../../raft/quorum.ts";
+import { dayMs, fingerprintOf, isWhole, type RepairState, type Replacement } from "./repair-state.ts";
+
+/** A member is `behind` if it responds but needs much of the log, and `unknown` until the leader has evidence. */
+export type Health = "well" | "behind" | "unknown" | "unreachable" | "lost";
+
+/** The group as its leader sees it. Its configuration is not joint. */
+export interface RepairView {
+  readonly configuration: Configuration;
+  readonly state: RepairState;
+  readonly settings: Repair;
+  readonly nowMs: number;
+  healthOf(id: NodeId): Health;
+  /** Empty for a node without a location hint. */
+  regionOf(id: NodeId): string;
+}
+
+/** The fields of a log line. */
+export type RepairReport = { readonly repair: string } & Readonly<Record<string, string | number>>;
+
+export type RepairStep =
+  /** One entry of the log. */
+  | {
+      readonly kind: "change";
+      readonly changes: readonly MemberChange[];
+      readonly state: RepairState;
+      readonly report: RepairReport;
+    }
+  /** The new node has to be created. The next step depends on the outcome. */
+  | { readonly kind: "join"; readonly replacement: Replacement }
+  | { readonly kind: "blocked"; readonly report: RepairReport };
+
+/** So many replacements begin at most, until the group has been whole for a day or an operator has changed its members. */
+export const maxAttempts = 6;
+
+export class RepairPlan {
+  private readonly view: RepairView;
+
+  constructor(view: RepairView) {
+    this.view = view;
+  }
+
+  /** Returns null if there is nothing to do now. */
+  next(): RepairStep | null {
+    const { state, nowMs } = this.view;
+    const { replacement } = state;
+    if (!this.hasWellMajority()) return null;
+    if (!isWhole(state) && this.hasOperatorActed()) return this.yieldToOperator();
+    if (replacement?.stage === "swapped") return this.finish(replacement);
+    const noted = this.noteMissing();
+    if (noted !== null || nowMs < state.heldUntilMs) return noted;
+    return replacement === null ? this.begin() : this.advance(replacement);
+  }
+
+  /** The step after the new node was created. */
+  add(replacement: Replacement, attributes: string): RepairStep {
+    const state = { replacement: { ...replacement, stage: "added", sinceMs: this.view.nowMs } } as const;
+    return this.change(reportOf("added", replacement), state, [{ type: "addLearner", id: replacement.by, attributes }]);
+  }
+
+  /** The step after the new node could not be created. */
+  failToJoin(replacement: Replacement, reason: string): RepairStep | null {
+    return this.isOutOfPatience(replacement.sinceMs) ? this.abandon(replacement, reason) : null;
+  }
+
+  private hasWellMajority(): boolean {
+    const { voters } = this.view.configuration;
+    return voters.filter((id) => this.view.healthOf(id) === "well").length >= majority(voters.length);
+  }
+
+  private hasOperatorActed(): boolean {
+    return this.view.state.fingerprint !== fingerprintOf(this.view.configuration);
+  }
+
+  /** An operator who changes the members of a damaged group may have further changes in mind. */
+  private yieldToOperator(): RepairStep {
+    const { state, configuration, settings, nowMs } = this.view;
+    const { replacement } = state;
+    const isStillOurs = replacement?.stage === "added" && isPlainLearner(configuration, replacement.by);
+    const heldUntilMs = nowMs + settings.afterMs;
+    return this.change(
+      { repair: "held", forMs: settings.afterMs },
+      {
+        missing: state.missing.filter(({ id }) => isMember(configuration, id)),
+        replacement: isStillOurs ? replacement : null,
+        heldUntilMs,
+        attempts: 0,
+        failed: [],
+      },
+    );
+  }
+
+  private noteMissing(): RepairStep | null {
+    const { state, configuration, nowMs } = this.view;
+    const back = state.missing.find(({ id }) => ["well", "behind"].includes(this.view.healthOf(id)));
+    if (back !== undefined) {
+      return this.change({ repair: "back", peer: back.id }, { missing: state.missing.filter((one) => one !== back) });
+    }
+    const id = members(configuration).find((one) => this.isFailing(one) && this.missingSinceMs(one) === null);
+    if (id === undefined) return null;
+    const report = { repair: "missing", peer: id, reason: this.view.healthOf(id) };
+    return this.change(report, { missing: [...state.missing, { id, sinceMs: nowMs }] });
+  }
+
+  private begin(): RepairStep | null {
+    const { state, configuration, nowMs } = this.view;
+    const { voters, learners, promoting } = configuration;
+    const old = [...voters, ...learners].find((id) => !promoting.includes(id) && this.isDue(id));
+    if (old === undefined) return null;
+    const attempts = state.wholeAtMs !== null && nowMs - state.wholeAtMs >= dayMs ? 0 : state.attempts;
+    const reason = this.obstacle(attempts);
+    if (reason !== null) return { kind: "blocked", report: { repair: "blocked", old, reason } };
+    const [region = ""] = this.regionsFor(old);
+    const nameOf = (serial: number): string => (region === "" ? `r${serial}` : `r${serial}-${region}`);
+    let serial = state.serial + 1;
+    while (isMember(configuration, nameOf(serial))) serial += 1;
+    const by = nameOf(serial);
+    const replacement = { old, by, region, votes: voters.includes(old), stage: "planned", sinceMs: nowMs } as const;
+    const report = { ...reportOf("begun", replacement), reason: this.view.healthOf(old) };
+    return this.change(report, { replacement, serial, attempts: attempts + 1, wholeAtMs: null });
+  }
+
+  /** A lost storage never returns. An unreachable node must also be unreachable now, for this leader. */
+  private isDue(id: NodeId): boolean {
+    const { settings, nowMs } = this.view;
+    const health = this.view.healthOf(id);
+    return (
+      health === "lost" || (health === "unreachable" && nowMs - (this.missingSinceMs(id) ?? nowMs) >= settings.afterMs)
+    );
+  }
+
+  /** Returns why no replacement may begin, or null. */
+  private obstacle(attempts: number): string | null {
+    const { learners, promoting } = this.view.configuration;
+    if (attempts >= maxAttempts) return `${maxAttempts} replacements have begun without a calm day between them`;
+    if (learners.length >= maxLearners) return `the group has ${maxLearners} learners`;
+    const isJoining = (id: NodeId): boolean =>
+      this.view.healthOf(id) === "behind" || (promoting.includes(id) && !this.isFailing(id));
+    const joining = learners.find(isJoining);
+    return joining === undefined ? null : `${joining} is still catching up`;
+  }
+
+  /**
+   * Returns the regions for a node's successor, the best one first. Only a failed attempt shows that a region is sick, and not just
+   * one object. So the node's own region comes first, and the regions with failed attempts last.
+   */
+  private regionsFor(old: NodeId): readonly string[] {
+    const { configuration, settings, state } = this.view;
+    const own = this.view.regionOf(old);
+    const regionsWith = (region: string): string[] =>
+      configuration.voters.map((id) => (id === old ? region : this.view.regionOf(id)));
+    const spares = settings.spareRegions
+      .filter((region) => region !== own && toleratedRegions(regionsWith(region)) >= toleratedRegions(regionsWith(own)))
+      .toSorted(byCountIn(regionsWith(own)));
+    return [own, ...spares].toSorted(byCountIn(state.failed));
+  }
+
+  private advance(replacement: Replacement): RepairStep | null {
+    const { configuration, nowMs } = this.view;
+    const { old, by, votes, stage, sinceMs } = replacement;
+    if (!votes && !isMember(configuration, old)) return this.finish(replacement);
+    const isNeeded = this.missingSinceMs(old) !== null && configuration.voters.includes(old) === votes;
+    if (!isNeeded) return this.withdraw(replacement, reportOf("canceled", replacement), {});
+    if (stage === "planned") return { kind: "join", replacement };
+    if (this.view.healthOf(by) === "well") return this.isFailing(old) ? this.swap(replacement) : null;
+    const missingMs = this.missingSinceMs(by);
+    if (missingMs !== null && this.isFailing(by) && this.isOutOfPatience(missingMs)) {
+      return this.abandon(replacement, `${by} is ${this.view.healthOf(by)}`);
+    }
+    return nowMs - sinceMs >= dayMs ? this.abandon(replacement, `${by} has not caught up within a day`) : null;
+  }
+
+  /** One joint change, so the number of voters never differs from the planned one. */
+  private swap(replacement: Replacement): RepairStep {
+    const { old, by, votes } = replacement;
+    const state = {
+      replacement: { ...replacement, stage: "swapped", sinceMs: this.view.nowMs },
+      missing: this.view.state.missing.filter(({ id }) => id !== old),
+    } as const;
+    const promotion: MemberChange[] = votes ? [{ type: "addVoter", id: by }] : [];
+    return this.change(reportOf("swapped", replacement), state, [...promotion, { type: "remove", id: old }]);
+  }
+
+  /** This entry also tells a majority of the new voters that the swap is committed (`Administration.confirmOnNewMajority`). */
+  private finish(replacement: Replacement): RepairStep {
+    return this.change(reportOf("finished", replacement), { replacement: null });
+  }
+
+  /** When each region has had its attempt, the next round waits. */
+  private abandon(replacement: Replacement, reason: string): RepairStep {
+    const { state, settings, nowMs } = this.view;
+    const failed = [...state.failed, replacement.region];
+    const hasUntried = this.regionsFor(replacement.old).some((region) => !failed.includes(region));
+    const heldUntilMs = hasUntried ? 0 : nowMs + settings.afterMs;
+    return this.withdraw(replacement, { ...reportOf("abandoned", replacement), reason }, { failed, heldUntilMs });
+  }
+
+  private withdraw({ by, stage }: Replacement, report: RepairReport, more: Partial<RepairState>): RepairStep {
+    const missing = this.view.state.missing.filter(({ id }) => id !== by);
+    const removal: MemberChange[] = stage === "added" ? [{ type: "remove", id: by }] : [];
+    return this.change(report, { ...more, missing, replacement: null }, removal);
+  }
+
+  private change(
+    report: RepairReport,
+    changed: Partial<RepairState>,
+    changes: readonly MemberChange[] = [],
+  ): RepairStep {
+    const state = { ...this.view.state, ...changed };
+    const whole = { failed: [], wholeAtMs: state.wholeAtMs ?? this.view.nowMs };
+    return { kind: "change", changes, report, state: isWhole(state) ? { ...state, ...whole } : state };
+  }
+
+  /** A new node gets a sixth of the time that a member gets. */
+  private isOutOfPatience(sinceMs: number): boolean {
+    return this.view.nowMs - sinceMs >= this.view.settings.afterMs / 6;
+  }
+
+  private isFailing(id: NodeId): boolean {
+    return ["unreachable", "lost"].includes(this.view.healthOf(id));
+  }
+
+  private missingSinceMs(id: NodeId): number | null {
+    return this.view.state.missing.find((one) => one.id === id)?.sinceMs ?? null;
+  }
+}
+
+function reportOf(repair: string, { old, by }: Replacement): RepairReport {
+  return { repair, old, by };
+}
+
+function isPlainLearner({ learners, promoting }: Configuration, id: NodeId): boolean {
+  return learners.includes(id) && !promoting.includes(id);
+}
+
+/** How many regions may fail, whichever they are, while a majority of voters in these regions is left. */
+function toleratedRegions(regions: readonly string[]): number {
+  const largestFirst = [...new Set(regions)].toSorted(byCountIn(regions)).toReversed();
+  const votersLeft = (lost: number): number => regions.filter((one) => largestFirst.indexOf(one) >= lost).length;
+  return largestFirst.findIndex((_, position) => votersLeft(position + 1) < majority(regions.length));
+}
+
+/** Sorts the regions that are rare in the list first. */
+function byCountIn(list: readonly string[]): (one: string, other: string) => number {
+  const count = (region: string): number => list.filter((listed) => listed === region).length;
+  return (one, other) => count(one) - count(other);
+}
