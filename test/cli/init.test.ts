@@ -12,7 +12,14 @@ import { createProject } from "../../src/cli/init/create.ts";
 import { describeLatency, describeTolerance, jurisdictions, parseLayout } from "../../src/cli/init/layouts.ts";
 import { originOf } from "../../src/cli/init/origin.ts";
 import { Output } from "../../src/cli/terminal/output.ts";
-import { type Env, readAccessSettings, readMembers, readTiming, refuseUnknownTables } from "../../src/env.ts";
+import {
+  type Env,
+  readAccessSettings,
+  readMembers,
+  readRepair,
+  readTiming,
+  refuseUnknownTables,
+} from "../../src/env.ts";
 
 const root = mkdtempSync(join(tmpdir(), "durable-raft-init-"));
 afterAll(() => rmSync(root, { recursive: true }));
@@ -36,6 +43,7 @@ test("the store has valid settings with the shipped timing, and its staging has 
   expect(readTiming(vars)).toEqual(readTiming(readDeployment().variables as never));
   expect(readAccessSettings(vars).createGroupsByUse).toBe(false);
   expect(readBackupPlan(vars).groups).toContain("*");
+  expect(readRepair(vars)).toEqual({ afterMs: 1_800_000, spareRegions: ["wnam", "apac-ne"] });
   expect(env.staging.vars).toEqual(vars);
   expect([buckets, env.staging.r2_buckets]).toMatchObject([
     [{ bucket_name: "my-shop-backups" }],
@@ -47,6 +55,7 @@ test("a jurisdiction restricts the nodes and the bucket, also in staging", async
   const project = await init("eu", { jurisdiction: "eu" });
   const restricted = { vars: { RAFT_JURISDICTION: "eu" }, r2_buckets: [{ jurisdiction: "eu" }] };
   expect([project, project.env.staging]).toMatchObject([restricted, restricted]);
+  expect(readRepair(project.vars)?.spareRegions).toEqual(["weur", "eeur"]);
 });
 
 test("--replicated writes a class with a page and a test", async () => {

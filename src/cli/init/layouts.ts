@@ -37,6 +37,18 @@ export function parseLayout(text: string): Layout {
   throw new CliError(`List 1, 3, 5, 7 or 9 regions, not ${listed.length}.`, exitCode.usage, hint);
 }
 
+/** The others overlap with these, or have no objects of their own. */
+const distinctRegions: readonly Region[] = ["enam", "wnam", "weur", "eeur", "apac-ne", "apac-se", "oc"];
+
+/** The regions of the jurisdiction, or else the two unused ones that are nearest to the voters. */
+export function spareRegionsOf({ regions: voters, jurisdiction }: Layout): readonly Region[] {
+  if (jurisdiction !== undefined) return [...new Set(voters)];
+  const isUsed = (region: Region): boolean => voters.some((voter) => region.startsWith(voter));
+  const distanceMs = (region: Region): number => voters.reduce((sum, voter) => sum + roundTripMs(region, voter), 0);
+  const unused = distinctRegions.filter((region) => !isUsed(region));
+  return unused.toSorted((one, other) => distanceMs(one) - distanceMs(other)).slice(0, 2);
+}
+
 /** The round trip from the leader to its nearest majority, which each write waits for. Any node can become the leader. */
 export function describeLatency({ regions: voters }: Layout): string {
   const peersNeeded = Math.floor(voters.length / 2);

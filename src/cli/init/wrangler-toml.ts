@@ -1,7 +1,7 @@
 /** Writes the wrangler.toml of a new project. */
 
 import type { Choices } from "./choices.ts";
-import { describeLatency, describeTolerance, type Layout } from "./layouts.ts";
+import { describeLatency, describeTolerance, type Layout, spareRegionsOf } from "./layouts.ts";
 
 /** The tables that an environment does not inherit. */
 interface Scope {
@@ -91,6 +91,7 @@ ${jurisdiction === undefined ? "" : `jurisdiction = "${jurisdiction}"\n`}`;
 function members(layout: Layout): string {
   const { regions, jurisdiction } = layout;
   const lines = regions.map((region, position) => `  { id = "n${position + 1}", locationHint = "${region}" },\n`);
+  const spares = spareRegionsOf(layout).map((region) => `"${region}"`);
   const restriction = `# Cloudflare keeps all nodes inside it. Never change it: a name is another object in each jurisdiction.
 RAFT_JURISDICTION = "${jurisdiction}"
 `;
@@ -98,5 +99,8 @@ RAFT_JURISDICTION = "${jurisdiction}"
 # Objects never move, so change this list only before the first request.
 RAFT_MEMBERS = [
 ${lines.join("")}]
+# A group replaces a node that has lost its storage, or has been unreachable for half an hour. If the node's region is sick,
+# the new node and its copy of the data go to a spare region.
+RAFT_REPAIR = { spareRegions = [${spares.join(", ")}] }
 ${jurisdiction === undefined ? "" : restriction}`;
 }
