@@ -16,6 +16,7 @@ import { type Frame, type FrameRefusal, FrameRefusedError } from "../transport/f
 import { attributesOf, type HintOf, locationHintOf, memberStatuses, settingsOf } from "./attributes.ts";
 import { foundingOf, startIndexOf, supersedes } from "./identity.ts";
 import type { MembershipStorage, Retirement } from "./membership-storage.ts";
+import { repairStateOf } from "./repair-state.ts";
 import type { Identity, StoredNode } from "../storage/storage.ts";
 
 /** The state of this node that the validation needs. */
@@ -98,6 +99,11 @@ export class GroupMembership {
   get members(): readonly MemberStatus[] {
     const told = this.retirement?.members ?? [];
     return told.length > 0 ? told : memberStatuses(this.configuration, this.host.listedHint);
+  }
+
+  /** Whether the group has ever begun to replace a node by itself. */
+  get wasRepaired(): boolean {
+    return repairStateOf(this.configuration).serial > 0;
   }
 
   /** The index after which the group's first log began. */
@@ -296,13 +302,16 @@ export class FrameValidator {
 
   /**
    * Refuses requests of a removed node, so that it learns of its removal. A node that missed its removal keeps asking
-   * for votes, or as a learner for reads. A quiescent one sends an empty frame to find out. Only a leader can tell: for
-   * any other node, an unknown sender may be a newly added member. Such a member may also be the leader by now, so only
-   * requests are refused.
+   * for votes, or as a learner for reads. A quiescent one sends an empty frame to find out. A leader can always tell. For
+   * a follower, an unknown sender may be a newly added member, unless its log ends before what the follower has applied. A new
+   * member may also be the leader by now, so only requests are refused.
    */
   private checkAsker({ from, messages }: Frame): void {
     const { leads, leader, appliedIndex } = this.host.view();
-    if (!leads || leader === null) return;
+    // A node that a repair has replaced often returns, and does not know its successor, which may be the leader.
+    const isBehind = (message: Message): boolean =>
+      message.type === "requestVote" && message.lastLogIndex < appliedIndex && this.membership.wasRepaired;
+    if (leader === null || (!leads && !messages.some(isBehind))) return;
     if (messages.some(({ type }) => type !== "requestVote" && type !== "readIndexRequest")) return;
     const { members } = this.membership;
     if (members.some(({ id }) => id === from)) return;
