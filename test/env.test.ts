@@ -1,7 +1,7 @@
 /** Validation of the timing, the log limits and the history limit in wrangler.toml. */
 
 import { describe, expect, test } from "vitest";
-import { readHistoryLimit, readLogLimits, readTiming } from "../src/env.ts";
+import { readHistoryLimit, readLogLimits, readRepair, readTiming } from "../src/env.ts";
 
 const timing = { heartbeatMs: 50, electionMinMs: 150, electionMaxMs: 300 };
 
@@ -102,4 +102,14 @@ describe("the limit of the history", () => {
 
 test("an unknown field of a timing is refused by name", () => {
   expect(() => read({ leaseRead: true })).toThrow("RAFT_TIMINGS.test.leaseRead is unknown");
+});
+
+test.each([
+  [{ RAFT_REPAIR: true }, "RAFT_REPAIR must be a table"],
+  [{ RAFT_REPAIR: { after: 5 } }, "RAFT_REPAIR.after is unknown"],
+  [{ RAFT_REPAIR: { afterMs: 30 } }, "at least 1000"],
+  [{ RAFT_REPAIR: { spareRegions: ["mars"] } }, "a list of some of wnam"],
+  [{ RAFT_REPAIR: { spareRegions: ["enam"] }, RAFT_JURISDICTION: "eu" }, "weur, eeur, because RAFT_JURISDICTION is eu"],
+])("the repair setting %j is refused", (env, message) => {
+  expect(() => readRepair(env)).toThrow(message);
 });

@@ -19,6 +19,11 @@ export type Promised =
   | "one group of one name"
   | "a deleted group stays deleted"
   | "a group recovers from faults"
+  | "a group repairs itself"
+  | "a repair keeps the fault tolerance"
+  | "a repair replaces only missing nodes"
+  | "a repair yields to an operator"
+  | "a repair ends"
   | "replicas are equal"
   | "a node stays whole";
 

@@ -1,6 +1,6 @@
 /** The deployed product: isolates of the Worker, and the objects of the nodes. */
 
-import type { Env, Timing } from "../../src/env.ts";
+import type { Env, Repair, Timing } from "../../src/env.ts";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import { internalOrigin, type MemberSpecification } from "../../src/protocol/calls.ts";
 import { Breach } from "./breach.ts";
@@ -12,12 +12,15 @@ import { StoredObject } from "./object.ts";
 export interface DeploymentSettings {
   readonly members: readonly MemberSpecification[];
   readonly timing: Timing;
+  readonly repair?: Repair;
 }
 
 type FetchOptions = Parameters<typeof exchange>[1]["init"];
 
 export class Deployment {
   readonly objects = new Map<string, StoredObject>();
+  /** The region of each object: that of wrangler.toml, or else the hint of its first call. */
+  readonly regions = new Map<string, string | undefined>();
   readonly isolates: Isolate[] = [];
   /** The class of objects that are created from now on. */
   nodeClass = KeyValueNode;
@@ -60,9 +63,14 @@ export class Deployment {
 
   /** The environment of an isolate or object with this name. */
   envOf(from: string): Env {
-    const { members, timing } = this.settings;
-    const getByName = (name: string): { fetch: (url: string, init: FetchOptions) => Promise<VirtualResponse> } => ({
+    const { members, timing, repair } = this.settings;
+    const getByName = (
+      name: string,
+      options?: { readonly locationHint?: string },
+    ): { fetch: (url: string, init: FetchOptions) => Promise<VirtualResponse> } => ({
       fetch: (url, init) => {
+        const listed = members.find(({ id }) => name.endsWith(`/${id}`));
+        if (!this.regions.has(name)) this.regions.set(name, listed?.locationHint ?? options?.locationHint);
         const callee = this.objectNamed(name);
         return exchange(this.runtime, { from, callee, what: url.slice(internalOrigin.length), url, init });
       },
@@ -72,6 +80,7 @@ export class Deployment {
       RAFT_MEMBERS: members,
       RAFT_PROFILE: "simulated",
       RAFT_TIMINGS: { simulated: timing },
+      RAFT_REPAIR: repair,
       RAFT_OPEN: "loopback",
     };
   }

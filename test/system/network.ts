@@ -33,6 +33,8 @@ export interface NetworkSettings {
 
 export class Network {
   readonly rules = new Set<Rule>();
+  /** Rules that `heal` leaves in force. */
+  readonly lastingRules = new Set<Rule>();
   private readonly random: Random;
   private readonly settings: NetworkSettings;
   /** The directions that lose all messages. */
@@ -50,7 +52,7 @@ export class Network {
     const { from, to } = passage;
     const cut = this.cuts.get(`${from}>${to}`);
     if (cut !== undefined) return { kind: "lost", noticedAfterMs: cut.silent ? null : this.latencyOf(from, to) };
-    for (const rule of this.rules) {
+    for (const rule of this.lastingRules.size === 0 ? this.rules : [...this.lastingRules, ...this.rules]) {
       const delivery = rule(passage);
       if (delivery !== null) return delivery;
     }

@@ -13,6 +13,7 @@ import { memberSteps } from "./steps/members.ts";
 import { placeSteps } from "./steps/places.ts";
 import { platformSteps } from "./steps/platform.ts";
 import { recreationSteps } from "./steps/recreation.ts";
+import { repairSteps } from "./steps/repair.ts";
 import { streamSteps } from "./steps/streams.ts";
 import { timeSteps } from "./steps/time.ts";
 import type { Phase, StepKind } from "./steps/step-kind.ts";
@@ -37,6 +38,7 @@ const stepKinds: readonly StepKind[] = [
   ...limitSteps,
   ...compactionSteps,
   ...platformSteps,
+  ...repairSteps,
 ];
 const choices = 10_000;
 

@@ -19,6 +19,7 @@ import {
   withLargeNumbers,
 } from "./plot.ts";
 import { drawRefillPlot } from "./refill-plot.ts";
+import { drawRepairPlot } from "./repair-plot.ts";
 import { drawSettings } from "./settings.ts";
 import { SimulatedSystem } from "./simulated-system.ts";
 import { type Listener, TraceHash } from "./trace-hash.ts";
@@ -66,6 +67,7 @@ const specialPlots = {
   limits: drawLimitPlot,
   refills: drawRefillPlot,
   platform: drawPlatformPlot,
+  repairs: drawRepairPlot,
 };
 
 /** @param networkShare the share of the seeds that run under the rules of Cloudflare's network */

@@ -1,6 +1,6 @@
 /** Draws the settings of a run from its seed. */
 
-import type { Timing } from "../../src/env.ts";
+import type { Repair, Timing } from "../../src/env.ts";
 import { internalPath, type MemberSpecification } from "../../src/protocol/calls.ts";
 import { Random } from "../sim/random.ts";
 import type { NetworkSettings } from "./network.ts";
@@ -12,6 +12,7 @@ export interface Settings {
   /** The nodes that are added before the first step. */
   readonly grown: readonly string[];
   readonly timing: Timing;
+  readonly repair?: Repair;
   readonly network: NetworkSettings;
   /** Few keys, so that clients write to the same ones. */
   readonly keys: readonly string[];

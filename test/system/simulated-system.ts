@@ -11,6 +11,7 @@ import { Network } from "./network.ts";
 import { RecoveredHistories } from "./recovered-histories.ts";
 import { installPlatform } from "./platform.ts";
 import type { RecordedRequest } from "./record.ts";
+import { RepairAudit } from "./repair-audit.ts";
 import type { StreamedPuts } from "./steps/streams.ts";
 import type { Settings } from "./settings.ts";
 import { Timeline } from "./timeline.ts";
@@ -28,6 +29,8 @@ export class SimulatedSystem {
   readonly watchers: Watcher[] = [];
   readonly streams: StreamedPuts[] = [];
   readonly recoveredHistories = new RecoveredHistories();
+  /** Null unless groups repair themselves. */
+  readonly repairs: RepairAudit | null;
   private readonly undo: (() => void)[];
   private markers = 0;
   private sharedIsolate: number | null = null;
@@ -42,6 +45,8 @@ export class SimulatedSystem {
     // Earlier runs have used the same memory.
     crashes.forget();
     this.deployment = new Deployment(this.runtime, settings);
+    this.repairs = settings.repair ? new RepairAudit(this.runtime, this.deployment, settings.repair) : null;
+    if (this.repairs !== null) this.undo.push(this.repairs.listen());
     this.newIsolate();
     this.newIsolate();
   }
@@ -101,7 +106,7 @@ export class SimulatedSystem {
     const names = [...this.deployment.objects.keys()].filter((name) => name.startsWith("default/"));
     const ids = names.map((name) => name.slice(name.indexOf("/") + 1));
     // The record of a group's members has an object, too.
-    return ids.filter((id) => /^n\d$/.test(id)).toSorted();
+    return ids.filter((id) => /^[nr]\d/.test(id)).toSorted();
   }
 
   node(id: string): Node | null {
