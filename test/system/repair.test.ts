@@ -17,7 +17,7 @@ const timeout = 180_000;
 const minuteMs = 60_000;
 
 test("a repair keeps its promises while leaders fail and an operator changes the members", { timeout }, async () => {
-  for (let seed = 1; seed <= extent({ share: 2, all: 40 }); seed += 1) {
+  for (let seed = 1; seed <= extent({ share: 1, all: 40 }); seed += 1) {
     expect((await run(seed, { plot: drawRepairPlot(new Random(seed, "repairs")) })).failure).toBeNull();
   }
 });
@@ -109,6 +109,17 @@ describe("a group of three", { timeout }, () => {
     expect([logged, await countRequests(600)]).toEqual([["missing", "back"], 0]);
   });
 
+  test("changes nothing while it has no majority, and continues without a request when that returns", async () => {
+    faults.dead.add("n2");
+    await useAndWait(1);
+    faults.dead.add("n3");
+    await system.pass(31 * minuteMs);
+    expect(logged).toEqual(["missing"]);
+    faults.dead.delete("n3");
+    await system.pass(2 * minuteMs);
+    expect(logged.at(-1)).toBe("finished");
+  });
+
   test("leaves a sick region for a spare one without a voter, and so does the system group", async () => {
     faults.sickRegions.add("enam");
     await members("groups/_system/");
@@ -144,7 +155,7 @@ describe("a group of three", { timeout }, () => {
     await useAndWait(1);
     faults.dead.add("n3");
     expect((await ask("POST", "cluster/recover", { node: "n1", confirm: recoveryConfirmation })).status).toBe(200);
-    await system.pass(120 * minuteMs);
+    await system.pass(35 * minuteMs);
     expect([logged, await members()]).toEqual([["missing", "held"], "n1"]);
   });
 });

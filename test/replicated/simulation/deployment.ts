@@ -68,6 +68,8 @@ export class Deployment {
   readonly objects = new Map<string, StoredObject>();
   /** The class with which nodes begin. */
   firstClass: unknown = Generated;
+  /** Further variables of the nodes that begin from now on. */
+  variables: object = {};
   private readonly undo: (() => void)[] = [];
   private readonly random: Random;
   private readonly isolates: readonly Isolate[];
@@ -135,6 +137,7 @@ export class Deployment {
       // A node that is away for a moment needs a snapshot.
       RAFT_LOG: { keepEntries: 3, maxEntries: 6 },
       RAFT_EFFECT_HOSTS: [new URL(serviceUrl).host],
+      ...this.variables,
     };
   }
 }

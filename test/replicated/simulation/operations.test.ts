@@ -293,6 +293,26 @@ test("a lost node is replaced, and an object that has lost its majority is recov
   expect(await use((stub) => stub.count())).toBe(2);
 });
 
+test("an object replaces its missing nodes by itself, and a deletion reaches the new ones", async () => {
+  deployment.variables = { RAFT_REPAIR: { afterMs: 2000 } };
+  for (let cents = 1; cents <= 8; cents += 1) await use((stub) => stub.add(cents));
+  change("n2", { isDown: true });
+  await use((stub) => stub.count());
+  await pass(6000);
+  const rows = rowsOf("a/n1");
+  deployment.object("a/n1").wipe();
+  await use((stub) => stub.count());
+  await pass(3000);
+  expect([rowsOf("a/r1"), rowsOf("a/r2")]).toEqual([rows, rows]);
+  change("n3", { isDown: true });
+  expect(await use((stub) => stub.count())).toBe(8);
+  deployment.heal();
+  await use((stub) => stub.$admin.delete());
+  expect(deployment.object("a/r1").sql.exec("SELECT name FROM sqlite_schema WHERE type = 'table'").toArray()).toEqual(
+    [],
+  );
+});
+
 test("a recovered object is deleted only with its former nodes, and an isolate that knew it finds the next one", async () => {
   await use((stub) => stub.add(1));
   await pass(1000);
