@@ -202,6 +202,7 @@ export const backupDescription: ResourceDescription = {
         dry_run: flag("`true`: checks everything and writes nothing."),
         lease_ttl: textThat("Time to live of leases whose dump does not say it, as in etcd's."),
         accept_loss: flag("`true`: imports a dump that shows signs of loss."),
+        format: textThat("`lines`, `workers-kv`, `consul` or `etcd`. Default: detected from the content."),
       },
       headers: idempotencyHeaders,
       body: { required: true, content: lines("An export or a dump.") },
