@@ -44,8 +44,8 @@ export class LeaderSurvey {
     const { driver, peers } = this.host;
     const { role, leader, isVoter, term } = driver.raft;
     if (this.isRunning || role !== "follower" || leader === null || !isVoter) return;
-    const isCurrent = (): boolean =>
-      driver.isActive && driver.readRefusal === null && driver.raft.term === term && driver.raft.leader === leader;
+    // During a pre-vote this node knows no leader, and a slow leader causes such pre-votes.
+    const isCurrent = (): boolean => driver.isActive && driver.readRefusal === null && driver.raft.term === term;
     this.isRunning = true;
     try {
       if (!(await this.isSick(leader, isCurrent))) return;
