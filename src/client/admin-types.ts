@@ -177,6 +177,8 @@ export interface Members {
   readonly index: number;
   /** Whether a change of several members is in progress. */
   readonly joint: boolean;
+  /** The target of the last transfer, to which the leadership returns. Missing: it follows the callers. */
+  readonly chosen_leader?: string;
   readonly members: readonly Member[];
 }
 

@@ -8,6 +8,7 @@ import {
   type MemberSpecification,
   type ReadBounds,
 } from "../protocol/calls.ts";
+import { readLocation } from "../protocol/distances.ts";
 import { encodeJson } from "../protocol/json.ts";
 import { epochOf } from "../protocol/membership.ts";
 import { endsAtHeader, limitedMark } from "../protocol/stream.ts";
@@ -17,7 +18,6 @@ import { type Access, authorized, callerHeaders, openingAgeMs, requireRole } fro
 import { type LeaseLookup, permitCommands, permitQuery, permitWatch, permitWhole, scopedName } from "./access/guard.ts";
 import { ApiError, notUnderstood, sentenceOf } from "./errors.ts";
 import { KnownGroups } from "./groups/known-groups.ts";
-import { readLocation } from "./routing/distances.ts";
 import { firstDiscoveryMs } from "./routing/group-view.ts";
 import { askForLeader, Attempts, isProposal, type LeaderCall, LeaderSearch } from "./routing/leader-search.ts";
 import {

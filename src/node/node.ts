@@ -9,6 +9,8 @@ import { Administration, type AdministrationHost } from "./membership/administra
 import type { SqlNodeStorage } from "./storage/sql-storage.ts";
 import type { AlarmTimer, MonotonicClock, Timers } from "./timers.ts";
 import { ClientRequests } from "./calls/client-requests.ts";
+import { LeaderChoice } from "./calls/leader-choice.ts";
+import { LeaderPlacement } from "./calls/leader-placement.ts";
 import { LeaderProbe } from "./calls/leader-probe.ts";
 import { LeaderSurvey } from "./calls/leader-survey.ts";
 import type { GroupMembership, NodeView } from "./membership/group-membership.ts";
@@ -73,6 +75,8 @@ export class Node implements Cache {
   readonly probes = new PeerProbes(this);
   readonly leaderProbe = new LeaderProbe(this);
   readonly leaderSurvey = new LeaderSurvey(this);
+  readonly leaderPlacement = new LeaderPlacement(this);
+  readonly leaderChoice: LeaderChoice;
   private readonly store: StoreGauge;
   readonly capacity: CapacityKeeper;
   readonly scheduler: Scheduler;
@@ -86,6 +90,7 @@ export class Node implements Cache {
     this.scheduler = new Scheduler(runtimeTimers(environment.timers, () => this.nowMs()));
     this.cacheLimit = new CacheLimit(this.object);
     this.membership = environment.membership;
+    this.leaderChoice = new LeaderChoice(environment.storage);
     this.events = new NodeEvents(this.metrics, stored.identity);
     this.store = new StoreGauge(
       () => environment.storeSize(),
@@ -223,6 +228,15 @@ export class Node implements Cache {
     this.events.log("recovery", { groupId, lastIndex, newlyCommitted, warning });
   }
 
+  /** Called after an operator's transfer. Null lets the group choose its leader again. */
+  chooseLeader(voter: NodeId | null): void {
+    const { raft, isActive } = this.driver;
+    if (!isActive) return;
+    this.leaderChoice.choose(voter, raft.term);
+    // The group may be at rest.
+    for (const peer of members(raft.configuration)) if (peer !== raft.id) void this.peers.probe(peer);
+  }
+
   /** Stops this node for good. */
   stop(): void {
     this.driver.stop(this.nowMs());
@@ -267,6 +281,7 @@ export class Node implements Cache {
     const { firstIndex, lastIndex, lastTerm, commitIndex, appliedIndex } = raft.log;
     const { heartbeatMs, electionMinMs, electionMaxMs } = raft.timing;
     const { leaseReads, maxClockDriftMs } = raft.options;
+    const chosenLeader = this.leaderChoice.voter;
     return {
       id: raft.id,
       group,
@@ -295,6 +310,7 @@ export class Node implements Cache {
       ...(divergence !== null && { divergence }),
       ...(isEmptied && { isEmptied }),
       ...(dataCenter.name !== undefined && { dataCenter: dataCenter.name }),
+      ...(chosenLeader !== null && raft.configuration.voters.includes(chosenLeader) && { chosenLeader }),
       ...peerStatus(driver, nowMs),
     };
   }

@@ -232,6 +232,8 @@ const takeFrame: Take = (body, { node, calls }, headers) => {
   const { from, messages } = calls.read(body);
   calls.sizes.called(from, headers.get(internalHeader.store));
   node.driver.receiveNote(from, headers.get(internalHeader.note), node.nowMs());
+  if (node.driver.isActive) node.leaderChoice.heard(headers.get(internalHeader.choice));
+  if (messages.some(({ type }) => type === "timeoutNow")) node.leaderPlacement.transferred();
   return [from, encodeFrame(calls.frame(from, node.driver.receive(messages, from, node.nowMs())))];
 };
 
@@ -267,6 +269,7 @@ function answerPeer(take: Take, request: Uint8Array, running: RunningNode, reque
       [internalHeader.rules]: String(node.rules),
       [internalHeader.store]: node.storeHeader,
       [internalHeader.clock]: node.clockHeader,
+      ...(node.leaderChoice.header !== null && { [internalHeader.choice]: node.leaderChoice.header }),
       ...(node.leaderProbe.takeReport(from) && { [internalHeader.missed]: "1" }),
     };
     return new Response(body, { headers: { ...headers, ...own } });

@@ -83,6 +83,10 @@ export const internalHeader = {
   suspect: "x-raft-suspect",
   /** Request to `status`: a leader that has stopped answering the caller. Its followers check it, unless the group is idle. */
   doubted: "x-raft-doubted",
+  /** Request of a client's read or write: where its Worker runs (`encodeLocation`). Missing: unknown. */
+  from: "x-raft-from",
+  /** Request and response between peers: the leader that an operator has chosen, as `term/number/id` (`LeaderChoice`). */
+  choice: "x-raft-choice",
   /** Response to `subscribe`: the stream has a part every second, if need be an empty one. Without it, every ten seconds. */
   lively: "x-raft-lively",
   /** Response to a leader's call: a caller has told this follower that it can't reach the leader (`LeaderProbe`). */
@@ -344,6 +348,8 @@ export interface NodeStatus {
   readonly divergence?: Divergence;
   /** Present while this node waits for a snapshot for which it has deleted its state. */
   readonly isEmptied?: true;
+  /** The voter that an operator has made the leader. Missing: the group chooses. */
+  readonly chosenLeader?: string;
   /** Present while this node leads. */
   readonly peers?: readonly PeerStatus[];
 }

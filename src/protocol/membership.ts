@@ -36,6 +36,8 @@ export interface ChangeRequest {
 export interface TransferRequest {
   /** The next leader. Null for the voter with the longest log. */
   readonly to: string | null;
+  /** Whether an operator asks. Then the leadership returns to that voter from now on, and with null to none. */
+  readonly isChoice?: boolean;
 }
 
 /** The response to a `transfer` call. */

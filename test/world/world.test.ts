@@ -5,6 +5,7 @@ import { loadRelease } from "../released/nodes.ts";
 import { costs } from "./costs.ts";
 import { faults } from "./faults.ts";
 import { latencies } from "./latencies.ts";
+import type { Place } from "./map.ts";
 import { begin, every, restMs, served, warm } from "./scenes.ts";
 import { type Answer, User } from "./user.ts";
 import { inWorld, type World } from "./world.ts";
@@ -30,6 +31,7 @@ test.each([
   ["write to a resting group while its leader's region hangs", [1200]],
   ["second stale read while the nearest node hangs", [30]],
   ["event of a watch whose node hangs", [3000]],
+  ["write a minute after the traffic has moved", [54]],
   ["a month of one write a minute", [1.3]],
 ])("%s stays within %j", { timeout: 60_000 }, async (name, bounds) => {
   const figure = [...latencies, ...faults, ...costs].find((one) => one.name.startsWith(name))!;
@@ -68,6 +70,58 @@ describe("a leader whose calls fail", { timeout: 60_000 }, () => {
   test.each([0.1, 0.3])("does not hand over if %d of all calls fail", async (share) => {
     const [, transfers] = await afterWrites(90, (world) => (world.network.failedShare = share));
     expect(transfers).toBe(0);
+  });
+});
+
+describe("the place of the leader", { timeout: 60_000 }, () => {
+  /** The first request makes n2 the leader. */
+  const inUs = <Value>(scene: (world: World, admin: User) => Promise<Value>) =>
+    inWorld({ ...conditions, keepLeader: false, seed: 1 }, async (world) => {
+      world.timeline.isTracing = false;
+      const admin = new User(world, "us");
+      served(await admin.put());
+      return await scene(world, admin);
+    });
+
+  async function leaderAfter(world: World, seconds: number, place: Place) {
+    const user = new User(world, place);
+    const answers = await every(
+      world,
+      () => 2000,
+      seconds / 2,
+      () => user.put(),
+    );
+    for (const answer of answers) served(answer);
+    return world.leader("default");
+  }
+
+  test("follows the callers, but not to a sick region, and not twice in ten minutes", async () => {
+    const leaders = await inUs(async (world) => {
+      const { faults: ofRegions } = world.network;
+      ofRegions.set(world.placeOf("default/n1"), "failing");
+      const whileN1IsSick = await leaderAfter(world, 50, "eu");
+      ofRegions.clear();
+      return [whileN1IsSick, await leaderAfter(world, 50, "eu")];
+    });
+    expect(leaders).toEqual(["n3", "n3"]);
+  });
+
+  test("stays an operator's choice through a rest and an outage, until the operator ends that", async () => {
+    const seen = await inUs(async (world, admin) => {
+      const chosen = async () => JSON.parse(served(await admin.ask("GET", "cluster/members")).text).chosen_leader;
+      served(await admin.ask("POST", "cluster/transfer", { body: '{"to":"n3"}' }));
+      await world.sleep(restMs);
+      const afterRest = await leaderAfter(world, 44, "us");
+      world.object("default/n3").isDown = true;
+      world.object("default/n3").crash();
+      served(await admin.put("k", { "idempotency-key": "k" }));
+      world.object("default/n3").isDown = false;
+      const afterOutage = [world.leader("default") === "n3", await leaderAfter(world, 50, "us"), await chosen()];
+      served(await admin.ask("POST", "cluster/transfer"));
+      await world.sleep(1000);
+      return [afterRest, ...afterOutage, await chosen()];
+    });
+    expect(seen).toEqual(["n3", false, "n3", "n3", undefined]);
   });
 });
 

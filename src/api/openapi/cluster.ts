@@ -120,6 +120,7 @@ export const membersDescription: ResourceDescription = {
       term: whole,
       index: whole,
       joint: truth,
+      "chosen_leader?": text,
       members: listOf("Member"),
     }),
     Member: objectOf({

@@ -67,7 +67,7 @@ interface Discovered {
   /** Whether the platform has too many calls queued for a node, and did not deliver this one. */
   readonly overloaded: boolean;
   readonly platform: PlatformRefusal | undefined;
-  /** The nodes that responded. */
+  /** The nodes that responded, first the one that an operator has chosen as leader. */
   readonly answered: readonly MemberSpecification[];
   /** The leader that they have named, if it has not responded itself. */
   readonly silent: string | null;
@@ -231,7 +231,8 @@ export class LeaderSearch {
     const { path, body, repeatable, areLines = false, bounds = {} } = this.call;
     const timeoutMs = this.attemptMs;
     if (timeoutMs <= 0) throw this.exhausted();
-    const call = { ...nodeCall(this.target, path, body, timeoutMs, consistency), areLines, bounds };
+    const from = this.nodes.location;
+    const call = { ...nodeCall(this.target, path, body, timeoutMs, consistency), areLines, bounds, from };
     // An attempt needs no number if late ones are harmless, or if it is the only one and continues no earlier step.
     const isOnly = !repeatable && this.target.writes?.generations.has(this.target.group) !== true;
     if (isOnly || !isProposal(path)) return call;
@@ -371,6 +372,7 @@ export function askForLeader(
   const members = nodes.members(target);
   const unheard = new Set(members.map(({ id }) => id));
   let named: { readonly leader: string; readonly isHearsay: boolean } | null = null;
+  let chosen: string | undefined;
   const isVoter = ({ role }: MemberSpecification): boolean => role === "voter";
   const answered: MemberSpecification[] = [];
   const failed: Unserved[] = [];
@@ -380,10 +382,12 @@ export function askForLeader(
       else failed.push(attempt);
       unheard.delete(member.id);
       const status = statusIn(attempt);
+      if (status?.quiescent === true) chosen ??= status.chosenLeader;
       const isOther = typeof status?.leader === "string" && status.leader !== member.id;
       if (isOther) named = { leader: status.leader, isHearsay: named?.isHearsay === true || status.quiescent };
       const leader = nodes.knownLeader(target);
-      const isAwaited = named?.isHearsay === true && named.leader !== suspect && unheard.has(named.leader);
+      const awaited = named?.isHearsay === true ? named.leader : chosen;
+      const isAwaited = awaited !== undefined && awaited !== suspect && unheard.has(awaited);
       // If a majority of the voters knows no leader, no node leads, or one was only just elected. Learners do not count:
       // only a voter can start an election.
       const isKnownToNone = answered.filter(isVoter).length * 2 > members.filter(isVoter).length;
@@ -404,7 +408,7 @@ export function askForLeader(
         failure: isDeleted ? "group_deleted" : failure,
         overloaded,
         platform,
-        answered,
+        answered: answered.toSorted((one, other) => Number(other.id === chosen) - Number(one.id === chosen)),
         silent,
       });
     };

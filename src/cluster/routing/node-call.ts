@@ -11,6 +11,7 @@ import {
   type Refusal,
   refusalStatus,
 } from "../../protocol/calls.ts";
+import type { Location } from "../../protocol/distances.ts";
 import { parseJson } from "../../protocol/json.ts";
 import type { DeletedRefusal, memberRecord } from "../../protocol/membership.ts";
 import { type PlatformRefusal, platformRefusalOf } from "./platform-refusals.ts";
@@ -89,6 +90,8 @@ export interface NodeCall {
   readonly suspect?: string;
   /** Only for `status`, see `internalHeader.doubted`. */
   readonly doubted?: string;
+  /** Where the caller is, see `internalHeader.from`. */
+  readonly from?: Location | null;
   /** Only for `propose` and `proposeAll`: the number of this attempt. */
   readonly which?: Attempt;
   /** Only for `proposeAll`, see `linesHeader`. */

@@ -2,12 +2,12 @@
 
 import { isIdentifier } from "../../env.ts";
 import { type Consistency, internalPath, type MemberSpecification } from "../../protocol/calls.ts";
+import { type Location, locationOf, remoteness } from "../../protocol/distances.ts";
 import { memberRecord } from "../../protocol/membership.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { logAccess } from "../access/log.ts";
 import { ApiError } from "../errors.ts";
 import type { Target } from "../target.ts";
-import { type Location, remoteness } from "./distances.ts";
 import { firstDiscoveryMs, GroupView, maxDiscoveryMs } from "./group-view.ts";
 import { type CallResult, type NodeCall, type Opening, type Position, statusIn } from "./node-call.ts";
 
@@ -81,7 +81,8 @@ export class NodeClient {
       target.keepAlive?.(asked);
     }
     const rank = (member: MemberSpecification): number =>
-      (doubted.includes(member) ? 2 : 0) + (location === null ? 0 : remoteness(location, member.locationHint));
+      (doubted.includes(member) ? 2 : 0) +
+      (location === null ? 0 : remoteness(location, locationOf(member.locationHint)));
     return members.toSorted((one, other) => rank(one) - rank(other));
   }
 

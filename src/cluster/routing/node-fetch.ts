@@ -11,6 +11,7 @@ import {
   type MemberSpecification,
   objectName,
 } from "../../protocol/calls.ts";
+import { encodeLocation } from "../../protocol/distances.ts";
 import { readBody, requestParts, ShortBodyReaders } from "../../protocol/short-body.ts";
 import { answerCopies, isolate, type Share } from "../../support/memory.ts";
 import { Deadline } from "../../support/time.ts";
@@ -84,6 +85,7 @@ export function fetchNode(member: MemberSpecification, call: NodeCall, request: 
   all[internalHeader.clock] = String(Date.now());
   if (call.which !== undefined) all[internalHeader.attempt] = encodeAttempt(call.which);
   if (call.areLines === true) all[linesHeader] = "1";
+  if (call.from) all[internalHeader.from] = encodeLocation(call.from);
   if (call.rate !== undefined) all[internalHeader.rate] = call.rate;
   if (call.suspect !== undefined) all[internalHeader.suspect] = call.suspect;
   if (call.doubted !== undefined) all[internalHeader.doubted] = call.doubted;

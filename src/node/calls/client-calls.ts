@@ -46,13 +46,15 @@ async function serve({ request, path, body, subscribers, commands }: ClientCall,
   const timeoutMs = timeoutMsOf(headers);
   const late = node.requests.lateAttemptRefusal(decodeAttempt(headers.get(internalHeader.attempt)), timeoutMs);
   if (late !== null) return refuse(late, node.answeredBy());
+  const from = headers.get(internalHeader.from);
   switch (path) {
     case internalPath.propose:
+      node.leaderPlacement.requested(from, 1);
       return respond(await propose(body, node, timeoutMs), node, headers);
     case internalPath.bundle:
-      return answerBundle(body, node, (one) => answerBundled(one, node));
+      return answerBundle(body, node, (one) => answerBundled(one, node, from));
     case internalPath.proposeAll:
-      return await takeBatch(body, node, timeoutMs, headers.has(linesHeader));
+      return await takeBatch(body, node, timeoutMs, headers);
     case internalPath.subscribe:
       return await subscribers.open(request, body, node, freshnessOf(headers, timeoutMs));
     case internalPath.stream:
@@ -65,6 +67,7 @@ async function serve({ request, path, body, subscribers, commands }: ClientCall,
       return answer(null, node.answeredBy());
     }
     case internalPath.query:
+      node.leaderPlacement.requested(from, 1);
       return respond(await node.requests.query(body, freshnessOf(headers, timeoutMs)), node, headers);
     case internalPath.confirm: {
       const refused = await node.requests.catchUpWith({ consistency: "linearizable", timeoutMs, bounds: {} });
@@ -91,6 +94,7 @@ async function serve({ request, path, body, subscribers, commands }: ClientCall,
       const transfer = readTransferRequest(body);
       if (transfer === null) return badRequest("The body is not a valid transfer request.", node.answeredBy());
       const ended = await node.administration.transfer(transfer.to);
+      if (ended.done && transfer.isChoice === true) node.chooseLeader(transfer.to);
       return ended.done ? answerJson(ended.body, node.answeredBy()) : refuse(ended, node.answeredBy());
     }
     case internalPath.survey:
@@ -124,12 +128,8 @@ async function propose(command: Uint8Array, node: Node, timeoutMs: number): Prom
   return outcome;
 }
 
-/**
- * Replicates the commands in the body of a call.
- *
- * @param stopsAtRefusal see `CommandSequence`
- */
-async function takeBatch(body: Uint8Array, node: Node, timeoutMs: number, stopsAtRefusal: boolean): Promise<Response> {
+/** Replicates the commands in the body of a call. */
+async function takeBatch(body: Uint8Array, node: Node, timeoutMs: number, headers: Headers): Promise<Response> {
   const commands = unlessMalformed(() => decodeParts(body));
   if (commands === undefined) return badRequest("The body is not a valid batch of commands.", node.answeredBy());
   const size = commands.reduce((sum, command) => sum + command.length, 0);
@@ -137,7 +137,9 @@ async function takeBatch(body: Uint8Array, node: Node, timeoutMs: number, stopsA
   // A node that is not the leader refuses the whole batch, as it would refuse a single command.
   if (node.driver.raft.role !== "leader") node.driver.wakeGroup(null, node.nowMs());
   if (node.driver.raft.role !== "leader") return refuse(notLeader, node.answeredBy());
-  const outcomes = await node.requests.proposeAll(commands, timeoutMs, { refusal: null, stopsAtRefusal });
+  node.leaderPlacement.requested(headers.get(internalHeader.from), commands.length);
+  const sequence = { refusal: null, stopsAtRefusal: headers.has(linesHeader) };
+  const outcomes = await node.requests.proposeAll(commands, timeoutMs, sequence);
   const result = resultParts(encodeOutcomes(outcomes), node.object);
   return new Response(result.body, { headers: { ...headersOf(node.answeredBy()), ...result.headers } });
 }
@@ -167,10 +169,11 @@ export function answerBundle(
 }
 
 /** Answers one call of a bundle as if it had come alone. */
-async function answerBundled(call: BundledCall, node: Node): Promise<CallOutcome> {
+async function answerBundled(call: BundledCall, node: Node, from: string | null): Promise<CallOutcome> {
   const { kind, body, timeoutMs, attempt, minIndex, rate } = call;
   const { requests } = node;
   if (!requests.rates.take(rate, node.latestMs())) return tooFrequent;
+  node.leaderPlacement.requested(from, 1);
   const outcome =
     kind === "query"
       ? await requests.query(body, { consistency: "linearizable", timeoutMs, bounds: { minIndex } })

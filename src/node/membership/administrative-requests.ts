@@ -22,8 +22,8 @@ export function readChangeRequest(body: Uint8Array): ChangeRequest | null {
 }
 
 export function readTransferRequest(body: Uint8Array): TransferRequest | null {
-  const { to } = fieldsIn(parseJson(body));
-  return to === null || typeof to === "string" ? { to } : null;
+  const { to, isChoice } = fieldsIn(parseJson(body));
+  return to === null || typeof to === "string" ? { to, ...(isChoice === true && { isChoice }) } : null;
 }
 
 export function readJoinRequest(body: Uint8Array): JoinRequest | null {

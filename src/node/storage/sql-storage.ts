@@ -10,6 +10,7 @@ import { splitBySize } from "../../support/split.ts";
 import { readEntries, writeEntries } from "./entry-codec.ts";
 import type { SnapshotPoint } from "../../raft/log.ts";
 import type { Snapshot } from "../../raft/message.ts";
+import type { LeaderChoiceStorage } from "../calls/leader-choice.ts";
 import { firstRecord, type ReplicaRecord, type ReplicaStorage } from "../replica/replica-record.ts";
 import type { Batch, Identity, NodeStorage, StoredNode } from "./storage.ts";
 
@@ -35,6 +36,8 @@ type StateRow = {
   previous_time_ms: number;
   /** Added when it is first written. Earlier releases ignore it. */
   replica?: string | null;
+  /** Likewise. */
+  leader_choice?: string | null;
 };
 
 type LogRow = { first_index: number; last_index: number; end_bytes: number; entries: ArrayBuffer };
@@ -43,9 +46,10 @@ type BatchRow = Pick<LogRow, "last_index" | "end_bytes">;
 const noTerms: { readonly first: number; readonly terms: readonly number[] } = { first: 0, terms: [] };
 
 /** Cloudflare bills rows written. So a batch of entries is one row, and this class counts the rows. */
-export class SqlNodeStorage implements NodeStorage, ReplicaStorage {
+export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoiceStorage {
   rowsWritten = 0;
   replica = firstRecord;
+  leaderChoice: string | null = null;
   private savedReplica = firstRecord;
   private hasReplicaColumn = false;
   private readonly sql: Sql;
@@ -100,6 +104,7 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage {
     // Only `saveWithReplica` writes this column.
     this.replica = typeof state.replica === "string" ? (JSON.parse(state.replica) as ReplicaRecord) : firstRecord;
     this.savedReplica = this.replica;
+    this.leaderChoice = state.leader_choice ?? null;
     const last = this.lastBatch();
     this.lastIndex = last?.last_index ?? state.first_index - 1;
     this.endBytes = last?.end_bytes ?? 0;
@@ -155,6 +160,14 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage {
 
   saveReplicaLater(record: ReplicaRecord): void {
     this.replica = record;
+  }
+
+  saveLeaderChoice(choice: string): void {
+    this.transaction(() => {
+      if (this.leaderChoice === null) this.write("ALTER TABLE raft_state ADD COLUMN leader_choice TEXT");
+      this.write("UPDATE raft_state SET leader_choice = ?", choice);
+    });
+    this.leaderChoice = choice;
   }
 
   saveConfiguration(configuration: Configuration): void {

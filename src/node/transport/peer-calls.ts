@@ -7,6 +7,7 @@ import { readBody, type RequestParts, requestParts, ShortBodyReaders } from "../
 import type { JoinAnswer, JoinRequest } from "../../protocol/membership.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Message } from "../../raft/message.ts";
+import type { LeaderChoice } from "../calls/leader-choice.ts";
 import type { GroupMembership } from "../membership/group-membership.ts";
 import { messageOf } from "../refusals.ts";
 import {
@@ -40,6 +41,7 @@ export interface PeerNotes {
   observeClock(header: string | null): void;
   /** See `internalHeader.missed`. */
   missed(peer: NodeId): void;
+  readonly choice: Pick<LeaderChoice, "header" | "heard">;
   noteFor(peer: NodeId): string;
   /** @param note null if the response had none */
   heard(peer: NodeId, note: string | null): void;
@@ -162,7 +164,9 @@ export class PeerCalls {
     const callee = { group, node: to, hint: hint ?? this.membership.hintOf(to), budget: this.budget };
     const store = this.storeHeader();
     const parts = requestParts(body, this.shortBodyReaders.includes(to));
+    const choice = this.notes?.choice.header ?? null;
     const own = {
+      ...(choice !== null && { [internalHeader.choice]: choice }),
       ...(store !== null && { [internalHeader.store]: store }),
       ...(this.notes !== null && {
         [internalHeader.note]: this.notes.noteFor(to),
@@ -220,6 +224,7 @@ export class PeerCalls {
     // Only now is the response known to come from a member.
     this.notes?.observeClock(answered.headers.get(internalHeader.clock));
     this.notes?.heard(to, answered.headers.get(internalHeader.note));
+    if (!this.ended) this.notes?.choice.heard(answered.headers.get(internalHeader.choice));
     if (answered.headers.has(internalHeader.missed)) this.notes?.missed(to);
     return answered.answer;
   }

@@ -6,6 +6,7 @@ import { firstGuardedRules, type NodeId } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Message } from "../../raft/message.ts";
 import { LeaderHealth } from "../calls/leader-health.ts";
+import type { LeaderPlacement } from "../calls/leader-placement.ts";
 import type { CapacityKeeper } from "../capacity/capacity-keeper.ts";
 import type { Driver } from "../turn/driver.ts";
 import type { GroupMembership } from "../membership/group-membership.ts";
@@ -34,6 +35,7 @@ export interface PeersHost {
   readonly rules: number;
   nowMs(): number;
   readonly capacity: Pick<CapacityKeeper, "reclaim" | "hasFullerPeer">;
+  readonly leaderPlacement: Pick<LeaderPlacement, "called">;
   readonly leaderSurvey: { readonly hasJustTakenOver: boolean };
 }
 
@@ -53,11 +55,14 @@ export class Peers {
       hasJustTakenOver: () => host.leaderSurvey.hasJustTakenOver,
       nowMs: () => host.nowMs(),
     });
+    const observers = [health, host.leaderPlacement];
     this.transport = new Transport({
       call: async (to, messages) => {
         const startMs = host.nowMs();
         const answer = await host.environment.calls.call(to, messages);
-        if (host.driver.isActive) health.called(to, answer.result === "ok", host.nowMs() - startMs);
+        for (const observer of observers) {
+          if (host.driver.isActive) observer.called(to, answer.result === "ok", host.nowMs() - startMs);
+        }
         return answer;
       },
       claimCapacityFor: (peer) => host.environment.claimCapacityFor(peer),

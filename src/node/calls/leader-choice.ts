@@ -1,0 +1,52 @@
+/** Keeps the voter that an operator has made the leader, and passes it on in the calls between nodes. */
+
+import type { NodeId } from "../../raft/entry.ts";
+
+export interface LeaderChoiceStorage {
+  /** As in `internalHeader.choice`. Null if no operator has ever chosen. */
+  readonly leaderChoice: string | null;
+  saveLeaderChoice(choice: string): void;
+}
+
+interface Choice {
+  readonly term: number;
+  /** Orders the choices of one term. */
+  readonly number: number;
+  /** Null: the group chooses. */
+  readonly voter: NodeId | null;
+}
+
+const none: Choice = { term: 0, number: 0, voter: null };
+
+/** It is only a hint, so it needs no entry in the log: the latest one that a node has heard of counts. */
+export class LeaderChoice {
+  private readonly storage: LeaderChoiceStorage;
+
+  constructor(storage: LeaderChoiceStorage) {
+    this.storage = storage;
+  }
+
+  get voter(): NodeId | null {
+    return decode(this.header).voter;
+  }
+
+  get header(): string | null {
+    return this.storage.leaderChoice;
+  }
+
+  choose(voter: NodeId | null, term: number): void {
+    const last = decode(this.header);
+    this.storage.saveLeaderChoice(`${Math.max(term, last.term)}/${last.number + 1}/${voter ?? ""}`);
+  }
+
+  heard(header: string | null): void {
+    if (header === null || header === this.header) return;
+    const [own, other] = [decode(this.header), decode(header)];
+    if ((other.term - own.term || other.number - own.number) > 0) this.storage.saveLeaderChoice(header);
+  }
+}
+
+function decode(header: string | null): Choice {
+  const [, term, number, voter = ""] = /^(\d{1,16})\/(\d{1,16})\/(.*)$/.exec(header ?? "") ?? [];
+  return term === undefined ? none : { term: Number(term), number: Number(number), voter: voter === "" ? null : voter };
+}
