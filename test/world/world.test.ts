@@ -108,7 +108,8 @@ describe("the place of the leader", { timeout: 60_000 }, () => {
 
   test("stays an operator's choice through a rest and an outage, until the operator ends that", async () => {
     const seen = await inUs(async (world, admin) => {
-      const chosen = async () => JSON.parse(served(await admin.ask("GET", "cluster/members")).text).chosen_leader;
+      const chosen = async () =>
+        /"chosen_leader":"(\w+)"/.exec(served(await admin.ask("GET", "cluster/members")).text)?.[1];
       served(await admin.ask("POST", "cluster/transfer", { body: '{"to":"n3"}' }));
       await world.sleep(restMs);
       const afterRest = await leaderAfter(world, 44, "us");

@@ -223,8 +223,8 @@ export class PeerCalls {
     }
     // Only now is the response known to come from a member.
     this.notes?.observeClock(answered.headers.get(internalHeader.clock));
+    this.notes?.choice.heard(answered.headers.get(internalHeader.choice));
     this.notes?.heard(to, answered.headers.get(internalHeader.note));
-    if (!this.ended) this.notes?.choice.heard(answered.headers.get(internalHeader.choice));
     if (answered.headers.has(internalHeader.missed)) this.notes?.missed(to);
     return answered.answer;
   }

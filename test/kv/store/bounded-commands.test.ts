@@ -174,8 +174,14 @@ const clear = txn([remove("q/", "q0")]);
 
 type Step = (store: TestStore) => unknown;
 
+const fillAndClear: Step = (store) => {
+  runAll(store, numbered(0, 1000));
+  store.run(clear);
+  settle(store);
+};
+
 test.each<[string, Step, Step]>([
-  ["deleted before", (store) => (runAll(store, numbered(0, 1000)), store.run(clear), settle(store)), () => {}],
+  ["deleted before", fillAndClear, () => {}],
   ["added since", () => {}, (store) => runAll(store, [...numbered(1099, 1100), ...numbered(0, 1000)])],
   ["put again", (store) => runAll(store, numbered(0, 1000)), (store) => runAll(store, numbered(0, 1000))],
 ])("the puts under a pending deletion pass once over the keys that were %s", (_, before, after) => {
