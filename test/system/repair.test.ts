@@ -138,6 +138,13 @@ describe("a group of three", { timeout }, () => {
     expect([system.node("n2")?.membership.status, await countRequests(10)]).toEqual(["removed", 0]);
   });
 
+  test("lets an operator exchange the leader for a learner that is as up to date as the voters", async () => {
+    await ask("POST", "cluster/members", { id: "a", role: "learner" });
+    await system.pass(2000);
+    const changes = [{ promote: "a" }, { remove: system.leader }];
+    expect((await ask("POST", "cluster/members", { changes })).status).toBe(200);
+  });
+
   test("waits again after an operator's change, and keeps its progress when the settings change", async () => {
     faults.dead.add("n2");
     await useAndWait(20);

@@ -72,7 +72,8 @@ export class Administration {
     const plan = this.plan(request);
     if ("done" in plan) return plan;
     if (!plan.voters.includes(driver.raft.id)) {
-      const successor = this.bestSuccessor(plan.voters);
+      // A learner that this change promotes can't lead yet.
+      const successor = this.bestSuccessor(plan.voters.filter((id) => isVoter(driver.raft.configuration, id)));
       const stillLeads = successor === null || (await this.handOver(successor)) === driver.raft.id;
       // If the transfer has failed, `force` allows the leader to make the change itself.
       if (!stillLeads || !request.force) return notLeader;
