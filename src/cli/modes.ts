@@ -45,6 +45,8 @@ const hold = ["--ttl", "--wait"];
 const rights = ["--role", "--groups", "--prefix", "--ttl", "--max-keys", "--max-bytes", "--max-requests"];
 const rightsHints = { "--group": "--groups names the groups of a token." };
 const groupHints = { "--group": "Name the group as the argument." };
+const eachGroup = [...group, "--all-groups", "--dry-run"];
+const whichGroups = ["--group", "--all-groups"];
 const restore = [...group, "--into", "--prefix", "--keep-existing", "--dry-run", "--continue"];
 const fromBucket = [...restore, "--time", "--revision", "--only", "--former", "--lease-ttl"];
 const ofBucket = [
@@ -230,7 +232,12 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
   "members remove": [{ uses: [...group, "--force", table] }],
   "members promote": [{ uses: [...group, "--force", table] }],
   "members demote": [{ uses: [...group, "--force", table] }],
-  recover: [{ uses: [...group, "--force", "--yes"] }],
+  "members replace": [{ uses: [...eachGroup, "--region"], oneOf: [whichGroups] }],
+  "members leave": [{ uses: [...eachGroup, "--to"], oneOf: [whichGroups] }],
+  recover: [
+    { name: "--dry-run", when: has("--dry-run"), uses: [...eachGroup, "--add"], oneOf: [whichGroups] },
+    { uses: [...eachGroup, "--add", "--force", "--yes"], oneOf: [whichGroups] },
+  ],
   transfer: [{ uses: store }],
   compaction: [{ uses: store }],
   "group list": [{ uses: [...deployment, "--long", table] }],

@@ -3,8 +3,9 @@
 import { type Command, Option } from "commander";
 import type { Members, RaftAdmin } from "../../client/index.ts";
 import { type Context, contextOf, parseCount, reportChange } from "../context.ts";
-import { confirm } from "../input.ts";
 import { showElapsed } from "../terminal/progress.ts";
+import { addRecoverCommand } from "./recover.ts";
+import { addReplaceCommands } from "./replace.ts";
 
 interface AddFlags {
   readonly learner?: boolean;
@@ -57,6 +58,7 @@ export function addClusterCommands(program: Command): void {
         await change(contextOf(command), (admin) => admin[`${verb}Member`](id, { force: isForced }));
       });
   }
+  addReplaceCommands(members);
 
   const transfer = program
     .command("transfer")
@@ -72,21 +74,7 @@ export function addClusterCommands(program: Command): void {
       await (output.isJson ? output.json({ leader }) : output.line(`${leader ?? "no node"} leads`));
     });
 
-  const recover = program
-    .command("recover")
-    .description("restart a group from one survivor, after the permanent loss of its majority")
-    .argument("<id>", "the survivor with the newest log")
-    .option("--force", "even if another node has a newer log")
-    .option("--yes", "do not ask")
-    .action(async (node: string, { yes, force: isForced }: { readonly yes?: boolean; readonly force?: boolean }) => {
-      const context = contextOf(recover);
-      const { connection, output } = context;
-      await confirm(`This drops all nodes but ${node} from ${connection.name}, and can lose committed writes.`, yes);
-      const request = connection.administer((admin) => admin.recover(node, { force: isForced }));
-      const result = await showElapsed("recovering", request);
-      await reportChange(context, result, `recovered from ${node}`);
-      if (!output.isJson) output.note(`${result.warning}\n\`raftctl members add\` adds nodes.`.trim(), "yellow");
-    });
+  addRecoverCommand(program);
 
   const compaction = program
     .command("compaction")

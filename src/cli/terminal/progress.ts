@@ -46,6 +46,11 @@ export class Progress {
   }
 }
 
+/** Frees the line of any progress for other output. The next update shows the progress again. */
+export function clearProgress(): void {
+  if (process.stderr.isTTY) process.stderr.write("\r\u001B[K");
+}
+
 /** Shows the elapsed time of a task that reports no progress. Returns a function that ends the display. */
 export function startElapsed(task: string): () => void {
   const startMs = performance.now();

@@ -1,0 +1,132 @@
+/** `recover`: restarts groups that have lost their majority, and gives them new nodes. */
+
+import type { Command } from "commander";
+import { type GroupState, RaftError, type Recovery } from "../../client/index.ts";
+import { type Context, contextOf, reportChange } from "../context.ts";
+import { CliError, exitCode } from "../exit.ts";
+import { confirm } from "../input.ts";
+import { showElapsed } from "../terminal/progress.ts";
+import { addGroupFlags, forEachGroup, type GroupFlags, reportStep, reportWarning } from "./each-group.ts";
+import { changeInSteps, checkRegions, parseRegions } from "./node-changes.ts";
+
+interface RecoverFlags extends GroupFlags {
+  readonly add?: readonly string[];
+  readonly force?: boolean;
+  readonly yes?: boolean;
+}
+
+const nothingToRecover = "a majority responds, so there is nothing to recover";
+
+export function addRecoverCommand(program: Command): void {
+  const command = addGroupFlags(program.command("recover"))
+    .description("restart a group from one survivor, after the permanent loss of its majority")
+    .argument("[id]", "default: the survivor with the newest log")
+    .option("--add <regions>", "then add a new voter in each of these regions, such as wnam,apac", parseRegions)
+    .option("--force", "even if another node has a newer log")
+    .option("--yes", "do not ask")
+    .action(async (node: string | undefined, flags: RecoverFlags) => {
+      const { add, allGroups = false, dryRun = false, yes } = flags;
+      checkRegions(add ?? []);
+      if (add !== undefined && add.length % 2 === 1) {
+        const hint = "With the survivor, the group then has an odd number of voters.";
+        throw new CliError(`--add takes an even number of regions, not ${add.length}.`, exitCode.usage, hint);
+      }
+      if (flags.force === true && node === undefined) {
+        throw new CliError("--force needs the id of a survivor.", exitCode.usage);
+      }
+      const context = contextOf(command);
+      const { connection, output } = context;
+      const where = allGroups ? `each group without a majority at ${connection.settings.url}` : connection.name;
+      const question = `This drops all nodes but ${node ?? "one"} from ${where}, and can lose committed writes.`;
+      if (!dryRun) await confirm(question, yes);
+      if (node === undefined || allGroups || dryRun || add !== undefined) {
+        return await forEachGroup(command, (own) => recoverGroup(own, node, flags));
+      }
+      const result = await showElapsed("recovering", recoverFrom(context, [node], flags));
+      await reportChange(context, result, `recovered from ${node}`);
+      if (!output.isJson) output.note(`${result.warning}\n\`raftctl members add\` adds nodes.`.trim(), "yellow");
+    });
+}
+
+/** The members that respond, the longest log first. Null if they include a majority of the voters. */
+export function survivorsOf({ nodes }: Pick<GroupState, "nodes">): string[] | null {
+  const alive = nodes.filter(({ reachable, standing }) => reachable && standing === "member");
+  const voters = nodes.filter(({ member }) => member === "voter");
+  if (2 * voters.filter((voter) => alive.includes(voter)).length > voters.length) return null;
+  return alive.toSorted((one, other) => (other.log?.last_index ?? 0) - (one.log?.last_index ?? 0)).map(({ id }) => id);
+}
+
+/** The id of a group is `hash.generation.epoch`. Only a recovery gives it a generation beyond that of its creation. */
+export function recoveryOf(groupId: string | null): number | null {
+  const [, generation = 0, epoch = 0] = (groupId ?? "").split(".").map(Number);
+  return generation > epoch ? generation : null;
+}
+
+async function recoverGroup(context: Context, node: string | undefined, flags: RecoverFlags): Promise<void> {
+  const { connection, output } = context;
+  const state = await connection.administer((admin) => admin.status());
+  const survivors = survivorsOf(state);
+  if (survivors === null) {
+    // An earlier command may have been interrupted after the recovery.
+    const isAlone = state.nodes.filter(({ member }) => member === "voter").length === 1;
+    if (isAlone && flags.add !== undefined) return await addVoters(context, state.group_id, flags);
+    return await reportStep(context, { step: "none" }, nothingToRecover);
+  }
+  const candidates = survivors.filter((id) => id === (node ?? id));
+  const [first] = candidates;
+  if (first === undefined) {
+    throw new RaftError(
+      "unavailable",
+      node === undefined ? "No member responds." : `${node} is not responding, or is not a member.`,
+    );
+  }
+  if (flags.dryRun === true) {
+    const adding = flags.add === undefined ? "" : `, and add voters in ${flags.add.join(", ")}`;
+    const dropped = state.nodes.map(({ id }) => id).filter((id) => id !== first);
+    const line = `would recover from ${first}, drop ${dropped.join(", ")}${adding}`;
+    return await reportStep(context, { step: "planned", node: first, dropped, regions: flags.add ?? [] }, line);
+  }
+  // The status waits only briefly for each node. The server then looks for a majority again.
+  const result = await recoverFrom(context, candidates, flags).catch((error: unknown) => {
+    if (error instanceof RaftError && error.code === "group_alive") return null;
+    throw error;
+  });
+  if (result === null) return await reportStep(context, { step: "none" }, nothingToRecover);
+  await reportStep(context, { step: "recovered", ...result }, `recovered from ${result.node}`);
+  if (!output.isJson) reportWarning(context, result.warning);
+  if (flags.add !== undefined) await addVoters(context, result.group_id, flags);
+}
+
+/** The longest log need not be the newest. The server knows the terms, and refuses all survivors but the right one. */
+async function recoverFrom(context: Context, candidates: readonly string[], flags: RecoverFlags): Promise<Recovery> {
+  const [node = "", ...others] = candidates;
+  try {
+    return await context.connection.administer((admin) => admin.recover(node, { force: flags.force }));
+  } catch (error) {
+    if (others.length === 0 || !(error instanceof RaftError && error.code === "newer_survivor")) throw error;
+    return await recoverFrom(context, others, flags);
+  }
+}
+
+/** The ids contain the time of the recovery. So they name new objects, and a repeated command finds them. */
+async function addVoters(context: Context, groupId: string | null, { add = [], dryRun }: RecoverFlags): Promise<void> {
+  const generation = recoveryOf(groupId);
+  if (generation === null) return await reportStep(context, { step: "none" }, "its one voter responds");
+  const nodes = add.map((region, at) => ({
+    id: `${generation.toString(36)}${at + 1}-${region}`,
+    location_hint: region,
+  }));
+  const ids = nodes.map(({ id }) => id);
+  if (dryRun === true) return await reportStep(context, { step: "planned", add: ids }, `would add ${ids.join(", ")}`);
+  await changeInSteps(context, ids, (members) => {
+    // An interrupted command may have named other regions.
+    const stale = members.filter(({ id }) => id.startsWith(generation.toString(36)) && !ids.includes(id));
+    const missing = nodes.filter((one) => !members.some(({ id }) => id === one.id));
+    const changes = [
+      ...stale.map(({ id }) => ({ remove: id })),
+      ...missing.map((one) => ({ add: { ...one, promote: true } })),
+    ];
+    return changes.length > 0 || members.some(({ promoting }) => promoting) ? changes : null;
+  });
+  await reportStep(context, { step: "finished", add: ids }, `added the voters ${ids.join(", ")}`);
+}

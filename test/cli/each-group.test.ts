@@ -1,0 +1,93 @@
+/** Tests the commands for all groups against a server that has only members. */
+
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { exitCode, exitCodeOf } from "../../src/cli/exit.ts";
+import { createProgram } from "../../src/cli/program.ts";
+import { Output } from "../../src/cli/terminal/output.ts";
+
+/** The nodes that respond, by group. Each group has the voters n1, n2 and n3, and n3 has the longest log. */
+let responding: Record<string, readonly string[]>;
+let writes: string[];
+let lines: string[];
+
+function refuse(code: string): Response {
+  return Response.json({ error: { code, message: "Refused.", ambiguous: false } }, { status: 409 });
+}
+
+function respond(url: string, { method = "GET", body }: RequestInit): Response {
+  const { pathname, searchParams } = new URL(url);
+  if (pathname === "/v1/groups") {
+    const [group, cursor] = searchParams.has("cursor") ? ["b", null] : ["a", "next"];
+    return Response.json({ groups: [{ group }], cursor });
+  }
+  const group = /^\/v1\/groups\/([^/]+)/.exec(pathname)?.[1] ?? "default";
+  const nodes = ["n1", "n2", "n3"].map((id, at) => {
+    const reachable = responding[group]?.includes(id) ?? true;
+    return { id, role: "voter", member: "voter", reachable, standing: "member", log: { last_index: at } };
+  });
+  if (method === "GET") {
+    return Response.json({
+      nodes,
+      members: nodes.map((node) => ({ ...node, location_hint: node.id === "n2" ? "enam" : "weur" })),
+    });
+  }
+  const { node } = JSON.parse(body as string) as { node: string };
+  writes.push(`${group} ${node}`);
+  return group === "b" ? refuse("group_alive") : Response.json({ node, warning: "" });
+}
+
+function run(line: string): Promise<number> {
+  const words = [...line.split(" "), "--url", "http://localhost", "--token", "t"];
+  return createProgram()
+    .parseAsync(words, { from: "user" })
+    .then(() => exitCode.done, exitCodeOf);
+}
+
+beforeEach(() => {
+  [responding, writes, lines] = [{}, [], []];
+  vi.stubGlobal("fetch", async (url: string, init: RequestInit) => respond(url, init));
+  vi.spyOn(Output.prototype, "line").mockImplementation(async (line) => void lines.push(line));
+  vi.spyOn(Output.prototype, "note").mockImplementation(() => {});
+});
+
+afterEach(() => {
+  vi.unstubAllGlobals();
+  vi.restoreAllMocks();
+});
+
+test.each([
+  ["members replace n2 --region oc", "would replace n2 by n2.2-oc"],
+  ["members leave enam --to weur,wnam", "would replace n2 by n2.2-wnam"],
+  ["recover --add oc,wnam", "would recover from n3, drop n1, n2, and add voters in oc, wnam"],
+])("a dry run of %s covers all groups, and writes nothing", async (line, plan) => {
+  const groups = ["_system", "a", "b", "default"];
+  responding = Object.fromEntries(groups.map((group) => [group, ["n3"]]));
+  expect(await run(`${line} --all-groups --dry-run`)).toBe(exitCode.done);
+  expect([lines.toSorted(), writes]).toEqual([groups.map((group) => `${group}: ${plan}`), []]);
+});
+
+test("a recovery begins with the system group, and skips the groups whose majority responds", async () => {
+  responding = { _system: ["n1"], a: ["n1"], b: ["n1"] };
+  expect(await run("recover n1 --all-groups --yes")).toBe(exitCode.done);
+  expect([writes[0], writes.toSorted()]).toEqual(["_system n1", ["_system n1", "a n1", "b n1"]]);
+  expect(lines.filter((line) => line.includes("recovered"))).toEqual([
+    "_system: recovered from n1",
+    "a: recovered from n1",
+  ]);
+});
+
+test("a group that fails does not stop the others", async () => {
+  responding = { default: [], a: ["n2"] };
+  expect([await run("recover --all-groups --yes"), writes]).toEqual([exitCode.ambiguous, ["a n2"]]);
+});
+
+test.each([
+  "recover --all-groups --group a --yes",
+  "recover --force --yes",
+  "recover --add oc --yes",
+  "members leave enam --to enam",
+  "members leave mars --to enam",
+])("%s is refused", async (line) => {
+  responding = { default: ["n1"], a: ["n1"] };
+  expect([await run(line), writes]).toEqual([exitCode.usage, []]);
+});
