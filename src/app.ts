@@ -19,10 +19,12 @@ import { GroupRegistrar } from "./cluster/groups/registrar.ts";
 import { errorResponse } from "./api/respond.ts";
 import { archiveRoutes } from "./backup/archive-routes.ts";
 import { backupRoutes } from "./backup/routes.ts";
+import { scratchRoutes } from "./backup/scratch-routes.ts";
 import { etcdRoutes } from "./etcd/routes.ts";
 import { batchRoutes } from "./api/routes/batch.ts";
 import { consoleRoutes } from "./api/routes/console.ts";
 import { clusterRoutes } from "./api/routes/cluster.ts";
+import { diagnosisRoutes } from "./api/routes/diagnosis.ts";
 import { groupRoutes } from "./api/routes/groups.ts";
 import { kvRoutes } from "./api/routes/kv.ts";
 import { leaseRoutes } from "./api/routes/leases.ts";
@@ -91,7 +93,8 @@ export function createApp(): Hono<ApiEnvironment> {
   const ofKeys = [kvRoutes, copyRoutes, txnRoutes, batchRoutes, watchRoutes, usageRoutes];
   const ofCoordination = [leaseRoutes, lockRoutes, electionRoutes];
   const ofAdministration = [backupRoutes, archiveRoutes(registrar), clusterRoutes, memberRoutes, probeRoutes];
-  const ofGroup = routesOf(cluster, [...ofKeys, ...ofCoordination, ...ofAdministration].flat());
+  const ofCheck = [diagnosisRoutes, scratchRoutes];
+  const ofGroup = routesOf(cluster, [...ofKeys, ...ofCoordination, ...ofAdministration, ...ofCheck].flat());
   app.route("/v1", ofGroup).route("/v1/groups/:group", ofGroup);
   app.notFound((c) => {
     return respondTo(

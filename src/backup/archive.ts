@@ -418,7 +418,7 @@ function epochOfBackup(epoch: number | null, timeMs: number): number {
 }
 
 /** The client gets no details of the platform, so the log has them. */
-function bucketFailed(error: unknown): never {
+export function bucketFailed(error: unknown): never {
   logAccess({ event: "bucket_failed", reason: String(error) });
   throw new ApiError("unavailable", "The bucket of the backups failed. Repeat the request.");
 }

@@ -12,6 +12,7 @@ import { ObjectTimers } from "./timers.ts";
 import { badRequest, nodeless, refuse, refuseDeleted } from "./calls/answers.ts";
 import { commandCopies, isolate, smallBytes } from "../support/memory.ts";
 import { answerClient } from "./calls/client-calls.ts";
+import { DiagnosisCalls } from "./calls/diagnosis-calls.ts";
 import { LifecycleCalls } from "./calls/lifecycle-calls.ts";
 import { isStorageFull } from "./capacity/crash-history.ts";
 import { dataCenter } from "./data-center.ts";
@@ -44,6 +45,7 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
   /** All calls that this object makes. */
   protected readonly callBudget = new CallBudget();
   readonly #timers = new ObjectTimers();
+  readonly #diagnosis: DiagnosisCalls;
   private readonly lifecycle: NodeLifecycle;
   private readonly lifecycleCalls: LifecycleCalls;
   private readonly subscribers: Subscribers;
@@ -67,6 +69,7 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
       },
     });
     this.lifecycleCalls = new LifecycleCalls(this.lifecycle, inJurisdiction(env));
+    this.#diagnosis = new DiagnosisCalls(this.lifecycle, ctx);
     const running = (): Node | null => this.running?.node ?? null;
     this.subscribers = new Subscribers(ctx, timers, running);
     const createReader = (name: string): MessageReader | null => this.createMessageReader(name);
@@ -188,6 +191,7 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
     node.catchUp();
     notices.send(node.nowMs());
     if (path === internalPath.recover) return lifecycleCalls.recover(parseJson(body), node);
+    if (path === internalPath.diagnose) return await this.#diagnosis.answer(parseJson(body), node);
     return await answerClient({ request, path, body, subscribers, commands }, node);
   }
 

@@ -45,6 +45,8 @@ export const internalPath = {
   members: "/change-members",
   /** Transfers leadership: `TransferRequest`, `TransferAnswer`. Leader only. */
   transfer: "/transfer-leadership",
+  /** Measures or restarts this node: `DiagnosisRequest`, `DiagnosisAnswer`. */
+  diagnose: "/diagnose-node",
   /** Makes a follower find out whether only its leader is sick. The response is empty and comes at once. Called by a leader. */
   survey: "/survey-leader",
   /** Prepares this object to become a member: `JoinRequest`, `JoinAnswer`. Called by a leader. */

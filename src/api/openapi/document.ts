@@ -9,6 +9,7 @@ import {
   workerDescription,
 } from "./cluster.ts";
 import { electionsDescription, leasesDescription, locksDescription } from "./coordination.ts";
+import { diagnosisDescription } from "./diagnosis.ts";
 import { copyDescription, kvDescription, watchDescription } from "./kv.ts";
 import {
   answer,
@@ -35,6 +36,7 @@ export const resources: readonly ResourceDescription[] = [
   electionsDescription,
   clusterDescription,
   membersDescription,
+  diagnosisDescription,
   groupsDescription,
   probesDescription,
   workerDescription,

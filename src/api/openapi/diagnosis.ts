@@ -1,0 +1,42 @@
+/** Describes the routes that `raftctl check` needs, for the OpenAPI document. */
+
+import { described, objectOf, ok, type ResourceDescription, text, truth, whole } from "./schema.ts";
+
+const errors = ["invalid_body", "unknown_node", "node_unreachable"] as const;
+
+export const diagnosisDescription: ResourceDescription = {
+  name: "diagnosis",
+  description: "What `raftctl check` needs beside the other routes.",
+  schemas: {
+    NodeProbe: objectOf({
+      group: text,
+      node: text,
+      round_trip_ms: described(whole, "The median of three empty calls from the Worker."),
+      commit_ms: described(whole, "How much longer such a call takes if the node writes to its storage."),
+      large_call_ms: described(whole, "One call with 500 kB."),
+      clock_offset_ms: described({ type: "integer" }, "How far the node's clock is ahead of the Worker's."),
+      clock_margin_ms: described({ type: "number" }, "The error of a clock that leases allow for."),
+      calls_at_once: described(whole, "How many of eight concurrent calls were open at the node together."),
+      timer_fired: described(truth, "Whether a timer fired while the node was working in steps."),
+    }),
+  },
+  operations: {
+    "POST /cluster/members/{id}/probe": {
+      id: "probeMember",
+      summary: "Measures calls, storage, clock and timers of a node.",
+      answers: ok("The measurements.", "NodeProbe"),
+      errors,
+    },
+    "POST /cluster/members/{id}/restart": {
+      id: "restartMember",
+      summary: "Restarts a node as abruptly as a crash. Its storage stays.",
+      answers: ok("A new instance has responded.", objectOf({ group: text, node: text, restarted: truth })),
+      errors,
+    },
+    "DELETE /scratch-backups": {
+      id: "deleteScratchBackups",
+      summary: "Deletes the backups of a group whose name begins with `raftctl-check-`.",
+      answers: ok("The number of objects deleted from the bucket.", objectOf({ group: text, deleted: whole })),
+    },
+  },
+};

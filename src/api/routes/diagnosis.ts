@@ -1,0 +1,52 @@
+/** The routes that probe and restart a node. */
+
+import { authorized, requireRole } from "../../cluster/access/access.ts";
+import { permitWhole } from "../../cluster/access/guard.ts";
+import { NodeDiagnosis } from "../../cluster/diagnosis.ts";
+import { ApiError } from "../../cluster/errors.ts";
+import { readNewestStatus } from "../../cluster/routing/node-status.ts";
+import { refuseFields } from "../body/body.ts";
+import type { GroupRequest } from "../group-request.ts";
+import { jsonResponse } from "../respond.ts";
+import { resource } from "./resource.ts";
+
+export const diagnosisRoutes = [
+  resource("/cluster/members/:id/probe", { POST: probe }),
+  resource("/cluster/members/:id/restart", { POST: restart }),
+];
+
+async function probe(call: GroupRequest): Promise<Response> {
+  const node = await memberOf(call);
+  const measures = await new NodeDiagnosis(call.cluster, call.target, node).measure();
+  const body = {
+    group: call.target.group,
+    node,
+    round_trip_ms: measures.roundTripMs,
+    commit_ms: measures.commitMs,
+    large_call_ms: measures.largeCallMs,
+    clock_offset_ms: measures.clockOffsetMs,
+    clock_margin_ms: measures.clockMarginMs,
+    calls_at_once: measures.callsAtOnce,
+    timer_fired: measures.hasTimerFired,
+  };
+  return jsonResponse(200, body, undefined);
+}
+
+async function restart(call: GroupRequest): Promise<Response> {
+  const node = await memberOf(call);
+  await new NodeDiagnosis(call.cluster, call.target, node).restart();
+  return jsonResponse(200, { group: call.target.group, node, restarted: true }, undefined);
+}
+
+/** A call to any other name would create an object. */
+async function memberOf({ c, cluster, request, target }: GroupRequest): Promise<string> {
+  await authorized(target, async (access) => {
+    requireRole(access, "admin", "administer groups");
+    permitWhole(access);
+  });
+  await refuseFields(request, "This request takes no body: its path names the node.");
+  const node = c.req.param("id") ?? "";
+  const ids = (await readNewestStatus(cluster, target)).status.members.map(({ id }) => id);
+  if (ids.includes(node)) return node;
+  throw new ApiError("unknown_node", `The node must be a member of this group: ${ids.join(", ")}.`);
+}
