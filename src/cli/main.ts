@@ -104,7 +104,6 @@ const replacements: Readonly<Record<string, string>> = {
   auth: "`raftctl token` manages access.",
   user: "`raftctl token` manages access.",
   role: "`raftctl token` manages access.",
-  check: "`raftctl bench` measures the speed.",
   defrag: "There is nothing to defragment.",
   hashkv: "`raftctl status` compares the nodes.",
   "make-mirror": "`raftctl backup - | raftctl restore - --into GROUP` copies keys.",

@@ -5,6 +5,7 @@ import manifest from "../../package.json" with { type: "json" };
 import { checkOptionsOf } from "./check-options.ts";
 import { addBackupCommands } from "./commands/backup.ts";
 import { addBenchCommand } from "./commands/bench.ts";
+import { addCheckCommand } from "./commands/check.ts";
 import { addClusterCommands } from "./commands/cluster.ts";
 import { addCompletionCommands } from "./commands/completion.ts";
 import { addCopyCommands } from "./commands/copy.ts";
@@ -76,6 +77,7 @@ export function createProgram(): Command {
   addGroupCommand(program);
   addTokenCommand(program);
   addBenchCommand(program);
+  addCheckCommand(program);
   program.commandsGroup("This machine:");
   addInitCommand(program);
   addDevCommand(program);

@@ -1,0 +1,51 @@
+/** The sentences and tables that the terminal and the page have in common. */
+
+import { formatDuration, plural } from "../terminal/format.ts";
+import type { CheckReport, VerdictStatus } from "./verdict.ts";
+import { maxCallsPerSecond } from "./workload.ts";
+
+export const statusWords: Readonly<Record<VerdictStatus, string>> = {
+  passed: "passed",
+  warning: "warning",
+  failed: "FAILED",
+  skipped: "skipped",
+  unmeasured: "not measured",
+};
+
+/**
+ * A write to three nodes without batching: one request to the Worker, five to objects and 15 rows, at the prices of Workers Paid
+ * in December 2026. A read costs less.
+ */
+const dollarsPerCall = (0.3 + 5 * 0.15 + 15 * 1) / 1e6;
+
+/** An upper bound for three nodes, without the usage that the plan includes. */
+export function maxCostOf(durationMs: number): string {
+  return `$${(Math.ceil((durationMs / 1000) * maxCallsPerSecond * dollarsPerCall * 100) / 100).toFixed(2)}`;
+}
+
+export function summaryOf({ result, checks, duration_ms: durationMs, requests }: CheckReport): string {
+  const count = (status: VerdictStatus): number => checks.filter((check) => check.status === status).length;
+  const counts = [
+    `${count("passed")} passed`,
+    `${count("failed")} failed`,
+    plural(count("warning"), "warning"),
+    `${count("skipped")} skipped`,
+  ];
+  const opening = { passed: "The check passed", failed: "The check failed", interrupted: "The check was interrupted" };
+  return `${opening[result]}: ${counts.join(", ")}. It took ${formatDuration(durationMs)} and ${plural(requests, "request")}.`;
+}
+
+/** The first row is the header. */
+export function nodeTable({ nodes }: CheckReport): string[][] {
+  const time = (ms: number | null): string => (ms === null ? "–" : `${Math.round(ms)} ms`);
+  return [
+    ["Node", "Role", "Region", "Data center", "From leader", "From Worker", "Commit", "500 kB", "Clock"],
+    ...nodes.map((node) => [
+      node.id,
+      node.role,
+      node.region ?? "–",
+      node.data_center ?? "–",
+      ...[node.from_leader_ms, node.from_worker_ms, node.commit_ms, node.large_call_ms, node.clock_offset_ms].map(time),
+    ]),
+  ];
+}
