@@ -142,7 +142,8 @@ export class ByteWriter {
   }
 
   private reserve(bytes: number): void {
-    if (this.at + bytes > this.end) this.grow(bytes);
+    // Also for a length that is not a number: `grow` then throws an error, before it can spoil the shared buffer.
+    if (!(this.at + bytes <= this.end)) this.grow(bytes);
   }
 
   private grow(bytes: number): void {

@@ -53,3 +53,8 @@ test("texts of any characters fit into a writer of any capacity", () => {
     ),
   );
 });
+
+test("a value that is not a text fails its own record, and no later one", () => {
+  expect(() => new ByteWriter().text(7 as never).finish()).toThrow(RangeError);
+  expect([...new ByteWriter().u8(1).finish()]).toEqual([1]);
+});
