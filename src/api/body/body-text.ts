@@ -21,8 +21,12 @@ const startOfText = /^[{["\s\0\xef\xfe\xff]/;
 
 type Unicode = "utf-8" | "utf-16le" | "utf-16be";
 
-/** The whole body as text. The limit holds for the decompressed bytes, too. */
-export async function readText(request: Request, limit: BodyLimit): Promise<string> {
+/**
+ * The whole body as text. The limit holds for the decompressed bytes, too.
+ *
+ * @param builtBytesOf the memory of what the request builds from the text. A short body can describe much work.
+ */
+export async function readText(request: Request, limit: BodyLimit, builtBytesOf = objectBytes): Promise<string> {
   const isDeflate = declaresDeflate(request.headers);
   const bytes = await readBody(request, limit);
   const compression = compressionOf(bytes, isDeflate);
@@ -30,7 +34,8 @@ export async function readText(request: Request, limit: BodyLimit): Promise<stri
   const plain =
     compression === undefined ? bytes : await gather(decompress([bytes], compression, memory), limit, memory);
   const text = decodeText(plain, request.headers.get("content-type") ?? "");
-  if (plain.length > smallBytes) await memory.reserve(bodyCopies * plain.length + objectBytes(text));
+  const heldBytes = bodyCopies * plain.length + builtBytesOf(text);
+  if (heldBytes > bodyCopies * smallBytes) await memory.reserve(heldBytes);
   else memory.releaseBody();
   return text;
 }

@@ -1,5 +1,6 @@
 /** `POST /batch` and `GET /stream`: many independent commands, as one JSON object per line. */
 
+import { objectBytes } from "../../bytes/json-limits.ts";
 import { maxBatchBytes, maxBatchCommands } from "../../protocol/batch.ts";
 import { isHeaderText, maxIdempotencyKeyLength } from "../../kv/limits.ts";
 import { mapYielding } from "../../support/time.ts";
@@ -19,6 +20,8 @@ import { inGroup, resource, streamResource } from "./resource.ts";
 /** JSON takes more bytes than the encoded commands. */
 const maxBodyBytes = 2 * maxBatchBytes;
 const limits = `A batch must have at most ${maxBatchCommands} lines and ${maxBodyBytes} bytes.`;
+/** What a line holds until the response, however short it is: its operation, its command and its result. */
+const lineBytes = 2048;
 /** Leaves space for the number of the line, which is appended to the batch's key. */
 const maxKeyLength = maxIdempotencyKeyLength - 5;
 
@@ -51,14 +54,18 @@ type Line = Omit<BatchLine, "idempotencyKey">;
 
 /** Skips empty lines. Lines may end as on any system. */
 async function readLines(request: Request): Promise<readonly Line[]> {
-  const text = await readText(request, { maxBytes: maxBodyBytes, message: limits });
-  const given = linesOf(text, maxBatchCommands, text.includes("\n") ? "\n" : "\r");
+  const builtBytesOf = (body: string): number => objectBytes(body) + lineBytes * (split(body)?.length ?? 0);
+  const given = split(await readText(request, { maxBytes: maxBodyBytes, message: limits }, builtBytesOf));
   if (given === undefined) throw new ApiError("too_large", limits);
   if (given.length === 0) throw new ApiError("invalid_body", "The body must have one or more lines of JSON.");
   if (given[0]?.line.trimStart().startsWith("[") === true) {
     throw new ApiError("invalid_body", "The body must have one operation per line, not a list.");
   }
   return await mapYielding(given, checkedLine, ({ length }) => length);
+}
+
+function split(text: string): NumberedLine[] | undefined {
+  return linesOf(text, maxBatchCommands, text.includes("\n") ? "\n" : "\r");
 }
 
 function checkedLine({ line: given, number }: NumberedLine): Line {

@@ -26,6 +26,21 @@ test("a large body gets 429 if no memory becomes free, and a short one never wai
   expect([(await waiting).status, budget.usedBytes("bodies")]).toEqual([201, 0]);
 });
 
+const getLine = '{"get":{"key":"a"}}\n';
+const nestedTxn = `{"txn":{"then":[${Array.from({ length: 100 }, () => '{"txn":{}}').join(",")}]}}`;
+
+test.each([
+  ["batch", getLine.repeat(100), getLine.repeat(10)],
+  ["txn", `{"then":[${Array.from({ length: 5 }, () => nestedTxn).join(",")}]}`, `{"then":[${getLine}]}`],
+])("a short body of %s with many operations needs memory, too", async (path, many, few) => {
+  const budget = useBudget(1_000_000);
+  const client = new TestClient();
+  budget.share("bodies").hold(500_000, Number.POSITIVE_INFINITY);
+  const refused = await client.send("POST", `/v1/${path}?timeout=20ms`, { body: many });
+  expect(await failure(refused)).toEqual({ status: 429, code: "overloaded", ambiguous: false });
+  expect((await client.send("POST", `/v1/${path}`, { body: few })).status).toBe(200);
+});
+
 test.each(["txn", "batch", "import", "v3/kv/put", "v3/lease/keepalive"])(
   "a refused body of %s gives its memory back",
   async (path) => {
