@@ -11,6 +11,7 @@ import {
 } from "@grpc/grpc-js";
 import { CliError, exitCode, sentenceOf } from "../exit.ts";
 import { createAcceptor } from "./connections.ts";
+import { createProbeServer } from "./http-probes.ts";
 import { HttpUpstream, type UpstreamOptions } from "./http-upstream.ts";
 import { LeaderMonitor, type MonitorTiming } from "./leader-monitor.ts";
 import { type Certificates, checkListener } from "./listener.ts";
@@ -60,6 +61,7 @@ class ProxyServer implements GrpcProxy {
   private readonly server = new Server(serverOptions);
   private readonly stopping = new AbortController();
   private readonly upstream: HttpUpstream;
+  private readonly leader: LeaderMonitor;
   private readonly translator: Translator;
   private readonly sockets = new Set<Socket>();
   private acceptor: Acceptor | undefined;
@@ -70,7 +72,8 @@ class ProxyServer implements GrpcProxy {
     setMaxListeners(0, signal);
     this.options = options;
     this.upstream = new HttpUpstream(options);
-    this.translator = new Translator(this.upstream, new LeaderMonitor(this.upstream, signal, options.leaderTiming));
+    this.leader = new LeaderMonitor(this.upstream, signal, options.leaderTiming);
+    this.translator = new Translator(this.upstream, this.leader);
     for (const [path, method] of grpcMethods) this.register(path, method);
   }
 
@@ -78,7 +81,11 @@ class ProxyServer implements GrpcProxy {
     const { listen, certificates } = this.options;
     const { host, port } = checkListener(listen, certificates);
     const injector = this.server.createConnectionInjector(ServerCredentials.createInsecure());
-    const acceptor = createAcceptor(certificates, (connection) => injector.injectConnection(connection));
+    const probes = createProbeServer(this.upstream, this.leader);
+    const acceptor = createAcceptor(certificates, {
+      http1: (connection) => probes.emit("connection", connection),
+      http2: (connection) => injector.injectConnection(connection),
+    });
     this.acceptor = acceptor.on("connection", (socket) => {
       this.sockets.add(socket.on("close", () => this.sockets.delete(socket)));
     });

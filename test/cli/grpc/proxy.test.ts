@@ -3,8 +3,9 @@
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import type { ServerResponse } from "node:http";
+import type { IncomingMessage, ServerResponse } from "node:http";
 import { connect as connectHttp2 } from "node:http2";
+import { get as getHttps } from "node:https";
 import { connect as connectTcp } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -253,6 +254,25 @@ describe("the listener", () => {
     }
   });
 
+  test("serves the version and the health over HTTP/1, and nothing else", async () => {
+    const get = async (path: string) => {
+      const response = await fetch(`${proxy.url}${path}`);
+      return [response.status, await response.json()];
+    };
+    expect(await get("/version")).toEqual([200, await (await fetch(`${url}/version`)).json()]);
+    expect(await get("/health?serializable=false")).toEqual([200, { health: "true", reason: "" }]);
+    for (const path of ["/v3/kv/range", "/metrics"]) expect((await get(path))[0]).toBe(404);
+    store.override = withoutLeader;
+    await until(async () => expect(await get("/health")).toMatchObject([503, { health: "false" }]));
+    expect(await get("/version")).toEqual([503, { error: "etcdserver: no leader" }]);
+  });
+
+  test.each(["", "P", "PRI ", "GET /"])("closes a connection that ends after %j", async (text) => {
+    const socket = connectTcp(Number(new URL(proxy.url).port), "127.0.0.1");
+    await once(socket.end(text).resume(), "close");
+    expect(await statusOf("/Range", { key })).toBe("0 OK");
+  });
+
   test("reports a port that is taken", async () => {
     await expect(start({ listen: new URL(proxy.url).host })).rejects.toThrow("EADDRINUSE");
   });
@@ -267,11 +287,20 @@ describe("the listener", () => {
     );
     await start({ certificates: { ...own, trustedCa } });
     const codes = [await statusOf("/Range", { key })];
+    const probes: unknown[] = [];
     for (const signer of [undefined, other, authority]) {
       const pair = signer && read(createKeyPair(folder, "client", signer));
       connect(credentials.createSsl(trustedCa, pair?.key, pair?.cert));
       codes.push(await statusOf("/Range", { key }));
+      const probe = once(getHttps(`${proxy.url}/version`, { ca: trustedCa, ...pair }), "response");
+      probes.push(
+        await probe.then(
+          ([response]) => (response as IncomingMessage).resume().statusCode,
+          () => "refused",
+        ),
+      );
     }
+    expect(probes).toEqual(["refused", "refused", 200]);
     expect(codes.map((status) => Number.parseInt(status))).toEqual([14, 14, 14, 0]);
   });
 });
