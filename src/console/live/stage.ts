@@ -13,11 +13,19 @@ export interface SeenMessage {
   readonly lost: boolean;
 }
 
+export type RegionFault = "sick" | "hanging";
+
+export interface NetworkFaults {
+  readonly regions: Readonly<Record<string, RegionFault>>;
+}
+
 export interface StageState {
   readonly last: number;
   readonly messages: readonly SeenMessage[];
   readonly faults: Readonly<Record<string, Fault>>;
   readonly plainObjectStopped: boolean;
+  /** Present with `--network`. */
+  readonly network?: NetworkFaults;
 }
 
 const loopback = /^(?:localhost|127(?:\.\d+){3}|\[::1\])$/;
@@ -44,4 +52,8 @@ export async function setFault(session: Session, node: string, fault: Fault | nu
 
 export async function togglePlainObject(session: Session): Promise<void> {
   await session.admin.request("/live/plain", { method: "POST" });
+}
+
+export async function setNetworkFaults(session: Session, faults: NetworkFaults): Promise<void> {
+  await session.admin.request("/live/network", { method: "PUT", body: JSON.stringify(faults) });
 }

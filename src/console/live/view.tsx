@@ -8,8 +8,18 @@ import { formatDuration } from "../format.ts";
 import { Button, Problem, Waiting } from "../parts.tsx";
 import type { Session } from "../session.ts";
 import { loadClients, useLoad } from "./load.ts";
+import { RegionControls } from "./regions.tsx";
 import { Scene } from "./scene.tsx";
-import { type Fault, readStage, setFault, type SeenMessage, type StageState, togglePlainObject } from "./stage.ts";
+import {
+  type Fault,
+  type NetworkFaults,
+  readStage,
+  setFault,
+  setNetworkFaults,
+  type SeenMessage,
+  type StageState,
+  togglePlainObject,
+} from "./stage.ts";
 import { fullHeightMs, shownMs, Timeline } from "./timeline.tsx";
 import { Tour } from "./tour.tsx";
 import { Writer } from "./writer.ts";
@@ -33,6 +43,10 @@ export function LiveView({ session, hasTour }: { readonly session: Session; read
   const change = (id: string, fault: Fault): void => {
     writers.group.resetGaps();
     void setFault(session, id, faults[id] === fault ? null : fault);
+  };
+  const changeNetwork = (network: NetworkFaults): void => {
+    writers.group.resetGaps();
+    void setNetworkFaults(session, network);
   };
   useKeys((digit) => {
     const node = seen?.state.nodes[digit - 1];
@@ -60,6 +74,7 @@ export function LiveView({ session, hasTour }: { readonly session: Session; read
         <p class="muted">
           The keys 1 to {state.nodes.length} stop a node and start it again, here and in the terminal.
         </p>
+        {stage.network && <RegionControls nodes={state.nodes} faults={stage.network} change={changeNetwork} />}
       </section>
       <section class="lanes">
         <div class="heading">

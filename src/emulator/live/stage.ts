@@ -33,6 +33,8 @@ class Stage {
   /** One-way delays between regions, by the names of both. */
   delayMs: (from: string, to: string) => number = () => 0;
   isPlainObjectStopped = false;
+  /** Returns the faults of the network, if the cluster runs under its rules. */
+  networkFaults: () => unknown = () => undefined;
 
   get isWatched(): boolean {
     return Date.now() < this.watchedUntilMs;

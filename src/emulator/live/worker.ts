@@ -95,6 +95,7 @@ function messages({ request, operands: [group = ""] }: Call): Response {
         .map(([object, fault]) => [name(object), fault]),
     ),
     plainObjectStopped: stage.isPlainObjectStopped,
+    network: stage.networkFaults(),
   });
 }
 

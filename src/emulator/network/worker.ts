@@ -3,10 +3,12 @@
 import { isFromFirstAdmin } from "../../api/auth/auth.ts";
 import { type Handlers, handlersOf, nodeBindings, type NodeClass, type Subject } from "../emulation.ts";
 import { liveNode } from "../live/node.ts";
+import { stage } from "../live/stage.ts";
 import { type LiveEnv, liveWorker } from "../live/worker.ts";
 import { controlNetwork, controlPath } from "./control.ts";
 import { serveAtEdge } from "./edge.ts";
 import { nodeOnNetwork } from "./node.ts";
+import { world } from "./world.ts";
 
 export { PlainObject, wrapReplicatedClasses } from "../live/index.ts";
 
@@ -15,6 +17,7 @@ export function wrapNode(Node: NodeClass): NodeClass {
 }
 
 export function wrapWorker(subject: Subject): Handlers<LiveEnv> {
+  stage.networkFaults = () => world.faults;
   const own = { worker: handlersOf(subject.worker), bindings: nodeBindings(subject) };
   return liveWorker(subject, async (request, env, context) => {
     const isControl = new URL(request.url).pathname === controlPath && (await isFromFirstAdmin(request, env));
