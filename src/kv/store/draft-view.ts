@@ -37,7 +37,7 @@ export class DraftView implements KeyView {
   *scan(range: KeyRange, { reverse = false }: ScanOptions = {}): Generator<KeyState, void> {
     const put = [...this.puts.values()].filter(({ key }) => isWithin(key, range));
     put.sort((one, other) => (one.key < other.key === reverse ? 1 : -1));
-    for (const state of this.below.scan(range, { reverse })) {
+    for (const state of this.scanKept(range, reverse)) {
       for (let next = put[0]; next !== undefined && next.key < state.key !== reverse; next = put[0]) {
         if (next.key === state.key) break;
         yield next;
@@ -46,7 +46,7 @@ export class DraftView implements KeyView {
       if (put[0]?.key === state.key) {
         const replacing = put.shift();
         if (replacing !== undefined) yield replacing;
-      } else if (!this.isDeleted(state.key)) yield state;
+      } else yield state;
     }
     yield* put;
   }
@@ -71,10 +71,9 @@ export class DraftView implements KeyView {
     yield { count: this.count(range), states: [] };
     if (selector === null) return;
     const drafts = [...this.puts.values()];
-    let { from } = range;
-    for (const deleted of [...this.deletedWithin(range), { from: range.to, to: range.to }]) {
-      for (const states of present.select({ from, to: deleted.from }, selector, drafts)) yield { count: 0, states };
-      from = deleted.to;
+    for (const kept of this.keptWithin(range)) {
+      const within = drafts.filter(({ key }) => isWithin(key, kept));
+      for (const states of present.select(kept, selector, within)) yield { count: 0, states };
     }
   }
 
@@ -100,6 +99,17 @@ export class DraftView implements KeyView {
     const count = this.counts.get(name) ?? this.usages.count(range);
     this.counts.set(name, count);
     return count;
+  }
+
+  private *scanKept(range: KeyRange, reverse: boolean): Generator<KeyState, void> {
+    const kept = this.keptWithin(range);
+    for (const part of reverse ? kept.toReversed() : kept) yield* this.below.scan(part, { reverse });
+  }
+
+  /** The parts of a range between the deleted ones, in order. They may be empty. */
+  private keptWithin({ from, to }: KeyRange): KeyRange[] {
+    const deleted = this.deletedWithin({ from, to });
+    return [from, ...deleted.map((part) => part.to)].map((start, at) => ({ from: start, to: deleted[at]?.from ?? to }));
   }
 
   /** The deleted parts of a range, in order. They do not overlap. */

@@ -56,6 +56,8 @@ const maxNamedLength = 256;
 const partsOfMemory = 4;
 /** If nearly all keys are in a range, the others are counted. */
 const shortRange = 8192;
+/** So many bytes of a key take as long to scan as another key. */
+const bytesPerKey = 128;
 /** The most counts that are remembered, and the most characters of their parameters. */
 const maxCounts = 64;
 const maxNameLength = 8192;
@@ -270,13 +272,17 @@ export class KeyIndex implements KeyView {
     }
   }
 
-  /** How many keys a range has, at most `most`. Includes deleted keys until the compaction removes them. */
+  /**
+   * How many keys a scan of a range passes, at most `most`. A long key counts as several, and a deleted one counts until the
+   * compaction removes it.
+   */
   countKnown(range: KeyRange, most: number): number {
-    const rows = `(SELECT 1 FROM kv_keys WHERE key >= ? AND key < ?
-      AND position NOT IN (SELECT value FROM json_each(?)) LIMIT ?)`;
+    const statement = `SELECT total(1 + bytes / ${bytesPerKey}) AS count FROM (SELECT length(key) AS bytes FROM kv_keys
+      WHERE key >= ? AND key < ? AND position NOT IN (SELECT value FROM json_each(?)) LIMIT ?)`;
     let count = 0;
     for (const { range: part, recent, replaced } of this.partsInMemory(range)) {
-      count += recent.length + this.countRows(rows, ...bounds(part), JSON.stringify(replaced), most - count);
+      count += this.countBy(statement, [...bounds(part), JSON.stringify(replaced), most - count]);
+      for (const { key } of recent) count += 1 + Math.floor(key.length / bytesPerKey);
       if (count >= most) return most;
     }
     return count;
@@ -352,12 +358,16 @@ export class KeyIndex implements KeyView {
    * arrive together often count or compare the same keys.
    */
   countRows(rows: string, ...bindings: (Uint8Array | string | number)[]): number {
-    const count = (): number => this.countNow(rows, ...bindings);
+    return this.countBy(`SELECT count(*) AS count FROM ${rows}`, bindings);
+  }
+
+  private countBy(statement: string, bindings: readonly (Uint8Array | string | number)[]): number {
+    const count = (): number => this.sql.exec<{ count: number }>(statement, ...bindings).toArray()[0]?.count ?? 0;
     const length = bindings.reduce<number>((sum, value) => sum + (typeof value === "number" ? 1 : value.length), 0);
     // A pending deletion changes the number of existing keys without a change of the table.
     if (!this.pending.isEmpty || length > maxNameLength) return count();
     const values = bindings.map((value) => (value instanceof Uint8Array ? [latin1FromBytes(value)] : value));
-    const name = JSON.stringify([rows, values]);
+    const name = JSON.stringify([statement, values]);
     const known = this.counts.get(name) ?? count();
     if (this.counts.size >= maxCounts) this.counts.clear();
     this.counts.set(name, known);

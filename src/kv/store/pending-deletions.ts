@@ -143,6 +143,11 @@ export class PendingDeletions {
     return starts.map((start, at) => ({ from: start, to: starts[at + 1] ?? to }));
   }
 
+  /** How many deletions of ranges overlap this one. */
+  countOverlapping(keys: KeyRange): number {
+    return this.pending.filter(({ lease, range }) => lease === null && !isDisjoint(range, keys)).length;
+  }
+
   /** The last of the parts of a range that is not empty. */
   lastPartOf(range: KeyRange): ExistingPart {
     return this.existingIn(this.ranges.lastPartOf(range));

@@ -27,14 +27,25 @@ export function detailBytesAt(sql: Sql, position: number): number {
 }
 
 /**
- * The sum for the keys in the table `kv_keys AS k` that meet a condition.
+ * The sum for the keys in the table `kv_keys AS k` that meet a condition. The index has their whole history, so it is only used
+ * if it has fewer rows than there are keys.
  *
  * @param bindings the first key and the end of the range, and those of the condition
+ * @param keys how many keys meet the condition
  */
-export function detailBytesIn(sql: Sql, condition: string, bindings: readonly (Uint8Array | string)[]): number {
-  const statement = `SELECT ifnull(sum(${detailBytes}), 0) AS bytes
-    FROM kv_revisions AS r CROSS JOIN kv_keys AS k ON k.key = r.key AND k.position = r.position
-    WHERE ${areLarge} AND r.key >= ? AND r.key < ? AND ${condition}`;
+export function detailBytesIn(
+  sql: Sql,
+  condition: string,
+  bindings: readonly (Uint8Array | string)[],
+  keys: number,
+): number {
+  const beyond = `SELECT 1 FROM kv_revisions WHERE ${areLarge} AND key >= ? AND key < ? LIMIT 1 OFFSET ?`;
+  const hasMoreRows = sql.exec(beyond, ...bindings.slice(0, 2), keys).toArray().length > 0;
+  const rows = hasMoreRows
+    ? "kv_keys AS k CROSS JOIN kv_revisions AS r ON r.position = k.position WHERE k.key >= ? AND k.key < ?"
+    : `kv_revisions AS r CROSS JOIN kv_keys AS k ON k.key = r.key AND k.position = r.position
+      WHERE r.key >= ? AND r.key < ?`;
+  const statement = `SELECT ifnull(sum(${detailBytes}), 0) AS bytes FROM ${rows} AND ${areLarge} AND ${condition}`;
   return sql.exec<{ bytes: number }>(statement, ...bindings).toArray()[0]?.bytes ?? 0;
 }
 

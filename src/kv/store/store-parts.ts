@@ -32,6 +32,8 @@ export interface StoreParts {
   readonly authors: Authors;
   /** The most rows that one command deletes (`IndexLimits`). */
   readonly deletedRows: number;
+  /** See `IndexLimits`. */
+  readonly eraRows: number;
   /** The most keys that one command reads (`txn-work.ts`). */
   readonly maxReadKeys: number;
 }
@@ -65,6 +67,7 @@ export function openParts(sql: Sql, limits: IndexLimits, maxReadKeys = defaultRe
     usages,
     authors,
     deletedRows,
+    eraRows,
     maxReadKeys,
   };
 }

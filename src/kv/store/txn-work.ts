@@ -5,7 +5,8 @@ import type { Compare, RangeOperation, StoreRefusal, TxnOperation } from "../mod
 import { exactRules, follows, limitedReadRules } from "../rules.ts";
 import type { DraftView } from "./draft-view.ts";
 import type { KeyIndex } from "./key-index.ts";
-import { keyRange, latin1FromBytes } from "./key-text.ts";
+import { type KeyRange, keyRange, latin1FromBytes } from "./key-text.ts";
+import { isDisjoint } from "./pending-deletions.ts";
 import { countSpan, isArrangedLater, isSelective } from "./range.ts";
 import { minRowBytes } from "./history.ts";
 import type { StoreParts } from "./store-parts.ts";
@@ -21,8 +22,16 @@ const workOfPast = 24;
 /** The first keys of a range count less. Earlier rules did not count those in memory, and took such transactions. */
 const firstPastKeys = 1024;
 const workOfFirstPast = 4;
-/** The same for a single key, which may have changed very often since. */
+/** The same for a single key. */
 const workOfPastKey = 128;
+/** To test whether a key has changed since. */
+const workOfUnchanged = 1 / 4;
+/** To go from a row of a key to an earlier one. */
+const workOfStep = 1 / 2;
+/** A write within a range divides it, and each part takes its own statements. */
+const workOfCut = 48;
+/** The puts of a transaction may pass over so many pending deletions, whatever their size. */
+const freeDeletions = 2;
 /** To read an item at once, and not after the transaction. */
 const workOfItem = 48;
 /** So many bytes of a stored value take as long to compare or to copy as a key. */
@@ -67,8 +76,11 @@ export class TxnWork {
   /** A refusal if the transaction reads too much, whichever branches its compares select. */
   refuseAnyPath(): StoreRefusal | null {
     if (!this.isLimited) return null;
-    const refusal = this.isExact ? (this.refuse(this.ofScans()) ?? this.refuse(this.ofValues())) : null;
-    return refusal ?? this.refuse(this.ofCompares());
+    // Each sum limits the time that it takes to find the next ones.
+    const sums = this.isExact
+      ? [this.ofCuts(), this.ofScans(), this.ofCompares(), this.ofValues()]
+      : [this.ofCompares()];
+    return sums.some((works) => this.refuse(works) !== null) ? tooMany : null;
   }
 
   /** The same for all compares and the selected operations. */
@@ -86,14 +98,40 @@ export class TxnWork {
     return null;
   }
 
+  /** Pending deletions and earlier writes divide the ranges that they overlap. */
+  private *ofCuts(): Generator<number, void> {
+    const parts = [...partsOf(this.txn)];
+    const written: KeyRange[] = [];
+    for (const part of parts.slice(0, parts.findLastIndex(isRange) + 1)) {
+      const range = keyRange({ key: part.key, rangeEnd: isRange(part) ? part.rangeEnd : null });
+      if (isRange(part)) {
+        const cuts = written.filter((earlier) => !isDisjoint(earlier, range)).length;
+        yield (cuts + this.parts.pending.countOverlapping(range)) * workOfCut;
+      }
+      if (isPut(part) || isDeletion(part)) written.push(range);
+    }
+  }
+
+  /** To put a key that a pending deletion has deleted, a node may have to pass over the range of that deletion. */
+  private rangesOfPuts(): KeyRange[] {
+    const { index, pending } = this.parts;
+    if (pending.count <= freeDeletions) return [];
+    const deletions = [...partsOf(this.txn)].filter(isPut).flatMap(({ key }) => {
+      const before = index.newest(latin1FromBytes(key))?.unwritten;
+      return (before && pending.find(before)) ?? [];
+    });
+    const ranges = [...new Set(deletions)].flatMap(({ lease, range }) => (lease === null ? [range] : []));
+    return ranges.length > freeDeletions ? ranges : [];
+  }
+
   /** Each range passes over its deleted keys too, until a compaction removes them. */
   private *ofScans(): Generator<number, void> {
     const { index, meta, maxReadKeys } = this.parts;
-    const ranges = [...partsOf(this.txn)].filter(isRange);
+    const ranges = [...[...partsOf(this.txn)].filter(isRange).map(keyRange), ...this.rangesOfPuts()];
     const most = maxReadKeys * countedPerKey;
     if ((ranges.length * meta.sizeBytes) / minRowBytes <= most) return;
     const counts = new Map<string, number>();
-    for (const range of ranges.map(keyRange)) {
+    for (const range of ranges) {
       const name = JSON.stringify(range);
       const count = counts.get(name) ?? index.countKnown(range, most + 1);
       counts.set(name, count);
@@ -131,7 +169,7 @@ export class TxnWork {
   private ofRange(step: RangeOperation): number {
     const { revision, limit, sortTarget, countOnly } = step;
     const isPast = revision > 0 && revision < this.parts.meta.revision;
-    if (step.rangeEnd === null) return isPast && this.isExact ? workOfPastKey : 0;
+    if (step.rangeEnd === null) return isPast && this.isExact ? this.ofPastKey(step) : 0;
     const present = countSpan(this.draft, step);
     const returned = limit > 0 && sortTarget !== "value" ? Math.min(limit, present) : present;
     const isReadAtOnce = !countOnly && (isPast || !isArrangedLater(step));
@@ -142,17 +180,36 @@ export class TxnWork {
     );
   }
 
+  private ofPastKey({ key, revision }: RangeOperation): number {
+    const hasChanged = (this.parts.index.newest(latin1FromBytes(key))?.modRevision ?? 0) > revision;
+    return workOfPastKey + (hasChanged ? this.ofSteps(1, this.rowsAfter(revision)) : 0);
+  }
+
   private ofPast(step: RangeOperation, present: number): number {
-    const { history, index, meta, pending, maxReadKeys } = this.parts;
+    const { index, pending, maxReadKeys } = this.parts;
     // Each key that has changed since has a row after the revision.
-    const laterRows = meta.lastPosition + 1 - history.firstPosition(step.revision + 1, meta);
+    const laterRows = this.rowsAfter(step.revision);
     // Logged commands keep their meaning, although this estimate depends on the merges.
     if (!this.isExact) return index.countUpTo(keyRange(step), laterRows) * workOfPast;
     const known = index.countKnown(keyRange(step), present + maxReadKeys + 1);
     const changed = Math.min(known, laterRows);
     const first = Math.min(changed, firstPastKeys);
     // Deleted keys are read one by one, and while deletions are pending all keys are.
-    return first * workOfFirstPast + (changed - first) * workOfPast + (pending.isEmpty ? known - present : known);
+    const ofKnown = pending.isEmpty ? known - present + present * workOfUnchanged : known;
+    return first * workOfFirstPast + (changed - first) * workOfPast + ofKnown + this.ofSteps(changed, laterRows);
+  }
+
+  /** The way back of a key has at most a row of each era, and the rows of one (`jumpTarget`). No row is on two ways. */
+  private ofSteps(keys: number, laterRows: number): number {
+    const { meta, eraRows } = this.parts;
+    // Skipped revisions have positions without rows.
+    const rows = Math.min(laterRows, meta.sizeBytes / minRowBytes);
+    return Math.min(rows, keys * (rows / eraRows + eraRows)) * workOfStep;
+  }
+
+  private rowsAfter(revision: number): number {
+    const { history, meta } = this.parts;
+    return meta.lastPosition + 1 - history.firstPosition(revision + 1, meta);
   }
 }
 
@@ -167,7 +224,7 @@ export const scannedPerWrite = 4;
 const workOfFurtherRange = 16;
 /** The value that a put keeps may be written just before it. */
 const minWorkOfValue = 64;
-/** The index shows neither how many keys a past revision had, nor how large their values were. */
+/** The index shows neither how large a past value was, nor how often it has changed since. A past range takes a whole turn. */
 const minWorkOfPast = 512;
 /** Values count so that the results of a turn take about 8 MB. Less than `minBytes` in one command do not count. */
 const readValues = { bytesPerKey: 2048, minBytes: 16 * 1024, rows: 512 } as const;
@@ -191,7 +248,7 @@ export function rangeWork(index: KeyIndex, txn: TxnOperation, isRepeatable: bool
       ranges += 1;
     } else keys += 1;
     if (keepsValue(part)) work += Math.max(minWorkOfValue, valueBytesOf(index, part.key) / valueBytesPerKey);
-    if ("revision" in part && part.revision > 0) work += minWorkOfPast;
+    if ("revision" in part && part.revision > 0) work += isRange(part) ? maxCounted : minWorkOfPast;
     if (work >= maxCounted) break;
     if (!needsValues(part)) continue;
     bytes += readBytesOf(index, part);
@@ -234,6 +291,10 @@ export function* partsOf({ compares, success, failure }: TxnOperation): Generato
 
 function isRange(part: Part): part is Part & { readonly rangeEnd: Uint8Array } {
   return "rangeEnd" in part && part.rangeEnd !== null;
+}
+
+function isPut(part: Part): boolean {
+  return "kind" in part && (part.kind === "put" || part.kind === "increment");
 }
 
 function isDeletion(part: Part): boolean {

@@ -111,7 +111,7 @@ export class Usages {
     const [{ keys, bytes } = noUsage] = this.sql
       .exec<{ keys: number; bytes: number }>(statement, ...bindings)
       .toArray();
-    return { keys, bytes: bytes + detailBytesIn(this.sql, isCounted, bindings) };
+    return keys === 0 ? noUsage : { keys, bytes: bytes + detailBytesIn(this.sql, isCounted, bindings, keys) };
   }
 }
 

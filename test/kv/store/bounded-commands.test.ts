@@ -1,6 +1,6 @@
 /** No command meets a limit of the platform, however much the state has accumulated. */
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { decodeCommand, encodeCommand } from "../../../src/kv/command-codec.ts";
 import { IdempotencyTable, deletedResult } from "../../../src/kv/store/idempotency-table.ts";
 import { openStore } from "../../../src/kv/store/schema.ts";
@@ -10,7 +10,9 @@ import { defaultIndexLimits } from "../../../src/kv/store/key-index.ts";
 import { maxPendingDeletions } from "../../../src/kv/store/writer.ts";
 import type { SqlCursor, SqlRow, SqlValue } from "../../../src/state-machine.ts";
 import { NodeSql } from "../../support/node-sql.ts";
+import { countedStore } from "./counted-rows.ts";
 import { TestStore } from "./harness.ts";
+import type { StoreOver } from "./store-over.ts";
 import { bytes, put, range, remove, txn } from "./requests.ts";
 
 const times = <Item>(count: number, make: (at: number) => Item): Item[] =>
@@ -19,7 +21,7 @@ const once = { key: "once", session: "", fingerprint: new Uint8Array(fingerprint
 const tooMuch = { refusal: { reason: "too_many_operations" } };
 const encode = (body: CommandBody): Uint8Array => encodeCommand({ body, idempotency: null });
 
-function runAll(store: TestStore, operations: readonly Operation[]): void {
+function runAll(store: StoreOver, operations: readonly Operation[]): void {
   for (let at = 0; at < operations.length; at += 128) store.run(txn(operations.slice(at, at + 128)));
 }
 
@@ -200,6 +202,78 @@ test.each<[string, Step, Step]>([
   }
   settle(store);
   expect(store.rows("kv_deletions")).toBe(0);
+});
+
+const other = put("other", "");
+
+test("a read does not pass over the keys that its transaction has deleted", () => {
+  const { store, rowsOf } = countedStore();
+  runAll(store, numbered(0, 1000));
+  store.machine.trimCache(0);
+  const last = range("q/", "q0", { limit: 1, sortOrder: "descend" });
+  const results = [{ deleted: 998 }, ...times(20, () => ({ items: [{ key: bytes("q/00001") }], count: 2 }))];
+  const body = txn([remove("q/00002", "q0"), ...times(20, () => last)]);
+  expect(rowsOf(() => expect(store.run(body)).toMatchObject({ txn: { results } }))).toBeLessThan(500);
+});
+
+test("each write and each pending deletion within a range counts as work", () => {
+  const store = new TestStore({ ...deferring, maxReadKeys: 10_000 });
+  const reads = (from: string): Operation[] => times(20, () => range(from, `${from}z`, { maxModRevision: 1 }));
+  expect(store.run(txn([...numbered(0, 40), ...reads("q")]))).toMatchObject(tooMuch);
+  expect(store.run(txn([...reads("q"), ...numbered(0, 40), ...reads("r")]))).toMatchObject({ status: "txn" });
+  store.run(
+    txn(times(15, (at) => remove(`q/${String(2 * at).padStart(5, "0")}`, `q/${String(2 * at + 2).padStart(5, "0")}`))),
+  );
+  expect(store.run(txn([other, ...reads("q")]))).toMatchObject(tooMuch);
+  settle(store);
+  expect(store.run(txn([other, ...reads("q")]))).toMatchObject({ status: "txn" });
+});
+
+test("the changes since an old revision count as work, and skipped revisions do not", () => {
+  const store = new TestStore({ maxReadKeys: 4000 });
+  const { revision } = store.run(txn(numbered(0, 10)));
+  const reads = [range("q/", "q0", { revision, limit: 1 }), range("q/00000", null, { revision })];
+  const bodies = reads.map((read) => txn([other, ...times(12, () => read)]));
+  store.run({ kind: "raise", revision: 1e15 });
+  store.run(txn(numbered(0, 10)));
+  for (const body of bodies) expect(store.run(body)).toMatchObject({ status: "txn" });
+  for (let count = 0; count < 100; count += 1) store.run(txn(numbered(0, 10)));
+  for (const body of bodies) expect(store.run(body)).toMatchObject(tooMuch);
+});
+
+test.each([false, true])("a long key counts as several (merged: %s)", (isMerged) => {
+  const store = new TestStore({ maxReadKeys: 1000 });
+  runAll(store, [...numbered(0, 100), ...times(100, (at) => put(`r/${at}`.padEnd(2000), ""))]);
+  if (isMerged) store.machine.trimCache(0);
+  const counts = (from: string): CommandBody =>
+    txn([other, ...times(20, () => range(from, `${from}z`, { countOnly: true }))]);
+  expect([store.run(counts("q")), store.run(counts("r"))]).toMatchObject([{ status: "txn" }, tooMuch]);
+});
+
+test("puts under many pending deletions count the keys of their ranges", () => {
+  const store = new TestStore({ ...deferring, maxReadKeys: 500 });
+  runAll(store, numbered(100, 1300));
+  for (let count = 0; count < 8; count += 1) {
+    runAll(store, numbered(2 * count, 2 * count + 2));
+    store.run(clear);
+  }
+  expect(store.run(txn(numbered(0, 16)))).toMatchObject(tooMuch);
+  expect(store.run(txn(numbered(0, 8)))).toMatchObject({ status: "txn" });
+});
+
+test("the usage of a prefix is found without passing over the history of its keys", () => {
+  const store = new TestStore();
+  const metadata = JSON.stringify("m".repeat(98));
+  for (let count = 0; count < 50; count += 1) store.run(txn([put("q/a", "", { metadata }), put("q/b", "")]));
+  store.machine.trimCache(0);
+  const exec = vi.spyOn(store.sql, "exec");
+  expect(store.query({ kind: "usage", prefixes: [bytes("q/")] })).toMatchObject({ keys: 2, bytes: 106 });
+  const sums = exec.mock.calls.filter(([statement]) => statement.includes("sum(octet_length"));
+  const plans = sums.map(([statement, ...bindings]) =>
+    store.sql.exec(`EXPLAIN QUERY PLAN ${statement}`, ...bindings).toArray(),
+  );
+  expect(plans).toHaveLength(1);
+  expect(JSON.stringify(plans)).not.toContain("kv_large_details");
 });
 
 test("a large result replaces an old one in few statements, however many keys without results come first", () => {

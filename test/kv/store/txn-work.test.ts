@@ -132,6 +132,7 @@ describe("a turn takes few commands", () => {
     const past = range("k", "l", { revision: 2, countOnly: true });
     const bodies = [txn([write, sorted]), txn([write, past]), txn([write], [{ ...all, ...ofValue }])];
     for (const body of [...bodies, { kind: "timer" } as const]) expect(inTurn(store, body)).toBeLessThanOrEqual(32);
+    expect(inTurn(store, txn([write, range("a", "b", { revision: 2 })]))).toBeLessThanOrEqual(1);
   });
 
   test("and no attempt of one can pass an earlier attempt because a value has become small", () => {
