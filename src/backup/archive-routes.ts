@@ -8,7 +8,7 @@ import type { GroupRegistrar } from "../cluster/groups/registrar.ts";
 import { type Backup, isWhole, lastOf } from "./archive.ts";
 import { ArchiveMemory } from "./archive-memory.ts";
 import { permittedArchive } from "./open-archive.ts";
-import { readBackupPlan } from "./plan.ts";
+import { readBackupPlan } from "../cluster/backup-plan.ts";
 import { restoreGroup } from "./restore-route.ts";
 import { backUp, backupTimeoutMs } from "./schedule.ts";
 

@@ -14,7 +14,7 @@ import { Archive, type Backup, isWhole, lastOf } from "./archive.ts";
 import { completeCopy, newCopy } from "./copy.ts";
 import { openArchive } from "./open-archive.ts";
 import { hasLastState, isOfLostGroup, nodeHasLastState } from "./own-state.ts";
-import { type BackupPlan, readBackupPlan } from "./plan.ts";
+import { type BackupPlan, readBackupPlan } from "../cluster/backup-plan.ts";
 import { askLeader, type Present, readPresent } from "./present.ts";
 import { recordChanges } from "./record.ts";
 import { hasNewRenewals, renewalsIntactUntilMs } from "./renewals.ts";

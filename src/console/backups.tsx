@@ -3,7 +3,7 @@
 import type { VNode } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { type Backup, RaftError } from "../client/index.ts";
-import { formatBytes, formatCount, formatTime, plural } from "./format.ts";
+import { formatBytes, formatCount, formatTime, plural } from "../support/format.ts";
 import { momentIn } from "./input.ts";
 import { useLoaded } from "./loading.ts";
 import { Button, Dialog, Field, Problem, Waiting } from "./parts.tsx";

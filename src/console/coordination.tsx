@@ -6,7 +6,7 @@ import { type Lease, RaftError } from "../client/index.ts";
 import { shownName } from "./data/names.ts";
 import { hasPath, listFolder, readOldest } from "./data/store.ts";
 import { textIn } from "./data/values.ts";
-import { formatCount, formatDuration, formatTime, plural } from "./format.ts";
+import { formatCount, formatDuration, formatTime, plural } from "../support/format.ts";
 import { useLoaded } from "./loading.ts";
 import { Button, Dialog, Problem, Waiting } from "./parts.tsx";
 import { mayWrite } from "./rights.ts";

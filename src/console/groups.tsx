@@ -3,7 +3,7 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { type GroupPage, type GroupSummary, RaftError } from "../client/index.ts";
-import { formatBytes, plural } from "./format.ts";
+import { formatBytes, plural } from "../support/format.ts";
 import { GroupLimits } from "./group-limits.tsx";
 import { matchesFilter } from "./input.ts";
 import { useLoaded } from "./loading.ts";

@@ -6,7 +6,7 @@ import { type GroupState, RaftError } from "../client/index.ts";
 import { Findings } from "./cluster/findings.tsx";
 import { MemberDialog } from "./cluster/members.tsx";
 import { findingsIn, healthOf } from "./cluster/status.ts";
-import { formatAge, formatBytes, formatCount, formatTime, plural } from "./format.ts";
+import { formatAge, formatBytes, formatCount, formatTime, plural } from "../support/format.ts";
 import { type Loaded, useLoaded } from "./loading.ts";
 import { Button, Problem } from "./parts.tsx";
 import { defaultGroup, isAdmin, mayOpen, mayWrite } from "./rights.ts";

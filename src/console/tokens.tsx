@@ -3,7 +3,7 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { Quotas, Token, TokenRole } from "../client/index.ts";
-import { formatBytes, formatCount, formatTime, plural } from "./format.ts";
+import { formatBytes, formatCount, formatTime, plural } from "../support/format.ts";
 import { limitIn, listIn, matchesFilter } from "./input.ts";
 import { useLoaded } from "./loading.ts";
 import { Button, Dialog, Field, Filter, Problem, Waiting } from "./parts.tsx";

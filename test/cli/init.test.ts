@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { parse } from "smol-toml";
 import { afterAll, expect, test, vi } from "vitest";
 import { readDeployment } from "../../scripts/lib/deployment.ts";
-import { readBackupPlan } from "../../src/backup/plan.ts";
+import { readBackupPlan } from "../../src/cluster/backup-plan.ts";
 import type { InitFlags } from "../../src/cli/init/choices.ts";
 import { createProject } from "../../src/cli/init/create.ts";
 import { describeLatency, describeTolerance, jurisdictions, parseLayout } from "../../src/cli/init/layouts.ts";

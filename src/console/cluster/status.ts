@@ -1,7 +1,7 @@
 /** Derives findings for users from the state of a group. */
 
 import type { GroupState, NodeState } from "../../client/index.ts";
-import { formatBytes, formatDuration, plural } from "../format.ts";
+import { formatBytes, formatDuration, plural } from "../../support/format.ts";
 
 export interface Finding {
   readonly level: "good" | "notice" | "bad";

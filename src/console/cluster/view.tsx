@@ -3,7 +3,7 @@
 import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { GroupState, NodeState } from "../../client/index.ts";
-import { formatBytes, formatCount, formatDuration, plural } from "../format.ts";
+import { formatBytes, formatCount, formatDuration, plural } from "../../support/format.ts";
 import { useLoaded } from "../loading.ts";
 import { Button, Problem, Waiting } from "../parts.tsx";
 import { isAdmin } from "../rights.ts";

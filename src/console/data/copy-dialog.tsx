@@ -2,7 +2,7 @@
 
 import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
-import { plural } from "../format.ts";
+import { plural } from "../../support/format.ts";
 import { Dialog, Field } from "../parts.tsx";
 
 interface CopyOptions {

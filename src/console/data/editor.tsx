@@ -3,7 +3,7 @@
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { RaftError } from "../../client/index.ts";
-import { plural } from "../format.ts";
+import { plural } from "../../support/format.ts";
 import { Button, Problem } from "../parts.tsx";
 import type { Session } from "../session.ts";
 import { CodeField } from "./code.tsx";

@@ -2,7 +2,7 @@
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { plural } from "../format.ts";
+import { plural } from "../../support/format.ts";
 import { useLoaded } from "../loading.ts";
 import { Button, Dialog, Problem, Waiting } from "../parts.tsx";
 import { coversKeys, describeRights, mayWrite } from "../rights.ts";

@@ -2,7 +2,7 @@
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { formatBytes, formatTime } from "../format.ts";
+import { formatBytes, formatTime } from "../../support/format.ts";
 import { useLoaded } from "../loading.ts";
 import { Button, Dialog, Problem, Waiting } from "../parts.tsx";
 import { mayWrite } from "../rights.ts";

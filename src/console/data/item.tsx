@@ -3,7 +3,7 @@
 import type { VNode } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import type { Lease } from "../../client/index.ts";
-import { formatBytes, formatDuration, formatTime, plural } from "../format.ts";
+import { formatBytes, formatDuration, formatTime, plural } from "../../support/format.ts";
 import { useLoaded } from "../loading.ts";
 import type { Session } from "../session.ts";
 import { ColouredJson } from "./code.tsx";

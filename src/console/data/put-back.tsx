@@ -2,7 +2,7 @@
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { formatCount, plural } from "../format.ts";
+import { formatCount, plural } from "../../support/format.ts";
 import { Button, Dialog, Problem } from "../parts.tsx";
 import type { Session } from "../session.ts";
 import { shownName } from "./names.ts";

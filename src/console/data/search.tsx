@@ -2,7 +2,7 @@
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { formatCount, plural } from "../format.ts";
+import { formatCount, plural } from "../../support/format.ts";
 import { useLoaded } from "../loading.ts";
 import { Button, Problem, Waiting } from "../parts.tsx";
 import { mayWrite } from "../rights.ts";

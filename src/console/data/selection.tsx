@@ -2,7 +2,7 @@
 
 import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
-import { formatBytes, formatTime, plural } from "../format.ts";
+import { formatBytes, formatTime, plural } from "../../support/format.ts";
 import { Button, Dialog } from "../parts.tsx";
 import type { Session } from "../session.ts";
 import { shownName } from "./names.ts";

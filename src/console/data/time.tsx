@@ -2,7 +2,7 @@
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { formatCount, formatTime } from "../format.ts";
+import { formatCount, formatTime } from "../../support/format.ts";
 import { useLoaded } from "../loading.ts";
 import { Button, Problem } from "../parts.tsx";
 import type { Session } from "../session.ts";

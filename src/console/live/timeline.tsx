@@ -3,7 +3,7 @@
 import type { VNode } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import { coloursOf } from "../colours.ts";
-import { formatDuration } from "../format.ts";
+import { formatDuration } from "../../support/format.ts";
 import type { Writer } from "./writer.ts";
 
 export const shownMs = 20_000;

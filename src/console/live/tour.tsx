@@ -3,7 +3,7 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { GroupState } from "../../client/index.ts";
-import { formatDuration } from "../format.ts";
+import { formatDuration } from "../../support/format.ts";
 import { Button } from "../parts.tsx";
 import type { Fault } from "./stage.ts";
 

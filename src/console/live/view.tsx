@@ -4,7 +4,7 @@ import type { VNode } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { GroupState, NodeState } from "../../client/index.ts";
 import { findingsIn } from "../cluster/status.ts";
-import { formatDuration } from "../format.ts";
+import { formatDuration } from "../../support/format.ts";
 import { Button, Problem, Waiting } from "../parts.tsx";
 import type { Session } from "../session.ts";
 import { loadClients, useLoad } from "./load.ts";

@@ -1,6 +1,6 @@
 /** Reads which groups the Worker's triggers back up, and for how long. */
 
-import { ApiError } from "../cluster/errors.ts";
+import { ApiError } from "./errors.ts";
 import { type Env, isIdentifier } from "../env.ts";
 import { isObject } from "../protocol/json.ts";
 

@@ -1,9 +1,7 @@
 /** Numbers, sizes and times as people read them. */
 
-const whole = new Intl.NumberFormat("en");
-
 export function formatCount(count: number): string {
-  return whole.format(count);
+  return count.toLocaleString("en");
 }
 
 export function plural(count: number, one: string, many = `${one}s`): string {
