@@ -9,6 +9,7 @@ import { discardBody } from "./api/body/body.ts";
 import { withMemory } from "./api/body/request-memory.ts";
 import { keepBookmark, refuseConditions } from "./api/headers.ts";
 import { copyRoutes } from "./api/routes/copy.ts";
+import { deploymentRoutes } from "./api/routes/deployment.ts";
 import { livenessRoutes, probeRoutes } from "./api/routes/probes.ts";
 import { electionRoutes, lockRoutes } from "./api/routes/queues.ts";
 import { routesOf } from "./api/routes/resource.ts";
@@ -16,6 +17,7 @@ import { rootRoutes } from "./api/routes/root.ts";
 import { ClusterClient } from "./cluster/cluster-client.ts";
 import { ApiError, internalError } from "./cluster/errors.ts";
 import { GroupRegistrar } from "./cluster/groups/registrar.ts";
+import { RequestCounter } from "./api/request-counter.ts";
 import { errorResponse } from "./api/respond.ts";
 import { archiveRoutes } from "./backup/archive-routes.ts";
 import { backupRoutes } from "./backup/routes.ts";
@@ -34,6 +36,7 @@ import { txnRoutes } from "./api/routes/txn.ts";
 import { watchRoutes } from "./api/routes/watch.ts";
 
 export { finishDeletions } from "./cluster/groups/deletion.ts";
+export { announceHealth } from "./cluster/health/alerts.ts";
 export { registerUnlisted } from "./cluster/groups/registrar.ts";
 
 /** Create one app per isolate, because it remembers the leaders and positions of groups. */
@@ -43,6 +46,7 @@ export function createApp(): Hono<ApiEnvironment> {
   // hono's default router compiles all routes at an isolate's first request, which takes some ten milliseconds.
   const app = new Hono<ApiEnvironment>({ getPath: rawPath, router: new TrieRouter() });
   const registrar = new GroupRegistrar(cluster);
+  const counter = new RequestCounter();
   app.use(async (c, next) => {
     cluster.locate(c.req.raw);
     await next();
@@ -53,6 +57,8 @@ export function createApp(): Hono<ApiEnvironment> {
       c.res = response;
     }
     const { status } = response;
+    // A caller of `app.request` may pass no environment.
+    if ("RAFT_COUNT_REQUESTS" in Object(c.env)) counter.count(c);
     if (status >= 400) await discardBody(c.req.raw);
     // A group also exists if it has answered with an error, such as that of a missing key.
     const isServed = status < 400 || c.res.headers.has("x-raft-served-by");
@@ -88,7 +94,7 @@ export function createApp(): Hono<ApiEnvironment> {
     return next();
   });
   const { tokens } = authorizer;
-  const ofDeployment = [groupRoutes(tokens), tokenRoutes(tokens), rootRoutes, probeRoutes];
+  const ofDeployment = [groupRoutes(tokens), tokenRoutes(tokens), rootRoutes, probeRoutes, deploymentRoutes];
   app.route("/", routesOf(cluster, ofDeployment.flat()));
   const ofKeys = [kvRoutes, copyRoutes, txnRoutes, batchRoutes, watchRoutes, usageRoutes];
   const ofCoordination = [leaseRoutes, lockRoutes, electionRoutes];

@@ -37,6 +37,12 @@ export interface Env {
   readonly RAFT_ACCESS?: unknown;
   /** The address of `/cdn-cgi/trace`, where nodes ask for their data center. Missing: they do not. */
   readonly RAFT_TRACE_URL?: string;
+  /** Cloudflare's version metadata. Missing: nodes report the version of the package alone. */
+  readonly RAFT_VERSION?: { readonly id: string };
+  /** `true` counts the requests of the API by group, status and token. Missing: they are not counted. */
+  readonly RAFT_COUNT_REQUESTS?: unknown;
+  /** The URL to which the cron trigger posts changes of health; a secret. Missing: it posts none. */
+  readonly RAFT_ALERT_WEBHOOK?: string;
   /** `loopback` opens the API without a token to requests for a loopback host name. Only `npm start` sets it. */
   readonly RAFT_OPEN?: string;
 }
@@ -335,6 +341,8 @@ const tableNames = [
   "RAFT_BACKUP_PLAN",
   "RAFT_JWT",
   "RAFT_ACCESS",
+  // A binding that looks like a table.
+  "RAFT_VERSION",
   // Of replicated classes in the same Worker.
   "RAFT_EFFECT_HOSTS",
 ];

@@ -59,7 +59,7 @@ export type { BindingProps } from "./binding/session.ts";
 /** The types of the calls over the binding `Raft`. */
 export type * as binding from "./binding/types.ts";
 
-export { createApp, finishDeletions } from "./app.ts";
+export { announceHealth, createApp, finishDeletions } from "./app.ts";
 export { scheduled } from "./scheduled.ts";
 export { runBackups } from "./backup/schedule.ts";
 export { ApiError } from "./cluster/errors.ts";

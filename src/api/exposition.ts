@@ -1,4 +1,24 @@
-/** Merges several texts in Prometheus' exposition format. */
+/** Writes and merges texts in Prometheus' exposition format. */
+
+import { uncached } from "./respond.ts";
+
+export const expositionHeaders = {
+  "content-type": "text/plain; version=0.0.4; charset=utf-8",
+  "cache-control": uncached,
+} as const;
+
+export type Sample = readonly [labels: Readonly<Record<string, string | number>>, value: number];
+
+/** A gauge, or a counter if its name ends with `_total`. */
+export function metricFamily(name: string, help: string, samples: readonly Sample[]): string {
+  const escape = (text: string): string => text.replaceAll(/["\\]/g, "\\$&").replaceAll("\n", "\\n");
+  const lines = samples.map(([labels, value]) => {
+    const pairs = Object.entries(labels).map(([label, text]) => `${label}="${escape(String(text))}"`);
+    return `durable_raft_${name}${pairs.length === 0 ? "" : `{${pairs.join(",")}}`} ${value}\n`;
+  });
+  const type = name.endsWith("_total") ? "counter" : "gauge";
+  return `# HELP durable_raft_${name} ${help}\n# TYPE durable_raft_${name} ${type}\n${lines.join("")}`;
+}
 
 interface Family {
   /** `# HELP` and `# TYPE`. Each may appear once per family. */

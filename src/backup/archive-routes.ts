@@ -5,6 +5,7 @@ import type { GroupRequest } from "../api/group-request.ts";
 import { jsonResponse } from "../api/respond.ts";
 import { type Resource, resource } from "../api/routes/resource.ts";
 import type { GroupRegistrar } from "../cluster/groups/registrar.ts";
+import { backupMade, noteBackups } from "../cluster/health/backup-age.ts";
 import { type Backup, isWhole, lastOf } from "./archive.ts";
 import { ArchiveMemory } from "./archive-memory.ts";
 import { permittedArchive } from "./open-archive.ts";
@@ -33,6 +34,7 @@ async function makeBackup({ cluster, request, target }: GroupRequest): Promise<R
   try {
     await memory.reserve();
     const backup = await backUp(cluster, patient, archive, readBackupPlan(target.env));
+    await noteBackups(target.env, [backupMade(target.group, archive.epoch)]);
     return jsonResponse(201, backupJson(backup), undefined);
   } finally {
     memory.release();

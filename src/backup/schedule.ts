@@ -3,6 +3,7 @@
 import { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { GroupDirectory, type GroupPage } from "../cluster/groups/directory.ts";
+import { backupMade, type BackupOutcome, noteBackups } from "../cluster/health/backup-age.ts";
 import { readNewestStatus } from "../cluster/routing/node-status.ts";
 import type { Ask } from "../cluster/store/past-lifetimes.ts";
 import { foundIn } from "../cluster/store/store.ts";
@@ -27,6 +28,9 @@ const pageGroups = 1000;
 /** How long the nodes may be unreachable before a backup stops. The next one continues it. */
 export const backupTimeoutMs = 30_000;
 
+/** The platform may end a trigger before its last group, and a monitor that is down must not delay each backup. */
+const noteEveryMs = 20_000;
+
 /**
  * Backs up the system group and the groups of the plan that have changed, one after the other. Throws an `Error` that names the groups whose
  * backup failed, so that the platform shows the trigger as failed.
@@ -46,18 +50,28 @@ export async function runBackups(env: Env): Promise<void> {
     fail("the list of groups", error);
     return plan.groups.filter((name) => !name.endsWith("*"));
   });
+  const outcomes: BackupOutcome[] = [];
+  let notedAtMs = Date.now();
   for (const group of [systemGroup, ...planned]) {
     try {
       const target =
         group === systemGroup ? systemTarget(env, backupTimeoutMs) : groupTarget(env, group, backupTimeoutMs);
       await requireCreated(cluster, target, bucket);
       const archive = await openArchive(cluster, target, bucket);
-      if ((await isStored(cluster, target, archive)) || (await awaitsRestore(cluster, target, archive))) continue;
-      await backUp(cluster, target, archive, plan);
+      if (!(await isStored(cluster, target, archive))) {
+        if (await awaitsRestore(cluster, target, archive)) continue;
+        await backUp(cluster, target, archive, plan);
+      }
+      outcomes.push(backupMade(group, archive.epoch));
     } catch (error) {
       fail(group, error);
+      outcomes.push({ group, backupFailed: true });
     }
+    if (Date.now() - notedAtMs < noteEveryMs) continue;
+    await noteBackups(env, outcomes.splice(0));
+    notedAtMs = Date.now();
   }
+  await noteBackups(env, outcomes);
   if (failures.length > 0) throw new Error(`backups failed: ${failures.join("; ")}`);
 }
 

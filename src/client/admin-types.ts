@@ -202,6 +202,8 @@ export interface NodeState {
   readonly member: MemberRole;
   readonly location_hint: string | null;
   readonly reachable: boolean;
+  /** Missing from nodes of earlier releases. */
+  readonly version?: string;
   /** Where the node runs, such as `AMS`. Only with `RAFT_TRACE_URL`. */
   readonly data_center?: string;
   /** Why the node is unreachable. */
@@ -239,6 +241,84 @@ export interface GroupState {
   readonly joint: boolean;
   readonly group_id: string | null;
   readonly nodes: readonly NodeState[];
+  /** Servers of earlier releases return none of the following. */
+  readonly health?: Health;
+  /** Null in a deployment without a bucket. */
+  readonly backup?: BackupAge | null;
+  /** Null for a token with prefixes, and if no node has reported its counts. */
+  readonly cost?: Cost | null;
+}
+
+export type HealthLevel = "ok" | "warning" | "critical";
+
+/** A problem, and what to do about it. */
+export interface Finding {
+  /** Such as `node_down`. Programs can rely on it, but not on the texts. */
+  readonly code: string;
+  readonly level: HealthLevel;
+  readonly text: string;
+  readonly advice: string;
+  readonly nodes: readonly string[];
+  /** Whether the replacement of these nodes would repair it, and is possible now. */
+  readonly replaceable?: boolean;
+}
+
+export interface Health {
+  readonly level: HealthLevel;
+  /** Whether the group can write, if need be after it has woken. */
+  readonly available: boolean;
+  readonly summary: string;
+  /** The most urgent one first. */
+  readonly findings: readonly Finding[];
+}
+
+export interface BackupAge {
+  /** Whether the cron trigger backs the group up. */
+  readonly planned: boolean;
+  /** When a backup last had the group's present state. Null if none is known. */
+  readonly time: string | null;
+  readonly age_ms: number | null;
+}
+
+/** In US dollars. `max_duration` is not part of the total. */
+export type Dollars = Readonly<
+  Record<"worker_requests" | "object_requests" | "rows_written" | "storage" | "total" | "max_duration", number>
+>;
+
+/** What a group costs at list prices, from the counts of this calendar month (UTC). */
+export interface Cost {
+  readonly prices_as_of: string;
+  readonly since: string;
+  readonly counted_ms: number;
+  /** The number of nodes whose counts are included. */
+  readonly nodes: number;
+  readonly counts: Readonly<
+    Record<"reads" | "writes" | "object_requests" | "rows_written" | "awake_ms" | "stored_bytes", number>
+  >;
+  readonly spent: Dollars;
+  /** 30 days at the same rate. */
+  readonly month: Dollars;
+  /** The same reads, writes and data in one Durable Object. */
+  readonly plain_object_month: Dollars;
+}
+
+export interface DeploymentHealth extends Pick<Health, "level" | "summary"> {
+  /** That of the Worker. */
+  readonly version: string;
+  /** `group` is null for the deployment itself. */
+  readonly findings: readonly (Finding & { readonly group: string | null })[];
+  readonly groups: readonly GroupHealth[];
+}
+
+export interface GroupHealth extends Pick<Health, "level" | "available"> {
+  readonly group: string;
+  readonly quiescent: boolean;
+  readonly leader: string | null;
+  /** The time since its nodes were asked. */
+  readonly age_ms: number;
+  readonly nodes: readonly Pick<NodeState, "id" | "reachable" | "version">[];
+  readonly backup: BackupAge | null;
+  readonly cost: Cost | null;
 }
 
 export interface Recovery {

@@ -108,6 +108,11 @@ export class RaftAdmin {
     return await this.call("GET", "cluster", "nodes", options);
   }
 
+  /** Returns the health of all groups. It calls the nodes of an idle group once a day, or with `fresh`. */
+  async health(options: { readonly fresh?: boolean | undefined } & CallOptions = {}): Promise<types.DeploymentHealth> {
+    return await this.call("GET", "/v1/deployment/health", "findings", options);
+  }
+
   /** Throws unless the leader serves a linearizable read. It wakes an idle group. */
   async ready(options: CallOptions = {}): Promise<{ readonly group: string; readonly leader: string }> {
     return await this.call("GET", "readyz", "leader", options);

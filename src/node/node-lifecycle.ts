@@ -3,6 +3,8 @@
 import { clockMarginMsOf, type Env, readLogLimits, readMembers, readStoreLimit, readTiming } from "../env.ts";
 import { objectName } from "../protocol/calls.ts";
 import { epochOf, type GroupSettings } from "../protocol/membership.ts";
+import { type MonitorCall, monitorObject } from "../protocol/monitor.ts";
+import { versionOf } from "../protocol/version.ts";
 import { members } from "../raft/configuration.ts";
 import { defaultOptions, type RaftOptions } from "../raft/options.ts";
 import type { Sql, StateMachine } from "../state-machine.ts";
@@ -19,7 +21,7 @@ import { messageOf } from "./refusals.ts";
 import { defaultSnapshotLimits } from "./snapshot/snapshots.ts";
 import { SqlNodeStorage } from "./storage/sql-storage.ts";
 import type { CallBudget } from "./transport/call-budget.ts";
-import { PeerCalls } from "./transport/peer-calls.ts";
+import { callObject, PeerCalls } from "./transport/peer-calls.ts";
 import type { EntryId } from "./turn/applier.ts";
 import { attributesOf, settingsOf } from "./membership/attributes.ts";
 import type { Survivor } from "./membership/recovery.ts";
@@ -265,6 +267,8 @@ export class NodeLifecycle {
       setMembers: (ids) => budget.configure(ids.filter((id) => id !== stored.identity.node).map(objectOf), stallMs),
       storeSize: size,
       repair: repairEnvironment(this.limitedEnv),
+      version: versionOf(env.RAFT_VERSION),
+      notifyMonitor: () => notifyMonitor(this.limitedEnv, stored.identity.group),
       abort: (reason, entry) => {
         crashes.record(name, reason, Date.now(), entry);
         this.hasEnded = true;
@@ -321,6 +325,14 @@ function participate({ node, notices }: RunningNode, env: Env): void {
   if (isMember && hasOneFounder(membership) && !membership.first.voters.includes(identity.node)) {
     recordMembers(env, identity, [identity.node]).catch(() => undefined);
   }
+}
+
+async function notifyMonitor(env: Env, group: string): Promise<boolean> {
+  const body = JSON.stringify({ kind: "woke", group } satisfies MonitorCall);
+  // The monitor is created near the first node, whichever call comes first.
+  const called = { ...monitorObject, hint: readMembers(env)[0]?.locationHint };
+  const call = callObject(env.RAFT_NODE, called, monitorObject.path, maxCallTimeoutMs, { body });
+  return (await call.catch(() => null))?.status === 200;
 }
 
 /** Whether the group began with a single voter, which could create it again if it lost its storage. */

@@ -18,6 +18,7 @@ import { Driver, type DriverHost } from "./turn/driver.ts";
 import { generationOf } from "./membership/identity.ts";
 import { PeerProbes } from "./membership/peer-probes.ts";
 import { type RepairEnvironment, Repairer } from "./membership/repairer.ts";
+import { NodeMonitoring } from "./metrics/monitoring.ts";
 import { NodeEvents, NodeMetrics } from "./metrics/node-metrics.ts";
 import type { EntryId } from "./turn/applier.ts";
 import type { AnsweredBy } from "./calls/answers.ts";
@@ -49,6 +50,9 @@ export interface NodeEnvironment
   abort(reason: string, entry: EntryId | null): void;
   /** The entry at which an earlier instance has failed a short time ago. Missing or null: none. */
   failure?(): FailedEntry | null;
+  readonly version?: string;
+  /** Tells the monitor that this node has woken, and resolves to whether that has confirmed it. */
+  notifyMonitor?(): Promise<boolean>;
 }
 
 /** Why a node takes no part in its group, and until when. */
@@ -65,6 +69,7 @@ export class Node implements Cache {
   readonly stored: StoredNode;
   readonly driver: Driver;
   readonly metrics = new NodeMetrics();
+  readonly monitoring: NodeMonitoring;
   readonly membership: GroupMembership;
   /** Takes the requests of clients. */
   readonly requests: ClientRequests;
@@ -96,6 +101,20 @@ export class Node implements Cache {
       () => environment.storeSize(),
       (state, { bytes, limit }) => this.events.log("store", { state, bytes, limit }),
     );
+    this.monitoring = new NodeMonitoring(stored, {
+      storage: environment.storage,
+      count: () => ({
+        rows: environment.storage.rowsWritten + environment.timer.armed,
+        reads: this.metrics.observations("read_seconds"),
+        writes: this.metrics.observations("commit_seconds"),
+      }),
+      isFull: () => {
+        const { bytes, limit } = environment.storeSize();
+        return bytes >= fullAt * limit;
+      },
+      idleIndex: () => (this.driver.raft.quiescent ? this.driver.raft.log.lastIndex : null),
+      notifyMonitor: async () => (await environment.notifyMonitor?.()) ?? false,
+    });
     this.capacity = new CapacityKeeper(this.capacityHost());
     this.peers = new Peers(this);
     this.driver = new Driver(options, stored, this.driverHost(), this.nowMs());
@@ -153,6 +172,7 @@ export class Node implements Cache {
       if (reachedMs <= this.latestMs()) clock.reached(reachedMs);
     }
     this.environment.timer.fired();
+    this.monitoring.alarmFired();
     if (this.pause !== null) this.environment.timer.arm(this.pause.endsAtMs);
     this.driver.onTimer(this.nowMs());
     this.repairer?.alarm();
@@ -311,6 +331,8 @@ export class Node implements Cache {
       ...(isEmptied && { isEmptied }),
       ...(dataCenter.name !== undefined && { dataCenter: dataCenter.name }),
       ...(chosenLeader !== null && raft.configuration.voters.includes(chosenLeader) && { chosenLeader }),
+      ...(this.environment.version !== undefined && { version: this.environment.version }),
+      usage: this.monitoring.usage,
       ...peerStatus(driver, nowMs),
     };
   }

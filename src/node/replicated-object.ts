@@ -6,10 +6,11 @@ import { internalHeader, internalOrigin, internalPath, objectName } from "../pro
 import { parseJson } from "../protocol/json.ts";
 import { readBody, responseParts } from "../protocol/short-body.ts";
 import { type GroupSettings, memberRecord } from "../protocol/membership.ts";
+import { type MonitorCall, monitorObject } from "../protocol/monitor.ts";
 import type { MessageReader } from "../protocol/stream.ts";
 import type { Sql, StateMachine } from "../state-machine.ts";
 import { ObjectTimers } from "./timers.ts";
-import { badRequest, nodeless, refuse, refuseDeleted } from "./calls/answers.ts";
+import { answerJson, badRequest, nodeless, refuse, refuseDeleted } from "./calls/answers.ts";
 import { commandCopies, isolate, smallBytes } from "../support/memory.ts";
 import { answerClient } from "./calls/client-calls.ts";
 import { DiagnosisCalls } from "./calls/diagnosis-calls.ts";
@@ -17,6 +18,8 @@ import { LifecycleCalls } from "./calls/lifecycle-calls.ts";
 import { isStorageFull } from "./capacity/crash-history.ts";
 import { dataCenter } from "./data-center.ts";
 import { log } from "./metrics/log-lines.ts";
+import { MonitorStore } from "./metrics/monitor-store.ts";
+import { messageRequests } from "./metrics/usage-meter.ts";
 import type { Node } from "./node.ts";
 import { NodeLifecycle, type RunningNode } from "./node-lifecycle.ts";
 import { messageOf, noMemory } from "./refusals.ts";
@@ -119,7 +122,7 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
 
   override async webSocketMessage(socket: WebSocket, message: string | ArrayBuffer): Promise<void> {
     try {
-      this.lifecycle.resume();
+      this.lifecycle.resume()?.node.monitoring.called(messageRequests);
     } catch (error) {
       this.commands.messageLost(socket);
       throw error;
@@ -172,6 +175,7 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
     if (mistake !== null) return badRequest(mistake, this.lifecycle.resume()?.node.answeredBy() ?? null);
     const { lifecycle, lifecycleCalls, subscribers, commands } = this;
     if (addressed.node === memberRecord.node) return await lifecycleCalls.record(request, path, body);
+    if (addressed.node === monitorObject.node) return this.#answerAsMonitor(body);
     if (path === internalPath.join) return await lifecycleCalls.join(addressed, body);
     if (path === internalPath.delete) return await lifecycleCalls.delete(addressed, body);
     if (path === internalPath.found || path === internalPath.create) return await lifecycleCalls.found(addressed, body);
@@ -180,6 +184,7 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
     const running = lifecycle.resume() ?? (await lifecycleCalls.bootstrap(addressed));
     if (typeof running === "string") return badRequest(running, null);
     const { node, notices } = running;
+    node.monitoring.called(1);
     node.observeClock(headers.get(internalHeader.clock));
     if (path === internalPath.raft || path === internalPath.snapshot) {
       // Without this node's name in the response, the peer counts it as unreachable.
@@ -193,6 +198,12 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
     if (path === internalPath.recover) return lifecycleCalls.recover(parseJson(body), node);
     if (path === internalPath.diagnose) return await this.#diagnosis.answer(parseJson(body), node);
     return await answerClient({ request, path, body, subscribers, commands }, node);
+  }
+
+  #answerAsMonitor(body: Uint8Array): Response {
+    const result = new MonitorStore(this.ctx.storage.sql).answer(parseJson(body) as MonitorCall | undefined);
+    if (result === undefined) return badRequest("The body is not a valid call to the monitor.", null);
+    return answerJson(result, nodeless(monitorObject.node));
   }
 
   private async retryAlarm(error: unknown): Promise<void> {

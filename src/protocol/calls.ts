@@ -1,6 +1,7 @@
 /** The internal calls between the Worker and the nodes: paths, headers, and JSON bodies. */
 
 import type { GroupSettings, MembershipRefusalCode, MembershipStatus } from "./membership.ts";
+import type { NodeUsage } from "./monitor.ts";
 
 /**
  * All calls are `POST https://node.internal/<path>` on an object stub. The public Worker has none of these paths. The
@@ -41,6 +42,8 @@ export const internalPath = {
   status: "/status",
   /** Returns the metrics of this node as Prometheus text. */
   metrics: "/metrics",
+  /** Asks a node that is quiescent at the last index in the body to notify the monitor when it wakes. Returns whether it will. */
+  promiseNotice: "/promise-notice",
   /** Changes the members or the settings: `ChangeRequest`. Returns the node's status when the change is in force. Leader only. */
   members: "/change-members",
   /** Transfers leadership: `TransferRequest`, `TransferAnswer`. Leader only. */
@@ -352,6 +355,9 @@ export interface NodeStatus {
   readonly isEmptied?: true;
   /** The voter that an operator has made the leader. Missing: the group chooses. */
   readonly chosenLeader?: string;
+  /** Both are missing from nodes of earlier releases. */
+  readonly version?: string;
+  readonly usage?: NodeUsage;
   /** Present while this node leads. */
   readonly peers?: readonly PeerStatus[];
 }

@@ -18,7 +18,7 @@ const described = operations.flatMap((operation) =>
 /** etcd's API is described by etcd, and `ALL` says which methods an address has, or which callers may use it. */
 const routes = createApp()
   .routes.filter(({ method }) => method !== "ALL")
-  .filter(({ path }) => !/\/(?:v3|v3alpha|v3beta|version|health)(?:\/|$)/.test(path))
+  .filter(({ path }) => !/(?<!\/deployment)\/(?:v3|v3alpha|v3beta|version|health)(?:\/|$)/.test(path))
   // The files of the console are no part of the API.
   .filter(({ path }) => !path.startsWith("/console"))
   // One of etcd's clients knows its own address of watches; under a group the address is ours alone.

@@ -29,6 +29,14 @@ describe("the cluster report", () => {
       joint: false,
       quiescent: false,
       group_id: "f00d",
+      health: {
+        level: "ok",
+        available: true,
+        summary: "All 3 nodes respond. One can fail without affecting clients.",
+        findings: [],
+      },
+      backup: null,
+      cost: null,
       nodes: [
         { ...node("n1"), role: "leader", log, lag: 0, last_contact_ms: null, round_trip_ms: null },
         { ...node("n2"), role: "follower", log, lag: 0, last_contact_ms: 12, round_trip_ms: 2 },

@@ -1,5 +1,6 @@
 /** Counts what the platform bills for an object, and knows until when its output gate is closed. */
 
+import { prices } from "../../src/cluster/health/prices.ts";
 import type { KeyValueNode } from "../../src/kv-node.ts";
 import type { Timeline } from "../system/timeline.ts";
 
@@ -11,9 +12,8 @@ export interface Bill {
   readonly activeMs: number;
 }
 
-/** Cloudflare's list prices for Durable Objects (2026-12), without allowances. An object counts as 128 MB. */
 export function dollarsOf({ requests, rows, activeMs }: Bill): number {
-  return requests * 0.15e-6 + rows * 1e-6 + (activeMs / 1000) * 0.128 * 12.5e-6;
+  return requests * prices.objectRequest + rows * prices.rowWritten + (activeMs / 1000) * prices.activeSecond;
 }
 
 /** The platform also counts the row of an index, and these tables have one. */

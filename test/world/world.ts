@@ -25,6 +25,8 @@ export interface WorldSettings {
   readonly nodeClass?: typeof KeyValueNode;
   /** Whether the scene changes the tables of a node. */
   readonly mayDiffer?: boolean;
+  /** Added to the shipped variables. */
+  readonly vars?: Partial<Env>;
 }
 
 interface Leadership {
@@ -57,7 +59,7 @@ export class World {
     const members = [...this.regions].map(([id, locationHint]) => ({ id, locationHint, role: "voter" }));
     const vars = JSON.parse(shipped) as { readonly RAFT_TIMINGS: { readonly world: object } };
     Object.assign(vars.RAFT_TIMINGS.world, { keepLeader: settings.keepLeader });
-    this.vars = { ...vars, RAFT_MEMBERS: members, RAFT_OPEN: "loopback" };
+    this.vars = { ...vars, RAFT_MEMBERS: members, RAFT_OPEN: "loopback", ...settings.vars };
     this.random = new Random(settings.seed, "scene");
     this.network = new MapNetwork(this, new Random(settings.seed, "map"));
     this.runtime = { timeline, network: this.network, note: (_, line) => this.note(line) };

@@ -1,5 +1,6 @@
 /** Describes the administration of groups, their members and their nodes, and the probes, for the OpenAPI document. */
 
+import { findingCodes, healthLevels } from "../../cluster/health/findings.ts";
 import {
   answer,
   consistencyParameter,
@@ -29,6 +30,24 @@ const forceParameter = {
 const role = oneOf("voter", "learner");
 const newMember = { id: text, "role?": role, "location_hint?": text };
 
+const level = oneOf(...healthLevels);
+const finding = { code: oneOf(...findingCodes), level, text, advice: text, nodes: listOf(text), "replaceable?": truth };
+const backup = objectOf({ planned: truth, time: nullable(text), age_ms: nullable(whole) });
+const amount = { type: "number" } as const;
+const items = { worker_requests: amount, object_requests: amount, rows_written: amount, storage: amount };
+const dollars = described(objectOf({ ...items, total: amount, max_duration: amount }), "In US dollars.");
+const operationCounts = { reads: whole, writes: whole, object_requests: whole, rows_written: whole };
+const cost = objectOf({
+  prices_as_of: text,
+  since: text,
+  counted_ms: whole,
+  nodes: whole,
+  counts: objectOf({ ...operationCounts, awake_ms: whole, stored_bytes: whole }),
+  spent: dollars,
+  month: dollars,
+  plain_object_month: dollars,
+});
+
 export const clusterDescription: ResourceDescription = {
   name: "cluster",
   description: "The nodes of a group and their leader.",
@@ -42,6 +61,9 @@ export const clusterDescription: ResourceDescription = {
       joint: truth,
       group_id: nullable(text),
       nodes: listOf("Node"),
+      health: objectOf({ level, available: truth, summary: text, findings: listOf(objectOf(finding)) }),
+      backup: nullable(backup),
+      cost: nullable(cost),
     }),
     Node: described(
       objectOf({ id: text, member: role, location_hint: nullable(text), reachable: truth }),
@@ -61,7 +83,7 @@ export const clusterDescription: ResourceDescription = {
   operations: {
     "GET /cluster": {
       id: "describeCluster",
-      summary: "Shows the status of every node.",
+      summary: "Shows the health and the cost of a group, and the status of every node.",
       answers: ok("Includes nodes that are unreachable.", "Cluster"),
     },
     "POST /cluster/transfer": {
@@ -238,6 +260,8 @@ export const groupsDescription: ResourceDescription = {
   },
 };
 
+const exposition = { 200: { description: "Prometheus' text format.", content: { "text/plain": { schema: text } } } };
+
 export const probesDescription: ResourceDescription = {
   name: "probes",
   description: "For load balancers and Prometheus.",
@@ -251,7 +275,49 @@ export const probesDescription: ResourceDescription = {
     "GET /metrics": {
       id: "metrics",
       summary: "Metrics of all nodes for Prometheus.",
-      answers: { 200: { description: "Prometheus' text format.", content: { "text/plain": { schema: text } } } },
+      answers: exposition,
+    },
+  },
+};
+
+export const deploymentDescription: ResourceDescription = {
+  name: "deployment",
+  description: "All groups at once, without a call to those that are idle.",
+  scope: "root",
+  schemas: {
+    DeploymentHealth: objectOf({
+      level,
+      summary: text,
+      version: text,
+      findings: listOf(objectOf({ group: nullable(text), ...finding })),
+      groups: listOf(
+        objectOf({
+          group: text,
+          level,
+          available: truth,
+          quiescent: truth,
+          leader: nullable(text),
+          age_ms: described(whole, "The time since the nodes were asked."),
+          nodes: listOf(objectOf({ id: text, reachable: truth, "version?": text })),
+          backup: nullable(backup),
+          cost: nullable(cost),
+        }),
+      ),
+    }),
+  },
+  operations: {
+    "GET /v1/deployment/health": {
+      id: "describeDeployment",
+      summary: "Says what is wrong in any group, and what to do.",
+      query: { fresh: flag("`true` asks the nodes of idle groups, too.") },
+      answers: ok("Also if something is wrong.", "DeploymentHealth"),
+      errors: ["misconfigured"],
+    },
+    "GET /v1/deployment/metrics": {
+      id: "deploymentMetrics",
+      summary: "Metrics of all groups for Prometheus.",
+      answers: exposition,
+      errors: ["misconfigured"],
     },
   },
 };

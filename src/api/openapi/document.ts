@@ -5,6 +5,7 @@ import {
   clusterDescription,
   groupsDescription,
   membersDescription,
+  deploymentDescription,
   probesDescription,
   workerDescription,
 } from "./cluster.ts";
@@ -38,6 +39,7 @@ export const resources: readonly ResourceDescription[] = [
   membersDescription,
   diagnosisDescription,
   groupsDescription,
+  deploymentDescription,
   probesDescription,
   workerDescription,
   tokensDescription,

@@ -4,10 +4,10 @@ import { permitWhole } from "../../cluster/access/guard.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import { reportGroup } from "../../cluster/routing/node-status.ts";
 import { internalPath } from "../../protocol/calls.ts";
-import { mergeExpositions } from "../exposition.ts";
+import { expositionHeaders, mergeExpositions, metricFamily, type Sample } from "../exposition.ts";
 import type { ApiContext, GroupRequest, RouteCall } from "../group-request.ts";
 import { isFromFirstAdmin } from "../auth/auth.ts";
-import { headersWith, jsonResponse, uncached } from "../respond.ts";
+import { headersWith, jsonResponse } from "../respond.ts";
 import { read } from "../read.ts";
 import { hasMajority, isWorking, requireSystemGroup } from "../../cluster/system-health.ts";
 import { defaultGroup, systemTarget, type Target } from "../../cluster/target.ts";
@@ -50,32 +50,24 @@ async function scrape({ c, cluster, target }: GroupRequest): Promise<Response> {
     isOfDeployment(c) ? systemMetrics(cluster, target) : "",
   ]);
   const texts = attempts.flatMap(({ attempt }) => (attempt.kind === "answer" ? [decoder.decode(attempt.body)] : []));
-  const reachable = attempts.map(({ member, attempt }) => {
-    return `{group="${group}",node="${member.id}"} ${Number(attempt.kind === "answer")}`;
+  const reachable = attempts.map(({ member, attempt }): Sample => {
+    return [{ group, node: member.id }, Number(attempt.kind === "answer")];
   });
-  const up = gauge("durable_raft_node_up", "Whether the node answered this scrape.", reachable);
-  const headers = headersWith(cluster.lastPosition(group), {
-    "content-type": "text/plain; version=0.0.4; charset=utf-8",
-    "cache-control": uncached,
-  });
+  const up = metricFamily("node_up", "Whether the node answered this scrape.", reachable);
+  const headers = headersWith(cluster.lastPosition(group), expositionHeaders);
   return new Response(mergeExpositions([up, ...texts, system]), { headers });
 }
 
 /** These have names of their own, so that sums over the metrics of the group stay what they are. */
 async function systemMetrics(cluster: ClusterClient, { env, timeoutMs, keepAlive }: Target): Promise<string> {
   const { nodes, statuses, newest } = await reportGroup(cluster, systemTarget(env, timeoutMs, keepAlive));
-  const working = nodes.map(({ member, report }) => {
+  const working = nodes.map(({ member, report }): Sample => {
     const isUp = "status" in report && newest !== undefined && isWorking(report.status, newest.status);
-    return `{node="${member.id}"} ${Number(isUp)}`;
+    return [{ node: member.id }, Number(isUp)];
   });
-  const ready = [` ${Number(hasMajority(statuses))}`];
+  const ready: Sample[] = [[{}, Number(hasMajority(statuses))]];
   return (
-    gauge("durable_raft_system_node_up", "Whether the node takes part in the system group.", working) +
-    gauge("durable_raft_system_ready", "Whether the system group has a working majority.", ready)
+    metricFamily("system_node_up", "Whether the node takes part in the system group.", working) +
+    metricFamily("system_ready", "Whether the system group has a working majority.", ready)
   );
-}
-
-/** @param samples the text of each after the name: its labels and its value */
-function gauge(name: string, help: string, samples: readonly string[]): string {
-  return `# HELP ${name} ${help}\n# TYPE ${name} gauge\n${samples.map((sample) => `${name}${sample}\n`).join("")}`;
 }

@@ -10,6 +10,7 @@ const signposts = {
   service: "durable-raft",
   api: "/openapi.json",
   cluster: "/v1/cluster",
+  health: "/v1/deployment/health",
   keys: "/v1/kv",
   key: "/v1/kv/{key}",
   groups: "/v1/groups/{group}/kv/{key}",

@@ -14,6 +14,7 @@ export interface AccessLine {
     | "group_not_listed"
     | "bucket_failed"
     | "call_failed"
+    | "webhook_failed"
     | "internal_error";
   readonly [field: string]: string | number | null;
 }

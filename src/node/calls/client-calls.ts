@@ -102,6 +102,8 @@ async function serve({ request, path, body, subscribers, commands }: ClientCall,
       return answer(null, node.answeredBy());
     case internalPath.metrics:
       return answer(node.metricsText(), node.answeredBy(), "text/plain");
+    case internalPath.promiseNotice:
+      return answerJson(node.monitoring.promiseNotice(parseJson(body)), node.answeredBy());
     default:
       return badRequest("Unknown internal call.", node.answeredBy());
   }

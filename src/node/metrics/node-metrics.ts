@@ -130,6 +130,11 @@ export class NodeMetrics {
     histogram.counts[bucket] = (histogram.counts[bucket] ?? 0) + 1;
   }
 
+  /** The number of values that a histogram has. */
+  observations(name: keyof typeof histograms): number {
+    return this.histograms.get(name)?.counts.reduce((sum, count) => sum + count, 0) ?? 0;
+  }
+
   /** @param base the labels that all samples carry */
   text(base: Labels, source: MetricsSource): string {
     const { raft } = source.driver;

@@ -34,10 +34,10 @@ type StateRow = {
   first_index: number;
   previous_term: number;
   previous_time_ms: number;
-  /** Added when it is first written. Earlier releases ignore it. */
+  /** Each of these is added when it is first written. Earlier releases ignore them. */
   replica?: string | null;
-  /** Likewise. */
   leader_choice?: string | null;
+  monitoring?: string | null;
 };
 
 type LogRow = { first_index: number; last_index: number; end_bytes: number; entries: ArrayBuffer };
@@ -50,6 +50,11 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoice
   rowsWritten = 0;
   replica = firstRecord;
   leaderChoice: string | null = null;
+  /** The record of `NodeMonitoring` as it was last stored. */
+  monitoring: string | null = null;
+  /** Returns the present record, or null to store none. */
+  recordMonitoring: ((isAwake: boolean) => string | null) | null = null;
+  private hasMonitoringColumn = false;
   private savedReplica = firstRecord;
   private hasReplicaColumn = false;
   private readonly sql: Sql;
@@ -101,6 +106,9 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoice
     if (state === undefined) return null;
     assert(state.schema_version === schemaVersion, `storage of schema ${state.schema_version}, not ${schemaVersion}`);
     this.hasReplicaColumn = state.replica !== undefined;
+    this.hasMonitoringColumn = state.monitoring !== undefined;
+    this.monitoring = state.monitoring ?? null;
+    this.recordMonitoring = null;
     // Only `saveWithReplica` writes this column.
     this.replica = typeof state.replica === "string" ? (JSON.parse(state.replica) as ReplicaRecord) : firstRecord;
     this.savedReplica = this.replica;
@@ -150,7 +158,13 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoice
   }
 
   saveQuiescent(quiescent: QuiescentState | false): void {
-    this.saveWithReplica("quiescent = ?", quiescent === false ? null : JSON.stringify(quiescent));
+    const value = quiescent === false ? null : JSON.stringify(quiescent);
+    if (!this.renewMonitoring(quiescent === false)) return this.saveWithReplica("quiescent = ?", value);
+    this.saveWithReplica("quiescent = ?, monitoring = ?", value, this.monitoring);
+  }
+
+  saveMonitoring(isAwake: boolean): void {
+    if (this.renewMonitoring(isAwake)) this.write("UPDATE raft_state SET monitoring = ?", this.monitoring);
   }
 
   saveReplica(record: ReplicaRecord): void {
@@ -252,13 +266,23 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoice
     return found;
   }
 
-  /** Changes a column of the node's row, and saves the replica's record with it if that has changed. */
-  private saveWithReplica(assignment: string, value: string | number | null): void {
-    if (this.replica === this.savedReplica) return this.write(`UPDATE raft_state SET ${assignment}`, value);
+  /** Returns whether there is a record to store. */
+  private renewMonitoring(isAwake: boolean): boolean {
+    const record = this.recordMonitoring?.(isAwake) ?? null;
+    if (record === null) return false;
+    this.monitoring = record;
+    if (!this.hasMonitoringColumn) this.write("ALTER TABLE raft_state ADD COLUMN monitoring TEXT");
+    this.hasMonitoringColumn = true;
+    return true;
+  }
+
+  /** Changes columns of the node's row, and saves the replica's record with it if that has changed. */
+  private saveWithReplica(assignment: string, ...values: (string | number | null)[]): void {
+    if (this.replica === this.savedReplica) return this.write(`UPDATE raft_state SET ${assignment}`, ...values);
     // Not in `CREATE TABLE`: an earlier release could not create a node in a table with this column.
     if (!this.hasReplicaColumn) this.write("ALTER TABLE raft_state ADD COLUMN replica TEXT");
     this.hasReplicaColumn = true;
-    this.write(`UPDATE raft_state SET ${assignment}, replica = ?`, value, JSON.stringify(this.replica));
+    this.write(`UPDATE raft_state SET ${assignment}, replica = ?`, ...values, JSON.stringify(this.replica));
     this.savedReplica = this.replica;
   }
 

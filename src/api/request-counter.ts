@@ -1,0 +1,51 @@
+/** Counts the requests of an isolate by group, status and token, and sends the sums to the monitor. */
+
+import { hasGroup } from "../cluster/access/access.ts";
+import { askMonitor } from "../cluster/health/monitor.ts";
+import { isTokenId } from "../cluster/tokens/secret.ts";
+import { isGroupName } from "../env.ts";
+import { addCount, type RequestCount } from "../protocol/monitor.ts";
+import { pause } from "../support/time.ts";
+import { callerOf, isAuthorized } from "./auth/caller.ts";
+import { type ApiContext, keepAliveOf, splitPath } from "./group-request.ts";
+
+const maxSeries = 200;
+/** Shorter than the time after which the monitor hibernates, and than the work that may follow a response. */
+const sendAfterMs = 5000;
+/** Paths of probes and of the deployment. */
+const ofNoGroup = /^\/(?!v1\/|v3)|^\/v1\/(?:deployment|tokens?|users)(?:\/|$)|^\/v1\/groups$/;
+
+export class RequestCounter {
+  private series = new Map<string, RequestCount>();
+  private sendsAtMs = Number.NEGATIVE_INFINITY;
+
+  /** Called with the response in `c.res`. */
+  count(c: ApiContext): void {
+    if (c.env.RAFT_COUNT_REQUESTS !== true) return;
+    addCount(this.series, { ...labelsOf(c), status: c.res.status, count: 1 }, maxSeries);
+    // The platform may have ended the request that was to send.
+    if (Date.now() < this.sendsAtMs + sendAfterMs) return;
+    this.sendsAtMs = Date.now() + sendAfterMs;
+    const sent = this.send(c);
+    keepAliveOf(c)?.(sent);
+  }
+
+  /** A failed call is not repeated, because it may have been counted. */
+  private async send({ env }: ApiContext): Promise<void> {
+    await pause(sendAfterMs);
+    const counts = [...this.series.values()];
+    this.series = new Map();
+    this.sendsAtMs = Number.NEGATIVE_INFINITY;
+    if (counts.length > 0) await askMonitor(env, { kind: "count", counts });
+  }
+}
+
+/** A caller can't choose a label that it has no right to. The names in JSON Web Tokens are many, and personal. */
+function labelsOf({ req: { raw, path } }: ApiContext): Pick<RequestCount, "group" | "token"> {
+  if (!isAuthorized(raw)) return { group: "", token: "_none" };
+  const access = callerOf(raw);
+  const { group } = splitPath(path);
+  const isNamed = !ofNoGroup.test(path) && isGroupName(group) && (access === undefined || hasGroup(access, group));
+  const token = access === undefined ? "API_TOKEN" : isTokenId(access.scope) ? access.name : "_user";
+  return { group: isNamed ? group : "", token };
+}

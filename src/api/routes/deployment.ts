@@ -1,0 +1,79 @@
+/** `/v1/deployment`: the health and the metrics of all groups. */
+
+import { forbidden } from "../../cluster/access/access.ts";
+import { permitWhole } from "../../cluster/access/guard.ts";
+import { ApiError, ignoring } from "../../cluster/errors.ts";
+import { worstLevel } from "../../cluster/health/findings.ts";
+import { askMonitor } from "../../cluster/health/monitor.ts";
+import { type Survey, type SurveyedGroup, surveyGroups, type SurveyOptions } from "../../cluster/health/survey.ts";
+import { maxStatusMs } from "../../cluster/routing/node-status.ts";
+import type { Target } from "../../cluster/target.ts";
+import { internalPath } from "../../protocol/calls.ts";
+import type { RequestCount } from "../../protocol/monitor.ts";
+import { versionOf } from "../../protocol/version.ts";
+import { plural } from "../../support/format.ts";
+import { deploymentMetrics } from "../deployment-metrics.ts";
+import { expositionHeaders } from "../exposition.ts";
+import type { GroupRequest } from "../group-request.ts";
+import { jsonResponse } from "../respond.ts";
+import { resource } from "./resource.ts";
+
+export const deploymentRoutes = [
+  resource("/v1/deployment/health", { GET: describeHealth }),
+  resource("/v1/deployment/metrics", { GET: scrapeAll }),
+];
+
+/** The calls that have begun, and the monitor, need the rest of the timeout. */
+const askingShare = 0.5;
+/** Limits the memory of a scrape. Further nodes have only the metrics of an idle one. */
+const maxDetailedNodes = 600;
+
+/** A reader of all keys of all groups may see all this in each group. */
+function survey({ cluster, target }: GroupRequest, options: Omit<SurveyOptions, "timeoutMs">): Promise<Survey> {
+  const { access, env, timeoutMs } = target;
+  if (access !== undefined && !access.groups.includes("*")) throw forbidden(access, "see all groups");
+  permitWhole(access);
+  if (typeof (env.RAFT_COUNT_REQUESTS ?? false) !== "boolean") {
+    throw new ApiError("misconfigured", "RAFT_COUNT_REQUESTS must be true or false, without quotes.");
+  }
+  return surveyGroups(cluster, env, { ...options, timeoutMs: askingShare * timeoutMs });
+}
+
+/** Always 200, like `GET /cluster`. */
+async function describeHealth(request: GroupRequest): Promise<Response> {
+  const { groups, findings } = await survey(request, { isFresh: request.parameters.flag("fresh") });
+  const ofGroups = groups.flatMap(({ group, health }) => health.findings.map((found) => ({ group, ...found })));
+  const all = [...ofGroups, ...findings.map((found) => ({ group: null, ...found }))].toSorted(
+    (one, other) => Number(other.level === "critical") - Number(one.level === "critical"),
+  );
+  const unwell = groups.filter(({ health }) => health.level !== "ok").length;
+  const summary =
+    unwell > 0
+      ? `${unwell} of ${plural(groups.length, "group")} ${unwell === 1 ? "needs" : "need"} attention.`
+      : (findings[0]?.text ?? `All ${plural(groups.length, "group")} are healthy.`);
+  const version = versionOf(request.target.env.RAFT_VERSION);
+  const body = { level: worstLevel(all), summary, version, findings: all, groups: groups.map(groupJson) };
+  return jsonResponse(200, body, undefined);
+}
+
+function groupJson({ group, health, quiescent, leader, ageMs, nodes, backup, cost }: SurveyedGroup): object {
+  const { level, available } = health;
+  const versions = nodes.map(({ id, reachable, version }) => ({ id, reachable, version }));
+  return { group, level, available, quiescent, leader, age_ms: ageMs, nodes: versions, backup, cost };
+}
+
+async function scrapeAll(request: GroupRequest): Promise<Response> {
+  const { cluster, target } = request;
+  const texts = new Map<string, string>();
+  const visit = async (awake: Target): Promise<void> => {
+    if (texts.size >= maxDetailedNodes) return;
+    const attempts = await cluster.callAll(awake, internalPath.metrics, maxStatusMs).catch(ignoring("group_deleted"));
+    for (const { member, attempt } of attempts ?? []) {
+      if (attempt.kind === "answer") texts.set(`${awake.group}/${member.id}`, new TextDecoder().decode(attempt.body));
+    }
+  };
+  const surveyed = await survey(request, { visit });
+  const isCounted = target.env.RAFT_COUNT_REQUESTS === true;
+  const counts = isCounted ? await askMonitor<readonly RequestCount[]>(target.env, { kind: "counts" }) : undefined;
+  return new Response(deploymentMetrics(surveyed, texts, counts ?? []), { headers: expositionHeaders });
+}

@@ -1,0 +1,95 @@
+/** Posts the changes of a deployment's health to a webhook. */
+
+import { type Env, readTiming } from "../../env.ts";
+import { pause } from "../../support/time.ts";
+import { logAccess } from "../access/log.ts";
+import { ClusterClient } from "../cluster-client.ts";
+import { type Finding, type HealthLevel, worstLevel } from "./findings.ts";
+import { askMonitor } from "./monitor.ts";
+import { type Survey, surveyGroups } from "./survey.ts";
+
+interface Change {
+  /** Empty for the deployment itself. */
+  readonly group: string;
+  readonly level: HealthLevel;
+  readonly findings: readonly Finding[];
+}
+
+const surveyMs = 60_000;
+const postMs = 10_000;
+const maxConfirmMs = 10_000;
+/** Discord's limit for a message. */
+const maxTextLength = 2000;
+
+/** Throws an `Error` without the URL if the post fails. The next call posts the changes again, as far as they last. */
+export async function announceHealth(env: Env): Promise<void> {
+  const url = webhookOf(env);
+  if (url === undefined) return;
+  const cluster = new ClusterClient();
+  const look = async (): Promise<readonly Change[]> =>
+    changesIn(await surveyGroups(cluster, env, { timeoutMs: surveyMs }));
+  const first = new Set((await look()).map(({ group }) => group));
+  if (first.size === 0) return;
+  // An election or a deploy is over by then.
+  await pause(Math.min(maxConfirmMs, 2 * readTiming(env).electionMaxMs));
+  const changes = (await look()).filter(({ group }) => first.has(group));
+  if (changes.length === 0) return;
+  await post(url, changes);
+  const notes = changes.map(({ group, findings }) => ({ group, announced: keyOf(findings) }));
+  await askMonitor(env, { kind: "write", notes });
+}
+
+function webhookOf({ RAFT_ALERT_WEBHOOK: given }: Env): URL | undefined {
+  if (given === undefined) return undefined;
+  const url = URL.parse(given);
+  if (url !== null && /^https?:$/.test(url.protocol) && url.username + url.password === "") return url;
+  throw failure("RAFT_ALERT_WEBHOOK must be a URL of HTTPS or HTTP, without a user or password");
+}
+
+/** Texts are left out, because their figures change all the time. */
+function keyOf(findings: readonly Finding[]): string {
+  return findings
+    .map(({ code, nodes }) => [code, ...nodes.toSorted()].join(" "))
+    .toSorted()
+    .join();
+}
+
+/** Without the monitor, each finding counts as new. */
+function changesIn({ groups, findings, announced }: Survey): readonly Change[] {
+  const all = groups.map(({ group, health }) => ({ group, findings: health.findings }));
+  return [{ group: "", findings }, ...all]
+    .filter((one) => keyOf(one.findings) !== (announced?.get(one.group) ?? ""))
+    .map((one) => ({ ...one, level: worstLevel(one.findings) }));
+}
+
+async function post(url: URL, changes: readonly Change[]): Promise<void> {
+  const text = textOf(changes);
+  const listed = changes.map((change) => ({ ...change, group: change.group === "" ? null : change.group }));
+  // Slack and others show `text`, and Discord shows `content`.
+  const body = JSON.stringify({ text, content: text, time: new Date().toISOString(), changes: listed });
+  const headers = { "content-type": "application/json" };
+  // A redirect would turn the post into a GET. The message of an error may contain the URL.
+  const init = { method: "POST", headers, body, redirect: "manual", signal: AbortSignal.timeout(postMs) } as const;
+  const response = await fetch(url, init).catch(() => null);
+  await response?.body?.cancel().catch(() => undefined);
+  if (response === null) throw failure("the webhook does not respond");
+  if (!response.ok) throw failure(`the webhook has answered with the status ${response.status}`);
+}
+
+function textOf(changes: readonly Change[]): string {
+  const lines = (["critical", "warning", "ok"] as const)
+    .flatMap((level) => changes.filter((change) => change.level === level))
+    .flatMap(({ group, findings }) => {
+      const subject = group === "" ? "deployment" : `group ${group}`;
+      if (findings.length === 0) return [`OK, ${subject}: It is healthy again.`];
+      return findings.map(({ level, text, advice }) => `${level.toUpperCase()}, ${subject}: ${text} ${advice}`);
+    });
+  const text = `durable-raft\n${lines.join("\n")}`;
+  const more = "… GET /v1/deployment/health has the rest.";
+  return text.length <= maxTextLength ? text : text.slice(0, maxTextLength - more.length) + more;
+}
+
+function failure(reason: string): Error {
+  logAccess({ event: "webhook_failed", reason });
+  return new Error(reason);
+}

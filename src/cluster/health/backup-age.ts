@@ -1,0 +1,94 @@
+/** Records the outcome of each backup at the monitor, so that a report needs no list of the bucket. */
+
+import { type Env, systemGroup } from "../../env.ts";
+import { epochOf } from "../../protocol/membership.ts";
+import { formatDuration } from "../../support/format.ts";
+import { readBackupPlan } from "../backup-plan.ts";
+import { ApiError } from "../errors.ts";
+import { type GroupReport, maxStatusMs } from "../routing/node-status.ts";
+import { type Finding, finding } from "./findings.ts";
+import { askMonitor } from "./monitor.ts";
+
+export interface BackupNote {
+  /** When the bucket was last known to have the present state of the group with this epoch. */
+  readonly backup?: { readonly atMs: number; readonly epoch: number };
+  readonly backupFailed?: boolean;
+}
+
+export type BackupOutcome = BackupNote & { readonly group: string };
+
+export interface BackupState {
+  /** Whether the cron trigger backs the group up. */
+  readonly planned: boolean;
+  /** Both are null if no backup is known. */
+  readonly time: string | null;
+  readonly age_ms: number | null;
+}
+
+/** Distinguishes a group from a deleted one of its name, and a new group from one that is overdue. */
+export interface GroupIdentity {
+  readonly epoch: number;
+  readonly firstMs: number | null;
+}
+
+/** A Worker does not know its schedule. This allows for a daily one. */
+const maxAgeMs = 26 * 3_600_000;
+
+export function backupMade(group: string, epoch: number): BackupOutcome {
+  return { group, backup: { atMs: Date.now(), epoch }, backupFailed: false };
+}
+
+export async function noteBackups(env: Env, notes: readonly BackupOutcome[]): Promise<void> {
+  if (notes.length > 0) await askMonitor(env, { kind: "write", notes });
+}
+
+/** Undefined without a bucket, or if the monitor does not respond. */
+export async function readBackupNote(env: Env, group: string): Promise<BackupNote | undefined> {
+  if (env.RAFT_BACKUPS === undefined) return undefined;
+  const notes = await askMonitor<readonly BackupNote[]>(env, { kind: "read", group }, maxStatusMs);
+  return notes && (notes[0] ?? {});
+}
+
+export function identityOf({ statuses, newest }: GroupReport): GroupIdentity {
+  const starts = statuses.flatMap(({ usage }) => usage?.firstMs ?? []);
+  return { epoch: epochOf(newest?.status.groupId ?? ""), firstMs: starts.length === 0 ? null : Math.min(...starts) };
+}
+
+/** @returns a `backup` of null for a deployment without a bucket */
+export function backupStateOf(
+  env: Env,
+  group: string,
+  { epoch, firstMs }: GroupIdentity,
+  note: BackupNote | undefined,
+): { readonly backup: BackupState | null; readonly findings: readonly Finding[] } {
+  if (env.RAFT_BACKUPS === undefined) return { backup: null, findings: [] };
+  const planned = isPlanned(env, group);
+  const atMs = note?.backup !== undefined && note.backup.epoch >= epoch ? note.backup.atMs : undefined;
+  const ageMs = atMs === undefined ? null : Math.max(0, Date.now() - atMs);
+  const time = atMs === undefined ? null : new Date(atMs).toISOString();
+  const backup = { planned: planned === true, time, age_ms: ageMs };
+  const found = (...given: Parameters<typeof finding>) => ({ backup, findings: [finding(...given)] });
+  if (planned instanceof ApiError) {
+    return found("misconfigured", [], `No backups are made: ${planned.message}.`, "Correct wrangler.toml, and deploy.");
+  }
+  if (!planned || note === undefined) return { backup, findings: [] };
+  if (note.backupFailed === true) {
+    const advice = "`raftctl backup` tries again and prints the reason. The log of the cron trigger has it, too.";
+    return found("backup_failed", [], "The last scheduled backup failed.", advice);
+  }
+  if ((ageMs ?? Date.now() - (firstMs ?? Date.now())) <= maxAgeMs) return { backup, findings: [] };
+  const text = ageMs === null ? "The group has no known backup." : `The last backup is ${formatDuration(ageMs)} old.`;
+  const advice = "Check that wrangler.toml has a cron trigger, and that the Worker exports `scheduled`.";
+  return found("backup_old", [], text, advice);
+}
+
+function isPlanned(env: Env, group: string): boolean | ApiError {
+  try {
+    const matches = (name: string): boolean =>
+      name.endsWith("*") ? group.startsWith(name.slice(0, -1)) : name === group;
+    return readBackupPlan(env).groups.some(matches) || group === systemGroup;
+  } catch (error) {
+    if (error instanceof ApiError) return error;
+    throw error;
+  }
+}

@@ -1,0 +1,273 @@
+/** Derives from the state of a group what is wrong with it, and what its operator should do. */
+
+import { formatBytes, formatDuration, plural } from "../../support/format.ts";
+import type { GroupState, NodeState } from "./group-state.ts";
+
+/** The more urgent ones first. */
+const levels = {
+  no_majority: "critical",
+  no_leader: "critical",
+  platform_limit: "critical",
+  storage_lost: "critical",
+  data_disputed: "critical",
+  data_differs: "critical",
+  node_paused: "critical",
+  store_full: "critical",
+  node_down: "warning",
+  node_cut_off: "warning",
+  node_slow: "warning",
+  node_lags: "warning",
+  store_nearly_full: "warning",
+  store_filling: "warning",
+  backup_failed: "warning",
+  backup_old: "warning",
+  members_changing: "warning",
+  two_voters: "warning",
+  versions_differ: "warning",
+  misconfigured: "warning",
+  monitor_down: "warning",
+  groups_unchecked: "warning",
+} as const;
+
+export type FindingCode = keyof typeof levels;
+export const findingCodes = Object.keys(levels) as readonly FindingCode[];
+
+export const healthLevels = ["ok", "warning", "critical"] as const;
+export type HealthLevel = (typeof healthLevels)[number];
+
+export interface Finding {
+  readonly code: FindingCode;
+  readonly level: HealthLevel;
+  readonly text: string;
+  readonly advice: string;
+  /** The nodes that it is about. */
+  readonly nodes: readonly string[];
+  /** Present if the replacement of these nodes would repair it, and is possible now. */
+  readonly replaceable?: true;
+}
+
+export interface Health {
+  readonly level: HealthLevel;
+  /** Whether the group can write and confirm reads, if need be after it has woken. */
+  readonly available: boolean;
+  /** The text of the first finding, or else how many failures the group tolerates. */
+  readonly summary: string;
+  readonly findings: readonly Finding[];
+}
+
+const muchLag = 1000;
+const scarceShare = 0.8;
+/** A node refuses the write that would take it past 90%, so a full one stays just below that. */
+const fullShare = 0.89;
+/** Longer than between any two regions. */
+const slowMs = 300;
+const nearMs = 24 * 3_600_000;
+
+export function finding(code: FindingCode, nodes: readonly { id: string }[], text: string, advice: string): Finding {
+  return { code, level: levels[code], text, advice, nodes: nodes.map(({ id }) => id) };
+}
+
+export function worstLevel(all: readonly { readonly level: HealthLevel }[]): HealthLevel {
+  return healthLevels.findLast((level) => all.some((one) => one.level === level)) ?? "ok";
+}
+
+/** @param more findings that do not come from the nodes */
+export function healthOf(state: GroupState, more: readonly Finding[] = []): Health {
+  const { nodes } = state;
+  const voters = votersIn(state);
+  const findings = [...availabilityIn(state), ...contactIn(state), ...nodes.flatMap(faultsOf), ...storageIn(nodes)];
+  const summary =
+    nodes.length === 1 ? "1 node responds." : `All ${nodes.length} nodes respond. ${spare(voters.length, 0)}`;
+  const health = { level: "ok", available: isAvailable(state), summary, findings: [] } as const;
+  return withFindings(health, [...findings, ...setupIn(state), ...more]);
+}
+
+export function withFindings(health: Health, more: readonly Finding[]): Health {
+  const rank = ({ code }: Finding): number => findingCodes.indexOf(code);
+  // Each node of a dispute reports it.
+  const distinct = new Map([...health.findings, ...more].map((one) => [one.text, one]));
+  const findings = [...distinct.values()].toSorted((one, other) => rank(one) - rank(other));
+  return { ...health, level: worstLevel(findings), summary: findings[0]?.text ?? health.summary, findings };
+}
+
+/** The number of voters that can fail while the group stays available. */
+function toleranceOf(voters: number): number {
+  return Math.max(0, Math.ceil(voters / 2) - 1);
+}
+
+const votersIn = ({ nodes }: GroupState): NodeState[] => nodes.filter(({ member }) => member === "voter");
+const isFenced = ({ standing }: NodeState): boolean => standing === "fenced" || standing === "superseded";
+const isOut = (node: NodeState): boolean => !node.reachable || isFenced(node) || node.paused !== undefined;
+
+function hasMajority(state: GroupState): boolean {
+  const voters = votersIn(state);
+  return voters.filter(isOut).length <= toleranceOf(voters.length);
+}
+
+/** A node that is cut off from an idle majority stays awake. */
+function isIdle(state: GroupState): boolean {
+  const voters = votersIn(state);
+  return state.quiescent || 2 * voters.filter(({ quiescent }) => quiescent).length > voters.length;
+}
+
+function isAvailable(state: GroupState): boolean {
+  return hasMajority(state) && (state.leader !== null || isIdle(state));
+}
+
+const platformLimits = new Set(["spending_limit", "quota"]);
+
+function availabilityIn(state: GroupState): Finding[] {
+  const { nodes } = state;
+  const voters = votersIn(state);
+  const [silent, out] = [nodes.filter(({ reachable }) => !reachable), voters.filter(isOut)];
+  const fenced = nodes.filter(isFenced);
+  const replaceable = isAvailable(state) && ({ replaceable: true } as const);
+  const found: Finding[] = [];
+  if (!hasMajority(state)) {
+    const fault = out.every(({ reachable }) => !reachable) ? doNot(out, "respond") : doNot(out, "take part");
+    const advice =
+      "The group resumes automatically as soon as a majority is back. If the majority is permanently lost, `raftctl recover` restarts the group from a survivor, which can lose the latest writes.";
+    found.push(finding("no_majority", out, `${fault}, so there is no majority. Writes wait.`, advice));
+  } else if (!isAvailable(state)) {
+    const advice =
+      "An election takes seconds. If this lasts, the nodes can't reach each other: see `peer` in the logs.";
+    found.push(
+      finding("no_leader", [], "The group has no leader at the moment. Writes wait for the election.", advice),
+    );
+  }
+  if (silent.length > 0 && hasMajority(state)) {
+    const text = `${doNot(silent, "respond")}. ${spare(voters.length, out.length)}`;
+    const advice = "A node that returns catches up automatically. Replace one that is permanently lost.";
+    found.push({ ...finding("node_down", silent, text, advice), ...replaceable });
+  }
+  const refused = silent.filter(({ reason = "" }) => platformLimits.has(reason));
+  if (refused.length > 0) {
+    const text = `Cloudflare refuses calls to ${namesOf(refused)}, because the account has reached a limit.`;
+    const advice = "Raise the spending limit, or change to Workers Paid. Do not recover the group: no data is lost.";
+    return [finding("platform_limit", refused, text, advice)];
+  }
+  if (fenced.length > 0) {
+    const advice = "Such a node neither votes nor stores entries, so replace it.";
+    const text = `The storage of ${namesOf(fenced)} was lost, or a recovery has excluded it.`;
+    const isLost = fenced.every(({ standing }) => standing === "fenced");
+    const lost = finding("storage_lost", fenced, isLost ? `The storage of ${namesOf(fenced)} was lost.` : text, advice);
+    found.push({ ...lost, ...replaceable });
+  }
+  return found;
+}
+
+/** A write waits for the fastest followers that form a majority with the leader. */
+function contactIn(state: GroupState): Finding[] {
+  const { leader } = state;
+  if (leader === null || state.quiescent) return [];
+  const voters = votersIn(state);
+  const working = voters.filter((node) => !isOut(node) && node.id !== leader);
+  const out = voters.filter(isOut).length;
+  const apart = working.filter(
+    (node) => node.leader !== undefined && node.leader !== leader && node.quiescent !== true,
+  );
+  const slow = working.filter(({ round_trip_ms: roundTripMs }) => (roundTripMs ?? 0) >= slowMs);
+  const found: Finding[] = [];
+  if (apart.length > 0) {
+    const text = `${doNot(apart, `hear from ${leader}`)}. ${spare(voters.length, out + apart.length)}`;
+    const advice = "The nodes can't reach each other, though clients can. Replication catches up as soon as they can.";
+    found.push(finding("node_cut_off", apart, text, advice));
+  }
+  if (slow.length > 0) {
+    const text = `${namesOf(slow)} ${slow.length === 1 ? "takes" : "take"} long to respond to ${leader}`;
+    const [effect, advice] =
+      slow.length + out <= toleranceOf(voters.length)
+        ? [`. Writes do not wait for ${slow.length === 1 ? "it" : "them"}.`, "If this lasts, use a nearer region."]
+        : [", so writes are slow.", "If this lasts, make another node the leader with `raftctl transfer`."];
+    found.push(finding("node_slow", slow, text + effect, advice));
+  }
+  return found;
+}
+
+function faultsOf(node: NodeState): Finding[] {
+  const { id, lag = 0, paused, divergence, problem } = node;
+  const found: Finding[] = [];
+  if (divergence?.state === "rebuilding") {
+    const advice =
+      "It serves nothing and does not vote until the leader has sent it a copy, which happens automatically.";
+    found.push(finding("data_differs", [node], `The data of ${id} differs from the majority's.`, advice));
+  }
+  if (divergence?.state === "disputed") {
+    const nodes = divergence.nodes.map((other) => ({ id: other }));
+    const advice =
+      "Nothing is replaced automatically. Decide which node is right, then remove each other one and add it again.";
+    found.push(
+      finding("data_disputed", nodes, `The data of ${namesOf(nodes)} differs, and no majority agrees.`, advice),
+    );
+  }
+  if (paused !== undefined) {
+    const text = `${id} has paused at entry ${paused.entry}: ${paused.reason.replace(/\.?$/, ".")}`;
+    const advice = `It tries again in ${formatDuration(paused.remaining_ms)}. If only this node fails, replace it. If all do, deploy a fix or skip the entry.`;
+    found.push(finding("node_paused", [node], text, advice));
+  }
+  if (lag > muchLag && !isOut(node)) {
+    const advice = problem === undefined ? "It catches up automatically." : `It can't catch up yet: ${problem}.`;
+    found.push(finding("node_lags", [node], `${id} is ${plural(lag, "entry", "entries")} behind.`, advice));
+  }
+  return found;
+}
+
+function storageIn(nodes: readonly NodeState[]): Finding[] {
+  const stores = nodes.flatMap(({ id, store }) => (store === undefined ? [] : [{ id, ...store }]));
+  const advice = "Delete keys, compact the history, or spread the data over more groups.";
+  const full = stores.filter((store) => store.full || store.bytes > store.limit * fullShare);
+  if (full.length > 0) {
+    const text = `The storage of ${namesOf(full)} is full, so writes that enlarge it are refused, or soon will be.`;
+    return [finding("store_full", full, text, `${advice} Writes are then accepted again within seconds.`)];
+  }
+  // A node with little free capacity refuses large writes before it is full.
+  const scarce = stores.filter(({ bytes, limit }) => bytes > limit * scarceShare);
+  if (scarce.length > 0) {
+    const text = `The storage of ${namesOf(scarce)} is nearly full, so large writes may be refused.`;
+    return [finding("store_nearly_full", scarce, text, advice)];
+  }
+  const [first] = stores
+    .flatMap(({ full_in_ms: fullInMs, ...store }) => (fullInMs === null ? [] : [{ ...store, fullInMs }]))
+    .toSorted((one, other) => one.fullInMs - other.fullInMs);
+  if (first === undefined || (first.bytes < first.limit / 4 && first.fullInMs > nearMs)) return [];
+  const size = `${formatBytes(first.bytes)} of ${formatBytes(first.limit)}`;
+  const text = `At the current rate, ${first.id} will be full in ${formatDuration(first.fullInMs)} (${size}).`;
+  // All nodes fill together, and it is chance which one is first.
+  return [finding("store_filling", [], text, advice)];
+}
+
+function setupIn(state: GroupState): Finding[] {
+  const found: Finding[] = [];
+  if (state.joint) {
+    const advice = "It ends by itself once a majority of both the old and the new voters responds.";
+    found.push(finding("members_changing", [], "A change of members is under way.", advice));
+  }
+  if (votersIn(state).length === 2) {
+    found.push(finding("two_voters", [], "Two voters tolerate no failure: both are needed.", "Add a third one."));
+  }
+  const reachable = state.nodes.filter((node) => node.reachable);
+  if (new Set(reachable.map(({ version }) => version)).size > 1) {
+    const versions = reachable.map(({ id, version = "an earlier release" }) => `${id} runs ${version}`);
+    const advice = "This is normal during a deploy. If it lasts, complete the gradual deployment.";
+    found.push(finding("versions_differ", [], `${listed(versions)}.`, advice));
+  }
+  return found;
+}
+
+function spare(voters: number, failed: number): string {
+  const left = toleranceOf(voters) - failed;
+  if (left <= 0) return "The group cannot tolerate another failure.";
+  return `${left === 1 ? "One" : left} ${failed > 0 ? "more " : ""}can fail without affecting clients.`;
+}
+
+function doNot(nodes: readonly NodeState[], verb: string): string {
+  return `${namesOf(nodes)} ${nodes.length === 1 ? "does" : "do"} not ${verb}`;
+}
+
+function namesOf(nodes: readonly { readonly id: string }[]): string {
+  return listed(nodes.map(({ id }) => id));
+}
+
+function listed(words: readonly string[]): string {
+  return new Intl.ListFormat("en").format(words);
+}

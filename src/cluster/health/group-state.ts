@@ -1,0 +1,106 @@
+/** The state of a group and its nodes, in the form of `GET /cluster`. */
+
+import type { Divergence, MemberRole, NodeStatus } from "../../protocol/calls.ts";
+import type { GroupReport, MemberReport } from "../routing/node-status.ts";
+
+/** The fields that the findings read. Only a reachable node has those after `reason`. */
+export interface NodeState {
+  readonly id: string;
+  readonly member: MemberRole;
+  readonly reachable: boolean;
+  readonly reason?: string;
+  readonly version?: string | undefined;
+  readonly leader?: string | null;
+  readonly lag?: number;
+  readonly round_trip_ms?: number | null;
+  readonly quiescent?: boolean;
+  readonly standing?: string;
+  readonly store?:
+    | { readonly bytes: number; readonly limit: number; readonly full: boolean; readonly full_in_ms: number | null }
+    | undefined;
+  readonly paused?: { readonly reason: string; readonly entry: number; readonly remaining_ms: number } | undefined;
+  readonly failed?: { readonly entry: number; readonly reason: string } | undefined;
+  readonly divergence?: Divergence | undefined;
+  readonly problem?: string | undefined;
+  readonly [field: string]: unknown;
+}
+
+export interface GroupState {
+  readonly quiescent: boolean;
+  readonly leader: string | null;
+  readonly term: number | null;
+  readonly commit_index: number | null;
+  readonly joint: boolean;
+  readonly group_id: string | null;
+  readonly nodes: readonly NodeState[];
+}
+
+export function groupStateOf({ nodes, statuses, newest, commitIndex }: GroupReport): GroupState {
+  return {
+    // An idle group needs no leader, and elects one for the next request.
+    quiescent: statuses.length > 0 && statuses.every(({ quiescent }) => quiescent),
+    leader: newest?.status.leader ?? null,
+    term: newest?.status.term ?? null,
+    commit_index: newest === undefined ? null : commitIndex,
+    joint: newest?.status.joint ?? false,
+    group_id: newest?.status.groupId ?? null,
+    nodes: nodes.map((node) => nodeJson(node, newest?.status, commitIndex)),
+  };
+}
+
+/** @param atLeader why the leader sends this node no snapshot */
+function problemOf({ divergence, isEmptied }: NodeStatus, atLeader: string | undefined): string | undefined {
+  if (divergence?.state === "disputed") {
+    return `the states of ${divergence.nodes.join(", ")} differ, and no majority has the same one`;
+  }
+  const progress = atLeader ?? "it is being rebuilt";
+  if (divergence?.state === "rebuilding") return `its state differs from the majority's: ${progress}`;
+  return isEmptied === true ? `it has deleted its state to free space for a snapshot: ${progress}` : atLeader;
+}
+
+function nodeJson({ member, report }: MemberReport, leader: NodeStatus | undefined, commitIndex: number): NodeState {
+  const node = { id: member.id, member: member.role, location_hint: member.locationHint ?? null };
+  const peer = leader?.peers?.find(({ id }) => id === member.id);
+  if (!("status" in report)) {
+    // The node is unreachable, so only the leader's view of it is known.
+    const seen = { match_index: peer?.matchIndex ?? null, last_contact_ms: peer?.lastContactMs ?? null };
+    return { ...node, reachable: false, reason: report.reason, ...seen };
+  }
+  const { status } = report;
+  const { role, term, log, timing, lease, store, paused, failed, skipped, divergence } = status;
+  // JSON omits the undefined fields, which nodes of earlier versions do not report.
+  return {
+    ...node,
+    reachable: true,
+    version: status.version,
+    data_center: status.dataCenter,
+    role,
+    term,
+    leader: status.leader,
+    log: {
+      first_index: log.firstIndex,
+      last_index: log.lastIndex,
+      commit_index: log.commitIndex,
+      applied_index: log.appliedIndex,
+    },
+    lag: Math.max(0, commitIndex - log.appliedIndex),
+    last_contact_ms: status.lastContactMs,
+    // Measured by the leader, so the leader itself has none.
+    round_trip_ms: peer?.roundTripMs ?? null,
+    quiescent: status.quiescent,
+    timing: (timing as typeof timing | undefined) && {
+      heartbeat_ms: Math.round(timing.heartbeatMs),
+      election_min_ms: Math.round(timing.electionMinMs),
+      election_max_ms: Math.round(timing.electionMaxMs),
+    },
+    lease: lease === undefined ? null : { max_clock_drift_ms: lease.maxClockDriftMs, remaining_ms: lease.remainingMs },
+    store: store && { bytes: store.bytes, limit: store.limit, full: store.isFull, full_in_ms: store.fullInMs },
+    paused: paused && { reason: paused.reason, entry: paused.entry, remaining_ms: paused.remainingMs },
+    failed: failed && { entry: failed.index, reason: failed.reason },
+    skipped: skipped?.map(({ index }) => index),
+    divergence,
+    problem: problemOf(status, peer?.problem),
+    standing: status.standing,
+    ...(status.standingReason !== null && { reason: status.standingReason }),
+  };
+}

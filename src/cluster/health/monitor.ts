@@ -1,0 +1,31 @@
+/** Calls the monitor, on which no request of a client depends. */
+
+import { type Env, inJurisdiction, readMembers } from "../../env.ts";
+import { internalHeader, internalOrigin, objectName } from "../../protocol/calls.ts";
+import { type MonitorCall, monitorObject } from "../../protocol/monitor.ts";
+
+const defaultTimeoutMs = 2000;
+
+/** Undefined if the monitor does not respond, or still runs an earlier release. */
+export async function askMonitor<Result = null>(
+  env: Env,
+  call: MonitorCall,
+  timeoutMs = defaultTimeoutMs,
+): Promise<Result | undefined> {
+  const { group, node, path } = monitorObject;
+  try {
+    const locationHint = readMembers(env)[0]?.locationHint as DurableObjectLocationHint | undefined;
+    const stub = inJurisdiction(env).RAFT_NODE.getByName(objectName(group, node), locationHint && { locationHint });
+    const response = await stub.fetch(internalOrigin + path, {
+      method: "POST",
+      headers: { [internalHeader.group]: group, [internalHeader.node]: node },
+      body: JSON.stringify(call),
+      signal: AbortSignal.timeout(timeoutMs),
+    });
+    const text = await response.text();
+    // Only `MonitorStore` writes this response.
+    return response.status === 200 ? (JSON.parse(text) as Result) : undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,233 @@
+/** Finds the health of all groups, and takes that of an idle one from the monitor. */
+
+import { type Env, isIdentifier, systemGroup } from "../../env.ts";
+import { listQuery } from "../../kv/operations.ts";
+import { internalPath } from "../../protocol/calls.ts";
+import { parseJson } from "../../protocol/json.ts";
+import { versionOf } from "../../protocol/version.ts";
+import { plural } from "../../support/format.ts";
+import { Deadline } from "../../support/time.ts";
+import type { ClusterClient } from "../cluster-client.ts";
+import { ApiError, ignoring, returning } from "../errors.ts";
+import { directoryKey } from "../groups/known-groups.ts";
+import { type GroupReport, maxStatusMs, reportGroup } from "../routing/node-status.ts";
+import { StoreClient } from "../store/store.ts";
+import { defaultGroup, groupTarget, systemTarget, type Target } from "../target.ts";
+import { type BackupNote, type BackupState, backupStateOf, type GroupIdentity, identityOf } from "./backup-age.ts";
+import { type Cost, costOf, type GroupUsage, usageOf } from "./cost.ts";
+import { type Finding, finding, type Health, healthOf, withFindings } from "./findings.ts";
+import { groupStateOf, type NodeState } from "./group-state.ts";
+import { askMonitor } from "./monitor.ts";
+
+export type NodeSummary = Pick<NodeState, "id" | "reachable" | "version" | "quiescent" | "store">;
+
+/** What the nodes of a group have said. The monitor keeps it. */
+interface Report extends GroupIdentity {
+  readonly format: number;
+  readonly atMs: number;
+  readonly quiescent: boolean;
+  readonly leader: string | null;
+  readonly health: Health;
+  readonly nodes: readonly NodeSummary[];
+  readonly usage: GroupUsage;
+  /** The `stampOf` under which it is current. Missing unless all nodes were idle, and will notify the monitor of their waking. */
+  readonly stamp?: string;
+}
+
+interface Notes extends BackupNote {
+  readonly group: string;
+  readonly wakes?: number;
+  readonly report?: Report | undefined;
+  readonly announced?: string;
+}
+
+export interface SurveyedGroup extends Pick<Report, "quiescent" | "leader" | "health" | "nodes"> {
+  readonly group: string;
+  /** The time since its nodes were asked. */
+  readonly ageMs: number;
+  readonly backup: BackupState | null;
+  readonly cost: Cost | null;
+}
+
+export interface Survey {
+  readonly groups: readonly SurveyedGroup[];
+  /** About the deployment itself. */
+  readonly findings: readonly Finding[];
+  /** What the webhook was last told, by group. Undefined if the monitor does not respond. */
+  readonly announced: ReadonlyMap<string, string> | undefined;
+}
+
+export interface SurveyOptions {
+  /** No further group is asked after this time. */
+  readonly timeoutMs: number;
+  /** Asks idle groups, too. */
+  readonly isFresh?: boolean;
+  /** Runs for each group whose nodes are asked, unless it is idle. */
+  readonly visit?: (target: Target) => Promise<void>;
+}
+
+/** A report of another format is ignored, so its group is asked again. */
+const format = 1;
+/** A group that waits this long for its turn counts as unchecked. */
+const maxWaitMs = 15 * 60_000;
+/** An idle node can lose its storage, and a notice can be lost. */
+const maxIdleAgeMs = 24 * 3_600_000;
+/** The platform queues a request's calls beyond six, and their timeouts would run meanwhile. */
+const concurrentGroups = 2;
+/** Limits the memory of a survey. */
+const maxGroups = 5000;
+const pageGroups = 1000;
+
+export async function surveyGroups(cluster: ClusterClient, env: Env, options: SurveyOptions): Promise<Survey> {
+  const deadline = new Deadline(options.timeoutMs);
+  const [stored, listed] = await Promise.all([readNotes(env), listGroups(cluster, env).catch(returning())]);
+  const notes = new Map(stored?.map((one) => [one.group, one]));
+  // Without the directory, the groups of the last survey remain.
+  const remembered = [...notes.values()].filter(({ report }) => report !== undefined).map(({ group }) => group);
+  const revisions = listed instanceof ApiError ? new Map(remembered.map((group) => [group, -1])) : listed;
+  const names = new Set([systemGroup, defaultGroup, ...revisions.keys()]);
+  const stampOf = (group: string): string =>
+    `${notes.get(group)?.wakes ?? 0} ${revisions.get(group) ?? 0} ${versionOf(env.RAFT_VERSION)}`;
+  const nowMs = Date.now();
+  const ageMs = (group: string): number => nowMs - (notes.get(group)?.report?.atMs ?? 0);
+  const isCurrent = (group: string): boolean =>
+    notes.get(group)?.report?.stamp === stampOf(group) && ageMs(group) < maxIdleAgeMs;
+  const due = [...names]
+    .filter((group) => options.isFresh === true || !isCurrent(group))
+    .toSorted((one, other) => ageMs(other) - ageMs(one));
+  const asked = await askUntil(deadline, due, (group) =>
+    ask(cluster, targetOf(env, group), stored === undefined ? null : stampOf(group), options),
+  );
+  const isComplete = !(listed instanceof ApiError) && listed.size < maxGroups;
+  const deleted = isComplete ? [...notes.keys()].filter((group) => !names.has(group) && group !== "") : [];
+  const written = [...asked].flatMap(([group, report]) => (report === undefined ? [] : [{ group, report }]));
+  if (stored !== undefined && written.length + deleted.length > 0) {
+    await askMonitor(env, { kind: "write", notes: written, deleted });
+  }
+  const groups = [...names].toSorted().flatMap((group) => {
+    const report = asked.has(group) ? asked.get(group) : notes.get(group)?.report;
+    return report === undefined ? [] : [surveyed(env, group, report, stored && (notes.get(group) ?? {}))];
+  });
+  const unchecked = due.filter((group) => !asked.has(group) && ageMs(group) > maxWaitMs).length;
+  return {
+    groups,
+    findings: gapsOf(stored !== undefined, listed, unchecked),
+    announced: stored && new Map(stored.map(({ group, announced = "" }) => [group, announced])),
+  };
+}
+
+/** Undefined if the monitor does not respond. */
+async function readNotes(env: Env): Promise<readonly Notes[] | undefined> {
+  // The rest is room for the notes of deleted groups.
+  const stored = await askMonitor<readonly Notes[]>(env, { kind: "list", limit: maxGroups + pageGroups });
+  return stored?.map((notes) => (notes.report?.format === format ? notes : { ...notes, report: undefined }));
+}
+
+/** Asks at least one group. A deleted group has no report. */
+async function askUntil(
+  deadline: Deadline,
+  groups: readonly string[],
+  askOne: (group: string) => Promise<Report>,
+): Promise<ReadonlyMap<string, Report | undefined>> {
+  const asked = new Map<string, Report | undefined>();
+  const waiting = groups.values();
+  const askNext = async (): Promise<void> => {
+    for (const group of waiting) {
+      asked.set(group, await askOne(group).catch(ignoring("group_deleted")));
+      if (deadline.remainingMs <= 0) return;
+    }
+  };
+  await Promise.all(Array.from({ length: concurrentGroups }, askNext));
+  return asked;
+}
+
+function targetOf(env: Env, group: string): Target {
+  return group === systemGroup ? systemTarget(env) : groupTarget(env, group);
+}
+
+/** The groups of the directory, each with the revision of its entry. A stale read does not wake the system group. */
+async function listGroups(cluster: ClusterClient, env: Env): Promise<ReadonlyMap<string, number>> {
+  const store = new StoreClient(cluster, systemTarget(env, 2 * maxStatusMs));
+  const prefix = directoryKey("present", "");
+  const groups = new Map<string, number>();
+  for (let after: Uint8Array | null = null, isFirst = true; isFirst || after !== null; isFirst = false) {
+    const query = listQuery({ prefix, after, limit: pageGroups, keysOnly: true });
+    const { items, next } = await store.query("list", query, { consistency: "stale" });
+    for (const { key, modRevision } of items) {
+      const group = new TextDecoder().decode(key.subarray(prefix.length));
+      if (isIdentifier(group)) groups.set(group, modRevision);
+    }
+    after = groups.size < maxGroups ? next : null;
+  }
+  return groups;
+}
+
+/** @param stamp null if the monitor can't keep the report */
+async function ask(
+  cluster: ClusterClient,
+  target: Target,
+  stamp: string | null,
+  { visit }: SurveyOptions,
+): Promise<Report> {
+  const report = await reportGroup(cluster, target);
+  const state = groupStateOf(report);
+  const { quiescent, leader } = state;
+  if (!quiescent && report.statuses.length > 0) await visit?.(target);
+  const isKept = stamp !== null && quiescent && (await promiseNotices(cluster, target, report));
+  const nodes = state.nodes.map((node): NodeSummary => {
+    const { id, reachable, version, store } = node;
+    return { id, reachable, version, store, ...(reachable && { quiescent: node.quiescent === true }) };
+  });
+  const facts = { quiescent, leader, health: healthOf(state), nodes, usage: usageOf(report.statuses) };
+  return { format, atMs: Date.now(), ...identityOf(report), ...facts, ...(isKept && { stamp }) };
+}
+
+/** Whether all nodes will notify the monitor when they wake. A node that is missing or differs may change without that. */
+async function promiseNotices(cluster: ClusterClient, target: Target, report: GroupReport): Promise<boolean> {
+  const { nodes, statuses } = report;
+  const isSettled = statuses.every(({ paused, version }) => paused === undefined && version === statuses[0]?.version);
+  if (statuses.length < nodes.length || !isSettled) return false;
+  const brief = { ...target, timeoutMs: maxStatusMs };
+  const results = await Promise.all(
+    statuses.map(({ id, log }) => cluster.askNode(brief, id, internalPath.promiseNotice, log.lastIndex)),
+  );
+  return results.every((result) => result.kind === "answer" && parseJson(result.body) === true);
+}
+
+function surveyed(env: Env, group: string, report: Report, note: BackupNote | undefined): SurveyedGroup {
+  const { quiescent, leader, nodes, atMs, usage } = report;
+  const { backup, findings } = backupStateOf(env, group, report, note);
+  const [health, nowMs] = [withFindings(report.health, findings), Date.now()];
+  return {
+    group,
+    ageMs: Math.max(0, nowMs - atMs),
+    quiescent,
+    leader,
+    health,
+    nodes,
+    backup,
+    cost: costOf(usage, nowMs),
+  };
+}
+
+/** What the survey itself could not find out. */
+function gapsOf(hasMonitor: boolean, listed: ReadonlyMap<string, number> | ApiError, late: number): Finding[] {
+  const found: Finding[] = [];
+  if (!hasMonitor) {
+    const text = "The monitor does not respond, so idle groups are asked, and the ages of backups are unknown.";
+    found.push(finding("monitor_down", [], text, "Clients do not depend on it. Wait for its region to return."));
+  }
+  const unchecked = (text: string, advice: string): unknown =>
+    found.push(finding("groups_unchecked", [], text, advice));
+  if (listed instanceof ApiError) {
+    unchecked("The directory of groups can't be read, so groups may be missing.", `See the group ${systemGroup}.`);
+  } else if (listed.size >= maxGroups) {
+    unchecked(`Only the first ${plural(maxGroups, "group")} are checked.`, "Ask the others for their own `/cluster`.");
+  } else if (late > 0) {
+    unchecked(
+      `The time ended before the check of ${plural(late, "group")}.`,
+      "The next request continues. A longer `timeout` checks more.",
+    );
+  }
+  return found;
+}

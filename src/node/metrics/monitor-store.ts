@@ -1,0 +1,91 @@
+/** The storage of the monitor: notes on each group, and the counts of the API's requests. */
+
+import { addCount, groupNotes, type GroupNotes, type MonitorCall, type RequestCount } from "../../protocol/monitor.ts";
+import type { Sql } from "../../state-machine.ts";
+
+const maxSeries = 1000;
+/** A series without a request for this long makes way for others. */
+const keepSeriesMs = 7 * 24 * 3_600_000;
+const saveEveryMs = 60_000;
+
+/** Outside of the object, because its isolate usually outlives its hibernation. A timer that saves them would be billed. */
+const unsaved = { series: new Map<string, RequestCount>(), savedAtMs: Number.NEGATIVE_INFINITY };
+
+type StoredCount = RequestCount & { readonly atMs?: number };
+type NotesRow = { name: string; wakes: number } & Record<(typeof groupNotes)[number], string | null>;
+
+export class MonitorStore {
+  private readonly sql: Sql;
+
+  constructor(sql: Sql) {
+    this.sql = sql;
+    sql.exec(`CREATE TABLE IF NOT EXISTS raft_monitor (
+      name TEXT PRIMARY KEY, wakes INTEGER NOT NULL DEFAULT 0, report TEXT, backup TEXT, backupFailed TEXT,
+      announced TEXT) WITHOUT ROWID`);
+    sql.exec("CREATE TABLE IF NOT EXISTS raft_monitor_counts (id INTEGER PRIMARY KEY, counts TEXT NOT NULL)");
+  }
+
+  /** Returns null for a call without a result, and undefined for one that this release does not know. */
+  answer(call: MonitorCall | undefined): unknown {
+    switch (call?.kind) {
+      case "read":
+        return this.read("WHERE name = ?", call.group);
+      case "list":
+        return this.read("ORDER BY coalesce(report, announced) IS NULL LIMIT ?", call.limit);
+      case "write":
+        for (const notes of call.notes) this.write(notes);
+        for (const group of call.deleted ?? []) this.sql.exec("DELETE FROM raft_monitor WHERE name = ?", group);
+        return null;
+      case "woke":
+        this.sql.exec(
+          "INSERT INTO raft_monitor (name, wakes) VALUES (?, 1) ON CONFLICT DO UPDATE SET wakes = wakes + 1",
+          call.group,
+        );
+        return null;
+      case "count":
+        for (const count of call.counts) addCount(unsaved.series, count, maxSeries);
+        if (Math.abs(Date.now() - unsaved.savedAtMs) >= saveEveryMs) this.saveCounts();
+        return null;
+      case "counts":
+        // Prometheus would take a sum that falls after a restart for a new counter, and add all of it again.
+        return this.saveCounts();
+      default:
+        return undefined;
+    }
+  }
+
+  private read(clause: string, value: string | number): unknown[] {
+    const rows = this.sql.exec<NotesRow>(`SELECT * FROM raft_monitor ${clause}`, value);
+    return rows.toArray().map((row) => {
+      const notes = groupNotes.map((name) => [name, row[name] === null ? undefined : JSON.parse(row[name])] as const);
+      return { group: row.name, wakes: row.wakes, ...Object.fromEntries(notes) };
+    });
+  }
+
+  private write(notes: GroupNotes): void {
+    const names = groupNotes.filter((name) => name in notes);
+    this.sql.exec(
+      `INSERT INTO raft_monitor (name, ${names.join()}) VALUES (?${", ?".repeat(names.length)})
+        ON CONFLICT DO UPDATE SET ${names.map((name) => `${name} = excluded.${name}`).join()}`,
+      notes.group,
+      ...names.map((name) => JSON.stringify(notes[name])),
+    );
+  }
+
+  /** All series are one row. */
+  private saveCounts(): readonly RequestCount[] {
+    const [row] = this.sql.exec<{ counts: string }>("SELECT counts FROM raft_monitor_counts").toArray();
+    // Only this method writes the row.
+    const stored = JSON.parse(row?.counts ?? "[]") as readonly StoredCount[];
+    if (unsaved.series.size === 0) return stored;
+    const nowMs = Date.now();
+    const series = new Map<string, StoredCount>();
+    for (const count of stored) if (nowMs - (count.atMs ?? 0) < keepSeriesMs) addCount(series, count, Infinity);
+    for (const count of unsaved.series.values()) addCount(series, { ...count, atMs: nowMs } as StoredCount, maxSeries);
+    const counts = [...series.values()];
+    this.sql.exec("INSERT OR REPLACE INTO raft_monitor_counts VALUES (0, ?)", JSON.stringify(counts));
+    unsaved.series.clear();
+    unsaved.savedAtMs = nowMs;
+    return counts;
+  }
+}

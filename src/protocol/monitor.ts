@@ -1,0 +1,65 @@
+/** The calls to the monitor, which remembers the health of all groups, and the usage that nodes count. */
+
+/**
+ * One object of the deployment, with the class of the nodes. It is not replicated, so that it costs no consensus and responds
+ * while groups do not. The loss of its storage loses nothing that the next survey and the next backup do not restore, except
+ * for counts of requests. No node can have this name.
+ */
+export const monitorObject = { group: "_system", node: "_monitor", path: "/monitor" } as const;
+
+/** What the Worker stores about a group. The monitor does not interpret it. */
+export const groupNotes = ["report", "backup", "backupFailed", "announced"] as const;
+export type GroupNotes = { readonly group: string } & Readonly<Partial<Record<(typeof groupNotes)[number], unknown>>>;
+
+export interface RequestCount {
+  readonly group: string;
+  readonly status: number;
+  readonly token: string;
+  readonly count: number;
+}
+
+export type MonitorCall =
+  /** Returns a list with the notes of one group. */
+  | { readonly kind: "read"; readonly group: string }
+  /** Returns the notes of up to `limit` groups, each with `wakes`. Those that a survey has seen come first. */
+  | { readonly kind: "list"; readonly limit: number }
+  /** Replaces the given notes, and deletes all notes of the `deleted` groups. */
+  | { readonly kind: "write"; readonly notes: readonly GroupNotes[]; readonly deleted?: readonly string[] }
+  /** Raises `wakes`. Called by a node that was idle when a survey saw it. */
+  | { readonly kind: "woke"; readonly group: string }
+  | { readonly kind: "count"; readonly counts: readonly RequestCount[] }
+  /** Returns the sums of all `count` calls. */
+  | { readonly kind: "counts" };
+
+/** The label of the requests beyond the limit of series. No group can have this name. */
+const overflow = "_other";
+
+/** Adds to a series. Beyond `maxSeries`, new ones keep only their status. */
+export function addCount(series: Map<string, RequestCount>, added: RequestCount, maxSeries: number): void {
+  const keyOf = ({ group, status, token }: RequestCount): string => `${status} ${group} ${token}`;
+  const fits = series.size < maxSeries || series.has(keyOf(added));
+  const one = fits ? added : { ...added, group: overflow, token: overflow };
+  const key = keyOf(one);
+  series.set(key, { ...one, count: one.count + (series.get(key)?.count ?? 0) });
+}
+
+/** What a node has used in one calendar month (UTC). */
+export interface NodeUsage {
+  /** When the node began to count at all, and when it began this month's count, in milliseconds since 1970. */
+  readonly firstMs: number;
+  readonly sinceMs: number;
+  /** Calls, alarms and WebSocket messages, as Cloudflare bills them. */
+  readonly requests: number;
+  readonly rows: number;
+  /** How long it was not quiescent. */
+  readonly awakeMs: number;
+  /** The reads that it has served, and the commands that it has committed as leader. */
+  readonly reads: number;
+  readonly writes: number;
+}
+
+/** The beginning of the calendar month (UTC) of a time. */
+export function monthStartMs(timeMs: number): number {
+  const time = new Date(timeMs);
+  return Date.UTC(time.getUTCFullYear(), time.getUTCMonth());
+}
