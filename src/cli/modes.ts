@@ -214,6 +214,7 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
   ],
 
   status: [
+    { name: "--all", when: has("--all"), uses: [...deployment, "--all", table] },
     {
       when: (given) => process.stdout.isTTY && !has("--once", "--json")(given),
       uses: [...store, "--interval", table],
@@ -227,6 +228,7 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
   "endpoint health": [{ uses: [...store, "--cluster", table] }],
   "endpoint status": [{ uses: [...store, "--cluster", table] }],
   top: [{ uses: [...group, "--interval", table] }],
+  cost: [{ name: "--all", when: has("--all"), uses: [...deployment, "--all", table] }, { uses: [...group, table] }],
   "members list": [{ uses: [...store, table] }],
   "members add": [{ uses: [...group, "--learner", "--region", "--force", table] }],
   "members remove": [{ uses: [...group, "--force", table] }],

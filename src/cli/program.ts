@@ -9,6 +9,7 @@ import { addCheckCommand } from "./commands/check.ts";
 import { addClusterCommands } from "./commands/cluster.ts";
 import { addCompletionCommands } from "./commands/completion.ts";
 import { addCopyCommands } from "./commands/copy.ts";
+import { addCostCommand } from "./commands/cost.ts";
 import { addDevCommand } from "./commands/dev.ts";
 import { addExportCommand } from "./commands/export.ts";
 import { addGroupCommand } from "./commands/group.ts";
@@ -73,6 +74,7 @@ export function createProgram(): Command {
   program.commandsGroup("Cluster:");
   addStatusCommands(program);
   addTopCommand(program);
+  addCostCommand(program);
   addClusterCommands(program);
   addGroupCommand(program);
   addTokenCommand(program);

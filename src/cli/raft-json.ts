@@ -63,6 +63,7 @@ export function statusOf(node: NodeState): NodeStatus {
     contactMs: node.last_contact_ms ?? null,
     storedBytes: node.store?.bytes ?? null,
     limitBytes: node.store?.limit ?? null,
+    version: node.version,
     problem: [own, reason, problem, paused?.reason ?? "", node.store?.full === true ? "full" : ""]
       .filter((part) => part !== "" && part !== "unreachable")
       .join("; "),

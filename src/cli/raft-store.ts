@@ -257,7 +257,8 @@ export class RaftStore implements Store {
 
   async status(): Promise<ClusterStatus> {
     const response = await this.admin.status();
-    return { leader: response.leader, isIdle: response.quiescent, nodes: response.nodes.map(statusOf), response };
+    const { leader, quiescent: isIdle, nodes, health, backup } = response;
+    return { leader, isIdle, nodes: nodes.map(statusOf), health, backup, response };
   }
 
   async transfer(to?: string): Promise<void> {

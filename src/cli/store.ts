@@ -1,12 +1,14 @@
 /** The interface of a store, which both durable-raft and etcd implement. */
 
 import type {
+  BackupAge,
   Change,
   Conditions,
   CopyOptions,
   CopyResult,
   CopySource,
   Entry,
+  Health,
   Operation,
   OperationResult,
   PutOptions,
@@ -103,6 +105,7 @@ export interface NodeStatus {
   readonly contactMs: number | null;
   readonly storedBytes: number | null;
   readonly limitBytes: number | null;
+  readonly version?: string | undefined;
   readonly problem: string;
 }
 
@@ -111,6 +114,9 @@ export interface ClusterStatus {
   /** The group sends nothing until the next request. */
   readonly isIdle: boolean;
   readonly nodes: readonly NodeStatus[];
+  /** Missing for etcd, and for servers of earlier releases. */
+  readonly health?: Health | undefined;
+  readonly backup?: BackupAge | null | undefined;
   /** The response of the server. */
   readonly response: unknown;
 }

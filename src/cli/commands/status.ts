@@ -1,6 +1,7 @@
 /** `status` and `endpoint`: show the state of a group's nodes, live on a terminal. */
 
 import { type Command, Option } from "commander";
+import type { Finding } from "../../client/index.ts";
 import { type Context, contextOf, parseInterval, untilInterrupted } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import type { ClusterStatus, NodeStatus } from "../store.ts";
@@ -8,15 +9,23 @@ import { formatBytes, formatCount, formatDuration } from "../terminal/format.ts"
 import { showLive } from "../terminal/live.ts";
 import { visible } from "../terminal/visible.ts";
 
+interface StatusFlags {
+  readonly once?: boolean;
+  readonly all?: boolean;
+  readonly interval: number;
+}
+
 export function addStatusCommands(program: Command): void {
   const status = program
     .command("status")
     .description("show the nodes of a group, live on a terminal")
     .option("--once", "print them once")
+    .option("--all", "print the health of all groups")
     .addOption(new Option("--interval <duration>", "time between updates").argParser(parseInterval).default(2000, "2s"))
-    .action(async ({ once, interval }: { readonly once?: boolean; readonly interval: number }) => {
+    .action(async ({ once, all, interval }: StatusFlags) => {
       const context = contextOf(status);
-      if (once === true || !context.output.isTerminal || context.output.isJson) await printStatus(context);
+      if (all === true) await printDeployment(context);
+      else if (once === true || !context.output.isTerminal || context.output.isJson) await printStatus(context);
       else await followStatus(context, interval);
     });
 
@@ -52,10 +61,55 @@ export function addStatusCommands(program: Command): void {
 async function printStatus({ connection, output }: Context): Promise<void> {
   const status = await connection.run((store) => store.status());
   if (output.isJson) await output.json(status.response);
-  else await output.table(rowsOf(status));
+  else {
+    await output.table(rowsOf(status));
+    // Programs read the table, so sentences go to standard error.
+    for (const one of status.health?.findings ?? []) output.note(sentenceOf(one), colourOf(one));
+    if (output.isTerminal) for (const note of factsOf(status)) output.note(note);
+  }
   if (status.leader === null && !status.isIdle) {
     throw new CliError("The group has no leader.", exitCode.unavailable);
   }
+}
+
+async function printDeployment({ connection, output }: Context): Promise<void> {
+  const health = await connection.administer((admin) => admin.health());
+  if (output.isJson) await output.json(health);
+  else {
+    const rows = health.groups.map(({ group, level, quiescent, leader, nodes, backup, age_ms: ageMs }) => [
+      group,
+      level,
+      quiescent ? "idle" : leader === null ? "no leader" : `${leader} leads`,
+      `${nodes.filter(({ reachable }) => reachable).length} of ${nodes.length}`,
+      [...new Set(nodes.flatMap(({ version }) => version ?? []))].join(", ") || "–",
+      ago(backup?.age_ms ?? null),
+      ago(ageMs),
+    ]);
+    await output.table([["GROUP", "HEALTH", "STATE", "NODES UP", "VERSION", "BACKUP", "ASKED"], ...rows]);
+    for (const one of health.findings) output.note(`${one.group ?? "deployment"}: ${sentenceOf(one)}`, colourOf(one));
+  }
+  const down = health.groups.filter(({ available }) => !available).map(({ group }) => group);
+  if (down.length > 0) throw new CliError(`These groups are unavailable: ${down.join(", ")}.`, exitCode.unavailable);
+}
+
+const sentenceOf = ({ text, advice }: Finding): string => `${text} ${advice}`;
+const colourOf = ({ level }: Finding): "red" | "yellow" => (level === "critical" ? "red" : "yellow");
+
+function ago(ms: number | null): string {
+  return ms === null ? "–" : ms < 2000 ? "just now" : `${formatDuration(ms)} ago`;
+}
+
+/** The sentences about a group that are not warnings. */
+function factsOf({ health, backup, nodes }: ClusterStatus): string[] {
+  if (health === undefined) return [];
+  const versions = [...new Set(nodes.flatMap(({ version }) => version ?? []))];
+  const ageMs = backup?.age_ms ?? null;
+  const facts = [
+    ...(health.level === "ok" ? [health.summary] : []),
+    ...(versions.length === 1 ? [`Version: ${versions.join()}.`] : []),
+    `Last backup: ${ageMs === null ? (backup ? "none known" : "no bucket") : ago(ageMs)}.`,
+  ];
+  return [facts.join(" ")];
 }
 
 async function followStatus({ connection, output }: Context, intervalMs: number): Promise<void> {
@@ -66,7 +120,10 @@ async function followStatus({ connection, output }: Context, intervalMs: number)
       // Each update loads the group's objects, so an idle group is polled rarely.
       const rows = rowsOf(status).map((cells) => cells.slice(0, -1));
       // Problems are too wide for a column, so they are printed below the table.
-      const notes = status.nodes.filter(({ problem }) => problem !== "").map(({ id, problem }) => `${id}: ${problem}`);
+      const problems = status.nodes
+        .filter(({ problem }) => problem !== "")
+        .map(({ id, problem }) => `${id}: ${problem}`);
+      const notes = [...problems, ...(status.health?.findings ?? []).map(sentenceOf), ...factsOf(status)];
       const lines = [summary, "", ...output.formatTable(rows), ...(notes.length > 0 ? [""] : [])];
       return { lines, notes: notes.map((note) => visible(note)), intervalMs, isIdle: status.isIdle };
     });

@@ -1,0 +1,48 @@
+/** `cost`: shows what a group has spent and will spend in a month. */
+
+import type { Command } from "commander";
+import { costColumns, costNote, costRows, formatDollars } from "../../support/cost-table.ts";
+import { type Context, contextOf } from "../context.ts";
+import { CliError, exitCode } from "../exit.ts";
+import { formatBytes } from "../terminal/format.ts";
+
+export function addCostCommand(program: Command): void {
+  const cost = program
+    .command("cost")
+    .description("show what a group has spent and will spend in a month")
+    .option("--all", "one line for each group")
+    .action(({ all }: { readonly all?: boolean }) => (all === true ? printAll : printGroup)(contextOf(cost)));
+}
+
+async function printGroup({ connection, output }: Context): Promise<void> {
+  const { group, cost, nodes } = await connection.administer((admin) => admin.status());
+  if (cost === undefined || cost === null) {
+    if (!nodes.some(({ reachable }) => reachable)) throw new CliError("No node responds.", exitCode.unavailable);
+    const isCounted = nodes.some(({ version }) => version !== undefined);
+    if (isCounted) throw new CliError("The cost needs a token for all keys of the group.", exitCode.denied);
+    throw new CliError("The nodes run an earlier release, which does not count its cost.", exitCode.refused);
+  }
+  if (output.isJson) await output.json({ group, ...cost });
+  else {
+    await output.table([costColumns.map((name) => name.toUpperCase()), ...costRows(cost, formatBytes)]);
+    output.note(costNote(cost));
+  }
+  if (cost.nodes < nodes.length) output.note(`Only ${cost.nodes} of ${nodes.length} nodes are included.`, "yellow");
+}
+
+async function printAll({ connection, output }: Context): Promise<void> {
+  const { groups, findings } = await connection.administer((admin) => admin.health());
+  if (output.isJson) for (const { group, cost } of groups) await output.json({ group, ...cost });
+  else {
+    const amounts = groups.map(({ cost }) =>
+      cost === null ? [] : [cost.spent.total, cost.month.total, cost.month.max_duration, cost.plain_object_month.total],
+    );
+    const columns = ["SPENT THIS MONTH", "30 DAYS AT THIS RATE", "DURATION IF BILLED", "ONE PLAIN OBJECT"];
+    const cells = (row: readonly number[] = []): string[] =>
+      row.length === 0 ? columns.map(() => "–") : row.map(formatDollars);
+    const sums = columns.map((_, column) => amounts.reduce((sum, row) => sum + (row[column] ?? 0), 0));
+    const rows = groups.map(({ group }, at) => [group, ...cells(amounts[at])]);
+    await output.table([["GROUP", ...columns], ...rows, ["all groups", ...cells(sums)]]);
+  }
+  for (const { code, text } of findings) if (code === "groups_unchecked") output.note(text, "yellow");
+}
