@@ -1,26 +1,37 @@
-/** The first page: the health of a group, its keys, its last backup, and code to connect with. */
+/** The first page: the health of a group, its keys, its last backup, its cost, and code to connect with. */
 
 import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
-import { type GroupState, RaftError } from "../client/index.ts";
+import { type Cost, type GroupState, RaftError } from "../client/index.ts";
 import { Findings } from "./cluster/findings.tsx";
 import { MemberDialog } from "./cluster/members.tsx";
-import { findingsIn, healthOf } from "./cluster/status.ts";
+import { headlineOf } from "./cluster/status.ts";
 import { formatAge, formatBytes, formatCount, formatTime, plural } from "../support/format.ts";
+import { costColumns, costNote, costRows, formatDollars } from "../support/cost-table.ts";
 import { type Loaded, useLoaded } from "./loading.ts";
 import { Button, Problem } from "./parts.tsx";
 import { defaultGroup, isAdmin, mayOpen, mayWrite } from "./rights.ts";
 import { linkTo } from "./route.ts";
 import { sentenceOf, type Session } from "./session.ts";
 import { snippetsFor } from "./snippets.ts";
+import { Table } from "./table.tsx";
 
 const intervalMs = 5000;
+const electionMs = 1500;
+
+/** Counting the keys wakes an idle group, whose election must not look like an outage. */
+async function settledStatus({ admin }: Session): Promise<GroupState> {
+  const state = await admin.status();
+  if (state.health?.findings[0]?.code !== "no_leader") return state;
+  await new Promise((resolve) => setTimeout(resolve, electionMs));
+  return await admin.status();
+}
 
 export function Overview({ session, isLive }: { readonly session: Session; readonly isLive: boolean }): VNode {
   const [replaced, setReplaced] = useState<string | null>(null);
   // Polling an idle group would keep its objects in memory.
   const status = useLoaded(
-    () => session.admin.status(),
+    () => settledStatus(session),
     session.group,
     (state) => (state?.quiescent === true ? null : intervalMs),
   );
@@ -32,15 +43,14 @@ export function Overview({ session, isLive }: { readonly session: Session; reado
         <Health session={session} status={status} />
         <KeyCount session={session} />
         {isAdmin(session.rights) && <LastBackup session={session} />}
+        {session.rights.prefixes.length === 0 && <MonthlyCost status={status} />}
       </div>
       <section aria-live="polite">
         <Problem error={status.error} retry={status.reload} />
-        <Findings
-          findings={state === undefined ? [] : findingsIn(state).filter(({ level }) => level !== "good")}
-          replace={isAdmin(session.rights) ? setReplaced : null}
-        />
+        {state && <Findings state={state} replace={isAdmin(session.rights) ? setReplaced : null} />}
       </section>
       <Connect session={session} />
+      {state?.cost && <CostTable cost={state.cost} nodes={state.nodes.length} />}
       {isLive && mayOpen(session.rights, "live") && (
         <section>
           <h2>Watch a leader fail</h2>
@@ -69,7 +79,8 @@ function linkOf({ group }: Session, view: string, parameters: Readonly<Record<st
 
 interface TileOptions {
   readonly title: string;
-  readonly href: string;
+  /** An address, or an action on this page. */
+  readonly href: string | (() => void);
   /** Undefined while it is loading. */
   readonly figure: string | undefined;
   readonly error: unknown;
@@ -79,25 +90,34 @@ interface TileOptions {
 
 function Tile({ title, href, figure, error, level = "", children }: TileOptions): VNode {
   const hasFailed = error !== undefined;
-  return (
-    <a class="tile" href={href}>
+  const content = (
+    <>
       <span class="muted">{title}</span>
       <strong class={hasFailed || level === "" ? "" : `health-${level}`}>
         {hasFailed ? "Unknown" : (figure ?? "…")}
       </strong>
       <small>{hasFailed ? sentenceOf(error) : children}</small>
+    </>
+  );
+  return typeof href === "string" ? (
+    <a class="tile" href={href}>
+      {content}
     </a>
+  ) : (
+    <button type="button" class="tile" onClick={href}>
+      {content}
+    </button>
   );
 }
 
 function Health({ session, status }: { readonly session: Session; readonly status: Loaded<GroupState> }): VNode {
-  const health = status.value === undefined ? undefined : healthOf(status.value);
+  const health = status.value === undefined ? undefined : headlineOf(status.value);
   return (
     <Tile
       title="Health"
       href={linkOf(session, "cluster")}
       figure={health?.word}
-      level={health?.level}
+      level={health?.tone}
       error={status.error}
     >
       {health?.detail}
@@ -144,6 +164,34 @@ function LastBackup({ session }: { readonly session: Session }): VNode {
           ? "Make the first one under Backups."
           : `${plural(last.until_keys ?? last.keys, "key")}, as of ${formatTime(last.until)}`)}
     </Tile>
+  );
+}
+
+function MonthlyCost({ status: { value, error } }: { readonly status: Loaded<GroupState> }): VNode {
+  const cost = value?.cost;
+  return (
+    <Tile
+      title="Cost of 30 days"
+      href={() => document.querySelector("#cost")?.scrollIntoView()}
+      figure={value && (cost ? formatDollars(cost.month.total) : "Unknown")}
+      error={error}
+    >
+      {cost &&
+        `${formatDollars(cost.spent.total)} spent this month. One plain object: ${formatDollars(cost.plain_object_month.total)}.`}
+    </Tile>
+  );
+}
+
+function CostTable({ cost, nodes }: { readonly cost: Cost; readonly nodes: number }): VNode {
+  const rows = costRows(cost, formatBytes).map((cells) => ({ key: cells[0] ?? "", cells }));
+  return (
+    <section id="cost">
+      <h2>Cost</h2>
+      <Table columns={costColumns} numbers={costColumns} rows={rows} />
+      <p class="muted">
+        {costNote(cost)} {cost.nodes < nodes && `Only ${cost.nodes} of ${nodes} nodes are included.`}
+      </p>
+    </section>
   );
 }
 

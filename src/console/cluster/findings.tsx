@@ -1,23 +1,25 @@
-/** Shows what is wrong with a group, with a button for each node that can be replaced. */
+/** Shows what is wrong with a group and what to do, with a button for each node that can be replaced. */
 
 import type { VNode } from "preact";
+import type { GroupState } from "../../client/index.ts";
 import { Button } from "../parts.tsx";
-import type { Finding } from "./status.ts";
+import { tones } from "./status.ts";
 
 interface Options {
-  readonly findings: readonly Finding[];
+  readonly state: GroupState;
   /** Null for a user who may not change the members. */
   readonly replace: ((id: string) => void) | null;
 }
 
-export function Findings({ findings, replace }: Options): VNode {
+export function Findings({ state, replace }: Options): VNode {
   return (
     <>
-      {findings.map(({ level, text, advice, replaceable = [] }) => (
-        <p key={text} class={`notice ${level}`}>
-          {text} {advice}{" "}
+      {state.health?.findings.map(({ level, text, advice, nodes, replaceable = false }) => (
+        <p key={text} class={`notice ${tones[level]}`}>
+          <b>{text}</b> {advice.split("`").map((part, at) => (at % 2 === 0 ? part : <code key={at}>{part}</code>))}{" "}
           {replace !== null &&
-            replaceable.map((id) => (
+            replaceable &&
+            nodes.map((id) => (
               <Button key={id} onClick={() => replace(id)}>
                 Replace {id}…
               </Button>

@@ -14,7 +14,7 @@ import { Findings } from "./findings.tsx";
 import { RegionMap } from "./map.tsx";
 import { type MemberAction, MemberDialog } from "./members.tsx";
 import { type Rates, ratesBetween, type Reading, readMetrics } from "./metrics.ts";
-import { findingsIn, scarceShare } from "./status.ts";
+import { scarceShare } from "./status.ts";
 
 const intervalMs = 2000;
 const shownRates = 150;
@@ -68,7 +68,7 @@ export function ClusterView({ session }: { readonly session: Session }): VNode |
             <Button kind="main" onClick={wake}>
               Wake it
             </Button>
-            <Findings findings={findingsIn(state).filter(({ level }) => level !== "good")} replace={replace} />
+            <Findings state={state} replace={replace} />
           </section>
         ) : (
           <Summary state={state} replace={replace} />
@@ -98,7 +98,8 @@ function Summary({
       <p class="muted">
         term {formatCount(term ?? 0)} · {plural(committed ?? 0, "entry", "entries")} committed
       </p>
-      <Findings findings={findingsIn(state)} replace={replace} />
+      {state.health?.level === "ok" && <p class="notice good">{state.health.summary}</p>}
+      <Findings state={state} replace={replace} />
     </section>
   );
 }
@@ -118,7 +119,7 @@ function Nodes({
         {choose !== null && <Button onClick={() => choose({ kind: "add" })}>Add a node</Button>}
       </div>
       <Table
-        columns={["Node", "Role", "Region", "Entries behind", "Round trip", "Storage"]}
+        columns={["Node", "Role", "Region", "Version", "Entries behind", "Round trip", "Storage"]}
         numbers={["Entries behind", "Round trip"]}
         rows={state.nodes.map((node) => ({
           key: node.id,
@@ -141,6 +142,7 @@ function cellsOf(node: NodeState, state: GroupState): ComponentChildren[] {
       {reachable ? (node.standing === "fenced" ? "storage lost" : role) : "no response"}
     </span>,
     <span class="whole">{region ?? "–"}</span>,
+    <span class="whole">{node.version ?? "–"}</span>,
     lag === undefined ? "–" : formatCount(lag),
     roundTripMs === undefined || roundTripMs === null ? "–" : formatDuration(roundTripMs),
     store === undefined ? (

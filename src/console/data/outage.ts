@@ -2,7 +2,6 @@
 
 import { useRef } from "preact/hooks";
 import { RaftError } from "../../client/index.ts";
-import { isUnavailable } from "../cluster/status.ts";
 import { useLoaded } from "../loading.ts";
 import type { Session } from "../session.ts";
 
@@ -26,7 +25,7 @@ export function useOutage(session: Session, address: string): boolean {
       if (!(error instanceof RaftError && ["timeout", "unavailable", "no_leader"].includes(error.code))) {
         return "served";
       }
-      return isUnavailable(await session.admin.status()) ? "outage" : "slow";
+      return (await session.admin.status()).health?.available === false ? "outage" : "slow";
     }
   };
   const { value } = useLoaded(probe, address, (found) => (found === "served" ? null : pauseMs));

@@ -3,7 +3,6 @@
 import type { VNode } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { GroupState, NodeState } from "../../client/index.ts";
-import { findingsIn } from "../cluster/status.ts";
 import { formatDuration } from "../../support/format.ts";
 import { Button, Problem, Waiting } from "../parts.tsx";
 import type { Session } from "../session.ts";
@@ -61,7 +60,7 @@ export function LiveView({ session, hasTour }: { readonly session: Session; read
           <h1>{state.leader === null ? "No leader" : `${state.leader} leads, term ${state.term}`}</h1>
           {!isTour && <Button onClick={() => setTour(true)}>Show me around</Button>}
         </div>
-        <p class="muted finding">{findingsIn(state)[0]?.text}</p>
+        <p class="muted finding">{state.health?.summary}</p>
         <Scene state={state} faults={faults} messages={messages} />
         <Legend />
       </section>
