@@ -63,7 +63,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The group {{ $labels.group }} works without one of its nodes ({{ $labels.code }}).
-          description: A node that returns catches up automatically. Replace one that is permanently lost.
+          description: A node that returns catches up automatically. `raftctl members replace` replaces one that is permanently lost.
 
       - alert: DurableRaftStoreFilling
         expr: durable_raft_finding{code=~"store_nearly_full|store_filling"}

@@ -46,7 +46,7 @@ export async function noteBackups(env: Env, notes: readonly BackupOutcome[]): Pr
 export async function readBackupNote(env: Env, group: string): Promise<BackupNote | undefined> {
   if (env.RAFT_BACKUPS === undefined) return undefined;
   const notes = await askMonitor<readonly BackupNote[]>(env, { kind: "read", group }, maxStatusMs);
-  return notes && (notes[0] ?? {});
+  return notes === undefined ? undefined : (notes[0] ?? {});
 }
 
 export function identityOf({ statuses, newest }: GroupReport): GroupIdentity {

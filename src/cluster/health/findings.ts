@@ -137,7 +137,8 @@ function availabilityIn(state: GroupState): Finding[] {
   }
   if (silent.length > 0 && hasMajority(state)) {
     const text = `${doNot(silent, "respond")}. ${spare(voters.length, out.length)}`;
-    const advice = "A node that returns catches up automatically. Replace one that is permanently lost.";
+    const advice =
+      "A node that returns catches up automatically. `raftctl members replace` replaces one that is permanently lost.";
     found.push({ ...finding("node_down", silent, text, advice), ...replaceable });
   }
   const refused = silent.filter(({ reason = "" }) => platformLimits.has(reason));
@@ -147,7 +148,7 @@ function availabilityIn(state: GroupState): Finding[] {
     return [finding("platform_limit", refused, text, advice)];
   }
   if (fenced.length > 0) {
-    const advice = "Such a node neither votes nor stores entries, so replace it.";
+    const advice = "Such a node neither votes nor stores entries. `raftctl members replace` replaces it.";
     const text = `The storage of ${namesOf(fenced)} was lost, or a recovery has excluded it.`;
     const isLost = fenced.every(({ standing }) => standing === "fenced");
     const lost = finding("storage_lost", fenced, isLost ? `The storage of ${namesOf(fenced)} was lost.` : text, advice);
