@@ -149,7 +149,7 @@ export class MemoryBudget {
 
 /**
  * A part of the budget. The platform ends requests and objects without running their `finally`, so each share lapses unless
- * its owner renews it. One that lapses by mistake, because a clock has jumped, counts again at its next renewal.
+ * its owner renews it. One that lapses by mistake counts again at its next renewal.
  */
 export class Share {
   readonly owner: string | undefined;
@@ -162,6 +162,8 @@ export class Share {
   /** The same as `bytes`, or 0 if this share has lapsed. */
   private countedBytes = 0;
   private untilMs = 0;
+  /** When a search first found that it had not been renewed. */
+  private overdueAtMs: number | null = null;
   /** Identifies the chain of timers that renews this share. A timer can't be canceled from another request. */
   private keeper: object | null = null;
   private isWaiting = false;
@@ -178,6 +180,7 @@ export class Share {
   hold(bytes: number, forMs = leaseMs): void {
     this.bytes = bytes;
     this.untilMs = Date.now() + forMs;
+    this.overdueAtMs = null;
     this.count(bytes);
   }
 
@@ -253,6 +256,8 @@ export class Share {
   /** For `MemoryBudget` only. */
   lapseBy(nowMs: number): void {
     if (nowMs < this.untilMs) return;
+    // After a long turn or a jump of the clock all shares are overdue at once, and so are the timers that renew them.
+    if (this.keeper !== null && nowMs - (this.overdueAtMs ??= nowMs) < renewalMs) return;
     this.stopWaiting();
     this.count(0);
   }

@@ -64,6 +64,14 @@ test("a share counts while it is kept, and lapses when the platform has ended it
   expect([await taken, budget.usedBytes("bodies")]).toEqual([true, 400]);
 });
 
+test("a kept share does not lapse because the clock jumps", async () => {
+  held("bodies", 500).keep();
+  vi.setSystemTime(Date.now() + 8000);
+  const taken = budget.share("bodies").take(400, 2000);
+  await vi.advanceTimersByTimeAsync(3000);
+  expect([await taken, budget.usedBytes("bodies")]).toEqual([false, 500]);
+});
+
 test("a cache may have an equal part, and no more than the others have left", () => {
   const first = held("caches", 250);
   expect([first.allowanceBytes, budget.share("caches").allowanceBytes]).toEqual([300, 50]);
