@@ -1,8 +1,8 @@
 /** Shows the results of operations as JSON. */
 
-import { itemJson, keyJson, leaseJson, revisionsJson } from "../kv/item-json.ts";
-import type { CommandResult, Operation, OperationResult, TxnOperation, TxnResult } from "../kv/model.ts";
-import { jsonList } from "./respond.ts";
+import { itemJson, keyJson, leaseJson, revisionsJson, shownBytes } from "../kv/item-json.ts";
+import type { CommandResult, Item, Operation, OperationResult, TxnOperation, TxnResult } from "../kv/model.ts";
+import { jsonList, jsonValue } from "./respond.ts";
 
 /** `succeeded` is true if all compares held, so the operations of `then` ran. The results have their order. */
 export function txnJson({ succeeded, results }: TxnResult, { success, failure }: TxnOperation): object {
@@ -20,15 +20,15 @@ export function lineJson({ txn, revision }: CommandResult & { readonly status: "
 function resultJson(result: OperationResult, operation: Operation | undefined): object {
   switch (result.kind) {
     case "put": {
-      const previous = result.previous === null ? {} : { previous: itemJson(result.previous) };
+      const previous = result.previous === null ? {} : { previous: previousJson(result.previous) };
       const { created, lease } = result;
       return { put: { ...keyOf(operation), created, ...revisionsJson(result), ...leaseJson(lease), ...previous } };
     }
     case "range":
-      return { get: { items: jsonList(result.items, itemJson), count: result.count, more: result.more } };
+      return { get: { items: jsonList(result.items, itemJson, shownBytes), count: result.count, more: result.more } };
     case "delete": {
       const asked = operation?.kind === "delete" && operation.previous !== "none";
-      const previous = asked ? { previous: jsonList(result.previous, itemJson) } : {};
+      const previous = asked ? { previous: jsonList(result.previous, itemJson, shownBytes) } : {};
       return { delete: { deleted: result.deleted, ...previous } };
     }
     case "increment": {
@@ -38,6 +38,10 @@ function resultJson(result: OperationResult, operation: Operation | undefined): 
     case "txn":
       return { txn: operation?.kind === "txn" ? txnJson(result, operation) : { succeeded: result.succeeded } };
   }
+}
+
+function previousJson(item: Item): unknown {
+  return jsonValue(shownBytes(item), () => itemJson(item));
 }
 
 function keyOf(operation: Operation | undefined): object {

@@ -81,6 +81,11 @@ export function itemJson(item: Item, withMetadata = true): ItemJson {
   };
 }
 
+/** The size of the parts of an item that can be long. */
+export function shownBytes(item: Item | null): number {
+  return item === null ? 0 : item.key.length + (item.value?.length ?? 0) + item.metadata.length;
+}
+
 export function updateJson(update: Update | undefined): Pick<ItemJson, "updated_at" | "updated_by"> {
   if (update === undefined) return {};
   const { timeMs, author } = update;

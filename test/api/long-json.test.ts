@@ -1,6 +1,6 @@
 /** JSON with long lists: the same text, in parts. */
 
-import { jsonBody, jsonList } from "../../src/api/respond.ts";
+import { jsonBody, jsonLinesBody, jsonList, jsonValue } from "../../src/api/respond.ts";
 
 import { expect, test } from "vitest";
 
@@ -52,4 +52,16 @@ test("a long list of lists is written in parts, too", async () => {
   expect(converted).toBeLessThan(6000);
   const text = await new Response(body).text();
   expect(JSON.parse(text)).toEqual(lists.map((items) => items.map(textOf)));
+});
+
+test.each([
+  ["a list", (values: string[]) => jsonBody(jsonList(values, String, ({ length }) => length))],
+  ["single values", (values: string[]) => jsonBody(values.map((value) => jsonValue(value.length, () => value)))],
+  ["lines", (values: string[]) => jsonLinesBody(values)],
+])("large values in %s are written one at a time", async (_, bodyOf) => {
+  const values = numbers(8).map((at) => `${at}${"\0".repeat(300_000)}`);
+  const chunks = await Array.fromAsync(bodyOf(values) as ReadableStream<Uint8Array>);
+  expect(Math.max(...chunks.map(({ length }) => length))).toBeLessThan(7 * 300_000);
+  const lines = Buffer.concat(chunks).toString().trimEnd().split("\n");
+  expect(lines.flatMap((line): unknown => JSON.parse(line))).toEqual(values);
 });

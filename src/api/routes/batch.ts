@@ -8,13 +8,12 @@ import type { GroupRequest } from "../group-request.ts";
 import { linesOf, type NumberedLine, readText } from "../body/body-text.ts";
 import { Batch, type BatchLine } from "../../cluster/store/batch.ts";
 import { nameOfWrite } from "../../cluster/store/idempotency.ts";
-import type { StoreOutcome } from "../../cluster/store/store.ts";
 import { ApiError, errorJson } from "../../cluster/errors.ts";
 import { parseJsonText } from "../body/json-fields.ts";
 import { idempotencyOf } from "../headers.ts";
 import { readLine } from "../operations.ts";
 import { lineJson } from "../operation-results.ts";
-import { headersWith, uncached } from "../respond.ts";
+import { headersWith, jsonLinesBody, uncached } from "../respond.ts";
 import { inGroup, resource, streamResource } from "./resource.ts";
 
 /** JSON takes more bytes than the encoded commands. */
@@ -42,12 +41,12 @@ async function writeAll({ cluster, request, headers, target }: GroupRequest): Pr
   const positions = answers.flatMap(({ position }) => position ?? []);
   const last = positions.toSorted((one, other) => Number(one.index) - Number(other.index)).at(-1);
   const all = headersWith(last, { "content-type": "application/x-ndjson", "cache-control": uncached });
-  const textOf = ([at, answer]: [number, StoreOutcome<"txn"> | ApiError]): string => {
-    const json = answer instanceof ApiError ? { error: errorJson(answer) } : lineJson(answer, lines[at]?.build(0));
-    return `${JSON.stringify(json)}\n`;
-  };
-  const texts = await mapYielding(answers.entries(), textOf, (text) => text.length);
-  return new Response(texts.join(""), { headers: all });
+  function* results(): Generator<object, void> {
+    for (const [at, answer] of answers.entries()) {
+      yield answer instanceof ApiError ? { error: errorJson(answer) } : lineJson(answer, lines[at]?.build(0));
+    }
+  }
+  return new Response(jsonLinesBody(results()), { headers: all });
 }
 
 type Line = Omit<BatchLine, "idempotencyKey">;

@@ -13,6 +13,7 @@ import {
   revisionsJson,
   updateJson,
   valueJson,
+  shownBytes,
 } from "../../kv/item-json.ts";
 import { isHeaderText, maxContentTypeLength, maxGetKeys } from "../../kv/limits.ts";
 import type { Item, KeySpan, PutOperation } from "../../kv/model.ts";
@@ -42,7 +43,7 @@ import { incrementOf, keyFields, readKey } from "../operations.ts";
 import { cursorRule, encodeCursor, keyBeforePage, pageLimit, type Parameters, refuseParameter } from "../parameters.ts";
 import { lifetimeOf } from "../parse.ts";
 import { read } from "../read.ts";
-import { headersWith, jsonResponse, respond } from "../respond.ts";
+import { headersWith, jsonList, jsonResponse, respond } from "../respond.ts";
 import { describedParameters, inGroup, plainResource, resource } from "./resource.ts";
 
 const incrementParameters = describedParameters("POST", "/kv/*/increment");
@@ -141,7 +142,8 @@ async function getKeys(wanted: GroupRequest): Promise<Response> {
   const keys = keysOf(fields);
   const query = { kind: "getMany", keys, withValues: !fields.flag("keys_only"), withUpdates: true } as const;
   const { items, revision, position } = await read(wanted, "many", query);
-  return jsonResponse(200, { items: items.map((item) => (item === null ? null : itemJson(item))), revision }, position);
+  const found = jsonList(items, (item) => item && itemJson(item), shownBytes);
+  return jsonResponse(200, { items: found, revision }, position);
 }
 
 function keysOf(fields: Fields): readonly Uint8Array[] {
@@ -169,7 +171,7 @@ async function keyHistory(wanted: GroupRequest, key: Uint8Array): Promise<Respon
   const query = { kind: "history", key, before, limit: pageLimit(parameters), withValues } as const;
   const { items, more, revision, position } = await read(wanted, "history", query);
   const cursor = more ? String(items.at(-1)?.modRevision ?? 1) : null;
-  return jsonResponse(200, { items: items.map(changeJson), cursor, revision }, position);
+  return jsonResponse(200, { items: jsonList(items, changeJson, shownBytes), cursor, revision }, position);
 }
 
 /** The same fields as the event of a watch. */
@@ -202,7 +204,7 @@ async function listKeys(wanted: GroupRequest): Promise<Response> {
   } as const;
   const { items, commonPrefixes, next, revision, position } = await read(wanted, "list", query);
   const body = {
-    items: items.map((item) => itemJson(item, withMetadata)),
+    items: jsonList(items, (item) => itemJson(item, withMetadata), shownBytes),
     ...(query.delimiter.length > 0 && { common_prefixes: commonPrefixes.map(prefixJson) }),
     cursor: next === null ? null : encodeCursor(next),
     revision,
