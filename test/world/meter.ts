@@ -1,6 +1,6 @@
 /** Counts what the platform bills for an object, and knows until when its output gate is closed. */
 
-import { prices } from "../../src/cluster/health/prices.ts";
+import { prices } from "../../src/support/prices.ts";
 import type { KeyValueNode } from "../../src/kv-node.ts";
 import type { Timeline } from "../system/timeline.ts";
 

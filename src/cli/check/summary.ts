@@ -1,5 +1,6 @@
 /** The sentences and tables that the terminal and the page have in common. */
 
+import { prices } from "../../support/prices.ts";
 import { formatDuration, plural } from "../terminal/format.ts";
 import type { CheckReport, VerdictStatus } from "./verdict.ts";
 import { maxCallsPerSecond } from "./workload.ts";
@@ -12,11 +13,8 @@ export const statusWords: Readonly<Record<VerdictStatus, string>> = {
   unmeasured: "not measured",
 };
 
-/**
- * A write to three nodes without batching: one request to the Worker, five to objects and 15 rows, at the prices of Workers Paid
- * in December 2026. A read costs less.
- */
-const dollarsPerCall = (0.3 + 5 * 0.15 + 15 * 1) / 1e6;
+/** A write to three nodes without batching. A read costs less. */
+const dollarsPerCall = prices.workerRequest + 5 * prices.objectRequest + 15 * prices.rowWritten;
 
 /** An upper bound for three nodes, without the usage that the plan includes. */
 export function maxCostOf(durationMs: number): string {

@@ -34,6 +34,8 @@ new_sqlite_classes = ["${isStore ? "KeyValueNode" : "Notes"}"]
 # A leader calls its peers for as long as it leads. A limit above the default needs Workers Paid.
 [limits]
 subrequests = 10_000_000
+# For large backups. And an entry of the log that needs more time than this would end every node again and again.
+cpu_ms = 300_000
 
 # Stores what the nodes log, without a line or a trace for each heartbeat.
 [observability.logs]
@@ -81,6 +83,10 @@ RAFT_PROFILE = "world"
 [${prefix}vars.RAFT_TIMINGS]
 world = { heartbeatMs = 500, electionMinMs = 2500, electionMaxMs = 5000, electionLimitMs = 10_000, idleAfterMs = 30_000 }
 laptop = { heartbeatMs = 50, electionMinMs = 150, electionMaxMs = 300, electionLimitMs = 1000, idleAfterMs = 2000 }
+
+# Shows which deploy each node runs.
+[${prefix}version_metadata]
+binding = "RAFT_VERSION"
 
 [[${prefix}r2_buckets]]
 binding = "RAFT_BACKUPS"

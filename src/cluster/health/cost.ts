@@ -2,7 +2,7 @@
 
 import type { NodeStatus } from "../../protocol/calls.ts";
 import { monthStartMs, type NodeUsage } from "../../protocol/monitor.ts";
-import { prices } from "./prices.ts";
+import { prices } from "../../support/prices.ts";
 
 export type GroupUsage = readonly (NodeUsage & { readonly bytes: number })[];
 
