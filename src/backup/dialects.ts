@@ -32,7 +32,7 @@ export interface Dialectal {
 type Json = Readonly<Record<string, unknown>>;
 
 /** Until one of these appears, the list that `raftctl export` writes is also one of Workers KV. */
-const ownFields = ["key_encoding", "encoding", "content_type", "ttl_ms"];
+const ownFields = ["key_encoding", "encoding", "content_type", "ttl_ms", "lease"];
 
 /** The lists that `Values` divides: the keys in the output of `etcdctl get -w json`. */
 export const listsOfKeys = /^"kvs"\s*:\s*$/;

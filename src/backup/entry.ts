@@ -177,7 +177,8 @@ function readMetadata(fields: Fields): string {
 }
 
 function readLifetime(fields: Fields): Lifetime | null {
-  const lease = fields.int64("lease") ?? null;
+  const id = fields.int64("lease") ?? noLease;
+  const lease = id === noLease ? null : id;
   if (!fields.has("ttl_ms")) return lease === null ? null : { leftMs: null, lease };
   const leftMs = checkedTtlMs(fields, "ttl_ms", fields.number("ttl_ms"));
   if (!fields.has("granted_ms")) return { leftMs, lease };

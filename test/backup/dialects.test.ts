@@ -80,6 +80,12 @@ test("the list that `raftctl export` writes keeps its encodings, types and lifet
   expect(await client.entries("copy")).toMatchObject([a, { ...b, ttl_ms: expect.any(Number) as number }, ...rest]);
 });
 
+test("an entry with the lease 0 has no lease, and one with another lease takes lease_ttl", async () => {
+  const list = '[{"key":"a","value":"1","lease":0},{"key":"b","value":"2","lease":"7"}]';
+  expect(await new BackupClient().imported(list)).toMatchObject({ format: "lines", created: 1, expired: 1 });
+  expect(await new BackupClient().imported(list, "?lease_ttl=10m")).toMatchObject({ created: 2, expired: 0 });
+});
+
 test("the leases of etcd get the lifetime that the request names", async () => {
   const client = new BackupClient();
   expect(await client.imported(etcd, "?lease_ttl=10m")).toMatchObject({ created: 2, expired: 0 });
