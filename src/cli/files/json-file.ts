@@ -1,15 +1,24 @@
 /** Reads keys from JSON: an object with one member per key, a list of objects, or one object per line. */
 
-import { textOf, toBytes } from "../bytes.ts";
+import { toBytes } from "../bytes.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { checkJson, isJson, type JsonPart, splitJson, splitValues } from "./json-parts.ts";
-import { type FileChoices, type FileRecord, OpenQuestion, parseMetadata, parseTtl, wrongFile } from "./record.ts";
+import {
+  encodingNames,
+  type FileChoices,
+  type FileRecord,
+  OpenQuestion,
+  parseMetadata,
+  parseTtl,
+  wrongFile,
+} from "./record.ts";
 
 /** The fields of an item in the HTTP API's JSON. */
 const itemFields = new Set(["key", "key_encoding", "value", "encoding", "content_type", "metadata", "ttl_ms"]);
 /** The fields that the store sets itself. */
 const storeFields = new Set([
   "value_bytes",
+  "metadata_text",
   "create_revision",
   "mod_revision",
   "version",
@@ -141,15 +150,16 @@ function itemOf({ json, line }: JsonPart, choices: FileChoices): FileRecord | []
     ({ name, json: value }) => /^(?:key_)?encoding$/.test(name) && /^"(?:utf8|base64)"$/.test(value),
   );
   const isItem = isEncoded || fields.every(({ name }) => isOfItem(name));
-  if (isItem && choices.key === undefined && choices.value === undefined && choices.rows !== true) {
-    return storedItem(fields, line);
-  }
   const others = fields.filter((field) => field !== key);
   if (choices.rows === true) {
     const row = `{${others.map(({ name, json: value }) => `${JSON.stringify(name)}:${value}`).join()}}`;
     return { key: valueOf(key.json, line), value: encode(row, line), line };
   }
+  if (isItem && choices.value === undefined && choices.key === undefined && !others.some(isValue)) {
+    throw wrongFile(line, "The object has no value.");
+  }
   const value = find(others, choices.value ?? "value", "value", line);
+  if (isItem) return storedItem(fields, key, value, line);
   const ttl = others.find((field) => field !== value && field.name === "ttl_ms" && field.json !== "null");
   const lifetime = ttl !== undefined && { ttlMs: parseTtl(ttl.json, line) };
   return { key: valueOf(key.json, line), value: valueOf(value.json, line), ...lifetime, line };
@@ -180,6 +190,10 @@ function dumpRefused(dump: string, choice: string): CliError {
   return new CliError(`This is ${dump}.`, exitCode.usage, hint);
 }
 
+function isValue({ name }: JsonPart): boolean {
+  return name === "value";
+}
+
 function isOfItem(name: string): boolean {
   return itemFields.has(name) || storeFields.has(name);
 }
@@ -194,20 +208,21 @@ function find(fields: readonly JsonPart[], name: string, choice: "key" | "value"
   throw new OpenQuestion(choice, question, options, `Choose with --${choice}: ${names.join(", ")}.${rows}`);
 }
 
-function storedItem(fields: readonly JsonPart[], line: number): FileRecord {
+function storedItem(fields: readonly JsonPart[], key: JsonPart, value: JsonPart, line: number): FileRecord {
   const item = new Map(fields.map(({ name, json }) => [name, json]));
-  const read = (name: string, encodingName: string): Uint8Array => {
-    const json = item.get(name);
-    if (json === undefined) throw wrongFile(line, `The object has no ${name}.`);
-    const encoding = textOf(valueOf(item.get(encodingName) ?? '"utf8"', line));
-    return encoding === "base64" ? toBytes(JSON.parse(json) as string, "base64") : valueOf(json, line);
+  const read = ({ name, json }: JsonPart): Uint8Array => {
+    const encoding = name === "key" || name === "value" ? (item.get(encodingNames[name]) ?? "") : "";
+    if (encoding === '"base64"') return toBytes(JSON.parse(json) as string, "base64");
+    // The name of a character set says nothing about text in JSON.
+    if (!/base\d|hex/i.test(encoding)) return valueOf(json, line);
+    throw wrongFile(line, `There is no encoding ${encoding}.`, 'Write binary data in "base64".');
   };
   const contentType = item.get("content_type");
   const metadata = item.get("metadata");
   const [ttl = "null", lease = "null"] = [item.get("ttl_ms"), item.get("lease")];
   return {
-    key: read("key", "key_encoding"),
-    value: read("value", "encoding"),
+    key: read(key),
+    value: read(value),
     ...(contentType !== undefined && { contentType: JSON.parse(contentType) as string }),
     ...(metadata !== undefined && metadata !== "null" && { metadata: parseMetadata(metadata, line) }),
     ...(ttl === "null" ? lease !== "null" && { ttlMs: null } : { ttlMs: parseTtl(ttl, line) }),

@@ -13,6 +13,9 @@ export interface FileRecord {
   readonly line: number;
 }
 
+/** The fields and columns of an export that name the encoding of another one. */
+export const encodingNames = { key: "key_encoding", value: "encoding" } as const;
+
 /** Decisions that the user can make by flags. */
 export interface FileChoices {
   /** Whether the user named the format, which overrides the file name. */

@@ -2,14 +2,22 @@
 
 import { textOf, toBytes } from "../bytes.ts";
 import { CliError, exitCode } from "../exit.ts";
-import { type FileChoices, type FileRecord, OpenQuestion, parseMetadata, parseTtl, wrongFile } from "./record.ts";
+import {
+  encodingNames,
+  type FileChoices,
+  type FileRecord,
+  OpenQuestion,
+  parseMetadata,
+  parseTtl,
+  wrongFile,
+} from "./record.ts";
 import { readCell } from "./safe-cell.ts";
 import { parseTable, type Row, type Table } from "./table-rows.ts";
 
 /** The header that `raftctl export` writes. A file with it means the same bytes. */
 export const exportHeader = ["key", "value", "key_encoding", "encoding", "content_type", "metadata", "ttl_ms"] as const;
-/** Earlier versions wrote no lifetimes. */
-const olderHeader = exportHeader.slice(0, -1);
+/** The columns of an export that describe its keys and values. */
+const details: readonly string[] = exportHeader.slice(2);
 
 const separators = [",", ";", "\t", "|"];
 const separatorNames: Readonly<Record<string, string>> = { "\t": "tab" };
@@ -28,6 +36,7 @@ export function readTable(text: string, choices: FileChoices): FileRecord[] {
   const { rows, error } = parseTable(body, reading.separator, skippedLines);
   if (error !== undefined) throw error;
   const columns = choices.header === false ? { ...reading.columns, names: numbersOf(rows) } : reading.columns;
+  if (columns.isExport && !/[\r\n]$/.test(body)) refuseCut(rows.at(-1), columns);
   // An export can have a key that is only white space.
   const isFull = (cell: string): boolean => (columns.isExport ? cell : cell.trim()) !== "";
   const records = rows.slice(reading.first).filter(({ cells }) => cells.some(isFull));
@@ -35,6 +44,13 @@ export function readTable(text: string, choices: FileChoices): FileRecord[] {
   const found = data.flatMap((row) => recordOf(row, columns, choices));
   if (!columns.isExport) warnOfNotes(found, choices);
   return found;
+}
+
+/** Some spreadsheets omit the last line end. Only an empty last cell then shows that nothing was cut off. */
+function refuseCut(last: Row | undefined, { names }: Columns): void {
+  if (last === undefined || last.cells[names.length - 1] === "") return;
+  const hint = "Export the keys again. If the row is complete, add a line end.";
+  throw wrongFile(last.line, "The export seems to be cut off: its last row has no line end.", hint);
 }
 
 /** Files that were joined have the header of each. */
@@ -110,7 +126,9 @@ function titled(tables: readonly Table[], choices: FileChoices): Reading {
 
 function columnsOf({ cells, line }: Row, choices: FileChoices, keyName: string): Columns {
   const names = cells.map((cell) => cell.trim());
-  const isExport = olderHeader.every((name, position) => names[position] === name);
+  // People add, remove and rename columns. But a table of their own can have a column `encoding`, too.
+  const found = details.filter((name) => findColumn(cells, name) !== -1);
+  const isExport = found.length > 1 && found.some((name) => name.endsWith("encoding"));
   const key = findColumn(cells, keyName);
   const repeated = names.find((name, position) => name !== "" && names.indexOf(name) !== position);
   const used = choices.rows === true ? names : [keyName, choices.value ?? "value"];
@@ -119,6 +137,9 @@ function columnsOf({ cells, line }: Row, choices: FileChoices, keyName: string):
   }
   if (choices.rows === true) return { key, value: null, names, isExport: false };
   const value = findColumn(cells, choices.value ?? "value");
+  for (const name of isExport || value === -1 ? [] : found) {
+    if (![key, value].includes(findColumn(cells, name))) choices.warn?.(`The column ${name} is ignored.`);
+  }
   if (value !== -1) return { key, value, names, isExport };
   const others = names.flatMap((name, position) => (position === key || name === "" ? [] : [{ name, position }]));
   const [only] = others;
@@ -217,7 +238,7 @@ function recordOf({ cells, line }: Row, columns: Columns, choices: FileChoices):
   if (cells.length <= missing && names.length > 1) {
     throw wrongFile(line, "The row ends before its value.", "If the value is empty, write the separators before it.");
   }
-  if (isExport) return [exportedRecord(cells, names, line)];
+  if (isExport) return [exportedRecord(cells, columns, line)];
   const content = value === null ? rowJson(cells, names, key) : (cells[value] ?? "");
   return [{ key: toBytes(name), value: toBytes(content), line }];
 }
@@ -245,9 +266,9 @@ function rowJson(cells: readonly string[], names: readonly string[], key: number
   return JSON.stringify(Object.fromEntries(fields));
 }
 
-function exportedRecord(cells: readonly string[], names: readonly string[], line: number): FileRecord {
-  const [key = "", value = "", keyEncoding = "", encoding = "", contentType = "", metadata = ""] = cells;
-  const ttl = cells[names.indexOf("ttl_ms")]?.trim() ?? "";
+function exportedRecord(cells: readonly string[], columns: Columns, line: number): FileRecord {
+  const cellOf = (name: string): string => cells[findColumn(columns.names, name)] ?? "";
+  const [contentType, metadata, ttl] = [cellOf("content_type"), cellOf("metadata"), cellOf("ttl_ms").trim()];
   const read = (cell: string, name: string): Uint8Array => {
     try {
       const bytes = readCell(cell, name);
@@ -257,9 +278,15 @@ function exportedRecord(cells: readonly string[], names: readonly string[], line
     }
     throw wrongFile(line, `There is no encoding ${name}.`);
   };
+  // `--key` and `--value` can choose any column, and the columns `key` and `value` may have been renamed.
+  const decode = (position: number, usual: "key" | "value"): Uint8Array => {
+    const name = (["key", "value"] as const).find((one) => findColumn(columns.names, one) === position);
+    const role = name ?? (findColumn(columns.names, usual) === -1 ? usual : undefined);
+    return read(cells[position] ?? "", role === undefined ? "" : cellOf(encodingNames[role]));
+  };
   return {
-    key: read(key, keyEncoding),
-    value: read(value, encoding),
+    key: decode(columns.key, "key"),
+    value: decode(columns.value ?? 1, "value"),
     ...(contentType !== "" && {
       contentType: textOf(read(contentType, contentType.startsWith('"') ? "json" : "")) ?? "",
     }),

@@ -66,6 +66,19 @@ describe("JSON", () => {
     expect(read('{"type":"put","key":"a","value":"Mg==","encoding":"base64"}', "ndjson")).toEqual([["a", "2"]]);
   });
 
+  test.each<FileChoices>([{ key: "key" }, { value: "value" }])(
+    "keeps its encodings and its type with %o",
+    (choices) => {
+      const line = '{"key":"YQ==","key_encoding":"base64","value":"Mg==","encoding":"base64","content_type":"a/b"}';
+      expect(readRecords(toBytes(line), "ndjson", choices)).toEqual(readRecords(toBytes(line), "ndjson", {}));
+    },
+  );
+
+  test("decodes only the field that an encoding describes", () => {
+    expect(read('{"id":"a","value":"Mg==","encoding":"base64"}', "ndjson", { key: "id" })).toEqual([["a", "2"]]);
+    expect(refusal('{"key":"a","value":"32","encoding":"hex"}', "ndjson")).toContain('no encoding "hex"');
+  });
+
   test("can be objects that follow each other, as jq prints them", () => {
     const text = '{\n  "key": "a",\n  "value": "1"\n}\n{\n  "key": "b",\n  "value": "2"\n}\n';
     const expected = [

@@ -124,3 +124,41 @@ test("an export keeps the keys that are only white space", () => {
   });
   expect(Object.keys(read(csvLine(exportHeader) + lines.join("")))).toEqual(keys);
 });
+
+describe("an export", () => {
+  const rows = [
+    [...exportHeader],
+    ["YQ==", "Mg==", "base64", "base64", "a/b", '{"by":"me"}', ""],
+    ["b", "1234", "", "", "", "", "3600000"],
+  ];
+  const textFrom = (table: readonly string[][]): string => table.map((cells) => csvLine(cells)).join("");
+  const recordsOf = (text: string, choices: FileChoices = {}) => readRecords(toBytes(text), "csv", choices);
+  const whole = textFrom(rows);
+
+  test("that is cut within a row is refused", () => {
+    for (const end of ["YQ==,Mg", "base64,a/", "b,12", "1234,,,,,36"]) {
+      expect(refusal(whole.slice(0, whole.indexOf(end) + end.length))).toContain("cut off");
+    }
+    expect(read(textFrom(rows.slice(0, 2)).trimEnd())).toEqual({ a: "2" });
+  });
+
+  test.each<[string, string, FileChoices]>([
+    ["capitals", whole.replace("key,value", "Key,Value"), {}],
+    ["other names", whole.replace("key,value", "name,text"), { key: "name", value: "text" }],
+    ["a column in front", textFrom(rows.map((cells, at) => [`n${at}`, ...cells])), {}],
+    ["another order", textFrom(rows.map((cells) => cells.toReversed())), {}],
+  ])("with %s has the same keys", (_, text, choices) => {
+    expect(recordsOf(text, choices)).toEqual(recordsOf(whole));
+  });
+
+  test("gives the columns that the user names", () => {
+    expect(read(whole, { key: "value", value: "key" })).toEqual({ 2: "a", 1234: "b" });
+    expect(read(whole, { value: "content_type" })).toEqual({ a: "a/b", b: "" });
+  });
+
+  test("is not a table that has only one of its columns, which gets a warning", () => {
+    const warnings: string[] = [];
+    expect(read("key,value,encoding\na,1,latin1\n", { warn: (text) => warnings.push(text) })).toEqual({ a: "1" });
+    expect(warnings).toEqual(["The column encoding is ignored."]);
+  });
+});
