@@ -42,10 +42,10 @@ export interface PastChange extends Change {
   readonly author?: string;
 }
 
-export interface Copy extends Pick<Entry, "keyBytes" | "value" | "contentType" | "metadata"> {
+export interface Copy extends Pick<Entry, "keyBytes" | "value" | "contentType" | "metadata" | "lease"> {
   /** Whether a number of the metadata has lost digits. */
   readonly isRounded?: boolean;
-  /** The remaining lifetime of the key. Null if it never expires. */
+  /** The remaining lifetime of the key. Null if it never expires, or if that of its lease is unknown. */
   readonly ttlMs: number | null;
 }
 

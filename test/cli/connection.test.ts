@@ -78,6 +78,17 @@ test("a watch over etcd's API fails if its connection ends", async () => {
   await expect(watching).rejects.toMatchObject({ code: "unreachable" });
 });
 
+test("a key of an earlier revision does not count as expired because etcd has forgotten its lease", async () => {
+  const raft = serve();
+  const { revision, lease } = await raft.put("session", "value", { ttlMs: 3_600_000 });
+  await raft.delete("session");
+  const copies: object[] = [];
+  await connection(true).run(async (store) => {
+    for await (const copy of store.copies("", revision, () => {})) copies.push(copy);
+  });
+  expect(copies).toMatchObject([{ lease, ttlMs: null }]);
+});
+
 test("a taken key is put back although it is older than the history", async () => {
   const raft = serve();
   await raft.put("old", "value");

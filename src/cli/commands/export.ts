@@ -52,6 +52,7 @@ async function exportTo(
 ): Promise<void> {
   const { prefix, revision } = flags;
   let keys = 0;
+  let unknown = 0;
   await connection.run(async (source) => {
     const total = await source.count(prefix === "" ? { all: true } : { prefix: toBytes(prefix) }, { revision });
     const progress = new Progress("exported", total);
@@ -64,6 +65,7 @@ async function exportTo(
         }
         yield writer.line(copy, keys);
         keys += 1;
+        if (copy.ttlMs === null && copy.lease !== null) unknown += 1;
         progress.update(keys);
       }
       if (keys === 0 && flags.allowEmpty !== true) {
@@ -73,6 +75,9 @@ async function exportTo(
     }
     await writePath(path, chunks()).finally(() => progress.end());
   });
+  if (unknown > 0) {
+    output.note(`${plural(unknown, "key")} without ttl_ms had a lease whose lifetime is no longer known.`, "yellow");
+  }
   if (isStandard(path, "output")) return;
   if (output.isJson) await output.json({ file: path, keys });
   else output.note(`${plural(keys, "key")} written to ${path}`);
@@ -105,12 +110,12 @@ function csvEntry({ keyBytes, value, contentType: given, metadata, ttlMs }: Copy
   return csvLine([key.text, content.text, key.encoding, content.encoding, typeText, facts, String(ttlMs ?? "")]);
 }
 
-function jsonEntry({ keyBytes, value, contentType, metadata, ttlMs }: Copy): string {
+function jsonEntry({ keyBytes, value, contentType, metadata, ttlMs, lease }: Copy): string {
   return JSON.stringify({
     ...jsonOf(keyBytes, "key", "key_encoding"),
     ...dumpedValue(value ?? new Uint8Array()),
     ...(contentType !== "" && contentType !== noType && { content_type: contentType }),
     ...(metadata !== null && { metadata }),
-    ...(ttlMs !== null && { ttl_ms: ttlMs }),
+    ...(ttlMs === null ? lease !== null && { lease } : { ttl_ms: ttlMs }),
   });
 }

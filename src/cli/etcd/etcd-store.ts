@@ -162,7 +162,8 @@ export class EtcdStore implements Store {
       if (!lifetimes.has(lease)) {
         // A lease that has ended has a TTL of -1, and one in its last second has none.
         const { TTL = "1" } = await this.gateway.call<LeaseResponse>("lease/timetolive", { ID: lease });
-        lifetimes.set(lease, Math.max(0, Number(TTL)) * 1000);
+        // At an earlier revision it may have had any time left.
+        lifetimes.set(lease, Number(TTL) < 0 && (revision ?? 0) > 0 ? null : Math.max(0, Number(TTL)) * 1000);
       }
       yield { ...entry, ttlMs: lifetimes.get(lease) ?? null };
     }
