@@ -8,7 +8,7 @@ import {
   type MemberSpecification,
   type ReadBounds,
 } from "../protocol/calls.ts";
-import { readLocation } from "../protocol/distances.ts";
+import { readLocation } from "../support/distances.ts";
 import { encodeJson } from "../protocol/json.ts";
 import { epochOf } from "../protocol/membership.ts";
 import { endsAtHeader, limitedMark } from "../protocol/stream.ts";

@@ -11,7 +11,7 @@ import {
   type Refusal,
   refusalStatus,
 } from "../../protocol/calls.ts";
-import type { Location } from "../../protocol/distances.ts";
+import type { Location } from "../../support/distances.ts";
 import { parseJson } from "../../protocol/json.ts";
 import type { DeletedRefusal, memberRecord } from "../../protocol/membership.ts";
 import { type PlatformRefusal, platformRefusalOf } from "./platform-refusals.ts";

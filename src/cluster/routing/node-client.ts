@@ -2,7 +2,7 @@
 
 import { isIdentifier } from "../../env.ts";
 import { type Consistency, internalPath, type MemberSpecification } from "../../protocol/calls.ts";
-import { type Location, locationOf, remoteness } from "../../protocol/distances.ts";
+import { type Location, locationOf, remoteness } from "../../support/distances.ts";
 import { memberRecord } from "../../protocol/membership.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { logAccess } from "../access/log.ts";

@@ -11,7 +11,7 @@ import {
   type MemberSpecification,
   objectName,
 } from "../../protocol/calls.ts";
-import { encodeLocation } from "../../protocol/distances.ts";
+import { encodeLocation } from "../../support/distances.ts";
 import { readBody, requestParts, ShortBodyReaders } from "../../protocol/short-body.ts";
 import { answerCopies, isolate, type Share } from "../../support/memory.ts";
 import { Deadline } from "../../support/time.ts";

@@ -2,7 +2,7 @@
 
 import type { VNode } from "preact";
 import type { NodeState } from "../../client/index.ts";
-import { regions } from "./regions.ts";
+import { locationOf } from "../../support/distances.ts";
 
 /** Rows of dots from 76° north to 56° south: each bit is a cell of 3.6° (Natural Earth, public domain). */
 const land = (
@@ -54,7 +54,7 @@ const minDistance = 34;
 function place(nodes: readonly NodeState[]): Placed[] {
   const placed: Placed[] = [];
   for (const node of nodes) {
-    const region = regions[node.location_hint ?? ""];
+    const region = locationOf(node.location_hint ?? "");
     if (region === undefined) continue;
     const [x, y] = pointOf(region);
     let at = { node, x, y };

@@ -1,6 +1,6 @@
 /** Moves the leadership to the voter that an operator has chosen, or else to the one at which callers would wait least. */
 
-import { decodeLocation, estimateRoundTripMs, type Location, locationOf } from "../../protocol/distances.ts";
+import { decodeLocation, estimateRoundTripMs, type Location, locationOf } from "../../support/distances.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import { majority } from "../../raft/quorum.ts";
 import type { GroupMembership } from "../membership/group-membership.ts";

@@ -1,7 +1,5 @@
 /** Estimates the distances between callers and nodes from their places on the globe. */
 
-import { isObject } from "./json.ts";
-
 /** Longitude and latitude. */
 export type Location = readonly [number, number];
 
@@ -24,7 +22,7 @@ const regions: ReadonlyMap<string, Location> = new Map(
 
 /** Reads the `cf` of a request. Null if it names no place. */
 export function readLocation(cf: unknown): Location | null {
-  const { longitude, latitude } = isObject(cf) ? cf : {};
+  const { longitude, latitude } = (cf ?? {}) as Readonly<Record<string, unknown>>;
   const place = [Number.parseFloat(String(longitude)), Number.parseFloat(String(latitude))] as const;
   return place.every(Number.isFinite) ? place : null;
 }
