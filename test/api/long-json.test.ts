@@ -60,8 +60,9 @@ test.each([
   ["lines", (values: string[]) => jsonLinesBody(values)],
 ])("large values in %s are written one at a time", async (_, bodyOf) => {
   const values = numbers(8).map((at) => `${at}${"\0".repeat(300_000)}`);
-  const chunks = await Array.fromAsync(bodyOf(values) as ReadableStream<Uint8Array>);
+  const chunks: string[] = [];
+  for await (const chunk of bodyOf(values) as ReadableStream<Uint8Array>) chunks.push(new TextDecoder().decode(chunk));
   expect(Math.max(...chunks.map(({ length }) => length))).toBeLessThan(7 * 300_000);
-  const lines = Buffer.concat(chunks).toString().trimEnd().split("\n");
+  const lines = chunks.join("").trimEnd().split("\n");
   expect(lines.flatMap((line): unknown => JSON.parse(line))).toEqual(values);
 });
