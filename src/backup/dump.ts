@@ -144,7 +144,8 @@ export class DumpReader {
     }
     yield this.read(divider.end());
     this.checkEnd();
-    if (this.held !== null && this.held.length > 0) yield this.release(noValues);
+    const last = this.endDump();
+    if (last.length > 0) yield last;
   }
 
   private dividerOf(whole: string, blankLines: number): TextDivider {
@@ -174,13 +175,14 @@ export class DumpReader {
 
   private read(parts: readonly TextPart[]): DumpedEntry[] {
     return parts.flatMap((part) => {
+      const before = part.isJoined ? this.endDump() : [];
       const entry = this.readPart(part);
       this.lastNumber = part.number;
-      if (entry === null) return [];
+      if (entry === null) return before;
       this.keys += 1;
       this.content.add(entry);
       const { prefixBytes = 0, source } = this.section ?? {};
-      return this.unlessHeld({ ...entry, prefixBytes, ...(source && { source }) });
+      return [...before, ...this.unlessHeld({ ...entry, prefixBytes, ...(source && { source }) })];
     });
   }
 
@@ -202,6 +204,13 @@ export class DumpReader {
     this.held.push(entry);
     if (entry.value?.length !== 0) return this.release(undefined);
     return this.held.length < maxHeldKeys ? [] : this.release(noValues);
+  }
+
+  /** Each of several joined dumps must show a value of its own. */
+  private endDump(): DumpedEntry[] {
+    const held = this.held === null || this.held.length === 0 ? [] : this.release(noValues);
+    this.held = [];
+    return held;
   }
 
   private release(loss: string | undefined): DumpedEntry[] {

@@ -9,6 +9,8 @@ export interface TextPart {
   readonly text: string;
   /** Set for a value in the list of a member. */
   readonly isNested?: true;
+  /** Set for the first value of a dump that is joined to an earlier one. */
+  readonly isJoined?: true;
 }
 
 /** A value of 1 MiB whose bytes are all escaped as six characters, with its key and metadata. */
@@ -69,6 +71,7 @@ export class Lines implements TextDivider {
 
 /** The name of a list, with the blanks after it. */
 const maxNameLength = 1024;
+const maxShownLength = 64;
 const [comma, colon, bracket] = [0x2c, 0x3a, 0x5b];
 
 /**
@@ -81,6 +84,8 @@ export class Values extends JsonSplitter implements TextDivider {
   /** The depth of the values. */
   private level = 1;
   private number = 0;
+  /** Whether the outermost list or object has ended since the last value. */
+  private hasEnded = false;
 
   constructor(lists: RegExp) {
     super();
@@ -104,6 +109,10 @@ export class Values extends JsonSplitter implements TextDivider {
     if (nesting < 0) {
       if (depth === level - 1) this.close();
       if (depth < level) this.level = 1;
+      this.hasEnded ||= depth === 0;
+    } else if (depth === 0 && !/[\s,]/.test(String.fromCharCode(code))) {
+      const text = JSON.stringify(this.unread.slice(0, maxShownLength));
+      throw new ApiError("invalid_body", `The JSON of the dump is followed by other text: ${text}.`);
     } else if (code === comma && depth === level) this.close();
     else if (code === bracket && depth === 2 && this.isAtList()) {
       this.cut();
@@ -119,7 +128,13 @@ export class Values extends JsonSplitter implements TextDivider {
   private close(): void {
     if (!this.isOpen) return;
     this.number += 1;
-    this.found.push({ number: this.number, text: this.cut(), ...(this.level === 2 && { isNested: true }) });
+    this.found.push({
+      number: this.number,
+      text: this.cut(),
+      ...(this.level === 2 && { isNested: true }),
+      ...(this.hasEnded && { isJoined: true }),
+    });
+    this.hasEnded = false;
   }
 }
 

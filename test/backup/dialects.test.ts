@@ -41,6 +41,7 @@ test.each([
   ["workers-kv", bulkGetAnyNames, 2, 0],
   ["etcd", etcd, 2, 1],
   ["etcd", etcdSorted, 1, 0],
+  ["etcd", `${etcdSorted}\r\n\uFEFF${etcdSorted.replace("aw==", "bA==")}\n`, 2, 0],
   ["etcd", snapshot, 1, 0],
   ["etcd", '{"key":"aw==","create_revision":2,"mod_revision":3,"version":2,"value":"Ynw="}', 1, 0],
 ])("a dump of %s is recognized: %.60j", async (format, dump, keys, expired) => {
@@ -100,6 +101,8 @@ test.each([
   ['{"success":true,"result":{}}', 'Value 1 ("success").value must be a string.'],
   ['{\n "key": "a",\n "value": "1"\n}', "on one line, as `jq -c` does"],
   ['[{"key":"a","value":"1"}]]\n[{"key":"b","value":"2"}][', "unmatched bracket"],
+  ['[{"key":"a","value":"1"}]\nError: failed', 'followed by other text: "Error: failed"'],
+  ['{"a":"1"} "b":"2"', "followed by other text"],
   ['{"export":"1","b":"2"}', "Line 1 has an unknown field export"],
   ['{"end":{"keys":0},"key":"a","value":"1"}', "Line 1 has an unknown field end"],
   ['{"end":{"metadata":1,"value":"1"}}', "format=workers-kv"],
@@ -135,6 +138,8 @@ test.each([
   ["repeated fields", '{"id":"k","text":"1"}\n{"id":"l","text":"2"}', '"id" twice'],
   ["namespaces", '[{"key":"k","flags":0,"namespace":"a"},{"key":"k","flags":0,"namespace":"b"}]', "another namespace"],
   ["keys without values", keysOnly, "--keys-only"],
+  ["keys without values behind others", `${etcd}\n${keysOnly}`, "--keys-only"],
+  ["keys without values before others", `${keysOnly}\n${etcd}`, "--keys-only"],
   ["replaced bytes", '{\n "k": "\uFFFDPNG"\n}', "U+FFFD"],
   ["a missing start", '{"key":"k","value":"1"}\n{"end":{"keys":2}}', "ends an export of 2 keys"],
 ])("a dump that shows its loss by %s is imported only on request", async (_, dump, sign) => {
