@@ -19,6 +19,8 @@ import { expressionsOf, refuseShadowNames, type WatchedSchema, type WatchedTable
 const rehearsed = new BoundedMap<string, true>(100);
 /** Of larger tables only the first rows are copied. */
 const rehearsedBytes = 1_000_000;
+/** In an expression, these mean something else unless the table has such a column. */
+const ambiguousName = /^(?:true|false|rowid|oid|_rowid_)$/;
 
 /** Call it after the class has created or changed its tables. Throws an error that says what to change. */
 export function requireCopies(sql: Sql, capture: RowCapture, runner: Runner): void {
@@ -26,6 +28,7 @@ export function requireCopies(sql: Sql, capture: RowCapture, runner: Runner): vo
   for (const table of schema.tables) {
     requireGeneratedValues(sql, table);
     refuseWholeReals(sql, table);
+    refuseNullDefaults(sql, table);
   }
   const definitions = schema.entries.map((entry) => entry.sql).join(";");
   if (rehearsed.has(definitions)) return;
@@ -77,6 +80,13 @@ function rehearse(sql: Sql, { tables }: WatchedSchema): void {
 export function requireContent({ entries, tables }: WatchedSchema): void {
   refuseHidingNames(entries);
   refuseShadowNames(entries);
+  const names = new Set(tables.map(({ name }) => folded(name)));
+  const index = entries.find((entry) => entry.type === "index" && !names.has(folded(entry.tbl_name)));
+  if (index !== undefined) {
+    throw new Error(
+      `The index ${index.name} can't be copied to other nodes, because ${index.tbl_name} belongs to a virtual table.`,
+    );
+  }
   for (const entry of entries.filter(isVirtual)) {
     const isSearch = tokensOf(entry.sql).some(({ value }, at, all) => value === "fts5" && all[at - 1]?.key === "using");
     if (isSearch && tables.some(({ name }) => folded(name) === optionOf(entry, "content"))) continue;
@@ -136,33 +146,51 @@ function refuseWholeReals(sql: Sql, { name, definition }: WatchedTable): void {
   }
 }
 
+/** `ADD COLUMN … NOT NULL` refuses the default `NULL`, but not `CAST(NULL AS TEXT)`. A node that receives the rows refuses them. */
+function refuseNullDefaults(sql: Sql, { name }: WatchedTable): void {
+  const select = `SELECT name FROM pragma_table_info(?) WHERE "notnull" AND dflt_value LIKE '%null%'`;
+  for (const column of sql.exec<{ name: string }>(select, name).toArray()) {
+    const nulls = `SELECT 1 FROM ${quoted(name)} WHERE typeof(${quoted(column.name)}) = 'null' LIMIT 1`;
+    if (sql.exec(nulls).toArray().length === 0) continue;
+    throw new Error(
+      `The column ${column.name} of ${name} is NOT NULL, but its default has left nulls in it. Give it another default.`,
+    );
+  }
+}
+
+/** The column that `ALTER TABLE` adds, or the ambiguous name that it gives to a column or drops. SQLite takes care of other names. */
+function changedColumn({ tokens }: Statement): { readonly name: string; readonly isDropped: boolean } | undefined {
+  const at = tokens.findIndex(({ key }) => key === "add");
+  if (at >= 0) return { name: tokens[at + (tokens[at + 1]?.key === "column" ? 2 : 1)]?.value ?? "", isDropped: false };
+  const name = tokens.at(-1)?.value ?? "";
+  const isDropped = tokens.some(({ key }) => key === "drop");
+  const renamesTable = tokens.at(-3)?.key === "rename" && tokens.at(-2)?.key === "to";
+  return ambiguousName.test(name) && !renamesTable ? { name, isDropped } : undefined;
+}
+
 /**
- * Returns the table to which a statement adds a column whose name the table already uses, as the text `"done"` in a check does.
+ * Returns the table in which a statement changes what a name means, as a new column `done` does to the text `"done"` in a check.
  * It throws an error if an index or a generated column has used that text for rows.
  */
 export function tableWithNewMeaning(sql: Sql, statement: Statement): string | undefined {
-  const { tokens } = statement;
-  const [table, at] = [tableAfter("alter", statement), tokens.findIndex(({ key }) => key === "add")];
-  if (table === undefined || at < 0) return undefined;
-  const column = tokens[at + (tokens[at + 1]?.key === "column" ? 2 : 1)]?.value;
+  const [table, column] = [tableAfter("alter", statement), changedColumn(statement)];
+  if (table === undefined || column === undefined) return undefined;
   const entry = readSchema(sql, table).find(({ type }) => type === "table");
   if (entry === undefined || isVirtual(entry)) return undefined;
   const shape = readShape(sql, entry.name);
   const uses = (keywords: readonly string[], indexes: readonly string[]): boolean =>
     expressionsOf({ ...shape, indexes }, keywords).some(
       ({ kind, key, value }, position, all) =>
-        (kind === "quoted" || /^(?:true|false|rowid|oid|_rowid_)$/.test(key)) &&
-        value === column &&
-        all[position + 1]?.key !== ".",
+        (kind === "quoted" || ambiguousName.test(key)) && value === column.name && all[position + 1]?.key !== ".",
     );
-  const isNew = ![...shape.affinities.keys()].some((name) => folded(name) === column);
+  const isNew = ![...shape.affinities.keys()].some((name) => folded(name) === column.name);
   if (
-    isNew &&
+    (isNew || column.isDropped) &&
     uses(["as"], shape.indexes) &&
     sql.exec(`SELECT 1 FROM ${quoted(entry.name)} LIMIT 1`).toArray().length > 0
   ) {
     throw new Error(
-      `An index or a generated column of ${entry.name} would now mean the new column, but keep its values. Give the column another name.`,
+      `An index or a generated column of ${entry.name} would now mean the new column or miss the dropped one, but keep its values. Give the column another name.`,
     );
   }
   return uses(["check"], []) ? entry.name : undefined;
@@ -173,7 +201,7 @@ export function requireChecks(sql: Sql, table: string): void {
   const select = "SELECT 1 FROM pragma_quick_check(?) WHERE quick_check GLOB 'CHECK*'";
   if (sql.exec(select, table).toArray().length === 0) return;
   throw new Error(
-    `A check of ${table} would now mean the new column, and refuse rows that the table has. Give the column another name.`,
+    `A check of ${table} would now mean the new column or miss the dropped one, and refuse rows that the table has. Give the column another name.`,
   );
 }
 

@@ -729,6 +729,34 @@ test.each([
   expect(failureOf(...table, adding(column))).toBe("undefined");
 });
 
+/** More than a rehearsal copies, in the table that it copies first. */
+const ballast = ["CREATE TABLE a (b)", `${series(4)} INSERT INTO a SELECT zeroblob(400000) FROM s`];
+
+test.each([
+  ["a CHECK (a = true), b", "RENAME b TO [true]"],
+  ["a CHECK (rowid < 3), b", "RENAME COLUMN b TO rowid"],
+  ["a, b, c AS (a = true) STORED", "RENAME b TO [true]"],
+  ["a, [false], c AS (a = false) STORED", "DROP [false]"],
+  ["a CHECK (a < oid), oid", "DROP COLUMN oid"],
+])("a migration can't change what a name in (%s) means by %s", (columns, change) => {
+  const [table, altering] = [`CREATE TABLE t (${columns})`, `ALTER TABLE t ${change}`];
+  expect(failureOf(...ballast, table, "INSERT INTO t VALUES (1, 5)", altering)).toContain("another name");
+  expect(failureOf(table, altering)).toBe("undefined");
+});
+
+test("a migration can't leave nulls in a column that is NOT NULL, however far back they are", () => {
+  const rows = [...ballast, "CREATE TABLE t (a)", "INSERT INTO t VALUES (1)"];
+  const adding = "ALTER TABLE t ADD b NOT NULL DEFAULT (CAST(NULL AS TEXT))";
+  expect(failureOf(...rows, adding)).toContain("The column b of t is NOT NULL");
+  expect(failureOf(...rows, adding, "UPDATE t SET b = 'null'")).toBe("undefined");
+});
+
+test("a table of a full-text index can't have an index, which no snapshot would carry", () => {
+  const search = ["CREATE TABLE t (a)", "CREATE VIRTUAL TABLE f USING fts5(a, content = 't')"];
+  expect(failureOf(...search, "CREATE INDEX i ON f_docsize (sz)")).toContain("The index i can't be copied");
+  expect(failureOf(...search, "CREATE INDEX i ON T (a)")).toBe("undefined");
+});
+
 test("the text of statements counts by its bytes, so that no record is too large for the log", () => {
   const node = new ClassNode(new Any(["CREATE TABLE t (a, b)"]));
   const steps = Array.from({ length: 100 }, (_, at) => `INSERT INTO t VALUES (${at}, '${"語".repeat(30_000)}')`);
