@@ -40,7 +40,7 @@ export class Stage {
     const folder = mkdtempSync(join(tmpdir(), "durable-raft-grpc-"));
     const token = randomUUID();
     const cluster = await startLocalCluster({
-      entry: isNetwork ? "test/support/network-worker.ts" : "scripts/live/worker.ts",
+      entry: isNetwork ? "scripts/live/network-worker.ts" : "scripts/live/worker.ts",
       objects: { PLAIN_OBJECT: "PlainObject" },
       variables: { API_TOKEN: token, ...(isNetwork && { RAFT_PROFILE: "world" }) },
       statePath: join(folder, "state"),
