@@ -172,32 +172,32 @@ export class IdempotencyTable {
     return meta.rememberedBytes > limits.bytes && meta.rememberedFrom < meta.remembered - 1;
   }
 
-  /** Deletes the oldest result, and while there is an excess those in the next slots, so many at most. */
+  /** Deletes the oldest results while there is an excess, of so many commands at most. A key that came again has left its slot empty. */
   private deleteOldest(most: number): void {
     const { sql, meta, limits } = this;
-    const first = this.slotOf(meta.rememberedFrom);
-    const end = first === meta.rememberedFrom % limits.commands ? Math.min(first + most, limits.commands) : first + 1;
-    const slots = "slot >= ?1 AND slot < ?2";
-    const statement = `SELECT slot, time_ms, length(result) AS bytes FROM kv_remembered WHERE ${slots} ORDER BY slot`;
-    const rows = sql.exec<OldestRow>(statement, first, end).toArray();
-    let count = 0;
-    do {
-      const row = rows[count];
-      if (row?.slot === first + count) meta.rememberedBytes -= row.bytes;
+    const ring = limits.formerCommands ?? limits.commands;
+    const [first, former] = [meta.rememberedFrom % limits.commands, meta.rememberedFrom % ring];
+    const statement = "SELECT slot, time_ms, length(result) AS bytes FROM kv_remembered WHERE slot >= ? AND slot < ?";
+    let count = Math.min(most, limits.commands - first, meta.remembered - meta.rememberedFrom);
+    const rowsFrom = (slot: number): [number, OldestRow][] => {
+      const found = sql.exec<OldestRow>(statement, slot, slot + count).toArray();
+      return found.map((row) => [row.slot - slot, row]);
+    };
+    let rows = new Map(rowsFrom(first));
+    // A command without a row in its slot may date from before the ring grew.
+    if (rows.size < count) {
+      count = Math.min(count, ring - former);
+      if (former < first) rows = new Map([...rowsFrom(former), ...rows]);
+    }
+    const slots: number[] = [];
+    for (let at = 0; at < count && this.hasExcess; at += 1) {
+      const row = rows.get(at);
       meta.rememberedFrom += 1;
-      count += 1;
-    } while (this.hasExcess && rows[count]?.slot === first + count);
+      meta.rememberedBytes -= row?.bytes ?? 0;
+      if (row !== undefined) slots.push(row.slot);
+    }
     const change = limits.formerCommands === null ? "DELETE FROM kv_remembered WHERE" : emptyResults;
-    sql.exec(`${change} ${slots}`, first, first + count);
-  }
-
-  /** The slot of a command, given by its sequence number from 0. It may date from before the ring grew. */
-  private slotOf(sequence: number): number {
-    const { commands, formerCommands } = this.limits;
-    const slot = sequence % commands;
-    if (formerCommands === null || slot < formerCommands) return slot;
-    const statement = "SELECT slot FROM kv_remembered WHERE slot = ?";
-    return this.sql.exec(statement, slot).toArray().length > 0 ? slot : sequence % formerCommands;
+    sql.exec(`${change} slot IN (SELECT value FROM json_each(?))`, JSON.stringify(slots));
   }
 
   private bytesOf(condition: string, ...bindings: (number | string)[]): number {

@@ -57,7 +57,7 @@ const partsOfMemory = 4;
 /** If nearly all keys are in a range, the others are counted. */
 const shortRange = 8192;
 /** So many bytes of a key take as long to scan as another key. */
-const bytesPerKey = 128;
+export const bytesPerKey = 128;
 /** The most counts that are remembered, and the most characters of their parameters. */
 const maxCounts = 64;
 const maxNameLength = 8192;

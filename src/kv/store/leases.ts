@@ -2,7 +2,7 @@
 
 import type { Sql, SqlRow } from "../../state-machine.ts";
 import { type LeaseId, noLease, type RenewedLease } from "../model.ts";
-import type { KeyIndex } from "./key-index.ts";
+import { bytesPerKey, type KeyIndex } from "./key-index.ts";
 import {
   bytesFromLatin1,
   isWithin,
@@ -142,6 +142,13 @@ export class Leases {
   countUpTo({ id, ownKey }: Lease, limit: number): number {
     if (ownKey !== null) return 1;
     const statement = "SELECT count(*) AS count FROM (SELECT 1 FROM kv_lease_keys WHERE lease = ? LIMIT ?)";
+    return this.sql.exec<{ count: number }>(statement, id, limit).toArray()[0]?.count ?? 0;
+  }
+
+  /** Like `KeyIndex.countKnown`, for the first keys of all leases that have had this id and whose deletions are pending. */
+  countKnown(id: LeaseId, limit: number): number {
+    const statement = `SELECT total(1 + bytes / ${bytesPerKey}) AS count
+      FROM (SELECT length(key) AS bytes FROM kv_lease_keys WHERE lease = ? LIMIT ?)`;
     return this.sql.exec<{ count: number }>(statement, id, limit).toArray()[0]?.count ?? 0;
   }
 

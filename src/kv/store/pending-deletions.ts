@@ -3,6 +3,7 @@
 import type { Sql, SqlRow } from "../../state-machine.ts";
 import { type LeaseId, noLease } from "../model.ts";
 import { type DeletedRange, DeletedRanges } from "./deleted-ranges.ts";
+import { DeletionFinder, lastIndex } from "./deletion-finder.ts";
 import { exists, type KeyState, keyStateOf, type KeyStateRow } from "./key-state.ts";
 import { bytesFromLatin1, isWithin, type KeyRange, type KeyText, latin1FromBytes, successor } from "./key-text.ts";
 
@@ -93,6 +94,8 @@ export class PendingDeletions {
   /** In the order of their positions. */
   private readonly pending: PendingDeletion[] = [];
   private readonly ranges = new DeletedRanges();
+  /** Null after a change of the deletions. */
+  private finder: DeletionFinder<PendingDeletion> | null = null;
   /** How many of the deletions are those of leases. */
   private ofLeases = 0;
   /** For a deletion, the earlier ones that overlap it. */
@@ -126,6 +129,7 @@ export class PendingDeletions {
   /** Adds to the revisions of the deletions after one. */
   shiftRevisions(after: number, by: number): void {
     this.sql.exec("UPDATE kv_deletions SET revision = revision + ?2 WHERE revision > ?1", after, by);
+    this.finder = null;
     for (const [at, deletion] of this.pending.entries()) {
       if (deletion.revision > after) this.pending[at] = { ...deletion, revision: deletion.revision + by };
     }
@@ -163,12 +167,8 @@ export class PendingDeletions {
   /** The pending deletion that has deleted a key, given the key's newest row. */
   find(state: KeyState): PendingDeletion | undefined {
     if (this.isEmpty || !exists(state)) return undefined;
-    const mayHaveEnded = this.ofLeases > 0 && state.lease !== noLease;
-    if (!mayHaveEnded && state.position >= this.ranges.positionAt(state.key)) return undefined;
-    return this.pending.find(
-      ({ firstPosition, lease, range }) =>
-        state.position < firstPosition && (lease === null ? isWithin(state.key, range) : state.lease === lease),
-    );
+    this.finder ??= new DeletionFinder(this.pending);
+    return this.finder.find(state, state.position < this.ranges.positionAt(state.key));
   }
 
   /** The first deletion with a reserved position after this one. */
@@ -236,6 +236,7 @@ export class PendingDeletions {
     const starts = deletion.starts.filter((start) => start.position > firstPosition);
     const advanced = { ...deletion, firstPosition, range: { from, to: deletion.range.to } };
     this.pending[0] = { ...advanced, starts: [startOf(advanced), ...starts] };
+    this.finder = null;
   }
 
   /** Removes the first deletion, whose rows are all written now. */
@@ -247,6 +248,7 @@ export class PendingDeletions {
     const [written] = this.sql.exec<{ count: number }>(statement, firstPosition, lastPosition).toArray();
     if (written?.count !== lastPosition - firstPosition + 1) throw new Error(wrongNumber);
     this.pending.shift();
+    this.finder = null;
     if (deletion.lease === null) this.ranges.removeUpTo(lastPosition);
     else this.ofLeases -= 1;
     this.sql.exec("DELETE FROM kv_deletions WHERE first_position = ?", firstPosition);
@@ -255,6 +257,7 @@ export class PendingDeletions {
 
   private keep(deletion: Omit<PendingDeletion, "starts">): void {
     this.pending.push({ ...deletion, starts: [startOf(deletion)] });
+    this.finder = null;
     if (deletion.lease === null) this.ranges.add(deletion.range, deletion.firstPosition);
     else this.ofLeases += 1;
   }
@@ -415,16 +418,4 @@ function startOf({ firstPosition, range }: Pick<PendingDeletion, "firstPosition"
 /** By which SQLite finds the keys of a deletion in their order. */
 function keyColumn({ lease }: PendingDeletion): string {
   return lease === null ? "k.key" : "l.key";
-}
-
-/** Binary search for the last block that satisfies `isFound`. All blocks before it must satisfy it too. */
-function lastIndex(blocks: readonly BlockStart[], isFound: (start: BlockStart) => boolean): number {
-  let [low, high] = [-1, blocks.length - 1];
-  while (low < high) {
-    const middle = Math.ceil((low + high) / 2);
-    const start = blocks[middle];
-    if (start !== undefined && isFound(start)) low = middle;
-    else high = middle - 1;
-  }
-  return low;
 }

@@ -6,7 +6,7 @@ import { exactRules, follows, limitedReadRules } from "../rules.ts";
 import type { DraftView } from "./draft-view.ts";
 import type { KeyIndex } from "./key-index.ts";
 import { type KeyRange, keyRange, latin1FromBytes } from "./key-text.ts";
-import { isDisjoint } from "./pending-deletions.ts";
+import { isDisjoint, type PendingDeletion } from "./pending-deletions.ts";
 import { countSpan, isArrangedLater, isSelective } from "./range.ts";
 import { minRowBytes } from "./history.ts";
 import type { StoreParts } from "./store-parts.ts";
@@ -32,6 +32,8 @@ const workOfStep = 1 / 2;
 const workOfCut = 48;
 /** The puts of a transaction may pass over so many pending deletions, whatever their size. */
 const freeDeletions = 2;
+/** To pass over a key of a lease. */
+const workOfLeaseKey = 1 / 2;
 /** To read an item at once, and not after the transaction. */
 const workOfItem = 48;
 /** So many bytes of a stored value take as long to compare or to copy as a key. */
@@ -112,22 +114,26 @@ export class TxnWork {
     }
   }
 
-  /** To put a key that a pending deletion has deleted, a node may have to pass over the range of that deletion. */
-  private rangesOfPuts(): KeyRange[] {
+  /** To put a key that a pending deletion has deleted, a node may have to pass over the range or the lease of that deletion. */
+  private deletionsOfPuts(): PendingDeletion[] {
     const { index, pending } = this.parts;
     if (pending.count <= freeDeletions) return [];
     const deletions = [...partsOf(this.txn)].filter(isPut).flatMap(({ key }) => {
       const before = index.newest(latin1FromBytes(key))?.unwritten;
       return (before && pending.find(before)) ?? [];
     });
-    const ranges = [...new Set(deletions)].flatMap(({ lease, range }) => (lease === null ? [range] : []));
-    return ranges.length > freeDeletions ? ranges : [];
+    const different = [...new Set(deletions)];
+    return different.length > freeDeletions ? different : [];
   }
 
   /** Each range passes over its deleted keys too, until a compaction removes them. */
   private *ofScans(): Generator<number, void> {
-    const { index, meta, maxReadKeys } = this.parts;
-    const ranges = [...[...partsOf(this.txn)].filter(isRange).map(keyRange), ...this.rangesOfPuts()];
+    const { index, leases, meta, maxReadKeys } = this.parts;
+    const ranges = [...partsOf(this.txn)].filter(isRange).map(keyRange);
+    for (const { lease, range } of this.deletionsOfPuts()) {
+      if (lease === null) ranges.push(range);
+      else yield leases.countKnown(lease, maxReadKeys / workOfLeaseKey + 1) * workOfLeaseKey;
+    }
     const most = maxReadKeys * countedPerKey;
     if ((ranges.length * meta.sizeBytes) / minRowBytes <= most) return;
     const counts = new Map<string, number>();

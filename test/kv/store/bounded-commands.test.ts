@@ -261,6 +261,37 @@ test("puts under many pending deletions count the keys of their ranges", () => {
   expect(store.run(txn(numbered(0, 8)))).toMatchObject({ status: "txn" });
 });
 
+test("puts under many pending deletions count the keys of their leases", () => {
+  const store = new TestStore({ ...deferring, maxReadKeys: 500 });
+  for (let count = 0; count < 8; count += 1) {
+    store.run({ kind: "leaseGrant", id: "7", ttlMs: 60_000 });
+    runAll(
+      store,
+      times(count === 0 ? 200 : 2, (at) => put(`${count}/${at}`, "", { lease: "7" })),
+    );
+    store.run({ kind: "leaseRevoke", id: "7" });
+  }
+  const puts = times(8, (count) => put(`${count}/0`, ""));
+  expect(store.run(txn(puts))).toMatchObject(tooMuch);
+  expect(store.run(txn(puts.slice(0, 4)))).toMatchObject({ status: "txn" });
+});
+
+test("a read at an old revision does not look at each pending deletion for each key", () => {
+  const store = new TestStore(deferring);
+  runAll(store, [...times(200, (at) => put(`p/${at >> 1}/${at}`, "")), ...numbered(0, 500)]);
+  const { revision } = store.run(txn([other]));
+  store.run(txn([...times(100, (at) => remove(`p/${at}/`, `p/${at}0`)), remove("q/", "q0")]));
+  let looks = 0;
+  for (const deletion of store.machine["parts"].pending["pending"]) {
+    const keys = deletion.range;
+    Object.defineProperty(deletion, "range", { get: () => ((looks += 1), keys) });
+  }
+  const count = txn([other, range("q/", "q0", { revision, countOnly: true })]);
+  expect(store.run(count)).toMatchObject({ txn: { results: [{}, { count: 500 }] } });
+  expect(looks).toBeGreaterThan(0);
+  expect(looks).toBeLessThan(5000);
+});
+
 test("the usage of a prefix is found without passing over the history of its keys", () => {
   const store = new TestStore();
   const metadata = JSON.stringify("m".repeat(98));
@@ -289,4 +320,16 @@ test("a large result replaces an old one in few statements, however many keys wi
   expect(sql.workOf(() => table.insert(keyOf("third"), 0, new Uint8Array(60))).statements).toBeLessThan(60);
   const results = ["first", "second", "third"].map((key) => table.lookup({ ...once, key }, 0));
   expect(results).toEqual([deletedResult, new Uint8Array(60), new Uint8Array(60)]);
+});
+
+test.each([100, 10_000])("a large result replaces old ones in few statements, across empty slots (%i)", (former) => {
+  const sql = new MeteredSql();
+  const meta = openStore(sql);
+  const table = new IdempotencyTable(sql, meta, { commands: 10_000, bytes: 3000, formerCommands: former });
+  const insert = (key: string, size: number): void => table.insert({ ...once, key }, 0, new Uint8Array(size));
+  for (let at = 0; at < 2000; at += 1) insert(`job ${at}`, 1);
+  for (let at = 0; at < 2000; at += 2) insert(`job ${at}`, 1);
+  expect(sql.workOf(() => insert("large", 1900)).statements).toBeLessThan(100);
+  const sizes = ["job 1799", "job 1801", "job 0"].map((key) => table.lookup({ ...once, key }, 0)?.length);
+  expect([sizes, meta.rememberedBytes]).toEqual([[0, 1, 1], 3000]);
 });
