@@ -13,7 +13,7 @@ import { callFounder, type Tables } from "./membership/bootstrap.ts";
 import { AlarmTimer, MonotonicClock, type Timers } from "./timers.ts";
 import { GroupMembership } from "./membership/group-membership.ts";
 import { generationOf } from "./membership/identity.ts";
-import { MemberRecord, recordMembers } from "./membership/member-record.ts";
+import { findSuccessor, MemberRecord, recordMembers } from "./membership/member-record.ts";
 import { MembershipStorage } from "./membership/membership-storage.ts";
 import { RecoveryNotices } from "./membership/peer-probes.ts";
 import { repairEnvironment } from "./membership/repairer.ts";
@@ -238,6 +238,7 @@ export class NodeLifecycle {
     requireUsable(machine, stored.log.lastIndex === 0 ? snapshots : null);
     // Commands are prepared by the rules of the peers, which only an election shows in time.
     const keepLeader = timing.keepLeader === true && crash === null && machine.prepare === undefined;
+    const repair = repairEnvironment(this.limitedEnv);
     const node: Node = new Node(stored, optionsOf(name, { ...timing, keepLeader }), {
       storage: sqlStorage,
       replicaStorage: sqlStorage,
@@ -266,7 +267,8 @@ export class NodeLifecycle {
       claimCapacityFor: (peer) => budget.claimCapacityFor(objectOf(peer)),
       setMembers: (ids) => budget.configure(ids.filter((id) => id !== stored.identity.node).map(objectOf), stallMs),
       storeSize: size,
-      repair: repairEnvironment(this.limitedEnv),
+      repair,
+      ...(repair !== null && { findSuccessor: () => findSuccessor(this.limitedEnv, stored.identity) }),
       version: versionOf(env.RAFT_VERSION),
       notifyMonitor: () => notifyMonitor(this.limitedEnv, stored.identity.group),
       abort: (reason, entry) => {

@@ -90,6 +90,19 @@ describe("a group of three", { timeout }, () => {
     expect(await countRequests(600)).toBe(0);
   });
 
+  test("is not founded again by replaced nodes that return without their storage", async () => {
+    for (const id of ["n1", "n2", "n3"]) {
+      faults.dead.add(id);
+      await useAndWait(32);
+    }
+    for (const id of ["n1", "n2"]) {
+      wipe(id);
+      faults.dead.delete(id);
+    }
+    await useAndWait(1);
+    expect(await members()).toBe("r1-weur r2-enam r3-eeur");
+  });
+
   test("replaces an unreachable node after half an hour, without a request and although all nodes restart", async () => {
     faults.dead.add("n2");
     await useAndWait(15);

@@ -83,6 +83,25 @@ export async function findExistingGroup(env: Env, group: string, node: NodeId): 
   }
 }
 
+/**
+ * Returns the status of a member whose group has removed this founder, or null if none is found. After repairs no listed node may
+ * be left to refuse those that return without their storage.
+ */
+export async function findSuccessor(env: Env, { group, groupId, node }: Identity): Promise<NodeStatus | null> {
+  const ask = async (id: NodeId): Promise<NodeStatus> => {
+    const status = await askStatus(env, group, id);
+    const isMember = status?.groupId === groupId && status.standing === "member";
+    if (isMember && status.members.every((member) => member.id !== node)) return status;
+    throw new Error(`${id} knows of no removal`);
+  };
+  try {
+    const recorded = await recordMembers(env, { group, groupId: "" }, []);
+    return await Promise.any(recorded.filter((id) => id !== node).map(ask));
+  } catch {
+    return null;
+  }
+}
+
 /** Returns null for an object without a node. */
 async function askStatus(env: Env, group: string, node: NodeId): Promise<NodeStatus | null> {
   const { status, by, body } = await callObject(env.RAFT_NODE, { group, node }, internalPath.status, callTimeoutMs);

@@ -1,5 +1,6 @@
 /** Sends other nodes empty frames, whose identities show lost storages, removals and recoveries. */
 
+import type { NodeStatus } from "../../protocol/calls.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Timers } from "../timers.ts";
@@ -14,7 +15,11 @@ export interface PeerProbesHost {
   readonly membership: GroupMembership;
   nowMs(): number;
   readonly peers: Pick<Peers, "probe">;
-  readonly environment: { readonly timers: Timers };
+  readonly environment: {
+    readonly timers: Timers;
+    /** Missing unless groups repair themselves. */
+    findSuccessor?(): Promise<NodeStatus | null>;
+  };
 }
 
 /** Twice the slowest round trips that were measured on the network. The first request of a group has time for an election after it. */
@@ -64,7 +69,8 @@ export class PeerProbes {
     postpone(true, this.host.nowMs());
     const silence = Promise.withResolvers<void>();
     const cancel = this.host.environment.timers.start(silence.resolve, maxPostponementMs);
-    await Promise.race([Promise.all(peersWithUnknownStorage.map((id) => this.askForStorage(id))), silence.promise]);
+    const asked = [...peersWithUnknownStorage.map((id) => this.askForStorage(id)), this.askForSuccessor()];
+    await Promise.race([Promise.all(asked), silence.promise]);
     cancel();
     postpone(false, this.host.nowMs());
   }
@@ -77,6 +83,15 @@ export class PeerProbes {
     for (const id of this.host.membership.peersWithUnknownStorage) {
       if (!this.peersBeingAsked.has(id)) void this.askForStorage(id);
     }
+  }
+
+  private async askForSuccessor(): Promise<void> {
+    const { driver, membership, environment } = this.host;
+    const successor = (await environment.findSuccessor?.()) ?? null;
+    if (successor === null || !driver.isActive) return;
+    const { id, leader, members } = successor;
+    const reason = `the group has removed this node, according to ${id}`;
+    membership.retire({ standing: "removed", reason, leader, members });
   }
 
   private async askForStorage(peer: NodeId): Promise<void> {
