@@ -281,15 +281,15 @@ test("a read at an old revision does not look at each pending deletion for each 
   runAll(store, [...times(200, (at) => put(`p/${at >> 1}/${at}`, "")), ...numbered(0, 500)]);
   const { revision } = store.run(txn([other]));
   store.run(txn([...times(100, (at) => remove(`p/${at}/`, `p/${at}0`)), remove("q/", "q0")]));
-  let looks = 0;
+  const look = vi.fn<(keys: object) => object>((keys) => keys);
   for (const deletion of store.machine["parts"].pending["pending"]) {
     const keys = deletion.range;
-    Object.defineProperty(deletion, "range", { get: () => ((looks += 1), keys) });
+    Object.defineProperty(deletion, "range", { get: () => look(keys) });
   }
   const count = txn([other, range("q/", "q0", { revision, countOnly: true })]);
   expect(store.run(count)).toMatchObject({ txn: { results: [{}, { count: 500 }] } });
-  expect(looks).toBeGreaterThan(0);
-  expect(looks).toBeLessThan(5000);
+  expect(look.mock.calls.length).toBeGreaterThan(0);
+  expect(look.mock.calls.length).toBeLessThan(5000);
 });
 
 test("the usage of a prefix is found without passing over the history of its keys", () => {
