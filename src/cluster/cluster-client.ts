@@ -269,13 +269,7 @@ export class ClusterClient {
         const isKnown = this.nodes.view(target).members !== undefined;
         if (!isKnown) await askForLeader(this.nodes, target, Math.min(timeoutMs, firstDiscoveryMs));
       }
-      const call = nodeCall(target, path, null, timeoutMs);
-      const asked = await this.nodes.callEach(this.members(target), call);
-      const learned = this.members(target).filter(({ id }) => !asked.some(({ member }) => member.id === id));
-      const all = [...asked, ...(await this.nodes.callEach(learned, call))];
-      if (all.every(({ attempt }) => attempt.kind === "unreachable")) this.nodes.view(target).forgetMembers();
-      const members = this.members(target);
-      return all.filter(({ member }) => members.some(({ id }) => id === member.id));
+      return await this.nodes.callMembers(target, nodeCall(target, path, null, timeoutMs));
     });
   }
 

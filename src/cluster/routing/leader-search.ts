@@ -1,6 +1,5 @@
 /** The search of one request for a node that serves it: the discovery of the leader, the failed attempts and the final error. */
 
-import { identifiersIn } from "../../env.ts";
 import { isUrgentCommand, isUrgentQuery } from "../../kv/urgent.ts";
 import {
   type Attempt,
@@ -9,8 +8,6 @@ import {
   type MemberSpecification,
   type ReadBounds,
 } from "../../protocol/calls.ts";
-import { encodeJson, parseJson } from "../../protocol/json.ts";
-import { memberRecord } from "../../protocol/membership.ts";
 import { Backoff, Deadline, pause } from "../../support/time.ts";
 import { ApiError, type ErrorCode, type ErrorDetails, rateExceeded, sentenceOf, type Terms } from "../errors.ts";
 import type { Target } from "../target.ts";
@@ -176,7 +173,9 @@ export class LeaderSearch {
       // If a leader is named, the reason why the last attempt failed stays the most precise one.
       if (leader === undefined) this.foundNoLeader(found);
       else if (leader.id !== this.suspect) return leader;
-      if (leader === undefined && this.passedMs >= maxElectionMs) await this.askRecordedNodes();
+      if (leader === undefined && this.passedMs >= maxElectionMs) {
+        await this.nodes.askRecorded(this.target, this.discoveryMs);
+      }
       this.suspect = found.silent ?? this.suspect;
       await this.requestElection(found.answered);
       if (leader !== undefined) this.view.forgetLeader(leader.id);
@@ -197,21 +196,6 @@ export class LeaderSearch {
     // If no node responded, they may be overloaded: the next discovery waits longer for them.
     const isSlow = silent === null ? failure === "unavailable" : this.passedMs >= maxElectionMs;
     if (isSlow) this.patienceMs = Math.min(maxDiscoveryMs, this.patienceMs * 2);
-  }
-
-  /**
-   * Asks the other nodes that have ever joined the group. It may have moved to them, while the nodes that should point there
-   * are down, or have lost their data in a move back that failed.
-   */
-  private async askRecordedNodes(): Promise<void> {
-    const { nodes, target, discoveryMs } = this;
-    if (!this.view.mayReadRecord()) return;
-    const voter = (id: string): MemberSpecification => ({ id, role: "voter" });
-    const read = nodeCall(target, memberRecord.path, encodeJson([]), discoveryMs);
-    const record = await nodes.call(voter(memberRecord.node), read);
-    const recorded = record.kind === "answer" ? identifiersIn(parseJson(record.body)) : [];
-    const others = recorded.filter((id) => !nodes.members(target).some((member) => member.id === id));
-    await nodes.callEach(others.map(voter), statusCall(target, discoveryMs));
   }
 
   /**

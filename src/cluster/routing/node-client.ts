@@ -1,8 +1,9 @@
 /** Calls nodes, and learns the position, leader and members of their group from the responses. */
 
-import { isIdentifier } from "../../env.ts";
+import { identifiersIn, isIdentifier } from "../../env.ts";
 import { type Consistency, internalPath, type MemberSpecification } from "../../protocol/calls.ts";
 import { type Location, locationOf, remoteness } from "../../support/distances.ts";
+import { encodeJson, parseJson } from "../../protocol/json.ts";
 import { memberRecord } from "../../protocol/membership.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { logAccess } from "../access/log.ts";
@@ -109,6 +110,42 @@ export class NodeClient {
     return Promise.all(members.map(async (member) => ({ member, attempt: await this.call(member, call) })));
   }
 
+  /**
+   * Asks the other nodes that have ever joined the group. It may have moved to them, while the nodes that should point there
+   * are down, or have lost their data.
+   */
+  async askRecorded(target: Target, timeoutMs: number): Promise<void> {
+    if (!this.view(target).mayReadRecord()) return;
+    const voter = (id: string): MemberSpecification => ({ id, role: "voter" });
+    const read = nodeCall(target, memberRecord.path, encodeJson([]), timeoutMs);
+    const record = await this.call(voter(memberRecord.node), read);
+    const recorded = record.kind === "answer" ? identifiersIn(parseJson(record.body)) : [];
+    const others = recorded.filter((id) => !this.members(target).some((member) => member.id === id));
+    await this.callEach(others.map(voter), statusCall(target, timeoutMs));
+  }
+
+  /** Calls the members, also those that the responses name. Returns each with its present role. */
+  async callMembers(target: Target, call: NodeCall): Promise<NodeAttempt[]> {
+    const attempts = new Map<string, CallResult>();
+    const callNew = async (): Promise<boolean> => {
+      const fresh = this.members(target).filter(({ id }) => !attempts.has(id));
+      for (const { member, attempt } of await this.callEach(fresh, call)) attempts.set(member.id, attempt);
+      return fresh.length > 0;
+    };
+    const present = (): NodeAttempt[] =>
+      this.members(target).flatMap((member) => {
+        const attempt = attempts.get(member.id);
+        return attempt === undefined ? [] : [{ member, attempt }];
+      });
+    while (await callNew());
+    if ([...attempts.values()].every(({ kind }) => kind === "unreachable")) this.view(target).forgetMembers();
+    if (call.path === internalPath.status && mayHaveMoved(present())) {
+      await this.askRecorded(target, call.timeoutMs);
+      while (await callNew());
+    }
+    return present();
+  }
+
   /** Reads the members from each status, and from refusals of nodes that were removed. */
   learn(node: string, attempt: CallResult | Opening<unknown>, { group, path }: Pick<NodeCall, "group" | "path">): void {
     const view = this.view({ group });
@@ -131,6 +168,17 @@ export class NodeClient {
     const { generation, index } = attempt.position;
     if (members !== undefined) view.learn({ members, index: Number(index), generation });
   }
+}
+
+/** A minority may have missed its removal, and a node that has lost its storage knows only the nodes in wrangler.toml. */
+function mayHaveMoved(attempts: readonly NodeAttempt[]): boolean {
+  const voters = attempts.filter(({ member }) => member.role === "voter");
+  const serving = voters.filter(({ attempt }) => statusIn(attempt)?.standing === "member");
+  const isExplained = ({ attempt }: NodeAttempt): boolean =>
+    attempt.kind === "refusal"
+      ? attempt.refusal.code === "deleted"
+      : attempt.kind === "unreachable" && attempt.platform !== undefined;
+  return 2 * serving.length <= voters.length && !attempts.some(isExplained);
 }
 
 /** The error for calls that no node has answered. It names a limit of the platform instead, if that is the reason. */

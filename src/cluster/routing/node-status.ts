@@ -1,6 +1,7 @@
 /** Calls the nodes of a group directly, for their statuses or for a step of its administration. */
 
 import { internalPath, type MemberSpecification, type NodeStatus } from "../../protocol/calls.ts";
+import { pause } from "../../support/time.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { groupDeleted } from "../errors.ts";
 import { type CallResult, type GroupStatus, type NodeCall, readStatus, statusIn } from "./node-call.ts";
@@ -27,7 +28,14 @@ export interface GroupReport {
 }
 
 export async function reportGroup(cluster: ClusterClient, target: Target): Promise<GroupReport> {
-  return groupReportOf(await cluster.callAll(target, internalPath.status, maxStatusMs));
+  const look = async (): Promise<GroupReport> =>
+    groupReportOf(await cluster.callAll(target, internalPath.status, maxStatusMs));
+  const first = await look();
+  const isEmpty = ({ standing, log }: NodeStatus): boolean => standing === "member" && log.lastIndex === 0;
+  if (first.commitIndex === 0 || !first.statuses.some(isEmpty)) return first;
+  // A node that has lost its storage seems new, until its peers have responded to the probe that this call has caused.
+  await pause(maxStatusMs);
+  return await look();
 }
 
 /** The status of the best informed node. Throws if none responds. */
