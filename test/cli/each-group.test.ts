@@ -91,3 +91,15 @@ test.each([
   responding = { default: ["n1"], a: ["n1"] };
   expect([await run(line), writes]).toEqual([exitCode.usage, []]);
 });
+
+test("status --all asks idle groups, and status accepts an available group that is partly awake", async () => {
+  const asked: string[] = [];
+  const health = { level: "critical", available: true, findings: [] };
+  vi.stubGlobal("fetch", async (url: string) => {
+    asked.push(url);
+    return Response.json({ findings: [], groups: [], nodes: [], leader: null, quiescent: false, health });
+  });
+  vi.spyOn(Output.prototype, "table").mockResolvedValue();
+  expect([await run("status --all"), await run("status --once")]).toEqual([exitCode.done, exitCode.done]);
+  expect(asked[0]).toContain("fresh=true");
+});

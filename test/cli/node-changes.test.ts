@@ -2,7 +2,8 @@
 
 import { expect, test } from "vitest";
 import { nextReplacementChanges, successorIn } from "../../src/cli/commands/node-changes.ts";
-import { recoveryOf, survivorsOf } from "../../src/cli/commands/recover.ts";
+import { survivorsOf } from "../../src/cli/commands/recover.ts";
+import { recoveryOf } from "../../src/support/group-id.ts";
 import { movesOutOf } from "../../src/cli/commands/replace.ts";
 import type { Member, NodeState } from "../../src/client/index.ts";
 

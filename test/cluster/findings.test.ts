@@ -87,6 +87,15 @@ test("a lost node can be replaced only while a majority responds", () => {
   expect(offered(node("n2", { reachable: false }), node("n3", { standing: "fenced" }))).toEqual([]);
 });
 
+test("a lost storage without a majority gets no advice to replace the node", () => {
+  const { findings } = healthOf(state([node("n1"), ...["n2", "n3"].map((id) => node(id, { standing: "fenced" }))]));
+  expect(findings.map(({ advice }) => /`raftctl ([a-z ]+)/.exec(advice)?.[1])).toEqual(["recover", undefined]);
+});
+
+test("a recovery that has left one voter is not complete", () => {
+  expect(healthOf({ ...state([node("n1")]), group_id: "ab.90" }).findings).toMatchObject([{ code: "one_voter" }]);
+});
+
 test("an idle group without a leader is healthy, and an active one is unavailable", () => {
   const leaderless = state([node("n1"), node("n2"), node("n3")], null);
   expect(healthOf({ ...leaderless, quiescent: true })).toMatchObject({ level: "ok", available: true });

@@ -10,8 +10,9 @@ import type { Env } from "../../src/env.ts";
 import { fakeBucket } from "../backup/fake-bucket.ts";
 import { isLong } from "../support/extent.ts";
 import { dollarsOf } from "./meter.ts";
-import { monitored, type Operator } from "./monitored.ts";
+import { monitored, Operator } from "./monitored.ts";
 import { restMs, served, tokenIn } from "./scenes.ts";
+import { User } from "./user.ts";
 
 vi.setConfig({ testTimeout: 120_000 });
 
@@ -74,6 +75,43 @@ test("a node that an idle group loses is found on request, and within a day", ()
     operator.stop("default/n2");
     await operator.world.sleep(24 * hourMs);
     expect(codesIn(await operator.health())).toEqual(["default node_down"]);
+  }));
+
+test("idle groups are asked when another one misses a node", () =>
+  monitored({}, async (operator) => {
+    await operator.write("shop");
+    await operator.world.sleep(restMs);
+    await operator.health();
+    await operator.world.sleep(hourMs);
+    for (const group of ["default", "shop"]) operator.stop(`${group}/n3`);
+    await operator.write();
+    await operator.world.sleep(2000);
+    expect(codesIn(await operator.health())).toEqual(["default node_down", "shop node_down"]);
+  }));
+
+test("the first look at an idle group finds a lost storage", () =>
+  monitored({}, async (operator) => {
+    await operator.world.sleep(restMs);
+    operator.world.object("default/n2").wipe();
+    expect((await operator.cluster()).health?.findings).toMatchObject([{ code: "storage_lost", nodes: ["n2"] }]);
+  }));
+
+test("a new isolate reports on the present members and roles, also if the first nodes are gone", () =>
+  monitored({}, async (operator) => {
+    const change = async (...changes: readonly object[]) =>
+      served(await operator.user.ask("POST", "cluster/members", { body: JSON.stringify({ changes }) }));
+    const inNewIsolate = (): Operator => new Operator(operator.world, new User(operator.world, "eu"));
+    const rolesAt = async (other: Operator) => (await other.cluster()).nodes.map(({ id, member }) => `${id} ${member}`);
+    for (const id of ["n4", "n5"]) await change({ add: { id, role: "learner" } });
+    const earlier = inNewIsolate();
+    await operator.world.sleep(3000);
+    expect(await rolesAt(earlier)).toContain("n4 learner");
+    await change({ promote: "n4" }, { promote: "n5" }, { remove: "n2" }, { remove: "n3" });
+    await operator.world.sleep(3000);
+    const voters = ["n1 voter", "n4 voter", "n5 voter"];
+    expect(await rolesAt(earlier)).toEqual(voters);
+    for (const id of ["n1", "n2", "n3"]) operator.stop(`default/${id}`);
+    expect(await rolesAt(inNewIsolate())).toEqual(voters);
   }));
 
 test("a deleted group leaves the survey, which also works without the monitor or the directory", () =>

@@ -2,6 +2,7 @@
 
 import type { Command } from "commander";
 import { type GroupState, RaftError, type Recovery } from "../../client/index.ts";
+import { recoveryOf } from "../../support/group-id.ts";
 import { type Context, contextOf, reportChange } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { confirm } from "../input.ts";
@@ -54,12 +55,6 @@ export function survivorsOf({ nodes }: Pick<GroupState, "nodes">): string[] | nu
   const voters = nodes.filter(({ member }) => member === "voter");
   if (2 * voters.filter((voter) => alive.includes(voter)).length > voters.length) return null;
   return alive.toSorted((one, other) => (other.log?.last_index ?? 0) - (one.log?.last_index ?? 0)).map(({ id }) => id);
-}
-
-/** The id of a group is `hash.generation.epoch`. Only a recovery gives it a generation beyond that of its creation. */
-export function recoveryOf(groupId: string | null): number | null {
-  const [, generation = 0, epoch = 0] = (groupId ?? "").split(".").map(Number);
-  return generation > epoch ? generation : null;
 }
 
 async function recoverGroup(context: Context, node: string | undefined, flags: RecoverFlags): Promise<void> {

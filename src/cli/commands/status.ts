@@ -67,19 +67,19 @@ async function printStatus({ connection, output }: Context): Promise<void> {
     for (const one of status.health?.findings ?? []) output.note(sentenceOf(one), colourOf(one));
     if (output.isTerminal) for (const note of factsOf(status)) output.note(note);
   }
-  if (status.leader === null && !status.isIdle) {
+  if (!(status.health?.available ?? (status.leader !== null || status.isIdle))) {
     throw new CliError("The group has no leader.", exitCode.unavailable);
   }
 }
 
 async function printDeployment({ connection, output }: Context): Promise<void> {
-  const health = await connection.administer((admin) => admin.health());
+  const health = await connection.administer((admin) => admin.health({ fresh: true }));
   if (output.isJson) await output.json(health);
   else {
-    const rows = health.groups.map(({ group, level, quiescent, leader, nodes, backup, age_ms: ageMs }) => [
+    const rows = health.groups.map(({ group, level, available, leader, quiescent, nodes, backup, age_ms: ageMs }) => [
       group,
       level,
-      quiescent ? "idle" : leader === null ? "no leader" : `${leader} leads`,
+      !available ? "unavailable" : quiescent || leader === null ? "idle" : `${leader} leads`,
       `${nodes.filter(({ reachable }) => reachable).length} of ${nodes.length}`,
       [...new Set(nodes.flatMap(({ version }) => version ?? []))].join(", ") || "–",
       ago(backup?.age_ms ?? null),

@@ -1,5 +1,6 @@
 /** Derives from the state of a group what is wrong with it, and what its operator should do. */
 
+import { recoveryOf } from "../../support/group-id.ts";
 import { formatBytes, formatDuration, plural } from "../../support/format.ts";
 import type { GroupState, NodeState } from "./group-state.ts";
 
@@ -22,6 +23,7 @@ const levels = {
   backup_failed: "warning",
   backup_old: "warning",
   members_changing: "warning",
+  one_voter: "warning",
   two_voters: "warning",
   versions_differ: "warning",
   misconfigured: "warning",
@@ -148,7 +150,8 @@ function availabilityIn(state: GroupState): Finding[] {
     return [finding("platform_limit", refused, text, advice)];
   }
   if (fenced.length > 0) {
-    const advice = "Such a node neither votes nor stores entries. `raftctl members replace` replaces it.";
+    const remedy = hasMajority(state) ? "`raftctl members replace` replaces it." : "It does not return by itself.";
+    const advice = `Such a node neither votes nor stores entries. ${remedy}`;
     const text = `The storage of ${namesOf(fenced)} was lost, or a recovery has excluded it.`;
     const isLost = fenced.every(({ standing }) => standing === "fenced");
     const lost = finding("storage_lost", fenced, isLost ? `The storage of ${namesOf(fenced)} was lost.` : text, advice);
@@ -242,6 +245,10 @@ function setupIn(state: GroupState): Finding[] {
   if (state.joint) {
     const advice = "It ends by itself once a majority of both the old and the new voters responds.";
     found.push(finding("members_changing", [], "A change of members is under way.", advice));
+  }
+  if (votersIn(state).length === 1 && recoveryOf(state.group_id) !== null) {
+    const text = "The group has had one voter since its recovery, so it tolerates no failure.";
+    found.push(finding("one_voter", [], text, "`raftctl recover --add` adds voters."));
   }
   if (votersIn(state).length === 2) {
     found.push(finding("two_voters", [], "Two voters tolerate no failure: both are needed.", "Add a third one."));

@@ -72,6 +72,8 @@ const format = 1;
 const maxWaitMs = 15 * 60_000;
 /** An idle node can lose its storage, and a notice can be lost. */
 const maxIdleAgeMs = 24 * 3_600_000;
+/** While one group misses a node, idle groups have probably lost theirs in the same region. */
+const maxOutageAgeMs = 5 * 60_000;
 /** The platform queues a request's calls beyond six, and their timeouts would run meanwhile. */
 const concurrentGroups = 2;
 /** Limits the memory of a survey. */
@@ -90,14 +92,20 @@ export async function surveyGroups(cluster: ClusterClient, env: Env, options: Su
     `${notes.get(group)?.wakes ?? 0} ${revisions.get(group) ?? 0} ${versionOf(env.RAFT_VERSION)}`;
   const nowMs = Date.now();
   const ageMs = (group: string): number => nowMs - (notes.get(group)?.report?.atMs ?? 0);
-  const isCurrent = (group: string): boolean =>
-    notes.get(group)?.report?.stamp === stampOf(group) && ageMs(group) < maxIdleAgeMs;
-  const due = [...names]
-    .filter((group) => options.isFresh === true || !isCurrent(group))
-    .toSorted((one, other) => ageMs(other) - ageMs(one));
-  const asked = await askUntil(deadline, due, (group) =>
-    ask(cluster, targetOf(env, group), stored === undefined ? null : stampOf(group), options),
-  );
+  const dueAfter = (maxAgeMs: number): string[] =>
+    [...names]
+      .filter((group) => notes.get(group)?.report?.stamp !== stampOf(group) || ageMs(group) >= maxAgeMs)
+      .toSorted((one, other) => ageMs(other) - ageMs(one));
+  const askAll = (groups: readonly string[]): ReturnType<typeof askUntil> =>
+    askUntil(deadline, groups, (group) =>
+      ask(cluster, targetOf(env, group), stored === undefined ? null : stampOf(group), options),
+    );
+  const wasOutage = [...names].some((group) => missesNode(notes.get(group)?.report));
+  const first = dueAfter(options.isFresh === true ? -Infinity : wasOutage ? maxOutageAgeMs : maxIdleAgeMs);
+  const known = await askAll(first);
+  const more = [...known.values()].some(missesNode) ? dueAfter(maxOutageAgeMs) : [];
+  const due = [...new Set([...first, ...more])];
+  const asked = new Map([...known, ...(deadline.remainingMs > 0 ? await askAll(due.slice(first.length)) : [])]);
   const isComplete = !(listed instanceof ApiError) && listed.size < maxGroups;
   const deleted = isComplete ? [...notes.keys()].filter((group) => !names.has(group) && group !== "") : [];
   const written = [...asked].flatMap(([group, report]) => (report === undefined ? [] : [{ group, report }]));
@@ -114,6 +122,10 @@ export async function surveyGroups(cluster: ClusterClient, env: Env, options: Su
     findings: gapsOf(stored !== undefined, listed, unchecked),
     announced: stored && new Map(stored.map(({ group, announced = "" }) => [group, announced])),
   };
+}
+
+function missesNode(report: Report | undefined): boolean {
+  return report?.nodes.some(({ reachable }) => !reachable) ?? false;
 }
 
 /** Undefined if the monitor does not respond. */
