@@ -77,6 +77,8 @@ ${members(layout)}`;
 RAFT_ACCESS = { createGroupsByUse = false }
 RAFT_BACKUP_PLAN = { groups = ["default", "*"], copyEveryDays = 1, keepDays = 30 }
 RAFT_HISTORY = { keepRevisions = 100_000 }
+# For the metrics of requests by status and token. It costs a call in five seconds for each busy isolate.
+RAFT_COUNT_REQUESTS = true
 # Selects one of the timings below. \`npm start\` and tests use "laptop".
 RAFT_PROFILE = "world"
 
