@@ -26,7 +26,7 @@ export interface NodeMeasures {
 type TimedAnswer = DiagnosisAnswer & { readonly sentMs: number; readonly receivedMs: number };
 
 const samples = 3;
-const largeCallBytes = 500_000;
+export const largeCallBytes = 500_000;
 /** More than the six that the platform documents. */
 const concurrentCalls = 8;
 /** The platform may never respond to the call that has ended an instance. */

@@ -23,6 +23,8 @@ const maxParts = {
   waiters: 0.3,
   /** The pages that exports are writing. An export can feed an import, so neither may wait for the other. */
   exports: 0.3,
+  /** The reports of all groups, until the client has the health or the metrics of the deployment. */
+  surveys: 0.3,
   /** The values that observers of elections have seen last. They never wait. */
   observers: 0.5,
   /** Commands that a node has received and not answered. */

@@ -36,6 +36,21 @@ test("large writes and reads at the same time all end, in one term", async () =>
   expect(group.object("n1").node?.driver.raft.term).toBe(term);
 });
 
+test.each([
+  ["GET", "deployment/health", "surveys"],
+  ["GET", "deployment/metrics", "surveys"],
+  ["POST", "cluster/members/n1/probe", "bodies"],
+] as const)("%s %s needs memory although it has no body", async (method, path, use) => {
+  const budget = start();
+  await group.ask("PUT", "kv/k", "v");
+  const other = budget.share(use);
+  other.hold(1, 60_000);
+  expect((await group.ask(method, `${path}?timeout=2s`)).status).toBe(429);
+  other.release();
+  expect((await group.ask(method, path)).status).toBe(200);
+  expect(budget.usedBytes(use)).toBe(0);
+});
+
 test("nodes without memory for caches hold little after an import, and lose nothing in a restart", async () => {
   start();
   const lines = Array.from({ length: 1500 }, (_, at) => JSON.stringify({ key: `k${at % 1200}`, value: `v${at}` }));

@@ -32,8 +32,8 @@ export function outOfMemory(): ApiError {
 export class RequestMemory implements AnswerHolder {
   /** How long the request may wait for memory. */
   waitMs = 10_000;
-  /** Set it before the body takes memory. The memory of `exports` is for the response, and counts until its end. */
-  use: Extract<MemoryUse, "bodies" | "imports" | "waiters" | "exports"> = "bodies";
+  /** Set it before the body takes memory. The memory of `exports` and `surveys` is for the response, and counts until its end. */
+  use: Extract<MemoryUse, "bodies" | "imports" | "waiters" | "exports" | "surveys"> = "bodies";
   private body: Share | null = null;
   private bodyBytes = 0;
   private bufferBytes = 0;
@@ -92,7 +92,8 @@ export class RequestMemory implements AnswerHolder {
 
   /** A response that was built from a large answer counts until its client has read it. */
   respond(response: Response, isHead: boolean): Response {
-    if (this.use !== "exports" || !response.ok) this.releaseBody();
+    const isForResponse = this.use === "exports" || this.use === "surveys";
+    if (!isForResponse || !response.ok) this.releaseBody();
     if ((this.answer ?? this.body) === null || response.body === null || isHead) {
       this.end();
       return response;

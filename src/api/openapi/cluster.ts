@@ -311,13 +311,13 @@ export const deploymentDescription: ResourceDescription = {
       summary: "Says what is wrong in any group, and what to do.",
       query: { fresh: flag("`true` asks the nodes of idle groups, too.") },
       answers: ok("Also if something is wrong.", "DeploymentHealth"),
-      errors: ["misconfigured"],
+      errors: ["overloaded", "misconfigured"],
     },
     "GET /v1/deployment/metrics": {
       id: "deploymentMetrics",
       summary: "Metrics of all groups for Prometheus.",
       answers: exposition,
-      errors: ["misconfigured"],
+      errors: ["overloaded", "misconfigured"],
     },
   },
 };

@@ -12,6 +12,7 @@ import { internalPath } from "../../protocol/calls.ts";
 import type { RequestCount } from "../../protocol/monitor.ts";
 import { versionOf } from "../../protocol/version.ts";
 import { plural } from "../../support/format.ts";
+import { memoryOf } from "../body/request-memory.ts";
 import { deploymentMetrics } from "../deployment-metrics.ts";
 import { expositionHeaders } from "../exposition.ts";
 import type { GroupRequest } from "../group-request.ts";
@@ -27,19 +28,30 @@ export const deploymentRoutes = [
 const askingShare = 0.5;
 /** Limits the memory of a scrape. Further nodes have only the metrics of an idle one. */
 const maxDetailedNodes = 600;
+/** The report of a group with the metrics of its nodes, and those of the most groups that a survey covers. */
+const groupBytes = 32 * 1024;
+const maxSurveyBytes = 16 * 1024 * 1024;
 
 /** A reader of all keys of all groups may see all this in each group. */
-function survey({ cluster, target }: GroupRequest, options: Omit<SurveyOptions, "timeoutMs">): Promise<Survey> {
+async function survey(
+  { cluster, request, target }: GroupRequest,
+  options: Omit<SurveyOptions, "timeoutMs">,
+): Promise<Survey> {
   const { access, env, timeoutMs } = target;
   if (access !== undefined && !access.groups.includes("*")) throw forbidden(access, "see all groups");
   permitWhole(access);
   if (typeof (env.RAFT_COUNT_REQUESTS ?? false) !== "boolean") {
     throw new ApiError("misconfigured", "RAFT_COUNT_REQUESTS must be true or false, without quotes.");
   }
-  return surveyGroups(cluster, env, { ...options, timeoutMs: askingShare * timeoutMs });
+  const memory = memoryOf(request);
+  memory.use = "surveys";
+  // The reports arrive together with their number.
+  await memory.reserve(maxSurveyBytes);
+  const counted = (groups: number): Promise<void> => memory.reserve(Math.min(maxSurveyBytes, groups * groupBytes));
+  return await surveyGroups(cluster, env, { ...options, counted, timeoutMs: askingShare * timeoutMs });
 }
 
-/** Always 200, like `GET /cluster`. */
+/** 200 whatever it finds, like `GET /cluster`. */
 async function describeHealth(request: GroupRequest): Promise<Response> {
   const { groups, findings } = await survey(request, { isFresh: request.parameters.flag("fresh") });
   const ofGroups = groups.flatMap(({ group, health }) => health.findings.map((found) => ({ group, ...found })));

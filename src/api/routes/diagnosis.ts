@@ -2,10 +2,11 @@
 
 import { authorized, requireRole } from "../../cluster/access/access.ts";
 import { permitWhole } from "../../cluster/access/guard.ts";
-import { NodeDiagnosis } from "../../cluster/diagnosis.ts";
+import { largeCallBytes, NodeDiagnosis } from "../../cluster/diagnosis.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { readNewestStatus } from "../../cluster/routing/node-status.ts";
 import { refuseFields } from "../body/body.ts";
+import { bodyCopies, memoryOf } from "../body/request-memory.ts";
 import type { GroupRequest } from "../group-request.ts";
 import { jsonResponse } from "../respond.ts";
 import { resource } from "./resource.ts";
@@ -17,6 +18,7 @@ export const diagnosisRoutes = [
 
 async function probe(call: GroupRequest): Promise<Response> {
   const node = await memberOf(call);
+  await memoryOf(call.request).reserve(bodyCopies * largeCallBytes);
   const measures = await new NodeDiagnosis(call.cluster, call.target, node).measure();
   const body = {
     group: call.target.group,

@@ -62,6 +62,8 @@ export interface SurveyOptions {
   readonly timeoutMs: number;
   /** Asks idle groups, too. */
   readonly isFresh?: boolean;
+  /** Runs when the number of groups is known. */
+  readonly counted?: (groups: number) => Promise<void>;
   /** Runs for each group whose nodes are asked, unless it is idle. */
   readonly visit?: (target: Target) => Promise<void>;
 }
@@ -88,6 +90,7 @@ export async function surveyGroups(cluster: ClusterClient, env: Env, options: Su
   const remembered = [...notes.values()].filter(({ report }) => report !== undefined).map(({ group }) => group);
   const revisions = listed instanceof ApiError ? new Map(remembered.map((group) => [group, -1])) : listed;
   const names = new Set([systemGroup, defaultGroup, ...revisions.keys()]);
+  await options.counted?.(Math.max(names.size, notes.size));
   const stampOf = (group: string): string =>
     `${notes.get(group)?.wakes ?? 0} ${revisions.get(group) ?? 0} ${versionOf(env.RAFT_VERSION)}`;
   const nowMs = Date.now();
