@@ -93,6 +93,8 @@ const samples: Readonly<Record<string, Sample>> = {
   deleteScratchBackups: { need: "administer" },
   isReady: { need: "token" },
   metrics: { need: "read all" },
+  describeDeployment: { need: "read all" },
+  deploymentMetrics: { need: "read all" },
   isAlive: { need: "nothing" },
   signposts: { need: "token" },
   describeApi: { need: "token" },

@@ -175,7 +175,7 @@ test("requests are counted by group, status and token, in few rows and a limited
     );
     const headers = { authorization: `Bearer ${token}` };
     const rows = (): number =>
-      world.meters().reduce((sum, one) => sum + (one.rowsByTable.get("raft_monitor_counts") ?? 0), 0);
+      world.meters().reduce((sum, one) => sum + (one.rowsByTable.get("monitor_counts") ?? 0), 0);
     const before = rows();
     for (let count = 0; count < 10; count += 1) {
       await user.get("", headers);

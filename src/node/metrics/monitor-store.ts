@@ -19,10 +19,10 @@ export class MonitorStore {
 
   constructor(sql: Sql) {
     this.sql = sql;
-    sql.exec(`CREATE TABLE IF NOT EXISTS raft_monitor (
+    sql.exec(`CREATE TABLE IF NOT EXISTS monitor_groups (
       name TEXT PRIMARY KEY, wakes INTEGER NOT NULL DEFAULT 0, report TEXT, backup TEXT, backupFailed TEXT,
       announced TEXT) WITHOUT ROWID`);
-    sql.exec("CREATE TABLE IF NOT EXISTS raft_monitor_counts (id INTEGER PRIMARY KEY, counts TEXT NOT NULL)");
+    sql.exec("CREATE TABLE IF NOT EXISTS monitor_counts (id INTEGER PRIMARY KEY, counts TEXT NOT NULL)");
   }
 
   /** Returns null for a call without a result, and undefined for one that this release does not know. */
@@ -34,11 +34,11 @@ export class MonitorStore {
         return this.read("ORDER BY coalesce(report, announced) IS NULL LIMIT ?", call.limit);
       case "write":
         for (const notes of call.notes) this.write(notes);
-        for (const group of call.deleted ?? []) this.sql.exec("DELETE FROM raft_monitor WHERE name = ?", group);
+        for (const group of call.deleted ?? []) this.sql.exec("DELETE FROM monitor_groups WHERE name = ?", group);
         return null;
       case "woke":
         this.sql.exec(
-          "INSERT INTO raft_monitor (name, wakes) VALUES (?, 1) ON CONFLICT DO UPDATE SET wakes = wakes + 1",
+          "INSERT INTO monitor_groups (name, wakes) VALUES (?, 1) ON CONFLICT DO UPDATE SET wakes = wakes + 1",
           call.group,
         );
         return null;
@@ -55,7 +55,7 @@ export class MonitorStore {
   }
 
   private read(clause: string, value: string | number): unknown[] {
-    const rows = this.sql.exec<NotesRow>(`SELECT * FROM raft_monitor ${clause}`, value);
+    const rows = this.sql.exec<NotesRow>(`SELECT * FROM monitor_groups ${clause}`, value);
     return rows.toArray().map((row) => {
       const notes = groupNotes.map((name) => [name, row[name] === null ? undefined : JSON.parse(row[name])] as const);
       return { group: row.name, wakes: row.wakes, ...Object.fromEntries(notes) };
@@ -65,7 +65,7 @@ export class MonitorStore {
   private write(notes: GroupNotes): void {
     const names = groupNotes.filter((name) => name in notes);
     this.sql.exec(
-      `INSERT INTO raft_monitor (name, ${names.join()}) VALUES (?${", ?".repeat(names.length)})
+      `INSERT INTO monitor_groups (name, ${names.join()}) VALUES (?${", ?".repeat(names.length)})
         ON CONFLICT DO UPDATE SET ${names.map((name) => `${name} = excluded.${name}`).join()}`,
       notes.group,
       ...names.map((name) => JSON.stringify(notes[name])),
@@ -74,7 +74,7 @@ export class MonitorStore {
 
   /** All series are one row. */
   private saveCounts(): readonly RequestCount[] {
-    const [row] = this.sql.exec<{ counts: string }>("SELECT counts FROM raft_monitor_counts").toArray();
+    const [row] = this.sql.exec<{ counts: string }>("SELECT counts FROM monitor_counts").toArray();
     // Only this method writes the row.
     const stored = JSON.parse(row?.counts ?? "[]") as readonly StoredCount[];
     if (unsaved.series.size === 0) return stored;
@@ -83,7 +83,7 @@ export class MonitorStore {
     for (const count of stored) if (nowMs - (count.atMs ?? 0) < keepSeriesMs) addCount(series, count, Infinity);
     for (const count of unsaved.series.values()) addCount(series, { ...count, atMs: nowMs } as StoredCount, maxSeries);
     const counts = [...series.values()];
-    this.sql.exec("INSERT OR REPLACE INTO raft_monitor_counts VALUES (0, ?)", JSON.stringify(counts));
+    this.sql.exec("INSERT OR REPLACE INTO monitor_counts VALUES (0, ?)", JSON.stringify(counts));
     unsaved.series.clear();
     unsaved.savedAtMs = nowMs;
     return counts;
