@@ -6,7 +6,8 @@ import { type RecoverAnswer, recoveryConfirmation, type RecoverRequest } from ".
 import type { ClusterClient, NodeAnswer } from "./cluster-client.ts";
 import { ApiError, ignoring, isMembershipRefusal, notUnderstood, sentenceOf } from "./errors.ts";
 import { readRecord } from "./groups/deletion.ts";
-import { reportGroup } from "./routing/node-status.ts";
+import { maxStatusMs, reportGroup } from "./routing/node-status.ts";
+import { hasWorkingMajority } from "./system-health.ts";
 import { type Target, within } from "./target.ts";
 
 /** How long a majority has to respond. An election around the world is shorter. */
@@ -29,10 +30,12 @@ export async function recoverGroup(
   target: Target,
   { node, force, probe }: Recovery,
 ): Promise<Partial<RecoverAnswer> & Pick<NodeAnswer, "position">> {
-  const read = cluster.query({ ...target, timeoutMs: Math.min(target.timeoutMs / 2, maxProofMs) }, probe);
+  const proofMs = Math.min(target.timeoutMs / 2, maxProofMs);
+  const read = cluster.query({ ...target, timeoutMs: proofMs }, probe);
   // Other errors, such as `overloaded`, come from a group that is alive.
   const isAlive = (await read.catch(ignoring("no_leader", "timeout", "unavailable"))) !== undefined;
-  const { statuses } = await reportGroup(cluster, target);
+  // A short timeout must not make living nodes look lost.
+  const { statuses } = await reportGroup(cluster, { ...target, timeoutMs: maxStatusMs });
   const survivor = statuses.find(({ id }) => id === node);
   // The response to an earlier request may have been lost: in that case the node repeats it.
   const isRecoveredAlone = survivor?.standing === "member" && survivor.generation > 0 && survivor.members.length === 1;
@@ -41,6 +44,11 @@ export async function recoverGroup(
       "group_alive",
       "A majority of this group is responding, so there is nothing to recover. Change its members instead.",
     );
+  }
+  if (proofMs < maxProofMs && !isRecoveredAlone && hasWorkingMajority(statuses)) {
+    const cause = "A majority of this group is responding, and may be slow or in an election.";
+    const advice = `If it stays without a leader, repeat the request with a timeout of ${(2 * maxProofMs) / 1000} s.`;
+    throw new ApiError("group_alive", `${cause} ${advice}`);
   }
   if (survivor === undefined) throw new ApiError("node_unreachable", `${node} is not responding, or is not a member.`);
   if (!force) checkNewest(survivor, statuses);

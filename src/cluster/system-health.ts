@@ -36,11 +36,15 @@ function reportsMajority(cluster: ClusterClient, target: Target): Promise<boolea
   });
 }
 
-/** Whether most voters of one of these nodes are working members of its group, and either follow a leader or are quiescent. */
+/** Whether a working majority either follows a leader or is quiescent. */
 export function hasMajority(statuses: readonly NodeStatus[]): boolean {
-  const serving = statuses.filter((status) => status.quiescent || status.leader !== null);
-  return serving.some((one) => {
-    const working = serving.filter((other) => isWorking(other, one)).map(({ id }) => id);
+  return hasWorkingMajority(statuses.filter((status) => status.quiescent || status.leader !== null));
+}
+
+/** Whether most voters of one of these nodes are working members of its group. */
+export function hasWorkingMajority(statuses: readonly NodeStatus[]): boolean {
+  return statuses.some((one) => {
+    const working = statuses.filter((other) => isWorking(other, one)).map(({ id }) => id);
     return isMajority(working, idsOf(one.members, "voter"));
   });
 }

@@ -4,6 +4,7 @@ import { describe, expect, test } from "vitest";
 import { membershipStatus } from "../../src/cluster/errors.ts";
 import { internalPath, type MemberStatus, type RefusalCode } from "../../src/protocol/calls.ts";
 import { recoveryConfirmation } from "../../src/protocol/membership.ts";
+import { pause } from "../../src/support/time.ts";
 import { failure, TestClient } from "./client.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
 import { type Fault, faults, on, refuse } from "../cluster/faults.ts";
@@ -226,6 +227,21 @@ describe("hazard-37 a recovery", () => {
     expect(asked(client, internalPath.recover)).toEqual([]);
   });
 
+  test.each([0, 50])("is refused if a short timeout ends before an election of nodes %i ms away", async (delayMs) => {
+    const client = new TestClient();
+    client.group.members = ["n1", "n2", "n3"].map((id) => member(id));
+    client.group.elect(null);
+    const distant: Fault = async ({ signal }, proceed) => {
+      await pause(delayMs);
+      signal.throwIfAborted();
+      return proceed();
+    };
+    for (const id of ["n1", "n3"]) client.group.faults.set(id, on(internalPath.status, distant));
+    const answer = await failure(await post(client, "recover?force=true&timeout=20ms", confirmed));
+    expect(answer).toEqual({ status: 409, code: "group_alive", ambiguous: false });
+    expect(asked(client, internalPath.recover)).toEqual([]);
+  });
+
   test("is refused while the group is overloaded, even with force", async () => {
     const client = new TestClient();
     client.group.faults.set("n1", on(internalPath.query, faults.overloaded));
@@ -257,6 +273,7 @@ describe("hazard-37 a recovery", () => {
   test("is refused if another survivor has a newer log, unless forced", async () => {
     const client = new TestClient();
     lost(client);
+    client.group.members = [member("n1"), member("n2"), member("n3", { role: "learner" })];
     client.group.faults.delete("n3");
     client.group.faults.set(
       "n2",

@@ -145,6 +145,7 @@ describe("hazard-37 a group that lost its majority", () => {
     );
     for (const id of lost) {
       faults.missing.add(group.object(id));
+      faults.silent.add(group.object(id));
       faults.cut(group.object(survivor), group.object(id));
     }
     const recovered = await client.call("POST", "cluster/recover?timeout=3s", confirmed(survivor));
@@ -156,6 +157,7 @@ describe("hazard-37 a group that lost its majority", () => {
     // The former majority is back, and does not know of the recovery.
     faults.heal();
     faults.missing.clear();
+    faults.silent.clear();
     for (const id of lost) {
       await eventually(`the end of ${id}`, async () => {
         const { standing } = await group.status(id);

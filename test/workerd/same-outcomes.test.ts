@@ -89,7 +89,7 @@ test("a forced recovery keeps the acknowledged writes in the survivor's log, als
   faults.cut(group.object(leader.id), group.object(survivor));
   faults.cut(group.object(other), group.object(survivor));
   await group.abort(survivor);
-  faults.silent.add(group.object(leader.id));
+  for (const id of [leader.id, other]) faults.silent.add(group.object(id));
   const recovered = await client.call("POST", "cluster/recover?timeout=4s", {
     node: survivor,
     confirm: recoveryConfirmation,
