@@ -2,8 +2,8 @@
 
 import type { SchemaEntry } from "../../node/snapshot/table-shape.ts";
 import { folded, type Token, tokensOf } from "../../sql/tokens.ts";
-import { beginOf, replaces, type Statement } from "./statement.ts";
-import { childrenOf, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
+import { beginOf, makesJson, replaces, type Statement } from "./statement.ts";
+import { childrenOf, isReal, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
 
 /** Returns these tokens, and those of all views that they use. */
 export function withViews(tokens: readonly Token[], { entries }: WatchedSchema): readonly Token[] {
@@ -96,15 +96,28 @@ export function changedBy(statement: Statement, schema: WatchedSchema): readonly
   return schema.tables.filter(({ name }) => targets.includes(folded(name)));
 }
 
-/** Whether a table may compute something from the statement's JSON that it would not compute from the stored row. */
-export function mayPassJson(statement: Statement, schema: WatchedSchema): boolean {
-  if (!schema.tables.some(({ tellsJson }) => tellsJson)) return false;
-  const tokens = withViews(withTriggers(statement, schema).flat(), schema);
-  const makesJson = tokens.some(
-    ({ value }, at) => value.startsWith("json") || (value === "-" && tokens[at + 1]?.key === ">"),
-  );
+/**
+ * Whether a table may compute something from a value of the statement that it would not compute from the stored row. SQLite does
+ * not store that a text is JSON, and a column without a type stores a whole real from a generated column as an integer.
+ */
+export function mayPassUnstored(statement: Statement, schema: WatchedSchema): boolean {
+  const { entries, tables } = schema;
+  if (!tables.some(({ tellsJson, tellsReals }) => tellsJson || tellsReals)) return false;
+  // The action of a foreign key passes on a key, and can run the triggers of any table.
+  const parents = actingParents(statement, schema);
+  const others = parents.length === 0 ? [] : entries.filter(({ type }) => type === "trigger");
+  const reached = [...withTriggers(statement, schema), ...others.map(({ sql }) => tokensOf(sql))];
+  const tokens = withViews(reached.flat(), schema);
+  const names = new Set(tokens.map(({ value }) => value));
+  const generated = tables.flatMap((table) => {
+    const isWhole = parents.includes(table) || (names.has("*") && names.has(folded(table.name)));
+    return table.generated.filter(({ name }) => isWhole || names.has(folded(name)));
+  });
+  const passesJson = makesJson(tokens) || generated.length > 0;
+  const passesReals = generated.some(isReal);
   return changedBy(statement, schema).some(
-    ({ tellsJson, definition }) => tellsJson && (makesJson || /\bDEFAULT\W*json/i.test(definition)),
+    ({ tellsJson, tellsReals, hasJsonDefault }) =>
+      (tellsJson && (passesJson || hasJsonDefault)) || (tellsReals && passesReals),
   );
 }
 

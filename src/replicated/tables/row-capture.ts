@@ -11,7 +11,14 @@ import type { Sql } from "../../state-machine.ts";
 import type { Frame } from "./class-pragmas.ts";
 import { createFence } from "./fence.ts";
 import { LastWrite } from "./last-write.ts";
-import { changedBy, mayCascadeInOtherOrder, mayPassJson, readsSearch, replacedUnseen, withTriggers } from "./reach.ts";
+import {
+  changedBy,
+  mayCascadeInOtherOrder,
+  mayPassUnstored,
+  readsSearch,
+  replacedUnseen,
+  withTriggers,
+} from "./reach.ts";
 import {
   bytesPerChange,
   type Change,
@@ -512,7 +519,7 @@ function repeatable(last: Written | null, schema: WatchedSchema, takesDates: boo
       mayUseVaryingDefault(statement, schema) ||
       mayCascadeInOtherOrder(statement, schema) ||
       // A node that gets the rows by a snapshot would compute other values, or refuse them.
-      mayPassJson(statement, schema) ||
+      mayPassUnstored(statement, schema) ||
       // A node that sends a snapshot would not see these rows go.
       replacedUnseen(statement, schema).length > 0
     ) {

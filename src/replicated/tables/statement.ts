@@ -76,6 +76,11 @@ export function replaces(tokens: readonly Token[]): boolean {
   return tokens.some(({ key }, at) => key === "replace" && tokens[at + 1]?.key !== "(");
 }
 
+/** Whether SQL has a function or an operator that may return JSON. */
+export function makesJson(tokens: readonly Token[]): boolean {
+  return tokens.some(({ value }, at) => value.startsWith("json") || (value === "-" && tokens[at + 1]?.key === ">"));
+}
+
 /** What is not known here, SQLite or the platform refuses. */
 function kindOf(tokens: readonly Token[]): Statement["kind"] {
   const first = tokens[0]?.key ?? "";

@@ -15,7 +15,7 @@ import { folded, type Token, tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { modeTable } from "./fence.ts";
-import { mayVary, replaces } from "./statement.ts";
+import { makesJson, mayVary, replaces } from "./statement.ts";
 
 export interface WatchedTable extends TableShape {
   /** Its position among the tables, which is the same on every node. */
@@ -28,6 +28,10 @@ export interface WatchedTable extends TableShape {
   readonly varyingDefaults: readonly string[];
   /** Whether a check, a generated column or an index tells the result of a JSON function from the same text, as it is stored. */
   readonly tellsJson: boolean;
+  /** Whether one of them uses a column without a type, and so tells a whole real from an integer. */
+  readonly tellsReals: boolean;
+  readonly hasJsonDefault: boolean;
+  readonly generated: readonly { readonly name: string; readonly type: string }[];
 }
 
 export interface WatchedSchema {
@@ -39,7 +43,7 @@ export interface WatchedSchema {
   readonly hasTriggers: boolean;
   /** Whether a constraint or a trigger resolves conflicts with `REPLACE`. */
   readonly hasReplacements: boolean;
-  /** Whether a row that a statement has left can be refused when it is stored again. JSON functions tell JSON from the same text. */
+  /** Whether a row that a statement has left can be refused when it is stored again. See `tellsJson` and `tellsReals`. */
   readonly mayRefuseRows: boolean;
   /** Whether a trigger, a view or the action of a foreign key may do something else on another node. */
   readonly hasVaryingCode: boolean;
@@ -74,9 +78,9 @@ export function readWatchedSchema(sql: Sql): WatchedSchema {
     hasReactions: hasForeignKeys || hasTriggers || searches.length > 0,
     hasTriggers,
     hasReplacements: entries.some((entry) => /replace/i.test(entry.sql) && replaces(tokensOf(entry.sql))),
-    mayRefuseRows: entries.some((entry) =>
-      /\bcheck\b|\bjsonb?_(?:array|object|quote|insert|replace|set)/i.test(entry.sql),
-    ),
+    mayRefuseRows:
+      entries.some((entry) => /\bcheck\b|\bjsonb?_(?:array|object|quote|insert|replace|set)/i.test(entry.sql)) ||
+      (tables.some(({ tellsReals }) => tellsReals) && tables.some(({ generated }) => generated.some(isReal))),
     hasVaryingCode:
       entries.some((entry) => ["trigger", "view"].includes(entry.type) && mayVary(tokensOf(entry.sql))) ||
       (hasIndirectDefaults && tables.some(({ varyingDefaults }) => varyingDefaults.length > 0)),
@@ -107,6 +111,10 @@ export function triggersOn(
   return triggers.map((trigger, at) => `CREATE TRIGGER ${triggerPrefix}${table.number}_${at} ${trigger}`);
 }
 
+export function isReal({ type }: { readonly type: string }): boolean {
+  return /REAL|FLOA|DOUB/i.test(type);
+}
+
 export function refersToItself({ name, parents }: WatchedTable): boolean {
   return parents.includes(folded(name));
 }
@@ -133,14 +141,17 @@ function readTable(sql: Sql, name: string): Omit<WatchedTable, "number"> {
   const shape = readShape(sql, name);
   const select = "SELECT name, dflt_value AS text FROM pragma_table_xinfo(?) WHERE dflt_value IS NOT NULL";
   const defaults = sql.exec<{ name: string; text: string }>(select, name).toArray();
+  const generated = "SELECT name, type FROM pragma_table_xinfo(?) WHERE hidden > 1";
+  const used = new Set(expressionsOf(shape).map(({ value }) => value));
   return {
     ...shape,
     looseColumns: shape.columns.filter((column) => !shape.uniqueColumns.has(column)),
     parents: parentsOf(shape.definition),
     varyingDefaults: defaults.filter(({ text }) => mayVary(tokensOf(text))).map((column) => column.name),
-    tellsJson: expressionsOf(shape).some(({ value }) =>
-      /^jsonb?_(?:array|object|quote|insert|replace|set)$/.test(value),
-    ),
+    tellsJson: [...used].some((value) => /^jsonb?_(?:array|object|quote|insert|replace|set)$/.test(value)),
+    tellsReals: [...shape.affinities].some(([column, affinity]) => affinity === "none" && used.has(folded(column))),
+    hasJsonDefault: defaults.some(({ text }) => makesJson(tokensOf(text))),
+    generated: sql.exec<{ name: string; type: string }>(generated, name).toArray(),
   };
 }
 

@@ -712,6 +712,42 @@ test("many rows with a column that tells JSON from text are the same after a sna
   expect(exactRows(bySnapshot(leader, new Any(schema)).sql)).toEqual(exactRows(leader.sql));
 });
 
+const cards = "CREATE TABLE t (data, card AS (json_array(data)) STORED)";
+const sources = ["CREATE TABLE u (n, list AS (json_array(n)), price REAL AS (n * 2))", "INSERT INTO u VALUES (1)"];
+const halves = "CREATE TABLE t (data, half AS (data / 4) STORED)";
+
+test.each([
+  [
+    "a default",
+    ["CREATE TABLE t (data DEFAULT ('[[1]]' -> 0), card AS (json_array(data)) STORED)"],
+    "INSERT INTO t (rowid) VALUES (1)",
+  ],
+  ["a generated column with JSON", [cards, ...sources], "INSERT INTO t VALUES ((SELECT list FROM u))"],
+  ["a generated real", [halves, ...sources], "INSERT INTO t VALUES ((SELECT price FROM u))"],
+  [
+    "the trigger of a cascade",
+    [
+      cards,
+      "CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE c (p REFERENCES p ON DELETE CASCADE)",
+      "CREATE TRIGGER gone AFTER DELETE ON c BEGIN INSERT INTO t VALUES (json_array(OLD.p)); END",
+      "INSERT INTO p VALUES (1); INSERT INTO c VALUES (1)",
+    ],
+    "DELETE FROM p",
+  ],
+])("what a table computes from %s in a large call is the same after a snapshot", (_, tables, statement) => {
+  const schema = [...tables, "CREATE TABLE many (i)"];
+  const leader = new ClassNode(new Any(schema));
+  const steps = [`${series(5100)} INSERT INTO many SELECT i FROM s`, "DELETE FROM many", statement];
+  expect(leader.apply(write("run", ...steps))).toMatchObject({ value: ["done", "done", "done"] });
+  expect(exactRows(bySnapshot(leader, new Any(schema)).sql)).toEqual(exactRows(leader.sql));
+});
+
+test("a row that is refused when a generated real has become an integer fails its call only", () => {
+  const leader = new ClassNode(new Any([...sources, "CREATE TABLE t (data, per AS (1 / (data / 4)) NOT NULL)"]));
+  expect(leader.apply(write("run", "INSERT INTO t VALUES ((SELECT price FROM u))"))).toMatchObject({ kind: "threw" });
+  expect(leader.apply(write("run", "INSERT INTO t VALUES (8)"))).toMatchObject({ value: ["done"] });
+});
+
 test("a table can't be created from the tables of a full-text index", () => {
   const search = ["CREATE TABLE t (a)", "CREATE VIRTUAL TABLE f USING fts5(a, content = 't')"];
   expect(failureOf(...search, "CREATE TABLE c AS SELECT id FROM f_docsize")).toContain("could compute other rows");
