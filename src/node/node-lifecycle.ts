@@ -13,7 +13,7 @@ import { callFounder, type Tables } from "./membership/bootstrap.ts";
 import { AlarmTimer, MonotonicClock, type Timers } from "./timers.ts";
 import { GroupMembership } from "./membership/group-membership.ts";
 import { generationOf } from "./membership/identity.ts";
-import { findSuccessor, MemberRecord, recordMembers } from "./membership/member-record.ts";
+import { MemberRecord, recordMembers, visitRecorded } from "./membership/member-record.ts";
 import { MembershipStorage } from "./membership/membership-storage.ts";
 import { RecoveryNotices } from "./membership/peer-probes.ts";
 import { repairEnvironment } from "./membership/repairer.ts";
@@ -268,7 +268,7 @@ export class NodeLifecycle {
       setMembers: (ids) => budget.configure(ids.filter((id) => id !== stored.identity.node).map(objectOf), stallMs),
       storeSize: size,
       repair,
-      ...(repair !== null && { findSuccessor: () => findSuccessor(this.limitedEnv, stored.identity) }),
+      ...(repair !== null && { visitRecorded: (visit) => visitRecorded(this.limitedEnv, stored.identity, visit) }),
       version: versionOf(env.RAFT_VERSION),
       notifyMonitor: () => notifyMonitor(this.limitedEnv, stored.identity.group),
       abort: (reason, entry) => {

@@ -103,6 +103,13 @@ describe("a group of three", { timeout }, () => {
     expect(await members()).toBe("r1-weur r2-enam r3-eeur");
   });
 
+  test("is not founded again by two nodes that lose their storage after the third was replaced", async () => {
+    wipe("n1");
+    await useAndWait(2);
+    for (const id of ["n2", "n3"]) wipe(id);
+    expect((await ask("GET", "kv/a")).status).toBe(503);
+  });
+
   test("replaces an unreachable node after half an hour, without a request and although all nodes restart", async () => {
     faults.dead.add("n2");
     await useAndWait(15);

@@ -84,22 +84,20 @@ export async function findExistingGroup(env: Env, group: string, node: NodeId): 
 }
 
 /**
- * Returns the status of a member whose group has removed this founder, or null if none is found. After repairs no listed node may
- * be left to refuse those that return without their storage.
+ * Visits each recorded member that has a log, as soon as it responds. After repairs no listed node may be left to refuse a founder
+ * that returns without its storage.
  */
-export async function findSuccessor(env: Env, { group, groupId, node }: Identity): Promise<NodeStatus | null> {
-  const ask = async (id: NodeId): Promise<NodeStatus> => {
-    const status = await askStatus(env, group, id);
-    const isMember = status?.groupId === groupId && status.standing === "member";
-    if (isMember && status.members.every((member) => member.id !== node)) return status;
-    throw new Error(`${id} knows of no removal`);
+export async function visitRecorded(
+  env: Env,
+  { group, node }: Identity,
+  visit: (status: NodeStatus) => Promise<void>,
+): Promise<void> {
+  const ask = async (id: NodeId): Promise<void> => {
+    const status = await askStatus(env, group, id).catch(() => null);
+    if (status?.standing === "member" && status.log.lastIndex > 0) await visit(status);
   };
-  try {
-    const recorded = await recordMembers(env, { group, groupId: "" }, []);
-    return await Promise.any(recorded.filter((id) => id !== node).map(ask));
-  } catch {
-    return null;
-  }
+  const recorded = await recordMembers(env, { group, groupId: "" }, []).catch(() => []);
+  await Promise.all(recorded.filter((id) => id !== node).map(ask));
 }
 
 /** Returns null for an object without a node. */

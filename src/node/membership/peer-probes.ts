@@ -18,7 +18,7 @@ export interface PeerProbesHost {
   readonly environment: {
     readonly timers: Timers;
     /** Missing unless groups repair themselves. */
-    findSuccessor?(): Promise<NodeStatus | null>;
+    visitRecorded?(visit: (status: NodeStatus) => Promise<void>): Promise<void>;
   };
 }
 
@@ -69,8 +69,9 @@ export class PeerProbes {
     postpone(true, this.host.nowMs());
     const silence = Promise.withResolvers<void>();
     const cancel = this.host.environment.timers.start(silence.resolve, maxPostponementMs);
-    const asked = [...peersWithUnknownStorage.map((id) => this.askForStorage(id)), this.askForSuccessor()];
-    await Promise.race([Promise.all(asked), silence.promise]);
+    const asked = peersWithUnknownStorage.map((id) => this.askForStorage(id));
+    const recorded = this.host.environment.visitRecorded?.((member) => this.askRecorded(member));
+    await Promise.race([Promise.all([...asked, recorded]), silence.promise]);
     cancel();
     postpone(false, this.host.nowMs());
   }
@@ -85,13 +86,16 @@ export class PeerProbes {
     }
   }
 
-  private async askForSuccessor(): Promise<void> {
-    const { driver, membership, environment } = this.host;
-    const successor = (await environment.findSuccessor?.()) ?? null;
-    if (successor === null || !driver.isActive) return;
-    const { id, leader, members } = successor;
-    const reason = `the group has removed this node, according to ${id}`;
-    membership.retire({ standing: "removed", reason, leader, members });
+  /** A member that has joined later refuses the frame if it knows this node by another storage, or belongs to a later group. */
+  private async askRecorded({ id, groupId, leader, members }: NodeStatus): Promise<void> {
+    const { driver, membership } = this.host;
+    if (!driver.isActive) return;
+    if (groupId !== membership.identity.groupId || members.some((member) => member.id === driver.raft.id)) {
+      await this.host.peers.probe(id);
+    } else {
+      const reason = `the group has removed this node, according to ${id}`;
+      membership.retire({ standing: "removed", reason, leader, members });
+    }
   }
 
   private async askForStorage(peer: NodeId): Promise<void> {
