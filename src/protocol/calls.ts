@@ -154,6 +154,9 @@ export function objectName(group: string, node: string): string {
 /** The HTTP status of all refusals. The body is a `Refusal`. */
 export const refusalStatus = 421;
 
+/** The refusal of an object that has no node and may not create one. From a member it means that its storage is lost. */
+export const unlistedMessage = "RAFT_MEMBERS does not list this node.";
+
 /** The reason why a node refused a request. */
 export type RefusalCode =
   /** The node does not lead. It did not accept the command, so the caller can safely send it to the named leader. */

@@ -96,6 +96,16 @@ test("the first look at an idle group finds a lost storage", () =>
     expect((await operator.cluster()).health?.findings).toMatchObject([{ code: "storage_lost", nodes: ["n2"] }]);
   }));
 
+test("a lost storage is also found in a node that was added later", () =>
+  monitored({}, async (operator) => {
+    const body = JSON.stringify({ id: "n4", role: "learner" });
+    served(await operator.user.ask("POST", "cluster/members", { body }));
+    await operator.world.sleep(restMs);
+    operator.world.object("default/n4").wipe();
+    const { health } = await operator.cluster();
+    expect(health?.findings).toMatchObject([{ code: "storage_lost", nodes: ["n4"], replaceable: true }]);
+  }));
+
 test("a new isolate reports on the present members and roles, also if the first nodes are gone", () =>
   monitored({}, async (operator) => {
     const change = async (...changes: readonly object[]) =>

@@ -98,7 +98,10 @@ function toleranceOf(voters: number): number {
 }
 
 const votersIn = ({ nodes }: GroupState): NodeState[] => nodes.filter(({ member }) => member === "voter");
-const isFenced = ({ standing }: NodeState): boolean => standing === "fenced" || standing === "superseded";
+/** Without its storage, a node of wrangler.toml begins anew and is fenced. One that was added later stays empty. */
+const isLost = ({ standing, reason }: NodeState): boolean => standing === "fenced" || reason === "empty";
+const isSilent = (node: NodeState): boolean => !node.reachable && !isLost(node);
+const isFenced = (node: NodeState): boolean => isLost(node) || node.standing === "superseded";
 const isOut = (node: NodeState): boolean => !node.reachable || isFenced(node) || node.paused !== undefined;
 
 function hasMajority(state: GroupState): boolean {
@@ -121,12 +124,12 @@ const platformLimits = new Set(["spending_limit", "quota"]);
 function availabilityIn(state: GroupState): Finding[] {
   const { nodes } = state;
   const voters = votersIn(state);
-  const [silent, out] = [nodes.filter(({ reachable }) => !reachable), voters.filter(isOut)];
+  const [silent, out] = [nodes.filter(isSilent), voters.filter(isOut)];
   const fenced = nodes.filter(isFenced);
   const replaceable = isAvailable(state) && ({ replaceable: true } as const);
   const found: Finding[] = [];
   if (!hasMajority(state)) {
-    const fault = out.every(({ reachable }) => !reachable) ? doNot(out, "respond") : doNot(out, "take part");
+    const fault = out.every(isSilent) ? doNot(out, "respond") : doNot(out, "take part");
     const advice =
       "The group resumes automatically as soon as a majority is back. If the majority is permanently lost, `raftctl recover` restarts the group from a survivor, which can lose the latest writes.";
     found.push(finding("no_majority", out, `${fault}, so there is no majority. Writes wait.`, advice));
@@ -152,10 +155,8 @@ function availabilityIn(state: GroupState): Finding[] {
   if (fenced.length > 0) {
     const remedy = hasMajority(state) ? "`raftctl members replace` replaces it." : "It does not return by itself.";
     const advice = `Such a node neither votes nor stores entries. ${remedy}`;
-    const text = `The storage of ${namesOf(fenced)} was lost, or a recovery has excluded it.`;
-    const isLost = fenced.every(({ standing }) => standing === "fenced");
-    const lost = finding("storage_lost", fenced, isLost ? `The storage of ${namesOf(fenced)} was lost.` : text, advice);
-    found.push({ ...lost, ...replaceable });
+    const text = `The storage of ${namesOf(fenced)} was lost${fenced.every(isLost) ? "" : ", or a recovery has excluded it"}.`;
+    found.push({ ...finding("storage_lost", fenced, text, advice), ...replaceable });
   }
   return found;
 }

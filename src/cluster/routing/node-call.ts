@@ -10,6 +10,7 @@ import {
   type ReadBounds,
   type Refusal,
   refusalStatus,
+  unlistedMessage,
 } from "../../protocol/calls.ts";
 import type { Location } from "../../support/distances.ts";
 import { parseJson } from "../../protocol/json.ts";
@@ -55,7 +56,8 @@ export type CallResult =
   /** The node did not respond. The call may have reached it and taken effect. */
   | {
       readonly kind: "unreachable";
-      readonly reason: "timeout" | "unreachable";
+      /** An `empty` object has responded, but has no node. */
+      readonly reason: "timeout" | "unreachable" | "empty";
       /** The message of the stub's error, and the limit of the platform that it names. */
       readonly error?: string;
       readonly platform?: PlatformRefusal | undefined;
@@ -158,11 +160,12 @@ export function readPosition(headers: Headers): Position {
 
 /** Interprets a response whose body was read. */
 export function readAnswer(status: number, headers: Headers, body: Uint8Array): CallResult {
+  const refusal = status === refusalStatus ? (parseJson(body) as Partial<Refusal> | null | undefined) : undefined;
+  if (refusal?.message === unlistedMessage) return { kind: "unreachable", reason: "empty" };
   // The platform responds itself if it cannot reach an object. Only a node sets this header.
   if (headers.get(internalHeader.node) === null) return unreachable;
   const position = readPosition(headers);
   if (status === 200) return { kind: "answer", body, position };
-  const refusal = status === refusalStatus ? (parseJson(body) as Partial<Refusal> | null | undefined) : undefined;
   if (typeof refusal?.code !== "string") return unreachable;
   // A refusal may have taken effect unless it says otherwise.
   const { code, message = "", ambiguous = true, members = [] } = refusal;

@@ -1,7 +1,7 @@
 /** Handles calls that create a node, replace it, take it past an entry, recover its group, or delete it. */
 
 import { type Env, identifiersIn, isGroupName, isIdentifier, readMembers } from "../../env.ts";
-import { internalHeader, internalPath, type SkipAnswer } from "../../protocol/calls.ts";
+import { internalHeader, internalPath, type SkipAnswer, unlistedMessage } from "../../protocol/calls.ts";
 import { fieldsIn, parseJson } from "../../protocol/json.ts";
 import {
   epochOf,
@@ -51,7 +51,7 @@ export class LifecycleCalls {
   async bootstrap({ group, node }: NodeName): Promise<RunningNode | string> {
     const { lifecycle, env } = this;
     if (!isGroupName(group)) return "The group's name is missing or invalid.";
-    if (!readMembers(env).some(({ id }) => id === node)) return "RAFT_MEMBERS does not list this node.";
+    if (!readMembers(env).some(({ id }) => id === node)) return unlistedMessage;
     // Concurrent calls share one search: a second one would find the record of the first.
     this.groupSearch ??= findExistingGroup(env, group, node).finally(() => (this.groupSearch = null));
     const existing = await this.groupSearch;
