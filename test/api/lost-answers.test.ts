@@ -84,7 +84,13 @@ class Trial {
     // So that a renewal changes the state.
     this.worker.group.timeMs += 1000;
     if (isStuck === true) this.worker.group.failed = { index: 9, term: 1, reason: "It throws." };
-    if (isLeaderless === true) this.worker.group.leader = null;
+    if (isLeaderless === true) {
+      const { group } = this.worker;
+      group.leader = null;
+      // Two of its three voters are lost.
+      group.members = ["n1", "n2", "n3"].map((id) => ({ id, role: "voter", promoting: false }));
+      for (const id of ["n2", "n3"]) group.faults.set(id, faults.throwing);
+    }
     this.calls = 0;
   }
 
