@@ -34,7 +34,7 @@ new_sqlite_classes = ["${isStore ? "KeyValueNode" : "Notes"}"]
 # A leader calls its peers for as long as it leads. A limit above the default needs Workers Paid.
 [limits]
 subrequests = 10_000_000
-# For large backups. And an entry of the log that needs more time than this would end every node again and again.
+# Large backups, and deletions in groups with many millions of keys, need more than the default of 30 s.
 cpu_ms = 300_000
 
 # Stores what the nodes log, without a line or a trace for each heartbeat.

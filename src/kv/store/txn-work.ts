@@ -30,8 +30,6 @@ const workOfUnchanged = 1 / 4;
 const workOfStep = 1 / 2;
 /** A write within a range divides it, and each part takes its own statements. */
 const workOfCut = 48;
-/** The puts of a transaction may pass over so many pending deletions, whatever their size. */
-const freeDeletions = 2;
 /** To pass over a key of a lease. */
 const workOfLeaseKey = 1 / 2;
 /** To read an item at once, and not after the transaction. */
@@ -114,23 +112,26 @@ export class TxnWork {
     }
   }
 
-  /** To put a key that a pending deletion has deleted, a node may have to pass over the range or the lease of that deletion. */
+  /** For each put of a key that a pending deletion has deleted, that deletion. */
   private deletionsOfPuts(): PendingDeletion[] {
     const { index, pending } = this.parts;
-    if (pending.count <= freeDeletions) return [];
-    const deletions = [...partsOf(this.txn)].filter(isPut).flatMap(({ key }) => {
+    if (pending.isEmpty) return [];
+    return [...partsOf(this.txn)].filter(isPut).flatMap(({ key }) => {
       const before = index.newest(latin1FromBytes(key))?.unwritten;
       return (before && pending.find(before)) ?? [];
     });
-    const different = [...new Set(deletions)];
-    return different.length > freeDeletions ? different : [];
   }
 
   /** Each range passes over its deleted keys too, until a compaction removes them. */
   private *ofScans(): Generator<number, void> {
-    const { index, leases, meta, maxReadKeys } = this.parts;
+    const { index, leases, meta, maxReadKeys, deletedRows } = this.parts;
     const ranges = [...partsOf(this.txn)].filter(isRange).map(keyRange);
-    for (const { lease, range } of this.deletionsOfPuts()) {
+    // To find the reserved row of its key, each such put counts a block. To find the block, a node may have to pass over the
+    // range or the lease of the deletion. One pass is free, so that a single put is never refused.
+    const deletions = this.deletionsOfPuts();
+    yield Math.max(deletions.length - 1, 0) * deletedRows;
+    const different = new Set(deletions);
+    for (const { lease, range } of different.size > 1 ? different : []) {
       if (lease === null) ranges.push(range);
       else yield leases.countKnown(lease, maxReadKeys / workOfLeaseKey + 1) * workOfLeaseKey;
     }

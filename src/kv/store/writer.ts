@@ -148,6 +148,8 @@ const formerStepBytes = 128 * 1024;
 
 /** To finish a deletion takes about as long as to write so many rows. */
 const rowsPerDeletion = 8;
+/** To write a row takes about as long as to pass over so many keys. */
+const passedPerRow = 32;
 
 /** While so many deletions are pending, the leader proposes no command that can begin more, and no large lease expires. */
 export const maxPendingDeletions = 64;
@@ -222,17 +224,29 @@ export class LargeDeletions {
     return this.index.newest(key);
   }
 
-  /** Writes the next rows, fewer if their keys are long. Returns their number. */
+  /**
+   * Writes the next rows, fewer if their keys are long. Returns their number. To find its rows, a deletion may pass over all
+   * keys of its range or lease, so only the first one of a step may have many of those.
+   */
   step(rules: number | undefined): number {
     if (!follows(rules, exactRules)) return this.stepFirst({ rows: this.stepRows, keyBytes: formerStepBytes }).rows;
-    let [rows, keyBytes] = [0, 0];
+    let [rows, keyBytes, passable] = [0, 0, this.stepRows * passedPerRow];
     for (let work = 0; work < this.stepRows && keyBytes <= maxDeletedKeyBytes - maxKeyBytes && !this.pending.isEmpty;) {
+      if (work > 0) passable -= this.countPassed(passable);
+      if (passable <= 0) break;
       const written = this.stepFirst({ rows: this.stepRows - work, keyBytes: maxDeletedKeyBytes - keyBytes });
       rows += written.rows;
       keyBytes += written.keyBytes;
       work += written.rows + rowsPerDeletion;
     }
     return rows;
+  }
+
+  /** How many keys the first deletion may pass over, counted up to `most`. */
+  private countPassed(most: number): number {
+    const { first } = this.pending;
+    if (first === undefined) return 0;
+    return first.lease === null ? this.index.countKnown(first.range, most) : this.leases.countKnown(first.lease, most);
   }
 
   /** Writes rows of the first deletion. */

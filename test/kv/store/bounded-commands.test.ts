@@ -276,6 +276,39 @@ test("puts under many pending deletions count the keys of their leases", () => {
   expect(store.run(txn(puts.slice(0, 4)))).toMatchObject({ status: "txn" });
 });
 
+test("each put under a pending deletion counts a block of its keys", () => {
+  const store = new TestStore({ index: { ...defaultIndexLimits, deletedRows: 10 }, maxReadKeys: 500 });
+  runAll(store, numbered(0, 100));
+  store.run(clear);
+  expect(store.run(txn(numbered(0, 52)))).toMatchObject(tooMuch);
+  expect(store.run(txn(numbered(0, 51)))).toMatchObject({ status: "txn" });
+});
+
+test.each(["range", "lease"])("a timer command passes over the many keys of a %s at most once", (kind) => {
+  const finishedAtOnce = (laterKeys: number): number => {
+    const store = new TestStore({ index: { ...defaultIndexLimits, deletedRows: 64 } });
+    const lease = kind === "lease" ? { lease: "7" } : {};
+    const fill = (count: number, key: (at: number) => string): void => {
+      store.run({ kind: "leaseGrant", id: "7", ttlMs: 60_000 });
+      runAll(
+        store,
+        times(count, (at) => put(key(at), "", lease)),
+      );
+    };
+    const long = (at: number): string => `q/z${at}`.padEnd(2000, "z");
+    for (let round = 0; round < 6; round += 1) {
+      fill(17, long);
+      store.run(kind === "lease" ? { kind: "leaseRevoke", id: "7" } : clear);
+    }
+    // Each deletion has nothing left to write, and has yet to find that out.
+    fill(17, long);
+    fill(laterKeys, (at) => `q/${at}`);
+    store.run({ kind: "timer" });
+    return 6 - store.rows("kv_deletions");
+  };
+  expect([finishedAtOnce(0), finishedAtOnce(2100)]).toEqual([6, 1]);
+});
+
 test("a read at an old revision does not look at each pending deletion for each key", () => {
   const store = new TestStore(deferring);
   runAll(store, [...times(200, (at) => put(`p/${at >> 1}/${at}`, "")), ...numbered(0, 500)]);
