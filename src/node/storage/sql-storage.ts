@@ -54,9 +54,9 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoice
   monitoring: string | null = null;
   /** Returns the present record, or null to store none. */
   recordMonitoring: ((isAwake: boolean) => string | null) | null = null;
-  private hasMonitoringColumn = false;
   private savedReplica = firstRecord;
-  private hasReplicaColumn = false;
+  /** The columns of `raft_state`. */
+  private columns = new Set<string>();
   private readonly sql: Sql;
   transaction: <T>(work: () => T) => T;
   private lastIndex = 0;
@@ -105,8 +105,7 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoice
     const state = this.sql.exec<StateRow>("SELECT * FROM raft_state").toArray()[0];
     if (state === undefined) return null;
     assert(state.schema_version === schemaVersion, `storage of schema ${state.schema_version}, not ${schemaVersion}`);
-    this.hasReplicaColumn = state.replica !== undefined;
-    this.hasMonitoringColumn = state.monitoring !== undefined;
+    this.columns = new Set(Object.keys(state));
     this.monitoring = state.monitoring ?? null;
     this.recordMonitoring = null;
     // Only `saveWithReplica` writes this column.
@@ -178,7 +177,7 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoice
 
   saveLeaderChoice(choice: string): void {
     this.transaction(() => {
-      if (this.leaderChoice === null) this.write("ALTER TABLE raft_state ADD COLUMN leader_choice TEXT");
+      this.ensureColumn("leader_choice");
       this.write("UPDATE raft_state SET leader_choice = ?", choice);
     });
     this.leaderChoice = choice;
@@ -271,17 +270,20 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoice
     const record = this.recordMonitoring?.(isAwake) ?? null;
     if (record === null) return false;
     this.monitoring = record;
-    if (!this.hasMonitoringColumn) this.write("ALTER TABLE raft_state ADD COLUMN monitoring TEXT");
-    this.hasMonitoringColumn = true;
+    this.ensureColumn("monitoring");
     return true;
+  }
+
+  /** These are not in `CREATE TABLE`: an earlier release could not create a node in a table that has them. */
+  private ensureColumn(name: "leader_choice" | "monitoring" | "replica"): void {
+    if (!this.columns.has(name)) this.write(`ALTER TABLE raft_state ADD COLUMN ${name} TEXT`);
+    this.columns.add(name);
   }
 
   /** Changes columns of the node's row, and saves the replica's record with it if that has changed. */
   private saveWithReplica(assignment: string, ...values: (string | number | null)[]): void {
     if (this.replica === this.savedReplica) return this.write(`UPDATE raft_state SET ${assignment}`, ...values);
-    // Not in `CREATE TABLE`: an earlier release could not create a node in a table with this column.
-    if (!this.hasReplicaColumn) this.write("ALTER TABLE raft_state ADD COLUMN replica TEXT");
-    this.hasReplicaColumn = true;
+    this.ensureColumn("replica");
     this.write(`UPDATE raft_state SET ${assignment}, replica = ?`, ...values, JSON.stringify(this.replica));
     this.savedReplica = this.replica;
   }
