@@ -59,10 +59,10 @@ export async function copy(
       path,
       body: jsonText({ ...names, existing, revision: revision === undefined ? undefined : String(revision), cursor }),
     } as const;
-    // An empty key stays empty, so that the server refuses it.
-    const once = idempotencyKey === undefined ? {} : { idempotencyKey: idempotencyKey && `${idempotencyKey}/${count}` };
+    // oxlint-disable-next-line typescript/strict-boolean-expressions -- An empty key stays empty, so the server refuses it.
+    const once = { ...call, idempotencyKey: idempotencyKey && `${idempotencyKey}/${count}` } as CallOptions;
     const page: PageJson = await api
-      .write(wanted, { ...call, ...once }, (text) => jsonWith<PageJson>(text, "keys", "cursor", "revision"))
+      .write(wanted, once, (text) => jsonWith<PageJson>(text, "keys", "cursor", "revision"))
       .catch(after(done.keys));
     done = {
       keys: done.keys + page.keys,
@@ -86,8 +86,9 @@ function encoded(key: unknown): string {
 function after(keys: number): (error: unknown) => never {
   return (error) => {
     if (keys === 0 || !(error instanceof RaftError)) throw error;
-    // A repetition would reach a successor of the group.
-    const advice = error.code === "group_deleted" ? "" : " Repeat the call to continue.";
+    // A repetition would reach a successor of the group, or stop at the same key.
+    const advice =
+      error.code === "group_deleted" || error.code === "invalid_key" ? "" : " Repeat the call to continue.";
     const sentence = `${sentenceOf(error)} Keys done so far: ${keys}.${advice}`;
     throw new RaftError(error.code, sentence, { ambiguous: true, facts: { ...error.facts, keys }, cause: error });
   };

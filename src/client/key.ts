@@ -1,6 +1,6 @@
 /** Builds the conditions and operations of a transaction on one key. */
 
-import { checked } from "./arguments.ts";
+import { checkArguments, checked } from "./arguments.ts";
 import type {
   Bytes,
   Compare,
@@ -21,6 +21,7 @@ export class Key {
   private readonly name: Bytes;
 
   constructor(name: Bytes) {
+    checkArguments({ key: name });
     this.name = name;
   }
 

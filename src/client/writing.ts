@@ -53,15 +53,16 @@ export async function change<Result>(
   options: WriteOptions & Conditions & CallOptions,
 ): Promise<Result> {
   const { ifRevision, ifAbsent, ifPresent, idempotencyKey, signal, timeoutMs, ...rest } = checked(options);
+  // Without a key, an option such as `prefix` would select the keys.
+  checkArguments({ key });
   const twice = Object.keys(rest).find((name) => name === "key" || name in content);
   if (twice !== undefined) throw invalid(`\`${twice}\` is an argument, not an option.`);
   const compares = comparesOf(key, { ifRevision, ifAbsent, ifPresent });
   const operation = { [kind]: { ...rest, ...content, key } } as unknown as Operation;
   // Shows the key's revision if a condition does not hold.
   const failure: Operation[] = compares.length === 0 ? [] : [{ get: { key, keysOnly: true } }];
-  const once = idempotencyKey === undefined ? {} : { idempotencyKey };
   const txn = { if: compares, success: [operation], failure };
-  const written = transact(api, txn, { ...once, signal, timeoutMs }).catch((error: unknown) => {
+  const written = transact(api, txn, { idempotencyKey, signal, timeoutMs } as CallOptions).catch((error: unknown) => {
     throw withoutPath(error);
   });
   const { succeeded, results, revision } = await written;

@@ -2,7 +2,7 @@
 
 import { inspect } from "node:util";
 import { expect, test, vi } from "vitest";
-import { connect, type Fetch, type RaftClient, RaftError } from "../../src/client/index.ts";
+import { connect, type Fetch, key, type RaftClient, RaftError } from "../../src/client/index.ts";
 import { TestWorker } from "../cluster/test-worker.ts";
 
 const worker = new TestWorker();
@@ -204,3 +204,21 @@ test("a client that is printed does not show its token", () => {
   const client = connect({ fetch, token: "dr_secret", stream: true });
   expect(inspect(client, { depth: null }) + JSON.stringify(client)).not.toContain("dr_secret");
 });
+
+test.each([[undefined], [null], [7], [false], [["a"]], [{ prefix: "a" }]])(
+  "the key %j is refused unsent",
+  async (name) => {
+    const sent = vi.fn<Fetch>();
+    const client = connect({ fetch: sent, attempts: 1 }) as unknown as Loose;
+    const message = "invalid_parameter: `key` must be text or bytes";
+    for (const span of [{ prefix: "a" }, { all: true }, { start: "a" }, {}]) {
+      for (const method of ["delete", "take", "put", "putJson", "increment", "revert"] as const) {
+        await expect(
+          client[method]?.(name, ...calls[method].slice(1), method === "revert" ? {} : span),
+        ).rejects.toThrow(message);
+      }
+      expect(() => key(name as never).delete(span as never)).toThrow(message);
+    }
+    expect(sent).not.toHaveBeenCalled();
+  },
+);

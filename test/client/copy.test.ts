@@ -63,3 +63,11 @@ test("a source or an option of another kind is refused before anything is sent",
   ];
   await Promise.all(calls.map((call) => expect(call).rejects.toMatchObject({ code: "invalid_parameter" })));
 });
+
+test("a move that would stop at the same key again does not advise a repetition", async () => {
+  const raft = await withTwoPages();
+  await raft.put("a//x", "");
+  await raft.move({ prefix: "a/1" }, "a/!");
+  const call = raft.move({ prefix: "a/" }, "a", { existing: "replace" });
+  await expect(call).rejects.toThrow(/^invalid_key: .* Keys done so far: \d+\.$/);
+});
