@@ -166,7 +166,7 @@ function consulValue(json: Json, path: string): Pick<Dialectal, "entry" | "space
   const flags = fields.value("flags") ?? 0;
   const entry = checkedEntry(fields, {
     key: encoder.encode(fields.text("key") ?? fields.refuse("key", "is required")),
-    value: base64Of(fields, "value", fields.text("value") ?? ""),
+    ...optionalValue(fields),
     contentType: "",
     metadata: Number(flags) === 0 ? "" : dumpedMetadata({ flags }, fields.refuse),
     lifetime: null,
@@ -181,11 +181,17 @@ function etcdEntry(json: Json, path: string): Entry {
   const lease = fields.int64("lease") ?? "0";
   return checkedEntry(fields, {
     key: base64Of(fields, "key", fields.text("key") ?? ""),
-    value: base64Of(fields, "value", fields.text("value") ?? ""),
+    ...optionalValue(fields),
     contentType: "",
     metadata: "",
     lifetime: lease === "0" ? null : { leftMs: null, lease },
   });
+}
+
+/** etcd and Consul write no value for an empty one. A dump of keys alone looks the same. */
+function optionalValue(fields: Fields): Pick<Entry, "value" | "lacksValue"> {
+  const text = fields.text("value");
+  return { value: base64Of(fields, "value", text ?? ""), ...(text === undefined && { lacksValue: true }) };
 }
 
 const encoder = new TextEncoder();

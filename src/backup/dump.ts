@@ -182,7 +182,8 @@ export class DumpReader {
       this.keys += 1;
       this.content.add(entry);
       const { prefixBytes = 0, source } = this.section ?? {};
-      return [...before, ...this.unlessHeld({ ...entry, prefixBytes, ...(source && { source }) })];
+      const asEmpty = this.acceptsLoss && { lacksValue: false };
+      return [...before, ...this.unlessHeld({ ...entry, ...asEmpty, prefixBytes, ...(source && { source }) })];
     });
   }
 
@@ -198,7 +199,7 @@ export class DumpReader {
     }
   }
 
-  /** etcd leaves out an empty value, so only a dump without any value shows a loss. It must not empty existing keys. */
+  /** etcd leaves out an empty value, so only a dump without any value shows a loss. */
   private unlessHeld(entry: DumpedEntry): DumpedEntry[] {
     if (this.format !== "etcd" || this.held === null) return [entry];
     this.held.push(entry);

@@ -37,6 +37,8 @@ export interface Entry {
   readonly key: Uint8Array;
   /** Null for a deletion. */
   readonly value: Uint8Array | null;
+  /** Whether the value is empty only because the dump has none. It must not replace one that is not empty. */
+  readonly lacksValue?: boolean;
   /** Empty for none. */
   readonly contentType: string;
   /** JSON text. Empty for none. */

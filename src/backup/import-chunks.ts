@@ -14,7 +14,7 @@ export interface ImportedEntry extends Entry {
 export interface ImportCounts {
   created: number;
   replaced: number;
-  /** Keys that `ifAbsent` left as they were. */
+  /** Keys that `ifAbsent` or an entry without a value left as they were. */
   skipped: number;
   /** Keys that are left out because their lifetime had ended, or is unknown. */
   expired: number;
@@ -70,6 +70,8 @@ export class ChunkWindow {
     if (slot !== undefined) {
       // The commands of a call may overtake each other, so a key must not be in two of them.
       if (slot.chunk.bytes + bytes > chunkBytes) return "full";
+      // Only the store can decide whether it replaces the earlier value.
+      if (entry.lacksValue === true) return "full";
       slot.chunk.entries[slot.at] = entry;
       slot.chunk.bytes += bytes;
     } else {

@@ -145,9 +145,10 @@ export class Importer {
         const { items, position } = await store.query("many", { kind: "getMany", keys, withValues: false });
         this.position = position;
         for (const [at, item] of items.entries()) {
-          const isDeletion = alive[from + at]?.value === null;
-          if (isDeletion) this.counts.deleted += Number(item !== null);
-          else this.counts[item === null ? "created" : this.options.ifAbsent ? "skipped" : "replaced"] += 1;
+          const entry = alive[from + at];
+          const isKept = this.options.ifAbsent || (entry?.lacksValue === true && item?.valueBytes !== 0);
+          if (entry?.value === null) this.counts.deleted += Number(item !== null);
+          else this.counts[item === null ? "created" : isKept ? "skipped" : "replaced"] += 1;
         }
       }
     }
@@ -197,7 +198,7 @@ export class Importer {
   }
 
   /**
-   * Makes the store remember the chunks whose keys `ifAbsent` has all skipped, before any later chunk is sent. Returns the
+   * Makes the store remember the chunks whose keys were all skipped, before any later chunk is sent. Returns the
    * results that replace the first ones.
    */
   private async seal(
@@ -313,7 +314,7 @@ export class Importer {
     return encodeCommand({ body, idempotency, ...(isLine && { isLine }) });
   }
 
-  private operationOf({ key, value, contentType, metadata, lifetime, keeps }: ImportedEntry): Operation {
+  private operationOf({ key, value, lacksValue, contentType, metadata, lifetime, keeps }: ImportedEntry): Operation {
     if (value === null) return deleteOperation(oneKey(key));
     // Its result differs from that of a skipped key.
     if (keeps === "all") return single(emptyTxn);
@@ -322,8 +323,13 @@ export class Importer {
     const lease = shared === null ? {} : { lease: this.leases.idOf(shared) };
     const ttl = lifetime !== null && shared === null ? { ttlMs: lifetime.leftMs ?? 0 } : {};
     const put = putOperation({ key, value, contentType, metadata, ...lease, ...ttl });
-    if (!this.options.ifAbsent) return put;
-    return { ...single(put), compares: [{ ...oneKey(key), target: "create", result: "equal", operand: 0 }] };
+    if (this.options.ifAbsent) {
+      return { ...single(put), compares: [{ ...oneKey(key), target: "create", result: "equal", operand: 0 }] };
+    }
+    if (lacksValue !== true) return put;
+    // The comparison also fails for a missing key.
+    const hasValue = { ...oneKey(key), target: "value", result: "notEqual", operand: value } as const;
+    return { ...emptyTxn, compares: [hasValue], failure: [put] };
   }
 }
 

@@ -26,6 +26,8 @@ const notText =
   "The body must be UTF-8. Save it as UTF-8, and send it again. " +
   "A snapshot of etcd must be converted first, by scripts/etcd-snapshot.ts. " +
   "In place of a snapshot of Consul, send the output of `consul kv export`.";
+const keptValues =
+  "The dump has no value for the skipped keys, so they keep theirs. To empty them, import it with accept_loss=true.";
 /** How long the nodes of a page may be unreachable before an export ends. */
 const pageTimeoutMs = 30_000;
 /** An export keeps its page while it waits for the next one. */
@@ -124,8 +126,9 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
   }
   const remembered = importer.remembered > 0;
   if (remembered && importer.remembered === importer.done && dump.format === "export") comparison.refuseIfUndone();
-  const { format, keys, contentChecksum: content, losses } = dump;
+  const { format, keys, contentChecksum: content } = dump;
   const { deleted, ...counts } = importer.counts;
+  const losses = [...dump.losses, ...(counts.skipped > 0 && !ifAbsent ? [keptValues] : [])];
   const { differing } = comparison;
   const body = {
     format,

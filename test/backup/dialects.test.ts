@@ -165,3 +165,24 @@ test.each(["key", "metadata", "end", "export"])("a key named %s does not decide 
   const dump = JSON.stringify({ [name]: "1", other: "2" }, null, 2);
   expect(await new BackupClient().imported(dump)).toMatchObject({ format: "workers-kv", created: 2 });
 });
+
+const ofEtcd = (key: string, value?: string): string =>
+  JSON.stringify({ key: btoa(key), create_revision: 2, mod_revision: 2, version: 1, value });
+const ofConsul = (key: string, value?: string): string => JSON.stringify({ Key: key, Flags: 0, Value: value ?? null });
+
+test.each<[string, typeof ofEtcd, (records: readonly string[]) => string]>([
+  ["lines of etcd", ofEtcd, (records) => lines(...records)],
+  ["a list of etcd", ofEtcd, (records) => `{"kvs":[${records.join()}]}`],
+  ["a list of Consul", ofConsul, (records) => `[${records.join()}]`],
+])("in %s a record without a value empties a key only on request", async (_, record, join) => {
+  const client = new BackupClient();
+  await client.put("/v1/groups/copy/kv/k", "mine");
+  await client.put("/v1/groups/copy/kv/empty", "");
+  const dump = join([record("a", "MQ=="), ...["k", "empty", "new", "a"].map((key) => record(key))]);
+  const losses = [expect.stringContaining("keep theirs")];
+  expect(await client.imported(dump, "?dry_run=true")).toMatchObject({ skipped: 1, losses });
+  expect(await client.imported(dump)).toMatchObject({ created: 2, replaced: 1, skipped: 2, losses });
+  expect(await client.pairs("copy")).toEqual(["a=1", "empty=", "k=mine", "new="]);
+  expect(await client.imported(dump, "?accept_loss=true")).toMatchObject({ skipped: 0 });
+  expect(await client.pairs("copy")).toEqual(["a=", "empty=", "k=", "new="]);
+});

@@ -114,7 +114,7 @@ async function reportRestore(result: ImportResult, flags: RestoreFlags, target: 
   if (result.verified === true && flags.dryRun !== true) counts.push("verified");
   const means = flags.dryRun === true ? "Nothing was written. A restore would result in: " : "";
   await reportChange(target, result, means + counts.join(", "));
-  for (const loss of result.losses ?? []) output.note(loss, "yellow");
+  for (const loss of result.losses ?? []) output.note(loss.replace("accept_loss=true", "--accept-loss"), "yellow");
   if (expired > 0 && flags.leaseTtl === undefined && result.format !== "workers-kv") {
     output.note("The dump does not say how long leases last. Give their keys a lifetime with --lease-ttl.");
   }
