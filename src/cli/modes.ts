@@ -55,6 +55,7 @@ const ofBucket = [
 ];
 const importing = [...keys, "--format", "--prefix", "--dry-run", "--encoding", "--duplicates", "--keep-existing"];
 const columns = ["--key", "--value", "--rows", "--skip-without-key"];
+const cells = [...columns, "--separator", "--key-blanks", "--repeated-header"];
 const exporting = [...store, "--format", "--prefix", "--revision"];
 
 const has =
@@ -69,12 +70,13 @@ const isFormat =
   (...formats: readonly string[]) =>
   ({ operands: [path = ""], options }: Given): boolean =>
     formats.includes(options.get("--format") ?? formatOf(path) ?? "");
+const isTable = isFormat("csv", "tsv");
 const isOneKey = (given: Given): boolean => given.operands.length === 1 && !has(...span)(given);
 
 /** The notation changes only the preview of an import. */
 function importModes(name: string, when: (given: Given) => boolean, own: readonly string[]): Mode[] {
   const uses = [...importing, ...own];
-  const oneOf = [["--rows", "--value"]];
+  const oneOf = ["--value", "--nulls", "--columns"].map((flag) => ["--rows", flag]);
   return [
     { name, when: (given) => when(given) && has("--dry-run")(given), uses: [...uses, table], oneOf },
     { name, when, uses: uses.filter((flag) => !notation.includes(flag)), oneOf },
@@ -147,15 +149,14 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
 
   import: [
     ...importModes("of an .env file", isFormat("env"), ["--comments", "--escapes"]),
-    ...importModes("of JSON", isFormat("json", "ndjson"), columns),
-    ...importModes("of an object", isFormat("object"), []),
-    ...importModes("of a table", isFormat("csv", "tsv"), [
-      ...columns,
+    ...importModes("of JSON", isFormat("json", "ndjson"), [...columns, "--nulls"]),
+    ...importModes("of an object", isFormat("object"), ["--nulls"]),
+    ...importModes("of a table without a header", (given) => isTable(given) && has("--no-header")(given), [
+      ...cells,
       "--no-header",
-      "--separator",
-      "--key-blanks",
-      "--repeated-header",
+      "--columns",
     ]),
+    ...importModes("of a table", isTable, cells),
     { name: "without --format", uses: importing, hints: { "*": "The format cannot be inferred from the file name." } },
   ],
   export: [

@@ -133,6 +133,7 @@ test.each([
   ["get k -w table", "get of one key does not use --write-out=table."],
   ["elect --listen e value", 'elect --listen does not use "value".'],
   ["import a.env --separator ;", "import of an .env file does not use --separator."],
+  ["import a.csv --columns export", "import of a table does not use --columns."],
   ["lock t echo deploy --group prod", "--group can belong to raftctl or to echo."],
   ["lock t grep -- x", "-- can belong to raftctl or to grep."],
   ["put k v --version", "--version prints the version of raftctl, and takes no arguments."],

@@ -114,7 +114,29 @@ export function readJsonObject(text: string, choices: FileChoices): FileRecord[]
       exitCode.usage,
     );
   }
-  return parts.map(({ name, json, line }) => ({ key: encode(name, line), value: valueOf(json, line), line }));
+  // Settings have null as a value, and scripts import them.
+  const first = choices.nulls === undefined ? parts.find(({ json }) => json === "null") : undefined;
+  if (first !== undefined) choices.warn?.(`From line ${first.line} on, null is stored as the text null. ${nullsHint}`);
+  return parts.flatMap((part) => {
+    const value = withoutNull(part, part.line, choices.nulls ?? "text");
+    return value === null
+      ? []
+      : { key: encode(part.name, part.line), value: valueOf(value.json, part.line), line: part.line };
+  });
+}
+
+const nullsHint = "Choose with --nulls skip, --nulls empty or --nulls text.";
+
+/** Programs write null for a value that they do not have. Returns null if the key is to be skipped. */
+function withoutNull(value: JsonPart, line: number, nulls: FileChoices["nulls"]): JsonPart | null {
+  if (value.json !== "null" || nulls === "text") return value;
+  if (nulls !== undefined) return nulls === "skip" ? null : { ...value, json: '""' };
+  const options = [
+    { value: "skip", label: "nothing, skip such keys" },
+    { value: "empty", label: "an empty value" },
+    { value: "text", label: "the text null" },
+  ];
+  throw new OpenQuestion("nulls", `Line ${line}: The value is null. What is to be stored?`, options, nullsHint);
 }
 
 /** Matches the output of `wrangler kv bulk get` for one key. */
@@ -158,9 +180,10 @@ function itemOf({ json, line }: JsonPart, choices: FileChoices): FileRecord | []
   if (isItem && choices.value === undefined && choices.key === undefined && !others.some(isValue)) {
     throw wrongFile(line, "The object has no value.");
   }
-  const value = find(others, choices.value ?? "value", "value", line);
+  const value = withoutNull(find(others, choices.value ?? "value", "value", line), line, choices.nulls);
+  if (value === null) return [];
   if (isItem) return storedItem(fields, key, value, line);
-  const ttl = others.find((field) => field !== value && field.name === "ttl_ms" && field.json !== "null");
+  const ttl = others.find((field) => field.name !== value.name && field.name === "ttl_ms" && field.json !== "null");
   const lifetime = ttl !== undefined && { ttlMs: parseTtl(ttl.json, line) };
   return { key: valueOf(key.json, line), value: valueOf(value.json, line), ...lifetime, line };
 }
@@ -212,18 +235,22 @@ function storedItem(fields: readonly JsonPart[], key: JsonPart, value: JsonPart,
   const item = new Map(fields.map(({ name, json }) => [name, json]));
   const read = ({ name, json }: JsonPart): Uint8Array => {
     const encoding = name === "key" || name === "value" ? (item.get(encodingNames[name]) ?? "") : "";
-    if (encoding === '"base64"') return toBytes(JSON.parse(json) as string, "base64");
+    if (encoding === '"base64"' && json !== "null") {
+      if (!json.startsWith('"')) throw wrongFile(line, `The ${name} must be text, because its encoding is base64.`);
+      return toBytes(JSON.parse(json) as string, "base64");
+    }
     // The name of a character set says nothing about text in JSON.
-    if (!/base\d|hex/i.test(encoding)) return valueOf(json, line);
+    if (json === "null" || !/base\d|hex/i.test(encoding)) return valueOf(json, line);
     throw wrongFile(line, `There is no encoding ${encoding}.`, 'Write binary data in "base64".');
   };
-  const contentType = item.get("content_type");
+  const contentType = item.get("content_type") ?? "null";
+  if (!/^(?:"|null$)/.test(contentType)) throw wrongFile(line, "The content_type must be text.");
   const metadata = item.get("metadata");
   const [ttl = "null", lease = "null"] = [item.get("ttl_ms"), item.get("lease")];
   return {
     key: read(key),
     value: read(value),
-    ...(contentType !== undefined && { contentType: JSON.parse(contentType) as string }),
+    ...(contentType !== "null" && { contentType: JSON.parse(contentType) as string }),
     ...(metadata !== undefined && metadata !== "null" && { metadata: parseMetadata(metadata, line) }),
     ...(ttl === "null" ? lease !== "null" && { ttlMs: null } : { ttlMs: parseTtl(ttl, line) }),
     line,

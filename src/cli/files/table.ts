@@ -35,12 +35,15 @@ export function readTable(text: string, choices: FileChoices): FileRecord[] {
   const reading = choices.header === false ? numbered(heads, choices) : titled(heads, choices);
   const { rows, error } = parseTable(body, reading.separator, skippedLines);
   if (error !== undefined) throw error;
-  const columns = choices.header === false ? { ...reading.columns, names: numbersOf(rows) } : reading.columns;
+  const columns = choices.header === false ? untitled(reading.columns, rows, choices) : reading.columns;
   if (columns.isExport && !/[\r\n]$/.test(body)) refuseCut(rows.at(-1), columns);
   // An export can have a key that is only white space.
   const isFull = (cell: string): boolean => (columns.isExport ? cell : cell.trim()) !== "";
   const records = rows.slice(reading.first).filter(({ cells }) => cells.some(isFull));
-  const data = choices.header === false ? records : records.filter((row) => !isSkippedHeader(row, columns, choices));
+  const data =
+    choices.header === false && !columns.isExport
+      ? records
+      : records.filter((row) => !isSkippedHeader(row, columns, choices));
   const found = data.flatMap((row) => recordOf(row, columns, choices));
   if (!columns.isExport) warnOfNotes(found, choices);
   return found;
@@ -116,12 +119,16 @@ function titled(tables: readonly Table[], choices: FileChoices): Reading {
   const above = rows.slice(0, first - 1).find(({ cells }) => countFull(cells) >= countFull(header.cells));
   const isNamed = choices.key !== undefined || findColumn(header.cells, "value") !== -1;
   if (above !== undefined && !isNamed) throw openHeader(above, header);
-  if (above !== undefined && choices.key === undefined) {
+  const columns = columnsOf(header, choices, key);
+  // A row of an export fills few cells. Sorting or joining puts such rows above the header.
+  const isExportedAbove =
+    columns.isExport && rows.slice(0, first - 1).some(({ cells }) => countFull(cells) > 0 && isExported(cells));
+  if (isExportedAbove || (above !== undefined && choices.key === undefined)) {
     choices.warn?.(
       `Line ${header.line} is the header, and the rows above it are skipped. If they have keys, add --no-header.`,
     );
   }
-  return { separator, first, columns: columnsOf(header, choices, key) };
+  return { separator, first, columns };
 }
 
 function columnsOf({ cells, line }: Row, choices: FileChoices, keyName: string): Columns {
@@ -210,6 +217,34 @@ function numbered(tables: readonly Table[], { key = "1", value = "2", rows: isWh
   return { separator: table.separator, first: 0, columns };
 }
 
+/** An export loses its header to `tail`, `grep` or `split`. Its cells still have encodings and lifetimes. */
+function untitled(columns: Columns, rows: readonly Row[], choices: FileChoices): Columns {
+  const plain = { ...columns, names: numbersOf(rows) };
+  if (choices.columns === "export") return { ...columns, names: exportHeader, isExport: true };
+  if (choices.columns === "plain" || columns.value === null) return plain;
+  const full = rows.filter(({ cells }) => countFull(cells) > 0);
+  const sign = full.find(({ cells }) => isExported(cells) && countFull(cells.slice(2)) > 0);
+  // The last row may be cut off.
+  if (sign === undefined || !full.slice(0, -1).every(({ cells }) => isExported(cells))) return plain;
+  throw new OpenQuestion(
+    "columns",
+    `Line ${sign.line}: Are these rows from \`raftctl export\`?`,
+    [
+      { value: "export", label: "yes, read their encodings, types, metadata and lifetimes" },
+      { value: "plain", label: "no, store the cells as they are" },
+    ],
+    "Choose with --columns export or --columns plain.",
+  );
+}
+
+/** Whether the cells can be a row or the header of an export. */
+function isExported(cells: readonly string[]): boolean {
+  const rest = cells.slice(2);
+  const [keyEncoding = "", encoding = "", , , ttl = ""] = rest;
+  const isRow = [keyEncoding, encoding].every((name) => /^(?:json|base64|hex)?$/.test(name)) && /^\d*$/.test(ttl);
+  return rest.length === details.length && (isRow || rest.join() === details.join());
+}
+
 /** The names of columns without a header. */
 function numbersOf(rows: readonly Row[]): string[] {
   // The number of arguments of a call is limited.
@@ -237,6 +272,15 @@ function recordOf({ cells, line }: Row, columns: Columns, choices: FileChoices):
   const missing = value ?? 1;
   if (cells.length <= missing && names.length > 1) {
     throw wrongFile(line, "The row ends before its value.", "If the value is empty, write the separators before it.");
+  }
+  const column = names[missing]?.toLowerCase() ?? "";
+  // An export without its column `value` must not empty the keys.
+  if (value !== null && choices.value === undefined && details.includes(column) && cells[value] === "") {
+    throw wrongFile(
+      line,
+      `The table has no column value, and ${column} is empty.`,
+      `To store that, add --value ${column}.`,
+    );
   }
   if (isExport) return [exportedRecord(cells, columns, line)];
   const content = value === null ? rowJson(cells, names, key) : (cells[value] ?? "");

@@ -194,3 +194,27 @@ describe(".env", () => {
     expect(read("B=x # y\n", "env", { comments: "keep" })).toEqual([["B", "x # y"]]);
   });
 });
+
+describe("null", () => {
+  test.each(["", ',"encoding":"base64"', ',"note":1'])("as the value of an entry with %j needs a choice", (rest) => {
+    const text = `{"key":"b","value":"2"}\n{"key":"a","value":null${rest}}`;
+    expect(refusal(text, "ndjson")).toMatch(/^Line 2: The value is null.*\n.*--nulls skip/);
+    const chosen = (["skip", "empty", "text"] as const).map((nulls) => read(text, "ndjson", { nulls })[1]);
+    expect(chosen).toEqual([undefined, ["a", ""], ["a", "null"]]);
+  });
+
+  test("as a member is stored with a warning, unless there is a choice", () => {
+    const warnings: string[] = [];
+    const warn = (text: string): void => void warnings.push(text);
+    expect(read('{"a":null,"b":"null"}', "json", { nulls: "skip", warn })).toEqual([["b", "null"]]);
+    expect(read('{"a":null}', "json", { warn })).toEqual([["a", "null"]]);
+    expect(warnings).toEqual([expect.stringContaining("--nulls")]);
+  });
+
+  test("is no content type, and a number is neither a type nor base64", () => {
+    const [record] = readRecords(toBytes('{"key":"a","value":"1","content_type":null}'), "ndjson", {});
+    expect(record).not.toHaveProperty("contentType");
+    expect(refusal('{"key":"a","value":"1","content_type":5}', "ndjson")).toContain("must be text");
+    expect(refusal('{"key":"a","value":5,"encoding":"base64"}', "ndjson")).toContain("must be text");
+  });
+});

@@ -162,3 +162,32 @@ describe("an export", () => {
     expect(warnings).toEqual(["The column encoding is ignored."]);
   });
 });
+
+describe("an export that has lost a part", () => {
+  const header = `\uFEFF${csvLine(exportHeader)}`;
+  const rows = "a,MQ==,,base64,,,\r\nb,2,,,text/plain,,5000\r\n";
+  const asExport = { header: false, columns: "export" } as const;
+
+  test("is read without its header only by choice", () => {
+    for (const file of [rows, "b,2,,,,,5000\r\n", `${rows}c,cu`, rows + header]) {
+      expect(refusal(file, { header: false })).toContain("--columns export");
+    }
+    const exported = readRecords(toBytes(rows), "csv", asExport);
+    expect(exported).toMatchObject([{ value: toBytes("1") }, { contentType: "text/plain", ttlMs: 5000 }]);
+    expect(read(rows, { header: false, columns: "plain" })).toEqual({ a: "MQ==", b: "2" });
+    expect(refusal(`${rows}c,cu`, asExport)).toContain("cut off");
+    expect(read("a,1,,,,,\r\n", { header: false })).toEqual({ a: "1" });
+  });
+
+  test("has no rows above its header that are skipped in silence", () => {
+    const [file, warnings] = [`${rows}${header}c,3,,,,,\r\n`, [] as string[]];
+    expect(read(file, { warn: (text) => void warnings.push(text) })).toEqual({ c: "3" });
+    expect(warnings).toEqual([expect.stringContaining("--no-header")]);
+    expect(read(file, { ...asExport, repeatedHeader: "skip" })).toEqual({ a: "1", b: "2", c: "3" });
+  });
+
+  test("does not empty its keys without the column of the values", () => {
+    expect(refusal("key,ttl_ms\na,\n")).toContain("no column value");
+    expect(read("key,ttl_ms\na,\n", { value: "ttl_ms" })).toEqual({ a: "" });
+  });
+});
