@@ -103,9 +103,12 @@ export function spanOf(
   return end === undefined ? { key: toKey(key, notation) } : { start, end: toBytes(end, notation) };
 }
 
-/** A zero byte is the first key. For etcd it is also the end of all keys. */
+/** A zero byte is the first key. As the end of a range it is the end of all keys, as in etcd. */
+export function isZero(key: Span["start"]): boolean {
+  return key === "\0" || (key instanceof Uint8Array && key.join() === "0");
+}
+
 export function mayBeAllKeys({ all, start, end }: Span): boolean {
-  const isZero = (key: Span["start"]): boolean => key === "\0" || (key instanceof Uint8Array && key.join() === "0");
   return all === true || (isZero(start) && (end === undefined || isZero(end)));
 }
 

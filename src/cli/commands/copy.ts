@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { type CopyResult, RaftError } from "../../client/index.ts";
 import { toKey } from "../bytes.ts";
 import { contextOf, parseCount, reportChange, show } from "../context.ts";
-import { CliError, exitCode, exitCodeOf, sentenceOf } from "../exit.ts";
+import { CliError, exitCode, exitCodeOf, PartlyDone, sentenceOf } from "../exit.ts";
 import { plural } from "../terminal/format.ts";
 import { Progress } from "../terminal/progress.ts";
 
@@ -81,6 +81,8 @@ function explain(error: unknown, isPrefix: boolean): unknown {
     return hinted("--overwrite replaces such keys, and --keep-existing skips them.");
   }
   if (error.code === "key_not_found" && !isPrefix) return hinted("Add --prefix to select all keys that begin with it.");
+  // The message says how many keys are done, and how to go on.
+  if (error.ambiguous && "keys" in error.facts) return new PartlyDone(error.code, sentenceOf(error), "");
   if (error.code !== "invalid_body") return error;
   const sentence = sentenceOf(error)
     .replace(/^to /, "TO ")

@@ -5,6 +5,7 @@ import { type Entry, type Json, type PutOptions, RaftError, type Span } from "..
 import { textOf, toBytes, toKey } from "../bytes.ts";
 import {
   contextOf,
+  isZero,
   mayBeAllKeys,
   type Context,
   parseCount,
@@ -134,8 +135,7 @@ export function addWriteCommands(program: Command): void {
       const context = contextOf(take);
       const key = toKey(name, context.notation);
       await context.connection.run(async (store) => {
-        const { results, revision } = await store.txn({ success: [{ delete: { key, previous: true } }] });
-        const [entry] = results[0]?.previous ?? [];
+        const { entry, revision } = await takeEntry(key, store);
         if (entry === undefined) throw noSuchKey(key);
         surviveOutputErrors();
         try {
@@ -179,6 +179,28 @@ export function addWriteCommands(program: Command): void {
     });
 }
 
+interface Taken {
+  /** Undefined if the key did not exist. */
+  readonly entry: Entry | undefined;
+  readonly revision: number;
+}
+
+async function takeEntry(key: Uint8Array, store: Store): Promise<Taken> {
+  try {
+    const { results, revision } = await store.txn({ success: [{ delete: { key, previous: true } }] });
+    return { entry: results[0]?.previous[0], revision };
+  } catch (error) {
+    if (!(error instanceof RaftError) || error.code !== "answer_too_large" || error.ambiguous) throw error;
+  }
+  // The store remembers the result of a write for retries, and the largest values do not fit.
+  const read = await store.txn({ success: [{ get: { key } }] });
+  const entry = read.results[0]?.entries[0];
+  if (entry === undefined) return { entry, revision: read.revision };
+  const isUnchanged = { key, target: "modRevision", to: entry.modRevision } as const;
+  const { succeeded, revision } = await store.txn({ if: [isUnchanged], success: [{ delete: { key } }] });
+  return succeeded ? { entry, revision } : await takeEntry(key, store);
+}
+
 /** Undoes a `take` whose value could not be delivered. Returns the outcome for the user. */
 async function putBack(entry: Entry, deletion: number, store: Store): Promise<string> {
   try {
@@ -194,7 +216,8 @@ async function putBack(entry: Entry, deletion: number, store: Store): Promise<st
 /** Users of `rm` and Redis expect a list of keys. Scripts rely on the range, so they get only a warning. */
 async function confirmRange(span: Span, { connection, output, notation }: Context): Promise<void> {
   const [start, end] = [span.start, span.end].map((key) => show(key as Uint8Array, notation));
-  const meaning = `Two keys are a range: this deletes all keys from ${start} up to, but not including, ${end}`;
+  const until = isZero(span.end) ? "on" : `up to, but not including, ${end}`;
+  const meaning = `Two keys are a range: this deletes all keys from ${start} ${until}`;
   if (!canAsk()) {
     output.note(`${meaning}. Add --range to confirm that.`, "yellow");
     return;
