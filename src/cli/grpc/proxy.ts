@@ -18,6 +18,7 @@ import { type Certificates, checkListener } from "./listener.ts";
 import { type GrpcMethod, grpcMethods, isUnary } from "./methods.ts";
 import { grpcCode, GrpcError, serverStopped } from "./status.ts";
 import { type GrpcCall, Translator } from "./translator.ts";
+import { writeAhead } from "./write-ahead.ts";
 
 export interface GrpcProxyOptions extends UpstreamOptions {
   /** An IP address and a port, such as `127.0.0.1:2379`. Port 0 selects a free one. */
@@ -43,6 +44,7 @@ const serverOptions = {
   // The watches and the waiting locks of a client that has vanished must end.
   "grpc.keepalive_time_ms": 60_000,
   "grpc.enable_channelz": 0,
+  interceptors: [writeAhead],
 };
 
 /** Resolves when the proxy listens. Throws a `CliError` if the address or the certificates cannot be used. */
