@@ -99,7 +99,7 @@ describe("a lease", () => {
     expect((await app.call("lease/timetolive", { ID: 7 })).body["TTL"]).not.toBe("-1");
   });
 
-  test("is renewed with the others of its stream: 1,000 in at most three round trips, answered in order", async () => {
+  test("is renewed with the others of its stream: 1,000 that arrive together in one round trip, answered in order", async () => {
     const app = new EtcdApp();
     for (const ID of [1, 500, 1000]) await app.call("lease/grant", { TTL: 10, ID });
     const keepAlive = vi.spyOn(StoreClient.prototype, "keepAlive");
@@ -108,7 +108,7 @@ describe("a lease", () => {
     const lines = await (await app.stream("lease/keepalive", ids.map((ID) => JSON.stringify({ ID })).join(""))).all();
     expect(lines.map(({ ID }) => ID)).toEqual(ids);
     expect(lines.filter(({ TTL }) => TTL === "10").map(({ ID }) => ID)).toEqual(["1", "500", "1000"]);
-    expect(keepAlive.mock.calls.length).toBeLessThanOrEqual(3);
+    expect(keepAlive).toHaveBeenCalledOnce();
   });
 
   test("cannot be granted twice, or for longer than etcd allows", async () => {

@@ -1,5 +1,7 @@
 /** Collects the messages of a stream that arrive while earlier ones are being answered. */
 
+import { pause } from "../../support/time.ts";
+
 /** Yields all messages that have arrived, at least one and at most `maxLength`. An error comes after the messages before it. */
 export async function* batchesOf<Message>(
   messages: AsyncIterable<Message>,
@@ -29,8 +31,11 @@ export async function* batchesOf<Message>(
     });
   try {
     while (state.isReading || arrived.length > 0) {
-      if (arrived.length === 0) await change.promise;
-      else {
+      if (arrived.length === 0) {
+        await change.promise;
+        // The other messages of the same frame are still being read, and would wait a round trip behind the first.
+        await pause(0);
+      } else {
         notify();
         yield arrived.splice(0);
       }
