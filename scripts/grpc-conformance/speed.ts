@@ -1,9 +1,13 @@
 /** Measures the proxy in one run beside the store's JSON API and a real etcd. */
 
 import assert from "node:assert/strict";
+import { randomInt } from "node:crypto";
 import { Agent, type IncomingMessage, request } from "node:http";
-import { text } from "node:stream/consumers";
+import { connect, type IncomingHttpHeaders } from "node:http2";
+import { buffer, text } from "node:stream/consumers";
 import { Etcd3 } from "etcd3";
+import { grpcMethods } from "../../src/cli/grpc/methods.ts";
+import { decodeMessage, encodeMessage, type JsonMessage } from "../../src/cli/grpc/transcode.ts";
 import { Buffer } from "../../test/cli/grpc/node-buffer.ts";
 import { type EtcdServer, hint, isInstalled, startEtcd } from "../../test/etcd/compare/etcd-server.ts";
 import { Etcdctl, etcdctlSuite } from "./etcdctl.ts";
@@ -13,6 +17,8 @@ const [warmUpRounds, rounds] = [100, 200];
 const maxAddedShare = 1 / 5;
 const [leases, maxRoundTrips] = [1000, 3];
 const [key, value] = [Buffer.from("speed"), Buffer.alloc(256, "x")];
+
+const prefixBytes = 5;
 
 type Operation = "put" | "range";
 type Way = (operation: Operation) => Promise<unknown>;
@@ -26,7 +32,8 @@ export const speedSuite: Suite = {
     if (etcd === undefined) console.log(hint);
     const ways = new Map([
       ["JSON", overJson(stage.cluster.url.origin, stage.cluster.headers)],
-      ["proxy", overGrpc(client)],
+      ["proxy", overHttp2(url)],
+      ["proxy with etcd3", overEtcd3(client)],
       ...etcdWays(etcd),
     ]);
     for (const operation of ["put", "range"] as const) {
@@ -47,38 +54,69 @@ export const speedSuite: Suite = {
   },
 };
 
-/** Both ways to etcd show how much of the difference is due to the clients. */
+/** Both ways to etcd show how much of the difference is due to the protocols. */
 function etcdWays(etcd: EtcdServer | undefined): [string, Way][] {
   if (etcd === undefined) return [];
   return [
     ["etcd's JSON", overJson(etcd.url, {})],
-    ["etcd's gRPC", overGrpc(new Etcd3({ hosts: etcd.url }))],
+    ["etcd's gRPC", overHttp2(etcd.url)],
   ];
 }
 
-function overGrpc({ kv }: Etcd3): Way {
+function overEtcd3({ kv }: Etcd3): Way {
   return (operation) => (operation === "put" ? kv.put({ key, value }) : kv.range({ key }));
+}
+
+function requestOf(operation: Operation): JsonMessage {
+  return { key: key.toString("base64"), ...(operation === "put" && { value: value.toString("base64") }) };
+}
+
+/** As bare as the client for JSON, so that the time of a gRPC library does not count as that of the proxy. */
+function overHttp2(url: string): Way {
+  // The connection ends with its server, and a call then fails by itself.
+  const session = connect(url).on("error", () => {});
+  return async (operation) => {
+    const path = `/etcdserverpb.KV/${operation === "put" ? "Put" : "Range"}`;
+    const method = grpcMethods.get(path) ?? assert.fail(path);
+    const message = encodeMessage(method.request, requestOf(operation));
+    const prefix = Buffer.alloc(prefixBytes);
+    prefix.writeUInt32BE(message.length, 1);
+    const call = session.request({
+      ":method": "POST",
+      ":path": path,
+      "content-type": "application/grpc",
+      te: "trailers",
+    });
+    let status: unknown;
+    call.on("trailers", (trailers: IncomingHttpHeaders) => (status = trailers["grpc-status"]));
+    const body = await buffer(call.end(Buffer.concat([prefix, message])));
+    assert.equal(status, "0");
+    return decodeMessage(method.response, body.subarray(prefixBytes));
+  };
 }
 
 function overJson(url: string, headers: Record<string, string>): Way {
   const agent = new Agent({ keepAlive: true, timeout: 4000 });
   return async (operation) => {
-    const body = { key: key.toString("base64"), ...(operation === "put" && { value: value.toString("base64") }) };
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       request(`${url}/v3/kv/${operation}`, { method: "POST", headers, agent }, resolve)
         .on("error", reject)
-        .end(JSON.stringify(body));
+        .end(JSON.stringify(requestOf(operation)));
     });
     assert.equal(response.statusCode, 200);
     return JSON.parse(await text(response)) as unknown;
   };
 }
 
-/** The ways take turns, so that each meets the same load of the machine. */
+/** The ways take turns in a random order, so that each meets the same load, also that which an earlier call leaves behind. */
 async function mediansOf(ways: ReadonlyMap<string, Way>, operation: Operation): Promise<Map<string, number>> {
   const samples = Array.from(ways, ([name, way]) => ({ name, way, timesMs: [] as number[] }));
   for (let round = 0; round < warmUpRounds + rounds; round += 1) {
-    for (const { way, timesMs } of samples) timesMs.push(await timeOf(() => way(operation)));
+    for (const left = [...samples]; left.length > 0;) {
+      for (const { way, timesMs } of left.splice(randomInt(left.length), 1)) {
+        timesMs.push(await timeOf(() => way(operation)));
+      }
+    }
   }
   return new Map(samples.map(({ name, timesMs }) => [name, medianOf(timesMs.slice(warmUpRounds))]));
 }
