@@ -1,5 +1,6 @@
 /** Answers queries. */
 
+import { lazyList } from "../../bytes/lazy-list.ts";
 import { maxResponseBytes } from "../limits.ts";
 import type {
   Item,
@@ -15,10 +16,10 @@ import type {
 import { hashSteps } from "./hash.ts";
 import { itemFrameBytes, itemSteps } from "./items.ts";
 import { KeyHistory } from "./key-history.ts";
-import { bytesFromLatin1, keyRange, latin1FromBytes } from "./key-text.ts";
+import { bytesFromLatin1, keyRange, type KeyText, latin1FromBytes } from "./key-text.ts";
 import { pageSteps } from "./list.ts";
 import { leaseSteps, timeSteps } from "./past-facts.ts";
-import { rangeSteps } from "./range.ts";
+import { Held, listSteps, rangeSteps } from "./range.ts";
 import { readTxns } from "./read-txn.ts";
 import { usageOf } from "./quota.ts";
 import { Reading } from "./reading.ts";
@@ -45,7 +46,7 @@ export class Queries {
 
   /**
    * Answers from the state at the first step, even if commands are applied between the steps. Returns null if a
-   * compaction has deleted that state.
+   * compaction has deleted that state. Yields about how many bytes of heap it holds.
    *
    * @param timeMs the cluster time as far as this node knows it
    */
@@ -54,7 +55,8 @@ export class Queries {
     const pace = new Pace(this.stepWork);
     const reading = new Reading(this.parts, pace, query.withUpdates);
     const budget = new AnswerBudget(this.maxAnswerBytes);
-    const steps = this.find(query, reading, budget, Math.max(meta.timeMs, timeMs));
+    const held = new Held();
+    const steps = this.find(query, reading, budget, held, Math.max(meta.timeMs, timeMs));
     for (;;) {
       const step = steps.next();
       // A later part of the query may read an earlier revision.
@@ -63,27 +65,29 @@ export class Queries {
         const answer = budget.isExceeded ? refused({ reason: "answer_too_large" }) : step.value;
         return { ...answer, revision: reading.revision };
       }
-      // About what it holds. A sort by value reads more than it keeps.
-      yield Math.min(this.maxAnswerBytes, Math.max(pace.readBytes, this.maxAnswerBytes - budget.remaining));
+      // Queries without ranges hold few objects, and about the bytes that they have read.
+      const readBytes = Math.min(this.maxAnswerBytes, Math.max(pace.readBytes, this.maxAnswerBytes - budget.remaining));
+      yield Math.max(held.bytes, readBytes);
       if (reading.isCompacted()) return null;
     }
   }
 
-  private *find(query: Query, reading: Reading, budget: AnswerBudget, nowMs: number): Steps<Answer> {
+  private *find(query: Query, reading: Reading, budget: AnswerBudget, held: Held, nowMs: number): Steps<Answer> {
     switch (query.kind) {
       case "range": {
         const refusal = reading.refuse(query.revision);
         if (refusal !== null) return refused(refusal);
-        return { status: "range", range: yield* rangeSteps(reading.sourceAt(query.revision), query, budget) };
+        const source = held.countIn(reading.sourceAt(query.revision));
+        return { status: "range", range: yield* rangeSteps(source, query, budget) };
       }
       case "rank":
         return yield* this.rank(query, reading, budget);
       case "list":
-        return yield* this.list(query, reading, budget);
+        return yield* this.list(query, reading, budget, held);
       case "getMany":
         return { status: "many", items: yield* this.many(query.keys, query.withValues, reading, budget) };
       case "reads":
-        return { status: "reads", results: yield* readTxns(reading, query, this.maxAnswerBytes) };
+        return { status: "reads", results: yield* readTxns(reading, query, this.maxAnswerBytes, held) };
       case "history":
         return {
           status: "history",
@@ -151,12 +155,12 @@ export class Queries {
     return { status: "range", range: { kind: "range", items, count: earlier, more: false } };
   }
 
-  private *list(query: ListQuery, reading: Reading, budget: AnswerBudget): Steps<Answer> {
+  private *list(query: ListQuery, reading: Reading, budget: AnswerBudget, held: Held): Steps<Answer> {
     const refusal = reading.refuse(query.revision);
     if (refusal !== null) return refused(refusal);
     const source = reading.sourceAt(query.revision);
     const { states, commonPrefixes, next } = yield* pageSteps(source, query);
-    const items = yield* itemSteps(source, states, !query.keysOnly, budget);
+    const { items } = yield* listSteps(held.countIn(source), states, !query.keysOnly, budget);
     return { status: "list", items, commonPrefixes, next };
   }
 
@@ -175,13 +179,17 @@ export class Queries {
   private lease(id: LeaseId, withKeys: boolean, budget: AnswerBudget, nowMs: number): Answer {
     const lease = this.parts.leases.find(id);
     if (lease === undefined) return { status: "lease", lease: null, keys: [] };
-    const keys: Uint8Array[] = [];
+    const keys: KeyText[] = [];
     for (const key of withKeys ? this.parts.leases.keysOf(lease) : []) {
-      keys.push(bytesFromLatin1(key));
+      keys.push(key);
       if (!budget.take(key.length + itemFrameBytes)) break;
     }
     const remainingMs = Math.max(0, lease.expiresAtMs - nowMs);
-    return { status: "lease", lease: { id, grantedTtlMs: lease.ttlMs, remainingMs }, keys };
+    return {
+      status: "lease",
+      lease: { id, grantedTtlMs: lease.ttlMs, remainingMs },
+      keys: lazyList(keys, bytesFromLatin1),
+    };
   }
 }
 

@@ -3,6 +3,7 @@
 import type { Item, KeySpan, RangeOperation, RangeResult } from "../model.ts";
 import type { History } from "./history.ts";
 import { compareBytes } from "../../bytes/compare.ts";
+import { heapBytes, ItemList } from "./item-list.ts";
 import { chunks, itemFrameBytes, itemSteps, knownBytes } from "./items.ts";
 import { keyRange, type KeyRange, latin1FromBytes } from "./key-text.ts";
 import type { KeyState, KeyView } from "./key-state.ts";
@@ -38,7 +39,41 @@ export interface Source {
   readonly isExact?: boolean;
   /** How many bytes a sort by value may hold beside the budget. Missing for a command, which holds nothing beside it. */
   readonly sortBytes?: number;
+  /** Missing for a command, which does not pause. */
+  readonly held?: Held;
 }
+
+/** The heap that the ranges of one query hold. */
+export class Held {
+  /** The number of the items of finished ranges, and their heap. */
+  items = 0;
+  itemBytes = 0;
+  /** The heap of the range that is being read. */
+  openBytes = 0;
+
+  get bytes(): number {
+    return this.itemBytes + this.openBytes;
+  }
+
+  /** Ends a range. */
+  add(items: number, bytes: number): void {
+    this.items += items;
+    this.itemBytes += bytes;
+    this.openBytes = 0;
+  }
+
+  /** Makes a new source count here. A copy would slow short reads. */
+  countIn(source: Source): Source {
+    return Object.assign(source, { held: this });
+  }
+}
+
+/** The most items that a query or a range holds as objects. */
+const maxPlainItems = 1000;
+/** How many items are read before they are packed. */
+const packedTogether = 256;
+/** A sort by value drops the items beyond its limit when it has as many again, or this many. */
+const maxSurplusItems = 16_384;
 
 /** Evaluates a range at once. If the budget is exceeded afterwards, the result is invalid. */
 export function evaluateRange(
@@ -61,8 +96,48 @@ export function* rangeSteps(source: Source, operation: RangeOperation, budget: A
   const { states, count, matching } = isFirst
     ? yield* firstSteps(source, operation, budget)
     : yield* matchingSteps(source, operation, order, budget);
-  const items = yield* itemSteps(source, states, !keysOnly, budget);
+  const [first] = states;
+  // The read of one key needs no list.
+  if (states.length === 1 && first !== undefined) source.held?.add(1, heapBytes.item + knownBytes(first, !keysOnly));
+  const items =
+    states.length <= 1
+      ? yield* itemSteps(source, states, !keysOnly, budget)
+      : (yield* listSteps(source, states, !keysOnly, budget)).items;
   return { kind: "range", items, count, more: limit > 0 && matching > limit };
+}
+
+/** As `itemSteps`, and counts the items as held. */
+export function* listSteps(
+  source: Source,
+  states: readonly KeyState[],
+  withValues: boolean,
+  budget: AnswerBudget,
+): Steps<ItemList> {
+  const { held = new Held() } = source;
+  const list = new ItemList(held.items + states.length > maxPlainItems);
+  const known = states.reduce((sum, state) => sum + knownBytes(state, withValues), 0);
+  if (!budget.allows(known)) budget.exceed();
+  const { remaining } = budget;
+  const stateBytes = heapOf(states);
+  const itemBytes = (): number =>
+    states.length * (list.frameBytes - itemFrameBytes) + Math.max(known, remaining - budget.remaining);
+  for (const chunk of chunks(states, withValues, packedTogether)) {
+    if (budget.isExceeded) break;
+    held.openBytes = stateBytes + itemBytes();
+    for (const item of yield* itemSteps(source, chunk, withValues, budget)) list.push(item);
+  }
+  if (budget.isExceeded) return new ItemList(false);
+  held.add(states.length, itemBytes());
+  return list;
+}
+
+function heapOf(states: readonly KeyState[]): number {
+  return states.reduce((sum, { key }) => sum + heapBytes.state + key.length, 0);
+}
+
+/** Call it when a step ends. */
+function holdStates({ held }: Source, states: readonly KeyState[]): undefined {
+  if (held !== undefined) held.openBytes = heapOf(states);
 }
 
 export function countSpan(view: KeyView, span: KeySpan): number {
@@ -99,6 +174,7 @@ function* firstSteps(source: Source, operation: RangeOperation, budget: AnswerBu
   for (const slice of slicesOf(source.view, operation, isReverse(operation))) {
     for (const state of slice) {
       if (limit > 0 && states.length === limit) {
+        holdStates(source, states);
         const count = yield* countSteps(source, operation);
         return { states, count, matching: count };
       }
@@ -106,7 +182,7 @@ function* firstSteps(source: Source, operation: RangeOperation, budget: AnswerBu
       bytes += knownBytes(state, !keysOnly);
       if (!budget.allows(bytes)) return exceeded(budget);
     }
-    if (source.pace.endsStep()) yield;
+    if (source.pace.endsStep()) yield holdStates(source, states);
   }
   return { states, count: states.length, matching: states.length };
 }
@@ -180,18 +256,19 @@ function* selectSteps(
     // Later keys do not come before these.
     const isComplete = selector.field === "key" && !selector.descending && limit > 0 && matching > limit;
     if (isComplete) return { states, count: yield* countSteps(source, operation), matching };
-    if (source.pace.endsStep()) yield;
+    if (source.pace.endsStep()) yield holdStates(source, states);
   }
   return { states, count, matching };
 }
 
 /** Reads all keys, but holds at most twice as many as the limit. */
 function* sortSteps(
-  { view, pace }: Source,
+  source: Source,
   operation: RangeOperation,
   order: Order | null,
   budget: AnswerBudget,
 ): Steps<Selection> {
+  const { view, pace } = source;
   const { limit } = operation;
   const isLimited = limit > 0;
   // In key order, the first keys are the result. If the database can count the others, they need not be read.
@@ -216,7 +293,7 @@ function* sortSteps(
       }
       if (!budget.allows(bytes / 2)) return exceeded(budget);
     }
-    if (pace.endsStep()) yield;
+    if (pace.endsStep()) yield holdStates(source, kept);
   }
   if (order !== null) kept.sort(order);
   return { states: isLimited ? kept.slice(0, limit) : kept, count, matching };
@@ -224,51 +301,51 @@ function* sortSteps(
 
 /** Reads all values to sort by them, so all of them count towards the budget, regardless of the limit. */
 function* valueSortSteps(source: Source, operation: RangeOperation, budget: AnswerBudget): Steps<RangeResult> {
-  const { limit, keysOnly, sortOrder } = operation;
+  const { limit } = operation;
   const unlimited = { ...operation, limit: 0, sortOrder: "none" as const };
   const { states, count, matching } = yield* matchingSteps(source, unlimited, null, budget);
-  const direction = sortOrder === "descend" ? -1 : 1;
-  const all = yield* itemSteps(source, states, true, budget);
-  const items = all
-    .sort((one, other) => direction * compareBytes(one.value ?? noBytes, other.value ?? noBytes))
-    .slice(0, limit > 0 ? limit : undefined);
-  return {
-    kind: "range",
-    items: keysOnly ? items.map((item) => ({ ...item, value: null })) : items,
-    count,
-    more: limit > 0 && matching > limit,
-  };
+  const list = yield* listSteps(source, states, true, budget);
+  list.rearrange((items) => arrange(items, operation));
+  return { kind: "range", items: list.items, count, more: limit > 0 && matching > limit };
 }
 
 /** The same for a query that returns less than it reads. Only its result counts towards the budget. */
 function* minValueSteps(source: Source, operation: RangeOperation, budget: AnswerBudget): Steps<RangeResult> {
   const { limit } = operation;
-  const { view, pace, sortBytes = 0 } = source;
+  const { view, pace, sortBytes = 0, held = new Held() } = source;
   const sizeOf = (item: Item): number =>
     itemFrameBytes + item.key.length + (item.value?.length ?? 0) + budget.sizeOf(item);
-  const items: Item[] = [];
+  const list = new ItemList(limit === 0 || held.items + 2 * limit > maxPlainItems);
+  const { items } = list;
   let [count, matching, heldBytes] = [0, 0, 0];
+  const arrangeAs = (keysOnly: boolean): void =>
+    list.rearrange((all) => {
+      arrange(all, { ...operation, keysOnly });
+      heldBytes = all.reduce((sum, item) => sum + sizeOf(item), 0);
+    });
+  const heap = (): number => heldBytes + items.length * (list.frameBytes - itemFrameBytes);
   for (const slice of slicesOf(view, operation)) {
     count += slice.length;
     const passing = slice.filter((state) => passes(state, operation));
     for (const states of chunks(passing, true, slice.length)) {
       matching += states.length;
       for (const item of yield* itemSteps(source, states, true, new AnswerBudget(Number.POSITIVE_INFINITY))) {
-        items.push(item);
+        list.push(item);
         heldBytes += sizeOf(item);
       }
-      if (limit > 0 && (items.length >= 2 * limit || heldBytes > sortBytes)) {
-        arrange(items, { ...operation, keysOnly: false });
-        heldBytes = items.reduce((sum, item) => sum + sizeOf(item), 0);
-      }
-      if (heldBytes <= sortBytes) continue;
+      const hasSurplus = items.length >= limit + Math.min(limit, maxSurplusItems);
+      if (limit > 0 && (hasSurplus || heldBytes > sortBytes)) arrangeAs(false);
+      held.openBytes = heap();
+      const certainItems = limit > 0 ? Math.min(limit, items.length) : items.length;
+      if (heldBytes <= sortBytes && budget.allows(certainItems * itemFrameBytes)) continue;
       budget.exceed();
       return { kind: "range", items: [], count: 0, more: false };
     }
     if (pace.endsStep()) yield;
   }
-  arrange(items, operation);
-  budget.take(items.reduce((sum, item) => sum + sizeOf(item), 0));
+  arrangeAs(operation.keysOnly);
+  budget.take(heldBytes);
+  held.add(items.length, heap());
   return { kind: "range", items, count, more: limit > 0 && matching > limit };
 }
 

@@ -1,7 +1,7 @@
 /** Evaluates transactions that only read. */
 
 import type { CommandResult, OperationResult, ReadsQuery, StoreRefusal, TxnOperation, TxnResult } from "../model.ts";
-import { rangeSteps } from "./range.ts";
+import { type Held, rangeSteps } from "./range.ts";
 import type { Reading } from "./reading.ts";
 import { AnswerBudget } from "./sizes.ts";
 import type { Steps } from "./steps.ts";
@@ -12,14 +12,17 @@ export function* readTxns(
   reading: Reading,
   { reads, maxAnswerBytes }: ReadsQuery,
   maxBytes: number,
+  held: Held,
 ): Steps<CommandResult[]> {
   const results: CommandResult[] = [];
   let remaining = Math.min(maxAnswerBytes, maxBytes);
   for (const { txn, revision: asked } of reads) {
     const revision = asked <= 0 ? reading.revision : asked;
     const budget = new AnswerBudget(remaining);
-    const result = reading.refuse(asked) ?? refuseTxn(txn) ?? (yield* readTxn(reading, txn, revision, budget));
-    if (!budget.isExceeded) remaining = budget.remaining;
+    const { items, itemBytes } = held;
+    const result = reading.refuse(asked) ?? refuseTxn(txn) ?? (yield* readTxn(reading, txn, revision, budget, held));
+    if (budget.isExceeded) Object.assign(held, { items, itemBytes, openBytes: 0 });
+    else remaining = budget.remaining;
     results.push(
       "reason" in result ? { status: "refused", revision, refusal: result } : { status: "txn", revision, txn: result },
     );
@@ -32,11 +35,12 @@ function* readTxn(
   txn: TxnOperation,
   revision: number,
   budget: AnswerBudget,
+  held: Held,
 ): Steps<TxnResult | StoreRefusal> {
   const path = yield* pathSteps(reading.sourceAt(revision), txn);
   const refusal = refusePath(reading, path);
   if (refusal !== null) return refusal;
-  const result = yield* evaluate(reading, path, revision, budget);
+  const result = yield* evaluate(reading, path, revision, budget, held);
   return budget.isExceeded ? { reason: "answer_too_large" } : result;
 }
 
@@ -58,14 +62,15 @@ function* evaluate(
   { succeeded, steps }: Path,
   revision: number,
   budget: AnswerBudget,
+  held: Held,
 ): Steps<TxnResult> {
   const results: OperationResult[] = [];
   for (const step of steps) {
     if (budget.isExceeded) break;
-    if (step.kind === "path") results.push(yield* evaluate(reading, step, revision, budget));
+    if (step.kind === "path") results.push(yield* evaluate(reading, step, revision, budget, held));
     if (step.kind !== "range") continue;
     const source = reading.sourceAt(step.revision <= 0 ? revision : step.revision);
-    results.push(yield* rangeSteps(source, step, budget));
+    results.push(yield* rangeSteps(held.countIn(source), step, budget));
   }
   return { kind: "txn", succeeded, results };
 }

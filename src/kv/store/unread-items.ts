@@ -2,6 +2,7 @@
 
 import type { Item } from "../model.ts";
 import type { History, RowFacts } from "./history.ts";
+import { ItemList } from "./item-list.ts";
 import type { StoredRow } from "./selection.ts";
 import { bytesPerUnit } from "./steps.ts";
 
@@ -10,15 +11,18 @@ const rowWork = 2;
 /** The most rows and bytes to read at a time. SQLite returns them as one text and one blob, which have 2 MB at most. */
 const maxChunkRows = 256;
 const maxChunkBytes = 1024 * 1024;
+/** The most items that are held as objects. A transaction can have thousands of such lists. */
+const maxPlainItems = 16;
 
 export class UnreadItems {
   /** Belongs to the result, which is complete when `isRead` is true. */
-  readonly items: Item[] = [];
+  readonly items: readonly Item[];
+  private readonly list: ItemList;
   private taken = 0;
   private readonly history: History;
   private readonly parts: readonly (StoredRow | Item)[];
   private readonly withValues: boolean;
-  private readonly arrange: (items: Item[]) => void;
+  private readonly arrange: ((items: Item[]) => void) | undefined;
 
   /**
    * @param parts the rows of the items in the order of their keys, or the items of rows that are not written yet
@@ -28,8 +32,10 @@ export class UnreadItems {
     history: History,
     parts: readonly (StoredRow | Item)[],
     withValues: boolean,
-    arrange: (items: Item[]) => void = () => {},
+    arrange?: (items: Item[]) => void,
   ) {
+    this.list = new ItemList(parts.length > maxPlainItems);
+    this.items = this.list.items;
     this.history = history;
     this.parts = parts;
     this.withValues = withValues;
@@ -40,9 +46,9 @@ export class UnreadItems {
     return this.parts.length;
   }
 
-  /** The size of the keys, texts and values to read. */
+  /** The memory of the items when they are read. */
   get bytes(): number {
-    return this.parts.reduce((sum, part) => sum + (isRow(part) ? part[1] : 0), 0);
+    return this.parts.reduce((sum, part) => sum + (isRow(part) ? part[1] : 0), this.size * this.list.frameBytes);
   }
 
   get isRead(): boolean {
@@ -56,7 +62,7 @@ export class UnreadItems {
 
   /** Reads the next items, if there are any. Returns the work that it took. */
   readNext(): number {
-    const { items, parts } = this;
+    const { list, items, parts } = this;
     const rows: StoredRow[] = [];
     let work = 0;
     for (let bytes = 0, at = this.taken; rows.length < maxChunkRows; at += 1) {
@@ -68,9 +74,9 @@ export class UnreadItems {
     }
     if (rows.length > 0) this.readRows(rows);
     const next = parts[items.length];
-    if (next !== undefined && !isRow(next)) items.push(next);
+    if (next !== undefined && !isRow(next)) list.push(next);
     this.taken = items.length;
-    if (this.isRead) this.arrange(items);
+    if (this.isRead && this.arrange !== undefined) list.rearrange(this.arrange);
     return work;
   }
 
@@ -83,7 +89,7 @@ export class UnreadItems {
       const [, , , , keyBytes, valueBytes] = fact;
       const end = at + keyBytes;
       const value = this.withValues ? bytes.subarray(end, end + valueBytes) : null;
-      this.items.push(itemOf(fact, bytes.subarray(at, end), value));
+      this.list.push(itemOf(fact, bytes.subarray(at, end), value));
       at = end + (value?.length ?? 0);
     }
   }

@@ -210,6 +210,7 @@ export class ReadSteps {
   private fresh: Read[] = [];
   /** Results of commands. They go first, because they hold up a compaction and were promised. */
   private results: LateResult[] = [];
+  private readonly resultShare: Share;
   private firstSteps = 0;
 
   /** @param current see `Applier.current` */
@@ -223,6 +224,7 @@ export class ReadSteps {
     this.raft = raft;
     this.scheduler = scheduler;
     this.memory = memory;
+    this.resultShare = memory.share("answers");
   }
 
   /** Answers a read from the present state, at once if that is quick. */
@@ -237,13 +239,16 @@ export class ReadSteps {
 
   /** Whether unfinished results of commands hold so much memory that there must not be many more. */
   get holdMuch(): boolean {
-    const bytes = this.results.reduce((sum, { steps }) => sum + (steps.heldBytes ?? 0), 0);
-    return bytes >= (this.isMemoryFull ? largeAnswerBytes : maxHeldBytes);
+    const { memory, resultShare } = this;
+    if (resultShare.bytes < largeAnswerBytes) return false;
+    const othersBytes = memory.usedBytes("answers") - resultShare.bytes;
+    return resultShare.bytes >= maxHeldBytes || othersBytes >= memory.allowedBytes("answers");
   }
 
   /** Reads the result of a command that has taken effect, so it is never refused. */
   finish(late: LateResult): void {
     this.results.push(late);
+    this.countResults();
     this.ensureProgress();
   }
 
@@ -257,6 +262,7 @@ export class ReadSteps {
     else if (this.fresh.length > 0) this.beginNext(nowMs);
     else this.continueNext(nowMs);
     for (const { share } of this.running) share?.hold(share.bytes);
+    this.countResults();
     // Reads make way when they end, and also when they time out.
     while (this.running.length < maxRunning) {
       const at = this.waiting.findIndex((started) => this.mayContinue(started));
@@ -274,6 +280,11 @@ export class ReadSteps {
     for (const { settle } of reads) settle(refusal);
     for (const { settle } of this.results) settle(lostResult);
     this.results = [];
+    this.countResults();
+  }
+
+  private countResults(): void {
+    this.resultShare.hold(this.results.reduce((sum, { steps }) => sum + (steps.heldBytes ?? 0), 0));
   }
 
   private continueResult(): void {

@@ -78,6 +78,21 @@ describe("a read in steps", () => {
     expect(ended(hashed)).toMatchObject({ status: "hash", compactRevision: 0 });
   });
 
+  test.each([
+    ["a range", txn([range("k", "l")])],
+    ["many short ranges", txn(Array.from({ length: 100 }, () => range("k", "l", { limit: 30 })))],
+    ["a sort by value", txn([range("k", "l", { sortTarget: "value", keysOnly: true })])],
+  ])("of %s counts the heap of its short items, and packs them", (_name, asked) => {
+    const store = new TestStore({ stepWork: 256 });
+    for (let from = 0; from < 3000; from += 100) {
+      store.run(txn(Array.from({ length: 100 }, (_, at) => put(`k${from + at}`, ""))));
+    }
+    const reads = { kind: "reads", reads: [{ txn: asked, revision: 0 }], maxAnswerBytes: 2 ** 20 } as const;
+    const bytesPerItem = Math.max(...store.machine.queryInSteps(encodeQuery(reads))) / 3000;
+    expect(bytesPerItem).toBeGreaterThan(50);
+    expect(bytesPerItem).toBeLessThan(300);
+  });
+
   test("of few keys has one step", () => {
     const store = new TestStore();
     for (let key = 0; key < 100; key += 1) store.run(txn([put(`k${key}`, "")]));

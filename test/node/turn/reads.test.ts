@@ -234,8 +234,9 @@ test("unfinished results of commands hold memory until they are read", () => {
   reads.finish(resultOf("a"));
   expect(reads.holdMuch).toBe(false);
   reads.finish(resultOf("b"));
-  expect(reads.holdMuch).toBe(true);
+  expect([reads.holdMuch, memory.usedBytes("answers")]).toEqual([true, 20_000_000]);
   proceed();
+  expect(memory.usedBytes("answers")).toBe(0);
   expect(answers).toEqual(["one", "one"]);
   expect(reads.holdMuch).toBe(false);
 });
