@@ -1,5 +1,6 @@
 /** Converts between messages of etcd's KV service and operations of the store. */
 
+import { mapList } from "../bytes/lazy-list.ts";
 import { maxReadOperations } from "../kv/codec.ts";
 import { maxKeyBytes, maxOperations, maxTxnDepth, maxStoredValueBytes } from "../kv/limits.ts";
 import { deleteOperation, hasWritten, putOperation, rangeOperation } from "../kv/operations.ts";
@@ -157,7 +158,7 @@ export function keyValueOf(item: Item): KeyValue {
 }
 
 export function rangeResponseOf({ items, more, count }: RangeResult, header: ResponseHeader): RangeResponse {
-  return { header, kvs: items.map(keyValueOf), more, count };
+  return { header, kvs: mapList(items, keyValueOf), more, count };
 }
 
 /** `revision` is the store's revision after the transaction. */
@@ -194,7 +195,7 @@ class TxnAnswer {
       }
       case "delete": {
         const { deleted, previous } = result;
-        return { response_delete_range: { header, deleted, prev_kvs: previous.map(keyValueOf) } };
+        return { response_delete_range: { header, deleted, prev_kvs: mapList(previous, keyValueOf) } };
       }
       case "increment":
         // etcd has no increment, so no request of this API contains one.

@@ -12,17 +12,25 @@ export function splitBySize<Item>(
   sizeOf: (item: Item) => number,
   maxItems = Number.POSITIVE_INFINITY,
 ): Item[][] {
-  const parts: Item[][] = [];
-  let size = 0;
+  return [...partsBySize(items, maxSize, sizeOf, maxItems)];
+}
+
+/** The same, one part at a time. */
+export function* partsBySize<Item>(
+  items: Iterable<Item>,
+  maxSize: number,
+  sizeOf: (item: Item) => number,
+  maxItems: number,
+): Generator<Item[], void> {
+  let [part, size]: [Item[], number] = [[], 0];
   for (const item of items) {
-    size += sizeOf(item);
-    const last = parts.at(-1);
-    if (last !== undefined && size <= maxSize && last.length < maxItems) {
-      last.push(item);
-    } else {
-      parts.push([item]);
-      size = sizeOf(item);
+    const itemSize = sizeOf(item);
+    if (part.length > 0 && (size + itemSize > maxSize || part.length >= maxItems)) {
+      yield part;
+      [part, size] = [[], 0];
     }
+    part.push(item);
+    size += itemSize;
   }
-  return parts;
+  if (part.length > 0) yield part;
 }

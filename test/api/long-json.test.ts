@@ -1,6 +1,7 @@
 /** JSON with long lists: the same text, in parts. */
 
 import { jsonBody, jsonLinesBody, jsonList, jsonValue } from "../../src/api/respond.ts";
+import { lazyList } from "../../src/bytes/lazy-list.ts";
 
 import { expect, test } from "vitest";
 
@@ -37,6 +38,18 @@ test("a body with few items is a text", () => {
   expect(jsonBody({ items: jsonList(numbers(3), (item) => item) })).toBe('{"items":[0,1,2]}\n');
   const items = numbers(1000);
   expect(jsonBody({ a: jsonList(items, (item) => item), b: 1 })).toBe(`${JSON.stringify({ a: items, b: 1 })}\n`);
+});
+
+test("a lazy list is read one part at a time, however short it is", async () => {
+  let built = 0;
+  const listOf = (count: number): unknown =>
+    jsonList(
+      lazyList(numbers(count), () => (built += 1)),
+      () => "x".repeat(50),
+    );
+  const body = jsonBody([listOf(10_000), listOf(3), listOf(0)]);
+  expect(built).toBeLessThan(2000);
+  expect(await new Response(body).json()).toMatchObject([{ length: 10_000 }, { length: 3 }, []]);
 });
 
 test("a long list of lists is written in parts, too", async () => {

@@ -1,5 +1,6 @@
 /** etcd's Lease service. */
 
+import { mapList } from "../../bytes/lazy-list.ts";
 import { maxTtlMs } from "../../kv/limits.ts";
 import type { LeaseId } from "../../kv/model.ts";
 import { type Call, header } from "../call.ts";
@@ -91,7 +92,7 @@ export async function timeToLive(
 
 export async function leases(call: Call): Promise<Sent<typeof leaseLeasesResponse>> {
   const found = await call.store.query("leases", { kind: "leases" });
-  return { header: header(call, found), leases: found.ids.map((ID) => ({ ID })) };
+  return { header: header(call, found), leases: mapList(found.ids, (ID) => ({ ID })) };
 }
 
 /** Rounds down, because other APIs grant fractions of a second, but never to 0, which means expired. */
