@@ -35,6 +35,8 @@ const maxParts = {
   responses: 0.5,
   /** Large messages of streams in the Worker, from their arrival until their client has them. */
   events: 0.2,
+  /** Decoded events that wait for the rest of their revision, or for a slow watch. Their owners keep less when it is full. */
+  backlogs: 0.3,
   /** Messages of streams that a node has sent, and that the Worker or the client has not read. */
   unread: 0.5,
   /** Recent messages of WebSockets whose clients can't prove that they read. */
@@ -62,6 +64,12 @@ export interface AnswerHolder {
 
 /** An answer is in the Worker's memory this many times: as bytes, as text, and as JSON. */
 export const answerCopies = 3;
+
+/** The heap of a decoded event, and of its previous item, without keys and values. Measured in Node 24. */
+export const eventHeapBytes = { event: 480, previous: 350 } as const;
+
+/** The reports of the most groups that a survey covers. */
+export const maxSurveyBytes = 16 * mebibyte;
 
 /** The interval at which a kept share is renewed, and the time after which it lapses without that. */
 const renewalMs = 500;

@@ -12,6 +12,7 @@ import { promptProgressMs } from "../../src/kv/watch/watch-limits.ts";
 import { base64, EtcdApp, LineReader } from "./etcd-app.ts";
 import { deleteEvent, FakeStream, FakeWatches, putEvent } from "./fake-watches.ts";
 import { patience } from "../support/patience.ts";
+import { useBudget } from "../support/use-budget.ts";
 
 const create = (more: object = {}): object => ({ create_request: { key: "YQ==", ...more } });
 
@@ -140,6 +141,19 @@ describe("a watch", () => {
     stream.write({ type: "events", revision: 6, fragment: false, events: [putEvent("b", 6)] });
     const [last] = await client.next(1);
     expect(last).not.toHaveProperty("fragment");
+  });
+
+  test("counts the heap of held events, and sends fragments while others hold the memory", async () => {
+    const budget = useBudget(10_000);
+    budget.share("backlogs").hold(2000, 60_000);
+    const client = new Client(create());
+    await client.next(1);
+    const { stream } = client.watches;
+    stream.write(eventsAt(6, "a", true));
+    expect(await client.next(0)).toEqual([]);
+    stream.write(eventsAt(6, "b", true), eventsAt(6, "c", true));
+    expect(await client.next(1)).toMatchObject([{ fragment: true, events: [{}, {}, {}] }]);
+    await vi.waitUntil(() => budget.usedBytes("backlogs") === 2000, patience);
   });
 
   test("without a key watches the first possible key", async () => {

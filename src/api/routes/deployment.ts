@@ -17,6 +17,7 @@ import { deploymentMetrics } from "../deployment-metrics.ts";
 import { expositionHeaders } from "../exposition.ts";
 import type { GroupRequest } from "../group-request.ts";
 import { jsonResponse } from "../respond.ts";
+import { maxSurveyBytes } from "../../support/memory.ts";
 import { resource } from "./resource.ts";
 
 export const deploymentRoutes = [
@@ -28,9 +29,8 @@ export const deploymentRoutes = [
 const askingShare = 0.5;
 /** Limits the memory of a scrape. Further nodes have only the metrics of an idle one. */
 const maxDetailedNodes = 600;
-/** The report of a group with the metrics of its nodes, and those of the most groups that a survey covers. */
+/** The report of a group with the metrics of its nodes. */
 const groupBytes = 32 * 1024;
-const maxSurveyBytes = 16 * 1024 * 1024;
 
 /** A reader of all keys of all groups may see all this in each group. */
 async function survey(

@@ -8,6 +8,7 @@ import { ApiError, returning } from "../../cluster/errors.ts";
 import type { WatchOptions } from "../../cluster/watch/store-watch.ts";
 import { type PooledWatch, WatchPool } from "../../cluster/watch/watch-pool.ts";
 import type { SeenEvent, SeenMessage } from "../../cluster/watch/watch-cursor.ts";
+import { eventHeapBytes, isolate, type Share } from "../../support/memory.ts";
 import { type Call, header } from "../call.ts";
 import type { Send } from "../method.ts";
 import type { event, WatchCreateRequest, WatchRequestMessage, WatchResponse } from "../messages.ts";
@@ -33,7 +34,7 @@ const maxProgressRequests = 1000;
 const invalidId = -1n;
 const permissionDenied = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
 const firstKey = new Uint8Array(1);
-/** The maximum number of bytes of an incomplete revision that wait for its last event. */
+/** The most memory of an incomplete revision that waits for its last event. */
 export const maxHeldBytes = 16 * 1024 * 1024;
 
 /** A valid `create_request`. */
@@ -54,7 +55,7 @@ interface Watcher extends Omit<Creation, "chosenId" | "options"> {
   revision: number;
   /** The first events of a revision whose last ones are still to come. */
   held: SeenEvent[];
-  heldBytes: number;
+  readonly heldShare: Share;
 }
 
 export class WatchSession {
@@ -155,7 +156,8 @@ export class WatchSession {
     if (this.closed) return;
     const { start, takesFragments, takesProgress } = creation;
     const revision = start === 0 ? watch.revision : Math.min(start - 1, watch.revision);
-    const watcher: Watcher = { start, takesFragments, takesProgress, id, watch, revision, held: [], heldBytes: 0 };
+    const heldShare = isolate.memory().share("backlogs");
+    const watcher: Watcher = { start, takesFragments, takesProgress, id, watch, revision, held: [], heldShare };
     this.unannounced.delete(watch);
     this.watchers.set(id, watcher);
     this.see(watch.revision, watch.position);
@@ -268,7 +270,11 @@ export class WatchSession {
   }
 
   private async follow(watcher: Watcher): Promise<void> {
-    while (this.has(watcher)) await this.passNext(watcher).finally(() => this.turns.end(watcher));
+    try {
+      while (this.has(watcher)) await this.passNext(watcher).finally(() => this.turns.end(watcher));
+    } finally {
+      watcher.heldShare.release();
+    }
   }
 
   /** A function of its own, because a loop that waits would keep its last message in memory. */
@@ -322,21 +328,26 @@ export class WatchSession {
   private async sendEvents(watcher: Watcher, revision: number, fresh: readonly SeenEvent[]): Promise<void> {
     const whole = fresh.findLastIndex(({ id }) => !id.includes(".")) + 1;
     const rest = fresh.slice(whole);
+    const { heldShare } = watcher;
     if (whole > 0) {
       const events = [...watcher.held, ...fresh.slice(0, whole)];
-      [watcher.held, watcher.heldBytes] = [[], 0];
+      watcher.held = [];
       // It also ends the fragments, so that other watches get their turn between two large revisions.
       await this.sendResponse(watcher, revision, { events: events.map(eventOf) });
+      heldShare.release();
       this.advance(watcher, events.at(-1)?.item.modRevision ?? 0);
     }
     if (rest.length === 0) return;
     for (const event of rest) watcher.held.push(event);
-    watcher.heldBytes += sizeOf(rest);
-    const isInParts = watcher.takesFragments || watcher.heldBytes > maxHeldBytes || this.output.isOpenFor(watcher);
-    if (!isInParts) return;
+    const bytes = heldShare.bytes + sizeOf(rest);
+    const isTooLarge = bytes > maxHeldBytes || !heldShare.fits(bytes);
+    if (heldShare.bytes === 0) heldShare.keep();
+    heldShare.hold(bytes);
+    if (!watcher.takesFragments && !isTooLarge && !this.output.isOpenFor(watcher)) return;
     const events = watcher.held.map(eventOf);
-    [watcher.held, watcher.heldBytes] = [[], 0];
+    watcher.held = [];
     await this.sendResponse(watcher, revision, { fragment: true, events });
+    heldShare.release();
   }
 
   private advance(watcher: Watcher, revision: number): void {
@@ -431,13 +442,17 @@ function isEmptySpan(key: Uint8Array, end: Uint8Array): boolean {
 
 function sizeOf(events: readonly SeenEvent[]): number {
   return events.reduce(
-    (sum, { item, previous }) => sum + bytesOf(item) + (previous === null ? 0 : bytesOf(previous)),
+    (sum, { item, previous }) =>
+      sum +
+      eventHeapBytes.event +
+      bytesOf(item) +
+      (previous === null ? 0 : eventHeapBytes.previous + bytesOf(previous)),
     0,
   );
 }
 
-function bytesOf({ key, valueBytes }: Item): number {
-  return key.length + valueBytes;
+function bytesOf({ key, valueBytes, contentType, metadata }: Item): number {
+  return key.length + valueBytes + contentType.length + metadata.length;
 }
 
 function eventOf({ type, item, previous }: WatchEvent): Sent<typeof event> {
