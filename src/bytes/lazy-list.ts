@@ -1,4 +1,4 @@
-/** Lists that build an element at each access, and keep none. A short item takes 40 bytes encoded, and 300 as objects. */
+/** Lists that build an element at each access, and keep none. */
 
 const lazyLists = new WeakSet<readonly unknown[]>();
 
