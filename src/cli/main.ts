@@ -18,6 +18,7 @@ import { prepareWords } from "./words.ts";
  * @js-sdsl/ordered-map: Copyright (c) 2021 Zilong Yao
  * commander: Copyright (c) 2011 TJ Holowaychuk <tj@vision-media.ca>
  * csv-parse: Copyright (c) 2010 Adaltas
+ * ws: Copyright (c) 2011 Einar Otto Stangvik, 2013 Arnout Kazemier and contributors, 2016 Luigi Pinca and contributors
  *
  * The MIT License
  *

@@ -1,9 +1,9 @@
 /** Reaches the store over HTTP and WebSockets. */
 
-import { randomBytes } from "node:crypto";
 import { Agent as HttpAgent, type ClientRequest, type IncomingMessage, request as httpRequest } from "node:http";
 import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
 import { Readable } from "node:stream";
+import { WebSocket } from "ws";
 import { linesOf } from "../lines.ts";
 import { connectionLost, grpcCode, GrpcError, notConnected } from "./status.ts";
 import type { JsonMessage } from "./transcode.ts";
@@ -25,6 +25,8 @@ export interface UpstreamOptions {
 /** workerd closes a connection that is idle for 5 seconds. A write that meets this moment would be in doubt. */
 const idleMs = 4000;
 const handshakeTimeoutMs = 15_000;
+/** A message may have any size, and a socket that the store has closed ends at once. */
+const socketOptions = { perMessageDeflate: false, maxPayload: 0, closeTimeout: 0 };
 
 /** Uses `node:http`, because `fetch` gives up a lock after five minutes and cannot tell whether a request was sent. */
 export class HttpUpstream implements Upstream {
@@ -51,19 +53,25 @@ export class HttpUpstream implements Upstream {
   }
 
   connect(path: string, caller: Caller): Promise<UpstreamSocket> {
-    const request = this.open("GET", path, caller, {
-      connection: "Upgrade",
-      upgrade: "websocket",
-      "sec-websocket-version": "13",
-      "sec-websocket-key": randomBytes(16).toString("base64"),
-    });
-    const timer = setTimeout(() => request.destroy(new Error("it did not respond in time")), handshakeTimeoutMs);
+    let timer: NodeJS.Timeout | undefined;
     return new Promise<UpstreamSocket>((resolve, reject) => {
-      request.on("upgrade", (_, connection, head) => resolve(new StoreSocket(connection, head, caller.signal)));
-      this.responseTo(request.end(), caller).then(
-        () => reject(this.problem("opens no WebSocket", notConnected())),
-        reject,
-      );
+      const refuse = (): void => reject(this.problem("opens no WebSocket", notConnected()));
+      const finishRequest = (request: ClientRequest): void => {
+        timer = setTimeout(() => request.destroy(new Error("it did not respond in time")), handshakeTimeoutMs);
+        this.responseTo(request.end(), caller).then(refuse, reject);
+      };
+      const socket = new WebSocket(`${this.base}/${path}`, {
+        ...this.optionsOf(caller, {}),
+        ...socketOptions,
+        finishRequest,
+      });
+      // Until the upgrade, `responseTo` reports each failure.
+      socket.on("error", () => {}).on("unexpected-response", () => {});
+      socket.on("upgrade", ({ socket: connection }) => {
+        socket
+          .on("error", refuse)
+          .on("open", () => resolve(new StoreSocket(socket.off("error", refuse), connection, caller.signal)));
+      });
     }).finally(() => clearTimeout(timer));
   }
 
@@ -72,10 +80,16 @@ export class HttpUpstream implements Upstream {
   }
 
   private open(method: string, path: string, caller: Caller, own: Readonly<Record<string, string>>): ClientRequest {
+    return (this.isSecure ? httpsRequest : httpRequest)(`${this.base}/${path}`, {
+      method,
+      ...this.optionsOf(caller, own),
+    });
+  }
+
+  private optionsOf(caller: Caller, own: Readonly<Record<string, string>>) {
     const token = caller.token ?? this.options.token ?? "";
     const headers = { ...this.options.headers, ...own, ...(token !== "" && { authorization: `Bearer ${token}` }) };
-    const options = { method, headers, agent: this.agent, signal: caller.signal };
-    return (this.isSecure ? httpsRequest : httpRequest)(`${this.base}/${path}`, options);
+    return { headers, agent: this.agent, signal: caller.signal };
   }
 
   private async responseTo(request: ClientRequest, caller: Caller): Promise<UpstreamBody> {
