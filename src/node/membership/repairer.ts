@@ -1,7 +1,7 @@
 /** Replaces the missing members of a group: the leader examines its peers, and proposes each step of the repair. */
 
 import { type Env, readRepair, type Repair } from "../../env.ts";
-import { internalPath, type NodeStatus, type Refusal, refusalStatus } from "../../protocol/calls.ts";
+import { internalPath, type NodeStatus, type Refusal, unlistedMessage } from "../../protocol/calls.ts";
 import { parseJson } from "../../protocol/json.ts";
 import { changeConfiguration, leaveJoint } from "../../raft/configuration-change.ts";
 import { type Configuration, isJoint } from "../../raft/configuration.ts";
@@ -133,9 +133,7 @@ export class Repairer {
     if (response === null) return "unreachable";
     // Only nodes write these bodies.
     const body = (parseJson(response.body) ?? {}) as Partial<NodeStatus & Refusal>;
-    // An object without a node refuses the call, and has no name to put into its response.
-    const hasNoNode = response.status === refusalStatus && body.code === "bad_request";
-    if (response.by !== id) return hasNoNode ? "lost" : "unreachable";
+    if (response.by !== id) return body.message === unlistedMessage ? "lost" : "unreachable";
     if (body.storageId === undefined) return "unknown";
     const storageId = membership.storageOf(id) ?? body.storageId;
     if (body.standing === "fenced" || storageId !== body.storageId) return "lost";
