@@ -76,6 +76,16 @@ test("a recovery begins with the system group, and skips the groups whose majori
   ]);
 });
 
+test("a recovery goes on with a survivor that only the server has found", async () => {
+  responding = { default: ["n1"] };
+  vi.stubGlobal("fetch", async (url: string, init: RequestInit) => {
+    if (init.method !== "POST" || responding["default"]?.[0] !== "n1") return respond(url, init);
+    responding = { default: ["n2"] };
+    return refuse("newer_survivor");
+  });
+  expect([await run("recover --yes"), writes]).toEqual([exitCode.done, ["default n2"]]);
+});
+
 test("a group that fails does not stop the others", async () => {
   responding = { default: [], a: ["n2"] };
   expect([await run("recover --all-groups --yes"), writes]).toEqual([exitCode.ambiguous, ["a n2"]]);

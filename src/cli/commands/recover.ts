@@ -82,7 +82,8 @@ async function recoverGroup(context: Context, node: string | undefined, flags: R
     return await reportStep(context, { step: "planned", node: first, dropped, regions: flags.add ?? [] }, line);
   }
   // The status waits only briefly for each node. The server then looks for a majority again.
-  const result = await recoverFrom(context, candidates, flags).catch((error: unknown) => {
+  const recovery = node === undefined ? recoverFromBest(context, candidates) : recoverFrom(context, candidates, flags);
+  const result = await recovery.catch((error: unknown) => {
     if (error instanceof RaftError && error.code === "group_alive") return null;
     throw error;
   });
@@ -90,6 +91,19 @@ async function recoverGroup(context: Context, node: string | undefined, flags: R
   await reportStep(context, { step: "recovered", ...result }, `recovered from ${result.node}`);
   if (!output.isJson) reportWarning(context, result.warning);
   if (flags.add !== undefined) await addVoters(context, result.group_id, flags);
+}
+
+/** The server may find later members than the status has shown. The next status then shows them. */
+async function recoverFromBest(context: Context, candidates: readonly string[]): Promise<Recovery> {
+  try {
+    return await recoverFrom(context, candidates, {});
+  } catch (error) {
+    if (!(error instanceof RaftError && ["newer_survivor", "node_unreachable"].includes(error.code))) throw error;
+    const survivors = survivorsOf(await context.connection.administer((admin) => admin.status())) ?? [];
+    const later = survivors.filter((id) => !candidates.includes(id));
+    if (later.length === 0) throw error;
+    return await recoverFrom(context, later, {});
+  }
 }
 
 /** The longest log need not be the newest. The server knows the terms, and refuses all survivors but the right one. */
