@@ -14,6 +14,7 @@ import { AlarmTimer, MonotonicClock, type Timers } from "./timers.ts";
 import { GroupMembership } from "./membership/group-membership.ts";
 import { generationOf } from "./membership/identity.ts";
 import { MemberRecord, recordMembers, visitRecorded } from "./membership/member-record.ts";
+import { MemberRecorder } from "./membership/member-recorder.ts";
 import { MembershipStorage } from "./membership/membership-storage.ts";
 import { RecoveryNotices } from "./membership/peer-probes.ts";
 import { repairEnvironment } from "./membership/repairer.ts";
@@ -37,6 +38,7 @@ export interface RunningNode {
   readonly node: Node;
   readonly calls: PeerCalls;
   readonly notices: RecoveryNotices;
+  readonly recorder: MemberRecorder;
 }
 
 /** A Durable Object, as its node's lifecycle sees it. */
@@ -190,7 +192,7 @@ export class NodeLifecycle {
     const { node } = running;
     const pauseMs = crash === null ? 0 : crash.atMs + pauseMsAfter(crash) - Date.now();
     if (crash === null || pauseMs <= 0) {
-      participate(running, this.limitedEnv);
+      participate(running);
     } else {
       const entry = crash.entry?.index ?? node.stored.log.appliedIndex + 1;
       node.startPause({ reason: crash.reason, count: crash.count, entry, endsAtMs: node.nowMs() + pauseMs });
@@ -219,9 +221,18 @@ export class NodeLifecycle {
     const clock = new MonotonicClock();
     const callTimeoutMs = Math.min(Math.max(2 * timing.electionMaxMs, minCallTimeoutMs), maxCallTimeoutMs);
     const listed = new Map(readMembers(env).map(({ id, locationHint }) => [id, locationHint]));
-    const membership = new GroupMembership(memberships, stored, {
+    const timer = new ObservedTimer(storage, clock);
+    const recorder = new MemberRecorder(memberships, {
+      nowMs: () => clock.nowMs(),
+      isMember: () => node.driver.isActive && membership.status === "member",
+      record: (ids) => recordMembers(this.limitedEnv, stored.identity, ids),
+      arm: (deadlineMs) => timer.arm(deadlineMs),
+    });
+    timer.onFired = () => recorder.send();
+    const membership: GroupMembership = new GroupMembership(memberships, stored, {
       view: () => node.view(),
       onRetired: (retirement) => node.retired(retirement),
+      onConfigured: (configuration) => recorder.configured(configuration, membership.first),
       onDeleted: (epoch) => void this.erase(stored.identity, epoch),
       invite: (id, founding) => {
         const { group, groupId } = stored.identity;
@@ -238,7 +249,6 @@ export class NodeLifecycle {
     requireUsable(machine, stored.log.lastIndex === 0 ? snapshots : null);
     // Commands are prepared by the rules of the peers, which only an election shows in time.
     const keepLeader = timing.keepLeader === true && crash === null && machine.prepare === undefined;
-    const repair = repairEnvironment(this.limitedEnv);
     const node: Node = new Node(stored, optionsOf(name, { ...timing, keepLeader }), {
       storage: sqlStorage,
       replicaStorage: sqlStorage,
@@ -247,13 +257,13 @@ export class NodeLifecycle {
       machine,
       renewMachine: createMachine,
       clock,
-      timer: new AlarmTimer(storage, clock),
+      timer,
       timers: host.timers,
       random: Math.random,
       membership,
       join: async ({ id, locationHint }, request) => {
-        // Record the node before the log reaches it, so that a first voter without its storage finds it. Other groups need
-        // the record only for their deletion.
+        // Record the node before the log reaches it, so that a first voter without its storage finds it. Other groups
+        // must be able to replace a node while the record is away.
         const recorded = recordMembers(this.limitedEnv, stored.identity, [id]);
         if (hasOneFounder(membership)) await recorded;
         else recorded.catch(() => undefined);
@@ -267,8 +277,8 @@ export class NodeLifecycle {
       claimCapacityFor: (peer) => budget.claimCapacityFor(objectOf(peer)),
       setMembers: (ids) => budget.configure(ids.filter((id) => id !== stored.identity.node).map(objectOf), stallMs),
       storeSize: size,
-      repair,
-      ...(repair !== null && { visitRecorded: (visit) => visitRecorded(this.limitedEnv, stored.identity, visit) }),
+      repair: repairEnvironment(this.limitedEnv),
+      visitRecorded: (visit) => visitRecorded(this.limitedEnv, stored.identity, visit),
       version: versionOf(env.RAFT_VERSION),
       notifyMonitor: () => notifyMonitor(this.limitedEnv, stored.identity.group),
       abort: (reason, entry) => {
@@ -293,7 +303,7 @@ export class NodeLifecycle {
       memberships.saveMissingRecovery(members(membership.first).filter((id) => id !== stored.identity.node));
     }
     const notices = new RecoveryNotices(memberships, (peer) => calls.call(peer, []));
-    return { node, calls, notices };
+    return { node, calls, notices, recorder };
   }
 
   /** Logs each reason once. Callers only see that the object cannot be reached. */
@@ -317,15 +327,19 @@ function optionsOf(name: string, timing: ReturnType<typeof readTiming>): RaftOpt
   };
 }
 
-function participate({ node, notices }: RunningNode, env: Env): void {
-  const { membership } = node;
-  const { identity } = node.stored;
+function participate({ node, notices, recorder }: RunningNode): void {
   void node.probes.learnStoragesBeforeElections();
   notices.send(node.nowMs());
-  // Groups that were extended by an older version have no record yet.
-  const isMember = membership.status === "member";
-  if (isMember && hasOneFounder(membership) && !membership.first.voters.includes(identity.node)) {
-    recordMembers(env, identity, [identity.node]).catch(() => undefined);
+  recorder.send();
+}
+
+/** Shares the one alarm of an object with work outside of its node. */
+class ObservedTimer extends AlarmTimer {
+  onFired: (() => void) | null = null;
+
+  override fired(): void {
+    super.fired();
+    this.onFired?.();
   }
 }
 

@@ -8,6 +8,7 @@ import { begin } from "./steps/step-kind.ts";
 import { TraceHash } from "./trace-hash.ts";
 
 const ids = ["n1", "n2", "n3"];
+const hourMs = 3_600_000;
 let system: SimulatedSystem;
 
 beforeEach(() => {
@@ -25,6 +26,17 @@ function setDown(isDown: boolean, ...nodes: readonly string[]): void {
   for (const id of nodes) Object.assign(system.deployment.objectNamed(`tenant/${id}`), { isDown }).crash();
 }
 
+function wipe(...nodes: readonly string[]): void {
+  for (const id of nodes) system.deployment.objectNamed(`tenant/${id}`).wipe();
+}
+
+async function countRequests(durationMs: number): Promise<number> {
+  const count = (): number => [...system.deployment.objects.values()].reduce((sum, one) => sum + one.requests, 0);
+  const before = count();
+  await system.pass(durationMs);
+  return count() - before;
+}
+
 async function ask(isolate: number, method: string, path: string, body?: object): Promise<number | undefined> {
   const sent = body === undefined ? {} : { body: JSON.stringify(body) };
   const asked = system.clientOf(isolate).ask({ kind: "other" }, method, `groups/tenant${path}`, sent);
@@ -34,6 +46,11 @@ async function ask(isolate: number, method: string, path: string, body?: object)
 
 const remove = () => ask(0, "DELETE", "?confirm=tenant");
 const move = (...nodes: string[]) => ask(0, "PUT", "?timeout=30s", { nodes: nodes.map((id) => ({ id })) });
+const recover = (node: string, more = "") =>
+  ask(system.deployment.isolates.length - 1, "POST", `/cluster/recover${more}`, {
+    node,
+    confirm: recoveryConfirmation,
+  });
 const recreate = () => ask(0, "PUT", "?recreate=true&timeout=30s");
 
 test.each([
@@ -79,4 +96,93 @@ test("members that the survivor of a recovery has never heard of stop when they 
   expect(await ask(1, "PUT", "/kv/order")).toBe(201);
   await system.pass(2000);
   expect(await ask(0, "GET", "/kv/order")).toBe(200);
+});
+
+/** Moves the group to n4, n5 and n6. n1 misses that, and the last write. */
+async function leaveFirstNodeBehind(): Promise<void> {
+  expect(await ask(0, "PUT", "/kv/old")).toBe(201);
+  await system.pass(500);
+  setDown(true, "n1");
+  expect([await move("n4", "n5", "n6"), await ask(0, "PUT", "/kv/order")]).toEqual([200, 201]);
+  await system.pass(5000);
+}
+
+test("the record learns of nodes that joined while it was away, from an idle group that has restarted", async () => {
+  setDown(true, "_members");
+  await leaveFirstNodeBehind();
+  setDown(true, "n2", "n3", "n4", "n5");
+  setDown(false, "n6");
+  await system.pass(24 * hourMs);
+  expect(await countRequests(10 * hourMs)).toBeLessThan(100);
+  setDown(false, "_members", "n6");
+  await system.pass(2 * hourMs);
+  setDown(false, "n1");
+  expect([await recover("n1"), await recover("n6"), await ask(1, "GET", "/kv/order")]).toEqual([503, 200, 200]);
+});
+
+test("a group costs nothing once the record has confirmed its nodes", async () => {
+  await leaveFirstNodeBehind();
+  await system.pass(60_000);
+  const { requests } = system.deployment.objectNamed("tenant/_members");
+  setDown(false, "n4", "n5", "n6");
+  expect(await ask(0, "GET", "/kv/order")).toBe(200);
+  await system.pass(hourMs);
+  expect(system.deployment.objectNamed("tenant/_members").requests).toBe(requests);
+});
+
+test("a recovery asks the record although the isolate has just failed to read it", async () => {
+  await leaveFirstNodeBehind();
+  setDown(true, "n2", "n3", "n4", "n5", "_members");
+  setDown(false, "n1");
+  expect(await ask(1, "GET", "/cluster")).toBe(200);
+  setDown(false, "_members");
+  expect([await recover("n1", "?timeout=2s"), await recover("n6")]).toEqual([503, 200]);
+});
+
+test("a recovery takes a node that a former member knows to be removed only by force", async () => {
+  await leaveFirstNodeBehind();
+  wipe("n2");
+  // This starts n2, which learns the members but gets no log.
+  expect(await recover("n2")).toBe(409);
+  system.newIsolate();
+  await system.pass(1000);
+  setDown(true, "n3", "n4", "n5", "n6");
+  setDown(false, "n1");
+  expect([await recover("n1"), await recover("n1", "?force=true")]).toEqual([409, 200]);
+});
+
+test("the founders of a moved group do not found another one when they lose their storage", async () => {
+  await leaveFirstNodeBehind();
+  wipe(...ids);
+  setDown(false, "n1");
+  expect(await ask(1, "GET", "/kv/order")).toBe(200);
+});
+
+test("nor do they while the group is away", async () => {
+  await leaveFirstNodeBehind();
+  wipe(...ids);
+  setDown(false, "n1");
+  setDown(true, "n4", "n5", "n6");
+  expect(await ask(1, "PUT", "/kv/other")).toBe(503);
+  setDown(false, "n4", "n5", "n6");
+  await system.pass(10_000);
+  expect([await countRequests(10_000), await ask(1, "GET", "/kv/order")]).toEqual([0, 200]);
+});
+
+test("a group begins although its record and one founder never respond", async () => {
+  const silent = ["tenant/_members", "tenant/n3"];
+  system.network.rules.add(({ to }) => (silent.includes(to) ? { kind: "lost", noticedAfterMs: null } : null));
+  expect(await ask(0, "PUT", "/kv/order?timeout=5s")).toBe(201);
+});
+
+test("a group becomes idle after a replaced node has returned that does not know the leader", async () => {
+  expect(await ask(0, "PUT", "/kv/old")).toBe(201);
+  setDown(true, "n1");
+  expect([await move("n2", "n3", "n4"), await ask(0, "POST", "/cluster/transfer", { to: "n4" })]).toEqual([200, 200]);
+  setDown(false, "n1");
+  expect(await ask(1, "GET", "/kv/old")).toBe(200);
+  const former = system.deployment.objectNamed("tenant/n1").node!;
+  former.driver.wakeGroup(former.driver.raft.leader, former.nowMs());
+  await system.pass(5000);
+  expect([former.membership.status, await countRequests(10_000)]).toEqual(["removed", 0]);
 });

@@ -16,7 +16,6 @@ import { type Frame, type FrameRefusal, FrameRefusedError } from "../transport/f
 import { attributesOf, type HintOf, locationHintOf, memberStatuses, settingsOf } from "./attributes.ts";
 import { foundingOf, startIndexOf, supersedes } from "./identity.ts";
 import type { MembershipStorage, Retirement } from "./membership-storage.ts";
-import { repairStateOf } from "./repair-state.ts";
 import type { Identity, StoredNode } from "../storage/storage.ts";
 
 /** The state of this node that the validation needs. */
@@ -31,6 +30,7 @@ export interface NodeView {
 export interface GroupMembershipHost {
   readonly view: () => NodeView;
   readonly onRetired: (retirement: Retirement) => void;
+  readonly onConfigured?: (configuration: Configuration) => void;
   /** Called when a peer reports that the group was deleted, up to an epoch. */
   readonly onDeleted: (epoch: number) => void;
   /** Creates a founder that has missed the beginning of the group. Does not throw. */
@@ -101,11 +101,6 @@ export class GroupMembership {
     return told.length > 0 ? told : memberStatuses(this.configuration, this.host.listedHint);
   }
 
-  /** Whether the group has ever begun to replace a node by itself. */
-  get wasRepaired(): boolean {
-    return repairStateOf(this.configuration).serial > 0;
-  }
-
   /** The index after which the group's first log began. */
   get startIndex(): number {
     return this.founding === null ? 0 : startIndexOf(this.founding);
@@ -127,6 +122,7 @@ export class GroupMembership {
       this.seen.delete(id);
       this.storage.forgetPeer(id);
     }
+    this.host.onConfigured?.(configuration);
     return this.status === "member";
   }
 
@@ -308,9 +304,9 @@ export class FrameValidator {
    */
   private checkAsker({ from, messages }: Frame): void {
     const { leads, leader, appliedIndex } = this.host.view();
-    // A node that a repair has replaced often returns, and does not know its successor, which may be the leader.
+    // A replaced node often returns, and does not know its successor, which may be the leader.
     const isBehind = (message: Message): boolean =>
-      message.type === "requestVote" && message.lastLogIndex < appliedIndex && this.membership.wasRepaired;
+      message.type === "requestVote" && message.lastLogIndex < appliedIndex;
     if (leader === null || (!leads && !messages.some(isBehind))) return;
     if (messages.some(({ type }) => type !== "requestVote" && type !== "readIndexRequest")) return;
     const { members } = this.membership;

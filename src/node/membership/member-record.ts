@@ -13,10 +13,11 @@ import { firstConfiguration } from "./identity.ts";
 
 /**
  * A group that began with one voter can't do without this record. If that voter loses its storage, it is the majority of
- * an apparently new group. The record is an object of its own. It is called when the group is created, before a node
- * joins, and when a node that has joined starts.
+ * an apparently new group. The record is an object of its own. Founders without a log read it. The leader writes it before
+ * a node joins, and the members repeat that until it is confirmed (`MemberRecorder`).
  *
- * For any group, it names the former members that a deletion has to reach, and the nodes where a search for the leader goes on.
+ * For any group, it names the former members that a deletion has to reach, and the nodes where a recovery and a search for the leader
+ * go on.
  */
 export class MemberRecord {
   private readonly sql: Sql;
@@ -47,10 +48,11 @@ export async function recordMembers(
   env: Env,
   { group, groupId }: Pick<Identity, "group" | "groupId">,
   ids: readonly NodeId[],
+  timeoutMs = callTimeoutMs,
 ): Promise<readonly NodeId[]> {
   const request = { headers: { [internalHeader.epoch]: String(epochOf(groupId)) }, body: JSON.stringify(ids) };
   const { node, path } = memberRecord;
-  const response = await callObject(env.RAFT_NODE, { group, node }, path, callTimeoutMs, request);
+  const response = await callObject(env.RAFT_NODE, { group, node }, path, timeoutMs, request);
   const recorded = response.status === 200 ? parseJson(response.body) : null;
   if (!Array.isArray(recorded)) throw new Error(`the member record does not respond: HTTP ${response.status}`);
   // Only `MemberRecord` writes this response.
@@ -58,6 +60,8 @@ export async function recordMembers(
 }
 
 const callTimeoutMs = 5000;
+/** Twice the slowest round trips that were measured on the network. The first request of a group has time for an election after it. */
+export const maxPostponementMs = 3500;
 
 /**
  * Returns the status of a member that has the group's log, or null for a new group. If a node that may have the log
@@ -84,8 +88,9 @@ export async function findExistingGroup(env: Env, group: string, node: NodeId): 
 }
 
 /**
- * Visits each recorded member that has a log, as soon as it responds. After repairs no listed node may be left to refuse a founder
- * that returns without its storage.
+ * Visits each recorded member that has a log, as soon as it responds. After a move no listed node may be left to refuse a founder
+ * that returns without its storage. Rejects if a recorded node does not respond. A silent record counts as empty, because a new
+ * group has to begin without it.
  */
 export async function visitRecorded(
   env: Env,
@@ -93,11 +98,13 @@ export async function visitRecorded(
   visit: (status: NodeStatus) => Promise<void>,
 ): Promise<void> {
   const ask = async (id: NodeId): Promise<void> => {
-    const status = await askStatus(env, group, id).catch(() => null);
+    const status = await askStatus(env, group, id);
     if (status?.standing === "member" && status.log.lastIndex > 0) await visit(status);
   };
-  const recorded = await recordMembers(env, { group, groupId: "" }, []).catch(() => []);
-  await Promise.all(recorded.filter((id) => id !== node).map(ask));
+  const recorded = await recordMembers(env, { group, groupId: "" }, [], maxPostponementMs).catch(() => []);
+  const asked = recorded.filter((id) => id !== node).map(ask);
+  await Promise.allSettled(asked);
+  await Promise.all(asked);
 }
 
 /** Returns null for an object without a node. */

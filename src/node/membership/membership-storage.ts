@@ -2,7 +2,7 @@
 
 import type { MemberStatus } from "../../protocol/calls.ts";
 import type { Sql } from "../../state-machine.ts";
-import type { MembershipStatus, RecoverAnswer } from "../../protocol/membership.ts";
+import { memberRecord, type MembershipStatus, type RecoverAnswer } from "../../protocol/membership.ts";
 import type { Configuration } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
 
@@ -31,6 +31,16 @@ export interface StoredRecovery {
   readonly made: { readonly formerId: string; readonly answer: RecoverAnswer } | null;
   /** Members of the former group that may not know of the recovery. */
   readonly untold: readonly NodeId[];
+}
+
+/** What a node still has to add to the record of members. */
+export interface StoredRecording {
+  /** The members that are no founders, as of the last one that was added. */
+  readonly joined: readonly NodeId[];
+  /** The nodes that the record has not confirmed, also former members. */
+  readonly unrecorded: readonly NodeId[];
+  /** When the last of them was added. */
+  readonly sinceMs: number;
 }
 
 type Row = { joined: number; first_configuration: string; admitted: number; retirement: string | null };
@@ -78,7 +88,8 @@ export class MembershipStorage {
 
   /** The storages that peers were first seen with. */
   peers(): Map<NodeId, string> {
-    const rows = this.sql.exec<{ node_id: string; storage_id: string }>("SELECT * FROM raft_peers");
+    const statement = "SELECT * FROM raft_peers WHERE node_id != ?";
+    const rows = this.sql.exec<{ node_id: string; storage_id: string }>(statement, memberRecord.node);
     return new Map([...rows].map((row) => [row.node_id, row.storage_id]));
   }
 
@@ -91,7 +102,19 @@ export class MembershipStorage {
   }
 
   forgetPeers(): void {
-    this.sql.exec("DELETE FROM raft_peers");
+    this.sql.exec("DELETE FROM raft_peers WHERE node_id != ?", memberRecord.node);
+  }
+
+  recording(): StoredRecording {
+    const statement = "SELECT storage_id AS text FROM raft_peers WHERE node_id = ?";
+    const [row] = this.sql.exec<{ text: string }>(statement, memberRecord.node).toArray();
+    // Only `saveRecording` writes this text.
+    return row === undefined ? { joined: [], unrecorded: [], sinceMs: 0 } : (JSON.parse(row.text) as StoredRecording);
+  }
+
+  /** A table of its own would need a page, which a full disk does not have. An earlier release deletes this row. */
+  saveRecording(recording: StoredRecording): void {
+    this.savePeer(memberRecord.node, JSON.stringify(recording));
   }
 
   recovery(): StoredRecovery {

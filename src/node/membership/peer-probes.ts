@@ -8,6 +8,7 @@ import type { Peers } from "../transport/peers.ts";
 import type { Driver } from "../turn/driver.ts";
 import type { CallAnswer } from "../transport/transport.ts";
 import type { GroupMembership } from "./group-membership.ts";
+import { maxPostponementMs } from "./member-record.ts";
 import type { MembershipStorage } from "./membership-storage.ts";
 
 export interface PeerProbesHost {
@@ -17,13 +18,10 @@ export interface PeerProbesHost {
   readonly peers: Pick<Peers, "probe">;
   readonly environment: {
     readonly timers: Timers;
-    /** Missing unless groups repair themselves. */
+    /** Rejects if a recorded node does not respond. */
     visitRecorded?(visit: (status: NodeStatus) => Promise<void>): Promise<void>;
   };
 }
-
-/** Twice the slowest round trips that were measured on the network. The first request of a group has time for an election after it. */
-const maxPostponementMs = 3500;
 
 export class PeerProbes {
   private readonly host: PeerProbesHost;
@@ -58,21 +56,28 @@ export class PeerProbes {
    * have lost their storage, and together they would form an empty group. A member that has the log refuses a node that
    * it knows by another storage, and that node stops participating. In a new group the answers arrive before the first
    * election.
+   *
+   * A recorded node shows that the first group of the name has begun before. So its founder waits for each of these without a limit.
    */
   async learnStoragesBeforeElections(): Promise<void> {
     const { driver, membership } = this.host;
-    const { status, peersWithUnknownStorage, startIndex } = membership;
-    if (driver.raft.log.lastIndex > startIndex || status !== "member" || peersWithUnknownStorage.length === 0) {
-      return;
-    }
+    const { peersWithUnknownStorage, startIndex, members, first } = membership;
+    const isEmpty = (): boolean => driver.raft.log.lastIndex <= startIndex && membership.status === "member";
+    if (!isEmpty() || members.length === 1) return;
     const postpone = (is: boolean, nowMs: number) => driver.turn(nowMs, () => driver.raft.postponeElections(is, nowMs));
     postpone(true, this.host.nowMs());
     const silence = Promise.withResolvers<void>();
     const cancel = this.host.environment.timers.start(silence.resolve, maxPostponementMs);
     const asked = peersWithUnknownStorage.map((id) => this.askForStorage(id));
-    const recorded = this.host.environment.visitRecorded?.((member) => this.askRecorded(member));
+    // A single voter has asked the recorded nodes before it was created.
+    let recorded = first.voters.length === 1 ? Promise.resolve(true) : this.askAllRecorded();
     await Promise.race([Promise.all([...asked, recorded]), silence.promise]);
     cancel();
+    const mayReplaceGroup = (): boolean => startIndex === 0 && driver.isActive && isEmpty();
+    while (mayReplaceGroup() && !(await recorded)) {
+      await new Promise<void>((resolve) => void this.host.environment.timers.start(resolve, maxPostponementMs));
+      recorded = this.askAllRecorded();
+    }
     postpone(false, this.host.nowMs());
   }
 
@@ -84,6 +89,13 @@ export class PeerProbes {
     for (const id of this.host.membership.peersWithUnknownStorage) {
       if (!this.peersBeingAsked.has(id)) void this.askForStorage(id);
     }
+  }
+
+  /** Returns whether all recorded nodes have responded. */
+  private async askAllRecorded(): Promise<boolean> {
+    const visited = this.host.environment.visitRecorded?.((member) => this.askRecorded(member));
+    const [{ status }] = await Promise.allSettled([visited]);
+    return status === "fulfilled";
   }
 
   /** A member that has joined later refuses the frame if it knows this node by another storage, or belongs to a later group. */
