@@ -111,8 +111,8 @@ function checkStillMember(survivor: NodeStatus, statuses: readonly NodeStatus[])
 }
 
 function knowsRemoval({ id: witness, groupId, standing, members, log }: NodeStatus, survivor: NodeStatus): boolean {
-  if (groupId !== survivor.groupId || members.length === 0 || members.some(({ id }) => id === survivor.id))
-    return false;
+  const isOmitted = members.length > 0 && members.every(({ id }) => id !== survivor.id);
+  if (groupId !== survivor.groupId || !isOmitted) return false;
   // A removed node may have been told of members that its own log does not show.
   const isMissed = standing === "removed" && survivor.members.some(({ id }) => id === witness);
   return isMissed || log.appliedIndex >= survivor.log.appliedIndex;
