@@ -247,8 +247,7 @@ export class ClusterClient {
       let opened: Response | undefined;
       const call = readCall(internalPath.stream, body);
       const { position } = await this.askLeader(target, call, async (member, attempt) => {
-        const opening = await openNodeSocket(member, attempt, headers);
-        this.nodes.learn(member.id, opening, attempt);
+        const opening = await this.nodes.open(member, attempt, (sent) => openNodeSocket(member, sent, headers));
         if (opening.kind !== "open") return opening;
         ({ opened } = opening);
         return { kind: "answer", body: new Uint8Array(0), position: opening.position };
@@ -353,7 +352,12 @@ export class ClusterClient {
       if (known !== undefined && known < (this.lastPosition(target.group)?.generation ?? 0)) {
         await this.refuseSuccessor(target, search, known);
       } else if (leader !== undefined) {
-        const sent = send(leader, search.nextCall("linearizable"));
+        const sent = this.nodes.awaitLeader(
+          target,
+          leader,
+          send(leader, search.nextCall("linearizable")),
+          call.repeatable,
+        );
         const answer = search.takeResult(leader.id, await (target.writes?.track(call.path, sent) ?? sent));
         if (answer !== undefined) {
           if (generations?.has(target.group) === false) generations.set(target.group, answer.position.generation);
@@ -383,10 +387,12 @@ export class ClusterClient {
   /**
    * Wakes the leader if a node has failed because it knows none. A node that starts while its group is quiescent hears of the
    * leader only when that wakes up, and a learner cannot wake the group itself. If a node knows of a deletion, this finds out
-   * whether there is a new group of the same name.
+   * whether there is a new group of the same name. A follower may also have waited for a leader that calls but does not respond.
    */
-  private async wakeLeader({ failure, target, remainingMs }: LeaderSearch): Promise<void> {
-    if (failure === "no_leader" || failure === "group_deleted") await this.confirmLeader(target, remainingMs);
+  private async wakeLeader({ failure, target, remainingMs }: LeaderSearch, consistency: Consistency): Promise<void> {
+    const hasWaited = failure === "timeout" && consistency === "linearizable";
+    const isNeeded = failure === "no_leader" || failure === "group_deleted" || hasWaited;
+    if (isNeeded) await this.confirmLeader(target, remainingMs);
   }
 
   private async queryInTurn(
@@ -406,7 +412,7 @@ export class ClusterClient {
       },
       isLast: (failures) =>
         once || failures.every((one) => one.kind === "refusal" && handlingOf(one.refusal.code).isLasting === true),
-      prepare: () => this.wakeLeader(search),
+      prepare: () => this.wakeLeader(search, consistency),
     });
     return { body, position, ambiguous: false };
   }
@@ -432,9 +438,7 @@ export class ClusterClient {
         return withLast(near, avoid);
       },
       call: async (member) => {
-        const call = search.nextCall(consistency);
-        const opening = await open(member, call, headers);
-        nodes.learn(member.id, opening, call);
+        const opening = await nodes.open(member, search.nextCall(consistency), (call) => open(member, call, headers));
         // A request that one node cannot read is malformed for all nodes.
         if (opening.kind === "refusal" && isBadRequest(opening)) {
           throw search.error("unavailable", sentenceOf(opening.refusal.message));
@@ -444,7 +448,7 @@ export class ClusterClient {
       prepare: async () => {
         // A quiescent group that has lost its leader elects a new one only on request.
         await search.discover();
-        if (node !== undefined) await this.wakeLeader(search);
+        if (node !== undefined) await this.wakeLeader(search, consistency);
       },
     });
   }

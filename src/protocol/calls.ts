@@ -88,6 +88,8 @@ export const internalHeader = {
   suspect: "x-raft-suspect",
   /** Request to `status`: a leader that has stopped answering the caller. Its followers check it, unless the group is idle. */
   doubted: "x-raft-doubted",
+  /** Request: the caller has had no prompt response of this node lately. */
+  unheard: "x-raft-unheard",
   /** Request of a client's read or write: where its Worker runs (`encodeLocation`). Missing: unknown. */
   from: "x-raft-from",
   /** Request and response between peers: the leader that an operator has chosen, as `term/number/id` (`LeaderChoice`). */

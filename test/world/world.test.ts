@@ -2,6 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { loadRelease } from "../released/nodes.ts";
+import type { Delivery, Passage } from "../system/network.ts";
 import { costs } from "./costs.ts";
 import { faults } from "./faults.ts";
 import { latencies } from "./latencies.ts";
@@ -271,6 +272,71 @@ test.each([
 ])("a leader that %s can call hands over, although its heartbeats arrive", { timeout: 60_000 }, async (_, callers) => {
   const answer = await play(async (world) => {
     const user = await warm(world, "eu");
+describe("a leader whose own calls work", { timeout: 60_000 }, () => {
+  type Change = (usual: Delivery) => Delivery;
+  const lost: Change = () => ({ kind: "lost", noticedAfterMs: null });
+  const failed: Change = () => ({ kind: "lost", noticedAfterMs: 100 });
+  const late: Change = () => ({ kind: "arrives", afterMs: 3000 });
+
+  function changeResponses(world: World, change: Change, applies: (passage: Passage) => boolean): void {
+    world.timeline.isTracing = false;
+    const deliveryOf = world.network.deliveryOf.bind(world.network);
+    world.network.deliveryOf = (passage) =>
+      passage.way === "answer" && applies(passage) ? change(deliveryOf(passage)) : deliveryOf(passage);
+  }
+
+  const changesOf = (world: World, since: number | undefined): number => (termOf(world) ?? 0) - (since ?? 0);
+
+  test.each<[string, Change, string, (user: User) => Promise<Answer>]>([
+    ["are lost", lost, "", (user) => user.put("k", { "idempotency-key": "once" })],
+    ["to Workers are lost", lost, "worker", (user) => user.put()],
+    ["to Workers fail", failed, "worker", (user) => user.put()],
+    ["to Workers are late", late, "worker", (user) => user.get()],
+    ["to a follower that reads are lost", lost, "", (user) => user.get("?node=n2")],
+  ])("hands over once if its responses %s", async (_, change, receivers, ask) => {
+    const seen = await play(async (world) => {
+      const first = termOf(world);
+      changeResponses(world, change, ({ from, to }) => from === "default/n1" && to.includes(receivers));
+      const answers = await every(
+        world,
+        () => 2000,
+        9,
+        () => ask(new User(world, "eu")),
+      );
+      return [changesOf(world, first), answers.slice(-2).map(({ status }) => status)];
+    });
+    expect(seen).toEqual([1, [200, 200]]);
+  });
+
+  test("stays if one Worker gets no responses, and another one does", async () => {
+    const changes = await play(async (world) => {
+      const [first, deaf, other] = [termOf(world), await warm(world, "eu"), await warm(world, "us")];
+      changeResponses(world, lost, ({ from, to }) => from === "default/n1" && to.startsWith("eu.worker"));
+      for (let round = 0; round < 6; round += 1) {
+        void deaf.put();
+        await Promise.all([other.put(), world.sleep(2000)]);
+      }
+      return changesOf(world, first);
+    });
+    expect(changes).toBe(0);
+  });
+
+  test("is not replaced again and again if each leader responds late", async () => {
+    // With `keepLeader` the group would rest between the reads.
+    const changes = await inWorld({ ...conditions, keepLeader: false, seed: 1 }, async (world) => {
+      await begin(world);
+      const [first, user] = [termOf(world), await warm(world, "eu")];
+      changeResponses(world, late, ({ from, to }) => from === `default/${world.leader()}` && to.includes("worker"));
+      const changesAfter = async (seconds: number): Promise<number> => {
+        for (let second = 0; second < seconds; second += 10) await Promise.all([user.get(), world.sleep(10_000)]);
+        return changesOf(world, first);
+      };
+      return [await changesAfter(30), await changesAfter(20)];
+    });
+    expect(changes).toEqual([1, 2]);
+  });
+});
+
     const deliveryOf = world.network.deliveryOf.bind(world.network);
     world.network.deliveryOf = (passage) =>
       passage.way === "request" && passage.from.startsWith(callers) && passage.to === "default/n1"

@@ -144,11 +144,11 @@ function isBundled({ path, consistency, body, timeoutMs }: NodeCall): boolean {
 /** Settles each call with its answer. Returns the outcome of those without one. */
 async function sendBundle(
   member: MemberSpecification,
-  { env, group, path, from = null }: NodeCall,
+  { env, group, path, from = null, isUnheard = false }: NodeCall,
   calls: readonly WaitingCall[],
 ): Promise<CallResult> {
   const timeoutMs = Math.max(...calls.map(({ deadline }) => deadline.remainingMs));
-  const request: NodeCall = { env, group, path, body: null, consistency: "linearizable", timeoutMs, from };
+  const request: NodeCall = { env, group, path, body: null, consistency: "linearizable", timeoutMs, from, isUnheard };
   const deadline = new Deadline(timeoutMs);
   /** That of the answer which is arriving. */
   let share: Share | null = null;

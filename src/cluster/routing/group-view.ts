@@ -25,6 +25,12 @@ const maxSilentNodes = 16;
 const recordPauseMs = 5000;
 /** A node is in doubt if it has answered no call for so long: more than a write around the world takes. */
 const maxSilenceMs = 400;
+/** A response that takes longer is late. */
+export const promptMs = 1000;
+/** For so long a response shows that this isolate hears its node. */
+const heardForMs = 3000;
+/** Enough for the leader to hand over, even if this isolate has heard it a moment ago. */
+export const maxReports = 7;
 
 export class GroupView {
   readonly bundler = new CallBundler();
@@ -37,6 +43,9 @@ export class GroupView {
   private readonly roundTripsMs = new Map<string, number>();
   /** For each node, when the first call since its last response began. Negative infinity after a failed call. */
   private readonly silentSinceMs = new BoundedMap<string, number>(maxSilentNodes);
+  /** For each node, when its last prompt response arrived. */
+  private readonly heardAtMs = new BoundedMap<string, number>(maxSilentNodes);
+  private reportsEndMs = Number.NEGATIVE_INFINITY;
   private doubtedAskedAtMs = Number.NEGATIVE_INFINITY;
   private readonly pausedUntilMs = { reads: 0, writes: 0 };
   private recordReadAtMs = Number.NEGATIVE_INFINITY;
@@ -89,6 +98,24 @@ export class GroupView {
   ended(node: string, hasResponded: boolean): void {
     if (hasResponded) this.silentSinceMs.delete(node);
     else this.silentSinceMs.set(node, Number.NEGATIVE_INFINITY);
+  }
+
+  responded(node: string, startMs: number): void {
+    const nowMs = Date.now();
+    if (nowMs - startMs <= promptMs) this.heardAtMs.set(node, nowMs);
+  }
+
+  /** See `internalHeader.unheard`. */
+  isUnheard(node: string, nowMs: number): boolean {
+    return nowMs - (this.heardAtMs.get(node) ?? Number.NEGATIVE_INFINITY) > heardForMs;
+  }
+
+  /** Runs the reports of a leader that is in doubt, unless another request does. The platform may have dropped that one. */
+  async report(leader: string, run: () => Promise<void>): Promise<void> {
+    if (!this.doubts(leader) || Date.now() < this.reportsEndMs) return;
+    this.reportsEndMs = Date.now() + maxReports * promptMs;
+    await run();
+    this.reportsEndMs = Number.NEGATIVE_INFINITY;
   }
 
   /** Whether a node has failed a call or is silent. Any response of the node ends the doubt. */

@@ -92,6 +92,8 @@ export interface NodeCall {
   readonly suspect?: string;
   /** Only for `status`, see `internalHeader.doubted`. */
   readonly doubted?: string;
+  /** See `internalHeader.unheard`. */
+  readonly isUnheard?: boolean;
   /** Where the caller is, see `internalHeader.from`. */
   readonly from?: Location | null;
   /** Only for `propose` and `proposeAll`: the number of this attempt. */

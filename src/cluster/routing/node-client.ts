@@ -6,10 +6,11 @@ import { type Location, locationOf, remoteness } from "../../support/distances.t
 import { encodeJson, parseJson } from "../../protocol/json.ts";
 import { memberRecord } from "../../protocol/membership.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
+import { pause } from "../../support/time.ts";
 import { logAccess } from "../access/log.ts";
 import { ApiError } from "../errors.ts";
 import type { Target } from "../target.ts";
-import { firstDiscoveryMs, GroupView, maxDiscoveryMs } from "./group-view.ts";
+import { firstDiscoveryMs, GroupView, maxDiscoveryMs, maxReports, promptMs } from "./group-view.ts";
 import { type CallResult, type NodeCall, type Opening, type Position, statusIn } from "./node-call.ts";
 
 /** The outcome of a call to one of several nodes. */
@@ -93,7 +94,8 @@ export class NodeClient {
     call.memory?.holdAnswer(undefined);
     const view = this.view(call);
     view.called(member.id, startMs);
-    const attempt = await view.bundler.call(member, call);
+    const isUnheard = view.isUnheard(member.id, startMs);
+    const attempt = await view.bundler.call(member, isUnheard ? { ...call, isUnheard } : call);
     if (attempt.kind === "answer" && attempt.share !== undefined) {
       if (call.memory === undefined) attempt.share.release();
       else call.memory.holdAnswer(attempt.share);
@@ -102,8 +104,51 @@ export class NodeClient {
     if (call.path === internalPath.status && attempt.kind === "answer") {
       view.measured(member.id, Date.now() - startMs);
     }
-    this.learn(member.id, attempt, call);
+    this.learn(member.id, attempt, call, startMs);
     return attempt;
+  }
+
+  /** Makes a call that opens a stream. */
+  async open<Stream>(
+    member: MemberSpecification,
+    call: NodeCall,
+    open: (call: NodeCall) => Promise<Opening<Stream>>,
+  ): Promise<Opening<Stream>> {
+    const startMs = Date.now();
+    const opening = await open({ ...call, isUnheard: this.view(call).isUnheard(member.id, startMs) });
+    this.learn(member.id, opening, call, startMs);
+    return opening;
+  }
+
+  /**
+   * Waits for a call to the leader, and reports the leader if it is silent. A write that can't be repeated makes no further call,
+   * so the nodes might otherwise never learn of that.
+   */
+  async awaitLeader(
+    target: Target,
+    leader: MemberSpecification,
+    sent: Promise<CallResult>,
+    isRepeatable: boolean,
+  ): Promise<CallResult> {
+    const report = (): Promise<void> => this.view(target).report(leader.id, () => this.report(target, leader));
+    const keep = (work: Promise<void>): void => target.keepAlive?.(work);
+    const timer = setTimeout(() => keep(report()), promptMs);
+    const result = await sent;
+    clearTimeout(timer);
+    // In a busy isolate, the next request finds out before.
+    const isLast = result.kind === "unreachable" && result.platform === undefined && !isRepeatable;
+    if (isLast) keep(pause(promptMs).then(report));
+    return result;
+  }
+
+  /** Names a leader to all nodes each second while it is in doubt. If it responds, a last call shows it that it was heard. */
+  private async report(target: Target, leader: MemberSpecification): Promise<void> {
+    const view = this.view(target);
+    const call = statusCall({ ...target, memory: undefined }, promptMs);
+    for (let round = 0; round < maxReports && view.leader === leader.id; round += 1) {
+      if (!view.doubts(leader.id)) return void (await this.call(leader, call));
+      await Promise.all([this.callEach(this.members(target), { ...call, doubted: leader.id }), pause(promptMs)]);
+    }
   }
 
   callEach(members: readonly MemberSpecification[], call: NodeCall): Promise<NodeAttempt[]> {
@@ -147,9 +192,15 @@ export class NodeClient {
   }
 
   /** Reads the members from each status, and from refusals of nodes that were removed. */
-  learn(node: string, attempt: CallResult | Opening<unknown>, { group, path }: Pick<NodeCall, "group" | "path">): void {
+  private learn(
+    node: string,
+    attempt: CallResult | Opening<unknown>,
+    { group, path }: NodeCall,
+    startMs: number,
+  ): void {
     const view = this.view({ group });
     view.ended(node, attempt.kind !== "unreachable");
+    if (attempt.kind !== "unreachable") view.responded(node, startMs);
     if (attempt.kind === "unreachable" && attempt.error !== undefined) {
       // A node that the platform does not start logs nothing, and its group looks as if it had lost its majority.
       const [reason, platform] = [attempt.error, attempt.platform?.limit ?? null];

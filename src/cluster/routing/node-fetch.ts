@@ -89,6 +89,7 @@ export function fetchNode(member: MemberSpecification, call: NodeCall, request: 
   if (call.rate !== undefined) all[internalHeader.rate] = call.rate;
   if (call.suspect !== undefined) all[internalHeader.suspect] = call.suspect;
   if (call.doubted !== undefined) all[internalHeader.doubted] = call.doubted;
+  if (call.isUnheard === true) all[internalHeader.unheard] = "1";
   if (maxStalenessMs !== undefined) all[internalHeader.maxStalenessMs] = String(maxStalenessMs);
   if (minIndex !== undefined) all[internalHeader.minIndex] = String(minIndex);
   return stub.fetch(internalOrigin + path, { method, headers: Object.assign(all, headers), body, signal });

@@ -26,7 +26,8 @@ export interface ClientCall {
 export async function answerClient(call: ClientCall, node: Node): Promise<Response> {
   const { path, request } = call;
   const { headers } = request;
-  node.leaderProbe.called(headers.get(internalHeader.doubted) ?? headers.get(internalHeader.suspect));
+  const missed = headers.get(internalHeader.doubted) ?? headers.get(internalHeader.suspect);
+  node.leaderProbe.called(missed, !headers.has(internalHeader.unheard), membersCalls.has(path));
   if (membersCalls.has(path)) {
     const outside = node.requests.nonMemberRefusal();
     if (outside !== null) return refuse(outside, node.answeredBy());

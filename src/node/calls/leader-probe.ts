@@ -16,49 +16,87 @@ export interface LeaderProbeHost {
 const minPatienceMs = 400;
 /** Calls also fail in a healthy region, but rarely twice in a row. */
 const attempts = 2;
-/** A leader hands over when callers have missed it for so long, and none has reached it. Callers try again within a few seconds. */
+/** A leader hands over when callers have missed it for so long, and none has heard it. Callers try again within a few seconds. */
 const minMissedMs = 2500;
-const maxMissedMs = 15_000;
+const maxPauseMs = 15_000;
+/** If calls arrive, so many of them must have named this leader as silent. A single slow call causes fewer. */
+const minComplaints = 3;
+/** A leader with too much work responds late as well, and so would its successor. */
+const successorMissedMs = 30_000;
+const calmMs = 600_000;
+
+/** A time in which followers report, and no caller shows that it hears this leader. */
+interface Outage {
+  readonly sinceMs: number;
+  reportedAtMs: number;
+  hasCalls: boolean;
+  complaints: number;
+}
 
 export class LeaderProbe {
   private readonly host: LeaderProbeHost;
   private isRunning = false;
   /** The leader that a caller has missed since the last response to it. */
   private missedLeader: NodeId | null = null;
-  private calls = 0;
-  /** The first report since the last call, and the number of calls and requests until then. */
-  private report = { atMs: Number.NEGATIVE_INFINITY, reached: 0 };
+  private outage: Outage | null = null;
+  /** How many requests were accepted until the last report. Null if a call has brought one since. */
+  private accepted: number | null = null;
+  /** The last report of this node, and the last time that it handed over although calls arrived. */
+  private lastReport = { term: Number.NaN, atMs: Number.NEGATIVE_INFINITY };
+  private lastHandOver = this.lastReport;
 
   constructor(host: LeaderProbeHost) {
     this.host = host;
   }
 
   /**
-   * Called for each call of a Worker.
+   * Called for each call of a Worker. That it arrives does not show that the response does.
    *
    * @param missed a leader that it can't reach
+   * @param isHeard see `internalHeader.unheard`
    */
-  called(missed: NodeId | null): void {
-    this.calls += 1;
-    if (missed !== null && missed === this.host.driver.raft.leader) this.missedLeader = missed;
+  called(missed: NodeId | null, isHeard: boolean, isRequest: boolean): void {
+    const { id, leader } = this.host.driver.raft;
+    if (isRequest) this.accepted = null;
+    // This node would be no better as leader for a caller that does not hear it either.
+    if (missed !== null && missed === leader && isHeard) this.missedLeader = missed;
+    if (isHeard) this.outage = null;
+    if (this.outage === null) return;
+    this.outage.hasCalls = true;
+    if (missed === id) this.outage.complaints += 1;
   }
 
   /** Whether to report to this peer that a caller has missed it. Each report is made once. */
   takeReport(peer: NodeId): boolean {
     if (this.missedLeader !== peer) return false;
     this.missedLeader = null;
+    this.lastReport = { term: this.host.driver.raft.term, atMs: this.host.nowMs() };
     return true;
   }
 
   /** Called with the report of a follower. Heartbeats keep it from an election, so only the leader can end the outage. */
   reported(follower: NodeId): void {
     const { driver } = this.host;
+    const { term, leadership } = driver.raft;
     const nowMs = this.host.nowMs();
+    const accepted = driver.gate.reads.accepted + driver.gate.writes.accepted;
     // Commands also arrive over WebSockets.
-    const reached = this.calls + driver.gate.reads.accepted + driver.gate.writes.accepted;
-    const missedMs = nowMs - this.report.atMs;
-    if (reached !== this.report.reached || missedMs > maxMissedMs) this.report = { atMs: nowMs, reached };
-    else if (missedMs >= minMissedMs && driver.raft.leadership?.transferee === null) driver.transfer(follower, nowMs);
+    const hasCommands = this.accepted !== null && accepted !== this.accepted;
+    this.accepted = accepted;
+    if (this.outage === null || hasCommands || nowMs - this.outage.reportedAtMs > maxPauseMs) {
+      this.outage = { sinceMs: nowMs, reportedAtMs: nowMs, hasCalls: false, complaints: 0 };
+    }
+    this.outage.reportedAtMs = nowMs;
+    const { sinceMs, hasCalls, complaints } = this.outage;
+    if (nowMs - sinceMs < minMissedMs || leadership?.transferee !== null) return;
+    if (hasCalls) {
+      // New isolates can't show that they hear a leader. So callers with bad connections could pass the leadership around.
+      const isCalm = term !== this.lastHandOver.term && nowMs - this.lastHandOver.atMs < calmMs;
+      const isSuccessor = term === this.lastReport.term + 1 && nowMs - this.lastReport.atMs < calmMs;
+      if (isCalm || complaints < minComplaints || (isSuccessor && nowMs - sinceMs < successorMissedMs)) return;
+      this.lastHandOver = { term, atMs: nowMs };
+    }
+    driver.transfer(follower, nowMs);
   }
 
   /** The caller's word is no evidence, because its own connection may be at fault. */
