@@ -238,6 +238,12 @@ describe("a leader that has left memory", { timeout: 60_000 }, () => {
   });
 });
 
+test("a resting group whose chosen leader hangs is waited for only once", async () => {
+  const figure = faults.find(({ name }) => name.startsWith("write to a resting group"))!;
+  const { values } = await figure.measure({ ...conditions, keepLeader: false });
+  expect(values[0]).toBeLessThanOrEqual(1200);
+});
+
 test("a read with max_staleness does not spend its time on a node that hangs", async () => {
   const answer = await play(async (world) => {
     await world.sleep(restMs);
@@ -266,12 +272,6 @@ test("a caller that can't reach a healthy leader causes no election", async () =
   expect(after).toBe(before);
 });
 
-test.each([
-  ["nobody", ""],
-  ["no Worker", "eu.worker"],
-])("a leader that %s can call hands over, although its heartbeats arrive", { timeout: 60_000 }, async (_, callers) => {
-  const answer = await play(async (world) => {
-    const user = await warm(world, "eu");
 describe("a leader whose own calls work", { timeout: 60_000 }, () => {
   type Change = (usual: Delivery) => Delivery;
   const lost: Change = () => ({ kind: "lost", noticedAfterMs: null });
@@ -337,6 +337,12 @@ describe("a leader whose own calls work", { timeout: 60_000 }, () => {
   });
 });
 
+test.each([
+  ["nobody", ""],
+  ["no Worker", "eu.worker"],
+])("a leader that %s can call hands over, although its heartbeats arrive", { timeout: 60_000 }, async (_, callers) => {
+  const answer = await play(async (world) => {
+    const user = await warm(world, "eu");
     const deliveryOf = world.network.deliveryOf.bind(world.network);
     world.network.deliveryOf = (passage) =>
       passage.way === "request" && passage.from.startsWith(callers) && passage.to === "default/n1"

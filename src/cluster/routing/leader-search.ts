@@ -357,6 +357,7 @@ export function askForLeader(
   const unheard = new Set(members.map(({ id }) => id));
   let named: { readonly leader: string; readonly isHearsay: boolean } | null = null;
   let chosen: string | undefined;
+  const doubted = new Set(members.map(({ id }) => id).filter((id) => view.doubts(id)));
   const isVoter = ({ role }: MemberSpecification): boolean => role === "voter";
   const answered: MemberSpecification[] = [];
   const failed: Unserved[] = [];
@@ -366,7 +367,8 @@ export function askForLeader(
       else failed.push(attempt);
       unheard.delete(member.id);
       const status = statusIn(attempt);
-      if (status?.quiescent === true) chosen ??= status.chosenLeader;
+      // A chosen leader that hangs is awaited only once.
+      if (status?.quiescent === true && !doubted.has(status.chosenLeader ?? "")) chosen ??= status.chosenLeader;
       const isOther = typeof status?.leader === "string" && status.leader !== member.id;
       if (isOther) named = { leader: status.leader, isHearsay: named?.isHearsay === true || status.quiescent };
       const leader = nodes.knownLeader(target);
