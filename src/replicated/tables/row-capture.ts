@@ -31,7 +31,7 @@ import {
   WroteTooMuch,
 } from "./recorder.ts";
 import { statementsOf, type TableEdits, withoutChecks, withoutTriggers } from "./row-edits.ts";
-import { mayVary, readStatements, type Statement, variesBesideDates, withoutClock } from "./statement.ts";
+import { mayVary, readStatements, replaces, type Statement, variesBesideDates, withoutClock } from "./statement.ts";
 import { noted, readWatchedSchema, triggersOn, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
 
 /** A statement that has written, with those before it. */
@@ -49,6 +49,11 @@ interface Open {
   readonly last: Written | null;
   /** The size of these statements in the log. Beyond `maxChangeBytes` they are not kept, because only rows could fit. */
   readonly bytes: number;
+  /**
+   * Whether a new row may have replaced one with its key. No trigger can tell: SQLite computes the rowid once for the triggers before
+   * an insert, and again for the row.
+   */
+  readonly mayReplace: boolean;
 }
 
 /** Beyond so many notes, statements go to the log in place of their rows, if they do the same on every node. */
@@ -191,7 +196,8 @@ export class RowCapture {
       const bytes = open.bytes + (succeeded ? change.bindings.length + bytesPerChange : 0);
       const isKept = succeeded && bytes <= maxChangeBytes;
       const written = isKept ? { statement, change, before: open.last } : { statement, change: null, before: null };
-      this.open = { sequences: open.sequences, notes, last: isRelevant ? written : open.last, bytes };
+      const mayReplace = open.mayReplace || schema.hasReplacements || replaces(statement.tokens);
+      this.open = { sequences: open.sequences, notes, last: isRelevant ? written : open.last, bytes, mayReplace };
       return own - open.notes;
     };
     let result: Result;
@@ -241,7 +247,7 @@ export class RowCapture {
         ? null
         : repeatable(open.last, schema, takesDates);
     const instead = open.notes > manyNotes ? statements(false) : null;
-    const edits = instead !== null || open.notes > maxChangedRows ? null : this.readEdits(schema, open.notes);
+    const edits = instead !== null || open.notes > maxChangedRows ? null : this.readEdits(schema, open);
     const changes =
       edits === null
         ? (instead ?? statements(true))
@@ -323,7 +329,7 @@ export class RowCapture {
     const { counting } = this.watch();
     this.lastWrite.hold();
     this.sql.exec(`INSERT INTO ${notesTable} (rowid) VALUES (1)`);
-    return { sequences: readSequences(this.sql, counting), notes: 1, last: null, bytes: 0 };
+    return { sequences: readSequences(this.sql, counting), notes: 1, last: null, bytes: 0, mayReplace: false };
   }
 
   private lastNote(): number {
@@ -380,7 +386,7 @@ export class RowCapture {
   }
 
   /** Returns null if the rows are too large. */
-  private readEdits({ tables }: WatchedSchema, count: number): readonly TableEdits[] | null {
+  private readEdits({ tables }: WatchedSchema, { notes: count, mayReplace }: Open): readonly TableEdits[] | null {
     const { sql } = this;
     const select = `SELECT ${count > fewNotes ? "DISTINCT" : ""} number FROM ${notesTable}`;
     const numbers =
@@ -398,7 +404,7 @@ export class RowCapture {
       const notes = this.readNotes(table, count);
       if (notes.some(({ what }) => what.includes(noted.added))) bytes += this.addInserts(edits, maxChangeBytes - bytes);
       for (const { key, what } of notes) {
-        bytes += this.addEdit(edits, key, what).reduce<number>((sum, value) => sum + sizeOf(value) + 2, 0);
+        bytes += this.addEdit(edits, key, what, mayReplace).reduce<number>((sum, value) => sum + sizeOf(value) + 2, 0);
         if (bytes > maxChangeBytes) return null;
       }
     }
@@ -442,7 +448,12 @@ export class RowCapture {
   }
 
   /** Adds what else has happened to a key. Returns the values that this has added. */
-  private addEdit(edits: TableEdits, key: readonly Exact[], what: readonly string[]): readonly Exact[] {
+  private addEdit(
+    edits: TableEdits,
+    key: readonly Exact[],
+    what: readonly string[],
+    mayReplace: boolean,
+  ): readonly Exact[] {
     const { table } = edits;
     const read = (columns: readonly string[]): Exact[] | undefined => {
       const values: Value[] = [];
@@ -452,7 +463,7 @@ export class RowCapture {
     const columns = table.looseColumns.filter((_, at) => what.some((digits) => digits[at] === "1"));
     const isRemoved = what.includes(noted.removed);
     if (what.includes(noted.added)) {
-      if (!isRemoved && !what.includes(noted.inTheWay)) return [];
+      if (!isRemoved && !mayReplace) return [];
       edits.deleted.push(key);
       return key;
     }

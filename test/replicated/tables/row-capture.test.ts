@@ -111,6 +111,22 @@ test("what SQL draws or reads from the clock is stored as the caller has seen it
   expect(exactRows(other.sql)).toHaveLength(4);
 });
 
+test.each([
+  ["(id INTEGER PRIMARY KEY, v)", "abs(random()) % 3"],
+  ["(id INTEGER PRIMARY KEY, v UNIQUE)", "abs(random()) % 3"],
+  ["(id REAL PRIMARY KEY DEFAULT 9007199254740993, v) WITHOUT ROWID", "NULL"],
+])("all nodes replace a row of %s by the key %s, which a trigger sees differently", (definition, key) => {
+  const [leader, other] = [0, 1].map(() => new ClassNode(new Any([`CREATE TABLE t ${definition}`]))) as [
+    ClassNode,
+    ClassNode,
+  ];
+  for (let v = 0; v < 40; v += 1) {
+    const replace = write("select", `REPLACE INTO t VALUES (${key}, ${v}) RETURNING v`);
+    expect(leader.apply(replace, {}, [other])).toEqual({ kind: "returned", value: [{ v }] });
+    expect(other.sql.exec("SELECT max(v) AS v FROM t").toArray()).toEqual([{ v }]);
+  }
+});
+
 test("a deferred foreign key fails the call that leaves it violated", () => {
   const schema = [
     "CREATE TABLE a (id INTEGER PRIMARY KEY)",
