@@ -36,10 +36,14 @@ export function isVirtual({ type, sql }: SchemaEntry): boolean {
   return type === "table" && sql.startsWith("CREATE VIRTUAL");
 }
 
+/** FTS5 takes the beginning of an option's name for the first one that begins so. */
+const options = ["content", "content_rowid", "columnsize"] as const;
+
 /** Returns the value of an option of a virtual table, as SQLite compares names. */
-export function optionOf({ sql }: SchemaEntry, option: string): string | undefined {
+export function optionOf({ sql }: SchemaEntry, option: (typeof options)[number]): string | undefined {
   const tokens = tokensOf(sql);
-  return tokens.find((_, at) => tokens[at - 1]?.key === "=" && tokens[at - 2]?.key === option)?.value;
+  const isOption = (key = ""): boolean => key !== "" && options.find((name) => name.startsWith(key)) === option;
+  return tokens.find((_, at) => tokens[at - 1]?.key === "=" && isOption(tokens[at - 2]?.key))?.value;
 }
 
 /** A virtual table is a full-text index of an ordinary one, so each node can build it. */

@@ -262,7 +262,9 @@ function newValue(column: Column): string {
 /** Returns the indexed expressions of `CREATE INDEX` and its condition, without the names of tables. */
 function readIndex(text: string): { readonly terms: readonly string[]; readonly where: string } {
   const all = tokensOf(text);
-  const isQualifier = (at: number): boolean => all[at]?.kind !== "other" && all[at + 1]?.key === ".";
+  // A number can begin with a dot, too.
+  const isQualifier = (at: number): boolean =>
+    all[at]?.kind !== "other" && all[at + 1]?.key === "." && all[at + 2]?.kind !== "other";
   const tokens = all.filter((_, at) => !isQualifier(at) && !(at > 0 && isQualifier(at - 1)));
   const textOf = (some: readonly Token[]): string =>
     some.map(({ start, end }, at) => (some[at - 1]?.end === start ? "" : " ") + text.slice(start, end)).join("");
@@ -271,7 +273,9 @@ function readIndex(text: string): { readonly terms: readonly string[]; readonly 
   const terms: Token[][] = [[]];
   for (const token of tokens.slice(from + 1, to)) {
     if (token.depth === 1 && token.key === ",") terms.push([]);
-    else if (token.depth > 1 || !["asc", "desc"].includes(token.key)) terms.at(-1)?.push(token);
+    else terms.at(-1)?.push(token);
   }
-  return { terms: terms.map(textOf), where: textOf(tokens.slice(to + 2)) };
+  // These words can also be the names of columns.
+  const unordered = terms.map((term) => (["asc", "desc"].includes(term.at(-1)?.key ?? "") ? term.slice(0, -1) : term));
+  return { terms: unordered.map(textOf), where: textOf(tokens.slice(to + 2)) };
 }

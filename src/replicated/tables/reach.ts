@@ -129,14 +129,17 @@ export function mayCascadeInOtherOrder(statement: Statement, schema: WatchedSche
 
 /** The tables in which the statement may replace rows that no trigger can note. */
 export function replacedUnseen(statement: Statement, schema: WatchedSchema): readonly WatchedTable[] {
-  const tables = schema.tables.filter(({ hasHiddenConflicts }) => hasHiddenConflicts);
+  const tables = schema.tables.filter(({ hasHiddenConflicts, hasLateTrigger }) => hasHiddenConflicts || hasLateTrigger);
   if (tables.length === 0 || !(schema.hasReplacements || replaces(statement.tokens))) return [];
-  const targets = withTriggers(statement, schema).map(targetOf);
+  const writes = withTriggers(statement, schema);
   // The action of a foreign key can run the triggers of any table.
-  return tables.filter(
-    ({ name }) =>
-      targets.includes(folded(name)) || (schema.hasForeignKeys && schema.hasTriggers && schema.hasReplacements),
-  );
+  const reachesAll = schema.hasForeignKeys && schema.hasTriggers && schema.hasReplacements;
+  return tables.filter(({ name, hasHiddenConflicts }) => {
+    const own = writes.filter((tokens) => targetOf(tokens) === folded(name));
+    if (hasHiddenConflicts) return own.length > 0 || reachesAll;
+    // The trigger can give the row other unique values.
+    return own.filter((tokens) => assignedIn(tokens).length > 0).length > 1;
+  });
 }
 
 /** Returns the tokens of the statement, and of each statement in the triggers of the tables to which they write. */

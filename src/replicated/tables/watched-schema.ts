@@ -31,6 +31,10 @@ export interface WatchedTable extends TableShape {
   /** Whether one of them uses a column without a type, and so tells a whole real from an integer. */
   readonly tellsReals: boolean;
   readonly hasJsonDefault: boolean;
+  /** Whether the action of one of its foreign keys is `SET DEFAULT`. */
+  readonly setsDefault: boolean;
+  /** Whether a trigger of the class runs between the search for rows in the way of an update, and that update. */
+  readonly hasLateTrigger: boolean;
   readonly generated: readonly { readonly name: string; readonly type: string }[];
 }
 
@@ -70,7 +74,7 @@ export function readWatchedSchema(sql: Sql): WatchedSchema {
   const searches = entries.filter(isVirtual);
   const hasForeignKeys = tables.some(({ parents }) => parents.length > 0);
   const hasTriggers = entries.some(({ type }) => type === "trigger");
-  const hasIndirectDefaults = hasTriggers || entries.some((entry) => /\bSET\s+DEFAULT\b/i.test(entry.sql));
+  const hasIndirectDefaults = hasTriggers || tables.some(({ setsDefault }) => setsDefault);
   return {
     entries,
     tables,
@@ -151,8 +155,15 @@ function readTable(sql: Sql, name: string): Omit<WatchedTable, "number"> {
     tellsJson: [...used].some((value) => /^jsonb?_(?:array|object|quote|insert|replace|set)$/.test(value)),
     tellsReals: [...shape.affinities].some(([column, affinity]) => affinity === "none" && used.has(folded(column))),
     hasJsonDefault: defaults.some(({ text }) => makesJson(tokensOf(text))),
+    setsDefault: tokensOf(shape.definition).some(({ key }, at, all) => key === "set" && all[at + 1]?.key === "default"),
+    hasLateTrigger: shape.conflicts.length > 1 && readSchema(sql, name).some(runsBeforeUpdate),
     generated: sql.exec<{ name: string; type: string }>(generated, name).toArray(),
   };
+}
+
+function runsBeforeUpdate({ type, sql }: SchemaEntry): boolean {
+  const [first, second] = type === "trigger" ? tokensOf(sql).slice(3) : [];
+  return (first?.key === "before" ? second : first)?.key === "update";
 }
 
 /** Returns the tokens of what SQLite computes from a row: its indexes, and by default its checks and generated columns. */

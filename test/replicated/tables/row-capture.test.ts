@@ -382,6 +382,25 @@ test.each<[string, readonly string[], readonly string[]]>([
     [1, 2].flatMap((v) => [`REPLACE INTO t VALUES (1, NULL, ${v})`, `REPLACE INTO u VALUES (NULL, ${v})`]),
   ],
   [
+    "a row that is replaced by way of a trigger before an update",
+    [
+      "CREATE TABLE t (id INTEGER PRIMARY KEY, a, b, UNIQUE (a, b))",
+      "CREATE TRIGGER early BEFORE UPDATE OF a ON t BEGIN UPDATE t SET b = 9 WHERE id = NEW.id; END",
+      "INSERT INTO t VALUES (1, 1, 1), (2, 2, 9)",
+    ],
+    ["UPDATE OR REPLACE t SET a = 2 WHERE id = 1; UPDATE t SET b = 0 WHERE id = 1"],
+  ],
+  [
+    "a row that is replaced in an index whose condition has a number like .5",
+    ["CREATE TABLE t (a, b)", "CREATE UNIQUE INDEX i ON t (a) WHERE t.b IS NOT .5", "INSERT INTO t VALUES (1, 1)"],
+    ["REPLACE INTO t VALUES (1, 2); UPDATE t SET a = 3"],
+  ],
+  [
+    "a swap of unique values in a column named desc",
+    ["CREATE TABLE t (desc)", "CREATE UNIQUE INDEX i ON t (desc + 0 DESC)", "INSERT INTO t VALUES (1), (2)"],
+    ["UPDATE t SET desc = desc + 10; UPDATE t SET desc = 13 - desc"],
+  ],
+  [
     "rows that are replaced by way of a comparison",
     ["CREATE TABLE t (k PRIMARY KEY, u, active TEXT) WITHOUT ROWID", "CREATE UNIQUE INDEX i ON t (u, active = 1)"],
     ["REPLACE INTO t VALUES (1, 1, 1)", "REPLACE INTO t VALUES (2, 1, 1)"],
@@ -446,8 +465,9 @@ test.each<[string, readonly string[], readonly string[]]>([
   expect(leader.apply(write("run"), {}, [other])).toEqual({ kind: "returned", value: [] });
   const others = [other, bySnapshot(leader, new Any(schema))];
   for (const call of calls) {
-    const value = perform(plain, (work) => plain.transaction(work), [call]);
-    expect(leader.apply(write("run", call), {}, others)).toEqual({ kind: "returned", value });
+    const steps = call.split("; ");
+    const value = perform(plain, (work) => plain.transaction(work), steps);
+    expect(leader.apply(write("run", ...steps), {}, others)).toEqual({ kind: "returned", value });
   }
   const rows = exactRows(plain);
   for (const { sql } of [leader, ...others]) {
@@ -637,6 +657,30 @@ test("an alias does not pass for the column whose default an insert of many rows
   expect(leader.apply(insert, {}, [other])).toMatchObject({ value: ["done"] });
   const sumOf = ({ sql }: ClassNode): unknown => sql.exec("SELECT sum(r % 1000000) FROM t").toArray();
   expect(sumOf(other)).toEqual(sumOf(leader));
+});
+
+test("a foreign key draws the same defaults for many rows on all nodes, however its action is written", () => {
+  const schema = [
+    "CREATE TABLE p (id INTEGER PRIMARY KEY)",
+    "CREATE TABLE c (p DEFAULT (abs(random()) % 2) REFERENCES p ON DELETE SET /* any other */ DEFAULT)",
+    "INSERT INTO p VALUES (0), (1), (2)",
+    `${series(10_001)} INSERT INTO c SELECT 2 FROM s`,
+  ];
+  const [leader, other] = [new ClassNode(new Any(schema)), new ClassNode(new Any(schema))];
+  expect(leader.apply(write("run", "DELETE FROM p WHERE id = 2"), {}, [other])).toMatchObject({ value: ["done"] });
+  const sumOf = ({ sql }: ClassNode): unknown => sql.exec("SELECT sum(p * rowid) FROM c").toArray();
+  expect(sumOf(other)).toEqual(sumOf(leader));
+});
+
+test("a full-text index numbers its rows by an option whose name is abbreviated", () => {
+  const node = new ClassNode(
+    new Any([
+      "CREATE TABLE t (n INTEGER NOT NULL UNIQUE, a)",
+      "CREATE VIRTUAL TABLE f USING fts5(a, content = t, content_row = n)",
+    ]),
+  );
+  node.apply(write("run", "INSERT INTO t VALUES (50, 'pear')"));
+  expect(node.sql.exec("SELECT rowid FROM f('pear')").toArray()).toEqual([{ rowid: 50 }]);
 });
 
 test("a snapshot has the values of columns whose names a subquery changes or repeats", () => {
