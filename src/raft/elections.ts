@@ -117,6 +117,8 @@ export class Elections {
     else if (current.name === "preCandidate" && candidate < id) this.raft.becomeFollower(term, null, nowMs);
     else return;
     this.hasYielded = true;
+    // The nodes of a new group postpone their elections until the same moment.
+    if (this.postponed === "due") this.postponed = "yes";
   }
 
   /** This node lets a campaign go first again: it has heard from a leader, or its own campaign has failed. */

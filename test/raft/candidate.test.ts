@@ -51,6 +51,18 @@ describe("a pre-vote", () => {
     expect(node.raft).toMatchObject({ role: "candidate", term: 3 });
   });
 
+  test.each([
+    [true, "follower"],
+    [false, "preCandidate"],
+  ])("that was postponed gives way if another one began meanwhile: %s", (isAsked, role) => {
+    const node = new TestNode({ configuration: group(5) });
+    node.turn(() => node.raft.postponeElections(true, node.nowMs));
+    node.turn(() => node.raft.campaign(node.nowMs));
+    if (isAsked) node.receive(requestVote({ from: "n2", term: node.raft.term + 1, preVote: true }));
+    node.turn(() => node.raft.postponeElections(false, node.nowMs));
+    expect(node.raft.role).toBe(role);
+  });
+
   test("gives way to that of a node with a lower id, once, and not to others", () => {
     const node = campaigning({ id: "n3" });
     const asks = (from: string): void => {
