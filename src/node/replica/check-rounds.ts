@@ -56,7 +56,8 @@ export class CheckRounds {
     this.raft = raft;
     this.leader = leader;
     this.sinceMs = nowMs;
-    this.checkedInRound = leader.round;
+    // The last round of an earlier instance has made the group quiescent, and that was too late for a check.
+    this.checkedInRound = Math.max(0, leader.round - 1);
     // The checks of an earlier instance in this term were more than a millisecond apart, so their numbers are lower.
     this.count = leader.resumedIndex > 0 ? raft.clusterTime.read(nowMs) : 0;
     this.from = unchecked ?? next;
