@@ -349,6 +349,16 @@ describe("many watches on one stream", () => {
     expect((await client.next(2)).map((line) => String(line["watch_id"])).toSorted()).toEqual(["100", "101"]);
   });
 
+  test("count the events of their feed in the memory of the isolate, until it ends", async () => {
+    const budget = useBudget();
+    const { client, feed } = await crowded({});
+    feed.write(eventsAt(6, "a"));
+    await client.next(1);
+    expect(budget.usedBytes("backlogs")).toBeGreaterThan(400);
+    client.controller.abort();
+    await vi.waitUntil(() => budget.usedBytes("backlogs") === 0, patience);
+  });
+
   test("are canceled with their feed, and later ones get a new feed", async () => {
     const { client, feed } = await crowded({}, {});
     feed.write({ type: "canceled", revision: 9, reason: "compacted", compactRevision: 8, resumeRevision: 8 });

@@ -1,6 +1,7 @@
 /** Posts the changes of a deployment's health to a webhook. */
 
 import { type Env, readTiming } from "../../env.ts";
+import { isolate, maxSurveyBytes } from "../../support/memory.ts";
 import { pause } from "../../support/time.ts";
 import { logAccess } from "../access/log.ts";
 import { ClusterClient } from "../cluster-client.ts";
@@ -16,6 +17,8 @@ interface Change {
 }
 
 const surveyMs = 60_000;
+/** The report of a group with nine nodes, as text and parsed. */
+const reportBytes = 5 * 1024;
 const postMs = 10_000;
 const maxConfirmMs = 10_000;
 /** Discord's limit for a message. */
@@ -26,17 +29,28 @@ export async function announceHealth(env: Env): Promise<void> {
   const url = webhookOf(env);
   if (url === undefined) return;
   const cluster = new ClusterClient();
-  const look = async (): Promise<readonly Change[]> =>
-    changesIn(await surveyGroups(cluster, env, { timeoutMs: surveyMs }));
-  const first = new Set((await look()).map(({ group }) => group));
+  const first = new Set((await findChanges(cluster, env)).map(({ group }) => group));
   if (first.size === 0) return;
   // An election or a deploy is over by then.
   await pause(Math.min(maxConfirmMs, 2 * readTiming(env).electionMaxMs));
-  const changes = (await look()).filter(({ group }) => first.has(group));
+  const changes = (await findChanges(cluster, env)).filter(({ group }) => first.has(group));
   if (changes.length === 0) return;
   await post(url, changes);
   const notes = changes.map(({ group, findings }) => ({ group, announced: keyOf(findings) }));
   await askMonitor(env, { kind: "write", notes });
+}
+
+async function findChanges(cluster: ClusterClient, env: Env): Promise<readonly Change[]> {
+  const share = isolate.memory().share("surveys");
+  share.keep();
+  try {
+    // Scrapes must not silence the alerts, so it goes on in any case.
+    if (!(await share.take(maxSurveyBytes, surveyMs))) share.hold(maxSurveyBytes);
+    const counted = async (groups: number): Promise<void> => share.hold(Math.min(maxSurveyBytes, groups * reportBytes));
+    return changesIn(await surveyGroups(cluster, env, { timeoutMs: surveyMs, counted }));
+  } finally {
+    share.release();
+  }
 }
 
 function webhookOf({ RAFT_ALERT_WEBHOOK: given }: Env): URL | undefined {

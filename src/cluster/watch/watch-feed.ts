@@ -3,6 +3,7 @@
 import type { WatchEvent } from "../../kv/model.ts";
 import { isWithin, type KeyRange, type KeyText, latin1FromBytes } from "../../kv/store/key-text.ts";
 import { RangeTree } from "../../kv/watch/range-tree.ts";
+import { eventHeapBytes, isolate } from "../../support/memory.ts";
 import type { Position } from "../routing/node-call.ts";
 import type { PatientWatch } from "./patient-watch.ts";
 import type { SeenEvent, SeenMessage } from "./watch-cursor.ts";
@@ -11,8 +12,8 @@ import type { SeenEvent, SeenMessage } from "./watch-cursor.ts";
 export const maxLagBytes = 4 * 1024 * 1024;
 /** How much of its latest events a feed keeps, for members that start a moment ago. */
 const maxRecentBytes = 1024 * 1024;
-/** About the memory of an event without its keys and values. */
-const eventFrameBytes = 300;
+/** Each of the two is at least this, however many feeds share the memory. */
+const minBytes = 32 * 1024;
 
 export interface FeedMember {
   readonly range: KeyRange;
@@ -48,6 +49,7 @@ export class WatchFeed {
   /** The members that have events, the slowest first, each with `readBytes` before its first event. */
   private readonly waiting = new Map<FeedMember, number>();
   private readonly recent: Recent[] = [];
+  private readonly share = isolate.memory().share("backlogs");
   private recentBytes = 0;
   /** The first revision of which `recent` lacks nothing. */
   private recentFrom: number;
@@ -156,14 +158,16 @@ export class WatchFeed {
     for (const [key, event] of events) {
       const { item, previous, id } = event;
       this.tree.match(key, (member) => this.offer(member, event));
-      bytes += eventFrameBytes + 2 * key.length + item.valueBytes + (previous?.valueBytes ?? 0);
+      bytes += eventHeapBytes.event + 2 * key.length + item.valueBytes;
+      if (previous !== null) bytes += eventHeapBytes.previous + previous.valueBytes;
       this.seenRevision = item.modRevision;
       this.revision = id.includes(".") ? item.modRevision - 1 : item.modRevision;
     }
     this.readBytes += bytes;
     this.recentBytes += bytes;
     this.recent.push({ events, bytes });
-    while (this.recentBytes > maxRecentBytes) {
+    const keptBytes = this.limit(maxRecentBytes);
+    while (this.recentBytes > keptBytes) {
       const oldest = this.recent.shift();
       this.recentBytes -= oldest?.bytes ?? 0;
       this.recentFrom = (oldest?.events.at(-1)?.[1].item.modRevision ?? this.seenRevision) + 1;
@@ -196,8 +200,11 @@ export class WatchFeed {
   /** Also dismisses the members that wait too long for the end of a revision. */
   private mustWait(): boolean {
     if (this.isOver) return false;
+    const [slowestBytes = this.readBytes] = this.waiting.values();
+    this.share.hold(Math.max(this.recentBytes, this.readBytes - slowestBytes), 3 * this.progressMs);
+    const lagBytes = this.limit(maxLagBytes);
     for (const [member, sinceBytes] of this.waiting) {
-      if (this.readBytes - sinceBytes <= maxLagBytes) return false;
+      if (this.readBytes - sinceBytes <= lagBytes) return false;
       if (this.isReady(member)) return true;
       member.from = this.seenRevision;
       this.leave(member);
@@ -205,7 +212,13 @@ export class WatchFeed {
     return false;
   }
 
+  /** The recent events and the untaken ones overlap, so each may have the whole allowance. */
+  private limit(maxBytes: number): number {
+    return Math.max(minBytes, Math.min(maxBytes, this.share.allowanceBytes));
+  }
+
   private end(ending: Ending): void {
+    this.share.release();
     this.ending ??= ending;
     this.watch.close();
     for (const member of this.members) member.wake();
