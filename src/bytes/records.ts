@@ -281,6 +281,19 @@ export class ByteReader {
     return items;
   }
 
+  /** Reads from an earlier `position` again. */
+  readAt<Value>(position: number, read: (reader: this) => Value): Value {
+    const { offset } = this;
+    this.offset = position;
+    const value = read(this);
+    this.offset = offset;
+    return value;
+  }
+
+  get position(): number {
+    return this.offset;
+  }
+
   get remaining(): number {
     return this.data.length - this.offset;
   }

@@ -1,5 +1,6 @@
 /** Encodes the parts that the binary records of the key-value store share: fields, items, operations and transactions. */
 
+import { lazyList } from "../bytes/lazy-list.ts";
 import { ByteReader, type ByteWriter, MalformedError } from "../bytes/records.ts";
 import {
   isHeaderText,
@@ -105,14 +106,32 @@ export function readItem(reader: ByteReader): Item {
   const present = reader.u8();
   validate(present < 32, "unknown part of an item");
   const key = reader.bytes();
-  const revisions = readRevisions(reader);
+  const { createRevision, modRevision, version } = readRevisions(reader);
   const lease = (present & itemHas.lease) === 0 ? noLease : readLease(reader);
   const contentType = (present & itemHas.contentType) === 0 ? "" : reader.text();
   const metadata = (present & itemHas.metadata) === 0 ? "" : reader.text();
-  const updated = (present & itemHas.update) === 0 ? {} : { update: { timeMs: reader.u53(), author: reader.text() } };
+  const update = (present & itemHas.update) === 0 ? null : { timeMs: reader.u53(), author: reader.text() };
   const value = (present & itemHas.value) === 0 ? null : reader.bytes();
   const valueBytes = value === null ? reader.u32() : value.length;
-  return { key, ...revisions, lease, contentType, metadata, valueBytes, value, ...updated };
+  // With spreads an item takes longer to build, and more memory.
+  return update === null
+    ? { key, createRevision, modRevision, version, lease, contentType, metadata, valueBytes, value }
+    : { key, createRevision, modRevision, version, lease, contentType, metadata, valueBytes, value, update };
+}
+
+/** Decoded, the rest of a record of this size can take ten times as much. */
+const maxEagerBytes = 2048;
+
+/** As `reader.list`. In a long record it only validates the elements, and decodes them again at each access. */
+export function readLongList<Element>(reader: ByteReader, read: (from: ByteReader) => Element): readonly Element[] {
+  const length = reader.u32();
+  if (length <= 2 || reader.remaining <= maxEagerBytes) return reader.list(read, length);
+  const offsets = reader.list(() => {
+    const { position } = reader;
+    read(reader);
+    return position;
+  }, length);
+  return lazyList(offsets, (offset) => reader.readAt(offset, read));
 }
 
 export function writeOptionalItem(writer: ByteWriter, item: Item | null): void {

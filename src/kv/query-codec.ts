@@ -10,6 +10,7 @@ import {
   readItem,
   readKey,
   readLease,
+  readLongList,
   readOptionalBytes,
   readOptionalItem,
   readRange,
@@ -360,16 +361,16 @@ function readAnswer(reader: ByteReader): QueryAnswer {
     case "range":
       return { status, revision, range: readRangeResult(reader) };
     case "list": {
-      const items = reader.list(readItem);
-      const commonPrefixes = reader.list(readBytes);
+      const items = readLongList(reader, readItem);
+      const commonPrefixes = readLongList(reader, readBytes);
       return { status, revision, items, commonPrefixes, next: readOptionalBytes(reader, maxKeyBytes) };
     }
     case "many":
       return { status, revision, items: reader.list(readOptionalItem) };
     case "leases":
-      return { status, revision, ids: reader.list(readLease) };
+      return { status, revision, ids: readLongList(reader, readLease) };
     case "lease":
-      return { status, revision, lease: readLeaseStatus(reader), keys: reader.list(readBytes) };
+      return { status, revision, lease: readLeaseStatus(reader), keys: readLongList(reader, readBytes) };
     case "leaseKeys":
       return { status, revision, found: reader.flag() };
     case "status": {
@@ -402,7 +403,7 @@ function readAnswer(reader: ByteReader): QueryAnswer {
       return { status, revision, results: reader.list(readEncodedResult) };
     case "history": {
       const more = reader.flag();
-      return { status, revision, items: reader.list(readItem), more };
+      return { status, revision, items: readLongList(reader, readItem), more };
     }
     case "usage":
       return { status, revision, keys: reader.u53(), bytes: reader.u53() };

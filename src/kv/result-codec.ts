@@ -8,6 +8,7 @@ import {
   itemBytes,
   readItem,
   readLease,
+  readLongList,
   readRevisions,
   writeItem,
   writeLease,
@@ -87,7 +88,7 @@ export function writeRangeResult(writer: ByteWriter, { items, count, more }: Ran
 export function readRangeResult(reader: ByteReader): RangeResult {
   const count = reader.u53();
   const more = reader.flag();
-  return { kind: "range", items: reader.list(readItem), count, more };
+  return { kind: "range", items: readLongList(reader, readItem), count, more };
 }
 
 function readResult(reader: ByteReader): CommandResult {
@@ -161,7 +162,7 @@ function readOperationResult(reader: ByteReader, depth: number): OperationResult
     case "put":
       return readPutResult(reader);
     case "delete":
-      return { kind, deleted: reader.u53(), previous: reader.list(readItem) };
+      return { kind, deleted: reader.u53(), previous: readLongList(reader, readItem) };
     case "range":
       return readRangeResult(reader);
     case "increment": {

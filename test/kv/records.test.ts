@@ -2,6 +2,7 @@
 
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { isLazy } from "../../src/bytes/lazy-list.ts";
 import { ByteWriter } from "../../src/bytes/records.ts";
 import { maxReadOperations } from "../../src/kv/codec.ts";
 import { decodeAnswer, decodeQuery, encodeAnswer, encodeQuery } from "../../src/kv/query-codec.ts";
@@ -230,4 +231,24 @@ test("values that a record cannot hold are not encoded", () => {
 test("a false length of a list allocates no memory", () => {
   const claim = new ByteWriter().u8(2).u8(5).u32(0xffff_ffff).raw(filled(64)).finish();
   expect(decodeCommand(claim)).toBeUndefined();
+});
+
+test("the items of a long result stay encoded, but are validated at once", () => {
+  const item = {
+    createRevision: 1,
+    modRevision: 2,
+    version: 3,
+    lease: "0",
+    contentType: "",
+    metadata: "",
+    valueBytes: 0,
+    value: null,
+  };
+  const items = Array.from({ length: 200 }, (_, at) => ({ ...item, key: Uint8Array.of(at) }));
+  const answered = { status: "range", revision: 2, range: { kind: "range", items, count: 200, more: false } } as const;
+  const bytes = encodeAnswer(answered);
+  const decoded = decodeAnswer(bytes);
+  expect(decoded).toEqual(answered);
+  expect(decoded?.status === "range" && isLazy(decoded.range.items)).toBe(true);
+  expect(decodeAnswer(bytes.subarray(0, -1))).toBeUndefined();
 });

@@ -282,7 +282,8 @@ class Planner {
         for (const row of rows) add(row, row[1]);
       }
     }
-    const arranged = operation === null ? undefined : (items: Item[]) => arrange(items, operation);
+    const isInKeyOrder = operation === null || (operation.sortTarget === "key" && operation.sortOrder !== "descend");
+    const arranged = isInKeyOrder ? undefined : (items: Item[]) => arrange(items, operation);
     const unread = new UnreadItems(history, found, withValues, arranged);
     this.unread.push(unread);
     return unread;
