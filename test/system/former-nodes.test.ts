@@ -186,3 +186,13 @@ test("a group becomes idle after a replaced node has returned that does not know
   await system.pass(5000);
   expect([former.membership.status, await countRequests(10_000)]).toEqual(["removed", 0]);
 });
+
+test("a node that never became a member holds up no new group, and a member does", async () => {
+  expect(await move("n1", "n2", "n4")).toBe(200);
+  setDown(true, "n5");
+  expect(await ask(0, "POST", "/cluster/members", { id: "n5", role: "learner" })).toBe(503);
+  setDown(true, "n4");
+  expect([await remove(), await recreate()]).toEqual([202, 503]);
+  setDown(false, "n4");
+  expect([await recreate(), await ask(1, "PUT", "/kv/order")]).toEqual([200, 201]);
+});

@@ -6,6 +6,7 @@ import {
   epochOf,
   type Founding,
   type FoundRequest,
+  memberRecord,
   numbersPerMs,
   regionConflict,
   type RequestedChange,
@@ -72,7 +73,7 @@ const formerMs = 1000;
 
 /**
  * Nodes that have missed the deletion must not serve the former group beside the new one. So they may be only a minority of its
- * voters, and they must be founders, which the new group replaces by itself.
+ * voters, and they must be founders, which the new group replaces by itself. Nodes that were no longer members take no write.
  */
 async function awaitFormerNodes(
   cluster: ClusterClient,
@@ -81,9 +82,11 @@ async function awaitFormerNodes(
   entry: GroupEntry,
 ): Promise<void> {
   const remaining = await finishDeletion(cluster, target, directory, entry);
-  const { voters = [] } = entry.unfinished ?? {};
+  const { voters = [], members = remaining } = entry.unfinished ?? {};
   const isMinority = voters.filter((id) => remaining.includes(id)).length * 2 < voters.length;
-  const others = remaining.filter((node) => !isMinority || !target.members.some(({ id }) => id === node));
+  const mayStay = (node: string): boolean =>
+    node !== memberRecord.node && (!members.includes(node) || target.members.some(({ id }) => id === node));
+  const others = remaining.filter((node) => !isMinority || !mayStay(node));
   if (others.length === 0) return;
   const sentence = `The deletion has not reached ${others.join(", ")} yet. Repeat the request when they respond.`;
   throw new ApiError("unavailable", sentence);

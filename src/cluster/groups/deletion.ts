@@ -47,7 +47,8 @@ export async function deleteGroup(
       awaitsRepetition: true,
     } as const;
     const former = found.epoch === epoch ? found.voters : foundersOf(entry, target);
-    const unfinished = { epoch, nodes, ...(former !== null && { voters: former }) };
+    const members = found.epoch === epoch && former !== null && { members: found.members };
+    const unfinished = { epoch, nodes, ...(former !== null && { voters: former }), ...members };
     const next: GroupEntry = { present: null, deleted, unfinished };
     const isDecided = await directory
       .replace(target.group, entry, next, { idempotencyKey })
@@ -141,6 +142,8 @@ export async function findNodes(
   Required<Omit<DeletedGroup, "awaitsRepetition">> & {
     readonly nodes: readonly string[];
     readonly voters: readonly string[] | null;
+    /** The nodes that any responding member lists. */
+    readonly members: readonly string[];
   }
 > {
   const [recorded, report] = await Promise.all([
@@ -155,6 +158,7 @@ export async function findNodes(
     lastIndex: Math.max(0, ...statuses.map(({ log }) => log.lastIndex)),
     nodes: [...new Set([...members.map(({ id }) => id), ...(recorded ?? [])])],
     voters: confirmedVoters(statuses),
+    members: [...new Set(statuses.flatMap((status) => status.members.map(({ id }) => id)))],
   };
 }
 

@@ -34,6 +34,8 @@ export interface GroupEntry {
     readonly nodes: readonly string[];
     /** The voters of the deleted group. Missing if no majority of them has confirmed that. */
     readonly voters?: readonly string[];
+    /** Its voters and learners. Missing if they are unknown, as in entries of an earlier release. */
+    readonly members?: readonly string[];
   } | null;
 }
 
