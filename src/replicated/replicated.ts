@@ -218,8 +218,10 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     return this.#sql;
   }
 
-  /** Constructors of plain objects often set it to `ctx.storage.sql`, which it is. */
-  protected set sql(_same: Pick<SqlStorage, "exec" | "databaseSize">) {}
+  /** Constructors of plain objects often set it to `ctx.storage.sql`, which it is, or to a wrapper of their own. */
+  protected set sql(value: Pick<SqlStorage, "exec" | "databaseSize">) {
+    if (value !== this.#sql) Object.defineProperty(this, "sql", { value, writable: true, configurable: true });
+  }
 
   /**
    * Runs a method of this object once at a later time, also if the object rests until then. If the method throws, it has no

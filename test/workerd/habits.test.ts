@@ -39,6 +39,11 @@ test("no method writes past the log", async () => {
   await expect(replicated.deleteAll()).rejects.toThrow("ctx.storage.deleteAll can't be used in a replicated object");
 });
 
+test("a class can put a wrapper in the place of sql", async () => {
+  const replicated = replicas(HABITS, { ...env, RAFT_PROFILE: "laptop" }).get("h4");
+  expect(await replicated.wrapSql()).toEqual(["SELECT 1"]);
+});
+
 test("no method ends its node", async () => {
   const replicated = replicas(HABITS, { ...env, RAFT_PROFILE: "laptop" }).get("h3");
   await expect(replicated.abort()).rejects.toThrow("ctx.abort() can't be used in a replicated call");

@@ -86,6 +86,15 @@ export class Habits extends Replicated {
     return habits[habit]?.(this.ctx.storage);
   }
 
+  /** Returns the statements that a wrapper in `sql` has seen. */
+  wrapSql(): readonly string[] {
+    const { sql } = this.ctx.storage;
+    const seen: string[] = [];
+    this.sql = { exec: (text) => (seen.push(text), sql.exec(text)), databaseSize: 0 };
+    this.sql.exec("SELECT 1").toArray();
+    return seen;
+  }
+
   abort(): void {
     this.ctx.abort("done");
   }
