@@ -31,6 +31,8 @@ export interface WatchedTable extends TableShape {
   /** Whether one of them uses a column without a type, and so tells a whole real from an integer. */
   readonly tellsReals: boolean;
   readonly hasJsonDefault: boolean;
+  /** Whether a unique index is partial, or has an expression. Only there do `conflicts` depend on how the library reads SQL. */
+  readonly hasComputedKey: boolean;
   /** Whether the action of one of its foreign keys is `SET DEFAULT`. */
   readonly setsDefault: boolean;
   /** Whether a trigger of the class runs between the search for rows in the way of an update, and that update. */
@@ -47,7 +49,7 @@ export interface WatchedSchema {
   readonly hasTriggers: boolean;
   /** Whether a constraint or a trigger resolves conflicts with `REPLACE`. */
   readonly hasReplacements: boolean;
-  /** Whether a row that a statement has left can be refused when it is stored again. See `tellsJson` and `tellsReals`. */
+  /** Whether SQLite computes something from a row by which it can refuse that row, when it is stored again. */
   readonly mayRefuseRows: boolean;
   /** Whether a trigger, a view or the action of a foreign key may do something else on another node. */
   readonly hasVaryingCode: boolean;
@@ -84,7 +86,7 @@ export function readWatchedSchema(sql: Sql): WatchedSchema {
     hasReplacements: entries.some((entry) => /replace/i.test(entry.sql) && replaces(tokensOf(entry.sql))),
     mayRefuseRows:
       entries.some((entry) => /\bcheck\b|\bjsonb?_(?:array|object|quote|insert|replace|set)/i.test(entry.sql)) ||
-      (tables.some(({ tellsReals }) => tellsReals) && tables.some(({ generated }) => generated.some(isReal))),
+      tables.some(({ hasComputedKey, generated }) => hasComputedKey || generated.length > 0),
     hasVaryingCode:
       entries.some((entry) => ["trigger", "view"].includes(entry.type) && mayVary(tokensOf(entry.sql))) ||
       (hasIndirectDefaults && tables.some(({ varyingDefaults }) => varyingDefaults.length > 0)),
@@ -146,6 +148,8 @@ function readTable(sql: Sql, name: string): Omit<WatchedTable, "number"> {
   const select = "SELECT name, dflt_value AS text FROM pragma_table_xinfo(?) WHERE dflt_value IS NOT NULL";
   const defaults = sql.exec<{ name: string; text: string }>(select, name).toArray();
   const generated = "SELECT name, type FROM pragma_table_xinfo(?) WHERE hidden > 1";
+  const computedKeys = `SELECT 1 FROM pragma_index_list(?) AS i, pragma_index_xinfo(i.name) AS c
+    WHERE i."unique" AND (i.partial OR c.cid = -2)`;
   const used = new Set(expressionsOf(shape).map(({ value }) => value));
   return {
     ...shape,
@@ -155,6 +159,7 @@ function readTable(sql: Sql, name: string): Omit<WatchedTable, "number"> {
     tellsJson: [...used].some((value) => /^jsonb?_(?:array|object|quote|insert|replace|set)$/.test(value)),
     tellsReals: [...shape.affinities].some(([column, affinity]) => affinity === "none" && used.has(folded(column))),
     hasJsonDefault: defaults.some(({ text }) => makesJson(tokensOf(text))),
+    hasComputedKey: sql.exec(computedKeys, name).toArray().length > 0,
     setsDefault: tokensOf(shape.definition).some(({ key }, at, all) => key === "set" && all[at + 1]?.key === "default"),
     hasLateTrigger: shape.conflicts.length > 1 && readSchema(sql, name).some(runsBeforeUpdate),
     generated: sql.exec<{ name: string; type: string }>(generated, name).toArray(),
